@@ -12,15 +12,28 @@ type KeyInfo struct {
 	GrantedAt int64  // unix ms
 	LeaseEnd  int64  // ns of Time.Mono, rounded up to the timers' tick
 	Waiters   int    // acquires in the queue; 0 where nobody leads
+
+	Waiting []WaiterInfo // the first of them, as many as were asked for; nil if none were
+}
+
+// WaiterInfo is an acquire in a queue.
+type WaiterInfo struct {
+	Client
+	Since int64 // ns of Time.Mono
 }
 
 // KeysQuery selects held keys.
 type KeysQuery struct {
+	Key        string // only this one, which takes no scan; "": any
 	Prefix     string
 	HeldMillis int64  // only keys held for at least this long
 	After      uint32 // the cursor that the previous call returned; 0 starts
 	Limit      int    // at most so many keys; 0 is 1,000, and so is more
+	Waiters    int    // how many of each queue are named
 }
+
+// MaxWaiting is how many named waiters end a call of Keys.
+const MaxWaiting = 2000
 
 const (
 	maxKeys = 1000
@@ -34,24 +47,53 @@ func (m *Manager) Keys(now Time, dst []KeyInfo, q *KeysQuery) (keys []KeyInfo, n
 	if limit <= 0 || limit > maxKeys {
 		limit = maxKeys
 	}
-	id := q.After
-	for scan := maxScan; limit > 0 && scan > 0; scan-- {
-		if id = m.records.next(id); id == 0 {
-			return dst, 0
-		}
+	named := 0
+	take := func(id uint32) {
 		r := m.records.at(id)
 		if r.flags&held == 0 || !bytes.HasPrefix(m.keyOf(r), prefix) {
-			continue
+			return
 		}
 		end := m.leaseEnd(id, r, now)
 		heldFor := now.Mono - (end - int64(r.leaseMillis)*nanosPerMilli)
 		if q.HeldMillis > 0 && heldFor < q.HeldMillis*nanosPerMilli {
-			continue
+			return
 		}
-		dst = append(dst, m.keyInfo(r, end))
+		k := m.keyInfo(r, end)
+		if q.Waiters > 0 {
+			k.Waiting = m.waiting(r, q.Waiters)
+		}
+		dst = append(dst, k)
+		named += len(k.Waiting)
 		limit--
 	}
+	if key := []byte(q.Key); len(key) > 0 {
+		if id := m.table.find(m.table.hash(key), key); id != 0 {
+			take(id)
+		}
+		return dst, 0
+	}
+	id := q.After
+	for scan := maxScan; limit > 0 && scan > 0 && named < MaxWaiting; scan-- {
+		if id = m.records.next(id); id == 0 {
+			return dst, 0
+		}
+		take(id)
+	}
 	return dst, id
+}
+
+// waiting returns the first waiters of a key, in order.
+func (m *Manager) waiting(r *record, most int) []WaiterInfo {
+	list := make([]WaiterInfo, min(most, m.queueLen(r)))
+	if len(list) == 0 {
+		return list
+	}
+	w := m.line.queues.at(r.queue).first
+	for i := range list {
+		p := m.waiters.at(w)
+		list[i], w = WaiterInfo{m.sessions.at(uint32(p.session)).client, p.readAt}, p.next
+	}
+	return list
 }
 
 // leaseEnd returns when the lease of a lock ends, or would end if it started now.

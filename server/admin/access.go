@@ -65,3 +65,10 @@ func (a *access) hostAllowed(host string) bool {
 	host = strings.TrimSuffix(host, ".")
 	return strings.EqualFold(host, "localhost") || a.name != "" && strings.EqualFold(host, a.name)
 }
+
+// foreignOrigin reports whether a browser sends r for a page of another site. The scheme does not count: a proxy may have ended TLS.
+func foreignOrigin(r *http.Request) bool {
+	origin := r.Header.Get("Origin")
+	_, host, ok := strings.Cut(origin, "://")
+	return origin != "" && !(ok && strings.EqualFold(host, r.Host))
+}

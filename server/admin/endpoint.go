@@ -24,6 +24,7 @@ type Source interface {
 	Metrics() engine.Metrics // takes the engine's lock, as the next
 	Status() Status
 	Keys(k *engine.KeysPage) // fills the page in one hold of the engine's lock
+	Rank(t *engine.Top) (more bool)
 }
 
 // Status is what /status answers, as JSON.
@@ -129,6 +130,8 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !e.access.hostAllowed(r.Host):
 		answer(w, http.StatusMisdirectedRequest, "the Host of the request is not this endpoint's: use an IP address or the name that it listens on")
+	case foreignOrigin(r):
+		answer(w, http.StatusForbidden, "the request comes from a page of another site: open this endpoint's own address")
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
 		answer(w, http.StatusMethodNotAllowed, "nothing can be changed here: GET and HEAD are allowed")
@@ -155,6 +158,8 @@ func (e *Endpoint) serveData(w http.ResponseWriter, r *http.Request) {
 		e.serveStatus(w, r)
 	case "/keys":
 		e.serveKeys(w, r)
+	case "/top":
+		e.serveTop(w, r)
 	case "/metrics":
 		e.serveMetrics(w, r)
 	default:
@@ -173,6 +178,9 @@ func answerProbe(w http.ResponseWriter, well bool, whyNot string) {
 // askEngine calls look when it is its turn at the engine, and reports whether it came back in time. If not it may still go on, and nobody may
 // use what it makes: so each request is answered, also while the engine is stuck.
 func (e *Endpoint) askEngine(r *http.Request, look func()) bool {
+	if !e.source.Live() {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
 	select {
@@ -199,18 +207,25 @@ func (e *Endpoint) askEngine(r *http.Request, look func()) bool {
 	}
 }
 
-func answerBusy(w http.ResponseWriter) {
+func (e *Endpoint) answerBusy(w http.ResponseWriter) {
+	if !e.source.Live() {
+		answer(w, http.StatusServiceUnavailable, "the engine is stuck: it has not moved for 5 s, and answers no client; restart this server")
+		return
+	}
 	answer(w, http.StatusServiceUnavailable, "the engine did not answer in time: it is stuck, which /livez tells, or too many others are asking; try again")
 }
 
 func (e *Endpoint) serveStatus(w http.ResponseWriter, r *http.Request) {
 	var s Status
 	if !e.askEngine(r, func() { s = e.source.Status() }) {
-		answerBusy(w)
+		e.answerBusy(w)
 		return
 	}
 	if !e.access.proved(r) {
 		s.Token = nil
+	}
+	if free := e.source.Process().StateFree; free >= 0 {
+		s.StateFreeBytes = &free
 	}
 	if s.Members == nil {
 		s.Members = []engine.StatusMember{} // a list in JSON too

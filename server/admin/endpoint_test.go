@@ -75,6 +75,12 @@ func (s *quietSource) Keys(p *engine.KeysPage) {
 	}
 }
 
+func (s *quietSource) Rank(t *engine.Top) (more bool) {
+	t.Now, t.Serves = lock.Time{Mono: 50 * second, Wall: testsBegin}, !s.idle
+	t.Held = s.held[:min(len(t.Held)+1, len(s.held))]
+	return len(t.Held) < len(s.held)
+}
+
 func newTestAdmin(t *testing.T, source Source, change func(*config.Config)) *Endpoint {
 	t.Helper()
 	c := config.Default()
@@ -211,6 +217,20 @@ func TestHost(t *testing.T) {
 	named := access{name: "locks.example"}
 	if !named.hostAllowed("Locks.Example:5425") || named.hostAllowed("other.example") {
 		t.Error("the name that is listened on does not count")
+	}
+}
+
+func TestForeignOrigin(t *testing.T) {
+	a := newTestAdmin(t, &quietSource{}, nil)
+	for origin, want := range map[string]int{
+		"http://127.0.0.1:5425": 200, "https://127.0.0.1:5425": 200,
+		"http://evil.example": 403, "http://127.0.0.1:8080": 403, "http://127.0.0.1:5425.evil.example": 403, "null": 403,
+	} {
+		for _, path := range []string{"/", "/status", "/keys", "/top", "/metrics", "/livez"} {
+			if w := get(a, "GET", path, "Origin: "+origin); w.Code != want {
+				t.Errorf("%s from %s: %d, want %d", path, origin, w.Code, want)
+			}
+		}
 	}
 }
 

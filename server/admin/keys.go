@@ -16,6 +16,7 @@ import (
 type keyPage struct {
 	Keys []keyEntry `json:"keys"`
 	Next *string    `json:"next"` // to be given as after for the next page; null after the last
+	Now  time.Time  `json:"now"`
 }
 
 // keyEntry is one held key.
@@ -28,11 +29,21 @@ type keyEntry struct {
 	GrantedAt time.Time `json:"granted_at"`
 	LeaseEnd  time.Time `json:"lease_end"`
 	Waiters   *int      `json:"waiters"` // null on a follower
+
+	Waiting []waiterEntry `json:"waiting,omitzero"` // if asked for, and not on a follower
+}
+
+// waiterEntry is one acquire in a queue.
+type waiterEntry struct {
+	Name  string    `json:"name"`
+	Addr  string    `json:"addr"`
+	Since time.Time `json:"since"`
 }
 
 const (
 	defaultKeys = 100
 	mostKeys    = 1000
+	mostWaiters = 100 // that are named of one key
 	// mostLooks is how often one request looks at the engine; a page that is not full by then ends early, with a cursor.
 	mostLooks = 64
 )
@@ -48,31 +59,46 @@ func (e *Endpoint) serveKeys(w http.ResponseWriter, r *http.Request) {
 		for range mostLooks {
 			e.source.Keys(&page)
 			page.Query.After, page.Query.Limit = page.Next, q.Limit-len(page.Keys)
-			if page.Next == 0 || page.Query.Limit <= 0 {
+			named := 0
+			for i := range page.Keys {
+				named += len(page.Keys[i].Waiting)
+			}
+			if page.Next == 0 || page.Query.Limit <= 0 || named >= lock.MaxWaiting {
 				return
 			}
 		}
 	}) {
-		answerBusy(w)
+		e.answerBusy(w)
 		return
 	}
 	writeJSON(w, pageOf(&page, e.access.proved(r)))
 }
 
 func pageOf(p *engine.KeysPage, showGrants bool) keyPage {
-	page := keyPage{Keys: make([]keyEntry, len(p.Keys))}
+	page := keyPage{Keys: entriesOf(p.Keys, p.Moment, showGrants), Now: p.Wall(p.Now.Mono)}
 	if p.Next != 0 {
 		page.Next = new(formatCursor(p.Next))
 	}
-	for i := range p.Keys {
-		k := &p.Keys[i]
+	return page
+}
+
+func entriesOf(keys []lock.KeyInfo, at engine.Moment, showGrants bool) []keyEntry {
+	entries := make([]keyEntry, len(keys))
+	for i := range keys {
+		k := &keys[i]
 		entry := keyEntry{
 			Key:       k.Key,
 			GrantedAt: time.UnixMilli(k.GrantedAt).UTC(),
-			LeaseEnd:  time.UnixMilli(p.Now.Wall + (k.LeaseEnd-p.Now.Mono)/int64(time.Millisecond)).UTC(),
+			LeaseEnd:  at.Wall(k.LeaseEnd),
 		}
-		if p.Serves {
+		if at.Serves {
 			entry.Waiters = &k.Waiters
+		}
+		if at.Serves && k.Waiting != nil {
+			entry.Waiting = make([]waiterEntry, len(k.Waiting))
+			for j, w := range k.Waiting {
+				entry.Waiting[j] = waiterEntry{w.Name, w.Addr, at.Wall(w.Since)}
+			}
 		}
 		if showGrants {
 			entry.Owner, entry.Token = &k.Owner, &k.Token
@@ -80,12 +106,12 @@ func pageOf(p *engine.KeysPage, showGrants bool) keyPage {
 		if k.Here {
 			entry.Name, entry.Addr = &k.Client.Name, &k.Client.Addr
 		}
-		page.Keys[i] = entry
+		entries[i] = entry
 	}
-	return page
+	return entries
 }
 
-// parseKeysQuery reads prefix, limit, after and held_longer_ms. Others are ignored.
+// parseKeysQuery reads key, prefix, limit, after, waiters and held_longer_ms. Others are ignored.
 func parseKeysQuery(raw string) (q lock.KeysQuery, err error) {
 	values, err := url.ParseQuery(raw)
 	if err != nil {
@@ -102,11 +128,12 @@ func parseKeysQuery(raw string) (q lock.KeysQuery, err error) {
 		}
 		return n
 	}
-	q.Prefix = values.Get("prefix")
+	q.Key, q.Prefix = values.Get("key"), values.Get("prefix")
+	q.Waiters = int(number("waiters", 0, mostWaiters, 0))
 	q.Limit = int(number("limit", 1, mostKeys, defaultKeys))
 	q.HeldMillis = int64(number("held_longer_ms", 0, wire.MaxLeaseMillis, 0))
-	if len(q.Prefix) > wire.MaxKey {
-		err = fmt.Errorf("prefix: at most %d bytes are allowed", wire.MaxKey)
+	if max(len(q.Key), len(q.Prefix)) > wire.MaxKey {
+		err = fmt.Errorf("key and prefix: at most %d bytes are allowed", wire.MaxKey)
 	}
 	var ok bool
 	if q.After, ok = parseCursor(values.Get("after")); !ok && err == nil {

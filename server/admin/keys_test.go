@@ -37,7 +37,7 @@ func TestKeyFields(t *testing.T) {
 	a := newTestAdmin(t, source, nil)
 	_, text := askKeys(t, a, "")
 	want := `{"keys":[{"key":"key-0000","owner":null,"token":null,"name":"billing","addr":"10.0.0.1:4711",` +
-		`"granted_at":"2026-01-01T00:16:38.5Z","lease_end":"2026-01-01T00:17:10Z","waiters":0}],"next":null}` + "\n"
+		`"granted_at":"2026-01-01T00:16:38.5Z","lease_end":"2026-01-01T00:17:10Z","waiters":0}],"next":null,"now":"2026-01-01T00:16:40Z"}` + "\n"
 	if text != want {
 		t.Errorf("got  %s\nwant %s", text, want)
 	}
@@ -55,8 +55,18 @@ func TestKeyFields(t *testing.T) {
 	}
 }
 
+func TestTop(t *testing.T) {
+	a := newTestAdmin(t, &quietSource{held: heldKeys(3)}, nil)
+	text := get(a, "GET", "/top").Body.String()
+	for _, want := range []string{`"now":"2026-01-01T00:16:40Z"`, `"longest_queues":[]`, `"clients":[]`, `"key":"key-0002","owner":null,"token":null`} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %s in %s", want, text)
+		}
+	}
+}
+
 func TestNoKeys(t *testing.T) {
-	if _, text := askKeys(t, newTestAdmin(t, &quietSource{}, nil), ""); text != `{"keys":[],"next":null}`+"\n" {
+	if _, text := askKeys(t, newTestAdmin(t, &quietSource{}, nil), ""); text != `{"keys":[],"next":null,"now":"2026-01-01T00:16:40Z"}`+"\n" {
 		t.Errorf("got %s", text)
 	}
 }
@@ -124,8 +134,9 @@ func TestParseKeysQuery(t *testing.T) {
 	for raw, want := range map[string]lock.KeysQuery{
 		"": {Limit: 100},
 		"prefix=a%26b%20c&limit=7&after=10&held_longer_ms=2500": {Prefix: "a&b c", Limit: 7, After: 36, HeldMillis: 2500},
-		"after=1z141z3": {Limit: 100, After: math.MaxUint32},
-		"unknown=1":     {Limit: 100},
+		"after=1z141z3":     {Limit: 100, After: math.MaxUint32},
+		"key=k&waiters=100": {Limit: 100, Key: "k", Waiters: 100},
+		"unknown=1":         {Limit: 100},
 	} {
 		if got, err := parseKeysQuery(raw); err != nil || got != want {
 			t.Errorf("%s: %+v, %v", raw, got, err)

@@ -54,7 +54,7 @@ type metric struct {
 func (e *Endpoint) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	s := scrape{Process: e.source.Process(), whyNot: e.source.Ready().Code}
 	var m engine.Metrics
-	if e.source.Live() && e.askEngine(r, func() { m = e.source.Metrics() }) {
+	if e.askEngine(r, func() { m = e.source.Metrics() }) {
 		s.Metrics = &m
 	}
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")

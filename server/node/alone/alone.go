@@ -60,7 +60,9 @@ func (a *Alone) Measure(now int64, m *engine.Metrics) {
 }
 
 // Describe implements engine.Authority.
-func (a *Alone) Describe(s *engine.Status) { s.Mode, s.Role = "standalone", "standalone" }
+func (a *Alone) Describe(s *engine.Status) {
+	s.Mode, s.Role, s.FailuresTolerated = "standalone", "standalone", new(0)
+}
 
 // AfterBatch implements engine.Authority.
 func (a *Alone) AfterBatch() {}

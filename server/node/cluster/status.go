@@ -29,7 +29,14 @@ func (m *Node) Describe(s *engine.Status) {
 		s.Leader = &engine.StatusLeader{NodeID: uint32(info.Member.NodeID), Seat: int(info.Seat), ClientAddr: info.ClientAddr}
 	}
 	for i := range registry.Members {
-		s.Members = append(s.Members, m.memberStatus(&registry.Members[i], &st))
+		member := m.memberStatus(&registry.Members[i], &st)
+		if registry.Members[i].Member == m.Self {
+			member.Version, member.DiskFailing = new(s.Version), new(s.DiskFailure != "")
+		}
+		s.Members = append(s.Members, member)
+	}
+	if m.leads() {
+		s.FailuresTolerated = new(m.replica.raft.FailuresTolerated())
 	}
 	slices.SortFunc(s.Members, func(a, b engine.StatusMember) int { return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) })
 	if r := registry.Replacement; r != nil {

@@ -44,7 +44,8 @@ type Engine struct {
 	late       lateness
 	wrong      wrongReleases
 	StopStep   StopStep
-	insist     bool // permission to stop is waited for no longer
+	insist     bool  // permission to stop is waited for no longer
+	readySince int64 // unix ms at which acquires last began or ceased to be served
 	counters   Counters
 	proofs     []proof // with open sessions
 	admission

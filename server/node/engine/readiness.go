@@ -53,6 +53,9 @@ func (e *Engine) NoteReadiness(now int64) {
 		return
 	}
 	e.unready.Store(&why)
+	if last == nil || (last.Code == "") != (why.Code == "") {
+		e.readySince = e.Clock.Now().Wall
+	}
 	if last != nil && last.Code != why.Code && (last.Code == "" || why.Code == "" || why.Code == NotReadyWithoutMajority) {
 		e.logReadiness(why)
 	}

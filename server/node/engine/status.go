@@ -21,6 +21,13 @@ type Status struct {
 	NotReadyCode NotReadyCode `json:"not_ready_code"`
 	Domain       string       `json:"domain"` // hex
 
+	Now        time.Time `json:"now"`
+	ReadySince time.Time `json:"ready_since"` // when Ready last changed
+	// FailuresTolerated is how many more voters may end before the majority is gone; null without word from a leader.
+	FailuresTolerated *int         `json:"failures_tolerated"`
+	StateFreeBytes    *int64       `json:"state_free_bytes"`
+	Totals            StatusTotals `json:"totals"`
+
 	Seat         *int               `json:"seat"`
 	NodeID       *uint32            `json:"node_id"`
 	Incarnation  *string            `json:"incarnation"` // hex
@@ -44,6 +51,19 @@ type Status struct {
 	Limits        StatusLimits `json:"limits"`
 }
 
+// StatusTotals are counts and sums since the start. Two readings give rates and means.
+type StatusTotals struct {
+	Grants      uint64  `json:"grants"`
+	Releases    uint64  `json:"releases"`
+	Expirations uint64  `json:"expirations"`
+	Timeouts    uint64  `json:"timeouts"`
+	Refusals    uint64  `json:"refusals"` // replies B
+	WaitSeconds float64 `json:"wait_seconds"`
+	Waits       uint64  `json:"waits"`
+	HoldSeconds float64 `json:"hold_seconds"`
+	Holds       uint64  `json:"holds"`
+}
+
 // StatusLeader is the leader of a cluster.
 type StatusLeader struct {
 	NodeID     uint32 `json:"node_id"`
@@ -63,6 +83,8 @@ type StatusMember struct {
 	MatchIndex  *uint64 `json:"match_index"`
 	Lag         *uint64 `json:"lag"`
 	LastHeardMs *int64  `json:"last_heard_ms"`
+	Version     *string `json:"version"`
+	DiskFailing *bool   `json:"disk_failing"`
 }
 
 // StatusReplacement is the replacement of a member that is under way.
@@ -114,8 +136,23 @@ func (e *Engine) Describe() Status {
 		UptimeSeconds: (e.Clock.Mono() - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
 		Limits: e.limits(),
 	}
+	s.Now, s.ReadySince, s.Totals = time.UnixMilli(e.Clock.Now().Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
 	e.Authority.Describe(&s)
 	return s
+}
+
+func totalsOf(s *lock.Stats) StatusTotals {
+	sum := func(counts []uint64) (all uint64) {
+		for _, n := range counts {
+			all += n
+		}
+		return all
+	}
+	return StatusTotals{
+		Grants: s.Grants, Releases: s.Released, Expirations: s.Expirations, Timeouts: s.Replies.TimedOut, Refusals: sum(s.Replies.Busy[:]),
+		WaitSeconds: time.Duration(s.Waits.Sum).Seconds(), Waits: sum(s.Waits.Counts[:]),
+		HoldSeconds: time.Duration(s.Holds.Sum).Seconds(), Holds: sum(s.Holds.Counts[:]),
+	}
 }
 
 func (e *Engine) limits() StatusLimits {
@@ -123,13 +160,38 @@ func (e *Engine) limits() StatusLimits {
 	return StatusLimits{e.cfg.Connections, l.Keys, l.Waiters, l.WaitersPerKey, l.InFlight, int64(e.cfg.BufferedBytes)}
 }
 
+// Moment is when keys were looked at.
+type Moment struct {
+	Now    lock.Time
+	Serves bool // this node does: only then it knows who waits
+}
+
+// Wall turns mono ns into a time for people.
+func (m Moment) Wall(mono int64) time.Time {
+	return time.UnixMilli(m.Now.Wall + (mono-m.Now.Mono)/int64(time.Millisecond)).UTC()
+}
+
+// Top is what stands out among keys and clients.
+type Top struct {
+	Moment
+	lock.Top
+}
+
+// Rank looks at some more keys for t, and reports whether there are more.
+func (e *Engine) Rank(t *Top) (more bool) {
+	e.Look(func() {
+		t.Now, t.Serves = e.Clock.Now(), e.Leadership.Serving
+		more = e.Manager.Rank(t.Now, &t.Top)
+	})
+	return more
+}
+
 // KeysPage is one look at the held keys.
 type KeysPage struct {
-	Query  lock.KeysQuery
-	Now    lock.Time // of the look, by which the ends of leases become wall times
-	Serves bool      // this node does, at the look: only then it knows who waits
-	Keys   []lock.KeyInfo
-	Next   uint32 // where the next page starts; 0: this is the last
+	Moment
+	Query lock.KeysQuery
+	Keys  []lock.KeyInfo
+	Next  uint32 // where the next page starts; 0: this is the last
 }
 
 // Keys looks once more for k, which may have keys already.

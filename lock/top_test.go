@@ -1,0 +1,92 @@
+package lock
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ticketing.internal/wire"
+)
+
+// crowded holds key-0, key-1 and so on. The later a key's record, the older its grant.
+func crowded(t testing.TB, keys int) *fixture {
+	f := newFixture(t, Limits{Keys: 1 << 21, Waiters: 1 << 20, WaitersPerKey: 1000, InFlight: 1 << 20})
+	for i := range keys {
+		key := fmt.Appendf(nil, "key-%d", i)
+		f.m.table.add(f.m.table.hash(key), key)
+	}
+	for i := keys - 1; i >= 0; i-- {
+		f.m.Apply(f.now, &Command{Kind: KindGrant, Key: fmt.Appendf(nil, "key-%d", i), Owner: 1, LeaseMillis: 60_000})
+	}
+	f.m.EndBatch(f.now)
+	return f
+}
+
+func TestRank(t *testing.T) {
+	f := crowded(t, 10_000)
+	modest, greedy := f.open("modest:1"), f.open("greedy:1")
+	f.open("idle:1")
+	f.acquire(modest, 2, "other")
+	for i, key := range []string{"key-5", "key-9000", "key-5000", "key-5000"} {
+		f.acquire(greedy, uint64(10+i), key)
+	}
+	names := func(keys []KeyInfo) (text string) {
+		for _, k := range keys {
+			text += k.Key[len("key"):]
+		}
+		return text
+	}
+	for prefix, want := range map[string][2]string{
+		"":      {"-5000-9000-5", "-9999-9998-9997-9996-9995-9994-9993-9992-9991-9990"},
+		"key-5": {"-5000-5", "-5999-5998-5997-5996-5995-5994-5993-5992-5991-5990"},
+		"none":  {},
+	} {
+		top, calls := Top{Prefix: prefix}, 1
+		for f.m.Rank(f.now, &top) {
+			calls++
+		}
+		if got := [2]string{names(top.Queues), names(top.Held)}; got != want || calls != 3 {
+			t.Errorf("prefix %q: %v in %d calls, want %v in 3", prefix, got, calls, want)
+		}
+		if got := fmt.Sprint(top.Clients); got != "[{{client-greedy:1 greedy:1} 0 4} {{client-modest:1 modest:1} 1 0}]" {
+			t.Errorf("clients: %s", got)
+		}
+	}
+}
+
+func TestOneKeyWithItsWaiters(t *testing.T) {
+	f := crowded(t, 20)
+	began := f.now.Mono
+	for i, addr := range []string{"a:1", "b:1", "c:1"} {
+		f.acquire(f.open(addr), uint64(2+i), "key-1")
+		f.pass(time.Second)
+	}
+	keys, next := f.m.Keys(f.now, nil, &KeysQuery{Key: "key-1", Waiters: 2})
+	want := []WaiterInfo{{Client{"client-a:1", "a:1"}, began}, {Client{"client-b:1", "b:1"}, began + int64(time.Second)}}
+	if next != 0 || len(keys) != 1 || keys[0].Waiters != 3 || fmt.Sprint(keys[0].Waiting) != fmt.Sprint(want) {
+		t.Errorf("%+v, next %d", keys, next)
+	}
+	if keys, _ := f.m.Keys(f.now, nil, &KeysQuery{Key: "key-"}); len(keys) != 0 {
+		t.Errorf("a key that nobody holds: %+v", keys)
+	}
+}
+
+func TestWaitersEndAPageEarly(t *testing.T) {
+	f := crowded(t, 30)
+	s := f.open("a:1")
+	for i := range 3000 {
+		f.m.Acquire(f.now, s, &wire.Request{Op: wire.OpAcquire, Key: fmt.Appendf(nil, "key-%d", i%30), Owner: uint64(2 + i), Wait: 1000, Lease: 1000})
+	}
+	if keys, next := f.m.Keys(f.now, nil, &KeysQuery{Waiters: 100}); len(keys) != MaxWaiting/100 || next == 0 {
+		t.Errorf("%d keys, next %d", len(keys), next)
+	}
+}
+
+// The worst order: each key is older than all before it.
+func BenchmarkRankAMillion(b *testing.B) {
+	f := crowded(b, 1_000_000)
+	for b.Loop() {
+		for top := new(Top); f.m.Rank(f.now, top); {
+		}
+	}
+}
