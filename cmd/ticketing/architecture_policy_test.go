@@ -36,7 +36,8 @@ var mayImport = map[string][]string{
 	"client":              {"wire", "auth", "tlsconf"},
 	"client/fence":        {},
 	"cmd/ticketing/bench": {"wire", "auth"},
-	"cmd/ticketing":       {"wire", "auth", "tlsconf", "client", "cmd/ticketing/bench", "server", "server/admin", "server/config", "server/control", "server/network", "server/system"},
+	"cmd/ticketing/demo":  {"wire", "lock", "raft"},
+	"cmd/ticketing":       {"wire", "auth", "tlsconf", "client", "cmd/ticketing/bench", "cmd/ticketing/demo", "server", "server/admin", "server/config", "server/control", "server/network", "server/system"},
 	"interop":             {},
 }
 
