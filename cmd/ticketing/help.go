@@ -36,7 +36,7 @@ func commands() []*command {
 	return []*command{
 		serverCommand(), lockCommand(), onceCommand(), acquireCommand(), releaseCommand(), statusCommand(), keysCommand(),
 		clusterInitCommand(), clusterStatusCommand(), clusterReplaceCommand(), clusterAbortCommand(), clusterTransferCommand(), clusterCanStopCommand(),
-		pipeCommand(), benchCommand(), genTokenCommand(), versionCommand(), helpCommand(),
+		pipeCommand(), benchCommand(), demoCommand(), completionCommand(), manCommand(), genTokenCommand(), versionCommand(), helpCommand(),
 	}
 }
 
@@ -93,8 +93,10 @@ func describe(w io.Writer, list []*command) {
 	}
 }
 
+const purpose = "distributed locks with leases, FIFO queues and fencing tokens"
+
 func overview(w io.Writer) {
-	fmt.Fprint(w, "ticketing: distributed locks with leases, FIFO queues and fencing tokens\n\n",
+	fmt.Fprint(w, "ticketing: "+purpose+"\n\n",
 		"Usage: ticketing [COMMAND] [FLAGS] [ARGUMENTS]\n\nWithout a command the server runs.\n\n")
 	t := newTable(w)
 	for _, c := range commands() {
@@ -106,11 +108,32 @@ func overview(w io.Writer) {
 
 // describe writes the help page of the command.
 func (c *command) describe(w io.Writer) {
-	fmt.Fprintf(w, "Usage: %s\n\n", c.usage())
-	fmt.Fprintf(w, "%s.\n", strings.ToUpper(c.summary[:1])+c.summary[1:])
-	if c.details != "" {
-		fmt.Fprintf(w, "\n%s\n", c.details)
+	fmt.Fprintf(w, "Usage: %s\n\n%s\n", c.usage(), c.description())
+	for _, s := range c.sections() {
+		fmt.Fprintf(w, "\n%s:\n", s.title)
+		t := newTable(w)
+		for _, line := range s.lines {
+			term, text := cutTerm(line)
+			fmt.Fprintf(t, "  %s\t%s\n", term, text)
+		}
+		t.Flush()
 	}
+	fmt.Fprintf(w, "\nExample:\n  %s\n", strings.ReplaceAll(c.example, "\n", "\n  "))
+}
+
+// description is the summary as a sentence, and the details.
+func (c *command) description() string {
+	return strings.TrimSpace(strings.ToUpper(c.summary[:1]) + c.summary[1:] + ".\n\n" + c.details)
+}
+
+// section is a list of terms and their explanations, in help and in the manual.
+type section struct {
+	title string
+	lines []string
+}
+
+// sections returns those that the command has.
+func (c *command) sections() []section {
 	var flags []string
 	c.flags.VisitAll(func(f *flag.Flag) {
 		value, usage := flag.UnquoteUsage(f)
@@ -121,26 +144,17 @@ func (c *command) describe(w io.Writer) {
 		}
 		flags = append(flags, strings.TrimSpace("--"+f.Name+" "+value)+"\t"+usage)
 	})
-	section(w, "Flags", flags)
-	section(w, "Environment", c.environ)
-	section(w, "Exit codes", c.exits)
-	fmt.Fprintf(w, "\nExample:\n  %s\n", strings.ReplaceAll(c.example, "\n", "\n  "))
+	all := []section{{"Flags", flags}, {"Environment", c.environ}, {"Exit codes", c.exits}}
+	return slices.DeleteFunc(all, func(s section) bool { return len(s.lines) == 0 })
 }
 
-// section writes lines of "word explanation" under a title, or with a tab in between.
-func section(w io.Writer, title string, lines []string) {
-	if len(lines) == 0 {
-		return
+// cutTerm splits a line of a section at its tab, or else after its first word.
+func cutTerm(line string) (term, text string) {
+	term, text, ok := strings.Cut(line, "\t")
+	if !ok {
+		term, text, _ = strings.Cut(line, " ")
 	}
-	fmt.Fprintf(w, "\n%s:\n", title)
-	t := newTable(w)
-	for _, line := range lines {
-		if !strings.Contains(line, "\t") {
-			line = strings.Replace(line, " ", "\t", 1)
-		}
-		fmt.Fprintf(t, "  %s\n", line)
-	}
-	t.Flush()
+	return term, text
 }
 
 // hiddenCommands are started by other commands, as processes of their own. Help does not list them.

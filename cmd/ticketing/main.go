@@ -35,6 +35,12 @@ type process struct {
 // env returns the variables of the process by name.
 func (p *process) env() auth.Environment { return auth.NewEnvironment(p.environ) }
 
+// print writes text to standard output.
+func (p *process) print(text string) error {
+	_, err := p.stdout.WriteString(text)
+	return err
+}
+
 // run runs the command that args name and returns the exit code.
 func (p *process) run(args []string) int {
 	name, args := commandName(args)

@@ -1,0 +1,23 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestDemoPrintsWhatHowItWorksShows(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/how-it-works.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var scenes []string
+	for _, m := range regexp.MustCompile("(?s)```text\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		scenes = append(scenes, m[1])
+	}
+	if got := run(t, nil, "demo").expect(t, exitOK).stdout; got != strings.Join(scenes, "\n") {
+		t.Errorf("the blocks of docs/how-it-works.md differ from the demo:\n%s", got)
+	}
+}
