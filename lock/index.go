@@ -15,14 +15,11 @@ type index struct {
 
 const (
 	headChunk  = 4096
-	minBuckets = headChunk
-	joinsPer   = 4 // joins per removal at most: buckets then follow the count down as fast as it falls
+	minBuckets = 4 * headChunk // in a small table most chains are then empty, which the processor guesses right
+	joinsPer   = 4             // joins per removal at most: buckets then follow the count down as fast as it falls
 )
 
-func (x *index) init() {
-	x.heads = []*[headChunk]uint32{new([headChunk]uint32)}
-	x.buckets, x.mask = minBuckets, minBuckets-1
-}
+func (x *index) init() { x.reserve(minBuckets) }
 
 // reserve makes buckets for so many ids in an index that is empty, so that none is split as they come.
 func (x *index) reserve(count int) {

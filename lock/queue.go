@@ -102,9 +102,10 @@ func (l *line) find(s Session, owner uint64) uint32 {
 // addWaiter makes a waiter of an acquire. It is in no queue yet; the timer of its wait knows when it is due, but is not set.
 func (m *Manager) addWaiter(now Time, s Session, ss *session, record uint32, r *wire.Request) uint32 {
 	l := &m.line
-	id, grown := l.waiters.take(waiter{
-		owner: r.Owner, readAt: now.Mono, record: record, session: s, lease: r.Lease, sessionNext: ss.waiters,
-	})
+	id, grown := l.waiters.take()
+	w := l.waiters.at(id)
+	*w = waiter{}
+	w.owner, w.readAt, w.record, w.session, w.lease, w.sessionNext = r.Owner, now.Mono, record, s, r.Lease, ss.waiters
 	if grown {
 		addLinks(&l.owners, &l.waits, id)
 	}
@@ -165,7 +166,8 @@ func (m *Manager) enqueue(now Time, w uint32, inFront bool) {
 	p := l.waiters.at(w)
 	r := m.records.at(p.record)
 	if r.queue == 0 {
-		r.queue, _ = l.queues.take(queue{})
+		r.queue, _ = l.queues.take()
+		*l.queues.at(r.queue) = queue{}
 	}
 	q := l.queues.at(r.queue)
 	if inFront {

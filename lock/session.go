@@ -65,7 +65,8 @@ func (m *Manager) mayWait(s Session) bool { return m.sessions.at(uint32(s)).behi
 
 // OpenSession starts a session for a connection.
 func (m *Manager) OpenSession(c Client) Session {
-	id, _ := m.sessions.take(session{client: c, open: true})
+	id, _ := m.sessions.take()
+	*m.sessions.at(id) = session{client: c, open: true}
 	return Session(id)
 }
 

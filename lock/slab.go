@@ -38,12 +38,11 @@ type pool[T any] struct {
 	ids
 }
 
-// take puts v into a free place and returns its id. grown says that the chunk was absent.
-func (p *pool[T]) take(v T) (id uint32, grown bool) {
+// take returns the id of a free place, which the caller fills where it lies. grown says that the chunk was absent.
+func (p *pool[T]) take() (id uint32, grown bool) {
 	if id, grown = p.alloc(); grown {
 		p.add(int(id >> chunkBits))
 	}
-	*p.at(id) = v
 	return id, grown
 }
 

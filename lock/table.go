@@ -86,11 +86,13 @@ func (r *record) keyRef() uint32 { return binary.LittleEndian.Uint32(r.key[:]) }
 
 // add makes a record of a key that has none.
 func (t *table) add(hash uint32, key []byte) uint32 {
-	id, grown := t.records.take(record{keyLen: uint8(len(key))})
+	id, grown := t.records.take()
 	if grown {
 		addLinks(&t.index, &t.leases, id)
 	}
 	r := t.records.at(id)
+	*r = record{}
+	r.keyLen = uint8(len(key))
 	if len(key) <= inlineKey {
 		copy(r.key[:], key)
 	} else {
