@@ -252,3 +252,36 @@ func BenchmarkRestore(b *testing.B) {
 	}
 	b.ReportMetric(float64(longest.Microseconds()), "us/longest-part")
 }
+
+// BenchmarkPrefetch takes and gives back random keys while a million others are held, with Prefetch and without. One iteration is a request.
+func BenchmarkPrefetch(b *testing.B) {
+	q := newQuick(applyNow{}, 1_000_000)
+	for _, key := range q.keys {
+		q.acquire(1, key, 0, 250_000)
+	}
+	q.endBatch()
+	var frames []byte
+	for i := range 1 << 20 {
+		frames = wire.AppendRequest(frames, &wire.Request{Op: wire.OpAcquire, Owner: 1, Lease: 1000, Key: fmt.Appendf(nil, "other-%010d", i)})
+	}
+	const frame = wire.HeaderSize + 16
+	for _, prefetch := range []bool{false, true} {
+		b.Run(fmt.Sprint(prefetch), func(b *testing.B) {
+			for n := 0; n < b.N; n += prefetchFrames {
+				round := n / prefetchFrames
+				batch := frames[round/2*prefetchFrames*frame%len(frames):]
+				if prefetch {
+					q.m.Prefetch(batch)
+				}
+				for i := range prefetchFrames {
+					if key := batch[i*frame:][wire.HeaderSize:frame]; round%2 == 0 {
+						q.acquire(i+1, key, 0, 1000)
+					} else {
+						q.release(i+1, key)
+					}
+				}
+				q.endBatch()
+			}
+		})
+	}
+}
