@@ -3,6 +3,7 @@ package network
 import (
 	"cmp"
 	"fmt"
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -82,7 +83,7 @@ func (p *epollPoller) Wait(millis int) []ports.Ready {
 }
 
 func (p *epollPoller) waitRaw(millis int) int {
-	n, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.epoll), uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), uintptr(millis), 0, 0)
+	n, _, _ := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.epoll), uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), uintptr(millis), 0, 0)
 	return max(int(n), 0)
 }
 
