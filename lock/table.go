@@ -67,10 +67,13 @@ func (t *table) hash(key []byte) uint32 { return uint32(maphash.Bytes(t.seed, ke
 
 // find returns the record of key, or 0.
 func (t *table) find(hash uint32, key []byte) uint32 {
-	for id := t.index.first(hash); id != 0; id = t.index.then(id) {
-		if bytes.Equal(t.keyOf(t.records.at(id)), key) {
+	x := &t.index
+	for id := *x.head(x.bucketOf(hash)); id != 0; {
+		n := x.nodes.at(id)
+		if n.hash == hash && bytes.Equal(t.keyOf(t.records.at(id)), key) {
 			return id
 		}
+		id = n.chain
 	}
 	return 0
 }
