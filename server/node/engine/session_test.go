@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -77,5 +78,38 @@ func TestSessionOfTLSWithoutExporter(t *testing.T) {
 	var r wire.Reply
 	if _, err := wire.DecodeReply(c.took(), &r); err != nil || r.Op != wire.OpError || wire.Failure(r.Code) != wire.UnsupportedVersion || !strings.Contains(string(r.Text), "extended master secret") {
 		t.Errorf("answered %+v, %v", r, err)
+	}
+}
+
+// With a large table the manager looks ahead at the frames. Each still has its one answer, wherever the bytes are cut and whatever follows.
+func TestFramesWithALargeTable(t *testing.T) {
+	h := newHost(t)
+	h.cfg.Limits.Keys = 100_000
+	h.Start(nil)
+	c := h.session()
+	for round := range 300 {
+		var stream []byte
+		for i := range uint64(100) {
+			key := fmt.Sprint(round, "-", i)
+			stream = slices.Concat(stream, acquire(1+i, key, 0), ping(1), acquire(1000+i, key, 0))
+		}
+		c.sends(stream[:1+round*7])
+		c.sends(stream[1+round*7:])
+		var ops []byte
+		for reply := range slices.Chunk(c.took(), wire.HeaderSize) {
+			ops = append(ops, reply[0])
+		}
+		if string(ops) != strings.Repeat("APT", 100) {
+			t.Fatalf("round %d: got %s", round, ops)
+		}
+	}
+	frames := slices.Repeat(acquire(1, "0-0", 0), 100)
+	prepared := 0
+	if n := testing.AllocsPerRun(10, func() { prepared = h.Manager.Prefetch(frames) }); n != 0 || prepared == len(frames) {
+		t.Fatalf("%v allocations for %d of %d bytes: want none, for a part", n, prepared, len(frames))
+	}
+	c.sends(ping(1), make([]byte, wire.HeaderSize))
+	if got := c.took(); got[0] != 'P' || got[wire.HeaderSize] != 'E' {
+		t.Fatalf("a ping and a malformed frame: got %q", got)
 	}
 }
