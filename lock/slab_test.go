@@ -156,7 +156,7 @@ func TestIndex(t *testing.T) {
 			x.init()
 			rnd := rand.New(rand.NewPCG(1, 2))
 			hashes := map[uint32]uint32{}
-			n := 30_000
+			n := 7 * minBuckets
 			if width != 1<<32-1 {
 				n = 1000 // chains are long
 			}
@@ -198,7 +198,7 @@ func TestIndex(t *testing.T) {
 					t.Errorf("%d buckets for %d", x.buckets, target)
 				}
 			}
-			if len(x.heads) > 3 {
+			if len(x.heads) > minBuckets/headChunk+2 {
 				t.Errorf("%d chunks of heads are kept", len(x.heads))
 			}
 		})
