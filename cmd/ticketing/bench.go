@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"time"
@@ -17,6 +18,9 @@ func benchCommand() *command {
 granted or not released is counted as such and makes the exit code 1. Tokens must rise per key, or the run fails.
 Plaintext only.
 
+Without --rate each reply sends the next request (a closed loop): that finds the peak, and hides stalls. With --rate
+acquires leave on schedule, and latency counts from the planned moment to the grant. Each grant is released at once.
+
 Times on one machine depend on whether both ends share a processor: bind them with taskset, and compare figures
 of the same run only.`,
 		environ: []string{
@@ -25,15 +29,19 @@ of the same run only.`,
 		},
 		exits: []string{"0 done, and every reply was as it should be", "1 some were not", "64 usage", "69 no server reachable, or none that leads",
 			"77 authentication", "78 configuration"},
-		example: "ticketing bench --in-flight 512 --duration 2s\nticketing bench --contended --connections 8 --duration 2s",
+		example: "ticketing bench --in-flight 512 --duration 2s\nticketing bench --contended --connections 8 --duration 2s\n" +
+			"ticketing bench --rate 10000 --keys 100000 --held 10000 --duration 2s",
 	}
 	var servers clientFlags
 	var load bench.Load
 	f := &c.flags
 	f.Var(&servers.addrs, "addr", "`HOST:PORT` of the server; of several, the first that serves is measured")
 	f.IntVar(&load.Connections, "connections", 4, "`number` of connections")
-	f.IntVar(&load.InFlight, "in-flight", 64, "`number` of requests in flight on each connection")
-	f.IntVar(&load.Keys, "keys", 0, "`number` of keys; 0: one for each request in flight")
+	f.IntVar(&load.InFlight, "in-flight", 64, "`number` of requests in flight on each connection; with --rate at most so many, and 1024 unless set")
+	f.IntVar(&load.Rate, "rate", 0, "`number` of requests a second, half of them releases; 0: as many as the server answers")
+	f.IntVar(&load.Keys, "keys", 0, "`number` of keys of which each acquire draws one; 0: one for each request in flight")
+	f.BoolVar(&load.Skewed, "skewed", false, "draw a few of --keys often and most seldom (Zipf), not all alike")
+	f.IntVar(&load.Held, "held", 0, "`number` of other keys that are held meanwhile; the server's TICKETING_MAX_KEYS must leave room")
 	f.IntVar(&load.KeySize, "key-size", 16, "`bytes` of a key, 16 to 128")
 	f.DurationVar(&load.Duration, "duration", 5*time.Second, "`duration` that is measured")
 	contended := f.Bool("contended", false, "one request in flight on each connection, all for one key")
@@ -45,6 +53,11 @@ of the same run only.`,
 		}
 		if config.TLS != nil {
 			return usageError("bench speaks plaintext only: unset the TICKETING_TLS_ variables and name a plaintext port")
+		}
+		inFlightSet := false
+		f.Visit(func(set *flag.Flag) { inFlightSet = inFlightSet || set.Name == "in-flight" })
+		if load.Rate > 0 && !inFlightSet {
+			load.InFlight = 1024
 		}
 		if *contended {
 			load.InFlight, load.Keys = 1, 1

@@ -28,7 +28,11 @@ func TestBenchMeasuresAServer(t *testing.T) {
 	if r := measure("--contended", "--connections", "5"); r.Keys != 1 || r.Slowest <= 0 || r.Slowest > 1 || r.InFlight != 1 {
 		t.Errorf("one key: %+v", r)
 	}
-	if out := s.run("bench", "--duration", "100ms").expect(t, exitOK).stdout; !strings.Contains(out, "requests/s") || !strings.Contains(out, "p99.9") {
+	r := measure("--rate", "200", "--duration", "1s", "--keys", "50", "--skewed", "--held", "3000")
+	if r.Planned != 200 || r.Keys != 50 || r.Choice != "skewed" || r.Held != 3000 || r.InFlight != 1024 || r.Late.Max <= 0 {
+		t.Errorf("on schedule: %+v", r)
+	}
+	if out := s.run("bench", "--duration", "100ms").expect(t, exitOK).stdout; !strings.Contains(out, "requests/s") || !strings.Contains(out, "p99.99") {
 		t.Errorf("bench prints %s", out)
 	}
 	var status struct {
@@ -67,9 +71,19 @@ func TestBenchDoesNotCallFailuresSpeed(t *testing.T) {
 	}
 }
 
+// Held keys take room while the load runs. They are given back also after a failure.
+func TestBenchHoldsKeys(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t, "TICKETING_MAX_KEYS=10")
+	s.run("bench", "--held", "11").said(t, "one too many", exitNegative, "--held 11", "too_many_keys")
+	s.run("bench", "--held", "10", "--duration", "1s", "--rate", "200").said(t, "no room left", exitNegative, "what it was to do: too_many_keys")
+	s.run("acquire", "room").expect(t, exitOK)
+}
+
 func TestBenchFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"--in-flight", "0"}, {"--connections", "0"}, {"--key-size", "8"}, {"--keys", "-1"}, {"--duration", "0s"}, {"somewhere:5225"},
+		{"--rate", "-1"}, {"--rate", "1", "--duration", "1s"}, {"--skewed"}, {"--held", "-1"}, {"--held", "1", "--duration", "4m"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()

@@ -6,11 +6,12 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"time"
 
@@ -21,7 +22,10 @@ import (
 type Load struct {
 	Connections int           // 1 to 100,000
 	InFlight    int           // requests in flight on each connection, 1 to 65,536
-	Keys        int           // 0: one for each request in flight
+	Rate        int           // requests a second, on schedule; 0: as fast as the server answers
+	Keys        int           // of which each acquire draws one; 0: one for each request in flight
+	Skewed      bool          // keys are drawn by Zipf's law, not uniformly
+	Held        int           // other keys, which are held meanwhile
 	KeySize     int           // bytes, 16 to 128
 	Duration    time.Duration // that is measured, after a tenth of it that is not
 }
@@ -34,6 +38,8 @@ const (
 // ErrUnreachable says that there is no connection to a server that serves, or that it has ended.
 var ErrUnreachable = errors.New("no server that serves")
 
+var errInterrupted = errors.New("interrupted")
+
 // Check returns everything that is wrong with the load, in the words of its flags.
 func (l *Load) Check() error {
 	var problems []error
@@ -44,7 +50,13 @@ func (l *Load) Check() error {
 	}
 	require(l.Connections >= 1 && l.Connections <= 100_000, "--connections %d: want 1 to 100000", l.Connections)
 	require(l.InFlight >= 1 && l.InFlight <= 65536, "--in-flight %d: want 1 to 65536", l.InFlight)
-	require(l.Keys >= 0, "--keys %d: want 0 or more", l.Keys)
+	const most = 100_000_000
+	require(l.Rate >= 0 && l.Rate <= most, "--rate %d: want 0 to %d", l.Rate, most)
+	require(l.Rate <= 0 || float64(l.Rate)*l.Duration.Seconds() >= 4, "--rate %d plans too little in %v: raise it, or --duration", l.Rate, l.Duration)
+	require(l.Keys >= 0 && l.Keys <= most, "--keys %d: want 0 to %d", l.Keys, most)
+	require(!l.Skewed || l.Keys > 1, "--skewed needs keys to choose from: add --keys 1000")
+	require(l.Held >= 0 && l.Held <= most, "--held %d: want 0 to %d", l.Held, most)
+	require(l.Held == 0 || l.Duration <= heldDuration, "--duration %v: want at most %v with --held, because leases end", l.Duration, heldDuration)
 	require(l.KeySize >= 16 && l.KeySize <= wire.MaxKey, "--key-size %d: want 16 to %d", l.KeySize, wire.MaxKey)
 	require(l.Duration > 0, "--duration %v: want more than 0s", l.Duration)
 	return errors.Join(problems...)
@@ -53,39 +65,60 @@ func (l *Load) Check() error {
 // Run puts the load on the first of the addresses at which a server serves. Its errors are ErrUnreachable, wire.AuthFailed,
 // "interrupted" at the end of ctx, or what a reply breaks. progress gets a line that is written anew five times a second; nil: none.
 func (l *Load) Run(ctx context.Context, addrs []string, token string, progress io.Writer) (*Result, error) {
-	return l.run(ctx, target{addrs: addrs, token: []byte(token)}, phases{progress: progress})
+	var problems []error
+	for _, addr := range addrs {
+		t := target{addr: addr, token: []byte(token)}
+		conn, _, _, err := t.dial()
+		if err == nil {
+			conn.Close()
+			return l.run(ctx, t, phases{progress: progress})
+		}
+		problems = append(problems, err)
+	}
+	return nil, errors.Join(problems...)
 }
 
 // target is what is measured.
 type target struct {
-	addrs []string
+	addr  string
 	token []byte
 	bare  bool // another kind of server: no handshake, and tokens mean nothing
 }
 
-func (l *Load) run(ctx context.Context, t target, p phases) (*Result, error) {
-	keys := l.Keys
-	if keys == 0 {
-		keys = l.Connections * l.InFlight
+func (l *Load) run(ctx context.Context, t target, p phases) (r *Result, err error) {
+	if l.Held > 0 {
+		held := newHolding(t, l.Held, l.KeySize)
+		defer func() { err = cmp.Or(err, held.release()) }()
+		if err := held.acquire(ctx, heldLease); err != nil {
+			return nil, err
+		}
 	}
-	shared := newLoad(runPrefix(), keys, l.KeySize, acquireWait, acquireLease)
+	shared := newLoad(runPrefix(), l.keyCount(), l.KeySize, acquireWait, acquireLease)
+	if l.Keys > 1 {
+		shared.choose = keyChoice(l.Keys, l.Skewed, rand.New(rand.NewPCG(rand.Uint64(), 0)))
+		clear(shared.lastToken) // its page faults come now, and not as latency
+	}
 	shared.unordered = t.bare
 	conns := make([]*loadConn, l.Connections)
 	traffics := make([]traffic, l.Connections)
 	for i := range conns {
-		conns[i] = shared.newConn(l.InFlight, i*l.InFlight)
+		conns[i] = shared.newConn(l.InFlight, i)
 		traffics[i] = conns[i]
 	}
-	r, err := l.drive(ctx, t, &shared.meter, traffics, p)
+	if l.Rate > 0 {
+		shared.schedule = newSchedule(l.Rate, conns)
+	}
+	r, err = l.drive(ctx, t, &shared.meter, traffics, p)
 	if err != nil {
 		return nil, err
 	}
-	r.Keys = keys
-	if l.Keys > 0 && l.Connections > 1 {
+	if l.Keys > 0 && l.Keys < l.Connections {
 		r.Slowest = slowestShare(conns)
 	}
 	return r, nil
 }
+
+func (l *Load) keyCount() int { return cmp.Or(l.Keys, l.Connections*l.InFlight) }
 
 // drive connects the traffics to the target, runs them, and returns what the meter has counted.
 func (l *Load) drive(ctx context.Context, t target, m *meter, traffics []traffic, p phases) (*Result, error) {
@@ -96,55 +129,54 @@ func (l *Load) drive(ctx context.Context, t target, m *meter, traffics []traffic
 			c.Close()
 		}
 	}()
-	var problems []error // of the addresses ahead of the one that serves
-	for len(conns) < len(traffics) {
-		conn, err := t.connect(t.addrs[0], l.InFlight, traffics[len(conns)])
-		switch {
-		case err == nil:
-			conns = append(conns, conn)
-		case len(conns) > 0 || len(t.addrs) == 1:
-			return nil, errors.Join(append(problems, err)...)
-		default:
-			problems = append(problems, err)
-			t.addrs = t.addrs[1:]
+	for _, tr := range traffics {
+		conn, err := t.connect(l.InFlight, tr)
+		if err != nil {
+			return nil, err
 		}
+		conns = append(conns, conn)
 	}
 	pace, err := m.drive(ctx, conns, p)
 	switch {
 	case err != nil:
 		return nil, err
 	case ctx.Err() != nil:
-		return nil, errors.New("interrupted")
+		return nil, errInterrupted
 	case m.inFlight > 0:
 		return nil, fmt.Errorf("the server has not answered %d requests, and was silent for %v", m.inFlight, drainTime)
 	}
-	return l.result(t.addrs[0], pace), nil
+	return l.result(t.addr, pace), nil
 }
 
 // connect opens a connection for a traffic.
-func (t *target) connect(addr string, inFlight int, tr traffic) (*loopConn, error) {
-	const limit = 5 * time.Second
-	conn, err := net.DialTimeout("tcp", addr, limit)
+func (t *target) connect(inFlight int, tr traffic) (*loopConn, error) {
+	conn, allowed, rest, err := t.dial()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+		return nil, err
 	}
-	if !t.bare {
-		conn.SetDeadline(time.Now().Add(limit))
-		allowed, rest, err := ShakeHands(conn, t.token)
-		if err == nil && allowed < inFlight {
-			err = fmt.Errorf("%d requests in flight: the server allows %d on a connection", inFlight, allowed)
-		}
-		if err == nil {
-			err = tr.receive(rest, 0)
-		}
-		if err != nil {
-			conn.Close()
-			return nil, fmt.Errorf("%s: %w", addr, err)
-		}
-		conn.SetDeadline(time.Time{})
+	if !t.bare && allowed < inFlight {
+		err = fmt.Errorf("--in-flight %d: the server allows %d on a connection", inFlight, allowed)
+	}
+	if err = cmp.Or(err, tr.receive(rest, 0)); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("%s: %w", t.addr, err)
 	}
 	return newLoopConn(conn, tr)
 }
 
-// runPrefix begins every key of a run, so that two runs do not wait for each other's locks.
-func runPrefix() string { return rand.Text()[:4] }
+// dial opens a connection, and returns it with the results of ShakeHands.
+func (t *target) dial() (conn net.Conn, inFlight int, rest []byte, err error) {
+	const limit = 5 * time.Second
+	if conn, err = net.DialTimeout("tcp", t.addr, limit); err != nil {
+		return nil, 0, nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	if !t.bare {
+		conn.SetDeadline(time.Now().Add(limit))
+		if inFlight, rest, err = ShakeHands(conn, t.token); err != nil {
+			conn.Close()
+			return nil, 0, nil, fmt.Errorf("%s: %w", t.addr, err)
+		}
+		conn.SetDeadline(time.Time{})
+	}
+	return conn, inFlight, rest, nil
+}

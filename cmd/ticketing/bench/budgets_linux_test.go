@@ -27,7 +27,7 @@ func TestBudgets(t *testing.T) {
 		measure func(*lab)
 	}{
 		{"deep", (*lab).deep}, {"pipelined", (*lab).pipelined}, {"many", (*lab).many}, {"latency", (*lab).latency},
-		{"contended", (*lab).contended}, {"idle", (*lab).idle}, {"held", (*lab).held}, {"binary", (*lab).size},
+		{"contended", (*lab).contended}, {"idle", (*lab).idle}, {"held", (*lab).held}, {"million", (*lab).million}, {"binary", (*lab).size},
 		{"cluster-deep", (*lab).clusterDeep}, {"cluster-latency", (*lab).clusterLatency}, {"cluster-workers", (*lab).clusterWorkers},
 		{"killed", (*lab).killed}, {"stopped", (*lab).stopped}, {"transferred", (*lab).transferred},
 	} {
@@ -41,7 +41,11 @@ func TestBudgets(t *testing.T) {
 // alone measures a load against a fresh server.
 func (l *lab) alone(p places, load Load) sample {
 	l.t.Helper()
-	server := l.startServer(p.servers)
+	var room []string
+	if load.Held > 0 {
+		room = []string{fmt.Sprintf("TICKETING_MAX_KEYS=%d", load.Held+load.Connections*load.InFlight)}
+	}
+	server := l.startServer(p.servers, room...)
 	defer server.kill()
 	return l.measure(p.load, load, false, server)
 }

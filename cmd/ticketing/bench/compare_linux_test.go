@@ -34,6 +34,7 @@ func TestCompare(t *testing.T) {
 		memory  bool // the peak RSS is compared, not the requests/s
 	}{
 		{name: "4x512", load: many, places: apart()},
+		{name: "million", load: head.amongMillion(), places: apart()},
 		{name: "4x64", load: head.load(4, 64), places: apart()},
 		{name: "50x1", load: head.load(50, 1), places: apart()},
 		{name: "1x1-one-processor", load: one, places: together()},

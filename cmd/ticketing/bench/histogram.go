@@ -21,9 +21,12 @@ type histogram struct {
 }
 
 // record counts one duration of ns nanoseconds.
-func (h *histogram) record(ns int64) {
-	h.counts[bucketOf(ns)]++
-	h.total++
+func (h *histogram) record(ns int64) { h.add(ns, 1) }
+
+// add counts it n times.
+func (h *histogram) add(ns int64, n uint64) {
+	h.counts[bucketOf(ns)] += n
+	h.total += n
 	h.longest = max(h.longest, ns)
 }
 

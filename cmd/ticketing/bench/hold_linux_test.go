@@ -20,9 +20,9 @@ func (l *lab) held() {
 	quiet := l.probe(c, time.Now().Add(lease/10))
 	empty, _ := residentBytes(server.pid())
 
-	acquires := sweep(wire.Request{Op: wire.OpAcquire, Lease: uint32(lease.Milliseconds())}, n, nil)
+	keys := newHolding(target{addr: server.addr}, n, 16)
 	begin := time.Now()
-	l.exchange(c, acquires, n, wire.OpGranted)
+	l.must(keys.acquire(l.t.Context(), lease))
 	end := time.Now()
 	l.probe(c, end.Add(lease/10)) // until the server has given back what it no longer needs
 	held, _ := residentBytes(server.pid())
@@ -31,8 +31,8 @@ func (l *lab) held() {
 	}
 	l.probe(c, begin.Add(lease-100*time.Millisecond))
 	expiring := l.probe(c, end.Add(lease+time.Second))
-	tokens := l.exchange(c, acquires, n, wire.OpGranted) // every key is free again
-	l.exchange(c, sweep(wire.Request{Op: wire.OpRelease}, n, tokens), n, wire.OpReleased)
+	l.must(keys.acquire(l.t.Context(), heldLease)) // every key is free again
+	l.must(keys.release())
 
 	others := readUsage(server).others(before)
 	_, peak := residentBytes(server.pid())
@@ -42,34 +42,21 @@ func (l *lab) held() {
 		millis(expiring), millis(quiet))
 }
 
-// sweep encodes a request for each of n keys, with the tokens for a release.
-func sweep(r wire.Request, n int, tokens []uint64) (frames []byte) {
-	for i := range n {
-		r.Owner, r.Key = uint64(i)+1, fmt.Appendf(r.Key[:0], "held%012d", i)
-		if tokens != nil {
-			r.Token = tokens[i]
-		}
-		frames = wire.AppendRequest(frames, &r)
+// amongMillion asks for random keys of a million, while another million are held.
+func (l *lab) amongMillion() Load {
+	load := l.load(4, 512)
+	load.Keys, load.Held = 1_000_000, 1_000_000
+	if l.brief {
+		load.Held = 10_000
 	}
-	return frames
+	return load
 }
 
-// exchange writes the frames while it reads the replies, and returns the tokens in these.
-func (l *lab) exchange(c *plainConn, frames []byte, n int, want wire.Op) (tokens []uint64) {
-	l.t.Helper()
-	c.SetDeadline(time.Now().Add(time.Minute))
-	written := make(chan error, 1)
-	go func() {
-		_, err := c.Write(frames)
-		written <- err
-	}()
-	for i := range n {
-		r, err := c.receive(want, uint64(i)+1)
-		l.must(err)
-		tokens = append(tokens, r.Token)
-	}
-	l.must(<-written)
-	return tokens
+// million measures what it costs that the table does not fit into the processor's caches.
+func (l *lab) million() {
+	hot, s := l.alone(apart(), l.load(4, 512)), l.alone(apart(), l.amongMillion())
+	l.report("a million keys held, random others asked for", "over 5,000,000 requests/s", s.Rate > 5_000_000, s.others, "%s, %.2f of the hot set", rateAndCost(s), s.Rate/hot.Rate)
+	l.report("the hot set, right before", "-", true, hot.others, "%s", rateAndCost(hot))
 }
 
 // probe acquires and releases a key of its own every millisecond until then, and returns how long the server has kept it waiting

@@ -53,7 +53,7 @@ type sample struct {
 func (l *lab) measure(cpus []int, load Load, bare bool, servers ...*child) sample {
 	l.t.Helper()
 	return l.sample(cpus, servers, func(p phases) (*Result, error) {
-		return load.run(l.t.Context(), target{addrs: []string{servers[0].addr}, bare: bare}, p)
+		return load.run(l.t.Context(), target{addr: servers[0].addr, bare: bare}, p)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 type slot struct {
 	owner     uint64 // its place among the slots + 1 in the low slotBits; the rest is random
 	token     uint64 // of the grant that is being released
-	sentAt    int64  // ns
+	sentAt    int64  // ns; with a schedule, when the acquire was planned
 	key       uint32
 	releasing bool
 }
@@ -40,6 +40,9 @@ type meter struct {
 	latency  histogram
 	inFlight int  // requests that are not answered
 	stopping bool // no new acquires
+
+	schedule *schedule // nil: a closed loop, in which each reply sends the next request
+	late     histogram // from the planned moment of an acquire until it was sent
 }
 
 // load is what the connections of one loop share. One goroutine uses it.
@@ -49,7 +52,8 @@ type load struct {
 	releaseHi uint64
 	leaseWord uint64 // last 8 bytes of an acquire's header
 	keySize   int
-	keys      []byte          // all keys, one behind the other
+	names     keyNames
+	choose    func() uint32   // the key of the next acquire; nil: each slot keeps its own
 	lastToken []uint64        // per key; a grant that does not exceed it breaks the lock
 	unordered bool            // the tokens mean nothing: an echo server sends them back
 	owners    *randv2.ChaCha8 // nobody can guess the next, and so release a lock that is not theirs
@@ -59,49 +63,50 @@ type load struct {
 func newLoad(prefix string, keyCount, keySize int, wait, lease time.Duration) *load {
 	var seed [32]byte
 	rand.Read(seed[:])
-	l := &load{
+	return &load{
 		meter:     meter{count: newTally()},
 		acquireHi: uint64(wire.OpAcquire)<<56 | uint64(keySize)<<48 | uint64(wait.Milliseconds()),
 		releaseHi: uint64(wire.OpRelease)<<56 | uint64(keySize)<<48,
 		leaseWord: uint64(lease.Milliseconds()) << 32,
 		keySize:   keySize,
-		keys:      make([]byte, 0, keyCount*keySize),
+		names:     newKeyNames(prefix, keySize),
 		lastToken: make([]uint64, keyCount),
 		owners:    randv2.NewChaCha8(seed),
 	}
-	for i := range keyCount {
-		l.keys = fmt.Appendf(l.keys, "%s%0*d", prefix, keySize-len(prefix), i)
-	}
-	return l
 }
 
 // loadConn is one connection's requests: no I/O, bytes in and bytes out.
 type loadConn struct {
 	load   *load
+	index  int // among the connections of the loop
 	slots  []slot
 	out    []byte // to be written
 	rest   []byte // the beginning of a reply whose end has not arrived
 	grants uint64
 }
 
-// newConn gives a connection inFlight slots whose keys are first, first+1 and so on, modulo the number of keys.
-func (l *load) newConn(inFlight, first int) *loadConn {
+// newConn gives connection index inFlight slots. Each has the next key, modulo the number of keys.
+func (l *load) newConn(inFlight, index int) *loadConn {
 	c := &loadConn{
 		load:  l,
+		index: index,
 		slots: make([]slot, inFlight),
 		out:   make([]byte, 0, inFlight*(wire.HeaderSize+l.keySize)),
 		rest:  make([]byte, 0, wire.HeaderSize+math.MaxUint8),
 	}
 	for i := range c.slots {
-		c.slots[i] = slot{owner: uint64(i + 1), key: uint32((first + i) % len(l.lastToken))}
+		c.slots[i] = slot{owner: uint64(i + 1), key: uint32((index*inFlight + i) % len(l.lastToken))}
 	}
 	return c
 }
 
 func (c *loadConn) output() *[]byte { return &c.out }
 
-// start sends the first request of every slot.
+// start sends the first request of every slot, unless a schedule does that.
 func (c *loadConn) start(now int64) {
+	if c.load.schedule != nil {
+		return
+	}
 	for i := range c.slots {
 		c.load.inFlight++
 		c.next(&c.slots[i], now)
@@ -110,9 +115,21 @@ func (c *loadConn) start(now int64) {
 
 // next sends the next acquire of a slot, or leaves it idle.
 func (c *loadConn) next(s *slot, now int64) {
-	if c.load.stopping {
-		c.load.inFlight--
-		return
+	switch l := c.load; {
+	case l.stopping:
+		l.inFlight--
+	case l.schedule != nil:
+		l.inFlight--
+		s.owner &= 1<<slotBits - 1 // a second reply is then to nothing in flight
+		l.schedule.rest(c, s)
+	default:
+		c.acquire(s, now)
+	}
+}
+
+func (c *loadConn) acquire(s *slot, now int64) {
+	if c.load.choose != nil {
+		s.key = c.load.choose()
 	}
 	s.owner = c.load.owners.Uint64()<<slotBits | s.owner&(1<<slotBits-1)
 	s.releasing = false
@@ -130,7 +147,7 @@ func (c *loadConn) send(s *slot, head, tail uint64, now int64) {
 	binary.BigEndian.PutUint64(frame[0:8], head)
 	binary.BigEndian.PutUint64(frame[8:16], s.owner)
 	binary.BigEndian.PutUint64(frame[16:24], tail)
-	copy(frame[wire.HeaderSize:], c.load.keys[int(s.key)*size:][:size])
+	c.load.names.put(frame[wire.HeaderSize:], s.key)
 	s.sentAt = now
 }
 
@@ -158,7 +175,9 @@ func (c *loadConn) consume(in []byte, now int64) (used int, err error) {
 			s.releasing = true
 			c.send(s, c.load.releaseHi, token, now)
 		case s != nil && op == wire.OpReleased && s.releasing && token == s.token:
-			c.load.latency.record(now - s.sentAt)
+			if c.load.schedule == nil { // a release has no planned moment: it would halve the share of a stall
+				c.load.latency.record(now - s.sentAt)
+			}
 			c.load.count.released++
 			c.next(s, now)
 		default:
@@ -187,7 +206,6 @@ func (c *loadConn) refused(s *slot, frame []byte, now int64) error {
 	if _, err := wire.DecodeReply(frame, &r); err != nil {
 		return fmt.Errorf("a reply is not of this protocol: % x", frame)
 	}
-	var why string
 	switch {
 	case s == nil && r.Op == wire.OpMoved:
 		return nil
@@ -195,15 +213,9 @@ func (c *loadConn) refused(s *slot, frame []byte, now int64) error {
 		return fmt.Errorf("the server ends the connection: %w (%q)", wire.Failure(r.Code), r.Text)
 	case s == nil:
 		return fmt.Errorf("reply %v to owner %#x, which is not in flight", r.Op, r.Owner)
-	case r.Op == wire.OpTimeout && !s.releasing:
-		why = "timed_out"
-	case r.Op == wire.OpNotHeld && s.releasing:
-		why = "not_held"
-	case r.Op == wire.OpBusy:
-		why = wire.Busy(r.Code).String()
-	case r.Op == wire.OpError:
-		why = wire.Failure(r.Code).String()
-	default:
+	}
+	why := refusalOf(&r, s.releasing)
+	if why == "" {
 		return fmt.Errorf("reply %v with token %d does not answer the request (releasing: %v, token %d)", r.Op, r.Token, s.releasing, s.token)
 	}
 	c.load.count.refused[why]++
@@ -213,6 +225,21 @@ func (c *loadConn) refused(s *slot, frame []byte, now int64) error {
 	}
 	c.next(s, now)
 	return nil
+}
+
+// refusalOf names the refusal of an acquire or a release; "" if the reply is none.
+func refusalOf(r *wire.Reply, releasing bool) string {
+	switch {
+	case r.Op == wire.OpTimeout && !releasing:
+		return "timed_out"
+	case r.Op == wire.OpNotHeld && releasing:
+		return "not_held"
+	case r.Op == wire.OpBusy:
+		return wire.Busy(r.Code).String()
+	case r.Op == wire.OpError:
+		return wire.Failure(r.Code).String()
+	}
+	return ""
 }
 
 // receive consumes the rest of the last read and what was read now. in may be reused afterwards.

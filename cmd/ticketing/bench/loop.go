@@ -52,8 +52,9 @@ type pacer struct {
 	last     int64         // when advance was called last
 	silent   time.Duration // for how long the loop has waited without a reply
 
-	count tally         // what was counted between the two; latencies go on, for those of the requests in flight
-	stood time.Duration // the longest time for which the load itself did not run; 0 below standstill
+	count  tally         // what was counted between the two; latencies go on, for those of the requests in flight
+	unsent int64         // acquires that were due at the end
+	stood  time.Duration // the longest time for which the load itself did not run; 0 below standstill
 }
 
 // advance is called after each batch, and at least once in each lookInterval: heard says whether something was read since. It returns
@@ -77,6 +78,9 @@ func (p *pacer) advance(ctx context.Context, now int64, heard bool) bool {
 		p.ended, p.silent = now, 0
 		p.count, m.count = m.count, newTally()
 		m.stopping = true
+		if m.schedule != nil {
+			p.unsent = m.schedule.end(m, now)
+		}
 		p.atEdge()
 		if p.line > 0 {
 			fmt.Fprint(p.progress, "\r\x1b[K")
@@ -84,7 +88,7 @@ func (p *pacer) advance(ctx context.Context, now int64, heard bool) bool {
 		return m.inFlight > 0
 	case p.begun == 0 && now >= int64(p.warmup):
 		p.begun, p.requests, p.stood = now, 0, 0
-		m.count, m.latency = newTally(), histogram{}
+		m.count, m.latency, m.late = newTally(), histogram{}, histogram{}
 		p.atEdge()
 	}
 	if p.progress != nil && now >= p.line+progressInterval {
@@ -162,11 +166,23 @@ func (m *meter) drive(ctx context.Context, conns []*loopConn, p phases) (*pacer,
 		return conns[i].flush(poll, i)
 	}
 	for {
-		served, err := poll.wait(serve)
+		pause, planning := lookInterval, m.schedule != nil && !m.stopping
+		if planning {
+			pause = m.schedule.pause(int64(time.Since(origin)))
+		}
+		served, err := poll.wait(pause, serve)
 		if err != nil {
 			return nil, err
 		}
-		if !pace.advance(ctx, int64(time.Since(origin)), served > 0) {
+		now := int64(time.Since(origin))
+		if planning {
+			for _, i := range m.schedule.send(m, now) {
+				if err := conns[i].flush(poll, i); err != nil {
+					return nil, err
+				}
+			}
+		}
+		if !pace.advance(ctx, now, served > 0) {
 			return pace, nil
 		}
 	}

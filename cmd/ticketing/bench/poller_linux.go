@@ -20,6 +20,7 @@ func newPoller(conns []*loopConn) (poller, error) {
 	if err != nil {
 		return poller{}, os.NewSyscallError("epoll_create1", err)
 	}
+	unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0) // or this thread wakes 50 us late
 	p := poller{fd, make([]unix.EpollEvent, 256)}
 	for i, c := range conns {
 		if err := unix.EpollCtl(fd, unix.EPOLL_CTL_ADD, c.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)}); err != nil {
@@ -30,7 +31,10 @@ func newPoller(conns []*loopConn) (poller, error) {
 	return p, nil
 }
 
-func (p poller) close() { unix.Close(p.fd) }
+func (p poller) close() {
+	unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the default again
+	unix.Close(p.fd)
+}
 
 // watch waits for what c needs from now on.
 func (p poller) watch(c *loopConn, index int) error {
@@ -42,8 +46,13 @@ func (p poller) watch(c *loopConn, index int) error {
 }
 
 // wait calls serve for each connection that is ready, and returns how many were.
-func (p poller) wait(serve func(index int, readable bool) error) (served int, err error) {
-	n, err := epollWait(p.fd, p.events, int(lookInterval/time.Millisecond))
+func (p poller) wait(limit time.Duration, serve func(index int, readable bool) error) (served int, err error) {
+	if 0 < limit && limit < time.Millisecond {
+		// epoll counts in ms, and epoll_pwait2 needs Linux 5.11. What is wrong with p.fd, epollWait says.
+		fd, timeout := unix.PollFd{Fd: int32(p.fd), Events: unix.POLLIN}, unix.NsecToTimespec(int64(limit))
+		unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&fd)), 1, uintptr(unsafe.Pointer(&timeout)), 0, 0, 0)
+	}
+	n, err := epollWait(p.fd, p.events, int(limit/time.Millisecond))
 	if err != nil && err != unix.EINTR {
 		return 0, os.NewSyscallError("epoll_wait", err)
 	}

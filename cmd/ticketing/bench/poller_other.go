@@ -31,9 +31,9 @@ func (p poller) watch(c *loopConn, index int) error {
 	return nil
 }
 
-// wait calls serve for each connection that is ready, and returns how many were.
-func (p poller) wait(serve func(index int, readable bool) error) (served int, err error) {
-	n, err := unix.Poll(p, int(lookInterval/time.Millisecond))
+// wait calls serve for each connection that is ready, and returns how many were. Below a millisecond it does not wait, and the loop spins.
+func (p poller) wait(limit time.Duration, serve func(index int, readable bool) error) (served int, err error) {
+	n, err := unix.Poll(p, int(limit/time.Millisecond))
 	if err != nil && err != unix.EINTR {
 		return 0, os.NewSyscallError("poll", err)
 	}

@@ -43,7 +43,7 @@ func (l *lab) measureRedis(redis *child, compare bool, load Load) sample {
 		traffics[i] = newRedisConn(m, script, prefix, i*load.InFlight, load)
 	}
 	return l.sample(apart().load, []*child{redis}, func(p phases) (*Result, error) {
-		return load.drive(l.t.Context(), target{addrs: []string{redis.addr}, bare: true}, m, traffics, p)
+		return load.drive(l.t.Context(), target{addr: redis.addr, bare: true}, m, traffics, p)
 	})
 }
 
