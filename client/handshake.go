@@ -125,7 +125,7 @@ func tlsError(err error) error {
 }
 
 // readFrame reads until decode finds a whole frame, and consumes it. ended says what it means if the connection ends before.
-func readFrame(in *bufio.Reader, ended string, decode func([]byte) (n int, err error)) error {
+func readFrame(in *bufio.Reader, ended error, decode func([]byte) (n int, err error)) error {
 	for {
 		there, _ := in.Peek(in.Buffered())
 		n, err := decode(there)
@@ -137,18 +137,22 @@ func readFrame(in *bufio.Reader, ended string, decode func([]byte) (n int, err e
 		case err == nil:
 		case tlsconf.IsAlert(err):
 			return tlsError(err)
+		case errors.Is(err, net.ErrClosed): // by this side, which gave up
+			return ended
 		default:
-			return fmt.Errorf("%s: %w", ended, err)
+			return fmt.Errorf("%w: %w", ended, err)
 		}
 	}
 }
 
+// errPerhapsTLS is the advice where a server says nothing in plaintext.
+var errPerhapsTLS = errors.New("is it the client port? if the server speaks TLS, set TLS: TICKETING_TLS_CA, --tls-ca or Config.TLS")
+
 func readGreeting(in *bufio.Reader, overTLS bool) (nonce [auth.EncodedNonceSize]byte, err error) {
-	hint := "if the server speaks TLS, set TLS"
+	ended := fmt.Errorf("no greeting (%w)", errPerhapsTLS)
 	if overTLS {
-		hint = "the server may want a client certificate"
+		ended = errors.New("no greeting (is it the client port? the server may want a client certificate)")
 	}
-	ended := fmt.Sprintf("no greeting (%s; if it is not the client port of a Ticketing server, correct the address)", hint)
 	err = readFrame(in, ended, func(b []byte) (int, error) {
 		text, n, err := wire.ParseGreeting(b)
 		if err == wire.Malformed {
@@ -165,7 +169,7 @@ func readGreeting(in *bufio.Reader, overTLS bool) (nonce [auth.EncodedNonceSize]
 
 // readWelcome returns the welcome, which aliases the buffer of in.
 func readWelcome(in *bufio.Reader) (w wire.Welcome, err error) {
-	err = readFrame(in, "the server ended the handshake", func(b []byte) (int, error) {
+	err = readFrame(in, errors.New("the server ended the handshake"), func(b []byte) (int, error) {
 		if len(b) == 0 || b[0] != byte(wire.OpError) {
 			return wire.DecodeWelcome(b, &w)
 		}

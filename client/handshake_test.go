@@ -190,6 +190,13 @@ func TestHandshakeTimeLimit(t *testing.T) {
 	}
 }
 
+func TestAdviceOnTLSIsGivenOnceForAnAddress(t *testing.T) {
+	b := &Broker{set: new(settings), peers: []*peer{{addr: "a:1", err: errPerhapsTLS}, {addr: "a:1"}, {addr: "b:1"}}}
+	if text := b.obstacles().Error(); strings.Count(text, "--tls-ca") != 2 || !strings.Contains(text, "b:1") {
+		t.Error(text)
+	}
+}
+
 // The welcome of a node that does not serve names the leader.
 func TestWelcomeOfFollower(t *testing.T) {
 	inWorld(t, func(w *world) {
@@ -262,7 +269,7 @@ func grantAll(conn net.Conn, binding []byte) {
 	var reply [wire.HeaderSize]byte
 	var q wire.Request
 	decode := func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) }
-	for token := uint64(1); readFrame(in, "no request", decode) == nil; {
+	for token := uint64(1); readFrame(in, errors.New("no request"), decode) == nil; {
 		wire.PutReplyHeader(&reply, wire.Op(q.Op), 0, 0, q.Owner, q.Token) // A, R and P are answered by A, R and P
 		if q.Op == wire.OpAcquire {
 			wire.PutReplyHeader(&reply, wire.OpGranted, 0, 0, q.Owner, token)

@@ -48,7 +48,7 @@ func welcome(conn net.Conn, in *bufio.Reader, h *host, binding []byte) error {
 }
 
 func readHello(in *bufio.Reader) (hello wire.Hello, err error) {
-	err = readFrame(in, "no hello", func(b []byte) (int, error) { return wire.DecodeHello(b, &hello) })
+	err = readFrame(in, errors.New("no hello"), func(b []byte) (int, error) { return wire.DecodeHello(b, &hello) })
 	hello.Name = bytes.Clone(hello.Name)
 	return hello, err
 }
@@ -56,7 +56,7 @@ func readHello(in *bufio.Reader) (hello wire.Hello, err error) {
 // next returns the next request.
 func (r *remote) next() (wire.Request, error) {
 	var q wire.Request
-	err := readFrame(r.in, "no request", func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) })
+	err := readFrame(r.in, errors.New("no request"), func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) })
 	q.Key = bytes.Clone(q.Key)
 	return q, err
 }

@@ -142,6 +142,7 @@ func (b *Broker) askAgain() {
 // obstacles says, for each address, why no serving node is reached there. b.mu is held.
 func (b *Broker) obstacles() error {
 	var list obstacles
+	var silent []string // an address may have two connections, and gets the advice once
 	if b.twoDomains() {
 		list = append(list, errTwoDomains)
 	}
@@ -154,12 +155,16 @@ func (b *Broker) obstacles() error {
 			err = fmt.Errorf("%s: connected, and does not serve", p.addr)
 		case p.err != nil:
 			err = p.err
+		case b.set.TLS == nil:
+			err = fmt.Errorf("connect to %s: no answer yet (%w)", p.addr, errPerhapsTLS)
 		default:
-			hint := "is it the client port?"
-			if b.set.TLS == nil {
-				hint = "is it the client port? if the server speaks TLS, set TLS"
+			err = fmt.Errorf("connect to %s: no answer yet (is it the client port?)", p.addr)
+		}
+		if errors.Is(err, errPerhapsTLS) {
+			if slices.Contains(silent, p.addr) {
+				continue
 			}
-			err = fmt.Errorf("connect to %s: no answer yet (%s)", p.addr, hint)
+			silent = append(silent, p.addr)
 		}
 		if !slices.ContainsFunc(list, func(e error) bool { return e.Error() == err.Error() }) {
 			list = append(list, err)

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -71,6 +72,9 @@ func (f *adminFlags) endpoints(p *process) (list []*adminEndpoint, err error) {
 		text := s
 		if !strings.Contains(s, "://") {
 			text = "http://" + s
+			if tls.RootCAs != nil || tls.InsecureSkipVerify {
+				text = "https://" + s
+			}
 		}
 		u, err := url.Parse(text)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -165,10 +169,7 @@ func (e *adminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 	}
 	response, err := e.http.Do(request)
 	if err != nil {
-		if code := exitCode(err); code == exitAuth {
-			return nil, withExit(code, err)
-		}
-		return nil, withExit(exitUnreachable, inTime(err, e.url, limit))
+		return nil, e.explain(err, limit)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAdminAnswer))
@@ -177,10 +178,29 @@ func (e *adminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 		return nil, withExit(exitUnreachable, fmt.Errorf("reading the answer of %s: %w", e.url, inTime(err, e.url, limit)))
 	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
 		return nil, withExit(exitAuth, fmt.Errorf("%s refuses: %s; set TICKETING_ADMIN_TOKEN to the server's admin token, or TICKETING_ADMIN_TOKEN_FILE to its file", e.url, response.Status))
+	case response.StatusCode == http.StatusBadRequest && strings.Contains(string(body), "HTTPS server"): // net/http gives no other sign
+		return nil, advise("%s speaks TLS: use --admin https://%[1]s --tls-ca FILE", e.where)
 	case response.StatusCode != http.StatusOK:
 		return nil, withExit(exitUnreachable, fmt.Errorf("%s answers %s: %.200q", e.url, response.Status, body))
 	}
 	return body, nil
+}
+
+// explain says what to do about a request that got no answer in HTTP.
+func (e *adminEndpoint) explain(err error, limit time.Duration) error {
+	var op *net.OpError
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return withExit(exitAuth, fmt.Errorf("%w: name the server's CA with --tls-ca FILE", err))
+	case exitCode(err) == exitAuth:
+		return err
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return advise("%s speaks no TLS: use --admin http://%[1]s", e.where)
+	case isAny(err, context.DeadlineExceeded, context.Canceled), errors.As(err, &op) && op.Op == "dial":
+		return withExit(exitUnreachable, inTime(err, e.url, limit))
+	}
+	return advise("%s does not answer in HTTP. Is it the lock port? --admin takes the admin port (TICKETING_ADMIN_LISTEN), 5425 by default: %w",
+		e.where, errors.Unwrap(err))
 }
 
 // inTime returns err, or for one about a deadline the time that there was.

@@ -48,10 +48,6 @@ func asksCluster(c *command, ask func(context.Context, *process, *control.Client
 
 // clusterClient joins the flag --peer and the environment.
 func clusterClient(p *process, peers listFlag) (*control.Client, error) {
-	secrets, err := p.clusterSecrets()
-	if err != nil {
-		return nil, err
-	}
 	env := p.env()
 	if err := checkPeers(peers); err != nil {
 		return nil, usageError("--peer %v", err)
@@ -62,7 +58,11 @@ func clusterClient(p *process, peers listFlag) (*control.Client, error) {
 		}
 	}
 	if len(peers) == 0 {
-		return nil, withExit(exitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS"))
+		return nil, withExit(exitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS, with TICKETING_CLUSTER_SECRET. For a single server, run `ticketing status`"))
+	}
+	secrets, err := p.clusterSecrets()
+	if err != nil {
+		return nil, err
 	}
 	certificate, err := config.PeerCertificate(tlsconf.ServerFiles{
 		Cert: env["TICKETING_PEER_TLS_CERT"], Key: env["TICKETING_PEER_TLS_KEY"], ClientCA: env["TICKETING_PEER_TLS_CA"],

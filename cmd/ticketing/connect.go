@@ -124,8 +124,11 @@ func (f *lockFlags) check(key string) error {
 		return usageError("KEY %q: %s", key, wire.InvalidKey.Error())
 	case f.wait < 0 || f.wait > wire.MaxWaitMillis*time.Millisecond:
 		return usageError("--wait %v: 0s to 1h is allowed", f.wait)
-	case f.lease < wire.MinLeaseMillis*time.Millisecond || f.lease > wire.MaxLeaseMillis*time.Millisecond:
+	case f.lease < wire.MinLeaseMillis*time.Millisecond:
 		return usageError("--lease %v: 1s to 250s is allowed", f.lease)
+	case f.lease > wire.MaxLeaseMillis*time.Millisecond:
+		return usageError("--lease %v: 1s to 250s is allowed. Cut longer work into steps and lock each (docs/client.md, Recipes). "+
+			"To start a long job on one machine only, use `ticketing once`", f.lease)
 	}
 	return nil
 }

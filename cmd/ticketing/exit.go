@@ -84,6 +84,13 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
+// advice is an error that says itself how to reach the server.
+type advice struct{ error }
+
+func advise(format string, args ...any) error {
+	return withExit(exitUnreachable, advice{fmt.Errorf(format, args...)})
+}
+
 // joinUnreachable makes one error of those of all addresses. If all were out of reach it adds what to check; otherwise the first
 // other error gives the exit code.
 func joinUnreachable(problems []error, look string) error {
@@ -92,5 +99,9 @@ func joinUnreachable(problems []error, look string) error {
 			return withExit(c, errors.Join(problems...))
 		}
 	}
-	return withExit(exitUnreachable, fmt.Errorf("%w\n%s", errors.Join(problems...), look))
+	all := errors.Join(problems...)
+	if errors.As(all, new(advice)) {
+		return all
+	}
+	return withExit(exitUnreachable, fmt.Errorf("%w\n%s", all, look))
 }

@@ -54,7 +54,14 @@ func findCommands(name string) []*command {
 }
 
 func unknownCommand(name string) error {
-	return usageError("unknown command %q%s: ticketing help lists them", name, hint(name, commandNames(), ""))
+	meant := name
+	switch name { // what other tools call it
+	case "unlock":
+		meant = "release"
+	case "list", "ls", "locks":
+		meant = "keys"
+	}
+	return usageError("unknown command %q%s: ticketing help lists them", name, hint(meant, append(commandNames(), "cluster"), ""))
 }
 
 func helpCommand() *command {

@@ -76,7 +76,7 @@ func commandName(args []string) (string, []string) {
 	switch first := args[0]; {
 	case first == "-h" || first == "-help" || first == "--help":
 		return "help", args[1:]
-	case first == "-version" || first == "--version":
+	case first == "-v" || first == "-V" || first == "-version" || first == "--version":
 		return "version", args[1:]
 	case strings.HasPrefix(first, "-"):
 		return "server", args

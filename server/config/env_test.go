@@ -145,6 +145,8 @@ func TestBadValues(t *testing.T) {
 		"TICKETING_TOKEN=a,,b":                       "TICKETING_TOKEN: secret 2 of 3 is empty",
 		"TICKETING_TOKEN=a,":                         "TICKETING_TOKEN: secret 2 of 2 is empty",
 		"TICKETING_TOKN=x":                           `"TICKETING_TOKN": unknown variable; the nearest that is known is TICKETING_TOKEN`,
+		"TICKETING_LEASE=5s":                         "unknown variable; unset it",
+		"TICKETING_MAX_CONNS=5":                      "the nearest that is known is TICKETING_MAX_",
 		"TICKETING_LISTEN_FILE=x":                    "unknown variable; TICKETING_LISTEN is no secret",
 		"TICKETING_=x":                               "unknown variable",
 		"TICKETING_STATEDIR=x":                       "is TICKETING_STATE_DIR",

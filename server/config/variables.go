@@ -133,24 +133,29 @@ func hint(unknown string, known []string) string {
 		return name + " is no secret, and only secrets are read from files"
 	}
 	best := slices.MinFunc(known, func(a, b string) int { return Distance(unknown, a) - Distance(unknown, b) })
+	if 2*Distance(unknown, best) >= max(len(unknown), len(best))-len(variablePrefix) {
+		return "unset it; docs/operations.md lists those that are known"
+	}
 	return "the nearest that is known is " + best
 }
 
-// Distance is how many letters to insert, delete or replace to make b of a (Levenshtein).
+// Distance is how many letters to insert, delete, replace or swap with the next to make b of a.
 func Distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range a {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range b {
-			if a[i] != b[j] {
-				diagonal++
+	d := make([][]int, len(a)+1) // d[i][j] is the distance of a[:i] and b[:j]
+	for i := range d {
+		d[i] = make([]int, len(b)+1)
+		for j := range d[i] {
+			switch {
+			case i == 0 || j == 0:
+				d[i][j] = i + j
+			case a[i-1] == b[j-1]:
+				d[i][j] = d[i-1][j-1]
+			case i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]:
+				d[i][j] = 1 + min(d[i-2][j-2], d[i-1][j], d[i][j-1])
+			default:
+				d[i][j] = 1 + min(d[i-1][j-1], d[i-1][j], d[i][j-1])
 			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j+1]+1, row[j]+1)
 		}
 	}
-	return row[len(b)]
+	return d[len(a)][len(b)]
 }

@@ -18,7 +18,7 @@ import (
 // Errors of a Client, beside those of its configuration.
 var (
 	// ErrClusterUnreachable says that no node could be asked.
-	ErrClusterUnreachable = errors.New("no node of the cluster can be reached: look at the peer addresses (--peer, TICKETING_PEERS), and whether nodes run")
+	ErrClusterUnreachable = errors.New("no node of the cluster can be reached: look at the peer addresses (--peer, TICKETING_PEERS), and whether nodes run. For a single server, run `ticketing status`")
 	// ErrNoLeader says that nodes answered, but none of them leads and serves.
 	ErrNoLeader = errors.New("no leader that serves was found")
 	// ErrNodesUseTLS says that a node speaks TLS, and this side was given none.
