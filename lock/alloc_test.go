@@ -21,8 +21,8 @@ func (s *tokenSink) Reply(_ Session, r *Reply) {
 		s.tokens[r.Owner] = r.Token
 	}
 }
-func (s *tokenSink) ForeignRelease(Session, []byte, uint64, uint64, Client) {}
-func (s *tokenSink) WrongRelease(Session, bool)                             {}
+func (s *tokenSink) Ended(*Ending)              {}
+func (s *tokenSink) WrongRelease(Session, bool) {}
 
 // quick is a manager whose log and sink cost nothing, for allocations and benchmarks.
 type quick struct {

@@ -201,6 +201,9 @@ func (m *Manager) decideEnd(now Time, p *proposal, f fate, code wire.Busy) {
 	switch f {
 	case applied:
 		if found {
+			if p.session == 0 {
+				m.tellEnding(now, p.record, 0)
+			}
 			m.end(now, p.record, p.kind)
 		}
 		switch {

@@ -82,8 +82,10 @@ func exactLine(s Session, p *Reply) string {
 	return line
 }
 
-func (r *recorder) ForeignRelease(s Session, key []byte, owner, token uint64, to Client) {
-	r.foreign = append(r.foreign, fmt.Sprintf("%d %s owner=%d token=%d %s %s", s, key, owner, token, to.Name, to.Addr))
+func (r *recorder) Ended(e *Ending) {
+	if e.Cause == Foreign {
+		r.foreign = append(r.foreign, fmt.Sprintf("%s %s owner=%d token=%d %s %s", e.By.Addr, e.Key, e.Owner, e.Token, e.Holder.Name, e.Holder.Addr))
+	}
 }
 
 func (r *recorder) WrongRelease(s Session, recall bool) {

@@ -53,6 +53,7 @@ type Manager struct {
 	sink   Sink
 
 	reply   Reply   // scratch of Sink.Reply
+	ending  Ending  // scratch of Sink.Ended
 	command Command // scratch of Log.Propose and Oldest
 }
 
@@ -170,6 +171,9 @@ func (m *Manager) refuseQueued(now Time, code wire.Busy) {
 		m.settleQueue(now, p.record)
 	}
 }
+
+// Queued counts the acquires in queues. A Sink may call it.
+func (m *Manager) Queued() int { return m.line.queued }
 
 // LastToken returns the token counter: the largest token that was granted, or the base.
 func (m *Manager) LastToken() uint64 { return m.counter }

@@ -358,7 +358,7 @@ func TestForeignRelease(t *testing.T) {
 	f.acquire(a, 1, k)
 	f.close(a)
 	f.release(c, 1, 102, k)
-	if len(f.sink.foreign) != 1 || f.sink.foreign[0] != "3 order-1 owner=1 token=102 client-10.0.0.1:1 10.0.0.1:1" {
+	if len(f.sink.foreign) != 1 || f.sink.foreign[0] != "[2001:db8::1]:3 order-1 owner=1 token=102 client-10.0.0.1:1 10.0.0.1:1" {
 		t.Errorf("told of %q", f.sink.foreign)
 	}
 }

@@ -146,8 +146,8 @@ func (m *Manager) proposeRelease(now Time, s Session, id uint32, recall bool) {
 		m.busy(s, code, k.owner, key)
 		return
 	}
-	if s != k.session && s != 0 && k.session != 0 {
-		m.auditRelease(s, k, key)
+	if s != 0 && s != k.session || s == 0 && verdict == ApplyNow {
+		m.tellEnding(now, id, s)
 	}
 	if verdict == Pending {
 		m.pendEnd(now, proposal{kind: KindRelease, recall: recall, record: id, session: s, owner: k.owner, token: k.token})
@@ -160,14 +160,6 @@ func (m *Manager) proposeRelease(now Time, s Session, id uint32, recall bool) {
 	m.end(now, id, KindRelease)
 	m.released(s, true, owner, token, key)
 	m.settle(now, id)
-}
-
-// auditRelease tells the Sink about a release that comes from another host than its grant went to.
-func (m *Manager) auditRelease(s Session, k *record, key []byte) {
-	by, to := m.sessions.at(uint32(s)), &m.sessions.at(uint32(k.session)).client
-	if by.open && by.client.host() != to.host() {
-		m.sink.ForeignRelease(s, key, k.owner, k.token, *to)
-	}
 }
 
 // proposeUnseen proposes the Release of a token that this node has not seen granted. Answering N from this node's own state could
@@ -211,6 +203,7 @@ func (m *Manager) proposeExpire(now Time, id uint32) {
 	verdict, _ := m.propose(now, KindExpire, true, m.keyOf(k), 0, k.token, 0)
 	switch verdict {
 	case ApplyNow:
+		m.tellEnding(now, id, 0)
 		m.end(now, id, KindExpire)
 		m.settle(now, id)
 	case Pending:

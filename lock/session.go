@@ -36,9 +36,9 @@ type Sink interface {
 	// Reply answers a request of s, which is open. r is the manager's scratch: copy what is kept.
 	Reply(s Session, r *Reply)
 
-	// ForeignRelease tells that s, which is open, gives back a key that was granted to a client at another host: a line for
-	// the audit. key is valid during the call.
-	ForeignRelease(s Session, key []byte, owner, token uint64, grantedTo Client)
+	// Ended tells of a grant that its holder does not release. Only the manager that proposes the end
+	// does: for a client's release at once, else when it is applied. e is scratch, as r is.
+	Ended(e *Ending)
 
 	// WrongRelease tells that s, which is open, was answered N for a key that somebody else holds, and that no late holder would have
 	// named it so: the token is the present one or a later one. recall says that it was a recall, which may be honest.

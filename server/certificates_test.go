@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/node/engine"
 )
 
 // Dates of certificates that are wrong are told where an operator looks: at the start, at a reload, and by --check.
@@ -41,6 +42,14 @@ func TestCertificateDatesAreTold(t *testing.T) {
 	}
 	if err := ts.Reload(); err != nil {
 		t.Fatal(err)
+	}
+	os.WriteFile(key, nil, 0o600)
+	ts.Reload()
+	events := ts.node.Events(engine.EventsQuery{Limit: 100}).Events
+	for _, want := range []string{"reloaded info A certificate was replaced", "reload_refused warn Reload:"} {
+		if strings.Count(fmt.Sprint(events), want) != 1 {
+			t.Errorf("want one event %q: %v", want, events)
+		}
 	}
 	ts.end() // what is logged is written
 	said(2)

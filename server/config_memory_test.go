@@ -70,9 +70,9 @@ type atOnce struct{}
 
 func (atOnce) Propose(lock.Time, *lock.Command) (lock.Verdict, wire.Busy) { return lock.ApplyNow, 0 }
 
-func (unheard) Reply(lock.Session, *lock.Reply)                                  {}
-func (unheard) ForeignRelease(lock.Session, []byte, uint64, uint64, lock.Client) {}
-func (unheard) WrongRelease(lock.Session, bool)                                  {}
+func (unheard) Reply(lock.Session, *lock.Reply) {}
+func (unheard) Ended(*lock.Ending)              {}
+func (unheard) WrongRelease(lock.Session, bool) {}
 
 // heapInUse is what lives on the heap and on stacks.
 func heapInUse() int64 {

@@ -28,6 +28,8 @@ type Reloader struct {
 	// OnError is told once of each trouble that a look at the files finds; the configuration before stays in force.
 	// It may be nil, and must not call the Reloader.
 	OnError func(error)
+	// OnChange is told when other files have come into force. It may be nil, and must not call the Reloader.
+	OnChange func()
 	// OnDates is told what Dates says, if anything, by Reload, and once by the handshake that finds something else to
 	// say. It may be nil, is not called without Now, and must not call the Reloader.
 	OnDates func(string)
@@ -152,5 +154,8 @@ func (r *Reloader) load() error {
 		c.valid = append(c.valid, lastingValidity("TLS client CA "+r.files.ClientCA, cas))
 	}
 	r.current.Store(&c)
+	if r.OnChange != nil {
+		r.OnChange()
+	}
 	return nil
 }

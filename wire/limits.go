@@ -44,3 +44,7 @@ func CheckRelease(r *Request) (f Failure, ok bool) {
 	}
 	return 0, true
 }
+
+// ForcePrefix begins the name of a client that releases the locks of others on purpose. It allows
+// nothing: the server only records such a release as forced.
+const ForcePrefix = "force:"

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 	"time"
 
 	"ticketing.internal/client"
@@ -58,7 +59,8 @@ func (f *tlsFlags) config(p *process) (*tls.Config, error) {
 // clientFlags say where the servers are.
 type clientFlags struct {
 	tlsFlags
-	addrs listFlag
+	addrs  listFlag
+	forces bool // the server is to record releases as forced
 }
 
 func (f *clientFlags) register(fs *flag.FlagSet) {
@@ -71,6 +73,10 @@ func (f *clientFlags) config(p *process) (client.Config, error) {
 	config, err := client.FromEnv()
 	if err != nil {
 		return config, withExit(exitConfig, err)
+	}
+	if f.forces {
+		name := wire.ForcePrefix + cmp.Or(config.Name, p.env()["USER"])
+		config.Name = strings.ToValidUTF8(name[:min(len(name), wire.MaxName)], "")
 	}
 	if len(f.addrs) > 0 {
 		config.Addrs = f.addrs

@@ -34,7 +34,7 @@ func (c *command) usage() string { return strings.TrimSpace("ticketing " + c.nam
 // commands returns new commands, with their flags at the defaults, in the order in which help lists them.
 func commands() []*command {
 	return []*command{
-		serverCommand(), lockCommand(), onceCommand(), acquireCommand(), releaseCommand(), statusCommand(), keysCommand(),
+		serverCommand(), lockCommand(), onceCommand(), acquireCommand(), releaseCommand(), statusCommand(), keysCommand(), eventsCommand(),
 		clusterInitCommand(), clusterStatusCommand(), clusterReplaceCommand(), clusterAbortCommand(), clusterTransferCommand(), clusterCanStopCommand(),
 		pipeCommand(), benchCommand(), demoCommand(), completionCommand(), manCommand(), genTokenCommand(), versionCommand(), helpCommand(),
 	}

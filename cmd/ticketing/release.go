@@ -45,7 +45,7 @@ is not told: what it does until its lease ends is stopped by fencing alone. It n
 			if err != nil {
 				return err
 			}
-			owner, token = held.Owner, held.Token
+			owner, token, f.forces = held.Owner, held.Token, true
 		case *owner == 0 || *token == 0:
 			return usageError("want --owner and --token as acquire printed them, or --force")
 		}

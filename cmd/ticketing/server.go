@@ -80,11 +80,7 @@ func serve(p *process, cfg config.Config) error {
 		case sig := <-signals:
 			switch {
 			case sig == syscall.SIGHUP:
-				if err := s.Reload(); err != nil {
-					log.Error("reload: what could not be read stays as it was", "error", err)
-				} else {
-					log.Info("reloaded certificates and secrets")
-				}
+				s.Reload() // it logs how that went
 			case !s.Stop(): // there is nothing left to wait for, and it has not ended
 				return exitWith(exitNegative)
 			}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -16,11 +17,12 @@ import (
 	"ticketing.internal/server/node/engine"
 )
 
-// Source is what the endpoint shows. Live, Ready and Process answer at once, whatever the engine does.
+// Source is what the endpoint shows. Live, Ready, Process and Events answer at once, whatever the engine does.
 type Source interface {
 	Live() bool // the engine's loop has made progress in the last 5 s
 	Ready() (whyNot engine.NotReady)
 	Process() Process
+	Events(q engine.EventsQuery) engine.EventsPage
 	Metrics() engine.Metrics // takes the engine's lock, as the next
 	Status() Status
 	Keys(k *engine.KeysPage) // fills the page in one hold of the engine's lock
@@ -39,6 +41,9 @@ type Endpoint struct {
 	asking  chan struct{} // holds a value for each request that is asking the engine: bounds memory, and the harm of a stuck engine
 	server  *http.Server
 	serving sync.WaitGroup
+
+	run     string     // tells the cursors of /events from those of another process
+	reading sync.Mutex // of events: the engine waits behind one reader at most
 }
 
 // Connections is how many there are at most.
@@ -65,6 +70,7 @@ func New(c *config.Config, certificates *tls.Config, source Source, log *slog.Lo
 	}
 	name, _, _ := config.SplitAddress(c.AdminListen)
 	e := &Endpoint{source: source, log: log, places: &places{Listener: l}, asking: make(chan struct{}, mostAsking), access: access{name: name}}
+	e.run = rand.Text()[:8]
 	e.SetToken(c.AdminToken)
 	e.server = &http.Server{
 		Handler:        e,
@@ -160,6 +166,8 @@ func (e *Endpoint) serveData(w http.ResponseWriter, r *http.Request) {
 		e.serveKeys(w, r)
 	case "/top":
 		e.serveTop(w, r)
+	case "/events":
+		e.serveEvents(w, r)
 	case "/metrics":
 		e.serveMetrics(w, r)
 	default:

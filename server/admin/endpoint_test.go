@@ -45,6 +45,8 @@ func (s *quietSource) Ready() engine.NotReady { return s.whyNot }
 
 func (s *quietSource) Process() Process { return s.process }
 
+func (s *quietSource) Events(engine.EventsQuery) (none engine.EventsPage) { return none }
+
 func (s *quietSource) Metrics() engine.Metrics {
 	s.Status()
 	return s.metrics

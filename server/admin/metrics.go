@@ -169,6 +169,11 @@ var serverMetrics = []metric{
 		x.put(float64(s.Limits.InFlight), "in_flight")
 		x.put(float64(s.Limits.BufferedBytes), "buffered_bytes")
 	}},
+	{"ticketing_limit_refusing", "of", "gauge", "1 if the limit has refused somebody within the last 5 s", func(x *exposition, s *scrape) {
+		for _, l := range s.Refusing {
+			x.put(float64(l.Refuses), l.Of)
+		}
+	}},
 	{"ticketing_recovery_remaining_seconds", "", "gauge", "for how long acquires are still refused because leases from before the start may run", func(x *exposition, s *scrape) { x.put(seconds(s.Recovery)) }},
 	{"ticketing_engine_stalled_seconds_total", "", "counter", "time in which the server got no processor, in gaps of 10 ms and more", func(x *exposition, s *scrape) { x.put(seconds(s.Stalled)) }},
 	{"ticketing_state_write_failures_total", "", "counter", "writes of the state file that failed, or did not come back in 5 s", func(x *exposition, s *scrape) { x.count(s.WriteFailures) }},

@@ -84,6 +84,7 @@ func TestMetricsByServer(t *testing.T) {
 		return names
 	}
 	source := busySource()
+	source.metrics.Refusing = []engine.LimitMetrics{{Of: "held_keys"}}
 	a := newTestAdmin(t, source, nil)
 	expect := func(what string, want []string) {
 		t.Helper()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/server/node/engine"
 	"ticketing.internal/tlsconf"
 )
 
@@ -70,9 +71,9 @@ func (c *Config) CertificateWarnings(now time.Time) (lines []string) {
 	return lines
 }
 
-// Certificates reads those of the client and admin ports, and of the peer port; nil is plaintext. log gets a line if one cannot be read later,
-// and when its dates are wrong: now, at each reload, and when a handshake runs into it.
-func (c *Config) Certificates(now func() time.Time, log *slog.Logger) (clients, peers *tlsconf.Reloader, err error) {
+// Certificates reads those of the client and admin ports, and of the peer port; nil is plaintext. note is told when one is replaced, or cannot be.
+// log gets a line when its dates are wrong: now, at each reload, and when a handshake runs into it.
+func (c *Config) Certificates(now func() time.Time, log *slog.Logger, note func(engine.EventKind, slog.Level, string, ...any)) (clients, peers *tlsconf.Reloader, err error) {
 	var read [2]*tlsconf.Reloader
 	for i, p := range c.certificates() {
 		r, err := p.read()
@@ -84,7 +85,10 @@ func (c *Config) Certificates(now func() time.Time, log *slog.Logger) (clients, 
 		}
 		r.Now = now
 		r.OnError = func(err error) {
-			log.Error("a certificate was not replaced: the one before stays in use", "certificate", p.name, "why", err)
+			note(engine.EventReloadRefused, slog.LevelError, "a certificate was not replaced: the one before stays in use", "certificate", p.name, "why", err)
+		}
+		r.OnChange = func() {
+			note(engine.EventReloaded, slog.LevelInfo, "a certificate was replaced", "certificate", p.name)
 		}
 		r.OnDates = func(dates string) { log.Warn(p.warning(dates)) }
 		r.Reload() // it tells of dates

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"ticketing.internal/server/node/engine"
 )
 
 // NewLogger returns a logger that writes one line per event to w. level is debug, info, warn or error, format text or json;
@@ -60,7 +62,6 @@ const (
 	logPeriod      = 10 * time.Second
 	linesPerPeriod = 5   // with one message
 	queuedLines    = 256 // that wait to be written at most; more are left out
-	leftOutLogAttr = "left_out"
 )
 
 // NewBoundedLog writes to a handler. Whoever logs waits for it until Start.
@@ -80,13 +81,27 @@ func (l *BoundedLog) Handle(_ context.Context, r slog.Record) error {
 		b.endLater(r.Message)
 	}
 	line := logLine{l.Handler, r}
-	if k.written < linesPerPeriod && b.put(line) {
+	if n := leftOutBefore(r); n > 0 {
+		k.leftOut += n
+		k.last = logLine{l.Handler, slog.NewRecord(r.Time, r.Level, r.Message, 0)}
+	} else if k.written < linesPerPeriod && b.put(line) {
 		k.written++
 	} else {
 		k.leftOut++
 		k.last = line
 	}
 	return nil
+}
+
+// leftOutBefore returns how many lines the engine has left out itself, if that is what r says.
+func leftOutBefore(r slog.Record) (n int) {
+	r.Attrs(func(a slog.Attr) bool {
+		if a.Key == engine.LeftOut {
+			n = int(a.Value.Int64())
+		}
+		return false
+	})
+	return n
 }
 
 // WithAttrs implements slog.Handler.
@@ -134,7 +149,7 @@ func (b *logBudgets) tellLeftOut(k *logBudget) bool {
 		return true
 	}
 	line := logLine{k.last.to, k.last.record.Clone()}
-	line.record.AddAttrs(slog.Int(leftOutLogAttr, k.leftOut))
+	line.record.AddAttrs(slog.Int(engine.LeftOut, k.leftOut))
 	if !b.put(line) {
 		return false
 	}

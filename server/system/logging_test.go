@@ -69,7 +69,7 @@ func TestLogLeavesRepeatsOut(t *testing.T) {
 			log.With("port", 1).WithGroup("g").Warn("rare but once")
 			log.Debug("not wanted")
 		}
-		if n, text := lines(); n != 2*linesPerPeriod || strings.Contains(text, leftOutLogAttr) {
+		if n, text := lines(); n != 2*linesPerPeriod || strings.Contains(text, "left_out") {
 			t.Errorf("%d lines:\n%s", n, text)
 		}
 		<-time.After(logPeriod - 1)
@@ -113,7 +113,7 @@ func TestLogIsBounded(t *testing.T) {
 		told := 0
 		for line := range strings.Lines(text) {
 			count := 1
-			if _, leftOut, found := strings.Cut(line, leftOutLogAttr+"="); found {
+			if _, leftOut, found := strings.Cut(line, "left_out"+"="); found {
 				fmt.Sscan(leftOut, &count)
 			}
 			told += count
@@ -157,5 +157,19 @@ func TestLogNeverBlocks(t *testing.T) {
 		if k.leftOut != 0 {
 			t.Errorf("%q was never told", message)
 		}
+	}
+}
+
+func TestLinesThatTheEngineLeftOutAreAdded(t *testing.T) {
+	var out strings.Builder
+	lines := NewBoundedLog(slog.NewTextHandler(&out, nil))
+	lines.Start()
+	for range linesPerPeriod + 2 {
+		slog.New(lines).Info("again", "key", "k")
+		slog.New(lines).Info("again", "left_out", 100)
+	}
+	lines.Stop()
+	if got := out.String(); strings.Count(got, "\n") != linesPerPeriod+1 || !strings.HasSuffix(got, "msg=again left_out=702\n") {
+		t.Error(got)
 	}
 }

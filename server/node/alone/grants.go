@@ -2,7 +2,6 @@ package alone
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"ticketing.internal/lock"
@@ -150,8 +149,7 @@ func (a *Alone) stop(now lock.Time, latestEnd int64) {
 func (a *Alone) Unready(now int64) engine.NotReady {
 	switch {
 	case now < a.pauseEnd:
-		left := (time.Duration(a.pauseEnd-now) + time.Second).Truncate(time.Second)
-		return engine.NotReady{Code: engine.NotReadyRecovering, Why: fmt.Sprintf("recovering: leases granted before the restart may run for %s more", left)}
+		return engine.Recovering("granted before the restart", a.pauseEnd-now)
 	case a.writes.Failure != nil:
 		return engine.NotReady{Code: engine.NotReadyStateFile, Why: a.writes.Failure.Error()}
 	}

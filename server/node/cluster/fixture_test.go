@@ -250,8 +250,8 @@ func (n *loneNode) Reply(_ lock.Session, r *lock.Reply) {
 	n.replies = append(n.replies, line)
 }
 
-// ForeignRelease implements lock.Sink.
-func (n *loneNode) ForeignRelease(lock.Session, []byte, uint64, uint64, lock.Client) {}
+// Ended implements lock.Sink.
+func (n *loneNode) Ended(*lock.Ending) {}
 
 // WrongRelease implements lock.Sink.
 func (n *loneNode) WrongRelease(lock.Session, bool) {}

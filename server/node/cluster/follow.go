@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"log/slog"
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
@@ -14,6 +15,7 @@ import (
 // followControl does what a Control entry means for this process: it changes whom it talks to, what its marker says, and may end it.
 func (m *Node) followControl(now lock.Time, c *raft.Committed) {
 	m.logReplacement(c.Control, &c.Outcome)
+	m.noteRetired(c)
 	m.followRegistry()
 	if c.Outcome.Retired == m.Self {
 		m.Fail(m.retired(refusalOf(m.registry(), m.Self, raft.RefuseRetired).Voter))
@@ -66,9 +68,10 @@ func (m *Node) trace(e *raft.Event) {
 	log := m.engine.Log
 	switch e.Kind {
 	case raft.EventRoleChanged:
-		log.Info("role changed", eventAttrs("leader", e, "role", e.Role.String(), "term", e.Term)...)
+		m.noteRole(e)
 	case raft.EventQuorumLost:
-		log.Warn("the majority is out of reach: this node stops leading; "+engine.MajorityAdvice, "term", e.Term)
+		m.told.leading = false
+		m.engine.Note(engine.EventStepDown, slog.LevelWarn, "the majority is out of reach: this node stops leading; "+engine.MajorityAdvice, "term", e.Term)
 	case raft.EventConfiguration:
 		log.Info("configuration in force", "index", e.Index, "voters", len(e.Configuration.Voters), "joint", e.Configuration.Joint())
 	case raft.EventSnapshotStarted:
@@ -103,7 +106,12 @@ func (m *Node) logReplacement(c *raft.Control, o *raft.Outcome) {
 	default:
 		return
 	}
-	m.engine.Log.Info(message, "seat", o.Seat, "node_id", newcomer.NodeID, "peer", o.PeerAddr, "cause", cause)
+	attrs := []any{"seat", o.Seat, "node_id", newcomer.NodeID, "peer", o.PeerAddr, "cause", cause}
+	if m.told.leading && o.Reason == 0 && (c.Kind == raft.ControlAdmit || c.Kind == raft.ControlRejoin) {
+		m.engine.Note(engine.EventMemberCame, slog.LevelInfo, message, attrs...)
+	} else {
+		m.engine.Log.Info(message, attrs...)
+	}
 }
 
 func abortText(c *raft.Control) string {

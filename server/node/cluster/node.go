@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -36,6 +37,7 @@ type Node struct {
 	replica   replica                      // its part in Raft
 	shown     map[raft.Member]uint64       // the highest term that each pair has shown
 	snapshots struct{ sent, taken uint64 } // begun to be sent, and installed here
+	told      told                         // what its events have said
 	running   bool                         // from Enter to Final, or to the error that ends the process
 	stepAt    int64                        // mono ns of the next step; never while something else brings it
 
@@ -177,6 +179,7 @@ const (
 func (m *Node) chores(now lock.Time) {
 	m.stepAt = now.Mono + chorePause
 	m.noteMarker(now.Mono)
+	m.noteSilence()
 	if now.Mono-m.writes.StartAt >= markerPeriod {
 		m.writes.Wanted = true
 	}
@@ -234,8 +237,13 @@ func (m *Node) Mislaid(now lock.Time, err error) {
 // noteMarker says it if the marker cannot be written. This node goes on, but its next process may not find what it needs.
 func (m *Node) noteMarker(now int64) {
 	m.writes.NoteStall(now)
-	if m.writes.Failure != nil {
-		m.engine.Log.Error("the marker cannot be written: trying again; until then do not restart this node, for its next process needs the marker", "why", m.writes.Failure)
+	switch failing := m.writes.Failure != nil; {
+	case !failing && m.told.markerAt != 0:
+		m.told.markerAt = 0
+		m.engine.Note(engine.EventReadiness, slog.LevelInfo, "the marker can be written again")
+	case failing && now >= m.told.markerAt:
+		m.told.markerAt = now + markerReminder
+		m.engine.Note(engine.EventStateUnwritable, slog.LevelError, "the marker cannot be written: trying again; until then do not restart this node, for its next process needs the marker", "why", m.writes.Failure)
 	}
 }
 

@@ -107,7 +107,7 @@ func (r *replica) unready(now int64) engine.NotReady {
 	case !leads && r.state.Leader.IsZero():
 		return engine.NotReady{Code: engine.NotReadyElecting, Why: "no leader is known yet: an election is under way"}
 	case now < r.pauseEnd:
-		return engine.NotReady{Code: engine.NotReadyRecovering, Why: "recovering: leases of the domain before may still run"}
+		return engine.Recovering("of the domain before", r.pauseEnd-now)
 	case leads && !r.state.Serving:
 		return engine.NotReady{Code: engine.NotReadyStartingToLead, Why: "this node leads, but does not serve yet"}
 	}

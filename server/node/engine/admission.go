@@ -36,10 +36,10 @@ func (e *Engine) admit(c *Conn, near bool) (victim *Conn) {
 	case victim == nil:
 	case full:
 		e.counters.RefusedWhenFull++
-		e.Log.Warn("a connection was refused: all places are taken (TICKETING_MAX_CONNECTIONS, and the limit of open files)", "from", victim.Remote)
+		e.noteRefusal(limitConnections, victim, nil)
 	default:
 		e.counters.RefusedInHandshake++
-		e.Log.Warn("a connection was closed: too many are in their handshake, and most of them come from its address", "from", victim.Remote)
+		e.noteRefusal(limitHandshakes, victim, nil)
 	}
 	if victim != c {
 		e.connections++

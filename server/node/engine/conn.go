@@ -47,6 +47,9 @@ const (
 // answer encodes the manager's reply for this connection.
 func (c *Conn) answer(e *Engine, r *lock.Reply) {
 	if c.legacy != nil {
+		if r.Op == wire.OpBusy {
+			e.noteBusy(c, r)
+		}
 		c.legacy.answer(e, c, r)
 		return
 	}
@@ -56,6 +59,7 @@ func (c *Conn) answer(e *Engine, r *lock.Reply) {
 	}
 	millis := r.Millis
 	if r.Op == wire.OpBusy {
+		e.noteBusy(c, r)
 		millis = e.retryAfter(wire.Busy(r.Code))
 	}
 	o := c.box()

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
@@ -43,6 +42,8 @@ type Engine struct {
 	legacy     legacyLoad   // of all sessions
 	late       lateness
 	wrong      wrongReleases
+	refused    [len(limitTexts)]refusals
+	endings    [len(endingLines)]int // since the last chores, by cause
 	StopStep   StopStep
 	insist     bool  // permission to stop is waited for no longer
 	readySince int64 // unix ms at which acquires last began or ceased to be served
@@ -65,6 +66,7 @@ type Engine struct {
 	holdTick   int64 // before it no timer is judged: after a stall, what has arrived is read first
 
 	// For readers without the lock.
+	journal journal
 	left    atomic.Int64             // mono ns of the last time that the engine was left
 	unready atomic.Pointer[NotReady] // why acquires are refused
 }
@@ -205,7 +207,9 @@ func (e *Engine) MayJudge(now lock.Time) bool { return now.Mono >= e.holdTick }
 func (e *Engine) tick(now lock.Time) {
 	if now.Mono >= e.nextChore {
 		e.nextChore = now.Mono + choreInterval
-		e.wrong.report(now.Mono, e.Log)
+		e.wrong.report(now.Mono, e)
+		e.logLeftOut()
+		e.judgeRefusals(now.Mono)
 		if e.Alive != nil {
 			e.Alive(now.Mono)
 		}
@@ -283,12 +287,6 @@ func (e *Engine) Reply(s lock.Session, r *lock.Reply) {
 	m := mail{to: c, reply: *r}
 	m.reply.Key = nil
 	c.loop.post(m)
-}
-
-// ForeignRelease implements lock.Sink: a key was given back from another host than it was granted to. The line is for audits.
-func (e *Engine) ForeignRelease(s lock.Session, key []byte, owner, token uint64, grantedTo lock.Client) {
-	e.Log.Info("a lock was released from another address than it was granted to",
-		"key", fmt.Sprintf("%q", key), "owner", owner, "token", token, "granted_to", grantedTo.Addr, "released_by", e.sessions[s].Remote)
 }
 
 // WrongRelease implements lock.Sink: somebody named a lock of somebody else.

@@ -20,7 +20,7 @@ import (
 
 // host is a server without a goroutine: an engine with one loop. Its tests play the clock, the kernel and the clients.
 type host struct {
-	t *testing.T
+	t testing.TB
 	*Engine
 	loop    *Loop
 	now     int64 // mono ns
@@ -42,7 +42,7 @@ type client struct {
 	reset    bool
 }
 
-func newHost(t *testing.T) *host {
+func newHost(t testing.TB) *host {
 	h := &host{t: t, now: int64(time.Hour)}
 	limits := lock.Limits{Keys: 1000, Waiters: 1000, WaitersPerKey: 1000, InFlight: 1000}
 	log := slog.New(slog.NewTextHandler(&h.log, nil))
@@ -207,7 +207,7 @@ func ping(owner uint64) []byte {
 
 // host is the clock.
 
-func (h *host) Now() lock.Time { return lock.Time{Mono: h.now} }
+func (h *host) Now() lock.Time { return lock.Time{Mono: h.now, Wall: h.now / 1e6} }
 func (h *host) Mono() int64    { return h.now }
 
 // host is the kernel.

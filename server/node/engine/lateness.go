@@ -1,6 +1,9 @@
 package engine
 
-import "time"
+import (
+	"log/slog"
+	"time"
+)
 
 // lateness is how much time this process has lost because it came round late: its machine is overloaded or was suspended, or somebody has
 // stopped it. Guarded by the engine's lock.
@@ -8,6 +11,7 @@ type lateness struct {
 	total     int64    // ns since the start
 	marks     [6]int64 // total at the beginning of the present part of a minute, and of the five before it
 	markAt    int64    // mono ns at which the next part begins
+	toldAt    int64    // mono ns of the last event about a single gap
 	quietTill int64    // mono ns: until then there is no line about many small gaps
 }
 
@@ -28,9 +32,10 @@ func (e *Engine) noteLate(span int64) {
 	if e.current == e.timekeeper { // the others are late at the same time
 		e.late.total += span
 	}
-	if span >= toldStall {
+	if span >= toldStall && e.Now.Mono-e.late.toldAt >= toldStall { // once, though each loop notices it
+		e.late.toldAt = e.Now.Mono
 		e.late.quietTill = e.Now.Mono + int64(time.Minute)
-		e.Log.Warn("this process did not run for a while, and answered nobody: its machine is overloaded or was suspended, or somebody stopped the process",
+		e.Note(eventStall, slog.LevelWarn, "this process did not run for a while, and answered nobody: its machine is overloaded or was suspended, or somebody stopped the process",
 			"for", time.Duration(span).Round(time.Millisecond).String())
 	}
 }
@@ -44,6 +49,6 @@ func (e *Engine) judgeLateness(now int64) {
 	}
 	if lost := l.lastMinute(); lost >= toldLate && now >= l.quietTill {
 		l.quietTill = now + int64(time.Minute)
-		e.Log.Warn("this process gets too little of a processor: clients wait for it", "lost_in_the_last_minute", time.Duration(lost).Round(time.Millisecond).String())
+		e.Note(eventStall, slog.LevelWarn, "this process gets too little of a processor: clients wait for it", "lost_in_the_last_minute", time.Duration(lost).Round(time.Millisecond).String())
 	}
 }

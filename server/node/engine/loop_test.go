@@ -89,7 +89,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 	if h.loop.Admit(from, false, nil) != nil {
 		t.Error("who comes from the address with the most finds a place")
 	}
-	if lines := h.logged(); len(lines) != 2 || !strings.Contains(lines[0], "from=10.0.0.1:2") {
+	if lines := h.logged(); len(lines) != 1 || !strings.Contains(lines[0], "from=10.0.0.1:2") {
 		t.Errorf("the log says %s", lines)
 	}
 	next.Abandon()

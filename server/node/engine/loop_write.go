@@ -94,6 +94,7 @@ func (l *Loop) pauseReading(c *Conn, progress bool) {
 			victim.loop.post(mail{do: func() {
 				if !victim.doomed { // it may be named more than once
 					victim.loop.moved.SlowReaders++
+					l.Engine.noteRefusal(limitBuffered, victim, nil)
 				}
 				victim.loop.end(victim, true)
 			}})

@@ -11,9 +11,10 @@ import (
 // Metrics is what /metrics says of a server, but for what only its process and its machine know. Package admin has the names, and what each means.
 // Spans are in ns.
 type Metrics struct {
-	Domain string // hex
-	Limits StatusLimits
-	Locks  lock.Stats
+	Domain   string // hex
+	Limits   StatusLimits
+	Locks    lock.Stats
+	Refusing []LimitMetrics
 
 	Counters
 
@@ -27,6 +28,12 @@ type Metrics struct {
 	WriteFailures uint64
 
 	Raft *RaftMetrics // nil in a standalone server
+}
+
+// LimitMetrics says whether a limit refuses now: 1, or 0.
+type LimitMetrics struct {
+	Of      string
+	Refuses uint64
 }
 
 // RaftMetrics are those of a node of a cluster.
@@ -103,6 +110,9 @@ func (e *Engine) Metrics() (m Metrics) {
 		for _, p := range e.proofs {
 			m.SessionsOf[e.tokens.Place(p.token)] += p.sessions
 			m.SessionsV1 += p.sessions
+		}
+		for l, r := range e.refused {
+			m.Refusing = append(m.Refusing, LimitMetrics{limitTexts[l].label, min(r.count, 1)})
 		}
 		m.Stalled = e.late.total
 		e.Authority.Measure(e.Clock.Mono(), &m)

@@ -1,5 +1,11 @@
 package engine
 
+import (
+	"fmt"
+	"log/slog"
+	"time"
+)
+
 // NotReadyCode says to programs why a server does not serve acquires. WhyNotReady of a Status says it to people.
 type NotReadyCode string
 
@@ -29,6 +35,11 @@ type NotReady struct {
 	Why  string
 }
 
+// Recovering says that some leases may run for so many ns more.
+func Recovering(which string, left int64) NotReady {
+	return NotReady{NotReadyRecovering, fmt.Sprintf("recovering: leases %s may run for %s more", which, (time.Duration(left) + time.Second).Truncate(time.Second))}
+}
+
 // String is the sentence for people, "" if acquires are served.
 func (n NotReady) String() string {
 	if n.Code.LacksMajority() {
@@ -56,7 +67,7 @@ func (e *Engine) NoteReadiness(now int64) {
 	if last == nil || (last.Code == "") != (why.Code == "") {
 		e.readySince = e.Clock.Now().Wall
 	}
-	if last != nil && last.Code != why.Code && (last.Code == "" || why.Code == "" || why.Code == NotReadyWithoutMajority) {
+	if last != nil && last.Code != why.Code && (last.Code == "" || why.Code == "" || why.Code == NotReadyWithoutMajority || why.Code == NotReadyStateFile) {
 		e.logReadiness(why)
 	}
 }
@@ -64,11 +75,13 @@ func (e *Engine) NoteReadiness(now int64) {
 func (e *Engine) logReadiness(why NotReady) {
 	switch why.Code {
 	case "":
-		e.Log.Info("acquires are served")
+		e.Note(EventReadiness, slog.LevelInfo, "acquires are served")
 	case NotReadyMarker, NotReadyStopping: // there was a line
 	case NotReadyElecting, NotReadyStartingToLead: // each planned change of the leader has these
-		e.Log.Info("acquires are refused for now", "why", why.String())
+		e.Note(EventReadiness, slog.LevelInfo, "acquires are refused for now", "why", why.String())
+	case NotReadyStateFile:
+		e.Note(EventStateUnwritable, slog.LevelWarn, "acquires are refused for now", "why", why.String())
 	default:
-		e.Log.Warn("acquires are refused for now", "why", why.String())
+		e.Note(EventReadiness, slog.LevelWarn, "acquires are refused for now", "why", why.String())
 	}
 }

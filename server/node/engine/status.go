@@ -49,6 +49,7 @@ type Status struct {
 	UptimeSeconds int64        `json:"uptime_s"`
 	LostMillis    int64        `json:"lost_ms"` // of the last minute: how long this process came round late, for want of a processor, and answered nobody
 	Limits        StatusLimits `json:"limits"`
+	Refusing      []string     `json:"refusing"` // the limits that have refused somebody within the last 5 s
 }
 
 // StatusTotals are counts and sums since the start. Two readings give rates and means.
@@ -134,7 +135,7 @@ func (e *Engine) Describe() Status {
 		Domain: hex.EncodeToString(e.Domain[:]), StateHash: new(hex.EncodeToString(hash[:8])),
 		HeldKeys: stats.Held, Waiters: stats.Waiters, Connections: e.connections, Token: &stats.LastToken,
 		UptimeSeconds: (e.Clock.Mono() - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
-		Limits: e.limits(),
+		Limits: e.limits(), Refusing: e.refusing(),
 	}
 	s.Now, s.ReadySince, s.Totals = time.UnixMilli(e.Clock.Now().Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
 	e.Authority.Describe(&s)

@@ -44,8 +44,8 @@ func (w *wrongReleases) add(from netip.Addr, recall bool) {
 	w.from[from] = c
 }
 
-// report logs what was counted since the last report, the addresses with the most first.
-func (w *wrongReleases) report(now int64, log *slog.Logger) {
+// report notes what was counted since the last report, the addresses with the most first.
+func (w *wrongReleases) report(now int64, e *Engine) {
 	if len(w.from) == 0 || now < w.reportAt {
 		return
 	}
@@ -53,14 +53,14 @@ func (w *wrongReleases) report(now int64, log *slog.Logger) {
 	for _, from := range slices.SortedFunc(maps.Keys(w.from), func(a, b netip.Addr) int {
 		return cmp.Or(cmp.Compare(w.from[b].releases, w.from[a].releases), cmp.Compare(w.from[b].recalls, w.from[a].recalls), a.Compare(b))
 	}) {
-		c, source, say := w.from[from], "other addresses", log.Info
+		c, source, level := w.from[from], "other addresses", slog.LevelInfo
 		if from.IsValid() {
 			source = from.String()
 		}
 		if c.releases > 0 { // a recall names a lock of others after a lost connection; a release never does
-			say = log.Warn
+			level = slog.LevelWarn
 		}
-		say("a client tried to release locks that others hold: nothing was released", "from", source, "releases", c.releases, "recalls", c.recalls)
+		e.Note(eventWrongReleases, level, "a client tried to release locks that others hold: nothing was released", "from", source, "releases", c.releases, "recalls", c.recalls)
 	}
 	clear(w.from)
 }

@@ -13,10 +13,10 @@ func TestWrongReleasesAreReportedByAddress(t *testing.T) {
 	w.add(address(1), true)
 	w.add(address(2), false)
 	w.add(address(2), false)
-	w.report(0, h.Log)
-	w.report(wrongReportPause, h.Log) // nothing new
+	w.report(0, h.Engine)
+	w.report(wrongReportPause, h.Engine) // nothing new
 	w.add(address(3), false)
-	w.report(wrongReportPause-1, h.Log) // too early
+	w.report(wrongReportPause-1, h.Engine) // too early
 	if n := testing.AllocsPerRun(100, func() { w.add(address(3), false) }); n != 0 {
 		t.Errorf("%v allocations to count one more", n)
 	}

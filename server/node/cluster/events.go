@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
+)
+
+// told is what the events of a node have said last, so that only changes become events.
+type told struct {
+	leading  bool
+	term     uint64        // whose leader was named
+	silent   []raft.Member // that do not answer this leader
+	markerAt int64         // mono ns at which to repeat that the marker cannot be written; 0: it can
+}
+
+// markerReminder is how often that is repeated, in ns.
+const markerReminder = int64(10 * time.Minute)
+
+// noteRole logs a change of role. A step-down is an event, and so is the outcome of an election.
+func (m *Node) noteRole(e *raft.Event) {
+	if m.told.leading {
+		m.engine.Note(engine.EventStepDown, slog.LevelInfo, "this node has stepped down: it does not lead any more", "term", e.Term)
+	}
+	m.told.leading, m.told.silent = e.Role == raft.RoleLeader, nil
+	attrs := eventAttrs("leader", e, "role", e.Role.String(), "term", e.Term)
+	if e.Peer.IsZero() || e.Term == m.told.term {
+		m.engine.Log.Info("role changed", attrs...)
+		return
+	}
+	m.told.term = e.Term
+	if leader := m.registry().Member(e.Peer); leader != nil {
+		attrs = append(attrs, "leader_seat", leader.Seat)
+	}
+	m.engine.Note(engine.EventElection, slog.LevelInfo, "a leader was elected", attrs...)
+}
+
+// noteRetired has the leader note it if a Control entry ends a membership.
+func (m *Node) noteRetired(c *raft.Committed) {
+	if gone := c.Outcome.Retired; m.told.leading && !gone.IsZero() {
+		m.engine.Note(engine.EventMemberWent, slog.LevelInfo, "a member is retired for good", "seat", m.registry().RetiredSeat(gone), "node_id", gone.NodeID)
+	}
+}
+
+// noteSilence has the leader note who has stopped answering, and who answers again.
+func (m *Node) noteSilence() {
+	if !m.told.leading {
+		return
+	}
+	before := m.told.silent
+	m.told.silent = nil
+	for _, p := range m.replica.raft.Status().Peers {
+		silent, info := int64(p.HeardTicks)*int64(raftTick) >= m.replica.electionPatience, m.registry().Member(p.Member)
+		if silent {
+			m.told.silent = append(m.told.silent, p.Member)
+		}
+		if info == nil || silent == slices.Contains(before, p.Member) {
+			continue
+		}
+		attrs := []any{"seat", info.Seat, "node_id", p.Member.NodeID, "peer", info.PeerAddr}
+		if silent {
+			m.engine.Note(engine.EventMemberWent, slog.LevelWarn, "a member does not answer the leader: it is down, or cut off", attrs...)
+		} else {
+			m.engine.Note(engine.EventMemberCame, slog.LevelInfo, "a member answers the leader again", attrs...)
+		}
+	}
+}
