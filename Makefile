@@ -48,7 +48,8 @@ interop: ## the clients that others published, against the real server (needs th
 	interop/run
 
 # The test binary runs by itself, so that its table appears row by row.
-bench: build ## every budget, as a table; BASE=COMMIT: compare with that version. ROWS=REGEXP chooses, RUNS (10) repeats
+bench: export BENCH_DURATION = $(DURATION)
+bench: build ## every budget, into docs/benchmarks.md; BASE=COMMIT: compare with that version. ROWS=REGEXP chooses, RUNS (10) repeats
 	$(GO) test -c -o .scratch/bench.test ./cmd/ticketing/bench
 ifdef BASE
 	rm -rf .scratch/base && mkdir .scratch/base
@@ -56,7 +57,7 @@ ifdef BASE
 	$(MAKE) -C .scratch/base build VERSION='$(BASE)' COMMIT='$(BASE)'
 	BENCH_BINARY=bin/ticketing BENCH_BASE=.scratch/base/bin/ticketing BENCH_RUNS=$(RUNS) .scratch/bench.test -test.run '^TestCompare$$/($(ROWS))'
 else
-	BENCH_BINARY=bin/ticketing .scratch/bench.test -test.run '^TestBudgets$$/($(ROWS))'
+	BENCH_BINARY=bin/ticketing BENCH_PAGE=docs/benchmarks.md .scratch/bench.test -test.run '^TestBudgets$(if $(filter elections,$(ROWS)),OfElections)$$/($(ROWS))'
 endif
 
 microbench: ## benchmarks of the packages

@@ -14,7 +14,8 @@ const (
 func (l *lab) clusterDeep() {
 	c := l.startCluster(nil)
 	s := c.loaded(nil, l.load(4, 512))
-	l.report("three nodes, 4 connections x 512 in flight", "over 400,000 requests/s, aim 1,000,000", s.Rate > 400_000, s.others, "%s, %.0f times etcd",
+	l.peak = s.Rate
+	l.report("three nodes, deep pipelines", "over 400,000 requests/s, aim 1,000,000", s.Rate > 400_000, s.conditions, "%s, %.0f times etcd",
 		rateAndCost(s), s.Rate/(2*etcdPairsMany))
 	var peaks []string
 	met := true
@@ -23,7 +24,7 @@ func (l *lab) clusterDeep() {
 		peaks = append(peaks, megabytes(peak))
 		met = met && peak < 25e6
 	}
-	l.report("RSS of each node in that load, peak", "under 25 MB", met, s.others, "%s", strings.Join(peaks, ", "))
+	l.report("RSS of each node in that load, peak", "under 25 MB", met, s.conditions, "%s", strings.Join(peaks, ", "))
 }
 
 func (l *lab) clusterLatency() {
@@ -50,7 +51,7 @@ func (l *lab) clusterWorkers() {
 		if row.budget > 0 {
 			budget = fmt.Sprintf("at least %s pairs/s (%g times etcd)", thousands(row.budget*row.etcd), row.budget)
 		}
-		l.report("three nodes, "+row.what, budget, s.Rate/2 >= row.budget*row.etcd, s.others, "%s pairs/s, %.1f times etcd (p50 %s, p99 %s)",
+		l.report("three nodes, "+row.what, budget, s.Rate/2 >= row.budget*row.etcd, s.conditions, "%s pairs/s, %.1f times etcd (p50 %s, p99 %s)",
 			thousands(s.Rate/2), s.Rate/2/row.etcd, micros(s.Latency.P50), micros(s.Latency.P99))
 	}
 }

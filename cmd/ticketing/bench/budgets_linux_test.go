@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,24 +18,55 @@ import (
 
 // TestBudgets measures every budget of the project, one after the other, and prints the table of docs/benchmarks.md.
 func TestBudgets(t *testing.T) {
-	l := newLab(t, "BENCH_BINARY", 5*time.Second)
-	version, err := l.command("version").Output()
-	l.must(err)
-	fmt.Printf("%s; %s\n%s\n", time.Now().UTC().Format("2006-01-02 15:04 UTC"), machineName(), version)
-	fmt.Print("`other` is how many processors other processes kept busy meanwhile.\n\n| what | measured | budget | met | other |\n|---|---|---|---|---|\n")
-	for _, row := range []struct {
-		name    string
-		measure func(*lab)
-	}{
+	newLab(t, "BENCH_BINARY", 3*time.Second).measureTable("budgets", "make bench", []row{
 		{"deep", (*lab).deep}, {"pipelined", (*lab).pipelined}, {"many", (*lab).many}, {"latency", (*lab).latency},
 		{"contended", (*lab).contended}, {"idle", (*lab).idle}, {"held", (*lab).held}, {"million", (*lab).million}, {"binary", (*lab).size},
 		{"cluster-deep", (*lab).clusterDeep}, {"cluster-latency", (*lab).clusterLatency}, {"cluster-workers", (*lab).clusterWorkers},
+		{"tails", (*lab).tails}, {"follower-dead", (*lab).followerDead}, {"follower-stopped", (*lab).followerStopped}, {"follower-slow", (*lab).followerSlow},
 		{"killed", (*lab).killed}, {"stopped", (*lab).stopped}, {"transferred", (*lab).transferred},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			l.t = t
+	})
+}
+
+// TestBudgetsOfElections is apart from the others, because it takes an hour.
+func TestBudgetsOfElections(t *testing.T) {
+	newLab(t, "BENCH_BINARY", 3*time.Second).measureTable("elections", "make bench ROWS=elections", []row{{"elections", (*lab).elections}})
+}
+
+type row struct {
+	name    string
+	measure func(*lab)
+}
+
+// measureTable prints the rows that -run chooses. If that is all of them, it writes them into their part of the page BENCH_PAGE.
+func (l *lab) measureTable(part, command string, rows []row) {
+	whole, chosen := l.t, 0
+	if d := os.Getenv("BENCH_DURATION"); d != "" {
+		command += " DURATION=" + d
+	}
+	out, err := l.command("version").Output()
+	l.must(err)
+	version, _, _ := strings.Cut(string(out), "\n")
+	l.printf("`%s`, %s, %s, on\n%s.\n", command, version, time.Now().UTC().Format("2006-01-02 15:04 UTC"), machineName())
+	l.printf("`other` is how many processors other processes kept busy meanwhile.\n\n| what | load | measured | budget | met | other |\n|---|---|---|---|---|---|\n")
+	for _, row := range rows {
+		ended := true
+		whole.Run(row.name, func(t *testing.T) {
+			l.t, chosen, ended = t, chosen+1, false
 			row.measure(l)
+			ended = true
 		})
+		if !ended {
+			l.printf("| `%s` | - | the measurement failed | - | **no** | - |\n", row.name)
+		}
+	}
+	l.t = whole
+	if path := os.Getenv("BENCH_PAGE"); path != "" && chosen == len(rows) && !l.brief {
+		old, err := os.ReadFile(path)
+		l.must(err)
+		page, err := withPart(string(old), part, l.table)
+		l.must(err)
+		l.must(os.WriteFile(path, []byte(page), 0o644))
+		fmt.Printf("\nWritten to %s.\n", path)
 	}
 }
 
@@ -78,27 +110,27 @@ func (l *lab) deep() {
 	server := l.startServer(p.servers)
 	go scrape(l.t.Context(), server.admin)
 	s := l.measure(p.load, l.load(4, 512), false, server)
-	l.report("4 connections x 512 in flight", "over 5,000,000 requests/s, aim 8,000,000", s.Rate > 5_000_000, s.others, "%s", rateAndCost(s))
-	l.report("server RSS in that load, admin port scraped", "under 10 MB", s.peak < 10e6, s.others, "%s, peak %s", megabytes(s.rss), megabytes(s.peak))
+	l.report("one server, deep pipelines", "over 5,000,000 requests/s, aim 8,000,000", s.Rate > 5_000_000, s.conditions, "%s", rateAndCost(s))
+	l.report("server RSS in that load, admin port scraped", "under 10 MB", s.peak < 10e6, s.conditions, "%s, peak %s", megabytes(s.rss), megabytes(s.peak))
 }
 
 func (l *lab) pipelined() {
 	s := l.alone(apart(), l.load(4, 64))
-	l.report("4 connections x 64 in flight", "over 3,000,000 requests/s", s.Rate > 3_000_000, s.others, "%s", rateAndCost(s))
+	l.report("one server, pipelined", "over 3,000,000 requests/s", s.Rate > 3_000_000, s.conditions, "%s", rateAndCost(s))
 	l.againstRedis("4 x 64", s, 2, 4)
 }
 
 // againstRedis reports what a sample is as a multiple of Redis with DEL, and with compare-and-delete.
 func (l *lab) againstRedis(what string, s sample, budgets ...float64) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
-		l.report(what+", against Redis", "-", true, 0, "not measured: redis-server is not installed")
+		l.report(what+", against Redis", "-", true, conditions{}, "not measured: redis-server is not installed")
 		return
 	}
 	redis := l.startRedis(apart().servers)
 	for i, release := range []string{"DEL", "compare-and-delete"} {
 		r := l.measureRedis(redis, i == 1, l.load(s.Connections, s.InFlight))
 		l.report(fmt.Sprintf("%s, against Redis SET NX PX + %s", what, release), fmt.Sprintf("at least %g times", budgets[i]), s.Rate >= budgets[i]*r.Rate,
-			r.others, "%.2f times (Redis: %s requests/s)", s.Rate/r.Rate, thousands(r.Rate))
+			r.conditions, "%.2f times (Redis: %s requests/s)", s.Rate/r.Rate, thousands(r.Rate))
 	}
 }
 
@@ -111,7 +143,7 @@ type pair struct {
 
 // pairs measures by subject and against the echo in turn, three times (in brief: once), and returns the pair with the median ratio.
 func (l *lab) pairs(p places, load Load, subject func(Load) sample, ratio func(subject, echo sample) float64) pair {
-	load.Duration = min(load.Duration, 2*time.Second)
+	load.Duration = min(load.Duration, time.Second)
 	var all []pair
 	for range l.times(3) {
 		s := subject(load)
@@ -130,7 +162,7 @@ func latencies(s, echo sample) float64 { return s.Latency.P50 / echo.Latency.P50
 func (l *lab) many() {
 	p := apart()
 	m := l.pairs(p, l.load(50, 1), func(load Load) sample { return l.alone(p, load) }, rates)
-	l.report("50 connections, nothing pipelined, against a bare echo", "at least 0.85", m.ratio >= 0.85, m.others,
+	l.report("50 connections, nothing pipelined, against a bare echo", "at least 0.85", m.ratio >= 0.85, m.conditions,
 		"%.2f (%s against %s requests/s)", m.ratio, thousands(m.Rate), thousands(m.echo.Rate))
 	l.againstRedis("50 connections", m.sample, 1, 1)
 }
@@ -141,7 +173,7 @@ func (l *lab) latencyRow(what string, budget float64, measure func(places, Load)
 	for i, where := range []string{"two processors", "one processor"} {
 		p := []places{apart(), together()}[i]
 		m := l.pairs(p, l.load(1, 1), func(load Load) sample { return measure(p, load) }, latencies)
-		l.report(what+", nothing pipelined, p50 against a bare echo, "+where, fmt.Sprintf("at most %g", budget), m.ratio <= budget, m.others,
+		l.report(what+", nothing pipelined, p50 against a bare echo, "+where, fmt.Sprintf("at most %g", budget), m.ratio <= budget, m.conditions,
 			"%.2f (%s against %s; p99 %s against %s)", m.ratio, micros(m.Latency.P50), micros(m.echo.Latency.P50), micros(m.Latency.P99), micros(m.echo.Latency.P99))
 	}
 }
@@ -159,9 +191,9 @@ func (l *lab) contended() {
 	const bestPeer = 14_200 // hand-offs/s
 	s := l.alone(apart(), l.handOffs())
 	each := float64(s.Granted) / s.Seconds
-	l.report("8 clients on one key", fmt.Sprintf("at least %s hand-offs/s (1.3 times the best peer's)", thousands(1.3*bestPeer)), each >= 1.3*bestPeer, s.others,
+	l.report("8 clients on one key", fmt.Sprintf("at least %s hand-offs/s (1.3 times the best peer's)", thousands(1.3*bestPeer)), each >= 1.3*bestPeer, s.conditions,
 		"%s hand-offs/s (p50 %s, p99 %s)", thousands(each), micros(s.Latency.P50), micros(s.Latency.P99))
-	l.report("the slowest of them", "at least 0.9 of the mean", s.Slowest >= 0.9, s.others, "%.2f", s.Slowest)
+	l.report("the slowest of them", "at least 0.9 of the mean", s.Slowest >= 0.9, s.conditions, "%.2f", s.Slowest)
 }
 
 func (l *lab) idle() {
@@ -181,11 +213,11 @@ func (l *lab) idle() {
 		l.must(err)
 	}
 	rss, peak := residentBytes(server.pid())
-	l.report("10,000 idle connections, server RSS", "under 20 MB", peak < 20e6, readUsage(server).others(before), "%s, peak %s", megabytes(rss), megabytes(peak))
+	l.report("10,000 idle connections, server RSS", "under 20 MB", peak < 20e6, conditions{"a ping on each, no keys", readUsage(server).others(before)}, "%s, peak %s", megabytes(rss), megabytes(peak))
 }
 
 func (l *lab) size() {
 	info, err := os.Stat(l.binary)
 	l.must(err)
-	l.report("binary", "under 14 MB", info.Size() < 14e6, 0, "%s", megabytes(info.Size()))
+	l.report("binary", "under 14 MB", info.Size() < 14e6, conditions{}, "%s", megabytes(info.Size()))
 }

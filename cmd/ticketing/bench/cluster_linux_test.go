@@ -20,6 +20,7 @@ type cluster struct {
 	nodes   []*child // in seats 1, 2 and 3
 	environ []string // of commands
 	broker  *client.Broker
+	term    uint64 // the highest that leader has seen
 }
 
 // startCluster bootstraps a cluster with its own binary, so that this works for other versions too.
@@ -75,10 +76,12 @@ func (c *cluster) leader() []*child {
 	var order []*child
 	c.eventually("a leader that all follow", func() bool {
 		order = nil
+		led := false
 		for _, n := range c.nodes {
 			var status struct {
 				Role  string
 				Ready bool
+				Term  uint64
 			}
 			response, err := admin.Get(n.admin + "/status")
 			if err != nil {
@@ -89,13 +92,14 @@ func (c *cluster) leader() []*child {
 			if err != nil || !status.Ready {
 				return false
 			}
+			c.term = max(c.term, status.Term)
 			if status.Role == "leader" {
-				order = slices.Insert(order, 0, n)
+				order, led = slices.Insert(order, 0, n), true
 			} else {
 				order = append(order, n)
 			}
 		}
-		return true // two that both call themselves leader are not both ready
+		return led // two that both call themselves leader are not both ready
 	})
 	return order
 }

@@ -24,7 +24,7 @@ func TestCompare(t *testing.T) {
 	fmt.Printf("%s; %s\n%d runs of each version, in turn. `new / base` is the median of the ratios, with the least and the greatest.\n"+
 		"`other` is how many processors other processes kept busy meanwhile.\n\n",
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), machineName(), runs)
-	fmt.Print("| what | base | new | new / base | verdict | other |\n|---|---|---|---|---|---|\n")
+	fmt.Print("| what | load | base | new | new / base | verdict | other |\n|---|---|---|---|---|---|---|\n")
 	one, many := head.load(1, 1), head.load(4, 512)
 	for _, row := range []struct {
 		name    string
@@ -44,7 +44,7 @@ func TestCompare(t *testing.T) {
 		{name: "three-nodes-1x1-one-processor", load: one, places: together(), cluster: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			others := 0.0
+			others, load := 0.0, ""
 			measure := func(l *lab) float64 {
 				l.t = t
 				var s sample
@@ -55,6 +55,7 @@ func TestCompare(t *testing.T) {
 				} else {
 					s = l.alone(row.places, row.load)
 				}
+				load = s.describe()
 				others += s.others / float64(2*runs)
 				if row.memory {
 					return float64(s.peak)
@@ -80,7 +81,7 @@ func TestCompare(t *testing.T) {
 			if lost > worse {
 				verdict = "**worse**"
 			}
-			fmt.Printf("| %s | %s | %s | %.3f (%.3f to %.3f) | %s | %.2f |\n", row.name, show(median(before)), show(median(after)),
+			fmt.Printf("| %s | %s | %s | %s | %.3f (%.3f to %.3f) | %s | %.2f |\n", row.name, load, show(median(before)), show(median(after)),
 				ratio, slices.Min(ratios), slices.Max(ratios), verdict, others)
 			if lost > worse {
 				t.Errorf("%s is worse than the base by %.1f %%", row.name, 100*lost)

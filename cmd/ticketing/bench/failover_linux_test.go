@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"syscall"
 	"time"
@@ -15,7 +16,8 @@ const (
 // gaps are times without a grant, one for each thing that happened to a leader.
 type gaps struct {
 	all    []time.Duration
-	others float64 // processors that other processes kept busy, summed
+	every  time.Duration // between two acquires
+	others float64       // processors that other processes kept busy, summed
 }
 
 func (g *gaps) median() time.Duration { return median(g.all) }
@@ -23,12 +25,14 @@ func (g *gaps) worst() time.Duration  { return slices.Max(g.all) }
 
 func (l *lab) reportGaps(what, budget string, met bool, g *gaps) {
 	l.t.Helper()
-	l.report(what, budget, met, g.others/float64(len(g.all)), "median %s, worst of %d %s", millis(g.median()), len(g.all), millis(g.worst()))
+	under := conditions{fmt.Sprintf("a Broker, a new key every %v", g.every), g.others / float64(len(g.all))}
+	l.report(what, budget, met, under, "median %s, worst of %d %s", millis(g.median()), len(g.all), millis(g.worst()))
 }
 
 // strike asks for locks, calls happen to do something to the leader, and records the time without a grant that it returns.
 func (g *gaps) strike(c *cluster, every time.Duration, happen func(ctx context.Context, p *grantMonitor, leader *child) (time.Duration, error)) {
 	c.t.Helper()
+	g.every = every
 	nodes := c.leader()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
 	defer cancel()

@@ -34,11 +34,11 @@ func (l *lab) held() {
 	l.must(keys.acquire(l.t.Context(), heldLease)) // every key is free again
 	l.must(keys.release())
 
-	others := readUsage(server).others(before)
+	under := conditions{"1 connection, 1 key every 1ms, " + counted(n, "other") + " held", readUsage(server).others(before)}
 	_, peak := residentBytes(server.pid())
-	l.report("1,000,000 held keys of 16 bytes, server RSS", "under 140 MB", held < 140e6, others, "%s (peak %s, %d bytes a key; acquired at %s/s)",
+	l.report("1,000,000 held keys of 16 bytes, server RSS", "under 140 MB", held < 140e6, under, "%s (peak %s, %d bytes a key; acquired at %s/s)",
 		megabytes(held), megabytes(peak), (held-empty)/int64(n), thousands(float64(n)/end.Sub(begin).Seconds()))
-	l.report("longest request of a probe while all of them expire", "at most 50 ms", expiring <= 50*time.Millisecond, others, "%s (before: %s)",
+	l.report("longest request of a probe while all of them expire", "at most 50 ms", expiring <= 50*time.Millisecond, under, "%s (before: %s)",
 		millis(expiring), millis(quiet))
 }
 
@@ -55,8 +55,8 @@ func (l *lab) amongMillion() Load {
 // million measures what it costs that the table does not fit into the processor's caches.
 func (l *lab) million() {
 	hot, s := l.alone(apart(), l.load(4, 512)), l.alone(apart(), l.amongMillion())
-	l.report("a million keys held, random others asked for", "over 5,000,000 requests/s", s.Rate > 5_000_000, s.others, "%s, %.2f of the hot set", rateAndCost(s), s.Rate/hot.Rate)
-	l.report("the hot set, right before", "-", true, hot.others, "%s", rateAndCost(hot))
+	l.report("a million keys held, random others asked for", "over 5,000,000 requests/s", s.Rate > 5_000_000, s.conditions, "%s, %.2f of the hot set", rateAndCost(s), s.Rate/hot.Rate)
+	l.report("the hot set, right before", "-", true, hot.conditions, "%s", rateAndCost(hot))
 }
 
 // probe acquires and releases a key of its own every millisecond until then, and returns how long the server has kept it waiting

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -14,18 +15,30 @@ type lab struct {
 	binary   string
 	duration time.Duration // of one measurement
 	brief    bool          // try whether everything can be measured, and judge nothing
+	peak     float64       // requests/s of three nodes; 0: not measured yet
+	table    string        // what was printed
 }
 
 // newLab skips the test unless somebody asks for it: the figures mean something on a quiet machine only.
 func newLab(t *testing.T, binaryVariable string, duration time.Duration) *lab {
-	l := &lab{t: t, binary: os.Getenv(binaryVariable), duration: duration, brief: os.Getenv("CHAOS") != ""}
+	l := &lab{t: t, binary: os.Getenv(binaryVariable), brief: os.Getenv("CHAOS") != ""}
 	if l.binary == "" {
 		t.Skipf("needs a quiet machine, and %s: run make bench", binaryVariable)
 	}
-	if l.brief {
-		l.duration = 500 * time.Millisecond // a busy machine may serve nobody for 100 ms
-	}
+	l.duration = l.durationOr(duration)
 	return l
+}
+
+// durationOr returns how long to measure: as usual, unless somebody has chosen.
+func (l *lab) durationOr(usual time.Duration) time.Duration {
+	if l.brief {
+		usual = 500 * time.Millisecond // a busy machine may serve nobody for 100 ms
+	}
+	d, err := time.ParseDuration(cmp.Or(os.Getenv("BENCH_DURATION"), usual.String()))
+	if err != nil || d <= 0 {
+		l.t.Fatalf("DURATION=%s: want a duration such as 10s", os.Getenv("BENCH_DURATION"))
+	}
+	return d
 }
 
 // times is how often something is done: n times, in brief once.
@@ -44,9 +57,15 @@ func (l *lab) load(connections, inFlight int) Load {
 // sample is a result with what it cost.
 type sample struct {
 	*Result
+	conditions
 	micros    float64 // processor time of the servers for each request
 	rss, peak int64   // of the first server
-	others    float64 // processors that other processes kept busy meanwhile
+}
+
+// conditions are what a figure was measured under.
+type conditions struct {
+	load   string  // connections, keys and rate
+	others float64 // processors that other processes kept busy meanwhile
 }
 
 // measure puts the load, bound to the processors, on the first of the servers. The others are the rest of its cluster.
@@ -67,7 +86,7 @@ func (l *lab) sample(cpus []int, servers []*child, run func(phases) (*Result, er
 	l.must(s.Err())
 	s.micros = float64((after.servers - before.servers).Microseconds()) / float64(s.Granted+s.Released)
 	s.rss, s.peak = residentBytes(servers[0].pid())
-	s.others = after.others(before)
+	s.conditions = conditions{s.describe(), after.others(before)}
 	return s
 }
 
@@ -94,17 +113,22 @@ func median[T float64 | time.Duration](values []T) T {
 }
 
 // report prints a row of the table, and fails the test where a budget is missed. A budget "-" is none.
-func (l *lab) report(what, budget string, met bool, others float64, format string, args ...any) {
+func (l *lab) report(what, budget string, met bool, under conditions, format string, args ...any) {
 	l.t.Helper()
 	verdict := map[bool]string{true: "yes", false: "**no**"}[met]
 	if budget == "-" {
 		verdict = "-"
 	}
 	measured := fmt.Sprintf(format, args...)
-	fmt.Printf("| %s | %s | %s | %s | %.2f |\n", what, measured, budget, verdict, others)
+	l.printf("| %s | %s | %s | %s | %s | %.2f |\n", what, cmp.Or(under.load, "-"), measured, budget, verdict, under.others)
 	if !met && !l.brief {
 		l.t.Errorf("%s: %s; the budget is %s", what, measured, budget)
 	}
+}
+
+func (l *lab) printf(format string, args ...any) {
+	fmt.Printf(format, args...)
+	l.table += fmt.Sprintf(format, args...)
 }
 
 // megabytes are of 10^6 bytes, as the budgets are.

@@ -106,7 +106,7 @@ func (r *Result) Err() error {
 
 // Print writes the result for a person.
 func (r *Result) Print(w io.Writer) error {
-	fmt.Fprintf(w, "%s: %s, %.1f s\n", r.Addr, r.load(), r.Seconds)
+	fmt.Fprintf(w, "%s: %s, %.1f s\n", r.Addr, r.describe(), r.Seconds)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "  requests/s\t%s\t(%s acquire + release pairs/s)\n", thousands(r.Rate), thousands(r.Rate/2))
 	fmt.Fprintf(t, "  latency\t%s\n", r.Latency.join("\t"))
@@ -125,8 +125,8 @@ func (r *Result) Print(w io.Writer) error {
 	return t.Flush()
 }
 
-// load names connections, keys and rate, without which no figure can be compared.
-func (r *Result) load() string {
+// describe names connections, keys and rate, without which no figure can be compared.
+func (r *Result) describe() string {
 	s := fmt.Sprintf("%s x %d in flight, %s", counted(r.Connections, "connection"), r.InFlight, counted(r.Keys, "key"))
 	if r.Choice != "fixed" {
 		s += " (" + r.Choice + ")"
