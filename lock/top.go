@@ -24,7 +24,7 @@ type ClientInfo struct {
 
 const (
 	topLen   = 10
-	rankScan = 4096 // keys, and sessions, that one call of Rank looks at: some 40 us
+	rankScan = 4096 // keys, and sessions, that one call of Rank looks at
 )
 
 // Rank takes the next few keys and sessions into t, and reports whether there are more. Requests may

@@ -17,7 +17,6 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/server/admin"
-	"ticketing.internal/wire"
 )
 
 // Limits of what is taken from an admin endpoint.
@@ -149,8 +148,12 @@ func (e *adminEndpoint) get(ctx context.Context, path string) (body []byte, err 
 	limit := e.limit / time.Duration(len(e.addrs))
 	for {
 		body, err = e.getFrom(ctx, path, limit)
-		if exitCode(err) != exitUnreachable || len(e.addrs) == 1 {
+		if exitCode(err) != exitUnreachable {
 			return body, err
+		}
+		if len(e.addrs) == 1 {
+			e.addrs = nil // the next request looks the name up again
+			return nil, err
 		}
 		e.addrs = e.addrs[1:]
 	}
@@ -225,6 +228,18 @@ func (e *adminEndpoint) status(ctx context.Context) (admin.Status, json.RawMessa
 	return s, body, nil
 }
 
+// decode reads the JSON at path into v.
+func (e *adminEndpoint) decode(ctx context.Context, path string, v any) error {
+	body, err := e.get(ctx, path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return withExit(exitUnreachable, fmt.Errorf("the answer of %s%s: %w", e.url, path, err))
+	}
+	return nil
+}
+
 // heldKey is a key of /keys.
 type heldKey struct {
 	Key       string    `json:"key"`
@@ -235,36 +250,34 @@ type heldKey struct {
 	GrantedAt time.Time `json:"granted_at"`
 	LeaseEnd  time.Time `json:"lease_end"`
 	Waiters   *uint64   `json:"waiters"` // null on a follower
+	Waiting   []struct {
+		Name  string    `json:"name"`
+		Addr  string    `json:"addr"`
+		Since time.Time `json:"since"`
+	} `json:"waiting,omitzero"`
+
+	now time.Time // by the server's clock, when it told this
 }
 
-// keys reads page by page the keys that begin with prefix, have been held for longer than heldLonger, and for which keep (nil: for all)
-// is true. It returns at most most of them (0: all).
-func (e *adminEndpoint) keys(ctx context.Context, prefix string, heldLonger time.Duration, keep func(*heldKey) bool, most int) ([]heldKey, error) {
+// keys reads page by page the keys that values, the parameters of /keys, select. It returns at most most of them (0: all).
+func (e *adminEndpoint) keys(ctx context.Context, values url.Values, most int) ([]heldKey, error) {
 	list := []heldKey{}
-	values := url.Values{"limit": {"1000"}}
-	if prefix != "" {
-		values.Set("prefix", prefix)
-	}
-	if heldLonger > 0 {
-		// Nothing is held for longer than the longest lease, and the endpoint takes no more.
-		values.Set("held_longer_ms", fmt.Sprint(min(heldLonger.Milliseconds(), wire.MaxLeaseMillis)))
-	}
+	values.Set("limit", "1000")
 	for {
-		body, err := e.get(ctx, "/keys?"+values.Encode())
-		if err != nil {
-			return nil, err
-		}
 		var page struct {
 			Keys []heldKey `json:"keys"`
 			Next string    `json:"next"`
+			Now  time.Time `json:"now"`
 		}
-		if err := json.Unmarshal(body, &page); err != nil {
-			return nil, withExit(exitUnreachable, fmt.Errorf("the answer of %s/keys: %w", e.url, err))
+		if err := e.decode(ctx, "/keys?"+values.Encode(), &page); err != nil {
+			return nil, err
 		}
-		for i := range page.Keys {
-			if keep == nil || keep(&page.Keys[i]) {
-				list = append(list, page.Keys[i])
+		for _, k := range page.Keys {
+			if values.Has("key") && k.Key != values.Get("key") {
+				continue // an older server ignores the parameter, and tells no time
 			}
+			k.now = cmp.Or(page.Now, time.Now())
+			list = append(list, k)
 			if most > 0 && len(list) == most {
 				return list, nil
 			}

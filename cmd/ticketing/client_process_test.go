@@ -187,8 +187,11 @@ func TestStatusAndKeys(t *testing.T) {
 	s.start("acquire", "--wait", "1m", "plain-key")
 	eventually(t, "one waits", func() bool { return s.waiters() == 1 })
 
-	status := s.run("status").expect(t, exitOK).stdout
-	for _, line := range []string{"version      v0.0.0-test", "role         standalone", "ready        yes", "held keys    2", "waiters      1"} {
+	s.run("acquire", "--wait", "0s", "plain-key").said(t, "acquire", exitNotGranted, "held by somebody else for another ", " s at most: `ticketing keys` shows who")
+	s.run("keys", "--waiters").said(t, "keys", exitOK, " s left", "\n  1. ", "waiting for ")
+	s.run("keys", "--waiters", "--json").said(t, "keys", exitOK, `"since": "20`, `"waiting": []`)
+	status := s.run("status", "--watch").expect(t, exitOK).stdout
+	for _, line := range []string{"version      v0.0.0-test", "role         standalone", "ready        yes", "held keys    2", "waiters      1", "LONGEST QUEUES", "HELD LONGEST", strconv.Quote(escape)} {
 		if !strings.Contains(status, line) {
 			t.Errorf("status lacks %q:\n%s", line, status)
 		}

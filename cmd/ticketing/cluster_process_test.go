@@ -51,6 +51,7 @@ func TestClusterCommands(t *testing.T) {
 	eventually(t, "all to be heard", func() bool { return c.control("can-stop").code == exitOK })
 
 	control(exitOK, []string{"status"}, "serving    yes", leader.client)
+	eventually(t, "the version of each member", func() bool { return strings.Count(c.control("status").stdout, "v0.0.0-test") == 3 })
 	control(exitOK, []string{"can-stop"}, "yes: "+named(c.nodes[0])+" may stop")
 	control(exitUsage, []string{"can-stop", "--seat", "4"}, "seat 4: the cluster has no such seat; its seats are 1, 2, 3")
 	control(exitUsage, []string{"can-stop", "--seat", "6"}, `--seat "6": a seat is 1 to 5`)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"time"
 
 	"ticketing.internal/server/admin"
 	"ticketing.internal/server/control"
@@ -23,37 +24,52 @@ func clusterStatusCommand() *command {
 		if err != nil {
 			return err
 		}
-		if *asJSON {
-			return writeJSON(p.stdout, json.RawMessage(data))
-		}
 		var s admin.Status
 		if err := json.Unmarshal(data, &s); err != nil {
 			return fmt.Errorf("the answer of the leader: %w", err)
 		}
-		return printCluster(p.stdout, s)
+		var survey control.Survey
+		survey.Ask(ctx, client, &s, 0)
+		survey.Complete(&s, 0)
+		if *asJSON {
+			return writeJSON(p.stdout, s)
+		}
+		width, _ := terminalSize(p.stdout)
+		return printCluster(p.stdout, s, width)
 	})
 }
 
 // printCluster shows a cluster as its leader sees it.
-func printCluster(w io.Writer, s admin.Status) error {
+func printCluster(w io.Writer, s admin.Status, width int) error {
 	t := newTable(w)
 	fmt.Fprintf(t, "domain\t%s\n", plain(s.Domain))
 	fmt.Fprintf(t, "leader\t%s, term %v\n", leaderOf(s), known(s.Term))
 	fmt.Fprintf(t, "serving\t%s\n", readiness(s))
+	fmt.Fprintf(t, "failures\t%s\n", tolerance(s))
 	fmt.Fprintf(t, "held keys\t%d\n", s.HeldKeys)
 	for _, n := range notices(s) {
 		fmt.Fprintf(t, "%s\t%s\n", n.title, n.text)
 	}
 	t.Flush()
-	fmt.Fprint(t, "\nSEAT\tNODE\tROLE\tCLIENTS\tPEERS\tBEHIND\tHEARD\n")
+	_, err := fmt.Fprint(w, listsText([]grid{membersGrid(s)}, width))
+	return err
+}
+
+func membersGrid(s admin.Status) grid {
+	g := grid{spare: []string{"PEERS", "NODE", "CLIENTS"}}
+	g.add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD")
 	for _, m := range s.Members {
 		heard := "-"
-		if s.NodeID != nil && *s.NodeID == m.NodeID {
+		switch {
+		case s.Leader != nil && s.Leader.NodeID == m.NodeID:
 			heard = "leader"
-		} else if m.LastHeardMs != nil {
+		case m.LastHeardMs == nil:
+		case *m.LastHeardMs < 1000:
 			heard = fmt.Sprintf("%d ms ago", *m.LastHeardMs)
+		default:
+			heard = "silent for " + roughly(time.Duration(*m.LastHeardMs)*time.Millisecond)
 		}
-		fmt.Fprintf(t, "%d\t%d\t%s\t%s\t%s\t%v\t%s\n", m.Seat, m.NodeID, plain(m.Role), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard)
+		g.add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard)
 	}
-	return t.Flush()
+	return g
 }

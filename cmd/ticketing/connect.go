@@ -162,6 +162,9 @@ func (f *lockFlags) acquire(ctx context.Context, p *process, key string) (*clien
 	if err == nil {
 		return ticket, nil
 	}
+	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok {
+		err = heldByAnother{timeout}
+	}
 	if ctx.Err() != nil && settled(broker) {
 		switch {
 		case !errors.Is(ctx.Err(), context.DeadlineExceeded):
@@ -171,6 +174,18 @@ func (f *lockFlags) acquire(ctx context.Context, p *process, key string) (*clien
 		}
 	}
 	return nil, err
+}
+
+// heldByAnother words a time-out for somebody at a shell.
+type heldByAnother struct{ *client.TimeoutError }
+
+// Error rounds the time up, so that "at most" stays true.
+func (e heldByAnother) Error() string {
+	left := ""
+	if e.HolderLeft > 0 {
+		left = fmt.Sprintf(" for another %d s at most", (e.HolderLeft+time.Second-1)/time.Second)
+	}
+	return fmt.Sprintf("acquire %q: not granted within the wait: held by somebody else%s: `ticketing keys` shows who", e.Key, left)
 }
 
 // settled waits, for at most 2 s, until a cancelled acquire has left its queue or its grant has been given back. It reports

@@ -130,7 +130,6 @@ func (f *eventFeed) poll(ctx context.Context) {
 		f.notes = append(f.notes, f.where+" answers again")
 	}
 	if f.err = err; err != nil {
-		f.addrs = nil // it may come back at another address
 		return
 	}
 	f.query.Set("after", all.Next)
@@ -147,13 +146,9 @@ func (f *eventFeed) poll(ctx context.Context) {
 // read joins all pages of an answer.
 func (f *eventFeed) read(ctx context.Context) (all admin.Events, err error) {
 	for query := maps.Clone(f.query); ; {
-		body, err := f.get(ctx, "/events?"+query.Encode())
-		if err != nil {
-			return all, err
-		}
 		var page admin.Events
-		if err := json.Unmarshal(body, &page); err != nil {
-			return all, withExit(exitUnreachable, fmt.Errorf("the answer of %s/events: %w", f.url, err))
+		if err := f.decode(ctx, "/events?"+query.Encode(), &page); err != nil {
+			return all, err
 		}
 		if all.Next == "" {
 			all.Next = page.Next

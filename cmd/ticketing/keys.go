@@ -2,20 +2,22 @@ package main
 
 import (
 	"fmt"
-	"io"
+	"net/url"
 	"strconv"
-	"time"
+
+	"ticketing.internal/wire"
 )
 
 func keysCommand() *command {
 	var f adminFlags
 	c := &command{
 		name:    "keys",
-		args:    "[--prefix P] [--held-longer 10s]",
-		summary: "list who holds what, since when, until when, and how many wait",
+		args:    "[--prefix P] [--held-longer 10s] [--waiters]",
+		summary: "list who holds what, for how long, how much is left, and who waits",
 		details: "The list is read page by page while locks come and go. Owners and tokens are shown with the admin token alone.\n" +
 			"Of several admin endpoints the leader's is asked, or without a leader another one. A line on standard error says when\n" +
-			"the list may be incomplete: without a leader, or while a server recovers from a restart.",
+			"the list may be incomplete: without a leader, or while a server recovers from a restart.\n" +
+			"On a narrow terminal columns are left out and long keys shortened; a pipe and --json get everything.",
 		environ: adminEnviron(),
 		exits:   append([]string{"0 done, also where the list may be incomplete"}, adminExits()...),
 		example: "ticketing keys --prefix order- --held-longer 10s",
@@ -23,6 +25,7 @@ func keysCommand() *command {
 	f.register(&c.flags)
 	prefix := c.flags.String("prefix", "", "only keys that begin with `text`")
 	heldLonger := c.flags.Duration("held-longer", 0, "only keys held for longer than `duration`")
+	waiters := c.flags.Bool("waiters", false, "also who waits, in order, at most 100 a key")
 	limit := c.flags.Int("limit", 0, "at most `N` keys; 0: all")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(p *process, args []string) error {
@@ -38,35 +41,49 @@ func keysCommand() *command {
 		if err != nil {
 			return err
 		}
-		keys, err := endpoint.keys(ctx, *prefix, *heldLonger, nil, *limit)
+		// Nothing is held for longer than the longest lease, and the endpoint takes no more.
+		query := url.Values{"prefix": {*prefix}, "held_longer_ms": {fmt.Sprint(min(heldLonger.Milliseconds(), wire.MaxLeaseMillis))}}
+		if *waiters {
+			query.Set("waiters", "100")
+		}
+		keys, err := endpoint.keys(ctx, query, *limit)
 		if err != nil {
 			return err
 		}
 		if doubt != "" {
 			writeError(p.stderr, "keys", doubt)
 		}
+		if *waiters && len(keys) > 0 && keys[0].Waiters == nil {
+			writeError(p.stderr, "keys", "only the leader knows who waits: add its --admin address")
+		}
 		if *asJSON {
 			return writeJSON(p.stdout, map[string][]heldKey{"keys": keys})
 		}
-		return printKeys(p.stdout, keys)
+		width, _ := terminalSize(p.stdout)
+		_, err = fmt.Fprint(p.stdout, keysGrid("KEY", keys).text(width))
+		return err
 	}
 	return c
 }
 
-// printKeys writes a table. What clients chose is quoted, so that it cannot steer a terminal.
-func printKeys(w io.Writer, keys []heldKey) error {
-	t := newTable(w)
-	fmt.Fprint(t, "KEY\tHOLDER\tADDRESS\tOWNER\tTOKEN\tSINCE\tUNTIL\tWAITING\n")
+// keysGrid makes a table of keys, each with its waiters below it. What clients chose is quoted, so that it cannot steer a terminal.
+func keysGrid(title string, keys []heldKey) *grid {
+	g := &grid{spare: []string{"ADDRESS"}}
+	titles := []any{title, "CLIENT", "ADDRESS", "TIME", "WAITING"}
+	if len(keys) > 0 && keys[0].Owner != nil {
+		titles, g.spare = append(titles, "OWNER", "TOKEN"), []string{"OWNER", "TOKEN", "ADDRESS"}
+	}
+	g.add(titles...)
 	for _, k := range keys {
 		name, addr := "-", "-"
-		if k.Name != nil {
-			name = strconv.Quote(*k.Name)
+		if k.Name != nil && k.Addr != nil {
+			name, addr = strconv.Quote(*k.Name), plain(*k.Addr)
 		}
-		if k.Addr != nil {
-			addr = plain(*k.Addr)
+		held := fmt.Sprintf("held %s, %s left", roughly(k.now.Sub(k.GrantedAt)), roughly(k.LeaseEnd.Sub(k.now)))
+		g.add([]any{strconv.Quote(k.Key), name, addr, held, known(k.Waiters), known(k.Owner), known(k.Token)}[:len(titles)]...)
+		for i, w := range k.Waiting {
+			g.add(fmt.Sprintf("  %d.", i+1), strconv.Quote(w.Name), plain(w.Addr), "waiting for "+roughly(k.now.Sub(w.Since)))
 		}
-		fmt.Fprintf(t, "%q\t%s\t%s\t%v\t%v\t%s\t%s\t%v\n", k.Key, name, addr, known(k.Owner), known(k.Token),
-			k.GrantedAt.UTC().Format(time.RFC3339), k.LeaseEnd.UTC().Format(time.RFC3339), known(k.Waiters))
 	}
-	return t.Flush()
+	return g
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+	"time"
 )
 
 // writeJSON prints v, indented, on lines of its own.
@@ -45,4 +46,17 @@ func plainText(s string) string {
 		return fmt.Sprintf("%q", s)
 	}
 	return s
+}
+
+// roughly returns a span of time as people say it.
+func roughly(d time.Duration) string {
+	switch d = max(d, 0).Round(time.Second); {
+	case d < 5*time.Minute: // every lease
+		return fmt.Sprintf("%d s", d/time.Second)
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"time"
 
 	"ticketing.internal/client"
@@ -81,7 +82,7 @@ func holderOf(ctx context.Context, p *process, admin *adminFlags, key string) (*
 	if err != nil {
 		return nil, err
 	}
-	keys, err := endpoint.keys(ctx, key, 0, func(k *heldKey) bool { return k.Key == key }, 1)
+	keys, err := endpoint.keys(ctx, url.Values{"key": {key}}, 1)
 	switch {
 	case err != nil:
 		return nil, err
@@ -92,6 +93,6 @@ func holderOf(ctx context.Context, p *process, admin *adminFlags, key string) (*
 	case keys[0].Owner == nil || keys[0].Token == nil:
 		return nil, withExit(exitAuth, fmt.Errorf("%s does not tell owner and token of %q, because its server has no admin token. %s", endpoint.url, key, makeAdminToken))
 	}
-	printKeys(p.stdout, keys)
+	fmt.Fprint(p.stdout, keysGrid("KEY", keys).text(0))
 	return &keys[0], nil
 }

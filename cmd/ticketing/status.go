@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,20 +19,28 @@ func statusCommand() *command {
 	var f adminFlags
 	c := &command{
 		name:    "status",
+		args:    "[--watch]",
 		summary: "show the state of a server, or with several admin addresses of a cluster",
+		details: "It says whether locks are granted, whether one more failure would end that, and which keys have the longest\n" +
+			"queues and are held longest. Only the leader knows who holds and who waits: name all nodes.",
 		environ: adminEnviron(),
-		exits:   append([]string{"0 every endpoint answers and is ready", "1 one is not ready, or not reachable while others are"}, adminExits()...),
+		exits:   append([]string{"0 every endpoint answers and is ready; or --watch was interrupted", "1 one is not ready, or not reachable while others are"}, adminExits()...),
 		example: "ticketing status --admin http://127.0.0.1:5425",
 	}
 	f.register(&c.flags)
 	asJSON := c.flags.Bool("json", false, "print JSON: what /status says, for several endpoints a list")
+	watch := c.flags.Bool("watch", false, "again each second, with rates and the last events; on a pipe and with --json once")
 	c.run = func(p *process, args []string) error {
 		endpoints, err := f.endpoints(p)
 		if err != nil {
 			return err
 		}
 		ctx := interruptible()
-		nodes, problems := askAll(ctx, endpoints)
+		width, _ := terminalSize(p.stdout)
+		if *watch && width > 0 && !*asJSON {
+			return watchStatus(ctx, p.stdout, endpoints)
+		}
+		nodes, problems := askAll(ctx, endpoints, false)
 		ready := !slices.ContainsFunc(nodes, func(n nodeReport) bool { return !n.status.Ready })
 		if len(problems) == len(nodes) {
 			return joinUnreachable(problems, lookAtAdmin)
@@ -41,10 +50,8 @@ func statusCommand() *command {
 			err = writeJSON(p.stdout, nodes[0].Status)
 		case *asJSON:
 			err = writeJSON(p.stdout, nodes)
-		case len(nodes) == 1:
-			err = printNode(p.stdout, nodes[0].status)
 		default:
-			err = printNodes(p.stdout, nodes)
+			err = printStatus(ctx, p.stdout, nodes, width)
 		}
 		if err == nil && !ready {
 			err = exitWith(exitNegative)
@@ -60,19 +67,23 @@ type nodeReport struct {
 	Status json.RawMessage `json:"status,omitempty"`
 	Error  string          `json:"error,omitempty"`
 	status admin.Status
+	from   *adminEndpoint
+	recent admin.Events
 }
 
 // askAll asks all endpoints at the same time, so that one that is silent does not keep the others waiting.
-func askAll(ctx context.Context, endpoints []*adminEndpoint) (nodes []nodeReport, problems []error) {
+func askAll(ctx context.Context, endpoints []*adminEndpoint, withEvents bool) (nodes []nodeReport, problems []error) {
 	nodes, problems = make([]nodeReport, len(endpoints)), make([]error, len(endpoints))
 	var asking sync.WaitGroup
 	for i, e := range endpoints {
 		asking.Go(func() {
 			n := &nodes[i]
-			n.Admin = e.url
+			n.Admin, n.from = e.url, e
 			n.status, n.Status, problems[i] = e.status(ctx)
 			if problems[i] != nil {
 				n.Error = problems[i].Error()
+			} else if withEvents {
+				e.decode(ctx, "/events?limit=10", &n.recent) // the status is worth showing without them
 			}
 		})
 	}
@@ -80,20 +91,87 @@ func askAll(ctx context.Context, endpoints []*adminEndpoint) (nodes []nodeReport
 	return nodes, slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 }
 
-func printNode(w io.Writer, s admin.Status) error {
+// bestInformed returns the leader of the latest term, else a node that is ready, else one that has answered, else any.
+func bestInformed(nodes []nodeReport) nodeReport {
+	rank := func(n nodeReport) uint64 {
+		switch s := n.status; {
+		case n.Error != "":
+			return 0
+		case s.Role == "leader" && s.Term != nil:
+			return 3 + *s.Term
+		case s.Ready:
+			return 2
+		}
+		return 1
+	}
+	return slices.MaxFunc(nodes, func(a, b nodeReport) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// topLists asks a node for its longest queues and holders. The status is worth showing without them.
+func (n *nodeReport) topLists(ctx context.Context) []grid {
+	var top struct {
+		Now    time.Time `json:"now"`
+		Queues []heldKey `json:"longest_queues"`
+		Held   []heldKey `json:"longest_held"`
+	}
+	if n.Error != "" || n.from.decode(ctx, "/top", &top) != nil {
+		return nil
+	}
+	list := func(title string, keys []heldKey) grid {
+		for i := range keys {
+			keys[i].now, keys[i].Owner = top.Now, nil // a status is passed around, and an owner releases its lock
+		}
+		return *keysGrid(title, keys)
+	}
+	return []grid{list("LONGEST QUEUES", top.Queues), list("HELD LONGEST", top.Held)}
+}
+
+// listsText returns the tables that are not empty, each after an empty line.
+func listsText(lists []grid, width int) (text string) {
+	for _, g := range lists {
+		if len(g.rows) > 1 {
+			text += "\n" + g.text(width)
+		}
+	}
+	return text
+}
+
+func printStatus(ctx context.Context, w io.Writer, nodes []nodeReport, width int) error {
+	best := bestInformed(nodes)
+	if len(nodes) == 1 {
+		printNode(w, best.status, width)
+	} else {
+		printVerdict(w, best, admin.Status{})
+		printNodes(w, nodes, width)
+	}
+	_, err := fmt.Fprint(w, listsText(best.topLists(ctx), width))
+	return err
+}
+
+// printVerdict says how all is, as the best informed node sees it, and what has happened since before.
+func printVerdict(w io.Writer, best nodeReport, before admin.Status) {
+	lines := []notice{{"ready", "unknown: no endpoint tells its status"}}
+	if s := best.status; best.Error == "" {
+		lines = append([]notice{{"ready", readyFor(s)}, {"failures", tolerance(s)}}, rates(before, s)...)
+	}
+	for _, l := range lines {
+		fmt.Fprintf(w, "%-13s%s\n", l.title, l.text)
+	}
+	fmt.Fprintln(w)
+}
+
+func printNode(w io.Writer, s admin.Status, width int) {
 	t := newTable(w)
 	row := func(name string, value any) { fmt.Fprintf(t, "%s\t%v\n", name, value) }
 	row("version", plain(s.Version))
 	row("role", plain(s.Role))
 	row("ready", readiness(s))
+	row("failures", tolerance(s))
 	row("domain", plain(s.Domain))
 	if s.Mode == "cluster" {
 		row("seat", known(s.Seat))
 		row("term", known(s.Term))
 		row("leader", leaderOf(s))
-		for _, m := range s.Members {
-			row(fmt.Sprintf("seat %d", m.Seat), fmt.Sprintf("%s  clients %s  peers %s  lag %v", plain(m.Role), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag)))
-		}
 	}
 	for _, n := range notices(s) {
 		row(n.title, n.text)
@@ -103,7 +181,8 @@ func printNode(w io.Writer, s admin.Status) error {
 	row("connections", s.Connections)
 	row("last token", known(s.Token))
 	row("up for", uptime(s))
-	return t.Flush()
+	t.Flush()
+	fmt.Fprint(w, listsText([]grid{membersGrid(s)}, width))
 }
 
 // notice is what a node says beside its figures.
@@ -113,6 +192,14 @@ type notice struct{ title, text string }
 func notices(s admin.Status) (list []notice) {
 	if r := s.Replacement; r != nil {
 		list = append(list, notice{"replacement", fmt.Sprintf("seat %d by node %d: %s", r.Seat, r.NodeID, plain(r.Phase))})
+	}
+	for _, m := range s.Members {
+		if m.DiskFailing != nil && *m.DiskFailing {
+			list = append(list, notice{"disk", fmt.Sprintf("seat %d cannot write its state: repair its disk before it restarts", m.Seat)})
+		}
+	}
+	if len(s.Refusing) > 0 {
+		list = append(list, notice{"refusing", "clients are refused at the limit of " + plainText(strings.Join(s.Refusing, ", "))})
 	}
 	if s.AllMayStopUntil != nil {
 		list = append(list, notice{"stopping", fmt.Sprintf("all nodes may stop at once until %s, which ends the cluster (ticketing cluster can-stop --all --cancel)", s.AllMayStopUntil.UTC().Format(time.RFC3339))})
@@ -124,21 +211,21 @@ func notices(s admin.Status) (list []notice) {
 }
 
 // printNodes prints a line for each endpoint, and below the table, where there is room for it, notices and why an endpoint is not
-// ready.
-func printNodes(w io.Writer, nodes []nodeReport) error {
-	t := newTable(w)
-	fmt.Fprint(t, "ADMIN\tROLE\tREADY\tSEAT\tTERM\tLEADER\tHELD\tWAITERS\tCONNECTIONS\tUP\n")
+// ready. Then come the members.
+func printNodes(w io.Writer, nodes []nodeReport, width int) {
+	g := grid{spare: []string{"LEADER", "CONNECTIONS", "UP", "VERSION", "TERM"}}
+	g.add("ADMIN", "ROLE", "READY", "VERSION", "SEAT", "TERM", "LEADER", "HELD", "WAITERS", "CONNECTIONS", "UP")
 	below := map[string][]string{}
 	for _, n := range nodes {
 		s, ready := n.status, "yes"
 		if n.Error != "" {
-			fmt.Fprintf(t, "%s\t-\tno\t-\t-\t-\t-\t-\t-\t-\n", n.Admin)
+			g.add(n.Admin, "-", "no", "-", "-", "-", "-", "-", "-", "-", "-")
 			below["not ready"] = append(below["not ready"], n.Admin+": "+plainText(n.Error))
 			continue
 		}
 		for _, notice := range notices(s) {
 			text := n.Admin + ": " + notice.text
-			if notice.title == "replacement" { // all nodes say the same of it
+			if notice.title == "replacement" || notice.title == "disk" { // all nodes say the same of it
 				text = notice.text
 			}
 			if !slices.Contains(below[notice.title], text) {
@@ -149,23 +236,45 @@ func printNodes(w io.Writer, nodes []nodeReport) error {
 			ready = "no"
 			below["not ready"] = append(below["not ready"], n.Admin+": "+strconv.Quote(s.WhyNotReady))
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%v\t%v\t%s\t%d\t%d\t%d\t%s\n", n.Admin, plain(s.Role), ready, known(s.Seat), known(s.Term), leaderOf(s),
+		g.add(n.Admin, plain(s.Role), ready, plain(s.Version), known(s.Seat), known(s.Term), leaderOf(s),
 			s.HeldKeys, s.Waiters, s.Connections, uptime(s))
 	}
-	err := t.Flush()
-	for _, title := range []string{"replacement", "stopping", "slow", "not ready"} {
+	fmt.Fprint(w, g.text(width))
+	for _, title := range []string{"refusing", "disk", "replacement", "stopping", "slow", "not ready"} {
 		if len(below[title]) > 0 {
-			_, err = fmt.Fprintf(w, "\n%s:\n  %s\n", title, strings.Join(below[title], "\n  "))
+			fmt.Fprintf(w, "\n%s:\n  %s\n", title, strings.Join(below[title], "\n  "))
 		}
 	}
-	return err
+	fmt.Fprint(w, listsText([]grid{membersGrid(bestInformed(nodes).status)}, width))
 }
 
+// readyFor says whether a node is ready, and since when.
+func readyFor(s admin.Status) string {
+	if s.Ready {
+		return "yes, for " + roughly(s.Now.Sub(s.ReadySince))
+	}
+	return "no, for " + roughly(s.Now.Sub(s.ReadySince))
+}
+
+// readiness adds why not.
 func readiness(s admin.Status) string {
 	if s.Ready {
-		return "yes"
+		return readyFor(s)
 	}
-	return fmt.Sprintf("no: %q", s.WhyNotReady)
+	return fmt.Sprintf("%s: %q", readyFor(s), s.WhyNotReady)
+}
+
+// tolerance says whether one more failure would end it.
+func tolerance(s admin.Status) string {
+	switch {
+	case s.Mode != "cluster":
+		return "a single server: if it fails, nobody grants"
+	case s.FailuresTolerated == nil:
+		return "unknown without word from a leader"
+	case *s.FailuresTolerated == 0:
+		return "ONE MORE FAILURE ENDS THE CLUSTER: stop no node"
+	}
+	return fmt.Sprintf("the cluster survives %d more", *s.FailuresTolerated)
 }
 
 func leaderOf(s admin.Status) string {

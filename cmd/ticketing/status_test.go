@@ -22,9 +22,9 @@ func TestStatusSaysWhatIsNotKnown(t *testing.T) {
 		t.Fatal(err)
 	}
 	var cluster, node bytes.Buffer
-	printCluster(&cluster, s)
-	printNode(&node, s)
-	for _, want := range []string{`(?m) -  +-$`, `(?m) 7  +40 ms ago$`, `lag -\n`, `lag 7\n`} {
+	printCluster(&cluster, s, 0)
+	printNode(&node, s, 0)
+	for _, want := range []string{`(?m) -  +-$`, `(?m) 7  +40 ms ago$`, `failures +unknown`} {
 		if !regexp.MustCompile(want).MatchString(cluster.String() + node.String()) {
 			t.Errorf("no %q in\n%s%s", want, &cluster, &node)
 		}
@@ -44,9 +44,7 @@ func TestStatusKeepsItsColumns(t *testing.T) {
 		{Admin: "http://127.0.0.1:5428", status: up},
 	}
 	var out bytes.Buffer
-	if err := printNodes(&out, nodes); err != nil {
-		t.Fatal(err)
-	}
+	printNodes(&out, nodes, 0)
 	table, reasons, _ := strings.Cut(out.String(), "\n\n")
 	lines := strings.Split(table, "\n")
 	for _, column := range []string{"ROLE", "READY", "SEAT", "TERM", "LEADER", "HELD", "WAITERS", "CONNECTIONS", "UP"} {
@@ -106,5 +104,44 @@ func TestAdminEndpointStaysWithTheNodeThatAnswers(t *testing.T) {
 	}
 	if got := strings.Join(asked, " "); got != "first first first" {
 		t.Errorf("asked were %s", got)
+	}
+}
+
+func TestStatusOfAClusterInTrouble(t *testing.T) {
+	var s admin.Status
+	if err := json.Unmarshal([]byte(`{"mode": "cluster", "role": "leader", "term": 3, "ready": true, "failures_tolerated": 0, "incarnation": "aa", "refusing": ["keys"],
+		"now": "2026-01-01T00:10:00Z", "ready_since": "2026-01-01T00:00:00Z", "totals": {"grants": 30, "waits": 30, "wait_seconds": 0.06},
+		"members": [{"seat": 2, "version": "v1.1.0", "disk_failing": true}, {"seat": 3, "last_heard_ms": 12000}]}`), &s); err != nil {
+		t.Fatal(err)
+	}
+	before := admin.Status{Now: s.Now.Add(-2 * time.Second), Incarnation: new("aa")}
+	deposed := admin.Status{Role: "leader", Term: new(uint64(2)), Ready: true}
+	nodes := []nodeReport{{Error: strings.Repeat("gone ", 30)}, {status: deposed}, {status: s}}
+	keys := make([]heldKey, 10)
+	for i := range keys {
+		keys[i] = heldKey{Key: strings.Repeat("鍵", 40) + "-7", GrantedAt: s.Now.Add(-12 * time.Second), LeaseEnd: s.Now.Add(48 * time.Second), now: s.Now}
+	}
+	for _, size := range [][2]int{{80, 33}, {200, 60}, {40, 12}, {10, 1}} {
+		var head strings.Builder
+		printVerdict(&head, bestInformed(nodes), before)
+		printNodes(&head, nodes, size[0])
+		lines := fitScreen(head.String(), []grid{*keysGrid("FIRST", keys), *keysGrid("SECOND", keys)}, size[0], size[1])
+		screen := strings.Join(lines, "\n")
+		for i, line := range lines {
+			if columnsOf(line) > size[0] || i >= size[1] {
+				t.Fatalf("line %d is outside of %v:\n%s", i, size, screen)
+			}
+		}
+		for _, want := range []string{
+			"yes, for 10 min", "ONE MORE FAILURE", "15 granted", "waited 2.0 ms, held -", "seat 2 cannot write", "v1.1.0", "silent for 12 s",
+			"limit of keys", "SECOND", `-7"`, "held 12 s, 48 s left",
+		} {
+			if size[0] >= 80 && !strings.Contains(screen, want) {
+				t.Errorf("no %q in %v:\n%s", want, size, screen)
+			}
+		}
+	}
+	if before.Incarnation = new("bb"); rates(before, s) != nil {
+		t.Error("rates between two processes")
 	}
 }

@@ -119,9 +119,9 @@ func (e *Engine) Start(disk restart.Writer) {
 	e.Manager = lock.NewManager(lock.Config{
 		Limits: e.cfg.Limits, Seed: e.cfg.Seed, TokenBase: e.Authority.TokenBase(), Log: e.Authority, Sink: e,
 	})
-	now := e.Clock.Mono()
-	e.NoteReadiness(now)
-	e.left.Store(now)
+	e.Now = e.Clock.Now()
+	e.NoteReadiness(e.Now.Mono)
+	e.left.Store(e.Now.Mono)
 }
 
 // Batch enters the engine for f, which no loop asks for. What that changes about readiness shows at once.

@@ -65,7 +65,7 @@ func (e *Engine) NoteReadiness(now int64) {
 	}
 	e.unready.Store(&why)
 	if last == nil || (last.Code == "") != (why.Code == "") {
-		e.readySince = e.Clock.Now().Wall
+		e.readySince = e.Now.Wall
 	}
 	if last != nil && last.Code != why.Code && (last.Code == "" || why.Code == "" || why.Code == NotReadyWithoutMajority || why.Code == NotReadyStateFile) {
 		e.logReadiness(why)

@@ -127,17 +127,17 @@ func (e *Engine) Status() (s Status) {
 
 // Describe is Status inside a batch.
 func (e *Engine) Describe() Status {
-	whyNot, stats := e.Ready(), e.Manager.Stats()
+	whyNot, stats, now := e.Ready(), e.Manager.Stats(), e.Clock.Now()
 	// People see whether the replicated state is equal where its hash is, and no way back to the owners in it.
 	hash := sha256.Sum256(binary.BigEndian.AppendUint64(nil, e.Manager.StateHash()))
 	s := Status{
 		Version: e.cfg.Version, Ready: whyNot.Code == "", WhyNotReady: whyNot.String(), NotReadyCode: whyNot.Code,
 		Domain: hex.EncodeToString(e.Domain[:]), StateHash: new(hex.EncodeToString(hash[:8])),
 		HeldKeys: stats.Held, Waiters: stats.Waiters, Connections: e.connections, Token: &stats.LastToken,
-		UptimeSeconds: (e.Clock.Mono() - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
+		UptimeSeconds: (now.Mono - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
 		Limits: e.limits(), Refusing: e.refusing(),
 	}
-	s.Now, s.ReadySince, s.Totals = time.UnixMilli(e.Clock.Now().Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
+	s.Now, s.ReadySince, s.Totals = time.UnixMilli(now.Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
 	e.Authority.Describe(&s)
 	return s
 }

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ticketing.internal/server/admin"
+)
+
+// watchLimit is how long a silent endpoint may hold up the picture of the others.
+const watchLimit = 2 * time.Second
+
+// watchStatus draws the status each second until ctx ends. It changes no mode of the terminal, so
+// nothing has to be put back, and the last picture stays.
+func watchStatus(ctx context.Context, terminal *os.File, endpoints []*adminEndpoint) error {
+	const home, clearLine, clearBelow = "\x1b[H", "\x1b[K", "\x1b[J"
+	resized := make(chan os.Signal, 1)
+	signal.Notify(resized, syscall.SIGWINCH)
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	var before admin.Status
+	for {
+		for _, e := range endpoints {
+			e.limit = watchLimit
+		}
+		nodes, problems := askAll(ctx, endpoints, true)
+		if len(problems) == len(nodes) && exitCode(problems[0]) == exitAuth {
+			return problems[0] // waiting will not help
+		}
+		best := bestInformed(nodes)
+		lists := best.topLists(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		width, height := terminalSize(terminal)
+		var head strings.Builder
+		printVerdict(&head, best, before)
+		printNodes(&head, nodes, width)
+		lines := fitScreen(head.String(), append(lists, lastEvents(nodes)), width, height-1)
+		if _, err := fmt.Fprint(terminal, home+clearLine+strings.Join(lines, "\n"+clearLine)+"\n"+clearBelow); err != nil {
+			return err
+		}
+		before = best.status
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-resized:
+		case <-tick.C:
+		}
+	}
+}
+
+// rates says what has happened between two readings; nothing unless both are of the same process.
+func rates(before, s admin.Status) []notice {
+	seconds, a, b := s.Now.Sub(before.Now).Seconds(), before.Totals, s.Totals
+	if before.Domain != s.Domain || known(before.Incarnation) != known(s.Incarnation) || seconds <= 0 {
+		return nil
+	}
+	rate := func(n uint64) float64 { return float64(n) / seconds }
+	mean := func(sum float64, n uint64) string {
+		if n == 0 {
+			return "-"
+		}
+		return fmt.Sprintf("%.1f ms", 1000*sum/float64(n))
+	}
+	return []notice{
+		{"each second", fmt.Sprintf("%.0f granted, %.0f released, %.0f expired, %.0f timed out, %.0f refused", rate(b.Grants-a.Grants),
+			rate(b.Releases-a.Releases), rate(b.Expirations-a.Expirations), rate(b.Timeouts-a.Timeouts), rate(b.Refusals-a.Refusals))},
+		{"on average", "waited " + mean(b.WaitSeconds-a.WaitSeconds, b.Waits-a.Waits) + ", held " + mean(b.HoldSeconds-a.HoldSeconds, b.Holds-a.Holds)},
+	}
+}
+
+// lastEvents lists the events of all nodes, newest first.
+func lastEvents(nodes []nodeReport) (g grid) {
+	type line struct {
+		age  time.Duration
+		text string
+	}
+	var lines []line
+	for _, n := range nodes {
+		for _, e := range n.recent.Events {
+			text := plainText(e.Text)
+			if len(nodes) > 1 {
+				text = fmt.Sprintf("seat %v: %s", known(n.status.Seat), text)
+			}
+			lines = append(lines, line{n.status.Now.Sub(e.Time), text})
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.age, b.age) })
+	g.add("AGO", "LAST EVENTS")
+	for _, l := range lines {
+		g.add(roughly(l.age), l.text)
+	}
+	return g
+}
+
+// fitScreen returns head and lists as at most height lines of that width. The longest list gives way first.
+func fitScreen(head string, lists []grid, width, height int) []string {
+	for {
+		lines := wrapLines(head+listsText(lists, width), width)
+		longest := &lists[0]
+		for i := range lists {
+			if len(lists[i].rows) >= len(longest.rows) {
+				longest = &lists[i]
+			}
+		}
+		if len(lines) <= height || len(longest.rows) <= 1 {
+			return lines[:min(len(lines), height)]
+		}
+		longest.rows = longest.rows[:len(longest.rows)-1]
+	}
+}
+
+// wrapLines breaks the lines of text that are wider than width, between words where it can.
+func wrapLines(text string, width int) (lines []string) {
+	const indent = "    "
+	width = max(width, 2*len(indent))
+	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
+		for columnsOf(line) > width {
+			end := 0
+			for i := range line {
+				if columnsOf(line[:i]) <= width {
+					end = i
+				}
+			}
+			if space := strings.LastIndexByte(line[:end+1], ' '); space > len(indent) {
+				end = space
+			}
+			lines, line = append(lines, line[:end]), indent+strings.TrimLeft(line[end:], " ")
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
