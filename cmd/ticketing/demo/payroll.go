@@ -11,7 +11,7 @@ import (
 // payroll is the log and the clients of a single server.
 type payroll struct {
 	*stage
-	lock.Sink // nobody releases, so only Reply is called
+	lock.Sink // nobody releases, so WrongRelease is not called
 	tokens    [len(jobs)]uint64
 }
 
@@ -76,3 +76,6 @@ func playPayroll(s *stage, fenced bool) {
 		s.explain("The salaries were paid once. The database refuses a token below its highest.")
 	}
 }
+
+// Ended implements lock.Sink. The story tells of the end of a lease itself.
+func (*payroll) Ended(*lock.Ending) {}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,6 +53,20 @@ func TestGrantThatIsTakenBackIsAnEvent(t *testing.T) {
 	h.event("grant_taken_back", `"job" was taken back: it did not reach 10.0.0.1:0`)
 }
 
+func TestReleasesOfOthersAreEvents(t *testing.T) {
+	h := newHost(t)
+	h.session().sends(acquire(7, "job", 0))
+	c, nonce := h.connect()
+	h.loop.conns[c.fd].Remote = netip.MustParseAddrPort("10.0.0.2:1")
+	c.sends(hello(nonce, ""), release(8, 1, "job"), release(7, 1, "job"))
+	h.pass(time.Second)
+	h.event("wrong_releases", "from: 10.0.0.2, releases: 1")
+	h.event("foreign_release", "by 10.0.0.2:1: 10.0.0.1:0 had held it")
+	if lines := h.logged(); len(lines) != 2 || !strings.HasSuffix(lines[0], "owner=7 token=1 released_by=10.0.0.2:1") {
+		t.Errorf("the log says %q", lines)
+	}
+}
+
 func TestLimitsSayWhenTheyRefuse(t *testing.T) {
 	for name, lower := range map[string]func(*Config){
 		"keys":            func(c *Config) { c.Limits.Keys = 1 },
@@ -93,8 +108,8 @@ func TestFloodOfExpiriesHidesNothingElse(t *testing.T) {
 	h.Note(EventStepDown, slog.LevelWarn, "it steps down")
 	g := &lock.Ending{Key: []byte("nightly-report"), Holder: lock.Client{Name: "report@host-17[12345]", Addr: "10.0.0.17:54321"}}
 	const flood = 100_000
-	if n := testing.AllocsPerRun(1, func() { // runs twice
-		for range flood / 2 {
+	if n := testing.AllocsPerRun(499, func() { // and once before
+		for range flood / 500 {
 			h.Ended(g)
 		}
 	}); n != 0 {
