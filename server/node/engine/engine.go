@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
@@ -60,7 +61,6 @@ type Engine struct {
 	// Deadlines, in mono ns.
 	nextChore  int64
 	drainUntil int64 // holders are waited for no longer; Never: the server does not drain
-	revokeAt   int64 // sessions end then whose token is not accepted any more; Never: all are
 	nextTick   int64 // a loop will come round then for the manager's timers
 	due        int64 // before it the manager has nothing to do of its own accord
 	holdTick   int64 // before it no timer is judged: after a stall, what has arrived is read first
@@ -109,7 +109,7 @@ func New(cfg Config, c Clock, log *slog.Logger, random *rand.ChaCha8) *Engine {
 	return &Engine{
 		cfg: cfg, startedAt: c.Mono(), Clock: c, Log: log, Random: random,
 		admission: admission{handshakes: ports.Places[*Conn]{InAll: clientPlaces}, unsent: map[*Conn]int{}},
-		sessions:  make([]*Conn, 1), tokens: auth.NewTokens(cfg.Tokens...), revokeAt: Never, drainUntil: Never,
+		sessions:  make([]*Conn, 1), tokens: auth.NewTokens(cfg.Tokens...), drainUntil: Never,
 	}
 }
 
@@ -215,8 +215,10 @@ func (e *Engine) tick(now lock.Time) {
 		}
 		e.NoteReadiness(now.Mono)
 		e.judgeLateness(now.Mono)
-		if now.Mono >= e.revokeAt {
-			e.revoke()
+		for i := range e.proofs {
+			if now.Mono >= e.proofs[i].revokeAt {
+				e.revoke(&e.proofs[i])
+			}
 		}
 	}
 	if e.MayJudge(now) && now.Mono >= e.due {
@@ -245,22 +247,25 @@ func (e *Engine) open(c *Conn, token []byte, name string) {
 // Accept has clients prove one of tokens from now on. Sessions that have proved another one end when their clients have had time for it.
 // Called inside a batch.
 func (e *Engine) Accept(tokens *auth.Tokens) {
-	e.tokens, e.revokeAt = tokens, e.Now.Mono+int64(e.cfg.DrainFor)
-}
-
-// revoke ends the sessions whose token is not accepted any more.
-func (e *Engine) revoke() {
-	e.revokeAt = lock.Never
-	ended := 0
-	for _, c := range e.sessions {
-		if c != nil && !e.tokens.Has(c.token) {
-			c.loop.post(mail{do: func() { c.loop.end(c, false) }})
-			ended++
+	e.tokens = tokens
+	for i := range e.proofs {
+		if p := &e.proofs[i]; tokens.Has(p.token) {
+			p.revokeAt = Never
+		} else if p.revokeAt == Never {
+			p.revokeAt = e.Now.Mono + int64(e.cfg.DrainFor)
 		}
 	}
-	if ended > 0 {
-		e.Log.Warn("connections were closed: they had proved a token that is not accepted any more", "connections", ended)
+}
+
+// revoke ends the sessions that have proved a token which is not accepted any more.
+func (e *Engine) revoke(p *proof) {
+	p.revokeAt = Never
+	for _, c := range e.sessions {
+		if c != nil && bytes.Equal(c.token, p.token) {
+			c.loop.post(mail{do: func() { c.loop.end(c, false) }})
+		}
 	}
+	e.Log.Warn("connections were closed: they had proved a token that is not accepted any more", "connections", p.sessions)
 }
 
 // closeSession ends c's session, if it has one: its waiters leave their queues.

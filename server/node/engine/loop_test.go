@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ticketing.internal/lock"
+	"ticketing.internal/wire"
 )
 
 func TestLimitsOfAConnection(t *testing.T) {
@@ -112,4 +113,30 @@ func TestClosedSessionIsNotRead(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// One batch may answer more waiters than an outbox may hold. Only a client that does not take them is cut off.
+func TestBurstOfReplies(t *testing.T) {
+	const waiters = 50_000
+	h := newHost(t)
+	h.cfg.Limits = lock.Limits{Keys: 1, Waiters: 2 * waiters, WaitersPerKey: 2 * waiters, InFlight: waiters}
+	h.cfg.BufferedBytes = 1 << 30
+	h.Start(nil)
+	h.session().sends(acquire(1, "k", 0))
+	reader, deaf := h.session(), h.session()
+	for owner := range uint64(waiters) {
+		reader.sends(acquire(owner+2, "k", time.Minute))
+		deaf.sends(acquire(owner+2, "k", time.Minute))
+	}
+	deaf.room = 0
+	deaf.sends(ping(1)) // it is not read any more
+	h.Batch(h.Manager.Drain)
+	got := 0
+	for range 2 {
+		h.turn()
+		got += len(reader.took())
+	}
+	if got /= wire.HeaderSize; got != waiters || reader.ended || !deaf.reset {
+		t.Errorf("the reader got %d replies; closed: the reader %v, the other %v", got, reader.ended, deaf.reset)
+	}
 }

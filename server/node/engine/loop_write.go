@@ -32,6 +32,11 @@ func (l *Loop) write(c *Conn) {
 		return
 	}
 	progress := !c.doomed && l.send(c)
+	c.out.overfull = false
+	if c.unsent() > maxUnsent && !c.doomed {
+		c.doomed = true
+		l.moved.SlowReaders++
+	}
 	switch {
 	case c.doomed:
 		l.ended = append(l.ended, c)

@@ -73,6 +73,7 @@ type Traffic struct {
 type proof struct {
 	token    []byte
 	sessions int
+	revokeAt int64 // mono ns at which they end; Never while the token is accepted
 }
 
 // take adds what a loop has counted since its last batch.
@@ -91,7 +92,7 @@ func (e *Engine) count(c *Conn, change int) {
 	i := slices.IndexFunc(e.proofs, func(p proof) bool { return bytes.Equal(p.token, c.token) })
 	if i < 0 {
 		i = len(e.proofs)
-		e.proofs = append(e.proofs, proof{token: c.token})
+		e.proofs = append(e.proofs, proof{token: c.token, revokeAt: Never})
 	}
 	if e.proofs[i].sessions += change; e.proofs[i].sessions == 0 {
 		e.proofs = slices.Delete(e.proofs, i, i+1)

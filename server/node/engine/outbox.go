@@ -12,6 +12,8 @@ type outbox struct {
 	bytes  []byte
 	sent   int        // of bytes, those that the kernel has accepted
 	grants []sentMark // the A replies in bytes, oldest first
+
+	overfull bool // it has passed maxUnsent since the last write
 }
 
 // sentMark says where in an outbox an A reply ends, and which grant to take back if the kernel does not accept all of it.
@@ -23,22 +25,21 @@ type sentMark struct {
 
 // Limits of what a connection may make the server hold.
 const (
-	maxUnsent     = 1 << 20   // bytes; a connection with more to send is cut off
+	maxUnsent     = 1 << 20   // bytes; a connection that has more left after a write is cut off
 	keptOutbox    = 256 << 10 // capacity in bytes above which an outbox is not kept for reuse
 	keptOutboxes  = 16        // spare outboxes that a loop keeps
 	initialOutbox = 4 << 10   // capacity in bytes of a new outbox
 )
 
-// box returns the connection's outbox, borrowing one if it has none, and notes that the connection has something to send. One with too much
-// unsent is doomed: nobody reads at its other end.
+// box returns the connection's outbox, borrowing one if it has none, and notes that the connection has something to send.
+// With too much unsent, it is written to in this turn, which shows whether anybody reads.
 func (c *Conn) box() *outbox {
 	switch {
 	case c.out == nil:
 		c.out = c.loop.lend()
 		c.loop.dirty = append(c.loop.dirty, c)
-	case c.unsent() > maxUnsent && !c.doomed:
-		c.doomed = true
-		c.loop.moved.SlowReaders++
+	case c.unsent() > maxUnsent && !c.out.overfull:
+		c.out.overfull = true
 		c.loop.dirty = append(c.loop.dirty, c)
 	}
 	return c.out
@@ -94,6 +95,6 @@ func (l *Loop) takeOutbox(c *Conn) {
 	if o == nil || len(l.spare) >= keptOutboxes || cap(o.bytes) > keptOutbox {
 		return
 	}
-	o.bytes, o.grants, o.sent = o.bytes[:0], o.grants[:0], 0
+	*o = outbox{bytes: o.bytes[:0], grants: o.grants[:0]}
 	l.spare = append(l.spare, o)
 }

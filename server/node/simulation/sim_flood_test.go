@@ -66,8 +66,10 @@ func TestScheduleTokenIsTakenAway(t *testing.T) {
 		for _, l := range leader.running.loops { // the machine is busy
 			l.loop.Wake = func() { l.plan(5 * ms) }
 		}
-		leader.running.Batch(func(lock.Time) { leader.running.Accept(auth.NewTokens([]byte("another"))) })
-		s.pass(4900 * ms)
+		for range 2 { // the second reload changes nothing
+			leader.running.Batch(func(lock.Time) { leader.running.Accept(auth.NewTokens([]byte("another"))) })
+			s.pass(2450 * ms)
+		}
 		s.check(c.conn != nil, "it had no time for another token")
 		for end := s.now + 2*sec; c.conn != nil && s.now < end; s.pass(ms) {
 			c.asks("job", 60_000, 1000)
