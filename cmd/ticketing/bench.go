@@ -1,3 +1,5 @@
+//go:build unix
+
 package main
 
 import (
@@ -76,7 +78,7 @@ of the same run only.`,
 		}
 		r, err := load.Run(ctx, addrs, config.Token, progress)
 		if errors.Is(err, bench.ErrUnreachable) {
-			return fmt.Errorf("%w\nname a server that serves with --addr or TICKETING_ADDRS", err)
+			return withExit(exitUnreachable, fmt.Errorf("%w\nname a server that serves with --addr or TICKETING_ADDRS", err))
 		}
 		if err != nil {
 			return err

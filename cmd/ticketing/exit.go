@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"ticketing.internal/client"
-	"ticketing.internal/cmd/ticketing/bench"
 	"ticketing.internal/server/control"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
@@ -74,7 +73,7 @@ func exitCode(err error) int {
 		return exitNotGranted
 	case isAny(err, client.ErrInvalid, control.ErrUnknownSeat):
 		return exitUsage
-	case isAny(err, bench.ErrUnreachable, control.ErrNoLeader, control.ErrClusterUnreachable, context.DeadlineExceeded): // nothing was sent, for nobody served
+	case isAny(err, control.ErrNoLeader, control.ErrClusterUnreachable, context.DeadlineExceeded): // nothing was sent, for nobody served
 		return exitUnreachable
 	}
 	return exitNegative

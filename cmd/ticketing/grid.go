@@ -2,24 +2,9 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
-
-// terminalSize returns the columns and lines of a terminal; 0, 0 if file is none.
-func terminalSize(file *os.File) (width, height int) {
-	size, err := unix.IoctlGetWinsize(int(file.Fd()), unix.TIOCGWINSZ)
-	switch {
-	case err != nil:
-		return 0, 0
-	case size.Col == 0 || size.Row == 0:
-		return 80, 24
-	}
-	return int(size.Col), int(size.Row)
-}
 
 // grid is a table that fits itself to a terminal.
 type grid struct {

@@ -163,8 +163,3 @@ func cutTerm(line string) (term, text string) {
 	}
 	return term, text
 }
-
-// hiddenCommands are started by other commands, as processes of their own. Help does not list them.
-func hiddenCommands() map[string]func(*process, []string) error {
-	return map[string]func(*process, []string) error{"lock-guard": runGuard, "lock-launch": runLaunch}
-}

@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"ticketing.internal/server/admin"
@@ -22,7 +20,7 @@ const watchLimit = 2 * time.Second
 func watchStatus(ctx context.Context, terminal *os.File, endpoints []*adminEndpoint) error {
 	const home, clearLine, clearBelow = "\x1b[H", "\x1b[K", "\x1b[J"
 	resized := make(chan os.Signal, 1)
-	signal.Notify(resized, syscall.SIGWINCH)
+	notifyResize(resized)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var before admin.Status

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"os"
+
+	"golang.org/x/sys/windows"
+)
+
+// These commands are built on the process groups, signals and polling of Unix.
+func serverCommand() *command { return unixOnly("server", "run it on Linux") }
+func benchCommand() *command  { return unixOnly("bench", "run it on Linux") }
+func lockCommand() *command   { return unixOnly("lock", "use acquire and release, or pipe") }
+func onceCommand() *command   { return unixOnly("once", "use acquire --wait 0s, and do not release") }
+
+func unixOnly(name, instead string) *command {
+	c := &command{name: name, summary: "not on Windows: " + instead, exits: []string{"64 always"}}
+	c.run = func(*process, []string) error { return usageError("%s", c.summary) }
+	return c
+}
+
+// hiddenCommands run before flags are parsed. So these say what is wrong, and not "unknown flag".
+func hiddenCommands() map[string]func(*process, []string) error {
+	return map[string]func(*process, []string) error{
+		"server": serverCommand().run, "bench": benchCommand().run, "lock": lockCommand().run, "once": onceCommand().run,
+	}
+}
+
+// terminalSize returns the columns and lines of a console, and turns its escape sequences on; 0, 0 if that fails.
+func terminalSize(file *os.File) (width, height int) {
+	console := windows.Handle(file.Fd())
+	var mode uint32
+	var info windows.ConsoleScreenBufferInfo
+	if windows.GetConsoleScreenBufferInfo(console, &info) != nil || windows.GetConsoleMode(console, &mode) != nil ||
+		windows.SetConsoleMode(console, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) != nil {
+		return 0, 0
+	}
+	return int(info.Window.Right-info.Window.Left) + 1, int(info.Window.Bottom-info.Window.Top) + 1
+}
+
+// notifyResize does nothing: there is no such signal, and the next picture fits again.
+func notifyResize(chan<- os.Signal) {}
