@@ -1,5 +1,5 @@
 # Every target that is not a file. `make` alone lists them.
-.PHONY: help test build cross lint race fuzz sim chaos interop bench microbench compare cluster clean
+.PHONY: help test build deb release rename cross lint race fuzz sim chaos interop bench microbench compare cluster clean
 .DEFAULT_GOAL := help
 
 GO        ?= go
@@ -8,6 +8,7 @@ FUZZTIME  ?= 20s
 FUZZJOBS  ?= 1
 SEEDS     ?= 10000
 RUNS      ?= 10
+OUT       := bin/ticketing
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 COMMIT    ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS   := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
@@ -19,12 +20,22 @@ test: ## every test that needs only Go; what else a test needs, it names when it
 	$(GO) test ./...
 
 build: ## bin/ticketing, static and stamped with version and commit
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -ldflags '$(LDFLAGS)' -o bin/ticketing ./cmd/ticketing
+	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/ticketing
 
-cross: ## compile for the other systems: linux/arm64, darwin, and the client for windows
+deb: ## dist/: only the Debian package for this machine
+	deploy/package/build deb
+
+release: ## dist/: archives, deb, rpm, images, SBOMs and checksums (needs buildah and zip)
+	deploy/package/build all
+
+rename: ## TO=example.org/ticketing: change the module path, which is also the address in packages
+	old=$$($(GO) list -m) && git grep -lzF "$$old" | xargs -0 perl -pi -e "s,\Q$$old\E,$(or $(TO),$(error say TO=NAME)),g"
+	git ls-files -z '*.go' | xargs -0 gofmt -w
+
+cross: ## compile for the other systems: linux/arm64, darwin, and the client and its commands for windows
 	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build ./...
 	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build ./...
-	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build ./client/...
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build ./client/... ./cmd/ticketing
 
 lint: ## gofmt, go vet, staticcheck and govulncheck, at pinned versions
 	.ci/lint
@@ -70,4 +81,4 @@ cluster: build ## three nodes on this machine, until interrupted
 	deploy/three-nodes
 
 clean: ## remove what the other targets made
-	rm -rf bin .scratch
+	rm -rf bin dist .scratch

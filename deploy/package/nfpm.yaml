@@ -1,0 +1,33 @@
+# The deb and the rpm. The script beside this file sets the variables and makes the sources.
+name: ticketing
+version: ${RELEASE}
+version_schema: none
+arch: ${ARCH}
+section: net
+description: Lock server with leases, fair queues and fencing tokens
+homepage: https://${NAME}
+maintainer: The Ticketing authors <https://${NAME}>
+license: Apache-2.0
+
+contents:
+  - {src: "linux_${ARCH}/ticketing", dst: /usr/bin/ticketing, expand: true}
+  - {src: ticketing.service, dst: /usr/lib/systemd/system/ticketing.service}
+  - {src: common/deploy/ticketing.env, dst: /etc/ticketing/ticketing.env, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: ticketing.1.gz, dst: /usr/share/man/man1/ticketing.1.gz}
+  - {src: common/completions/ticketing.bash, dst: /usr/share/bash-completion/completions/ticketing}
+  - {src: common/completions/ticketing.fish, dst: /usr/share/fish/vendor_completions.d/ticketing.fish}
+  - {src: common/completions/ticketing.zsh, dst: /usr/share/zsh/vendor-completions/_ticketing, packager: deb}
+  - {src: common/completions/ticketing.zsh, dst: /usr/share/zsh/site-functions/_ticketing, packager: rpm}
+  - {src: common, dst: /usr/share/doc/ticketing, type: tree}
+
+scripts:
+  postinstall: after-install
+  preremove: before-remove
+  postremove: after-remove
+
+# For useradd, and for the kill of the unit's reload.
+overrides:
+  deb: {depends: [passwd, procps]}
+  rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill]}
+rpm:
+  buildhost: localhost
