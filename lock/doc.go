@@ -52,7 +52,7 @@
 //
 // Records, waiters and queues lie in slabs and are named by ids (slab.go); links between them are ids too, so that there is
 // nothing for the collector to follow, and steady traffic allocates nothing. A lock with a key of up to 20 bytes costs 64
-// bytes of record, 20 of links and 4 of index; a longer key its length more, in the arena. A waiter costs 56, 20 and 4. What a
+// bytes of record, 20 of links and 8 of index; a longer key its length more, in the arena. A waiter costs 56, 20 and 8. What a
 // peak leaves is given back in chunks.
 //
 // The index (index.go) grows by one bucket at a time; the wheel (timers.go) takes constant time for a timer set or cleared,

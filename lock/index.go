@@ -15,15 +15,16 @@ type index struct {
 
 const (
 	headChunk  = 4096
+	spread     = 2             // buckets for each id, at least: most keys that are not there meet no other
 	minBuckets = 4 * headChunk // in a small table most chains are then empty, which the processor guesses right
 	joinsPer   = 4             // joins per removal at most: buckets then follow the count down as fast as it falls
 )
 
-func (x *index) init() { x.reserve(minBuckets) }
+func (x *index) init() { x.reserve(minBuckets / spread) }
 
 // reserve makes buckets for so many ids in an index that is empty, so that none is split as they come.
 func (x *index) reserve(count int) {
-	for int(x.buckets) < count {
+	for int(x.buckets) < count*spread {
 		x.heads = append(x.heads, new([headChunk]uint32))
 		x.buckets += headChunk
 	}
@@ -65,7 +66,7 @@ func (x *index) from(id, hash uint32) uint32 {
 }
 
 func (x *index) insert(id, hash uint32) {
-	if x.count++; x.count > int(x.buckets) {
+	for x.count++; x.count*spread > int(x.buckets); {
 		x.split()
 	}
 	h := x.head(x.bucketOf(hash))
@@ -83,7 +84,7 @@ func (x *index) remove(id uint32) {
 	*link = n.chain
 	x.count--
 	for range joinsPer {
-		if x.buckets == minBuckets || x.count >= int(x.buckets/4) {
+		if x.buckets == minBuckets || x.count*joinsPer >= int(x.buckets) {
 			break
 		}
 		x.join()

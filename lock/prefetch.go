@@ -35,8 +35,8 @@ func (t *table) Prefetch(frames []byte) (prepared int) {
 	for i, hash := range hashes[:keys] {
 		ids[i] = *x.head(x.bucketOf(hash))
 	}
-	// Few chains are longer than three. One that has ended stays at the place of id 0, which is empty and always there.
-	for range 3 {
+	// Few chains are longer than two. One that has ended stays at the place of id 0, which is empty and always there.
+	for range 2 {
 		for i, id := range ids[:keys] {
 			n := x.nodes.at(id)
 			next, match := n.chain, found[i]

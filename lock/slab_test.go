@@ -156,7 +156,7 @@ func TestIndex(t *testing.T) {
 			x.init()
 			rnd := rand.New(rand.NewPCG(1, 2))
 			hashes := map[uint32]uint32{}
-			n := 7 * minBuckets
+			n := 4 * minBuckets
 			if width != 1<<32-1 {
 				n = 1000 // chains are long
 			}
@@ -194,7 +194,7 @@ func TestIndex(t *testing.T) {
 						t.Fatalf("id %d is not found", id)
 					}
 				}
-				if int(x.buckets) > max(minBuckets, 4*target+4*joinsPer) || target > int(x.buckets) {
+				if int(x.buckets) > max(minBuckets, 4*target+4*joinsPer) || spread*target > int(x.buckets) {
 					t.Errorf("%d buckets for %d", x.buckets, target)
 				}
 			}
