@@ -96,8 +96,8 @@ func TestUnseenTokens(t *testing.T) {
 		if n := f.m.Stats().Held; n != 0 {
 			t.Errorf("%d held", n)
 		}
-		if len(f.sink.foreign) != 0 {
-			t.Errorf("told of %q, for a session that has ended", f.sink.foreign)
+		if len(f.sink.foreign) != 1 {
+			t.Errorf("told of %q: a release from another host is told of also if its session has ended", f.sink.foreign)
 		}
 	})
 	t.Run("standalone: N", func(t *testing.T) {
