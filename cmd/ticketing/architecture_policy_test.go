@@ -36,6 +36,7 @@ var mayImport = map[string][]string{
 	"client":              {"wire", "auth", "tlsconf"},
 	"client/fence":        {},
 	"cmd/ticketing/bench": {"wire", "auth"},
+	"cmd/ticketing/fault": {}, // for tests alone
 	"cmd/ticketing/demo":  {"wire", "lock", "raft"},
 	"cmd/ticketing":       {"wire", "auth", "tlsconf", "client", "cmd/ticketing/bench", "cmd/ticketing/demo", "server", "server/admin", "server/config", "server/control", "server/network", "server/system"},
 	"interop":             {},
@@ -51,7 +52,7 @@ var testsMayImport = map[string][]string{
 	"server":                 {"client"},
 	"client":                 {"lock", "server", "server/config", "server/control"},
 	"cmd/ticketing/bench":    {"client"},
-	"cmd/ticketing":          {"raft"}, // to act as a node
+	"cmd/ticketing":          {"raft", "cmd/ticketing/fault"}, // raft: to act as a node
 	"interop":                {"wire", "auth", "tlsconf", "client", "server"},
 }
 
