@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -14,10 +13,10 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/server/admin"
 )
 
@@ -187,19 +186,8 @@ func (c *chaosCluster) kill(n *chaosNode) {
 	<-n.process.ended
 }
 
-// freeze makes the process of a node stand still: when it returns, where /proc tells, none of its threads runs any more.
-func (n *chaosNode) freeze() {
-	n.process.t.Helper()
-	n.process.signal(syscall.SIGSTOP)
-	eventually(n.process.t, fmt.Sprintf("seat %d to stand still", n.seat), func() bool {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.process.Process.Pid))
-		return !slices.ContainsFunc(threads, func(path string) bool {
-			stat, _ := os.ReadFile(path)
-			_, state, _ := bytes.Cut(stat, []byte(") "))
-			return !bytes.HasPrefix(state, []byte("T"))
-		})
-	})
-}
+// freeze makes the process of a node stand still.
+func (n *chaosNode) freeze() { fault.Freeze(n.process.Process) }
 
 // nodeView is what /status says of a node, as far as the tests look.
 type nodeView struct {

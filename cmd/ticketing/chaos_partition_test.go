@@ -7,33 +7,36 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // networkedCluster is a cluster with a host for each node and one for its clients and operators.
 type networkedCluster struct {
 	*chaosCluster
-	network *lan
-	clients *host
+	network *fault.Network
+	clients *fault.Host
 }
 
 // startNetworkedCluster bootstraps a cluster of so many seats on a network with spare hosts beyond.
 func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedCluster {
 	t.Helper()
-	n := newNetwork(t, seats+spare+1)
-	c := &networkedCluster{network: n, clients: n.hosts[len(n.hosts)-1]}
+	requireChaos(t)
+	n := fault.NewNetwork(t, seats+spare+1)
+	c := &networkedCluster{network: n, clients: n.Hosts[len(n.Hosts)-1]}
 	c.chaosCluster = &chaosCluster{
-		t: t, place: c.clients.do,
+		t: t, place: c.clients.Do,
 		environ: []string{"TICKETING_CLUSTER_SECRET=" + chaosSecret, "TICKETING_ALLOW_EMPTY_TOKEN=yes", "TICKETING_STOP_PATIENCE=0s"},
 	}
 	if tls {
 		var addrs []net.IP
-		for _, h := range n.hosts {
-			addrs = append(addrs, net.ParseIP(h.addr()))
+		for _, h := range n.Hosts {
+			addrs = append(addrs, net.ParseIP(h.Addr()))
 		}
 		c.environ = append(c.environ, peerTLS(t, addrs...)...)
 	}
 	for seat := 1; seat <= seats; seat++ {
-		c.nodes = append(c.nodes, c.nodeAt(n.hosts[seat-1], seat))
+		c.nodes = append(c.nodes, c.nodeAt(n.Hosts[seat-1], seat))
 	}
 	c.prepareBootstrap(time.Minute)
 	c.startAll()
@@ -41,15 +44,15 @@ func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedC
 }
 
 // nodeAt is a node on a host, not started.
-func (c *networkedCluster) nodeAt(h *host, seat int) *chaosNode {
+func (c *networkedCluster) nodeAt(h *fault.Host, seat int) *chaosNode {
 	return &chaosNode{
-		seat: seat, client: h.addr() + ":5225", peer: h.addr() + ":5325", admin: "127.0.0.1:5425",
-		dir: c.t.TempDir(), place: h.do,
+		seat: seat, client: h.Addr() + ":5225", peer: h.Addr() + ":5325", admin: "127.0.0.1:5425",
+		dir: c.t.TempDir(), place: h.Do,
 	}
 }
 
 // hostOf is where the first node of a seat is.
-func (c *networkedCluster) hostOf(n *chaosNode) *host { return c.network.hosts[n.seat-1] }
+func (c *networkedCluster) hostOf(n *chaosNode) *fault.Host { return c.network.Hosts[n.seat-1] }
 
 // probe asks for another lock at a steady pace, whatever became of those before: when none is granted nobody serves.
 func (l *chaosLoad) probe(interval time.Duration) {
@@ -103,60 +106,37 @@ func (c *networkedCluster) expectDeposed(n *chaosNode) {
 	})
 }
 
-// loseAll loses all from some hosts to others, and returns how that is undone.
-func (n *lan) loseAll(from, to []*host) (heal func()) {
-	for _, a := range from {
-		for _, b := range to {
-			n.lose(a, b)
-		}
-	}
-	return func() {
-		for _, a := range from {
-			for _, b := range to {
-				n.find(a, b)
-			}
-		}
-	}
-}
-
-// separate loses all between two groups of hosts.
-func (n *lan) separate(a, b []*host) (heal func()) {
-	there, back := n.loseAll(a, b), n.loseAll(b, a)
-	return func() { there(); back() }
-}
-
 func TestChaosPartition(t *testing.T) {
 	requireChaos(t)
-	unplugged := func(n *lan, leader *host, _ []*host) func() {
-		n.unplug(leader)
-		return func() { n.plug(leader) }
+	unplugged := func(n *fault.Network, leader *fault.Host, _ []*fault.Host) func() {
+		return n.Unplug(leader)
 	}
 	for _, p := range []struct {
 		name  string
 		seats int
 		tls   bool
-		cut   func(n *lan, leader *host, followers []*host) (heal func())
+		cut   func(n *fault.Network, leader *fault.Host, followers []*fault.Host) (heal func())
 	}{
 		{"leader unplugged", 3, false, unplugged},
 		{"leader unplugged of five", 5, false, unplugged},
-		{"leader alone with its clients", 3, false, func(n *lan, leader *host, followers []*host) func() {
-			return n.separate([]*host{leader}, followers)
+		{"leader alone with its clients", 3, false, func(n *fault.Network, leader *fault.Host, followers []*fault.Host) func() {
+			return n.Separate([]*fault.Host{leader}, followers)
 		}},
-		{"leader and one of five", 5, false, func(n *lan, leader *host, followers []*host) func() {
-			return n.separate([]*host{leader, followers[0]}, followers[1:])
+		{"leader and one of five", 5, false, func(n *fault.Network, leader *fault.Host, followers []*fault.Host) func() {
+			return n.Separate([]*fault.Host{leader, followers[0]}, followers[1:])
 		}},
-		{"leader not heard, TLS", 3, true, func(n *lan, leader *host, followers []*host) func() {
-			return n.loseAll([]*host{leader}, followers)
+		{"leader not heard, TLS", 3, true, func(n *fault.Network, leader *fault.Host, followers []*fault.Host) func() {
+			return n.Cut([]*fault.Host{leader}, followers)
 		}},
-		{"leader hears nobody", 3, false, func(n *lan, leader *host, followers []*host) func() {
-			return n.loseAll(followers, []*host{leader})
+		{"leader hears nobody", 3, false, func(n *fault.Network, leader *fault.Host, followers []*fault.Host) func() {
+			return n.Cut(followers, []*fault.Host{leader})
 		}},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
 			c := startNetworkedCluster(t, p.seats, 0, p.tls)
 			leader := c.leader()
-			var followers []*host
+			var followers []*fault.Host
 			for _, n := range c.others(leader) {
 				followers = append(followers, c.hostOf(n))
 			}
@@ -186,14 +166,14 @@ func TestChaosPartialPartition(t *testing.T) {
 	deaf := c.others(leader)[0]
 	l := c.load()
 	l.progress()
-	c.network.isolate(true, c.hostOf(leader), c.hostOf(deaf))
+	heal := c.network.Separate([]*fault.Host{c.hostOf(leader)}, []*fault.Host{c.hostOf(deaf)})
 	eventually(t, "the follower to miss its leader", func() bool {
 		v, ok := c.view(deaf)
 		return ok && !v.Ready
 	})
 	pause(2 * time.Second)
 	l.progress()
-	c.network.isolate(false, c.hostOf(leader), c.hostOf(deaf))
+	heal()
 	c.awaitReady(c.nodes...)
 	l.progress()
 	c.finish()
@@ -209,14 +189,15 @@ func TestChaosReplacedBehindPartition(t *testing.T) {
 	l, loyal := c.load(), c.loyalLoad(old)
 	l.progress()
 	loyal.progress()
-	complete := c.failover(func() { c.network.unplug(c.hostOf(old)) })
+	var plug func()
+	complete := c.failover(func() { plug = c.network.Unplug(c.hostOf(old)) })
 	c.nodes = c.others(old)
-	next := c.prepareReplacementAt(c.nodeAt(c.network.hosts[3], old.seat))
+	next := c.prepareReplacementAt(c.nodeAt(c.network.Hosts[3], old.seat))
 	c.start(next)
 	c.awaitReady(next)
 	c.history.expectNone(t, loyal.name, complete, c.history.now())
 	c.expectAlive(old) // it cannot know yet
-	c.network.plug(c.hostOf(old))
+	plug()
 	old.process.wait().expect(t, exitConfig)
 	l.progress()
 	c.nodes = append(c.nodes, next)
@@ -230,8 +211,8 @@ func TestChaosLongCut(t *testing.T) {
 	c := startNetworkedCluster(t, 3, 0, false)
 	l := c.load()
 	l.progress()
-	hosts := c.network.hosts[:3]
-	first, rest := c.network.separate(hosts[:1], hosts[1:]), c.network.separate(hosts[1:2], hosts[2:])
+	hosts := c.network.Hosts[:3]
+	first, rest := c.network.Separate(hosts[:1], hosts[1:]), c.network.Separate(hosts[1:2], hosts[2:])
 	pause(9 * time.Second) // the kernel would send again 12.6 s after the first loss
 	first()
 	rest()

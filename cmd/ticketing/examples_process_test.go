@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // The examples of README.md and of the help texts run here as a reader would type them: one after the other, in real shells, with
@@ -27,18 +29,11 @@ var standIns = []string{"systemctl", "ssh"} // they restart machines
 const exampleTime = 3 * time.Minute
 
 // ownMachine returns a host with nothing but loopback, where every port is free.
-func ownMachine(t *testing.T) *host {
+func ownMachine(t *testing.T) *fault.Host {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the examples have fixed ports, and get a network namespace of their own")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("needs ip (of iproute2)")
-	}
-	h := newHost(t, 0)
-	(&lan{t: t}).ip(h, "link set lo up")
+	h := fault.NewHost(t)
 	t.Cleanup(func() { // of an example that failed, servers may be left
-		there, _ := os.Readlink(h.path)
+		there, _ := os.Readlink(h.Path)
 		processes, _ := filepath.Glob("/proc/[0-9]*")
 		for _, process := range processes {
 			pid, _ := strconv.Atoi(filepath.Base(process))
@@ -184,7 +179,7 @@ func TestExamplesOfReadme(t *testing.T) {
 		}
 		if b.terminal != "" {
 			if terminals[b.terminal] == nil {
-				machine.do(func() { terminals[b.terminal] = openTerminal(t, clone, withoutNetwork(t)...) })
+				machine.Do(func() { terminals[b.terminal] = openTerminal(t, clone, withoutNetwork(t)...) })
 			}
 			c = terminals[b.terminal]
 		}
@@ -298,7 +293,7 @@ func commandPath(t *testing.T) string {
 func TestExamplesOfHelp(t *testing.T) {
 	t.Parallel()
 	var c *console
-	ownMachine(t).do(func() { c = openTerminal(t, t.TempDir(), commandPath(t)) })
+	ownMachine(t).Do(func() { c = openTerminal(t, t.TempDir(), commandPath(t)) })
 	for _, command := range commands() {
 		if !strings.HasPrefix(command.name, "cluster ") {
 			c.paste(helpExample(t, command.name))

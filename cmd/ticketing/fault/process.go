@@ -1,0 +1,54 @@
+package fault
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// Pause lets time pass: real processes have no other clock.
+func Pause(d time.Duration) { <-time.After(d) }
+
+// background runs work, whose context ends with the fault or the test.
+func background(t testing.TB, work func(context.Context)) (end func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
+	t.Cleanup(running.Wait)
+	return func() { cancel(); running.Wait() }
+}
+
+// Freeze makes a process stand still. When it returns, no thread runs any more, where /proc tells.
+func Freeze(p *os.Process) (end func()) {
+	runs := func(path string) bool {
+		stat, _ := os.ReadFile(path)
+		_, state, _ := bytes.Cut(stat, []byte(") "))
+		return !bytes.HasPrefix(state, []byte("T"))
+	}
+	for p.Signal(syscall.SIGSTOP) == nil {
+		if threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid)); !slices.ContainsFunc(threads, runs) {
+			break
+		}
+		Pause(time.Millisecond)
+	}
+	return func() { p.Signal(syscall.SIGCONT) }
+}
+
+// Starve lets a process run for a tenth of each period, as a quota of processor time does.
+func Starve(t testing.TB, p *os.Process, period time.Duration) (end func()) {
+	return background(t, func(ctx context.Context) {
+		for ctx.Err() == nil {
+			p.Signal(syscall.SIGSTOP)
+			Pause(period - period/10)
+			p.Signal(syscall.SIGCONT)
+			Pause(period / 10)
+		}
+	})
+}
