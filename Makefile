@@ -1,5 +1,5 @@
 # Every target that is not a file. `make` alone lists them.
-.PHONY: help test build deb release rename cross lint race fuzz sim chaos interop bench microbench compare cluster clean
+.PHONY: help test build deb release rename cross lint race fuzz sim chaos torture interop bench microbench compare cluster clean
 .DEFAULT_GOAL := help
 
 GO        ?= go
@@ -9,6 +9,7 @@ FUZZJOBS  ?= 1
 SEEDS     ?= 10000
 RUNS      ?= 10
 OUT       := bin/ticketing
+TIME      := 1m
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 COMMIT    ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS   := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
@@ -54,6 +55,10 @@ chaos: build ## real processes killed, stopped and partitioned
 	CHAOS=1 $(GO) test ./cmd/ticketing -count=1 -v -timeout 30m -run '^TestChaos'
 	CHAOS=1 BENCH_BINARY=$(CURDIR)/bin/ticketing $(GO) test ./cmd/ticketing/bench -count=1 -v -run '^TestBudgets'
 	CHAOS=1 $(GO) test ./client -count=1 -v -timeout 10m -run '^TestCluster'
+
+torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
+	$(GO) test -C cmd/ticketing/torture -v -timeout 0 -parallel 3 -run '^TestTorture$$/nodes=$(NODES)' \
+		-time $(TIME) -seed $(or $(SEED),0) -round $(or $(ROUND),1) -other '$(abspath $(OTHER))'
 
 interop: ## the clients that others published, against the real server (needs their languages)
 	interop/run

@@ -1,0 +1,259 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ticketing.internal/client"
+	"ticketing.internal/cmd/ticketing/fault"
+	"ticketing.internal/wire"
+)
+
+// replyPatience outlasts most faults, so that clients hear what a node says when it comes back.
+const replyPatience = 6 * time.Second
+
+// The keys that all clients ask for.
+const (
+	busyKey     = "busy"     // has a queue
+	quietKey    = "quiet"    // is often free
+	expiringKey = "expiring" // is never released
+	keptKey     = "kept"     // is held from before the faults until after them
+)
+
+// load is the clients of one round.
+type load struct {
+	*torture
+	ctx    context.Context
+	stop   func()       // waits for what is under way
+	serial atomic.Int64 // numbers connections and keys
+
+	mu     sync.Mutex
+	ops    []*op
+	served map[string]time.Duration // by kind of client, when its last grant was asked for
+}
+
+// startLoad starts clients of each kind on the clients' host. Beside each node it starts one more,
+// which a cut leaves on that node's side.
+func (t *torture) startLoad() *load {
+	ctx, cancel := context.WithCancel(t.Context())
+	l := &load{torture: t, ctx: ctx, served: map[string]time.Duration{}}
+	broker, err := client.New(client.Config{
+		Addrs: t.addrs(clientPort), Token: clientToken, Dialer: t.clients.Dial, Hooks: client.Hooks{Reply: l.noteError},
+	})
+	t.must(err)
+	var running sync.WaitGroup
+	l.stop = func() { cancel(); running.Wait(); broker.Close() }
+	start := func(work func(*rand.Rand)) {
+		random := rand.New(rand.NewPCG(t.random.Uint64(), 0))
+		running.Go(func() { work(random) })
+	}
+	for range 3 {
+		start(func(r *rand.Rand) { l.useBroker(r, broker) })
+	}
+	for _, protocol := range []string{"v1", "v1", "v0", "v0"} {
+		start(func(r *rand.Rand) { l.useFrames(r, t.clients, protocol) })
+	}
+	for _, n := range t.seats {
+		start(func(r *rand.Rand) { l.useFrames(r, n.Host, "v1") })
+	}
+	return l
+}
+
+func (l *load) record(o *op, a answer) {
+	o.Answer, o.Ended = a, l.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ops = append(l.ops, o); a == granted {
+		l.served[o.Client] = max(l.served[o.Client], o.Sent)
+	}
+}
+
+// awaitService waits until each kind of client is granted what it asks for from now on.
+func (l *load) awaitService() {
+	since := l.now()
+	for _, name := range []string{"go", "v1", "v0"} {
+		l.await("a grant to a "+name+" client", func() bool {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			return l.served[name] > since
+		})
+	}
+}
+
+// goesOn pauses between two moves of a client.
+func (l *load) goesOn(r *rand.Rand) bool {
+	fault.Pause(upTo(r, 30*time.Millisecond))
+	return l.ctx.Err() == nil
+}
+
+func (l *load) key(name string) string { return fmt.Sprintf("%d/%s", l.round, name) }
+
+func (l *load) acquire(name string, wait time.Duration) *op {
+	return &op{Kind: acquire, Key: l.key(name), Owner: rand.Uint64() | 1, Wait: wait, Lease: time.Second}
+}
+
+func releaseOf(g *op) *op { return &op{Kind: release, Key: g.Key, Owner: g.Owner, Token: g.Token} }
+
+// anyAcquire asks for one of the keys that all ask for.
+func (l *load) anyAcquire(r *rand.Rand) *op {
+	if r.IntN(4) == 0 {
+		return l.acquire(pick(r, expiringKey, keptKey), pick(r, 0, 20*time.Millisecond))
+	}
+	return l.acquire(pick(r, busyKey, busyKey, quietKey), pick(r, 0, 5*time.Millisecond, time.Second))
+}
+
+// asking is the key of an acquire in its context.
+type asking struct{}
+
+func (l *load) useBroker(r *rand.Rand, broker *client.Broker) {
+	for l.goesOn(r) {
+		o := l.anyAcquire(r)
+		o.Client, o.Sent = "go", l.now()
+		ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), asking{}, *o), replyPatience)
+		ticket, err := pick(r, broker.Acquire, broker.Lock)(ctx, o.Key, o.Wait, o.Lease)
+		cancel()
+		if err != nil {
+			continue
+		}
+		o.Owner, o.Token, o.Deadline = ticket.Owner(), ticket.Token(), ticket.Deadline().Sub(l.began)
+		if l.record(o, granted); o.Key == l.key(expiringKey) {
+			continue
+		}
+		fault.Pause(upTo(r, 3*time.Millisecond))
+		back := releaseOf(o)
+		back.Client, back.Sent = "go", l.now()
+		switch err := ticket.Release(context.Background()); {
+		case errors.Is(err, client.ErrNotHeld) && l.now() < o.Deadline:
+			l.record(back, notHeld)
+		case err == nil || errors.Is(err, client.ErrNotHeld):
+			l.record(back, gone)
+		default:
+			l.record(back, answerOf(err))
+		}
+	}
+}
+
+// noteError records each acquire of the Go client that fails. One call of Lock may make several.
+func (l *load) noteError(ctx context.Context, asked wire.Op, err error, _ time.Duration) {
+	if o, ok := ctx.Value(asking{}).(op); ok && asked == wire.OpAcquire && err != nil {
+		l.record(&o, answerOf(err))
+	}
+}
+
+func answerOf(err error) answer {
+	switch {
+	case errors.Is(err, client.ErrIndeterminate) || errors.Is(err, client.ErrUnconfirmed):
+		return unknown
+	case errors.Is(err, client.ErrTimeout):
+		return timedOut
+	case errors.Is(err, client.ErrBusy) || errors.Is(err, context.DeadlineExceeded):
+		return refused
+	}
+	return answer(err.Error())
+}
+
+// useFrames stays with a node for as long as that says that it serves.
+func (l *load) useFrames(r *rand.Rand, from *fault.Host, protocol string) {
+	// Nobody else asks for a client's own key. It keeps the key after a refusal, which must have left it free.
+	own := fmt.Sprint(l.serial.Add(1))
+	for l.goesOn(r) {
+		k := l.dial(from, pick(r, l.addrs(clientPort)...), protocol)
+		if k == nil {
+			continue
+		}
+		for !k.closed && !k.refusing && l.goesOn(r) {
+			if protocol == "v0" {
+				k.moveV0(r)
+			} else if o := k.moveV1(r, own); o.Key == l.key(own) && o.Answer != refused {
+				own = fmt.Sprint(l.serial.Add(1))
+			}
+		}
+		k.close()
+	}
+}
+
+func (k *link) moveV0(r *rand.Rand) {
+	name := pick(r, busyKey, quietKey)
+	ops := []*op{k.acquire(name, time.Second), k.acquire(name, time.Second)}
+	k.ask(func(g *op) { k.send(releaseOf(g)) }, ops[r.IntN(2):]...)
+}
+
+// moveV1 returns the acquire with which the move began.
+func (k *link) moveV1(r *rand.Rand, own string) *op {
+	var grants []*op
+	hold := func(g *op) {
+		if g.Key == k.key(expiringKey) {
+			return
+		}
+		if r.IntN(10) == 0 {
+			stranger := releaseOf(g)
+			stranger.Owner ^= 2
+			k.send(stranger)
+		}
+		fault.Pause(upTo(r, 3*time.Millisecond))
+		k.send(releaseOf(g))
+		grants = append(grants, g)
+	}
+	o := k.anyAcquire(r)
+	switch r.IntN(8) {
+	case 0: // two wait, and the answer to the third shows that they do
+		o = k.acquire(busyKey, time.Second)
+		k.ask(hold, o, k.acquire(busyKey, time.Second), k.acquire(busyKey, 0))
+	case 1:
+		k.ask(hold, o, &op{Kind: withdraw, Key: o.Key, Owner: o.Owner})
+	case 2, 3:
+		o = k.acquire(own, 0)
+		k.ask(hold, o)
+		k.ask(hold, k.acquire(own, 0))
+	default:
+		k.ask(hold, o)
+	}
+	if len(grants) > 0 && r.IntN(5) == 0 {
+		k.ask(nil, releaseOf(grants[0]))
+	}
+	return o
+}
+
+// askLeader asks a node that serves, once. The answer stays empty if there is none.
+func (l *load) askLeader(o *op) answer {
+	if n := l.leader(); n != nil {
+		if k := l.dial(n.Host, n.Addr()+clientPort, "v1"); k != nil {
+			k.ask(nil, o)
+			k.close()
+		}
+	}
+	return o.Answer
+}
+
+// keep takes keptKey, and returns what gives it back.
+func (l *load) keep(lease time.Duration) (giveBack func()) {
+	var g *op
+	l.await("an acquire of the kept key", func() bool {
+		g = l.acquire(keptKey, time.Second)
+		g.Lease = lease
+		return l.askLeader(g) == granted || g.Answer == unknown
+	})
+	return func() {
+		l.await("the release of the kept key", func() bool {
+			back := releaseOf(g)
+			return g.Answer == unknown || l.askLeader(back) == released || back.Answer == notHeld
+		})
+	}
+}
+
+// awaitKeys verifies that no key stays held for ever.
+func (l *load) awaitKeys() {
+	for _, name := range []string{busyKey, quietKey, expiringKey} {
+		var g *op
+		l.await("a grant of "+l.key(name), func() bool {
+			g = l.acquire(name, 2*time.Second)
+			return l.askLeader(g) == granted
+		})
+		l.askLeader(releaseOf(g))
+	}
+}

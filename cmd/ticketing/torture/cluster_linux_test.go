@@ -1,0 +1,219 @@
+package torture
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+const (
+	clientPort, peerPort, adminPort = ":5225", ":5325", ":5425"
+
+	clientToken   = "the token of the clients"
+	adminToken    = "the token of the operators"
+	clusterSecret = "TICKETING_CLUSTER_SECRET=the secret of the nodes"
+
+	exitAgain, exitRetired = 1, 78
+)
+
+// patience is how long anything may take that must come. It outlasts the longest pause before a
+// rejoin, so that only what never comes fails, however busy the machine is.
+const patience = 6 * time.Minute
+
+// node is a machine, and the server on it.
+type node struct {
+	*fault.Host
+	disk  string
+	clock *fault.Clock
+	log   *os.File
+
+	credential []string
+	process    *exec.Cmd
+	ended      chan struct{} // nil: it is down on purpose
+	logStart   int64         // of this process
+	stopping   bool          // it was told to stop
+	mayFail    bool          // it may end with exitAgain
+}
+
+// addrs are those of all machines, with a seat or without.
+func (t *torture) addrs(port string) (list []string) {
+	for _, n := range t.machines {
+		list = append(list, n.Addr()+port)
+	}
+	return list
+}
+
+func (t *torture) alone() bool { return len(t.seats) == 1 }
+
+func (t *torture) seat(n *node) int { return slices.Index(t.seats, n) + 1 }
+
+func (t *torture) start(n *node) {
+	binary := t.binary
+	if *other != "" && t.seat(n) == 1 {
+		binary = *other
+	}
+	cmd := exec.Command(binary, "server")
+	cmd.Env = append([]string{
+		"TICKETING_LISTEN=" + n.Addr() + clientPort, "TICKETING_TOKEN=" + clientToken,
+		"TICKETING_ADMIN_LISTEN=" + n.Addr() + adminPort, "TICKETING_ADMIN_TOKEN=" + adminToken,
+		"TICKETING_STATE_DIR=" + n.disk + "/state", "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
+		"TICKETING_DRAIN_TIMEOUT=1s", n.clock.Variable,
+	}, n.credential...)
+	if !t.alone() {
+		cmd.Env = append(cmd.Env, clusterSecret, "TICKETING_PEER_LISTEN="+n.Addr()+peerPort,
+			"TICKETING_PEERS="+strings.Join(t.addrs(peerPort), ","))
+	}
+	cmd.Stderr = struct{ io.Writer }{n.log} // through a pipe, which no fault of the disk touches
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	n.logStart, _ = n.log.Seek(0, io.SeekCurrent)
+	t.note("start %s, seat %d", n.Addr(), t.seat(n))
+	n.Do(func() { t.must(cmd.Start()) })
+	ended := make(chan struct{})
+	n.process, n.ended, n.stopping = cmd, ended, false
+	go func() { cmd.Wait(); close(ended) }()
+}
+
+func (t *torture) kill(nodes ...*node) {
+	for _, n := range nodes {
+		if n.ended != nil {
+			t.note("kill %s", n.Addr())
+			n.process.Process.Kill()
+			<-n.ended
+			n.ended, n.stopping = nil, false
+		}
+	}
+}
+
+// supervise starts again what has ended for a good reason. Any other end is a failure.
+func (t *torture) supervise() {
+	for _, n := range t.machines {
+		select {
+		case <-n.ended:
+		default:
+			continue
+		}
+		n.ended = nil
+		t.note("%s has ended: %v", n.Addr(), n.process.ProcessState)
+		said, _ := io.ReadAll(io.NewSectionReader(n.log, n.logStart, 1<<40))
+		switch code := n.process.ProcessState.ExitCode(); {
+		case code == exitRetired && t.seat(n) == 0:
+		case code == 0 && n.stopping, code == exitAgain && n.mayFail:
+			t.unasked = t.unasked || bytes.Contains(said, []byte("stops without permission"))
+			t.start(n)
+		default:
+			t.Fatalf("%s has ended by itself (%v):\n%s", n.Addr(), n.process.ProcessState, said[max(0, len(said)-2000):])
+		}
+	}
+}
+
+func (t *torture) await(what string, holds func() bool) {
+	t.Helper()
+	for end := t.now() + patience; ; fault.Pause(50 * time.Millisecond) {
+		if t.supervise(); holds() {
+			return
+		}
+		if t.now() > end {
+			t.Fatalf("waited %v in vain for %s", patience, what)
+		}
+	}
+}
+
+func (t *torture) pause(d time.Duration) {
+	end := t.now() + d
+	t.await("time to pass", func() bool { return t.now() >= end })
+}
+
+// status is what is needed of /status. It is empty for a node that does not answer.
+type status struct {
+	Role         string
+	Ready        bool
+	NotReadyCode string `json:"not_ready_code"`
+	AppliedIndex uint64 `json:"applied_index"`
+	StateHash    string `json:"state_hash"`
+	Waiters      int
+	Replacement  struct{ Phase string }
+}
+
+func (n *node) status() (s status) {
+	request, _ := http.NewRequest(http.MethodGet, "http://"+n.Addr()+adminPort+"/status", nil)
+	request.Header.Set("Authorization", "Bearer "+adminToken)
+	asking := http.Client{Timeout: replyPatience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: n.Dial}}
+	if answer, err := asking.Do(request); err == nil {
+		json.NewDecoder(answer.Body).Decode(&s)
+		answer.Body.Close()
+	}
+	return s
+}
+
+// leader is a node that serves, or nil.
+func (t *torture) leader() *node {
+	for _, n := range t.seats {
+		if s := n.status(); s.Ready && (s.Role == "leader" || t.alone()) {
+			return n
+		}
+	}
+	return nil
+}
+
+func (t *torture) all(holds func(status) bool) bool {
+	return !slices.ContainsFunc(t.seats, func(n *node) bool { return n.stopping || !holds(n.status()) })
+}
+
+// whole reports whether each seat has a voter that is ready, and nobody else runs.
+func (t *torture) whole() bool {
+	return t.spare.ended == nil && t.all(func(s status) bool { return s.Ready && s.Replacement.Phase == "" })
+}
+
+// settled reports whether all nodes have applied the same entries, and nobody waits.
+func (t *torture) settled() bool {
+	hashes := map[uint64]string{}
+	return t.all(func(s status) bool {
+		if !s.Ready {
+			return false
+		}
+		if hash, ok := hashes[s.AppliedIndex]; ok && hash != s.StateHash {
+			t.Fatalf("after entry %d one node has the state %s, another %s", s.AppliedIndex, hash, s.StateHash)
+		}
+		hashes[s.AppliedIndex] = s.StateHash
+		return s.Waiters == 0
+	}) && len(hashes) == 1
+}
+
+// control runs `ticketing cluster`.
+func (t *torture) control(args ...string) (out string, err error) {
+	cmd := exec.Command(t.binary, append([]string{"cluster"}, args...)...)
+	cmd.Env = []string{clusterSecret, "TICKETING_PEERS=" + strings.Join(t.addrs(peerPort), ",")}
+	var stdout, stderr strings.Builder
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	t.clients.Do(func() { err = cmd.Run() })
+	t.note("cluster %s: %v %q", strings.Join(args, " "), cmd.ProcessState, stderr.String())
+	return strings.TrimSpace(stdout.String()), err
+}
+
+// bootstrap starts the processes of a new domain.
+func (t *torture) bootstrap() {
+	if t.alone() {
+		t.start(t.seats[0])
+		return
+	}
+	args := []string{"init", "--valid", "1h"}
+	for _, n := range t.seats {
+		args = append(args, "--seat", fmt.Sprintf("%d=%s", t.seat(n), n.Addr()+peerPort))
+	}
+	credential, err := t.control(args...)
+	t.must(err)
+	for _, n := range t.seats {
+		n.credential = []string{"TICKETING_BOOTSTRAP=" + credential, fmt.Sprint("TICKETING_SEAT=", t.seat(n))}
+		t.start(n)
+	}
+}

@@ -1,0 +1,13 @@
+// Package torture does every fault there is to real servers, and checks all that their clients were
+// told. `make torture` runs it. It is a module of its own, so that porcupine is no dependency of
+// the program.
+//
+//	history.go              what clients asked and heard
+//	check.go                tokens, leases, order and definite answers
+//	model.go                a lock, for porcupine
+//	torture_linux_test.go   the rounds, and the evidence of a failure
+//	faults_linux_test.go    what is done in a round
+//	cluster_linux_test.go   the processes and their supervisor
+//	clients_linux_test.go   what clients do
+//	frames_linux_test.go    raw frames of both protocols
+package torture

@@ -1,0 +1,205 @@
+package torture
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/cmd/ticketing/bench"
+	"ticketing.internal/cmd/ticketing/fault"
+	"ticketing.internal/wire"
+)
+
+// link is a connection that speaks raw frames. Once it is closed it sends nothing more.
+type link struct {
+	*load
+	conn     net.Conn
+	in       *bufio.Reader
+	protocol string
+	id, sent int
+	open     []*op // not answered yet, as sent
+	closed   bool
+	refusing bool // the node has said that it does not serve
+}
+
+// dial returns nil unless the node serves.
+func (l *load) dial(from *fault.Host, addr, protocol string) *link {
+	ctx, cancel := context.WithTimeout(l.ctx, time.Second)
+	defer cancel()
+	conn, err := from.Dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil
+	}
+	k := &link{load: l, conn: conn, in: bufio.NewReader(conn), protocol: protocol, id: int(l.serial.Add(1))}
+	conn.SetDeadline(time.Now().Add(2 * time.Second))
+	if !k.shakeHands() {
+		conn.Close()
+		return nil
+	}
+	return k
+}
+
+func (k *link) shakeHands() bool {
+	if k.protocol == "v1" {
+		_, rest, err := bench.ShakeHands(k.conn, []byte(clientToken))
+		k.in.Reset(io.MultiReader(bytes.NewReader(rest), k.conn))
+		return err == nil
+	}
+	greeting, _ := k.in.ReadBytes('\n')
+	nonce, _, _ := wire.ParseGreeting(greeting)
+	fmt.Fprintf(k.conn, "%s\nRnothing\n", auth.LegacyDigest([]byte(clientToken), nonce)) // v0 has no welcome
+	line, _ := k.in.ReadString('\n')
+	return line == "Nnothing\n"
+}
+
+// close gives up all that is open.
+func (k *link) close() {
+	k.conn.Close()
+	for _, o := range k.open {
+		k.record(o, unknown)
+	}
+	k.open, k.closed = nil, true
+}
+
+// send sends requests in one write.
+func (k *link) send(ops ...*op) {
+	if k.closed {
+		return
+	}
+	var out []byte
+	for _, o := range ops {
+		k.sent++
+		o.Client, o.Node, o.Conn, o.Seq, o.Sent = k.protocol, k.conn.RemoteAddr().String(), k.id, k.sent, k.now()
+		out = appendRequest(out, o)
+	}
+	k.open = append(k.open, ops...)
+	k.conn.SetDeadline(time.Now().Add(replyPatience))
+	if _, err := k.conn.Write(out); err != nil {
+		k.close()
+	}
+}
+
+func appendRequest(out []byte, o *op) []byte {
+	r := wire.Request{
+		Op: wire.OpRelease, Key: []byte(o.Key), Owner: o.Owner, Token: o.Token,
+		Wait: uint32(o.Wait.Milliseconds()), Lease: uint32(o.Lease.Milliseconds()),
+	}
+	if o.Kind == acquire {
+		r.Op = wire.OpAcquire
+	}
+	if o.Client == "v1" {
+		return wire.AppendRequest(out, &r)
+	}
+	if out = append(out, byte(r.Op)); o.Kind == acquire {
+		out = binary.BigEndian.AppendUint16(out, uint16(r.Wait/1000))
+		out = binary.BigEndian.AppendUint16(out, uint16(r.Lease/1000))
+	}
+	return append(out, o.Key+"\n"...)
+}
+
+// ask sends requests, and reads until nothing is open. It hands each grant to hold, which may send.
+func (k *link) ask(hold func(*op), ops ...*op) {
+	read := k.readV1
+	if k.protocol == "v0" {
+		read = k.readV0
+	}
+	for k.send(ops...); len(k.open) > 0; {
+		if o, err := read(); err != nil {
+			k.close()
+		} else if o != nil && o.Answer == granted && hold != nil {
+			hold(o)
+		}
+	}
+}
+
+// readV1 reads one frame, and returns the request that it answers, if any.
+func (k *link) readV1() (*op, error) {
+	frame, err := k.in.Peek(wire.HeaderSize)
+	if err == nil {
+		frame, err = k.in.Peek(wire.HeaderSize + int(frame[1]))
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer k.in.Discard(len(frame))
+	var r wire.Reply
+	if _, err := wire.DecodeReply(frame, &r); err != nil {
+		return nil, k.impossible(frame)
+	}
+	a := answers[r.Op]
+	switch {
+	case r.Op == wire.OpMoved:
+		return nil, nil
+	case r.Op == wire.OpError && wire.Failure(r.Code) == wire.Indeterminate:
+		a = unknown
+	}
+	return k.settle(frame, a, r.Token, time.Duration(r.Millis)*time.Millisecond, func(o *op) bool {
+		if a == released || a == notHeld {
+			return o.Owner == r.Owner && o.Kind != acquire && o.Token == r.Token
+		}
+		return o.Owner == r.Owner && o.Kind != withdraw
+	})
+}
+
+// readV0 is as readV1.
+func (k *link) readV0() (*op, error) {
+	first, err := k.in.ReadByte()
+	if err != nil || first == '\n' {
+		return nil, err
+	}
+	a := answers[wire.Op(first)]
+	var token uint64
+	if a == granted {
+		if err := binary.Read(k.in, binary.BigEndian, &token); err != nil {
+			return nil, err
+		}
+	}
+	rest, err := k.in.ReadString('\n')
+	line := string(first) + strings.TrimSuffix(rest, "\n")
+	switch {
+	case err != nil:
+		return nil, err
+	case wire.Op(first) == wire.OpMoved || line == "E"+wire.LegacyNoLeader || line == "E"+wire.LegacyNotActive:
+		return nil, errors.New(line)
+	case a == timedOut: // v0 says T for B, too
+		a = refused
+	}
+	return k.settle([]byte(line), a, token, 0, func(o *op) bool {
+		return o.Key == line[1:] && (o.Kind == release) == (a == released || a == notHeld)
+	})
+}
+
+var answers = map[wire.Op]answer{
+	wire.OpGranted: granted, wire.OpTimeout: timedOut, wire.OpReleased: released, wire.OpNotHeld: notHeld, wire.OpBusy: refused,
+}
+
+// settle gives an answer to the oldest open request that it fits.
+func (k *link) settle(frame []byte, a answer, token uint64, waited time.Duration, fits func(*op) bool) (*op, error) {
+	i := slices.IndexFunc(k.open, fits)
+	if i < 0 || a == "" {
+		return nil, k.impossible(frame)
+	}
+	o := k.open[i]
+	k.open = slices.Delete(k.open, i, i+1)
+	if a == granted {
+		o.Token, o.Deadline = token, min(o.Sent+waited, k.now())+o.Lease
+	}
+	k.refusing = k.refusing || a == refused
+	k.record(o, a)
+	return o, nil
+}
+
+// impossible puts a frame into the history that answers nothing.
+func (k *link) impossible(frame []byte) error {
+	k.record(&op{Client: k.protocol, Conn: k.id}, answer(fmt.Sprintf("%q", frame)))
+	return wire.Malformed
+}

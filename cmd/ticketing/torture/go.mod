@@ -1,0 +1,15 @@
+module ticketing.internal/cmd/ticketing/torture
+
+go 1.26.0
+
+require (
+	github.com/anishathalye/porcupine v1.3.1
+	ticketing.internal v0.0.0
+)
+
+require (
+	golang.org/x/crypto v0.59.0 // indirect
+	golang.org/x/sys v0.50.0 // indirect
+)
+
+replace ticketing.internal => ../../..

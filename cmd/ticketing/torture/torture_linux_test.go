@@ -1,0 +1,201 @@
+package torture
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+var (
+	lasts = flag.Duration("time", 0, "begin rounds for so long")
+	seed  = flag.Uint64("seed", 0, "decides what is done; 0: a new one")
+	first = flag.Int("round", 1, "begin with this round")
+	other = flag.String("other", "", "run this binary on seat 1")
+)
+
+const root = "../../.."
+
+// torture is one cluster, or a single server, and all that is done to it.
+type torture struct {
+	*testing.T
+	binary, evidence  string
+	began             time.Time
+	journal           *os.File
+	network           *fault.Network
+	clients, stranger *fault.Host
+	machines          []*node
+
+	// Owned by the goroutine of the test.
+	seats   []*node
+	spare   *node // the machine without a seat
+	unasked bool  // a node found no leader for 10 s, and stopped all the same: the cluster may be over
+	round   int
+	random  *rand.Rand
+	history history
+	done    map[string]int // harms
+	heard   map[answer]int
+	slowest time.Duration // from the end of a round's harms until all is well
+}
+
+func TestTorture(t *testing.T) {
+	if *lasts == 0 {
+		t.Skip("takes a while: make torture runs it")
+	}
+	*seed = cmp.Or(*seed, 1+rand.Uint64N(1e9))
+	binary := fault.Build(t, root)
+	for _, size := range []int{1, 3, 5} {
+		t.Run(fmt.Sprint("nodes=", size), func(t *testing.T) {
+			t.Parallel()
+			runtime.LockOSThread() // servers die with the thread that started them
+			newTorture(t, binary, size).run()
+		})
+	}
+}
+
+func newTorture(test *testing.T, binary string, size int) *torture {
+	t := &torture{T: test, binary: binary, network: fault.NewNetwork(test, size+3), done: map[string]int{}, heard: map[answer]int{}}
+	scratch, err := filepath.Abs(root + "/.scratch/torture")
+	t.must(cmp.Or(err, os.MkdirAll(scratch, 0o755)))
+	t.evidence, err = os.MkdirTemp(scratch, fmt.Sprintf("seed%d-nodes%d-", *seed, size))
+	t.must(err)
+	t.journal = t.create("faults.log")
+	for _, h := range t.network.Hosts[:size+1] {
+		t.machines = append(t.machines, &node{Host: h, disk: fault.NewDisk(t), clock: fault.NewClock(t), log: t.create(h.Addr() + ".log")})
+	}
+	t.seats, t.spare = slices.Clone(t.machines[:size]), t.machines[size]
+	t.clients, t.stranger = t.network.Hosts[size+1], t.network.Hosts[size+2]
+	return t
+}
+
+func (t *torture) run() {
+	t.Logf("seed %d; logs in %s", *seed, t.evidence)
+	t.began, t.round = time.Now(), *first
+	defer t.finish()
+	t.bootstrap()
+	t.recover()
+	for t.play(); t.now() < *lasts; t.play() {
+		t.round++
+	}
+	t.Logf("%d rounds in %v; slowest recovery %v\nanswers: %s\nfaults: %s",
+		t.round-*first+1, t.now().Round(time.Second), t.slowest.Round(time.Millisecond), tally(t.heard), tally(t.done))
+}
+
+// play plays one round, checks its history, and forgets it: memory does not grow with time.
+func (t *torture) play() {
+	t.note("round %d", t.round)
+	t.random = t.draw(t.round)
+	whole := t.suffer()
+	t.await("all nodes to have the same state", t.settled)
+	if t.Failed() {
+		t.FailNow()
+	}
+	var next history
+	for _, o := range t.history.Ops {
+		t.heard[o.Answer]++
+		next.Floor = max(next.Floor, o.Token)
+		if o.Answer == unknown && o.Ended > whole {
+			next.Stragglers++
+		}
+	}
+	t.history = next
+}
+
+// suffer lets clients work through the harms of a round. It returns when the servers were whole again.
+func (t *torture) suffer() (whole time.Duration) {
+	l := t.startLoad()
+	defer func() { // also when something did not come: the history may say why
+		l.stop()
+		t.history.Ops = l.ops
+		for check, found := range t.history.problems() {
+			t.Errorf("%s: %s (%d in all)", check, found[0], len(found))
+		}
+	}()
+	lease := longestLease
+	if t.alone() {
+		lease = 6 * time.Second // after a crash it waits that long
+	}
+	l.awaitService()
+	giveBack := l.keep(lease)
+	t.strike()
+	healed := t.now()
+	t.recover()
+	whole = t.now()
+	l.awaitService()
+	t.note("all is well after %v", t.now()-healed)
+	t.slowest = max(t.slowest, t.now()-healed)
+	giveBack()
+	l.awaitKeys()
+	return whole
+}
+
+// finish ends the servers. It keeps the evidence of a failure, and nothing else.
+func (t *torture) finish() {
+	defer t.kill(t.machines...)
+	if !t.Failed() {
+		os.RemoveAll(t.evidence)
+		return
+	}
+	for _, n := range t.seats {
+		t.note("%s says %+v", n.Addr(), n.status())
+	}
+	lines := json.NewEncoder(t.create("history.jsonl"))
+	t.must(lines.Encode(t.history))
+	for _, o := range t.history.Ops {
+		t.must(lines.Encode(o))
+	}
+	for check, found := range t.history.problems() {
+		for _, problem := range found {
+			t.note("%s: %s", check, problem)
+		}
+	}
+	repeat := fmt.Sprintf("make torture SEED=%d NODES=%d ROUND=%d", *seed, len(t.seats), t.round)
+	if *other != "" {
+		repeat += " OTHER=" + *other
+	}
+	t.note("to repeat: %s", repeat)
+	t.Logf("history and logs are in %s\nto repeat: %s", t.evidence, repeat)
+}
+
+// draw returns one of the random streams of this seed and size: those above 0 are of rounds.
+func (t *torture) draw(stream int) *rand.Rand {
+	return rand.New(rand.NewPCG(*seed, uint64(stream<<8+len(t.seats))))
+}
+
+func (t *torture) now() time.Duration { return time.Since(t.began) }
+
+// note writes to the journal, with the time of the logs and that of the history.
+func (t *torture) note(format string, args ...any) {
+	fmt.Fprintf(t.journal, "%s %v %s\n", time.Now().Format("15:04:05.000"), t.now().Round(time.Millisecond), fmt.Sprintf(format, args...))
+}
+
+func (t *torture) create(name string) *os.File {
+	f, err := os.Create(filepath.Join(t.evidence, name))
+	t.must(err)
+	t.Cleanup(func() { f.Close() })
+	return f
+}
+
+func (t *torture) must(err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func tally[K ~string](counts map[K]int) (text string) {
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		text += fmt.Sprintf("\n%9d %s", counts[name], name)
+	}
+	return text
+}
