@@ -25,7 +25,8 @@ the machines differ, and shorter than the time between two runs: 50s fits every 
 
   TICKETING_ADDRS=10.0.0.1:5225
   TICKETING_TOKEN_FILE=/etc/ticketing/token
-  0 3 * * *  /usr/local/bin/ticketing once nightly-report -- /usr/local/bin/report --all
+  PATH=/usr/local/bin:/usr/bin:/bin
+  0 3 * * *  ticketing once nightly-report -- /usr/local/bin/report --all
 
 The first machine takes KEY and runs CMD. The others find KEY taken, and end in silence with 0. KEY is not released: it
 is free again when the window is over, so a machine whose clock is late finds it taken too.
