@@ -79,8 +79,9 @@ endif
 microbench: ## benchmarks of the packages
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
-compare: ## side by side with Redis, etcd and ZooKeeper
-	@echo "make compare: there is no comparison in this version" >&2; exit 1
+compare: build ## beside Valkey, PostgreSQL, etcd, ZooKeeper and NATS, into docs/comparison.md; ONLY=valkey,etcd chooses
+	$(GO) build -C cmd/ticketing/bench/compare -o '$(CURDIR)/.scratch/bin/compare'
+	.scratch/bin/compare -only '$(ONLY)' -scale $(or $(SCALE),1) $(if $(SMOKE),-smoke)
 
 cluster: build ## three nodes on this machine, until interrupted
 	deploy/three-nodes

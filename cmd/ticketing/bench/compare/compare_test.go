@@ -1,0 +1,65 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestASecondHolderIsFound(t *testing.T) {
+	grant := func(string) (func() error, error) { return func() error { return nil }, nil }
+	l := lab{members: []node{{}}}
+	l.dial = func(string) (locker, error) { return &multiplexed{acquire: grant, hangUp: func() {}}, nil }
+	for name, check := range map[string]func() error{
+		"of a held key": func() error { return l.checkHeld("", newKeys(1)) },
+		"under load":    func() error { _, err := l.measure(load{clients: 8}, 1e7); return err },
+	} {
+		for tries := 0; !errors.Is(check(), errTwoHolders); tries++ {
+			if tries == 50 {
+				t.Fatalf("a second holder %s is not found", name)
+			}
+		}
+	}
+}
+
+func TestChoose(t *testing.T) {
+	if got, _ := choose("valkey,etcd-3"); len(got) != 3 || got[1].name != "valkey-queue" || got[2].name != "etcd-3" {
+		t.Errorf("chose %v", got)
+	}
+	if _, err := choose("valkey,redis"); err == nil {
+		t.Error("an unknown name is accepted")
+	}
+}
+
+func TestReportKeepsEarlierFiguresAndExplainsGaps(t *testing.T) {
+	root := t.TempDir()
+	os.WriteFile(root+"/README.md", []byte("above\n<!-- compare -->\nstale\n<!-- /compare -->\nbelow\n"), 0o600)
+	rate := func(v float64) cell { return cell{Name: "clients", N: 64, Figures: map[string]float64{"per_s": v}} }
+	for name, cells := range map[string][]cell{
+		"ticketing": {rate(80_000)}, "valkey": {rate(100_040)}, "ticketing-3": {rate(40_000)},
+		"etcd-3": {rate(4000), {Name: "failover", Error: "no grant"}, {Name: "held", N: 5500, Stopped: "time", Figures: map[string]float64{"mb": 70}}},
+	} {
+		all, err := readResults(root)
+		all[name] = result{Cells: cells}
+		if err := errors.Join(err, all.write(root)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for file, wants := range map[string][]string{
+		"README.md":                   {"above\n", "| Valkey | 100,000 (1.3×) |", "| 4,000 (0.1×) |", "below\n"},
+		"docs/comparison.md":          {"70 at 5,500: out of time", "| failed |", "etcd-3, failover: no grant", "stores no holder"},
+		"docs/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
+	} {
+		for _, want := range wants {
+			if !strings.Contains(readFile(root+"/"+file), want) {
+				t.Errorf("%s does not say %q", file, want)
+			}
+		}
+	}
+	if lines := strings.Count(readFile(root+"/README.md"), "\n") - 4; lines > 12 {
+		t.Errorf("README's table has %d lines", lines)
+	}
+}

@@ -1,0 +1,183 @@
+//go:build linux
+
+// Command compare measures Ticketing beside other lock servers and writes docs/comparison.md.
+// `make compare` runs it in the root of the repository.
+//
+// Each scenario of each system runs in a child process, with fresh servers that end with it. So one
+// that hangs or crashes costs only its own figures, and no client needs a way to be cancelled.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+var (
+	only  = flag.String("only", "", "measure these, such as valkey,etcd-3, and keep the other figures")
+	scale = flag.Float64("scale", 1, "multiply all times by this")
+	smoke = flag.Bool("smoke", false, "try every cell, tiny, and write to .scratch/compare")
+)
+
+// A system is a server, a number of nodes, and a way to lock.
+type system struct {
+	name, title string
+	nodes       int
+	start       func(*lab) error
+	leads       func(node) bool // of a cluster
+	dial        func(addr string) (locker, error)
+}
+
+var systems = []system{
+	{"ticketing", "Ticketing", 1, startTicketing, nil, dialTicketing},
+	{"valkey", "Valkey", 1, startValkey, nil, dialValkey},
+	{"valkey-queue", "Valkey, queue", 1, startValkey, nil, dialValkeyQueue},
+	{"postgres", "PostgreSQL", 1, startPostgres, nil, dialPostgres},
+	{"etcd", "etcd", 1, startEtcd, nil, dialEtcd},
+	{"zookeeper", "ZooKeeper", 1, startZooKeeper, nil, dialZooKeeper},
+	{"nats", "NATS KV", 1, startNATS, nil, dialNATS},
+	{"ticketing-3", "Ticketing, 3 nodes", 3, startTicketing, ticketingLeads, dialTicketing},
+	{"etcd-3", "etcd, 3 nodes", 3, startEtcd, etcdLeads, dialEtcd},
+	{"zookeeper-3", "ZooKeeper, 3 nodes", 3, startZooKeeper, zooKeeperLeads, dialZooKeeper},
+	{"nats-3", "NATS KV, 3 nodes", 3, startNATS, natsLeads, dialNATS},
+}
+
+func (s system) server() string { return strings.Split(s.name, "-")[0] }
+
+func (s system) called(name string) bool { return name == s.name || name == s.server() }
+
+func main() {
+	log.SetFlags(log.Ltime)
+	flag.Parse()
+	if args := flag.Args(); len(args) == 4 { // the child
+		s := systems[slices.IndexFunc(systems, func(s system) bool { return s.name == args[0] })]
+		l := lab{system: s, scenario: args[1], home: args[2], dir: args[3]}
+		if err := l.play(); err != nil {
+			l.emit(cell{Name: l.scenario}, err)
+		}
+	} else if err := compare(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func compare() error {
+	chosen, err := choose(*only)
+	if err != nil {
+		return err
+	}
+	root := "."
+	if *smoke {
+		root = ".scratch/compare"
+	}
+	all, err := readResults(root)
+	if err != nil {
+		return err
+	}
+	homes, versions := map[string]string{}, map[string]string{}
+	for _, s := range chosen {
+		if homes[s.name], versions[s.name], err = install(s.server()); err != nil {
+			return fmt.Errorf("installing %s: %w; repair that, or leave it out with ONLY=", s.server(), err)
+		}
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	inTime, cancel := context.WithTimeout(ctx, limit(630*time.Second))
+	defer cancel()
+	var failed []string
+	for _, s := range chosen {
+		r := result{Version: versions[s.name], Date: time.Now().UTC().Format(time.DateOnly), Machine: machine(), Scale: *scale}
+		for _, scenario := range s.scenarios() {
+			r.Cells = append(r.Cells, runChild(inTime, s, scenario, homes[s.name])...)
+		}
+		if ctx.Err() != nil {
+			return errors.New("interrupted; the systems that had finished are saved")
+		}
+		if slices.ContainsFunc(r.Cells, func(c cell) bool { return c.Error != "" }) {
+			failed = append(failed, s.name)
+		}
+		all[s.name] = r
+		if err := all.write(root); err != nil {
+			return err
+		}
+	}
+	log.Printf("wrote %s/docs/comparison.md", root)
+	if failed != nil {
+		return fmt.Errorf("some cells failed; measure again with ONLY=%s", strings.Join(failed, ","))
+	}
+	return nil
+}
+
+func choose(list string) ([]system, error) {
+	if list == "" {
+		return systems, nil
+	}
+	names := strings.Split(list, ",")
+	for _, name := range names {
+		if !slices.ContainsFunc(systems, func(s system) bool { return s.called(name) }) {
+			return nil, fmt.Errorf("no system is called %q; choose from ticketing, valkey, postgres, etcd, zookeeper, nats", name)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return !slices.ContainsFunc(names, s.called) }), nil
+}
+
+func install(server string) (home, version string, err error) {
+	if server == "ticketing" {
+		out, err := exec.Command("bin/ticketing", "version").Output()
+		fmt.Sscanf(string(out), "ticketing %s", &version)
+		return ".", version, err
+	}
+	cmd := exec.Command("cmd/ticketing/bench/compare/install", server)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	home = strings.TrimSpace(string(out))
+	return home, home[strings.LastIndex(home, "-")+1:], err
+}
+
+func runChild(ctx context.Context, s system, scenario, home string) (cells []cell) {
+	dir, err := os.MkdirTemp("/dev/shm", "ticketing-compare-")
+	if err != nil {
+		return []cell{{Name: scenario, Error: err.Error()}}
+	}
+	defer os.RemoveAll(dir)
+	ctx, cancel := context.WithTimeout(ctx, limit(70*time.Second))
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", slices.Concat(os.Args[1:], []string{s.name, scenario, home, dir})...)
+	cmd.Stderr, cmd.WaitDelay = os.Stderr, 10*time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	out, err := cmd.Output()
+	for line := range bytes.Lines(out) {
+		if c := (cell{}); json.Unmarshal(line, &c) == nil {
+			cells = append(cells, c)
+		}
+	}
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		if ctx.Err() != nil {
+			err = errors.New("out of time")
+		}
+		log.Println(s.name, scenario, err)
+		cells = append(cells, cell{Name: scenario, Error: err.Error()})
+	}
+	return cells
+}
+
+// span scales a time of measuring.
+func span(d time.Duration) time.Duration {
+	if *smoke {
+		return d / 25
+	}
+	return time.Duration(float64(d) * *scale)
+}
+
+// limit scales a time of giving up, which never shrinks.
+func limit(d time.Duration) time.Duration { return max(d, span(d)) }

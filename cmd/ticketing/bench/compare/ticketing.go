@@ -1,0 +1,93 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strings"
+
+	"ticketing.internal/cmd/ticketing/bench"
+	"ticketing.internal/wire"
+)
+
+func startTicketing(l *lab) error {
+	env := []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_MAX_KEYS=1100000", "TICKETING_IDLE_TIMEOUT=" + lease.String()}
+	if l.nodes > 1 {
+		secret, err := l.command("ticketing", "gen-token").Output()
+		if err != nil {
+			return err
+		}
+		env = append(env, "TICKETING_CLUSTER_SECRET="+strings.TrimSpace(string(secret)),
+			"TICKETING_PEERS="+l.join(",", func(n node) string { return n.peer }))
+		seats := l.join(" ", func(n node) string { return "--seat " + n.name + "=" + n.peer })
+		cmd := l.command("ticketing", strings.Fields("cluster init "+seats)...)
+		cmd.Env = env
+		credential, err := cmd.Output()
+		if err != nil {
+			return fmt.Errorf("cluster init: %w", err)
+		}
+		env = append(env, "TICKETING_BOOTSTRAP="+strings.TrimSpace(string(credential)))
+	}
+	return l.launch(func(n node) *exec.Cmd {
+		cmd := l.command("ticketing", "server")
+		cmd.Env = append(env, "TICKETING_STATE_DIR="+n.dir, "TICKETING_LISTEN="+n.client, "TICKETING_ADMIN_LISTEN="+n.extra)
+		if l.nodes > 1 {
+			cmd.Env = append(cmd.Env, "TICKETING_SEAT="+n.name, "TICKETING_PEER_LISTEN="+n.peer)
+		}
+		return cmd
+	})
+}
+
+func ticketingLeads(n node) bool {
+	var status struct{ Role string }
+	return json.Unmarshal([]byte(fetch("http://"+n.extra+"/status")), &status) == nil && status.Role == "leader"
+}
+
+type ticketing struct {
+	stream
+	owner  uint64 // of the first key; the others follow
+	tokens [depth]uint64
+}
+
+func dialTicketing(addr string) (locker, error) {
+	s, err := dialStream(addr)
+	if err == nil {
+		_, _, err = bench.ShakeHands(s, nil)
+	}
+	return &ticketing{stream: s}, err
+}
+
+func (t *ticketing) lock(keys []string) error {
+	t.owner = rand.Uint64()
+	millis := uint32(lease.Milliseconds())
+	for i, key := range keys {
+		t.out = wire.AppendRequest(t.out, &wire.Request{Op: wire.OpAcquire, Wait: millis, Lease: millis, Owner: t.owner + uint64(i), Key: []byte(key)})
+	}
+	return t.expect(len(keys), wire.OpGranted)
+}
+
+func (t *ticketing) unlock(keys []string) error {
+	for i, key := range keys {
+		t.out = wire.AppendRequest(t.out, &wire.Request{Op: wire.OpRelease, Owner: t.owner + uint64(i), Token: t.tokens[i], Key: []byte(key)})
+	}
+	return t.expect(len(keys), wire.OpReleased)
+}
+
+func (t *ticketing) expect(n int, op wire.Op) error {
+	return t.exchange(n, func(int) error {
+		frame, err := t.in.Peek(wire.HeaderSize)
+		if err != nil {
+			return err
+		}
+		var reply wire.Reply
+		if _, err := wire.DecodeReply(frame, &reply); err != nil || reply.Op != op || reply.Owner-t.owner >= uint64(n) {
+			return fmt.Errorf("unexpected reply %q", frame[:4])
+		}
+		t.tokens[reply.Owner-t.owner] = reply.Token
+		_, err = t.in.Discard(len(frame))
+		return err
+	})
+}
