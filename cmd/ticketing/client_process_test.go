@@ -311,7 +311,7 @@ func TestHelpDescribesEveryCommand(t *testing.T) {
 			t.Errorf("%s --help differs from help %s", c.name, c.name)
 		}
 	}
-	for _, name := range []string{"demo", "lock-guard", "lock-launch"} {
+	for _, name := range []string{"lock-guard", "lock-launch"} {
 		if strings.Contains(all, "  "+name) {
 			t.Errorf("help lists %s", name)
 		}
