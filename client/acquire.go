@@ -169,10 +169,10 @@ func (b *Broker) enqueue(c *call, now time.Duration) *session {
 		b.settle(c, unreached(c.key, b.obstacles()))
 		return nil
 	}
-	if c.inOrder {
-		b.next = -1 // the oldest connection is next, as long as it lives
+	s := b.routes[0] // the oldest connection keeps the order, also while it is stuck
+	if !c.inOrder || len(s.calls) >= s.inFlight {
+		s = b.route(true, now)
 	}
-	s := b.route(true, now)
 	if s == nil {
 		b.settle(c, newBusyError(c.key, wire.BusyTooManyInFlight, 0, b.routes[0].peer.addr, nil))
 		return nil

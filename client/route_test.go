@@ -305,6 +305,26 @@ func TestStuckConnectionIsPassedOver(t *testing.T) {
 	})
 }
 
+// What is queued in order stays behind a stuck writer: on another connection it would overtake.
+func TestQueueStaysOnAStuckConnection(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.host("a:1")
+		b := w.openWith(Config{Addrs: []string{"a:1"}}, nil)
+		stuck, fine := w.next(h), w.next(h)
+		b.mu.Lock()
+		if b.sessions[0].raw != stuck.near {
+			stuck, fine = fine, stuck
+		}
+		b.mu.Unlock()
+		stuck.choke(0)
+		for range 2 {
+			b.Queue(w.Context(), "k", 5*time.Second, 30*time.Second)
+			w.pass(2 * stuckAfter)
+		}
+		fine.silent()
+	})
+}
+
 // Nothing is sent on a stuck connection when the time to be sent is over: the error is definite.
 func TestExpiredInStuckQueue(t *testing.T) {
 	inWorld(t, func(w *world) {
