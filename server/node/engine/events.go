@@ -136,8 +136,7 @@ func (e *Engine) NoteAt(now lock.Time, kind EventKind, level slog.Level, message
 		name, value := fmt.Sprint(attrs[i]), fmt.Sprint(attrs[i+1])
 		switch name {
 		case "key":
-			about.Key, value = []byte(value), strconv.Quote(value)
-			attrs[i+1] = value
+			about.Key, attrs[i+1], value = []byte(value), escaped(value), strconv.Quote(value)
 		case "from":
 			about.Holder.Addr = value
 		}
@@ -175,14 +174,19 @@ func (e *Engine) Ended(g *lock.Ending) {
 }
 
 func (e *Engine) logEnding(g *lock.Ending) {
-	attrs := []any{
-		"key", fmt.Sprintf("%q", g.Key), "name", strconv.Quote(g.Holder.Name), "granted_to", g.Holder.Addr,
-		"held", heldFor(g), "waiters", g.Waiters,
-	}
-	if g.By.Addr != "" { // for audits
-		attrs = append(attrs, "owner", g.Owner, "token", g.Token, "released_by", g.By.Addr)
+	attrs := []any{"key", escaped(string(g.Key)), "name", escaped(g.Holder.Name), "held", heldFor(g), "waiters", g.Waiters}
+	if g.By.Addr == "" {
+		attrs = append(attrs, "granted_to", g.Holder.Addr)
+	} else { // for audits
+		attrs = append(attrs, "owner", g.Owner, "token", g.Token, "granted_to", g.Holder.Addr, "released_by", g.By.Addr, "by_name", escaped(g.By.Name))
 	}
 	e.Log.Info(endingLines[g.Cause], attrs...)
+}
+
+// escaped is %q without the quotes, which the log adds where they are needed.
+func escaped(s string) string {
+	q := strconv.Quote(s)
+	return q[1 : len(q)-1]
 }
 
 // logLeftOut tells the log how many endings have had no line since the last call.

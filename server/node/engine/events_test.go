@@ -62,7 +62,7 @@ func TestReleasesOfOthersAreEvents(t *testing.T) {
 	h.pass(time.Second)
 	h.event("wrong_releases", "from: 10.0.0.2, releases: 1")
 	h.event("foreign_release", "by 10.0.0.2:1: 10.0.0.1:0 had held it")
-	if lines := h.logged(); len(lines) != 2 || !strings.HasSuffix(lines[0], "owner=7 token=1 released_by=10.0.0.2:1") {
+	if lines := h.logged(); len(lines) != 2 || !strings.Contains(lines[0], "owner=7 token=1 granted_to=10.0.0.1:0 released_by=10.0.0.2:1") {
 		t.Errorf("the log says %q", lines)
 	}
 }
