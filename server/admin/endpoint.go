@@ -159,7 +159,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (e *Endpoint) serveData(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/":
-		answer(w, http.StatusOK, "Ticketing, a lock server. There is: /livez, /readyz, /metrics, /status, /keys?prefix=&limit=&after=&held_longer_ms=")
+		servePage(w)
 	case "/status":
 		e.serveStatus(w, r)
 	case "/keys":

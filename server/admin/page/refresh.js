@@ -1,0 +1,175 @@
+// What waits and what changes: ask the server each second, and bring the document up to date.
+
+const $ = id => document.getElementById(id)
+const chosenKey = () => new URLSearchParams(location.hash.slice(1)).get('key')
+
+let paused = false
+let timer // of the next refresh
+let round = 0 // counts refreshes: only the newest may draw
+let selected // the range of text that is selected, if any
+let lastAnswer // the server's time
+let samples = [], sampleSeconds = 0.5 // for the charts; how far apart they are at least
+
+async function refresh() {
+  const mine = ++round
+  // The server answers within 5 s. Say so if it does not, but wait on: the browser may be asking
+  // for the token.
+  after(6000, () => showFailure(new Error()))
+  const answers = await askAll($('prefix').value, chosenKey()).catch(failure => ({ failure }))
+  if (mine !== round) return
+  after(1000, () => paused || refresh())
+  if (!answers.failure) return show(answers)
+  showFailure(answers.failure)
+  if (answers.failure.code === 401) clearTimeout(timer) // or the browser would ask each second
+}
+
+function after(ms, action) {
+  clearTimeout(timer)
+  timer = setTimeout(action, ms)
+}
+
+async function askAll(prefix, key) {
+  // What cannot be a key is refused with 400. Then nothing is found, and the server is well.
+  const search = (path, query) => ask(path, query).catch(failure => {
+    if (failure.code !== 400) throw failure
+    return { longest_queues: [], longest_held: [], clients: [], keys: [], events: [] }
+  })
+  const status = await ask('status')
+  const [top, events, found, held, keyEvents] = await Promise.all([
+    ask('top'),
+    ask('events', { limit: 10 }),
+    prefix && search('top', { prefix }),
+    key && search('keys', { key, waiters: 100 }),
+    key && search('events', { key, limit: 10 }),
+  ])
+  return { status, top, events, prefix, found, held, keyEvents }
+}
+
+async function ask(path, query) {
+  // The address of the page may hold a password, which fetch refuses.
+  const url = new URL(`${path}?${new URLSearchParams(query)}`, location.origin + location.pathname)
+  const request = new AbortController()
+  const limit = setTimeout(() => request.abort(), 60000)
+  try {
+    const response = await fetch(url, { signal: request.signal })
+    if (!response.ok) throw { code: response.status, message: await response.text() }
+    return await response.json()
+  } finally {
+    clearTimeout(limit)
+  }
+}
+
+function show({ status, top, events, prefix, found, held, keyEvents }) {
+  lastAnswer = status.now
+  addSample({ ...status.totals, time: Date.parse(status.now) / 1000, uptime: status.uptime_s })
+  showVerdict(judge(status, top))
+  draw($('identity'), identityView(status))
+  draw($('counts'), countsView(status))
+  $('details').hidden = false
+  $('details').classList.toggle('stale', paused)
+  $('cluster').hidden = status.mode !== 'cluster'
+  const sections = {
+    key: held ? keyView(status, held, keyEvents) : [],
+    ...topViews(status, found || top, prefix),
+    charts: chartsView(status, samples),
+    members: membersView(status),
+    events: eventsView(status, events),
+  }
+  // Rows must not move under the keyboard or under a selection.
+  for (const [id, view] of Object.entries(sections)) {
+    const isStill = Boolean(isInUse($(id)))
+    $(id).classList.toggle('still', isStill)
+    if (!isStill) draw($(id), view)
+  }
+}
+
+const isInUse = node => node.contains(document.activeElement) || selected?.intersectsNode(node)
+
+function showFailure(failure) {
+  showVerdict(judgeFailure(failure, lastAnswer))
+  $('details').classList.add('stale')
+}
+
+function showVerdict(verdict) {
+  const { tone, title, margin, problems } = verdict
+  const news = [title, margin, ...problems.map(p => p.title)].filter(Boolean).map(sentence).join(' ')
+  if (news === $('announcement').textContent && isInUse($('verdict'))) return
+  $('verdict').className = tone
+  draw($('verdict'), verdictView(verdict))
+  draw($('announcement'), news)
+  draw(document.querySelector('title'), `${title} · Ticketing`)
+}
+
+// The charts reach back to the opening of the page with 120 samples at most. Samples are totals,
+// so dropping every other one loses detail, and no grant.
+function addSample(sample) {
+  if (sample.time < samples.at(-1)?.time) samples = [] // the server's clock was set back
+  if (samples.at(-1)?.time - samples.at(-2)?.time < sampleSeconds) samples.pop()
+  samples.push(sample)
+  if (samples.length > 120) {
+    samples = samples.filter((_, i) => i % 2 === 0)
+    sampleSeconds = (sample.time - samples[0].time) / samples.length
+  }
+}
+
+// Gives a node the content of a view, and touches only what differs. All text passes through here.
+function draw(node, content) {
+  const before = node.drawn ?? []
+  node.drawn = content
+  if (typeof content === 'string') {
+    if (content !== before) node.textContent = content
+    return
+  }
+  if (typeof before === 'string') node.textContent = ''
+  let child = node.firstChild
+  content.forEach(({ tag, content, attributes }, i) => {
+    let had = before[i]?.attributes
+    if (tag !== before[i]?.tag) {
+      const fresh = document.createElementNS(tag === 'svg' ? 'http://www.w3.org/2000/svg' : node.namespaceURI, tag)
+      if (child) child.replaceWith(fresh)
+      else node.append(fresh)
+      child = fresh
+      had = {}
+    }
+    for (const name in had) {
+      if (!(name in attributes)) child.removeAttribute(name)
+    }
+    for (const name in attributes) {
+      if (attributes[name] !== had[name]) child.setAttribute(name, attributes[name])
+    }
+    draw(child, content)
+    child = child.nextSibling
+  })
+  while (child?.parentNode) node.lastChild.remove()
+}
+
+// The key that is shown is in the address, so that links and the back button work.
+function openKey() {
+  const key = chosenKey()
+  $('key-view').hidden = !key
+  draw($('key-title'), key ? `Key “${visible(key)}”` : '')
+  draw($('key'), [])
+  selected = null
+  $(key ? 'key-title' : 'prefix').focus()
+  refresh()
+}
+
+addEventListener('hashchange', openKey)
+document.addEventListener('selectionchange', () => {
+  selected = getSelection().isCollapsed ? null : getSelection().getRangeAt(0)
+})
+$('prefix').addEventListener('input', () => {
+  round++
+  after(200, refresh)
+})
+$('search').addEventListener('submit', event => {
+  event.preventDefault()
+  location.hash = new URLSearchParams({ key: $('prefix').value })
+})
+$('pause').addEventListener('click', () => {
+  paused = !paused
+  draw($('pause'), paused ? 'Paused: resume' : 'Pause')
+  refresh()
+})
+if (chosenKey()) openKey()
+else refresh()

@@ -1,0 +1,168 @@
+// What the answers of the server mean. A verdict is {tone, title, text, margin, problems}.
+// A screen reader speaks the margin and all titles whenever they change, so numbers that move
+// belong in the text.
+
+// The same thresholds as in deploy/prometheus-rules.yaml.
+const isSilent = member => member.last_heard_ms > 2000
+const isBehind = member => member.lag > 10000
+const isFull = freeBytes => freeBytes !== null && freeBytes < 1e6
+const isNear = (used, limit) => used > 0.8 * limit
+
+// Only the node that grants knows who waits, and the names of clients.
+const grants = status => status.role === 'leader' || status.role === 'standalone'
+
+// /top lists connections. Those with one name and one host are one client.
+const hostOf = addr => addr?.replace(/:\d+$/, '')
+const isOf = (client, { name, addr }) => name === client.name && hostOf(addr) === client.addr
+
+function clientsOf(top) {
+  const clients = []
+  for (const connection of top.clients) {
+    const client = clients.find(client => isOf(client, connection))
+    if (client) {
+      client.held += connection.held
+      client.waiting += connection.waiting
+    } else {
+      clients.push({ ...connection, addr: hostOf(connection.addr) })
+    }
+  }
+  return clients.sort((a, b) => b.held + b.waiting - a.held - a.waiting || a.name.localeCompare(b.name))
+}
+
+const problem = (tone, title, text, advice) => ({ tone, title, text, advice })
+
+function judge(status, top) {
+  const problems = [quorum, absentNodes, disks, limits, greedyClients, stalls]
+    .flatMap(rule => [...rule(status, top)])
+  const since = `${between(status.ready_since, status.now)}, since ${instant(status.ready_since)}`
+
+  // A node that cannot write its marker is not ready, but it still serves.
+  if (!status.ready && status.not_ready_code !== 'marker') {
+    return { tone: 'bad', title: 'Not serving', text: `For ${since}. ${sentence(status.why_not_ready)}`, problems }
+  }
+  return {
+    tone: problems.length ? 'warn' : 'good',
+    title: problems.length ? `Serving, with ${several(problems.length, 'problem')}` : 'Serving',
+    text: (status.ready ? `It has been serving for ${since}.` : 'Clients still get locks.') + wayToLeader(status),
+    margin: margin(status),
+    problems,
+  }
+}
+
+function wayToLeader({ role, leader }) {
+  if (role === 'leader' || !leader) return ''
+  return ' This node follows. Only the leader knows who waits, and the names of clients. ' +
+    `Open the page of seat ${leader.seat}, which serves clients at ${leader.client_addr}.`
+}
+
+// Would one more failure end it?
+function margin(status) {
+  if (status.mode === 'standalone') return 'This is a single server: if it fails, nobody gets a lock.'
+  if (status.failures_tolerated === null) return 'Only the leader knows whether one more failure would end the cluster.'
+  if (status.failures_tolerated === 0) return 'One more failure ends the cluster.'
+  return `The cluster would survive the failure of ${several(status.failures_tolerated, 'node')}.`
+}
+
+// The verdict without an answer. A failure has a code if the server refused.
+function judgeFailure({ code, message }, lastAnswer) {
+  const [title, text] = {
+    401: ['The server wants the admin token', 'Reload this page. Give TICKETING_ADMIN_TOKEN as the password, with any user name.'],
+    503: ['The server is stuck', sentence(message)],
+    none: ['The server does not answer', 'It has stopped, or the network to it is down. This page keeps asking.'],
+  }[code ?? 'none'] ?? [`The server answers with error ${code}`, sentence(message)]
+  const age = lastAnswer ? ` What you see below is from ${instant(lastAnswer)}.` : ''
+  return { tone: 'bad', title, text: text + age, problems: [] }
+}
+
+function* quorum(status) {
+  if (status.not_ready_code !== 'no_majority') return
+  yield problem('bad', 'No quorum: this node cannot reach a majority of the nodes',
+    'The others are down, or the network to them is.',
+    'If they still run, mend the network and restart none. If most have ended, see `ticketing help cluster init`.')
+}
+
+function* absentNodes(status) {
+  for (const member of status.members.filter(member => member.role === 'voter')) {
+    const node = `The node of seat ${member.seat}`
+    if (status.replacement?.seat === member.seat) {
+      yield problem('warn', `${node} is being replaced`, `The replacement is in the phase “${status.replacement.phase}”.`,
+        'Stop no other node until it is done.')
+    } else if (isSilent(member)) {
+      yield problem('bad', `${node} is down or cut off`,
+        `${member.client_addr} has not answered for ${duration(member.last_heard_ms)}.`,
+        'Start it again, or replace it with `ticketing cluster replace`. Stop no other node before that.')
+    } else if (isBehind(member)) {
+      yield problem('warn', `${node} is far behind`, `It lacks ${several(member.lag, 'change')}.`,
+        'Look at its processor and its network.')
+    }
+  }
+}
+
+function* disks(status) {
+  const advice = 'Make room in its TICKETING_STATE_DIR, or mend the disk. Do not restart it before that.'
+  const self = status.seat ? `seat ${status.seat} (this node)` : 'this server'
+  if (isFull(status.state_free_bytes)) {
+    yield problem('bad', `The disk of ${self} is full`, `It has ${several(status.state_free_bytes, 'byte')} free.`, advice)
+  } else if (status.disk_failure || status.not_ready_code === 'state_file') {
+    yield problem('bad', `The disk of ${self} cannot be written`, sentence(status.disk_failure || status.why_not_ready), advice)
+  }
+  for (const member of status.members) {
+    if (!member.disk_failing || member.node_id === status.node_id) continue
+    yield problem('bad', `The disk of seat ${member.seat} is full or cannot be written`,
+      `${member.client_addr} still runs, but it may not come back after a restart.`, advice)
+  }
+}
+
+function* limits(status, top) {
+  for (const [name, what, variable, used] of [
+    ['keys', 'held keys', 'KEYS', status.held_keys],
+    ['waiters', 'waiting requests', 'WAITERS', status.waiters],
+    ['waiters_per_key', 'requests that wait for one key', 'WAITERS_PER_KEY', top.longest_queues[0]?.waiters],
+    ['connections', 'connections', 'CONNECTIONS', status.connections],
+    ['in_flight', 'requests on one connection', 'IN_FLIGHT'],
+    ['buffered_bytes', 'unsent bytes', 'BUFFERED'],
+  ]) {
+    const limit = status.limits[name]
+    const advice = `Look below which client uses so much, or raise TICKETING_MAX_${variable}.`
+    if (status.refusing.includes(name)) {
+      yield problem('bad', `Clients are refused: too many ${what}`, `The limit is ${count(limit)}.`, advice)
+    } else if (isNear(used, limit)) {
+      yield problem('warn', `The limit of ${what} is near`, `There are ${count(used)} of at most ${count(limit)}.`, advice)
+    }
+  }
+  if (status.refusing.includes('handshakes')) {
+    yield problem('bad', 'Clients are refused: too many connect at once',
+      'Many connections have not proved the token yet.', 'The events below name the address. Look who that is.')
+  }
+  if (status.refusing.includes('proposals')) {
+    yield problem('bad', 'Clients are refused: the server is overloaded',
+      'Requests come faster than they can be recorded.', 'Look for a slow node or network, or send fewer requests.')
+  }
+}
+
+// Greedy is who has much, and three quarters of all, while other clients hold or wait too.
+function* greedyClients(status, top) {
+  const clients = clientsOf(top)
+  if (clients.length < 2) return
+  const isMost = (own, all) => own >= 50 && own >= 0.75 * all
+  const share = (own, all) => `${count(own)} of ${count(Math.max(own, all))}` // counted at two moments
+  for (const client of clients) {
+    const who = `One client, “${clientName(client)}”,`
+    const advice = `Look at the program that connects from ${client.addr}: should it take so much?`
+    if (isMost(client.held, status.held_keys)) {
+      const blocked = top.longest_queues.reduce((sum, key) => sum + (isOf(client, key) ? key.waiters : 0), 0)
+      const harm = blocked ? `, and keeps at least ${several(blocked, 'request')} waiting` : ''
+      yield problem('warn', `${who} holds most of the locks`, `It has ${share(client.held, status.held_keys)} held keys${harm}.`, advice)
+    } else if (isMost(client.waiting, status.waiters)) {
+      yield problem('warn', `${who} fills the queues`, `It has sent ${share(client.waiting, status.waiters)} waiting requests.`, advice)
+    }
+  }
+}
+
+function* stalls(status) {
+  if (status.lost_ms < 1000) return
+  yield problem('warn', 'This server stalls',
+    `For ${duration(status.lost_ms)} of the last minute it got no processor, and its clients waited.`,
+    'Look what else runs on its machine.')
+}
+
