@@ -195,7 +195,7 @@ func notices(s admin.Status) (list []notice) {
 	}
 	for _, m := range s.Members {
 		if m.DiskFailing != nil && *m.DiskFailing {
-			list = append(list, notice{"disk", fmt.Sprintf("seat %d cannot write its state: repair its disk before it restarts", m.Seat)})
+			list = append(list, notice{"disk", fmt.Sprintf("the disk of seat %d is full or cannot be written: repair it before the node restarts", m.Seat)})
 		}
 	}
 	if len(s.Refusing) > 0 {

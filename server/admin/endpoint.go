@@ -232,9 +232,6 @@ func (e *Endpoint) serveStatus(w http.ResponseWriter, r *http.Request) {
 	if !e.access.proved(r) {
 		s.Token = nil
 	}
-	if free := e.source.Process().StateFree; free >= 0 {
-		s.StateFreeBytes = &free
-	}
 	if s.Members == nil {
 		s.Members = []engine.StatusMember{} // a list in JSON too
 	}

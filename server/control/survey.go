@@ -71,7 +71,7 @@ func (v *Survey) Complete(s *engine.Status, now int64) {
 		if now-r.at > int64(SurveyLife) {
 			continue
 		}
-		m.DiskFailing = new(r.DiskFailure != "")
+		m.DiskFailing = new(r.DiskFailing())
 		if s.Leader != nil && s.Leader.NodeID == m.NodeID && same(r.Term, s.Term) {
 			takeLeadersView(s, &r.Status)
 		}

@@ -31,7 +31,7 @@ func (m *Node) Describe(s *engine.Status) {
 	for i := range registry.Members {
 		member := m.memberStatus(&registry.Members[i], &st)
 		if registry.Members[i].Member == m.Self {
-			member.Version, member.DiskFailing = new(s.Version), new(s.DiskFailure != "")
+			member.Version, member.DiskFailing = new(s.Version), new(s.DiskFailing())
 		}
 		s.Members = append(s.Members, member)
 	}

@@ -85,6 +85,8 @@ type Config struct {
 	DrainFor      time.Duration
 	// MayDrain and MayEnd are called once each, inside a batch, after the server was told to stop.
 	MayDrain, MayEnd func()
+	// StateFree, if set, says at once how many bytes are free where the state lies; -1: unknown.
+	StateFree func() int64
 }
 
 // Clock reads the clocks of the machine.

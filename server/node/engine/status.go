@@ -65,6 +65,11 @@ type StatusTotals struct {
 	Holds       uint64  `json:"holds"`
 }
 
+// DiskFailing reports whether a write has failed, or less than 1 MB is free. A node writes so seldom that a full disk fails no write for long.
+func (s *Status) DiskFailing() bool {
+	return s.DiskFailure != "" || s.StateFreeBytes != nil && *s.StateFreeBytes < 1e6
+}
+
 // StatusLeader is the leader of a cluster.
 type StatusLeader struct {
 	NodeID     uint32 `json:"node_id"`
@@ -138,6 +143,11 @@ func (e *Engine) Describe() Status {
 		Limits: e.limits(), Refusing: e.refusing(),
 	}
 	s.Now, s.ReadySince, s.Totals = time.UnixMilli(now.Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
+	if e.cfg.StateFree != nil {
+		if free := e.cfg.StateFree(); free >= 0 {
+			s.StateFreeBytes = &free
+		}
+	}
 	e.Authority.Describe(&s)
 	return s
 }
