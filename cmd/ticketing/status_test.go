@@ -133,7 +133,7 @@ func TestStatusOfAClusterInTrouble(t *testing.T) {
 			}
 		}
 		for _, want := range []string{
-			"yes, for 10 min", "ONE MORE FAILURE", "15 granted", "waited 2.0 ms, held -", "seat 2 cannot write", "v1.1.0", "silent for 12 s",
+			"yes, for 10 min", "ONE MORE FAILURE", "15 granted", "waited 2.0 ms, held -", "disk of seat 2 is full", "v1.1.0", "silent for 12 s",
 			"limit of keys", "SECOND", `-7"`, "held 12 s, 48 s left",
 		} {
 			if size[0] >= 80 && !strings.Contains(screen, want) {

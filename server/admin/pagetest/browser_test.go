@@ -63,7 +63,9 @@ func (l *lab) open(address string) *tab {
 	return p
 }
 
-func (p *tab) value(expression string) string { return p.MustEval(`() => String(` + expression + `)`).Str() }
+func (p *tab) value(expression string) string {
+	return p.MustEval(`() => String(` + expression + `)`).Str()
+}
 
 func (p *tab) is(expression, want string) {
 	p.t.Helper()
