@@ -105,7 +105,7 @@ func (c *BootstrapCredential) problem() string {
 			return fmt.Sprintf("seat %d in place %d; seats are numbered from 1, in order", seat.Seat, i+1)
 		}
 		if n := len(seat.PeerAddr); n == 0 || n > MaxCredentialAddr {
-			return fmt.Sprintf("the peer address of seat %d has %d bytes; 1 to %d are allowed", seat.Seat, n, MaxCredentialAddr)
+			return fmt.Sprintf("the peer address of seat %d has %d bytes; allowed: 1 to %d", seat.Seat, n, MaxCredentialAddr)
 		}
 		for _, other := range c.Seats[:i] {
 			if other.PeerAddr == seat.PeerAddr {
@@ -172,7 +172,7 @@ func (c *JoinCredential) problem() string {
 	case c.NodeID == 0:
 		return "no NodeId"
 	case n == 0 || n > MaxCredentialAddr:
-		return fmt.Sprintf("the peer address has %d bytes; 1 to %d are allowed", n, MaxCredentialAddr)
+		return fmt.Sprintf("the peer address has %d bytes; allowed: 1 to %d", n, MaxCredentialAddr)
 	}
 	return ""
 }

@@ -37,7 +37,7 @@ func (e Environment) Secrets(name string, read FileReader) (secrets []string, pa
 	from := name
 	switch {
 	case text != "" && path != "":
-		return nil, "", fmt.Errorf("%s and %s_FILE: both are set; one of them is allowed", name, name)
+		return nil, "", fmt.Errorf("%s and %s_FILE: both are set; unset one of them", name, name)
 	case text != "":
 		secrets = strings.Split(text, ",")
 	case path != "":
@@ -47,16 +47,16 @@ func (e Environment) Secrets(name string, read FileReader) (secrets []string, pa
 			err = named.Err // the path could be a secret
 		}
 		if err != nil {
-			return nil, "", fmt.Errorf("%s: %w; a readable file with one secret a line is allowed", from, err)
+			return nil, "", fmt.Errorf("%s: %w; name a readable file with one secret per line", from, err)
 		}
 		if len(content) == 0 {
-			return nil, "", fmt.Errorf("%s: 0 lines; a file with one secret a line is allowed", from)
+			return nil, "", fmt.Errorf("%s: 0 lines; write one secret per line", from)
 		}
 		lines := strings.ReplaceAll(string(content), "\r\n", "\n")
 		secrets = strings.Split(strings.TrimSuffix(lines, "\n"), "\n")
 	}
 	if i := slices.Index(secrets, ""); i >= 0 { // it would let everybody in
-		return nil, "", fmt.Errorf("%s: secret %d of %d is empty; at least one byte each is allowed", from, i+1, len(secrets))
+		return nil, "", fmt.Errorf("%s: secret %d of %d is empty; remove it, or fill it in", from, i+1, len(secrets))
 	}
 	return secrets, path, nil
 }
@@ -71,7 +71,7 @@ func (e Environment) Secret(name string, read FileReader) (secret, path string, 
 		return "", "", err
 	}
 	if len(secrets) > 1 {
-		return "", "", fmt.Errorf("%s_FILE=%s: %d lines; a file with one line is allowed", name, ShowPath(path), len(secrets))
+		return "", "", fmt.Errorf("%s_FILE=%s: %d lines; the file must have one line", name, ShowPath(path), len(secrets))
 	}
 	return secrets[0], path, nil
 }
@@ -112,7 +112,7 @@ func ShowPath(path string) string {
 	if path == "" || path[0] == '/' || path[0] == '.' {
 		return strconv.Quote(path)
 	}
-	return "(not shown, for it may be the secret itself)"
+	return "(not shown: it may be the secret itself)"
 }
 
 // ShowAddress returns an address, a URL or a list of them as a message may show it: without what stands before an "@", where

@@ -39,7 +39,7 @@ func TestSecretsOfAnEnvironment(t *testing.T) {
 		{name: "an empty file", file: "/", says: `X_FILE="/": 0 lines`},
 		{name: "an empty line", file: "/\n", says: "secret 1 of 1 is empty"},
 		{name: "both", text: "hush", file: "/b", says: "both are set"},
-		{name: "the secret in place of its file", file: "hush/hush", says: "X_FILE=(not shown, for it may be the secret itself): file does not exist"},
+		{name: "the secret in place of its file", file: "hush/hush", says: "X_FILE=(not shown: it may be the secret itself): file does not exist"},
 	} {
 		env := NewEnvironment([]string{"X=" + test.text, "X_FILE=" + test.file})
 		got, path, err := env.Secrets("X", read)
@@ -77,7 +77,7 @@ func TestReadSecretFile(t *testing.T) {
 func TestWhatMessagesShow(t *testing.T) {
 	for path, want := range map[string]string{
 		"/run/token": `"/run/token"`, "./token": `"./token"`, "": `""`,
-		"s3cret": "(not shown, for it may be the secret itself)", "s3/cret==": "(not shown, for it may be the secret itself)",
+		"s3cret": "(not shown: it may be the secret itself)", "s3/cret==": "(not shown: it may be the secret itself)",
 	} {
 		if got := ShowPath(path); got != want {
 			t.Errorf("path %q: %s", path, got)

@@ -108,7 +108,7 @@ func newSettings(cfg Config) (*settings, error) {
 		s.name = defaultName()
 	}
 	if !wire.ValidName(s.name) {
-		invalid("name %q: at most %d bytes of UTF-8 without control characters are allowed", s.name, wire.MaxName)
+		invalid("name %q: use at most %d bytes of UTF-8 without control characters", s.name, wire.MaxName)
 	}
 	if cfg.Domain != "" {
 		raw, err := hex.DecodeString(cfg.Domain)

@@ -24,7 +24,7 @@ func ClientOptionsFromEnv(env map[string]string) (ClientOptions, error) {
 		Insecure: env["TICKETING_TLS_INSECURE"] == "yes",
 	}
 	if text := env["TICKETING_TLS_INSECURE"]; text != "" && text != "no" && text != "yes" {
-		return o, fmt.Errorf("TICKETING_TLS_INSECURE=%q: yes or no is allowed", text)
+		return o, fmt.Errorf("TICKETING_TLS_INSECURE=%q: use yes or no", text)
 	}
 	return o, nil
 }

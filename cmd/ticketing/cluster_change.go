@@ -41,7 +41,7 @@ func clusterReplaceCommand() *command {
 			return usageError("--peer-addr %q: %v", auth.ShowAddress(*addr), err)
 		}
 		if *valid < time.Second || *valid > 24*time.Hour {
-			return usageError("--valid %v: 1s to 24h is allowed", *valid)
+			return usageError("--valid %v: allowed: 1s to 24h", *valid)
 		}
 		prepared, err := client.Prepare(ctx, *seat, *addr, *valid)
 		if err != nil {

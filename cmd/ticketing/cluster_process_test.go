@@ -67,7 +67,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 	control(exitNegative, []string{"abort"}, "rejected: no such replacement is under way")
 	control(exitUsage, []string{"replace", "--seat", "2"}, "--peer-addr are required")
-	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9"}, `--peer-addr "10.0.0.9": host:port is allowed`)
+	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9"}, `--peer-addr "10.0.0.9": use host:port`)
 	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:1", "--valid", "25h"}, "--valid 25h0m0s: 1s to 24h")
 
 	var prepared struct {
@@ -151,14 +151,14 @@ func TestClusterInit(t *testing.T) {
 	}{
 		{"two seats", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2"}, exitUsage, "2 seats: a cluster has 3 or 5"},
 		{"a seat left out", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "4=c:3"}, exitUsage, "seat 3 is missing"},
-		{"no port", chaosSecret, []string{"--seat", "1=a", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, `seat 1="a": host:port is allowed`},
+		{"no port", chaosSecret, []string{"--seat", "1=a", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, `seat 1="a": use host:port`},
 		{"a seat twice", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "2=c:3"}, exitUsage, `--seat "2=c:3": seat 2 is given twice, the first time as b:2`},
 		{"no seat", chaosSecret, []string{"--seat", "a:1"}, exitUsage, `--seat "a:1": want N=HOST:PORT, such as`},
 		{"a seat too many", chaosSecret, []string{"--seat", "6=a:1"}, exitUsage, `--seat "6=a:1": a cluster has 3 or 5 nodes`},
 		{"loopback and others", chaosSecret, []string{"--seat", "1=127.0.0.1:1", "--seat", "2=10.0.0.2:2", "--seat", "3=c:3"}, exitUsage,
 			"127.0.0.1:1 is reached from its own machine alone, but there is 10.0.0.2:2 too"},
-		{"a wildcard", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=:2", "--seat", "3=c:3"}, exitUsage, `seat 2=":2": host:port is allowed, with a host that`},
-		{"no port that there is", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:99999", "--seat", "3=c:3"}, exitUsage, `seat 2="b:99999": host:port is allowed, with a port from 1 to 65535`},
+		{"a wildcard", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=:2", "--seat", "3=c:3"}, exitUsage, `seat 2=":2": use host:port, with a host that`},
+		{"no port that there is", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:99999", "--seat", "3=c:3"}, exitUsage, `seat 2="b:99999": use host:port, with a port from 1 to 65535`},
 		{"a floor that is too high", chaosSecret, []string{"--token-floor", "18446744073709551615", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, "token floor 18446744073709551615: at most "},
 		{"a short secret", "short", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET: "},
 		{"no secret", "", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET is not set"},

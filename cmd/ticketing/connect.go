@@ -129,11 +129,11 @@ func (f *lockFlags) check(key string) error {
 	case !wire.ValidKey([]byte(key)):
 		return usageError("KEY %q: %s", key, wire.InvalidKey.Error())
 	case f.wait < 0 || f.wait > wire.MaxWaitMillis*time.Millisecond:
-		return usageError("--wait %v: 0s to 1h is allowed", f.wait)
+		return usageError("--wait %v: allowed: 0s to 1h", f.wait)
 	case f.lease < wire.MinLeaseMillis*time.Millisecond:
-		return usageError("--lease %v: 1s to 250s is allowed", f.lease)
+		return usageError("--lease %v: allowed: 1s to 250s", f.lease)
 	case f.lease > wire.MaxLeaseMillis*time.Millisecond:
-		return usageError("--lease %v: 1s to 250s is allowed. Cut longer work into steps and lock each (docs/client.md, Recipes). "+
+		return usageError("--lease %v: allowed: 1s to 250s. Cut longer work into steps and lock each (docs/recipes.md#long-jobs). "+
 			"To start a long job on one machine only, use `ticketing once`", f.lease)
 	}
 	return nil

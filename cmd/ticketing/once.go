@@ -57,7 +57,7 @@ killed. Its environment has TICKETING_LOCK_KEY, TICKETING_LOCK_TOKEN and, for th
 	f.clientFlags.register(&c.flags)
 	c.run = func(p *process, args []string) error {
 		if f.lease < wire.MinLeaseMillis*time.Millisecond || f.lease > wire.MaxLeaseMillis*time.Millisecond {
-			return usageError("--window %v: 1s to 250s is allowed", f.lease)
+			return usageError("--window %v: allowed: 1s to 250s", f.lease)
 		}
 		if *taken < 0 || *taken > 255 {
 			return usageError("--taken %d: an exit code is 0 to 255", *taken)

@@ -26,7 +26,7 @@ func releaseCommand() *command {
 With --force the admin endpoint is asked who holds KEY. That is shown, and exactly that grant is released. Its holder
 is not told: what it does until its lease ends is stopped by fencing alone. It needs the server's admin token.`,
 		environ: append(clientEnviron(), adminEnviron()...),
-		exits:   append([]string{"0 released", "1 not held so"}, clientExits()...),
+		exits:   append([]string{"0 released", "1 this owner and token do not hold KEY"}, clientExits()...),
 		example: "ticketing acquire --lease 200s order-1234\nticketing release --force order-1234",
 	}
 	f.register(&c.flags)

@@ -140,7 +140,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer(w, http.StatusForbidden, "the request comes from a page of another site: open this endpoint's own address")
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
-		answer(w, http.StatusMethodNotAllowed, "nothing can be changed here: GET and HEAD are allowed")
+		answer(w, http.StatusMethodNotAllowed, "nothing can be changed here: use GET or HEAD")
 	case r.URL.Path == "/livez":
 		answerProbe(w, e.source.Live(), "the engine has not moved for 5 s")
 	case r.URL.Path == "/readyz":

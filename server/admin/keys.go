@@ -124,7 +124,7 @@ func parseKeysQuery(raw string) (q lock.KeysQuery, err error) {
 		}
 		n, parseErr := strconv.ParseUint(text, 10, 64)
 		if err == nil && (parseErr != nil || n < low || n > high) {
-			err = fmt.Errorf("%s=%q: a number from %d to %d is allowed", name, text, low, high)
+			err = fmt.Errorf("%s=%q: use a number from %d to %d", name, text, low, high)
 		}
 		return n
 	}
@@ -133,11 +133,11 @@ func parseKeysQuery(raw string) (q lock.KeysQuery, err error) {
 	q.Limit = int(number("limit", 1, mostKeys, defaultKeys))
 	q.HeldMillis = int64(number("held_longer_ms", 0, wire.MaxLeaseMillis, 0))
 	if max(len(q.Key), len(q.Prefix)) > wire.MaxKey {
-		err = fmt.Errorf("key and prefix: at most %d bytes are allowed", wire.MaxKey)
+		err = fmt.Errorf("key and prefix: use at most %d bytes", wire.MaxKey)
 	}
 	var ok bool
 	if q.After, ok = parseCursor(values.Get("after")); !ok && err == nil {
-		err = fmt.Errorf("after=%q: only what an earlier answer had in next is allowed", values.Get("after"))
+		err = fmt.Errorf("after=%q: use the value of next from an earlier answer", values.Get("after"))
 	}
 	return q, err
 }

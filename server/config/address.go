@@ -16,7 +16,7 @@ func SplitAddress(address string) (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(address)
 	n, portErr := strconv.ParseUint(text, 10, 16)
 	if err != nil || portErr != nil || !validHost(host) {
-		return "", 0, errors.New("host:port is allowed, such as 127.0.0.1:5225, [::1]:5225 or :5225")
+		return "", 0, errors.New("use host:port, such as 127.0.0.1:5225, [::1]:5225 or :5225")
 	}
 	return host, int(n), nil
 }
@@ -32,11 +32,11 @@ func CheckDialAddress(address string) error {
 	host, port, err := SplitAddress(address)
 	switch {
 	case err != nil || port == 0:
-		return errors.New("host:port is allowed, with a port from 1 to 65535")
+		return errors.New("use host:port, with a port from 1 to 65535")
 	case isWildcard(host):
-		return errors.New("host:port is allowed, with a host that leads there from other machines: this one stands for any")
+		return errors.New("use host:port, with a host that other machines can reach, not a wildcard")
 	case len(address) > wire.MaxText:
-		return fmt.Errorf("at most %d bytes are allowed", wire.MaxText)
+		return fmt.Errorf("use at most %d bytes", wire.MaxText)
 	}
 	return nil
 }

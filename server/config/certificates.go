@@ -25,14 +25,14 @@ func (c *Config) certificates() [2]certificate {
 	f := c.TLS
 	return [2]certificate{
 		{"TICKETING_TLS_CERT", "TICKETING_TLS_CERT=%s, TICKETING_TLS_KEY=%s, TICKETING_TLS_CLIENT_CA=%s: %w", f,
-			(f.Cert == "") == (f.Key == "") && (f.Cert != "" || f.ClientCA == ""), "a certificate with its key is allowed, or neither, and a client CA only with both"},
+			(f.Cert == "") == (f.Key == "") && (f.Cert != "" || f.ClientCA == ""), "set both the certificate and its key, or neither; a client CA needs both"},
 		peerCertificate(c.Cluster.TLS),
 	}
 }
 
 func peerCertificate(f tlsconf.ServerFiles) certificate {
 	return certificate{"TICKETING_PEER_TLS_CERT", "TICKETING_PEER_TLS_CERT=%s, TICKETING_PEER_TLS_KEY=%s, TICKETING_PEER_TLS_CA=%s: %w", f,
-		(f.Cert == "") == (f.Key == "") && (f.Key == "") == (f.ClientCA == ""), "all or none are allowed"}
+		(f.Cert == "") == (f.Key == "") && (f.Key == "") == (f.ClientCA == ""), "set all or none"}
 }
 
 // PeerCertificate reads what a node, or who asks one, proves itself with; nil is plaintext.

@@ -28,7 +28,7 @@ func (c *Config) check(problems *Error) {
 	for i, p := range ports {
 		for _, other := range ports[:i] {
 			if _, number, err := SplitAddress(p.address); err == nil && number != 0 && p.address == other.address {
-				problems.add("%s=%q and %s=%q: two different addresses are allowed", p.name, p.address, other.name, other.address)
+				problems.add("%s=%q and %s=%q: use two different addresses", p.name, p.address, other.name, other.address)
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func (c *Config) check(problems *Error) {
 		problems.add("TICKETING_TLS_BINDING=exporter: allowed with TICKETING_TLS_CERT and TICKETING_TLS_KEY only")
 	}
 	if k := &c.Cluster; k.Heartbeat > k.ElectionTimeout/3 {
-		problems.add("TICKETING_HEARTBEAT=%q and TICKETING_ELECTION_TIMEOUT=%q: a heartbeat of at most a third of the timeout is allowed",
+		problems.add("TICKETING_HEARTBEAT=%q and TICKETING_ELECTION_TIMEOUT=%q: use a heartbeat of at most a third of the timeout",
 			k.Heartbeat, k.ElectionTimeout)
 	}
 	if len(c.NodeVariables()) > 0 {
@@ -50,12 +50,12 @@ func (c *Config) checkSecrets(problems *Error) {
 	if exposed(c.Listen) {
 		if len(c.Tokens) == 0 && !c.AllowEmptyToken {
 			problems.add("TICKETING_TOKEN: required, for TICKETING_LISTEN=%q is reached from outside: a secret of at least %d bytes "+
-				"(ticketing gen-token makes one), or TICKETING_ALLOW_EMPTY_TOKEN=yes, is allowed", c.Listen, minSecret)
+				"(ticketing gen-token makes one), or TICKETING_ALLOW_EMPTY_TOKEN=yes, is required", c.Listen, minSecret)
 		}
 		for i, t := range c.Tokens {
 			if len(t) < minSecret {
 				problems.add("TICKETING_TOKEN: secret %d of %d is too short for TICKETING_LISTEN=%q, which is reached from outside: "+
-					"at least %d bytes are allowed (ticketing gen-token makes one)", i+1, len(c.Tokens), c.Listen, minSecret)
+					"use at least %d bytes (ticketing gen-token makes one)", i+1, len(c.Tokens), c.Listen, minSecret)
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (c *Config) checkNode(problems *Error) {
 		problems.add("%s; only with the marker of an earlier life in TICKETING_STATE_DIR it needs none", startChoices(names))
 	}
 	if slices.ContainsFunc(k.Secrets, func(s Secret) bool { return slices.Contains(c.Tokens, s) }) {
-		problems.add("TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: two different secrets are allowed: whoever may take locks may not lead the cluster")
+		problems.add("TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: use two different secrets, or every client could control the cluster")
 	}
 	if host, _, err := SplitAddress(c.Listen); err == nil && isWildcard(host) && c.Advertise == "" && lacks("TICKETING_ADVERTISE") {
 		problems.add("TICKETING_ADVERTISE: required in a cluster with TICKETING_LISTEN=%q: the host:port at which clients reach this node", c.Listen)

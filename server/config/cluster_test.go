@@ -57,7 +57,7 @@ func TestBadClusterValues(t *testing.T) {
 		"TICKETING_CLUSTER_SECRET=" + clusterSecret + ",hunter2": "TICKETING_CLUSTER_SECRET: secret 2 of 2 is too short",
 		"TICKETING_CLUSTER_SECRET=,":                             "TICKETING_CLUSTER_SECRET: secret 1 of 2 is empty",
 		"TICKETING_TOKEN=x," + clusterSecret:                     "TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: two different secrets",
-		"TICKETING_BOOTSTRAP=tkj1.p.m":                           "TICKETING_BOOTSTRAP: a credential tkb1.<payload>.<mac> is allowed",
+		"TICKETING_BOOTSTRAP=tkj1.p.m":                           "TICKETING_BOOTSTRAP: use a credential tkb1.<payload>.<mac>",
 		"TICKETING_JOIN=tkj1.payload":                            "TICKETING_JOIN: a credential tkj1.",
 		"TICKETING_REJOIN=no":                                    `TICKETING_REJOIN="no": auto or off`,
 		"TICKETING_HEARTBEAT=167ms":                              `TICKETING_HEARTBEAT="167ms" and TICKETING_ELECTION_TIMEOUT="500ms": a heartbeat of at most a third`,

@@ -61,7 +61,7 @@ func (c *Config) nodeLacks(kept *restart.Marker, ram string) error {
 	c.checkNode(problems)
 	if ram != "" && !c.AllowVolatileStateDir {
 		problems.add("TICKETING_STATE_DIR=%q lies on a RAM file system (%s), and a node that forgets its marker could live twice: a directory on a "+
-			"disk is allowed, or, for tests, TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", c.StateDir, ram)
+			"disk is required; for tests, set TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", c.StateDir, ram)
 	}
 	if len(problems.Problems) > 0 && kept != nil && len(c.NodeVariables()) == 0 {
 		problems.add("TICKETING_STATE_DIR=%q holds the marker of a node of a cluster (seat %d): a standalone server needs a directory of its own",

@@ -32,10 +32,10 @@ func (v secretValue) read(name string, env auth.Environment, files auth.FileRead
 	secrets := make([]Secret, len(texts))
 	for i, text := range texts {
 		if len(text) < v.least {
-			return true, fmt.Errorf("%s: secret %d of %d is too short; at least %d bytes each are allowed", name, i+1, len(texts), v.least)
+			return true, fmt.Errorf("%s: secret %d of %d is too short; use at least %d bytes each", name, i+1, len(texts), v.least)
 		}
 		if v.credential != "" && !isCredential(text, v.credential) {
-			return true, fmt.Errorf("%s: a credential %s.<payload>.<mac> is allowed", name, v.credential)
+			return true, fmt.Errorf("%s: use a credential %s.<payload>.<mac>", name, v.credential)
 		}
 		secrets[i] = Secret(text)
 	}

@@ -58,7 +58,7 @@ func path(field *string) textValue { return text(field, func(string) error { ret
 func oneOf(field *string, words ...string) textValue {
 	return text(field, func(text string) error {
 		if !slices.Contains(words, text) {
-			return fmt.Errorf("one of %s is allowed", strings.Join(words, ", "))
+			return fmt.Errorf("use one of %s", strings.Join(words, ", "))
 		}
 		return nil
 	})
@@ -70,7 +70,7 @@ func either(field *bool, yes, no string) textValue {
 		get: func() string { return map[bool]string{true: yes, false: no}[*field] },
 		set: func(text string) error {
 			if text != yes && text != no {
-				return fmt.Errorf("%s or %s is allowed", yes, no)
+				return fmt.Errorf("use %s or %s", yes, no)
 			}
 			*field = text == yes
 			return nil
@@ -109,7 +109,7 @@ func dialAddresses(field *[]string) textValue {
 			list := strings.Split(text, ",")
 			for _, address := range list {
 				if CheckDialAddress(address) != nil {
-					return fmt.Errorf("host:port, several separated by commas, is allowed")
+					return fmt.Errorf("use host:port, with commas between several")
 				}
 			}
 			*field = list
@@ -138,7 +138,7 @@ func number[T int | uint64](field *T, least, most T) textValue {
 		n, err := strconv.ParseUint(text, 10, 63)
 		return T(n), err
 	}
-	return within(field, least, most, parse, "a number from %d to %d is allowed")
+	return within(field, least, most, parse, "use a number from %d to %d")
 }
 
 // seat is a number from 1, and empty for none.
@@ -148,11 +148,11 @@ func seat(field *int) textValue {
 }
 
 func duration(field *time.Duration, least, most time.Duration) textValue {
-	return within(field, least, most, time.ParseDuration, "a duration from %s to %s is allowed, such as 500ms or 20s")
+	return within(field, least, most, time.ParseDuration, "use a duration from %s to %s, such as 500ms or 20s")
 }
 
 func size(field *Size, least, most Size) textValue {
-	return within(field, least, most, parseSize, "a size from %s to %s is allowed, in bytes or with KiB, MiB or GiB")
+	return within(field, least, most, parseSize, "use a size from %s to %s, in bytes or with KiB, MiB or GiB")
 }
 
 // Size is a number of bytes, written in the largest unit that divides it.

@@ -113,7 +113,7 @@ func (c *Client) diskFailure(ctx context.Context, seat int) string {
 	if status.DiskFailure == "" || status.Seat == nil || seat != 0 && *status.Seat != seat {
 		return ""
 	}
-	return fmt.Sprintf("the node of seat %d could not start again, for it cannot write its marker: %s", *status.Seat, status.DiskFailure)
+	return fmt.Sprintf("the node of seat %d could not start again, because it cannot write its marker: %s", *status.Seat, status.DiskFailure)
 }
 
 // anyStatus is what the first node that answers and knows the members knows.

@@ -30,10 +30,10 @@ func (d *NewDomain) Mint(now time.Time) (credential string, ends time.Time, err 
 		return "", time.Time{}, fmt.Errorf("%d seats: a cluster has 3 or 5", len(d.Seats))
 	}
 	if d.Valid < cluster.LeastValid || d.Valid > cluster.MostValid {
-		return "", time.Time{}, fmt.Errorf("valid for %v: %v to %v are allowed", d.Valid, cluster.LeastValid, cluster.MostValid)
+		return "", time.Time{}, fmt.Errorf("valid for %v: allowed: %v to %v", d.Valid, cluster.LeastValid, cluster.MostValid)
 	}
 	if d.TokenFloor > alone.MaxTokenBase {
-		return "", time.Time{}, fmt.Errorf("token floor %d: at most %d (2^62) is allowed", d.TokenFloor, uint64(alone.MaxTokenBase))
+		return "", time.Time{}, fmt.Errorf("token floor %d: use at most %d (2^62)", d.TokenFloor, uint64(alone.MaxTokenBase))
 	}
 	base, err := alone.TokenBase(now.UnixMilli(), d.TokenFloor, 0)
 	if err != nil {
