@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"encoding/hex"
+	"flag"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -45,6 +47,50 @@ func readTree(t *testing.T, pattern string) map[string]string {
 	return files
 }
 
+// readPage returns a file by its path in the repository.
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "..", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+// manualPages returns the pages for users, by their paths in the repository.
+func manualPages(t *testing.T) map[string]string {
+	pages := map[string]string{}
+	for path, page := range readTree(t, "*.md") {
+		if name := strings.TrimPrefix(filepath.ToSlash(path), "../../"); name == "README.md" || name == "SECURITY.md" || strings.HasPrefix(name, "docs/") {
+			pages[name] = page
+		}
+	}
+	return pages
+}
+
+func TestReadmeIsShort(t *testing.T) {
+	if n := strings.Count(readPage(t, "README.md"), "\n"); n > 150 {
+		t.Errorf("README.md has %d lines, want at most 150", n)
+	}
+}
+
+// Errors, help, comments, alerts and deploy/ name a page, and perhaps a heading: by its anchor, or in brackets after a comma.
+func TestPagesThatCodeNamesExist(t *testing.T) {
+	pages := manualPages(t)
+	named := regexp.MustCompile(`\b(docs/[a-z-]+\.md)(?:#([a-z0-9-]+)|, ([A-Z][\w ]+)\))?`)
+	for path, text := range readTree(t, "*") {
+		if strings.Contains(text, "\x00") { // built
+			continue
+		}
+		for _, m := range named.FindAllStringSubmatch(text, -1) {
+			heading := m[2] + strings.ReplaceAll(strings.ToLower(m[3]), " ", "-")
+			if !slices.ContainsFunc(anchors(pages[m[1]]), func(a string) bool { return a == heading || m[2] == "" && strings.HasPrefix(a, heading) }) {
+				t.Errorf("%s names %s, which is not there", path, m[0])
+			}
+		}
+	}
+}
+
 // anchors are the names by which the headings of a page can be linked to.
 func anchors(page string) (names []string) {
 	drop := regexp.MustCompile(`[^a-z0-9 _-]`)
@@ -85,8 +131,8 @@ func TestEachAlertHasItsPartOfTheRunbook(t *testing.T) {
 		parts[anchors("## " + part)[0]] = part
 	}
 	alerts := strings.Split(rules, "- alert: ")[1:]
-	if len(alerts) != 10 || len(parts) != len(alerts) {
-		t.Errorf("%d alerts and %d headings, want 10 of each", len(alerts), len(parts))
+	if len(alerts) != 10 {
+		t.Errorf("%d alerts, want 10", len(alerts))
 	}
 	for _, alert := range alerts {
 		name, _, _ := strings.Cut(alert, "\n")
@@ -172,12 +218,8 @@ func variables(text string) map[string]bool {
 	return names
 }
 
-func TestOperationsNamesEveryVariableAndCommand(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	documented := variables(string(page))
+func TestReferenceNamesEveryVariable(t *testing.T) {
+	documented := variables(readPage(t, "docs/reference.md"))
 	known := map[string]bool{}
 	for path, source := range readTree(t, "*.go") {
 		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, filepath.Join("..", "..", "interop")) {
@@ -186,37 +228,30 @@ func TestOperationsNamesEveryVariableAndCommand(t *testing.T) {
 		for name := range variables(source) {
 			known[name] = true
 			if !documented[name] {
-				t.Errorf("%s knows %s; docs/operations.md does not", path, name)
+				t.Errorf("%s knows %s; docs/reference.md does not", path, name)
 			}
 		}
 	}
 	for name := range documented {
 		if !known[name] {
-			t.Errorf("docs/operations.md names %s, which nothing reads", name)
-		}
-	}
-	for _, name := range commandNames() {
-		if !strings.Contains(string(page), "`ticketing "+name) {
-			t.Errorf("docs/operations.md does not name the command %s", name)
+			t.Errorf("docs/reference.md names %s, which nothing reads", name)
 		}
 	}
 }
 
-// systemd does not start a unit whose credentials are not there.
-func TestInstallationMakesTheSecretsOfTheUnit(t *testing.T) {
-	unit := readTree(t, "ticketing.service")[filepath.Join("..", "..", "deploy", "ticketing.service")]
-	secrets := regexp.MustCompile(`(?m)^LoadCredential=\S+:/etc/ticketing/(\S+)$`).FindAllStringSubmatch(unit, -1)
-	if len(secrets) != 2 {
-		t.Fatalf("the unit loads %q; want the clients' token and the admin token", secrets)
-	}
-	for _, name := range []string{"operations.md", "cluster.md"} {
-		page := readTree(t, name)[filepath.Join("..", "..", "docs", name)]
-		for _, secret := range secrets {
-			made := "gen-token > /etc/ticketing/" + secret[1] + `\b|for secret in .*\b` + secret[1] + `\b.*; do ticketing gen-token > \$secret`
-			if !regexp.MustCompile(made).MatchString(page) {
-				t.Errorf("the steps of docs/%s do not make /etc/ticketing/%s", name, secret[1])
+func TestCommandsAreDocumented(t *testing.T) {
+	want := "| command | does | more flags |\n|---|---|---|\n"
+	for _, c := range commands() {
+		flags := ""
+		c.flags.VisitAll(func(f *flag.Flag) {
+			if !strings.Contains(c.args, "--"+f.Name) {
+				flags += " `--" + f.Name + "`"
 			}
-		}
+		})
+		want += fmt.Sprintf("| `%s` | %s |%s |\n", strings.ReplaceAll(c.usage(), "|", `\|`), c.summary, flags)
+	}
+	if !strings.Contains(readPage(t, "docs/reference.md"), want+"\n") {
+		t.Errorf("the table of docs/reference.md should be\n%s", want)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
-// The examples of README.md and of the help texts run here as a reader would type them: one after the other, in real shells, with
+// The examples of README.md, docs/ and the help texts run here as a reader would type them: one after the other, in real shells, with
 // the ports that they name. So each must work after the one before.
 
 // standIns are programs that an example may name and a test must not run: it finds one that only says what it was asked.
@@ -120,15 +120,15 @@ func (c *console) interrupt() {
 
 // block is a fenced block of a page.
 type block struct {
-	section  string // the heading above
+	notRun   string // why, from a line <!-- not run: WHY --> above it
 	terminal string // where it is typed: "first", "second", "third"; "" where the one before was
-	language string // "": typed into a shell; text: what the block before prints; else a file, which the first line names
+	language string // sh: typed into a shell; text: what the block before prints, or a picture
 	text     string
 }
 
 func blocksOf(page string) (blocks []block) {
 	fence := regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
-	heading := regexp.MustCompile(`(?m)^#+ (.+)$`)
+	notRun := regexp.MustCompile(`<!-- not run: (.+) -->\s*$`)
 	terminal := regexp.MustCompile(`(first|second|third)\s+terminal`)
 	last := func(pattern *regexp.Regexp, prose string) string {
 		if all := pattern.FindAllStringSubmatch(prose, -1); len(all) > 0 {
@@ -136,13 +136,10 @@ func blocksOf(page string) (blocks []block) {
 		}
 		return ""
 	}
-	end, section := 0, ""
+	end := 0
 	for _, m := range fence.FindAllStringSubmatchIndex(page, -1) {
 		prose := page[end:m[0]]
-		if h := last(heading, prose); h != "" {
-			section = h
-		}
-		blocks = append(blocks, block{section, last(terminal, prose), page[m[2]:m[3]], page[m[4]:m[5]]})
+		blocks = append(blocks, block{last(notRun, prose), last(terminal, prose), page[m[2]:m[3]], page[m[4]:m[5]]})
 		end = m[1]
 	}
 	return blocks
@@ -156,7 +153,7 @@ func alike(line string) string {
 func TestExamplesOfReadme(t *testing.T) {
 	t.Parallel()
 	machine := ownMachine(t)
-	for _, tool := range []string{"make", "bash"} {
+	for _, tool := range []string{"make", "bash", "pg_virtualenv"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("needs ", tool)
 		}
@@ -167,14 +164,15 @@ func TestExamplesOfReadme(t *testing.T) {
 	}
 	clone := filepath.Join(t.TempDir(), "clone")
 	copyClone(t, clone)
-	_, noNode := exec.LookPath("npm")
+	if out, err := exec.Command("go", "-C", "../../client/fence/fencetest", "mod", "download").CombinedOutput(); err != nil {
+		t.Skipf("needs the driver for PostgreSQL: %v\n%s", err, out)
+	}
 
 	var c *console
 	var wrote []string
 	terminals, serving := map[string]*console{}, map[*console]bool{}
 	for _, b := range blocksOf(string(page)) {
-		if b.section == "JavaScript" && noNode != nil {
-			t.Logf("not run: %v\n%s", noNode, b.text)
+		if b.notRun != "" || runElsewhere(t, "README.md", b) {
 			continue
 		}
 		if b.terminal != "" {
@@ -187,7 +185,7 @@ func TestExamplesOfReadme(t *testing.T) {
 			t.Fatal("the text above the first example does not say in which terminal it runs")
 		}
 		switch b.language {
-		case "":
+		case "sh":
 			if strings.Contains(b.text, "#") {
 				t.Errorf("a comment, which zsh does not take where it is typed:\n%s", b.text)
 			}
@@ -196,11 +194,7 @@ func TestExamplesOfReadme(t *testing.T) {
 			}
 			wrote, serving[c] = c.paste(b.text)
 		case "text":
-			for line := range strings.Lines(b.text) {
-				if !slices.ContainsFunc(wrote, func(l string) bool { return alike(l) == alike(line) }) {
-					t.Errorf("no %q in what the example prints:\n%s", line, strings.Join(wrote, "\n"))
-				}
-			}
+			expectLines(t, wrote, b.text)
 		default:
 			name, ok := strings.CutPrefix(strings.SplitN(b.text, "\n", 2)[0], "// ")
 			if !ok {
@@ -219,6 +213,93 @@ func TestExamplesOfReadme(t *testing.T) {
 		if serves {
 			c.interrupt()
 		}
+	}
+}
+
+func expectLines(t *testing.T, wrote []string, want string) {
+	t.Helper()
+	for line := range strings.Lines(want) {
+		if !slices.ContainsFunc(wrote, func(l string) bool { return alike(l) == alike(line) }) {
+			t.Errorf("no %q in what the example prints:\n%s", line, strings.Join(wrote, "\n"))
+		}
+	}
+}
+
+// runElsewhere reports whether a test outside this package runs the block.
+func runElsewhere(t *testing.T, page string, b block) bool {
+	switch page + " " + b.language {
+	case "docs/install.md sh", // deploy/package/test
+		"docs/cluster.md sh", "README.md crontab", // deploy/package/test-cluster
+		"docs/recipes.md sql": // client/fence/fencetest
+		return true
+	case "README.md sh": // if it only repeats lines of install.md
+		install := readPage(t, "docs/install.md")
+		return !slices.ContainsFunc(slices.Collect(strings.Lines(b.text)), func(line string) bool { return !strings.Contains(install, "\n"+line) })
+	}
+	return false
+}
+
+func TestAtMostTenBlocksAreNotRun(t *testing.T) {
+	var left []string
+	for name, page := range manualPages(t) {
+		if regexp.MustCompile("(?m)^( +```|```\\w*[^\\w\n])").MatchString(page) {
+			t.Errorf("%s has a block that the tests do not see: begin it with ```LANGUAGE alone", name)
+		}
+		for _, b := range blocksOf(page) {
+			switch {
+			case b.notRun != "":
+				left = append(left, name+": "+b.notRun)
+			case b.language == "sh", b.language == "text", runElsewhere(t, name, b):
+			case b.language == "go" && (name == "README.md" || name == "docs/recipes.md"):
+			default:
+				t.Errorf("%s: no test runs this block. Mark it sh or text, or put <!-- not run: WHY --> above it:\n%s", name, b.text)
+			}
+		}
+	}
+	if len(left) > 10 {
+		t.Errorf("%d blocks are not run:\n%s", len(left), strings.Join(left, "\n"))
+	}
+}
+
+// Each page gets a machine on which a new server runs.
+func TestExamplesOfDocs(t *testing.T) {
+	if os.Getenv("DOCS") == "" {
+		t.Skip("needs DOCS=1, and curl, openssl and promtool")
+	}
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, page := range manualPages(t) {
+		blocks := slices.DeleteFunc(blocksOf(page), func(b block) bool { return b.notRun != "" || runElsewhere(t, name, b) })
+		if name == "README.md" || !slices.ContainsFunc(blocks, func(b block) bool { return b.language != "text" }) {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var c *console
+			folder := t.TempDir()
+			ownMachine(t).do(func() { c = openTerminal(t, folder, commandPath(t)) })
+			wrote, _ := c.paste("(ticketing 2>log &); ticketing lock --wait 1m up -- true")
+			functions := ""
+			for _, b := range blocks {
+				switch b.language {
+				case "sh":
+					wrote, _ = c.paste(b.text)
+				case "text":
+					expectLines(t, wrote, b.text)
+				case "go":
+					functions += b.text
+				}
+			}
+			if functions != "" {
+				program := filepath.Join(folder, "main.go")
+				if err := os.WriteFile(program, []byte(readPage(t, "cmd/ticketing/testdata/recipes.go.txt")+functions), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				c.paste(fmt.Sprintf("go -C '%s' run '%s'", root, program))
+			}
+		})
 	}
 }
 
@@ -254,14 +335,14 @@ func copyClone(t *testing.T, folder string) {
 	}
 }
 
-// withoutNetwork is the environment in which go and npm use what this machine has fetched already.
+// withoutNetwork is the environment in which go uses what this machine has fetched already.
 func withoutNetwork(t *testing.T) []string {
 	t.Helper()
 	modules, err := exec.Command("go", "env", "GOMODCACHE").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []string{"GOPROXY=file://" + strings.TrimSpace(string(modules)) + "/cache/download", "GOSUMDB=off", "npm_config_offline=true"}
+	return []string{"GOPROXY=file://" + strings.TrimSpace(string(modules)) + "/cache/download", "GOSUMDB=off"}
 }
 
 // helpExample returns the example of a command as help shows it.

@@ -103,9 +103,9 @@ func TestMetricsByServer(t *testing.T) {
 	}
 }
 
-// docs/operations.md has the same table.
+// docs/reference.md has the same table.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,25 @@ func TestMetricsAreDocumented(t *testing.T) {
 	const head = "| metric | type | meaning |\n|---|---|---|\n"
 	_, table, _ := strings.Cut(string(page), head)
 	if table, _, _ = strings.Cut(table, "\n\n"); table+"\n" != want.String() {
-		t.Errorf("the table of docs/operations.md should be\n%s%s", head, want.String())
+		t.Errorf("the table of docs/reference.md should be\n%s%s", head, want.String())
+	}
+}
+
+// The kinds come from the code. What each means is written on the page.
+func TestEventsAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := "| kind | says |\n|---|---|\n"
+	for _, kind := range engine.EventKinds() {
+		row := "| `" + kind + "` | "
+		_, says, _ := strings.Cut(string(page), row)
+		says, _, _ = strings.Cut(says, "\n")
+		want += row + says + "\n"
+	}
+	if !strings.Contains(string(page), want+"\n") {
+		t.Errorf("the table of docs/reference.md should be\n%s", want)
 	}
 }
 

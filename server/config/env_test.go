@@ -112,33 +112,33 @@ func TestEveryVariable(t *testing.T) {
 func TestBadValues(t *testing.T) {
 	for entry, says := range map[string]string{
 		"TICKETING_LISTEN=5225":                      `TICKETING_LISTEN="5225": use host:port`,
-		"TICKETING_LISTEN=127.0.0.1:65536":           `="127.0.0.1:65536": host:port`,
-		"TICKETING_LISTEN=bad host:1":                `="bad host:1": host:port`,
+		"TICKETING_LISTEN=127.0.0.1:65536":           `="127.0.0.1:65536": use host:port`,
+		"TICKETING_LISTEN=bad host:1":                `="bad host:1": use host:port`,
 		"TICKETING_ADMIN_LISTEN=no":                  `="no": use host:port, such as 127.0.0.1:5225, [::1]:5225 or :5225, or off`,
 		"TICKETING_ADMIN_LISTEN=127.0.0.1:5225":      "two different addresses",
 		"TICKETING_ADMIN_LISTEN=:5425":               "TICKETING_ADMIN_TOKEN: required",
-		"TICKETING_ADVERTISE=:5225":                  "this one stands for any",
-		"TICKETING_ADVERTISE=0.0.0.0:5225":           "this one stands for any",
+		"TICKETING_ADVERTISE=:5225":                  "not a wildcard",
+		"TICKETING_ADVERTISE=0.0.0.0:5225":           "not a wildcard",
 		"TICKETING_ADVERTISE=host:0":                 "with a port from 1 to 65535",
 		"TICKETING_ALLOW_EMPTY_TOKEN=true":           `="true": use yes or no`,
 		"TICKETING_LEGACY=yes":                       `="yes": use on or off`,
-		"TICKETING_TLS_CERT=/cert":                   `TICKETING_TLS_CERT="/cert", TICKETING_TLS_KEY="", TICKETING_TLS_CLIENT_CA="": a certificate with its key`,
-		"TICKETING_TLS_CLIENT_CA=/ca":                "a client CA only with both",
+		"TICKETING_TLS_CERT=/cert":                   `TICKETING_TLS_CERT="/cert", TICKETING_TLS_KEY="", TICKETING_TLS_CLIENT_CA="": set both the certificate and its key`,
+		"TICKETING_TLS_CLIENT_CA=/ca":                "a client CA needs both",
 		"TICKETING_TLS_BINDING=exporter":             "with TICKETING_TLS_CERT and TICKETING_TLS_KEY only",
 		"TICKETING_TLS_BINDING=certificate":          `="certificate": use exporter or any`,
-		"TICKETING_TOKEN_FLOOR=-1":                   `="-1": a number from 0 to 4611686018427387904`,
+		"TICKETING_TOKEN_FLOOR=-1":                   `="-1": use a number from 0 to 4611686018427387904`,
 		"TICKETING_TOKEN_FLOOR=4611686018427387905":  "a number from 0 to 4611686018427387904",
 		"TICKETING_TOKEN_FLOOR=99999999999999999999": "a number from 0 to 4611686018427387904",
 		"TICKETING_MAX_CONNECTIONS=0":                `="0": use a number from 1 to 1000000`,
-		"TICKETING_MAX_KEYS=1e6":                     `="1e6": a number from 1 to 100000000`,
+		"TICKETING_MAX_KEYS=1e6":                     `="1e6": use a number from 1 to 100000000`,
 		"TICKETING_MAX_WAITERS=100000001":            "a number from 1 to",
-		"TICKETING_MAX_WAITERS_PER_KEY= 5":           `=" 5": a number`,
-		"TICKETING_MAX_IN_FLIGHT=0x10":               `="0x10": a number`,
+		"TICKETING_MAX_WAITERS_PER_KEY= 5":           `=" 5": use a number`,
+		"TICKETING_MAX_IN_FLIGHT=0x10":               `="0x10": use a number`,
 		"TICKETING_MAX_BUFFERED=256MB":               `="256MB": use a size from 1MiB to 1024GiB, in bytes or with KiB, MiB or GiB`,
 		"TICKETING_MAX_BUFFERED=9999999999999GiB":    "a size from",
 		"TICKETING_MAX_BUFFERED=1":                   "a size from",
 		"TICKETING_IDLE_TIMEOUT=20":                  `="20": use a duration from 1s to 1h0m0s, such as 500ms or 20s`,
-		"TICKETING_IDLE_TIMEOUT=999ms":               `="999ms": a duration from 1s`,
+		"TICKETING_IDLE_TIMEOUT=999ms":               `="999ms": use a duration from 1s`,
 		"TICKETING_DRAIN_TIMEOUT=-1s":                "a duration from 0s",
 		"TICKETING_LOG_LEVEL=INFO":                   `="INFO": use one of debug, info, warn, error`,
 		"TICKETING_LOG_FORMAT=xml":                   "one of text, json",
@@ -152,7 +152,7 @@ func TestBadValues(t *testing.T) {
 		"TICKETING_STATEDIR=x":                       "is TICKETING_STATE_DIR",
 		"TICKETING_ADMIN_TOKEN_FIL=x":                "is TICKETING_ADMIN_TOKEN_FILE",
 		"TICKETING_PORT=5225":                        "unknown variable",
-		"TICKETING_LISTEN=me:hush@host:5225":         `TICKETING_LISTEN="***@host:5225": host:port`,
+		"TICKETING_LISTEN=me:hush@host:5225":         `TICKETING_LISTEN="***@host:5225": use host:port`,
 		"TICKETING_TOKEN_FILE=hush+the/secret=":      "TICKETING_TOKEN_FILE=(not shown: it may be the secret itself): no such file",
 		"TICKETING_TLS_KEY=hush":                     "TICKETING_TLS_KEY=(not shown",
 		"TICKETING_TOKEN_FILE=/no/such/secret":       `TICKETING_TOKEN_FILE="/no/such/secret": no such file or directory; name a readable file with one secret per line`,
@@ -260,7 +260,7 @@ func TestSecretGivenTwice(t *testing.T) {
 		t.Errorf("an empty variable counts as set: %v", err)
 	}
 	_, err = Read([]string{"TICKETING_ADMIN_TOKEN_FILE=/f"}, files)
-	if p := problemsOf(t, err); len(p) != 1 || !strings.Contains(p[0], "2 lines; a file with one line") {
+	if p := problemsOf(t, err); len(p) != 1 || !strings.Contains(p[0], "2 lines; the file must have one line") {
 		t.Errorf("two lines for the one admin token: %q", p)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // claimPage is where the statements stand that are tested here.
-const claimPage = "../../../docs/client.md"
+const claimPage = "../../../docs/recipes.md"
 
 // claims are the statements of the page, by the name in front of each; "" is the table.
 func claims(t *testing.T) map[string]string {
@@ -24,7 +24,7 @@ func claims(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(page), "### Work that is longer than the longest lease\n")
+	_, rest, _ := strings.Cut(string(page), "## Long jobs\n")
 	_, rest, _ = strings.Cut(rest, "\n```sql\n")
 	block, _, found := strings.Cut(rest, "\n```\n")
 	if !found {
@@ -105,7 +105,7 @@ func (s *suite) elapse() {
 	must(s.T, s.db, `UPDATE claim SET until = until - interval '2 minutes' WHERE job = $1`, s.key)
 }
 
-// The statements of docs/client.md for work that is longer than the longest lease.
+// The statements of docs/recipes.md for work that is longer than the longest lease.
 func TestClaim(t *testing.T) {
 	statements := claims(t)
 	db := postgres(t)

@@ -29,7 +29,7 @@ const (
 	stopEverybody = int64(10 * time.Minute)
 )
 
-// permission is what a node that was told to stop knows of its turn (docs/cluster.md, A node is told to stop). All times are mono ns.
+// permission is what a node that was told to stop knows of its turn (docs/cluster.md, Reboots). All times are mono ns.
 type permission struct {
 	since    int64       // the patience counts from here; 0: it was not told to stop yet
 	last     bool        // it has drained, and asks once more
