@@ -13,7 +13,7 @@ func acquireCommand() *command {
 		name:    "acquire",
 		args:    "[--wait 10s] [--lease 60s] KEY",
 		takes:   1,
-		summary: "acquire KEY and print its token and owner, with which it is released",
+		summary: "acquire KEY, and print the token and owner that release it",
 		details: `The lock outlives this command: it is held until it is released or the lease ends. Hand the token to the resource
 that the lock protects, which refuses a smaller one than it has seen.`,
 		environ: clientEnviron(),

@@ -24,7 +24,7 @@ func clusterReplaceCommand() *command {
 		name:    "cluster replace",
 		args:    "--seat SEAT --peer-addr HOST:PORT",
 		summary: "prepare the replacement of a node, and print the join credential of the new one",
-		details: "The new process is started with the credential as TICKETING_JOIN. It joins, catches up, and takes the seat over;\n" +
+		details: "Start the new process with the credential as TICKETING_JOIN. It joins, catches up, and takes the seat over;\n" +
 			"then the old process, if it still runs, ends.",
 		exits:   []string{"0 done", rejected, usageOrSeat, unknownOutcome},
 		example: "ticketing cluster replace --seat 2 --peer-addr 10.0.0.9:5325",
@@ -61,7 +61,7 @@ func clusterAbortCommand() *command {
 	c := &command{
 		name:    "cluster abort",
 		summary: "give up the replacement under way",
-		details: "That is possible until the newcomer's configuration is in the log; from then on a replacement goes forward only.",
+		details: "This works until the change of members has begun.",
 		exits:   []string{"0 done", rejected, "64 usage", unknownOutcome},
 		example: "ticketing cluster abort",
 	}
@@ -93,12 +93,12 @@ func clusterCanStopCommand() *command {
 	c := &command{
 		name:    "cluster can-stop",
 		args:    "[--seat SEAT [--ask] | --all [--cancel]]",
-		summary: "ask whether a node may stop now; with --all, which is an order, let all nodes stop, to end the cluster",
+		summary: "ask whether a node may stop now; --all lets all stop, to end the cluster",
 		details: "A node may stop if the others are a majority without it. With --seat, a yes is that seat's turn: for 2 min, or until it is\n" +
 			"back, no other seat gets one. So a loop over machines is safe as written, also beside another one. Without --seat it is\n" +
 			"about the node at the first --peer that answers, and takes no turn.\n\n" +
 			"A node that is told to stop asks for its turn itself, and serves until then (TICKETING_STOP_PATIENCE). --all switches that\n" +
-			"off for 10 min, for the end of a cluster on purpose. --all --cancel switches it on again.",
+			"off for 10 min, so that you can end the cluster. --all --cancel switches it on again.",
 		exits:   []string{"0 it may", "1 it may not, and why", usageOrSeat},
 		example: "until ticketing cluster can-stop --seat 2; do sleep 1; done; ssh root@10.0.0.2 reboot",
 	}

@@ -16,9 +16,9 @@ func clusterInitCommand() *command {
 		name:    "cluster init",
 		args:    "--seat 1=HOST:PORT --seat 2=HOST:PORT --seat 3=HOST:PORT",
 		summary: "print the bootstrap credential of a new cluster",
-		details: "All first nodes are given the same credential as TICKETING_BOOTSTRAP, and each its own TICKETING_SEAT. Every one of\n" +
-			"them has to take part before it ends. It is a secret, and good for one bootstrap: after a failed one make another.\n" +
-			"No node is asked, and nothing is changed anywhere.",
+		details: "Give all nodes this credential as TICKETING_BOOTSTRAP, and each its own TICKETING_SEAT. All of\n" +
+			"them must start before it expires. Keep it secret. It works once: after a failure, make another.\n" +
+			"This command contacts no node.",
 		environ: []string{"TICKETING_CLUSTER_SECRET the cluster secret (or TICKETING_CLUSTER_SECRET_FILE)"},
 		exits:   []string{"0 done", "64 usage", "78 configuration, or a wrong clock"},
 		example: "ticketing cluster init --seat 1=10.0.0.1:5325 --seat 2=10.0.0.2:5325 --seat 3=10.0.0.3:5325",

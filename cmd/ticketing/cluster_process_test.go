@@ -68,7 +68,7 @@ func TestClusterCommands(t *testing.T) {
 	control(exitNegative, []string{"abort"}, "rejected: no such replacement is under way")
 	control(exitUsage, []string{"replace", "--seat", "2"}, "--peer-addr are required")
 	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9"}, `--peer-addr "10.0.0.9": use host:port`)
-	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:1", "--valid", "25h"}, "--valid 25h0m0s: 1s to 24h")
+	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:1", "--valid", "25h"}, "--valid 25h0m0s: allowed: 1s to 24h")
 
 	var prepared struct {
 		Domain, Credential, Expires string
@@ -159,7 +159,7 @@ func TestClusterInit(t *testing.T) {
 			"127.0.0.1:1 is reached from its own machine alone, but there is 10.0.0.2:2 too"},
 		{"a wildcard", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=:2", "--seat", "3=c:3"}, exitUsage, `seat 2=":2": use host:port, with a host that`},
 		{"no port that there is", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:99999", "--seat", "3=c:3"}, exitUsage, `seat 2="b:99999": use host:port, with a port from 1 to 65535`},
-		{"a floor that is too high", chaosSecret, []string{"--token-floor", "18446744073709551615", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, "token floor 18446744073709551615: at most "},
+		{"a floor that is too high", chaosSecret, []string{"--token-floor", "18446744073709551615", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, "token floor 18446744073709551615: use at most "},
 		{"a short secret", "short", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET: "},
 		{"no secret", "", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET is not set"},
 		{"all", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitOK, "tkb1."},

@@ -12,7 +12,7 @@ func completionCommand() *command {
 		name:    "completion",
 		args:    "bash|zsh|fish",
 		takes:   1,
-		summary: "print a script with which a shell completes commands and flags",
+		summary: "print a shell script that completes commands and flags",
 		details: `Add one line to the file that your shell reads at its start:
 
   ~/.bashrc                    eval "$(ticketing completion bash)"

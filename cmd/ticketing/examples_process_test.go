@@ -279,7 +279,7 @@ func TestExamplesOfDocs(t *testing.T) {
 			t.Parallel()
 			var c *console
 			folder := t.TempDir()
-			ownMachine(t).do(func() { c = openTerminal(t, folder, commandPath(t)) })
+			ownMachine(t).Do(func() { c = openTerminal(t, folder, commandPath(t)) })
 			wrote, _ := c.paste("(ticketing 2>log &); ticketing lock --wait 1m up -- true")
 			functions := ""
 			for _, b := range blocks {

@@ -32,9 +32,9 @@ func lockCommand() *command {
 such as a line in a crontab, use ticketing once.
 
 CMD runs without a shell, in a process group of its own, in the foreground if ticketing lock was. Signals are passed
-on to the group. The lease is not renewed: at its deadline less 10 % of the lease (1 s at least), but not before half
-the lease is over, the group gets SIGTERM, at the deadline SIGKILL. It also gets SIGKILL when ticketing lock itself is
-killed, and what CMD leaves behind in its group when it ends gets it before KEY is released.
+on to the group. The lease is not renewed. When 10 % of it is left (at least 1 s, at most half),
+the group gets SIGTERM. At the deadline it gets SIGKILL. It also gets SIGKILL when ticketing lock itself is
+killed. When CMD exits, the rest of its group is killed before KEY is released.
 
 What leaves the process group (setsid, a daemon, a container engine's child, a command under sudo) is beyond reach.
 Only fencing stops that: hand TICKETING_LOCK_TOKEN to the resource, which refuses a smaller token than it has seen.

@@ -20,11 +20,11 @@ func releaseCommand() *command {
 		name:    "release",
 		args:    "--owner O --token T KEY | --force KEY",
 		takes:   1,
-		summary: "release the grant of KEY that has this owner and token, or whichever it has",
+		summary: "release KEY by owner and token, or by force",
 		details: `A release is exact: if the lease has ended, or KEY was granted anew, nothing changes and the exit code is 1.
 
-With --force the admin endpoint is asked who holds KEY. That is shown, and exactly that grant is released. Its holder
-is not told: what it does until its lease ends is stopped by fencing alone. It needs the server's admin token.`,
+--force asks the admin endpoint who holds KEY, shows it, and releases that grant. The holder
+is not told, so only fencing stops it. You need the server's admin token.`,
 		environ: append(clientEnviron(), adminEnviron()...),
 		exits:   append([]string{"0 released", "1 this owner and token do not hold KEY"}, clientExits()...),
 		example: "ticketing acquire --lease 200s order-1234\nticketing release --force order-1234",

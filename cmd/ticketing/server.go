@@ -18,9 +18,9 @@ func serverCommand() *command {
 	c := &command{
 		name:    "server",
 		args:    "[--check]",
-		summary: "run the server; this is what ticketing without a command does",
+		summary: "run the server (the default)",
 		details: `Without any variable it is a standalone server on 127.0.0.1:5225 with an empty token. It takes no other flags:
-everything is in the environment, and a variable that begins with TICKETING_ and is not known stops the start.
+set variables instead. An unknown TICKETING_ variable stops the start.
 
 SIGTERM or SIGINT: no new connection or lock; ends when clients have released what they hold, or after
 TICKETING_DRAIN_TIMEOUT. A second one ends at once. A node of a cluster first waits until the others can do without it,
