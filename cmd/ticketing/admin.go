@@ -22,7 +22,8 @@ import (
 // Limits of what is taken from an admin endpoint.
 const (
 	adminTimeout   = 10 * time.Second
-	maxAdminAnswer = 8 << 20 // bytes
+	stragglerLimit = 2 * time.Second // after another endpoint has answered
+	maxAdminAnswer = 8 << 20         // bytes
 )
 
 func adminEnviron() []string {
@@ -53,7 +54,7 @@ func (f *adminFlags) endpoints(p *process) (list []*adminEndpoint, err error) {
 	if len(f.urls) == 0 {
 		list := env["TICKETING_ADMIN_ADDRS"]
 		if list == "" {
-			list = "http://127.0.0.1:5425"
+			list = "127.0.0.1:5425"
 		}
 		if err := f.urls.Set(list); err != nil {
 			return nil, withExit(exitConfig, fmt.Errorf("TICKETING_ADMIN_ADDRS %q: %w", auth.ShowAddress(list), err))
@@ -92,34 +93,25 @@ func (f *adminFlags) endpoints(p *process) (list []*adminEndpoint, err error) {
 // keyring returns the endpoint that knows best who holds what: the leader's, else that of a node that is ready, else of one that is not. Then
 // doubt says why its list may be incomplete. A process that is not a member yet knows nothing, and is no answer.
 func keyring(ctx context.Context, endpoints []*adminEndpoint) (best *adminEndpoint, doubt string, err error) {
-	var problems []error
+	nodes, problems := askAll(ctx, endpoints, stragglerLimit, false)
 	look := lookAtAdmin
-	for _, e := range endpoints {
-		status, _, err := e.status(ctx)
-		switch {
-		case err != nil:
-			problems = append(problems, err)
-			continue
-		case status.Role == "joining":
+	var knowing []nodeReport
+	for _, n := range nodes {
+		if n.status.Role == "joining" {
 			look = "ask a node that is a member of the cluster, or wait until a leader has admitted this one: ticketing cluster status"
-			problems = append(problems, withExit(exitUnreachable, fmt.Errorf("%s does not know who holds what: %s", e.url, plainText(status.WhyNotReady))))
-			continue
-		}
-		leads := status.Role == "leader" || status.Role == "standalone"
-		if best == nil || leads || doubt != "" && status.Ready {
-			best, doubt = e, ""
-			if !status.Ready {
-				doubt = fmt.Sprintf("the list of %s may be incomplete: %s", e.url, plainText(status.WhyNotReady))
-			}
-		}
-		if leads {
-			break
+			problems = append(problems, withExit(exitUnreachable, fmt.Errorf("%s does not know who holds what: %s", n.Admin, plainText(n.status.WhyNotReady))))
+		} else if n.Error == "" {
+			knowing = append(knowing, n)
 		}
 	}
-	if best == nil {
+	if len(knowing) == 0 {
 		return nil, "", joinUnreachable(problems, look)
 	}
-	return best, doubt, nil
+	n := bestInformed(knowing)
+	if mixed := mixedDomains(nodes); mixed != "" || !n.status.Ready {
+		doubt = fmt.Sprintf("the list of %s may be incomplete: %s", n.Admin, cmp.Or(mixed, plainText(n.status.WhyNotReady)))
+	}
+	return n.from, doubt, nil
 }
 
 // lookAtAdmin is what to check when no admin endpoint answers.
@@ -133,6 +125,7 @@ type adminEndpoint struct {
 	http  http.Client
 	limit time.Duration // of one request
 	addrs []string      // that may answer; the first is asked
+	spoke bool          // it has answered in HTTP, so the port is the right one
 }
 
 // dial connects to that address, in place of the URL's name.
@@ -175,6 +168,7 @@ func (e *adminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 		return nil, e.explain(err, limit)
 	}
 	defer response.Body.Close()
+	e.spoke = true
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAdminAnswer))
 	switch {
 	case err != nil:
@@ -199,7 +193,7 @@ func (e *adminEndpoint) explain(err error, limit time.Duration) error {
 		return err
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return advise("%s speaks no TLS: use --admin http://%[1]s", e.where)
-	case isAny(err, context.DeadlineExceeded, context.Canceled), errors.As(err, &op) && op.Op == "dial":
+	case e.spoke, isAny(err, context.DeadlineExceeded, context.Canceled), errors.As(err, &op) && op.Op == "dial":
 		return withExit(exitUnreachable, inTime(err, e.url, limit))
 	}
 	return advise("%s does not answer in HTTP. Is it the lock port? --admin takes the admin port (TICKETING_ADMIN_LISTEN), 5425 by default: %w",

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -75,7 +76,7 @@ func (f *clientFlags) config(p *process) (client.Config, error) {
 		return config, withExit(exitConfig, err)
 	}
 	if f.forces {
-		name := wire.ForcePrefix + cmp.Or(config.Name, p.env()["USER"])
+		name := wire.ForcePrefix + cmp.Or(config.Name, p.env()["USER"], p.env()["USERNAME"], fmt.Sprint("uid-", os.Getuid()))
 		config.Name = strings.ToValidUTF8(name[:min(len(name), wire.MaxName)], "")
 	}
 	if len(f.addrs) > 0 {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -84,7 +83,7 @@ func showEvents(ctx context.Context, p *process, feeds []*eventFeed, follow, asJ
 		case first && len(problems) == len(feeds):
 			return joinUnreachable(problems, lookAtAdmin)
 		case first && len(events) == 0 && !follow && !asJSON:
-			notes = append(notes, "no such event is remembered")
+			notes = append(notes, "no such event is remembered. Each node has its own, and only a leader records those of locks: in a cluster, name all nodes with --admin")
 		}
 		if err := printEvents(p.stdout, events, len(feeds) > 1, follow, asJSON); err != nil {
 			return err
@@ -124,7 +123,7 @@ func (f *eventFeed) poll(ctx context.Context) {
 	all, err := f.read(ctx)
 	f.events, f.notes, f.limit = nil, nil, followLimit
 	switch {
-	case err != nil && f.err == nil:
+	case err != nil && (f.err == nil || exitCode(err) != exitCode(f.err)):
 		f.notes = append(f.notes, fmt.Sprintf("the events of %s are missing: %v", f.where, err))
 	case err == nil && f.err != nil:
 		f.notes = append(f.notes, f.where+" answers again")
@@ -167,7 +166,7 @@ func printEvents(w io.Writer, events []nodeEvent, showNode, follow, asJSON bool)
 	}
 	for i := 0; i < len(events) && err == nil; i++ {
 		if asJSON {
-			err = json.NewEncoder(w).Encode(events[i])
+			err = encodeJSON(w, events[i], "")
 		} else {
 			_, err = fmt.Fprintln(w, events[i].line(showNode))
 		}

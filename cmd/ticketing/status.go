@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -40,10 +41,13 @@ func statusCommand() *command {
 		if *watch && width > 0 && !*asJSON {
 			return watchStatus(ctx, p.stdout, endpoints)
 		}
-		nodes, problems := askAll(ctx, endpoints, false)
+		nodes, problems := askAll(ctx, endpoints, stragglerLimit, false)
 		ready := !slices.ContainsFunc(nodes, func(n nodeReport) bool { return !n.status.Ready })
 		if len(problems) == len(nodes) {
 			return joinUnreachable(problems, lookAtAdmin)
+		}
+		if mixed := mixedDomains(nodes); mixed != "" && *asJSON {
+			writeError(p.stderr, "status", mixed)
 		}
 		switch {
 		case *asJSON && len(nodes) == 1:
@@ -71,8 +75,12 @@ type nodeReport struct {
 	recent admin.Events
 }
 
-// askAll asks all endpoints at the same time, so that one that is silent does not keep the others waiting.
-func askAll(ctx context.Context, endpoints []*adminEndpoint, withEvents bool) (nodes []nodeReport, problems []error) {
+// askAll asks all endpoints at the same time. After the first answer the others have grace
+// to give theirs, so no answer is older than that.
+func askAll(ctx context.Context, endpoints []*adminEndpoint, grace time.Duration, withEvents bool) (nodes []nodeReport, problems []error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := fmt.Errorf("no answer within %v", grace)
 	nodes, problems = make([]nodeReport, len(endpoints)), make([]error, len(endpoints))
 	var asking sync.WaitGroup
 	for i, e := range endpoints {
@@ -81,14 +89,31 @@ func askAll(ctx context.Context, endpoints []*adminEndpoint, withEvents bool) (n
 			n.Admin, n.from = e.url, e
 			n.status, n.Status, problems[i] = e.status(ctx)
 			if problems[i] != nil {
+				if errors.Is(context.Cause(ctx), late) {
+					problems[i] = withExit(exitUnreachable, fmt.Errorf("%s: %w", e.url, late))
+				}
 				n.Error = problems[i].Error()
-			} else if withEvents {
+				return
+			}
+			time.AfterFunc(grace, func() { cancel(late) })
+			if withEvents {
 				e.decode(ctx, "/events?limit=10", &n.recent) // the status is worth showing without them
 			}
 		})
 	}
 	asking.Wait()
 	return nodes, slices.DeleteFunc(problems, func(err error) bool { return err == nil })
+}
+
+// mixedDomains names two nodes that share no locks, if there are any.
+func mixedDomains(nodes []nodeReport) string {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n nodeReport) bool { return n.Error != "" || n.status.Role == "joining" })
+	for _, n := range nodes {
+		if n.status.Domain != nodes[0].status.Domain {
+			return fmt.Sprintf("%s and %s are of different domains and share no locks: name the nodes of one cluster", nodes[0].Admin, n.Admin)
+		}
+	}
+	return ""
 }
 
 // bestInformed returns the leader of the latest term, else a node that is ready, else one that has answered, else any.
@@ -177,7 +202,7 @@ func printNode(w io.Writer, s admin.Status, width int) {
 		row(n.title, n.text)
 	}
 	row("held keys", s.HeldKeys)
-	row("waiters", s.Waiters)
+	row("waiters", waitersOf(s))
 	row("connections", s.Connections)
 	row("last token", known(s.Token))
 	row("up for", uptime(s))
@@ -198,6 +223,9 @@ func notices(s admin.Status) (list []notice) {
 			list = append(list, notice{"disk", fmt.Sprintf("the disk of seat %d is full or cannot be written: repair it before the node restarts", m.Seat)})
 		}
 	}
+	if len(s.Members) == 0 && s.DiskFailing() {
+		list = append(list, notice{"disk", "the disk of TICKETING_STATE_DIR is full or failing: repair it before the server restarts"})
+	}
 	if len(s.Refusing) > 0 {
 		list = append(list, notice{"refusing", "clients are refused at the limit of " + plainText(strings.Join(s.Refusing, ", "))})
 	}
@@ -216,16 +244,19 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 	g := grid{spare: []string{"LEADER", "CONNECTIONS", "UP", "VERSION", "TERM"}}
 	g.add("ADMIN", "ROLE", "READY", "VERSION", "SEAT", "TERM", "LEADER", "HELD", "WAITERS", "CONNECTIONS", "UP")
 	below := map[string][]string{}
+	if mixed := mixedDomains(nodes); mixed != "" {
+		below["not one cluster"] = []string{mixed}
+	}
 	for _, n := range nodes {
 		s, ready := n.status, "yes"
 		if n.Error != "" {
 			g.add(n.Admin, "-", "no", "-", "-", "-", "-", "-", "-", "-", "-")
-			below["not ready"] = append(below["not ready"], n.Admin+": "+plainText(n.Error))
+			below["not ready"] = append(below["not ready"], n.Admin+": "+plainText(strings.TrimPrefix(n.Error, n.Admin+": ")))
 			continue
 		}
 		for _, notice := range notices(s) {
 			text := n.Admin + ": " + notice.text
-			if notice.title == "replacement" || notice.title == "disk" { // all nodes say the same of it
+			if notice.title == "replacement" || notice.title == "disk" && len(s.Members) > 0 { // all nodes say the same of it
 				text = notice.text
 			}
 			if !slices.Contains(below[notice.title], text) {
@@ -237,10 +268,10 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 			below["not ready"] = append(below["not ready"], n.Admin+": "+strconv.Quote(s.WhyNotReady))
 		}
 		g.add(n.Admin, plain(s.Role), ready, plain(s.Version), known(s.Seat), known(s.Term), leaderOf(s),
-			s.HeldKeys, s.Waiters, s.Connections, uptime(s))
+			s.HeldKeys, waitersOf(s), s.Connections, uptime(s))
 	}
 	fmt.Fprint(w, g.text(width))
-	for _, title := range []string{"refusing", "disk", "replacement", "stopping", "slow", "not ready"} {
+	for _, title := range []string{"not one cluster", "refusing", "disk", "replacement", "stopping", "slow", "not ready"} {
 		if len(below[title]) > 0 {
 			fmt.Fprintf(w, "\n%s:\n  %s\n", title, strings.Join(below[title], "\n  "))
 		}
@@ -275,6 +306,14 @@ func tolerance(s admin.Status) string {
 		return "ONE MORE FAILURE ENDS THE CLUSTER: stop no node"
 	}
 	return fmt.Sprintf("the cluster survives %d more", *s.FailuresTolerated)
+}
+
+// waitersOf returns how many wait. In a cluster only the leader knows.
+func waitersOf(s admin.Status) any {
+	if s.Mode == "cluster" && s.Role != "leader" {
+		return "-"
+	}
+	return s.Waiters
 }
 
 func leaderOf(s admin.Status) string {

@@ -24,7 +24,7 @@ func TestStatusSaysWhatIsNotKnown(t *testing.T) {
 	var cluster, node bytes.Buffer
 	printCluster(&cluster, s, 0)
 	printNode(&node, s, 0)
-	for _, want := range []string{`(?m) -  +-$`, `(?m) 7  +40 ms ago$`, `failures +unknown`} {
+	for _, want := range []string{`(?m) -  +-$`, `(?m) 7  +40 ms ago$`, `failures +unknown`, `waiters +-`} {
 		if !regexp.MustCompile(want).MatchString(cluster.String() + node.String()) {
 			t.Errorf("no %q in\n%s%s", want, &cluster, &node)
 		}
@@ -143,5 +143,15 @@ func TestStatusOfAClusterInTrouble(t *testing.T) {
 	}
 	if before.Incarnation = new("bb"); rates(before, s) != nil {
 		t.Error("rates between two processes")
+	}
+}
+
+func TestStatusNamesTheFullDiskOfASingleServer(t *testing.T) {
+	for free, want := range map[int64]bool{0: true, 1 << 30: false} {
+		var out strings.Builder
+		printNode(&out, admin.Status{StateFreeBytes: &free}, 0)
+		if strings.Contains(out.String(), "is full") != want {
+			t.Errorf("with %d bytes free:\n%s", free, &out)
+		}
 	}
 }

@@ -12,8 +12,11 @@ import (
 	"ticketing.internal/server/admin"
 )
 
-// watchLimit is how long a silent endpoint may hold up the picture of the others.
-const watchLimit = 2 * time.Second
+// How long silent endpoints may hold up the picture.
+const (
+	watchLimit = 2 * time.Second        // if none answers
+	watchGrace = 750 * time.Millisecond // after one has answered
+)
 
 // watchStatus draws the status each second until ctx ends. It changes no mode of the terminal, so
 // nothing has to be put back, and the last picture stays.
@@ -28,7 +31,7 @@ func watchStatus(ctx context.Context, terminal *os.File, endpoints []*adminEndpo
 		for _, e := range endpoints {
 			e.limit = watchLimit
 		}
-		nodes, problems := askAll(ctx, endpoints, true)
+		nodes, problems := askAll(ctx, endpoints, watchGrace, true)
 		if len(problems) == len(nodes) && exitCode(problems[0]) == exitAuth {
 			return problems[0] // waiting will not help
 		}

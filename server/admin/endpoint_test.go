@@ -472,6 +472,23 @@ func TestConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
+func TestAFloodEvictsItsOwnConnections(t *testing.T) {
+	a := startTestAdmin(t, &quietSource{})
+	other := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	probe, err := other.Dial("tcp", a.Addr())
+	if err != nil {
+		t.Skipf("no second loopback address: %v", err)
+	}
+	defer probe.Close()
+	for range Connections + 5 {
+		dialAdmin(t, a)
+	}
+	ask(dialAdmin(t, a), "/livez") // all before it are accepted
+	if code := ask(probe, "/livez"); code != 200 {
+		t.Errorf("the probe of another host gets %d", code)
+	}
+}
+
 // Probes are answered also while every connection waits for an engine that is stuck.
 func TestConnectionsThatWaitMakeRoom(t *testing.T) {
 	a := startTestAdmin(t, &quietSource{asked: make(chan struct{}, Connections), answer: make(chan struct{})})

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// places bounds the connections of the endpoint; each is for one request. When all are taken the oldest makes room, so that nobody keeps
-// probes out, neither by asking nothing nor by reading no answer.
+// places bounds the connections of the endpoint; each is for one request. When all are taken the oldest of the host with the most
+// makes room, so that nobody keeps probes out, neither by asking nothing nor by reading no answer.
 type places struct {
 	net.Listener
 	mu   sync.Mutex
@@ -17,7 +17,8 @@ type places struct {
 // place is an open connection.
 type place struct {
 	net.Conn
-	all *places
+	all  *places
+	host string
 }
 
 // Accept is net.Listener.
@@ -28,13 +29,24 @@ func (p *places) Accept() (net.Conn, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.open) == Connections {
-		p.open[0].Conn.Close()
-		p.open = slices.Delete(p.open, 0, 1)
-	}
-	taken := &place{Conn: c, all: p}
+	host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
+	taken := &place{Conn: c, all: p, host: host}
 	p.open = append(p.open, taken)
+	if len(p.open) > Connections {
+		p.evict()
+	}
 	return taken, nil
+}
+
+func (p *places) evict() {
+	count, most := map[string]int{}, 0
+	for _, c := range p.open {
+		count[c.host]++
+		most = max(most, count[c.host])
+	}
+	i := slices.IndexFunc(p.open, func(c *place) bool { return count[c.host] == most })
+	p.open[i].Conn.Close()
+	p.open = slices.Delete(p.open, i, i+1)
 }
 
 // Close is net.Conn.

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ticketing.internal/server/admin"
+)
+
+func fakeEndpoint(t *testing.T, handle http.HandlerFunc) *adminEndpoint {
+	s := httptest.NewServer(handle)
+	t.Cleanup(s.Close)
+	return &adminEndpoint{url: s.URL, where: s.Listener.Addr().String(), limit: time.Minute}
+}
+
+func TestAFrozenNodeDoesNotAgeTheOthers(t *testing.T) {
+	frozen := fakeEndpoint(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	well := fakeEndpoint(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"ready": true}`) })
+	nodes, _ := askAll(t.Context(), []*adminEndpoint{frozen, well}, time.Millisecond, false)
+	if !strings.HasSuffix(nodes[0].Error, "no answer within 1ms") || !nodes[1].status.Ready {
+		t.Errorf("%+v", nodes)
+	}
+}
+
+func TestDifferentDomainsAreNamed(t *testing.T) {
+	t.Parallel()
+	a, b := adminURL(startTestServer(t)), adminURL(startTestServer(t))
+	for _, typed := range []string{"status", "status --json", "keys"} {
+		run(t, []string{"TICKETING_ADMIN_ADDRS=" + a + "," + b}, strings.Fields(typed)...).said(t, typed, exitOK, a+" and "+b+" are of different domains")
+	}
+	if mixed := mixedDomains([]nodeReport{{Error: "gone"}, {status: admin.Status{Role: "joining"}}, {status: admin.Status{Domain: "aa"}}}); mixed != "" {
+		t.Errorf("of nodes that tell no domain: %s", mixed)
+	}
+}
+
+func TestAFeedSaysEachNewKindOfTroubleOnce(t *testing.T) {
+	var code atomic.Int64
+	f := eventFeed{query: url.Values{}, adminEndpoint: fakeEndpoint(t, func(w http.ResponseWriter, _ *http.Request) {
+		if code.Load() == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(int(code.Load()))
+		fmt.Fprint(w, "{}")
+	})}
+	for _, step := range []struct {
+		code int64
+		says string
+	}{{200, ""}, {0, "are missing"}, {0, ""}, {401, "TICKETING_ADMIN_TOKEN"}, {401, ""}, {200, "answers again"}} {
+		code.Store(step.code)
+		f.limit = time.Minute
+		f.poll(t.Context())
+		said := strings.Join(f.notes, "\n")
+		if !strings.Contains(said, step.says) || step.says == "" && said != "" || strings.Contains(said, "lock port") {
+			t.Errorf("%+v: %q", step, said)
+		}
+	}
+}
+
+func TestJSONCannotSteerATerminal(t *testing.T) {
+	for _, follow := range []bool{false, true} {
+		var out strings.Builder
+		printEvents(&out, []nodeEvent{{Event: admin.Event{Key: "鍵\x7f\u009b31m\u202e\U000e0001"}}}, false, follow, true)
+		if want := `"鍵\u007f\u009b31m\u202e\udb40\udc01"`; !strings.Contains(out.String(), want) {
+			t.Errorf("no %s in %q", want, &out)
+		}
+	}
+}
+
+func TestTLSFlagsHoldForTheDefaultAdminAddress(t *testing.T) {
+	for insecure, want := range map[bool]string{false: "http://127.0.0.1:5425", true: "https://127.0.0.1:5425"} {
+		f := adminFlags{tlsFlags: tlsFlags{insecure: insecure}}
+		if list, err := f.endpoints(&process{}); err != nil || list[0].url != want {
+			t.Errorf("not %s: %v", want, err)
+		}
+	}
+}
+
+func TestAForcedReleaseWithoutAUserNamesTheUID(t *testing.T) {
+	t.Parallel()
+	const secret = "TICKETING_ADMIN_TOKEN=an admin secret of the tests"
+	s := startTestServer(t, secret)
+	s.environ = append(s.environ, secret)
+	s.acquire("k")
+	s.run("events", "--key", "k").said(t, "events", exitOK, "Each node has its own")
+	s.run("release", "--force", "k").expect(t, exitOK)
+	s.run("events", "--key", "k").said(t, "events", exitOK, `"force:uid-`)
+}
