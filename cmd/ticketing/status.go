@@ -224,7 +224,7 @@ func notices(s admin.Status) (list []notice) {
 		}
 	}
 	if len(s.Members) == 0 && s.DiskFailing() {
-		list = append(list, notice{"disk", "the disk of TICKETING_STATE_DIR is full or failing: repair it before the server restarts"})
+		list = append(list, notice{"disk", "the disk of TICKETING_STATE_DIR is full or cannot be written: repair it before the server restarts"})
 	}
 	if len(s.Refusing) > 0 {
 		list = append(list, notice{"refusing", "clients are refused at the limit of " + plainText(strings.Join(s.Refusing, ", "))})

@@ -13,13 +13,18 @@ let samples = [], sampleSeconds = 0.5 // for the charts; how far apart they are 
 async function refresh() {
   const mine = ++round
   // The server answers within 5 s. Say so if it does not, but wait on: the browser may be asking
-  // for the token.
-  after(6000, () => showFailure(new Error()))
+  // for the token. A request without credentials tells which: the browser does not hold it back.
+  after(5000, () => {
+    let code
+    fetch(location.origin + location.pathname, { credentials: 'omit', signal: AbortSignal.timeout(2000) })
+      .then(response => { if (response.status === 401) code = 401 }, () => {})
+    after(2000, () => showFailure({ code }))
+  })
   const answers = await askAll($('prefix').value, chosenKey()).catch(failure => ({ failure }))
   if (mine !== round) return
   after(1000, () => paused || refresh())
   if (!answers.failure) return show(answers)
-  showFailure(answers.failure)
+  if (answers.failure.name !== 'AbortError') showFailure(answers.failure) // else it is said above
   if (answers.failure.code === 401) clearTimeout(timer) // or the browser would ask each second
 }
 

@@ -64,7 +64,7 @@ function margin(status) {
 }
 
 // The verdict without an answer. A failure has a code if the server refused.
-function judgeFailure({ code, message }, lastAnswer) {
+function judgeFailure({ code, message = '' }, lastAnswer) {
   const [title, text] = {
     401: ['The server wants the admin token', 'Reload this page. Give TICKETING_ADMIN_TOKEN as the password, with any user name.'],
     503: ['The server is stuck', sentence(message)],

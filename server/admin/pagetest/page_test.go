@@ -209,16 +209,23 @@ func testToken(l *lab) {
 	p := l.open("anybody:the-first-admin-token@" + s.admin)
 	p.shows("verdict", "^Serving")
 
-	// When the browser asks for the new token, press Cancel.
+	// When the browser asks for the new token, leave the question open at first. Then press Cancel.
+	cancel := make(chan struct{})
 	check(l.T, proto.FetchEnable{HandleAuthRequests: true}.Call(p))
 	go p.EachEvent(func(e *proto.FetchRequestPaused) {
 		proto.FetchContinueRequest{RequestID: e.RequestID}.Call(p)
 	}, func(e *proto.FetchAuthRequired) {
-		proto.FetchContinueWithAuth{RequestID: e.RequestID, AuthChallengeResponse: &proto.FetchAuthChallengeResponse{Response: "CancelAuth"}}.Call(p)
+		go func() {
+			<-cancel
+			proto.FetchContinueWithAuth{RequestID: e.RequestID, AuthChallengeResponse: &proto.FetchAuthChallengeResponse{Response: "CancelAuth"}}.Call(p)
+		}()
 	})()
 	p.MustEval(`() => refresh()`) // a request may have been paused before anybody listened
 	check(l.T, os.WriteFile(file, []byte("the-second-admin-token"), 0o600))
 	check(l.T, s.process.Process.Signal(syscall.SIGHUP))
+	p.shows("verdict", "^The server wants the admin token")
+	close(cancel)
+	p.MustEval(`() => (showFailure({}), refresh())`)
 	p.shows("verdict", "^The server wants the admin token")
 }
 
