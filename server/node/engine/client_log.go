@@ -25,6 +25,6 @@ func (e *Engine) logStranger(c *Conn, data []byte) {
 // refuseLegacyKey answers a v0 key that no client can mean. Some clients that were published later greet like v0 and then speak another
 // protocol, which looks like this.
 func (e *Engine) refuseLegacyKey(c *Conn) {
-	e.Log.Warn("a v0 client sent a key that cannot be: the published clients that this server serves are those of version 0.1.0", "from", c.Remote)
+	e.Log.Warn("a v0 client sent an invalid key: use version 0.1.0 of the published clients", "from", c.Remote)
 	c.failLegacy(wire.InvalidKey.String())
 }
