@@ -106,10 +106,10 @@ function showVerdict(verdict) {
 }
 
 // The charts reach back to the opening of the page with 120 samples at most. Samples are totals,
-// so dropping every other one loses detail, and no grant.
+// so dropping every other one loses detail, and no grant. The last two give the present rate.
 function addSample(sample) {
   if (sample.time < samples.at(-1)?.time) samples = [] // the server's clock was set back
-  if (samples.at(-1)?.time - samples.at(-2)?.time < sampleSeconds) samples.pop()
+  if (samples.at(-2)?.time - samples.at(-3)?.time < sampleSeconds) samples.splice(-2, 1)
   samples.push(sample)
   if (samples.length > 120) {
     samples = samples.filter((_, i) => i % 2 === 0)
