@@ -56,6 +56,7 @@ func TestExitCodesOfClientCommands(t *testing.T) {
 		code    int
 		says    string
 	}{
+		{"no token", []string{"TICKETING_TOKEN="}, []string{"acquire", "k"}, exitAuth, "set TICKETING_TOKEN_FILE"},
 		{"wrong token", []string{"TICKETING_TOKEN=wrong"}, []string{"acquire", "k"}, exitAuth, "auth"},
 		{"wrong token, lock", []string{"TICKETING_TOKEN=wrong"}, []string{"lock", "k", "--", "true"}, exitAuth, "auth"},
 		{"wrong token, bench", []string{"TICKETING_TOKEN=wrong"}, []string{"bench", "--duration", "1s"}, exitAuth, "auth_failed"},

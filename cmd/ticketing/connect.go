@@ -104,6 +104,9 @@ func (f *clientFlags) connect(ctx context.Context, p *process, wait time.Duratio
 	defer cancel()
 	if err := broker.WaitReady(limited); err != nil {
 		if errors.Is(err, client.ErrAuth) {
+			if config.Token == "" && errors.Is(err, wire.AuthFailed) {
+				err = fmt.Errorf("no token is set: set TICKETING_TOKEN_FILE or TICKETING_TOKEN: %w", err)
+			}
 			return nil, err
 		}
 		return nil, withExit(exitUnreachable, err)
