@@ -11,8 +11,38 @@ import (
 	"time"
 )
 
+// How a Broker works, for those who change it.
+//
+//	goroutine      started by    ends                  does
+//	peer.run       New, a hint   Close, hint outdated  dials, shakes hands, reads, pauses
+//	session.write  peer.attempt  with the session      writes what a caller could not write itself
+//	Broker.ring    New           Close                 pings, time limits, repeats of releases,
+//	                                                   ends of contexts (a timer but on Linux)
+//
+// No goroutine works for a single caller. The caller queues its request under Broker.mu, writes it
+// if nobody else is writing, and waits until its waiter is woken by whoever settles the request,
+// most often the reader. If nothing else is in flight it reads the reply itself: see lend.go.
+//
+// There is one lock, Broker.mu. A hook or a log line is never called under it. Contexts are
+// cancelled under it, which runs no code of users.
+//
+// A request is always in exactly one place. An acquire: the caller's (before enqueue, after it was
+// woken), Broker.parked, or session.calls of one session. A release: nowhere, or in
+// Broker.releases, with the session that carries it, if any, in release.session.
+
 // Broker keeps the connections to the servers of one domain and takes locks over them. Make one with New and share
 // it: it is safe for concurrent use by any number of goroutines.
+//
+// A Broker keeps a connection to every address, two where there is only one, and dials again what
+// ends. In a cluster the leader alone grants; the Broker finds it and follows it. Requests of all
+// goroutines share the connections. All servers must know the Token, which is never sent, and be of
+// one domain: one life of a server or cluster, outside which tokens mean nothing.
+//
+// An Acquire is sent once. If its connection ends before the answer, that is ErrIndeterminate:
+// sending it again could take the lock twice. An Acquire that was not sent yet is tried elsewhere,
+// within its wait. Lock and Do recall what an unanswered Acquire may have been granted, and send a
+// new one. If the recall is not answered either, their error is ErrIndeterminate, perhaps beside
+// ErrTimeout: look for ErrIndeterminate first.
 type Broker struct {
 	set *settings
 	sys system

@@ -6,6 +6,14 @@ import (
 )
 
 // Ticket is a lock that was granted. It is safe for concurrent use.
+//
+// The lease ends by itself. [Ticket.Deadline] is the moment by which the work must be over; it lies
+// before the end of the lease on the server, without any agreement of clocks, and it counts time
+// for which the machine was suspended. [Ticket.Context] ends there, also when every connection is
+// down. Work that does not look at either may run on while somebody else has been granted the key.
+// Nothing that a lock server does can prevent that; what can is the resource itself, by refusing a
+// [Ticket.Token] that is lower than one it has seen: tokens grow with every grant. Package
+// client/fence does that for a database.
 type Ticket struct {
 	broker  *Broker
 	release release // also holds what names the grant

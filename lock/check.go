@@ -7,6 +7,28 @@ import (
 
 // CheckInvariants walks over everything and returns what is broken. For tests: it takes time and memory.
 // To be called after EndBatch.
+//
+// Among much else, it checks:
+//
+//  1. A key has one holder or none. Nothing but a command that was applied makes or unmakes one.
+//  2. Tokens of grants grow, and none is above the counter. A Grant that is rejected takes no
+//     token.
+//  3. Of a key at most one Grant is undecided, and at most one Release or Expire of its present
+//     grant.
+//  4. A release of a token above the counter is proposed, for it may be a live grant of a leader
+//     that this node has not heard of. It takes no slot: nothing waits for it, and no Grant is
+//     proposed behind it. So is a recall of what its owner does not hold: it is judged anew once it
+//     is decided, and everything before it with it.
+//  5. A queue is never left alone with a free key: its Grant is undecided, or Tick will propose it.
+//  6. A lock is never held for ever: its timer is set, or its end is undecided.
+//  7. A waiter is either in the queue of its key with its timer set, or proposed without. Each
+//     acquire gets one reply.
+//  8. Queues are first in, first out. Only a waiter whose Grant was rejected comes back, to the
+//     front.
+//  9. No timer fires before its tick has come, and Tick is due no later than the first of them: see
+//     NextDeadline.
+//  10. What is counted (keys, waiters, in flight, held by session, hash of the state) equals what
+//     is there.
 func (m *Manager) CheckInvariants() error {
 	c := &checker{m: m}
 	c.checkRecords()

@@ -32,7 +32,20 @@ type Config struct {
 	Sink      Sink
 }
 
-// Manager turns requests into commands and results into replies. See the package's documentation.
+// Manager turns requests into commands and results into replies.
+//
+//	     request, timer
+//	           |
+//	       judge, wait                    manager.go acquire.go release.go queue.go session.go
+//	           |
+//	      Log.Propose
+//	ApplyNow /   | Pending \ Refused
+//	        /    |          \
+//	       |  decide         B, or retry  decide.go
+//	       |     |
+//	     grant, remove                    table.go command.go
+//	           |
+//	  Sink.Reply, settle                  reply.go release.go
 type Manager struct {
 	table
 	line

@@ -4,6 +4,10 @@ import "math/bits"
 
 // Whatever there may be a million of lives in a slab: places of one type, in chunks of chunkLen, named by ids. Growing never
 // copies, a place that is freed is used again, and links are ids, so that the garbage collector has nothing to follow.
+//
+// A lock with a key of up to 20 bytes costs 64 bytes of record, 20 of links and 8 of index; a
+// longer key its length more, in the arena. A waiter costs 56, 20 and 8. What a peak leaves is
+// given back in chunks.
 const (
 	chunkBits = 10
 	chunkLen  = 1 << chunkBits

@@ -19,6 +19,35 @@ var (
 
 // Node is one member's Raft. It is a pure state machine: not safe for concurrent use. It lives and dies with the
 // member's incarnation; it is never made again under the same one.
+//
+// It is driven like this:
+//
+//	n, err := raft.New(cfg)
+//	for {
+//		n.Tick(wall) / n.Step(&msg) / n.Propose(cmd) / ...    // any number of inputs
+//		for n.HasReady() {
+//			rd := n.Ready()             // no input but Propose from here to Advance
+//			react(rd.State)             // a step-down first of all
+//			encode(rd.Messages)         // they alias the core's memory
+//			settle(rd.Installed)        // proposals whose fate is unknown
+//			apply(rd.Committed, rd.Lost)
+//			n.Advance()
+//		}
+//	}
+//
+// The contract:
+//
+//   - Everything in a Ready is valid until Advance. Input between Ready and Advance panics, except
+//     Propose: an application may propose while it applies.
+//   - Every entry in Ready.Committed is applied before Advance. StateMachine is asked for a
+//     snapshot only between inputs, when its state is the one at the applied index.
+//   - Each accepted proposal is settled exactly once, in the order of proposing: Own, Lost or
+//     Unknown. Own and Lost are facts; Unknown says that a snapshot took the place of the entry.
+//   - Messages may be lost, repeated, reordered and delayed without end. They are delivered only
+//     from and to the pair that they name (CheckPeer), and Step drops what names another.
+//   - Nothing a peer sends makes the core panic, and an entry that does not fit the state is
+//     rejected at apply.
+//   - A Node is made once for an incarnation. A panic in it ends the process.
 type Node struct {
 	cfg  Config
 	self Member

@@ -1,4 +1,3 @@
-// Command ticketing is the lock server and its tools: everything that operates or tries a server from a shell.
 package main
 
 import (

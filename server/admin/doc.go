@@ -1,3 +1,12 @@
-// Package admin serves HTTP for people and probes: health, status, and who holds what. It changes nothing, and holds up nobody: what it shows it
-// asks of a node, for a moment at a time.
+// Package admin serves HTTP for people and probes. It changes nothing. What it shows it asks of a
+// Source, for a moment at a time; if the engine does not answer, the request fails and does not
+// hang.
+//
+//	endpoint.go      the port, the paths, health and status: start here
+//	access.go        who may ask
+//	places.go        how many connections there may be
+//	keys.go, top.go  who holds what, and who waits
+//	events.go        what has happened
+//	metrics.go       figures for Prometheus
+//	page.go          the page for browsers: one document, made of the files in page/
 package admin

@@ -1,3 +1,12 @@
-// Package control is the other end of the peer port for operators: it asks a cluster about itself, has it changed, and mints the credential
-// of a new one. The commands `ticketing cluster ...` are made of it.
+// Package control is the other end of the peer port for operators: it asks a cluster about itself,
+// has it changed, and mints the credential of a new one. The commands `ticketing cluster ...` are
+// made of it.
+//
+// Peer addresses and the cluster secret come in. A Client finds the leader, waits for its answer,
+// and keeps no connection. The cluster decides what is allowed.
+//
+//	client.go   what can be asked: start here
+//	request.go  one question to one node
+//	domain.go   the credential of a new cluster
+//	survey.go   what a server asks the other members for /status
 package control

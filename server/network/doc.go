@@ -1,9 +1,10 @@
-// Package network is where bytes come and leave: it waits for sockets, and hands what comes to the packages below node. It decides nothing about
-// locks, members or time limits.
+// Package network is where bytes come and leave: it waits for sockets, and hands what comes to the
+// packages below node. It decides nothing about locks, members or time limits. Start with loops.go.
 //
-//	event loops           loops.go, which wait with poller.go (any Unix) or poller_linux.go
-//	sockets               kernel.go, and tls_session.go, a kind of socket that delivers plaintext to a loop
-//	ports                 client_port.go, peer_port.go (also connecting), accept.go
-//	host names            names.go, which the commands use on Windows too
-//	system calls          os_linux.go, and os_other.go for the systems on which people develop
+//	event loops   loops.go, which wait with poller.go (any Unix) or poller_linux.go
+//	sockets       kernel.go
+//	TLS           tls_session.go, a kind of socket that delivers plaintext to a loop
+//	ports         client_port.go, peer_port.go (also connecting), accept.go
+//	host names    names.go, which the commands use on Windows too
+//	system calls  os_linux.go, and os_other.go for the systems on which people develop
 package network

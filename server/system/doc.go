@@ -1,5 +1,6 @@
-// Package system is what a server asks of its machine, beside the network: clocks, the state directory, the service manager, the log. It waits for
-// them, and decides nothing.
+// Package system is what a server asks of its machine, beside the network: clocks, the state
+// directory, the service manager, the log. It waits for them, and decides nothing. Records for the
+// disk and lines for the log come in; the time and the outcome of each write go out.
 //
 //	clocks                clock.go
 //	the state directory   state_dir.go, state_file.go, state_writer.go

@@ -1,8 +1,3 @@
-// Package bench puts load on a server and measures it: acquires and releases over raw pipelined connections, from one
-// thread. It checks every reply. What was not granted or not released is counted apart, so that no failure counts as speed.
-// A token that does not rise ends the run.
-//
-// The tests of this package measure the budgets of the project with the same load: see docs/benchmarks.md.
 package bench
 
 import (

@@ -1,5 +1,3 @@
-// Package demo plays what `ticketing demo` shows. The scenes say who asks, pauses or crashes, and when. Packages lock and raft
-// decide what follows. Time is simulated, so each run prints the same; docs/how-it-works.md has it.
 package demo
 
 import (

@@ -1,7 +1,17 @@
-// Package engine turns bytes of clients into locks, and back. Event loops enter the Engine with whole batches, under one lock: sessions of v1
-// and v0 decode requests in place, the lock manager decides, replies are encoded into outboxes. A request that need not wait crosses no
-// goroutine and allocates nothing.
+// Package engine turns bytes of clients into locks, and back. Event loops enter the Engine with
+// whole batches, under one lock: sessions of v1 and v0 decode requests in place, the lock manager
+// decides, replies are encoded into outboxes. A request that need not wait crosses no goroutine and
+// allocates nothing.
 //
-// An Authority stands between what the lock manager wants and what takes effect. It is all that tells a standalone server (package alone) from a
-// node of a cluster (package cluster).
+// An Authority stands between what the lock manager wants and what takes effect. It is all that
+// tells a standalone server (package alone) from a node of a cluster (package cluster).
+//
+// Ready sockets, the time and the ends of writes come in. Replies, events and figures go out.
+//
+//	loop.go, engine.go        a batch: start here
+//	session.go, legacy.go     requests of v1 and of v0
+//	outbox.go, loop_write.go  replies; mail.go takes them to another loop
+//	stopping.go               the drain
+//	events.go, journal.go     what has happened, kept in memory
+//	status.go, metrics.go     what operators see
 package engine

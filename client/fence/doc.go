@@ -1,0 +1,24 @@
+// Package fence keeps a holder whose lease has ended from writing to a database.
+//
+// A lock server cannot stop a process that was paused for longer than its lease and wakes up
+// believing that it still holds the lock. The database can: it remembers, for each key, the highest
+// token that it has accepted, and refuses a lower one in the same transaction as the write that the
+// lock guards.
+//
+//	tx, err := db.BeginTx(ctx, nil)
+//	...
+//	defer tx.Rollback()
+//	if err := fence.Check(ctx, tx, ticket.Key(), ticket.Token()); err != nil {
+//		return err // fence.ErrStale: somebody else has been granted the lock since
+//	}
+//	// read and write what the lock guards, in this transaction
+//	return tx.Commit()
+//
+// Check comes first in the transaction, so that nothing that was read is older than the mark. It
+// holds the key's row until the transaction ends: transactions of two holders of one key never
+// overlap. To raise the mark in a transaction of its own and to write afterwards is not safe: the
+// pause can come in between.
+//
+// PostgreSQL is supported, on any driver for database/sql, at every isolation level. The tests, on
+// a real one, are the nested module fencetest.
+package fence
