@@ -269,7 +269,8 @@ func grantAll(conn net.Conn, binding []byte) {
 	var reply [wire.HeaderSize]byte
 	var q wire.Request
 	decode := func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) }
-	for token := uint64(1); readFrame(in, errors.New("no request"), decode) == nil; {
+	ended := errors.New("no request") // once: allocations are counted
+	for token := uint64(1); readFrame(in, ended, decode) == nil; {
 		wire.PutReplyHeader(&reply, wire.Op(q.Op), 0, 0, q.Owner, q.Token) // A, R and P are answered by A, R and P
 		if q.Op == wire.OpAcquire {
 			wire.PutReplyHeader(&reply, wire.OpGranted, 0, 0, q.Owner, token)
