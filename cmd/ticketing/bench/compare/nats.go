@@ -57,12 +57,20 @@ func dialNATS(addr string) (locker, error) {
 		return nil, err
 	}
 	bucket, err := js.KeyValue("locks")
+	// A cluster's answer while a write to the key is under way, also one that it has just confirmed.
+	beingWritten := &nats.APIError{ErrorCode: 10164}
+	release := func(key string, revision uint64) error {
+		for {
+			if err := bucket.Delete(key, nats.LastRevision(revision)); !errors.Is(err, beingWritten) {
+				return err
+			}
+		}
+	}
 	acquire := func(key string) (func() error, error) {
-		const beingWritten = 10164 // a cluster's answer while another write to the key is under way
 		for pause := backOff(0); ; pause.sleep() {
 			revision, err := bucket.Create(key, []byte("1"))
-			if !errors.Is(err, nats.ErrKeyExists) && !errors.Is(err, &nats.APIError{ErrorCode: beingWritten}) {
-				return func() error { return bucket.Delete(key, nats.LastRevision(revision)) }, err
+			if !errors.Is(err, nats.ErrKeyExists) && !errors.Is(err, beingWritten) {
+				return func() error { return release(key, revision) }, err
 			}
 		}
 	}
