@@ -2,12 +2,12 @@ package bench
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -134,11 +134,14 @@ func processors() (cpus []int) {
 	return cpus
 }
 
+// portsTried keeps freeAddress from naming a port again before its server has started.
+var portsTried atomic.Int32
+
 // freeAddress returns a loopback address that nobody listens on. Its port is below those that the kernel gives to clients,
 // of which there are many here.
 func freeAddress() string {
 	for {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000)))
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+(os.Getpid()+int(portsTried.Add(1)))%20_000))
 		if err == nil {
 			defer l.Close()
 			return l.Addr().String()
