@@ -68,9 +68,9 @@ func testSilentConnectionIsClosedAndItsWaitersLeave(t *testing.T, start starter)
 }
 
 // floodWithoutReading sends frames and reads no answer, until the connection ends. It returns when done.
+// The receive buffer keeps its size: a smaller one drops what its window has allowed, and TCP may then stall both ways.
 func floodWithoutReading(t *testing.T, c *testClient, frame func(i int) []byte, what string, done func() bool) {
 	t.Helper()
-	c.tcp().SetReadBuffer(4096)
 	go func() {
 		for i := 0; ; {
 			var b []byte
