@@ -55,6 +55,8 @@ func boundedLines() (log *slog.Logger, l *BoundedLog, lines func() (int, string)
 	l = NewBoundedLog(NewLogger(&out, "info", "text").Handler())
 	return slog.New(l), l, func() (int, string) {
 		synctest.Wait()
+		l.mu.Lock() // Wait orders this after what was written, but not before what a timer writes later
+		defer l.mu.Unlock()
 		text := out.String()[taken:]
 		taken += len(text)
 		return strings.Count(text, "\n"), text
