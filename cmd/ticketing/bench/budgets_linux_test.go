@@ -23,7 +23,7 @@ func TestBudgets(t *testing.T) {
 		{"contended", (*lab).contended}, {"idle", (*lab).idle}, {"held", (*lab).held}, {"million", (*lab).million}, {"binary", (*lab).size},
 		{"cluster-deep", (*lab).clusterDeep}, {"cluster-latency", (*lab).clusterLatency}, {"cluster-workers", (*lab).clusterWorkers},
 		{"tails", (*lab).tails}, {"follower-dead", (*lab).followerDead}, {"follower-stopped", (*lab).followerStopped}, {"follower-slow", (*lab).followerSlow},
-		{"killed", (*lab).killed}, {"stopped", (*lab).stopped}, {"transferred", (*lab).transferred},
+		{"follower-yielding", (*lab).followerYielding}, {"killed", (*lab).killed}, {"stopped", (*lab).stopped}, {"transferred", (*lab).transferred},
 	})
 }
 

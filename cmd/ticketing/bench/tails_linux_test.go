@@ -5,10 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // shareOfPeak measures what three nodes answer at most, and returns an open loop at a share of that.
@@ -51,6 +55,20 @@ func (l *lab) followerStopped() {
 
 func (l *lab) followerSlow() {
 	l.followerRow("slow (runs 5 ms of every 50)", func(ctx context.Context, n *child) { stall(ctx, 45*time.Millisecond, 5*time.Millisecond, n) })
+}
+
+// followerYielding is as slow, but takes no processor that another process wants: nearly as if it had a machine of its own.
+func (l *lab) followerYielding() {
+	l.followerRow("as slow, and only on an idle processor", func(ctx context.Context, n *child) {
+		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", n.pid()))
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name())
+			if err := unix.SchedSetAttr(id, &unix.SchedAttr{Policy: unix.SCHED_IDLE, Nice: 19}, 0); err != nil {
+				l.t.Error(err)
+			}
+		}
+		stall(ctx, 45*time.Millisecond, 5*time.Millisecond, n)
+	})
 }
 
 // followerRow compares a healthy cluster with the same one from the first moment of a fault.
