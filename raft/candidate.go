@@ -32,8 +32,11 @@ func (n *Node) stand(role Role, m Message) {
 	})
 }
 
-// handlePreVote answers without changing term, vote or timer.
+// handlePreVote answers without changing term or vote.
 func (n *Node) handlePreVote(m *Message) {
+	if n.role == RolePreCandidate && !n.mayGrant(m.From) && !n.log.upToDate(m.Index, m.LogTerm) {
+		n.electionAt = n.now // the sender refused this node while it still heard the leader, and would agree now
+	}
 	if m.Term <= n.term || n.sticky() || !n.log.upToDate(m.Index, m.LogTerm) {
 		n.reject(m)
 		return

@@ -26,7 +26,7 @@ type Config struct {
 
 	LogBytes     int // bound of the in-memory log, and of proposals not applied yet (see ProposeFreeing); 4 MiB, at least 64 KiB
 	RetainBytes  int // bound of the log while a member that is alive needs more of it, and of all proposals; 64 MiB, at least twice LogBytes
-	MessageBytes int // entries in one message; 256 KiB
+	MessageBytes int // entries in one message; 32 KiB
 
 	StateMachine StateMachine
 	// Rand draws election timeouts and nothing else.
@@ -45,7 +45,7 @@ func (c Config) withDefaults() Config {
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 500*time.Millisecond)
 	c.LogBytes = cmp.Or(c.LogBytes, 4<<20)
 	c.RetainBytes = cmp.Or(c.RetainBytes, max(64<<20, 2*c.LogBytes))
-	c.MessageBytes = cmp.Or(c.MessageBytes, 256<<10)
+	c.MessageBytes = cmp.Or(c.MessageBytes, 32<<10)
 	return c
 }
 
@@ -55,7 +55,7 @@ func (c Config) MostLogBytes() int { return c.withDefaults().RetainBytes }
 const (
 	maxMessageBytes = 960 << 10 // entries in one message that must hold the joint one: a frame of 1 MiB has room for the fixed fields too
 	windowMessages  = 64        // AppendEntries on their way to one member
-	windowBytes     = 4 << 20   // the same in bytes
+	burstBytes      = 128 << 10 // sent to one member until it answers again: filling the window of a slow one at once would keep clients waiting
 	applyBytes      = 128 << 10 // entries handed out in one Ready
 )
 

@@ -364,3 +364,23 @@ func TestInputDuringDrainPanics(t *testing.T) {
 	p.Advance()
 	p.Tick(testWall)
 }
+
+// Who has the longer log asks too early, and the other cannot win. That does not cost another timeout.
+func TestDissertation9_6_PreVoteIsAskedAgainOnceTheOtherAsks(t *testing.T) {
+	c := newTestCluster(t, 3)
+	l, longer, shorter := c.procs[0], c.procs[1], c.procs[2]
+	c.elect(l)
+	c.drop = isolate(shorter.self)
+	c.propose(l, "x")
+	c.deliver()
+	c.drop = isolate(l.self)
+	for _, p := range []*process{longer, shorter} {
+		p.startPreVote()
+		c.drain(p)
+		c.deliver()
+	}
+	c.tick(1)
+	if longer.role != RoleLeader {
+		t.Errorf("a tick later: %v", longer)
+	}
+}

@@ -1,5 +1,9 @@
 package raft
 
+// turnsPerTimeout spaces the followers of a leader that falls silent. They all heard it last at about the same time, so they need no dice:
+// they stand by rank, this part of an election timeout apart. The first waits one turn too, until the others have stopped being sticky.
+const turnsPerTimeout = 12
+
 // followsSender makes the sender of AppendEntries or InstallSnapshot this node's leader. False: two leaders in one
 // term, which election safety excludes.
 func (n *Node) followsSender(m *Message) bool {
@@ -11,7 +15,7 @@ func (n *Node) followsSender(m *Message) bool {
 		n.becomeFollower(m.Term, m.From)
 	}
 	n.heardAt, n.hinted = n.now, false
-	n.resetElectionTimer()
+	n.electionAt = n.now + n.electionTicks + min(n.rank(m.From)*max(1, n.electionTicks/turnsPerTimeout), n.electionTicks)
 	return true
 }
 

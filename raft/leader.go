@@ -7,6 +7,7 @@ type reign struct {
 	noop        uint64      // index of the entry that began it
 	control     uint64      // index of the last Control entry that may be in the log: the noop's, or one of this reign
 	peers       []*progress // everybody else who is sent the log, sorted by member
+	stalledAt   uint64      // tick of the last ReportStall
 	heartbeatAt uint64      // tick of the next round
 	transfer    transfer
 	outgoing    outgoing // the snapshot being sent
@@ -135,9 +136,22 @@ func (n *Node) tickLeader() {
 	n.duties()
 }
 
+// ReportStall says that this process has stood still, and that its next Tick has to wait. The followers have counted on, so a leader
+// sends heartbeats at once. It does so once between two ticks: one that never comes to tick again should be replaced.
+func (n *Node) ReportStall() {
+	n.mustBeOpen()
+	if n.role != RoleLeader || n.reign.stalledAt == n.now {
+		return
+	}
+	n.reign.stalledAt = n.now
+	for _, p := range n.reign.peers {
+		p.heartbeatDue = true
+	}
+}
+
 // handleAcknowledgement takes a reply of the present term, and so of this reign.
 func (n *Node) handleAcknowledgement(p *progress, m *Message) {
-	p.heard, p.ackedAt = true, n.now
+	p.heard, p.ackedAt, p.burst = true, n.now, 0
 	if m.Kind == MsgAppendEntriesReply {
 		p.going = m.Going
 	}
@@ -255,8 +269,7 @@ func (n *Node) maySend(p *progress) bool {
 
 // mayStream reports whether p is to be sent entries ahead of its acknowledgement: there are some, and not too many are on their way.
 func (n *Node) mayStream(p *progress) bool {
-	return p.state == stateReplicate && p.next <= n.sendLimit(p) && len(p.sent) < windowMessages &&
-		n.log.position(p.next-1)-n.log.position(p.match) < windowBytes
+	return p.state == stateReplicate && p.next <= n.sendLimit(p) && len(p.sent) < windowMessages && p.burst < burstBytes
 }
 
 // replicate sends p what is due.
@@ -299,6 +312,7 @@ func (n *Node) sendAppend(p *progress, entries bool) {
 		if p.state == stateReplicate {
 			p.next += uint64(len(m.Entries))
 			p.sent = append(p.sent, p.next-1)
+			p.burst += n.log.position(p.next-1) - n.log.position(m.Index)
 		}
 	}
 	n.send(m)

@@ -1,6 +1,9 @@
 package raft
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
 // entryOverhead is what an entry is charged beside its data. Its real cost is a record of 8 bytes and its share of a
 // segment's slack.
@@ -103,13 +106,14 @@ func (l *log) recycle(s *segment) {
 	}
 }
 
-// find returns the place of the segment that holds index, or of the first one. Most of what is looked for is near the end.
+// find returns the place of the segment that holds index, or of the first one. Most of what is looked for is in the last; a slow
+// follower can be hundreds of them behind.
 func (l *log) find(index uint64) int {
-	at := len(l.segments) - 1
-	for at > 0 && l.segments[at].first > index {
-		at--
+	last := len(l.segments) - 1
+	if l.segments[last].first <= index {
+		return last
 	}
-	return at
+	return sort.Search(last, func(i int) bool { return l.segments[i+1].first > index })
 }
 
 // position returns the logical position behind the entry at index: the difference of two is the bytes between.

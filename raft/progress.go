@@ -26,6 +26,7 @@ type progress struct {
 	unanswered   bool // stateProbe: an earlier one got no answer, so entries are left out
 	heartbeatDue bool
 	sent         []uint64 // stateReplicate: the last index of each message on its way
+	burst        uint64   // stateReplicate: bytes sent since its last acknowledgement
 
 	// Catching up (dissertation, section 4.2.1): a round ends when match reaches what was committed as it began.
 	roundGoal  uint64

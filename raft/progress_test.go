@@ -49,7 +49,7 @@ func TestBatchIsWhatIsQueued(t *testing.T) {
 func TestWindowBoundsWhatIsOnItsWay(t *testing.T) {
 	for name, test := range map[string]struct{ entries, bytes, want int }{
 		"messages": {1, 100, windowMessages},
-		"bytes":    {7, MaxEntryBytes, windowBytes/(7*(MaxEntryBytes+entryOverhead)) + 1},
+		"bytes":    {1, MaxEntryBytes, burstBytes/(MaxEntryBytes+entryOverhead) + 1},
 	} {
 		c, l := pipelining(t, func(cfg *Config) { cfg.LogBytes = 32 << 20 })
 		for range 2 * test.want {
@@ -68,6 +68,28 @@ func TestWindowBoundsWhatIsOnItsWay(t *testing.T) {
 		c.tick(10)
 		c.drop = nil
 		c.until(60, "member 2 is up to date", func() bool { return c.converged() })
+	}
+}
+
+// A member that is far behind gets a little for each answer, and yet more and more is on its way: a long path is filled.
+func TestWhoIsBehindIsFedAsItAnswers(t *testing.T) {
+	c, l := pipelining(t, func(cfg *Config) { cfg.LogBytes = 32 << 20 })
+	for range 8 << 10 {
+		c.propose(l, string(make([]byte, 1<<10)))
+	}
+	p := l.peer(testMember(2))
+	for answer := range windowMessages {
+		before, upTo := l.log.position(p.next-1), p.sent[0]
+		if answer == 0 {
+			upTo = p.next - 1
+		}
+		l.acknowledge(2, upTo)
+		if sent := l.log.position(p.next-1) - before; sent > uint64(burstBytes+l.cfg.MessageBytes) {
+			t.Fatalf("%d bytes for one answer", sent)
+		}
+	}
+	if len(p.sent) != windowMessages {
+		t.Errorf("%d messages on their way, of %d", len(p.sent), windowMessages)
 	}
 }
 

@@ -110,6 +110,7 @@ func (c *testCluster) configure(i int, cfg *config.Config) {
 	cfg.Cluster.Seat, cfg.Cluster.PeerListen = i+1, c.seats[i].PeerAddr
 	cfg.Cluster.Secrets = []config.Secret{testClusterSecret}
 	cfg.Cluster.Bootstrap = config.Secret(c.credential)
+	cfg.Cluster.Heartbeat, cfg.Cluster.ElectionTimeout = 100*time.Millisecond, 500*time.Millisecond // for the race detector on a busy machine
 }
 
 // startAll bootstraps the cluster and waits until it serves.

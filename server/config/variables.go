@@ -64,8 +64,8 @@ func (k *Cluster) variables() []variable {
 		{"TICKETING_PEER_TLS_KEY", "", path(&k.TLS.Key)},
 		{"TICKETING_PEER_TLS_CA", "", path(&k.TLS.ClientCA)},
 		{"TICKETING_REJOIN", "auto", either(&k.Rejoin, "auto", "off")},
-		{"TICKETING_HEARTBEAT", "100ms", duration(&k.Heartbeat, 10*time.Millisecond, 10*time.Second)},
-		{"TICKETING_ELECTION_TIMEOUT", "500ms", duration(&k.ElectionTimeout, 30*time.Millisecond, time.Minute)},
+		{"TICKETING_HEARTBEAT", "30ms", duration(&k.Heartbeat, 10*time.Millisecond, 10*time.Second)},
+		{"TICKETING_ELECTION_TIMEOUT", "250ms", duration(&k.ElectionTimeout, 30*time.Millisecond, time.Minute)},
 		{"TICKETING_LOG_MEMORY", "4MiB", size(&k.LogMemory, 64<<10, 1<<30)},
 		{"TICKETING_STOP_PATIENCE", "5m0s", duration(&k.StopPatience, 0, 24*time.Hour)},
 	}

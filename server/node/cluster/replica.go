@@ -83,8 +83,12 @@ func (r *replica) decide(now lock.Time) {
 	if r.raft == nil {
 		return
 	}
-	if now.Mono >= r.tickAt && r.engine.MayJudge(now) {
+	switch {
+	case now.Mono < r.tickAt:
+	case r.engine.MayJudge(now):
 		r.tick(now)
+	default:
+		r.raft.ReportStall()
 	}
 	r.drain(now)
 	if now.Mono >= r.giveUpAt {

@@ -11,6 +11,8 @@ var raftMutants = []mutant{
 	{"a rejection carries the term", "50", "raft/follower.go", "\t\treply.Hint, ", "\t\tif ON {\n\t\t\treply.Term = 0\n\t\t}\n\t\treply.Hint, "},
 	{"a rejection carries the term", "", "raft/step.go", "\tn.send(r)\n", "\tif ON && m.Kind != MsgInstallSnapshot {\n\t\tr.Term = 0\n\t}\n\tn.send(r)\n"},
 	{"nobody helps to replace a leader that it hears", "50", "raft/step.go", "return n.role == RoleLeader || !n.leader", "return !ON && n.role == RoleLeader || !ON && !n.leader"},
+	{"the followers of a silent leader stand by rank", "^TestScheduleSilentLeader$", "raft/follower.go", "turnsPerTimeout), n.electionTicks)\n", "turnsPerTimeout), n.electionTicks)\n\tif ON {\n\t\tn.resetElectionTimer()\n\t}\n"},
+	{"a leader that stood still says at once that it lives", "^TestScheduleShortStandstill$", "raft/leader.go", "n.reign.stalledAt == n.now {", "n.reign.stalledAt == n.now || ON {"},
 	{"a leader without a quorum steps down", "50", "raft/leader.go", "if n.now-heard >= n.electionTicks {", "if n.now-heard >= n.electionTicks && !ON {"},
 	{"who is asked to lead holds the whole log", "300", "raft/transfer.go", "p.match < n.log.last {", "p.match < n.log.last && !ON {"},
 	{"a transfer ends after an election timeout", "^TestScheduleSuccessorDoesNotTakeOver$", "raft/transfer.go", "n.now < t.endsAt {", "n.now < t.endsAt || ON {"},

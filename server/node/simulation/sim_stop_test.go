@@ -53,7 +53,7 @@ func TestScheduleAllRestartAtOnce(t *testing.T) {
 func TestSchedulePatienceCountsAnew(t *testing.T) {
 	play(t, 5, func(s *schedule) {
 		for _, h := range s.hosts {
-			h.patience = 5 * time.Second
+			h.patience = 3 * time.Second
 		}
 		s.opens()
 		before, began := map[*simHost]int{}, s.now
@@ -62,7 +62,7 @@ func TestSchedulePatienceCountsAnew(t *testing.T) {
 			h.stops(true)
 		}
 		s.nextLives(before)
-		s.check(s.now-began > 5*sec, "all are back after %d ms: then this says nothing", (s.now-began)/ms)
+		s.check(s.now-began > 3*sec, "all are back after %d ms: then this says nothing", (s.now-began)/ms)
 		for h := range before {
 			s.check(!h.says("stops without permission"), "machine %d has lost its patience", h.index+1)
 		}

@@ -31,3 +31,40 @@ func TestScheduleDeafFollowerChangesNoLeader(t *testing.T) {
 		s.check(s.gives(s.client(leader), lock) == wire.OpReleased, "the lock is gone")
 	})
 }
+
+// A leader's machine goes, and no connection ends. Another one serves within 400 ms, whoever has the longest log.
+func TestScheduleSilentLeader(t *testing.T) {
+	for _, nodes := range []int{3, 5} {
+		play(t, nodes, func(s *schedule) {
+			s.opens()
+			for round := range 25 {
+				old := s.leading()
+				c := s.client(old)
+				s.pass(s.between(500*ms, sec))
+				for _, h := range s.others(old)[:round%nodes] {
+					s.cuts(old, h)
+				}
+				c.asks(s.keyOf(round), 0, 1000)
+				s.pass(ms)
+				s.isolates(old)
+				s.pass(399 * ms)
+				s.check(s.leader() != nil && s.leader().h != old, "round %d: no other of %d leads after 400 ms", round, nodes)
+				s.connect()
+				s.whole()
+			}
+		})
+	}
+}
+
+// A node that stands still for 200 ms causes no election, wherever between two heartbeats that begins.
+func TestScheduleShortStandstill(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		term := s.leading().running.term()
+		for round := range 60 {
+			s.hosts[round%3].pauses(200 * ms)
+			s.pass(s.between(400*ms, 500*ms))
+		}
+		s.check(s.leading().running.term() == term, "there was an election")
+	})
+}
