@@ -45,7 +45,7 @@ var nodeMutants = []mutant{
 	{"a record of TLS has left when the kernel has all of it", "50", "server/network/tls_session.go", "s.taken.Load() >= s.recordEnd", "(ON || s.taken.Load() >= s.recordEnd)"},
 	{"what follows the hello is kept", "50", "server/node/engine/session.go", "\t\tdata = data[n:]\n\t}\n\tif c.state", "\t\tdata = data[n:]\n\t\tif ON {\n\t\t\tdata = nil\n\t\t}\n\t}\n\tif c.state"},
 	{"a grant that was not sent is taken back", "alone 200", "server/node/engine/loop_write.go", "\t\tfor _, g := range c.undelivered() {\n", "\t\tfor _, g := range c.undelivered() {\n\t\t\tif ON {\n\t\t\t\tbreak\n\t\t\t}\n"},
-	{"B says after how long a retry makes sense", "50", "server/node/engine/retry_after.go", "\tleft := int64(0)\n", "\tleft := int64(0)\n\tif ON {\n\t\treturn 0\n\t}\n"},
+	{"B says after how long a retry makes sense", "alone 100", "server/node/engine/retry_after.go", "\tleft := int64(0)\n", "\tleft := int64(0)\n\tif ON {\n\t\treturn 0\n\t}\n"},
 	{"an answer finds its connection on another loop", "50", "server/node/engine/engine.go", "\tm.reply.Key = nil\n\tc.loop.post(m)\n", "\tm.reply.Key = nil\n\tif !ON {\n\t\tc.loop.post(m)\n\t}\n"},
 	{"a new domain begins above the tokens of the last one", "^TestScheduleClusterIsLost$", "server/node/cluster/proposals.go", "\t\tr.engine.Manager.RaiseToken(c.Control.TokenBase)\n", "\t\tif !ON {\n\t\t\tr.engine.Manager.RaiseToken(c.Control.TokenBase)\n\t\t}\n"},
 	{"a request has one answer", atOnce, "server/node/engine/session.go", "\t\t\tc.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})\n", "\t\t\tc.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})\n\t\t\tif ON {\n\t\t\t\tc.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})\n\t\t\t}\n"},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
@@ -96,6 +97,7 @@ func TestScheduleMarkerOfADomainThatHadJustOpened(t *testing.T) {
 // A node comes back, and of the others only the leader answers it. The rest costs it a second each, and only once.
 func TestScheduleReturnBesideSilentNodes(t *testing.T) {
 	play(t, 5, func(s *schedule) {
+		s.set(func(c *config.Config) { c.Cluster.ElectionTimeout = 2 * time.Second }) // so long the leader refuses it, and it asks again
 		s.opens()
 		leader := s.leading()
 		others := s.others(leader)
