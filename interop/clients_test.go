@@ -20,6 +20,7 @@ type counter struct {
 }
 
 // contend lets `workers` of each locker increment the counter of each key `rounds` times.
+// Workers may share a published client here only because no connection ends: see TestResentRelease.
 func contend(t *testing.T, keys []string, workers, rounds int, lockers ...locker) {
 	t.Helper()
 	counters := make([]counter, len(keys))

@@ -173,19 +173,38 @@ func (c *contest) progress(t *testing.T, n int64) {
 	eventually(t, fmt.Sprintf("%d increments", n), func() bool { return c.added.Load() >= before+n })
 }
 
+// inTurns lets the callers of one key share a published client.
+type inTurns struct {
+	broker locker
+	mu     sync.Mutex // held from before an acquire until its release has returned
+}
+
+func (l *inTurns) acquire(key string, wait, lease int) (grant, error) {
+	l.mu.Lock()
+	g, err := l.broker.acquire(key, wait, lease)
+	if err != nil {
+		l.mu.Unlock()
+		return grant{}, err
+	}
+	return grant{token: g.token, release: func() (bool, error) {
+		defer l.mu.Unlock()
+		return g.release()
+	}}, nil
+}
+
 // A published client, and this project's own beside it, go on when the leader is killed, and when the node that was killed
 // first is back and its successor is killed. No increment is lost. What was held at that moment cannot be given back by v0:
 // its release names no token, so the key waits for the end of the lease.
+//
+// The callers use both ways that docs/protocol.md calls safe: a broker each, or a mutex. TestResentRelease shows why.
 func TestLeaderKilled(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		c := startCluster(t)
-		d := p.start(t, strings.Join(c.addrs(), ","), testToken, "")
-		if !d.ready(int(testTime.Seconds())) {
-			t.Fatal("does not connect")
-		}
+		broker := func() locker { return p.startReadyAt(t, c.addrs()...) }
+		shared := &inTurns{broker: broker()}
 		run := &contest{failures: map[string]int{}}
-		for _, l := range []locker{d, d, d, newGoClientOf(t, c.addrs()...)} {
+		for _, l := range []locker{broker(), broker(), shared, shared, newGoClientOf(t, c.addrs()...)} {
 			run.all.Go(func() { run.compete(t, l) })
 		}
 		const kills = 2

@@ -114,6 +114,16 @@ func (p published) startReady(t *testing.T, s *server) *driver {
 	return d
 }
 
+// startReadyAt starts the driver and waits until it is connected to one of addrs.
+func (p published) startReadyAt(t *testing.T, addrs ...string) *driver {
+	t.Helper()
+	d := p.start(t, strings.Join(addrs, ","), testToken, "")
+	if !d.ready(int(testTime.Seconds())) {
+		t.Fatalf("%s does not connect to %v", p.name, addrs)
+	}
+	return d
+}
+
 func (d *driver) read(out io.Reader) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
