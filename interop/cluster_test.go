@@ -35,10 +35,11 @@ func startCluster(t *testing.T) cluster {
 	var c cluster
 	init := exec.Command(filepath.Join(os.Getenv(dirVariable), "ticketing"), "cluster", "init")
 	init.Env = []string{"TICKETING_CLUSTER_SECRET=" + clusterSecret}
+	addrs := localAddrs(t, 6)
 	for seat := 1; seat <= 3; seat++ {
-		peer := localAddr(t)
+		listen, peer := addrs[2*seat-2], addrs[2*seat-1]
 		init.Args = append(init.Args, "--seat", fmt.Sprintf("%d=%s", seat, peer))
-		c = append(c, &node{listen: localAddr(t), environ: []string{
+		c = append(c, &node{listen: listen, environ: []string{
 			init.Env[0], fmt.Sprintf("TICKETING_SEAT=%d", seat), "TICKETING_PEER_LISTEN=" + peer,
 			"TICKETING_STATE_DIR=" + filepath.Join(t.TempDir(), "state"), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
 		}})
@@ -57,15 +58,18 @@ func startCluster(t *testing.T) cluster {
 	return c
 }
 
-// localAddr is a loopback address with a free port.
-func localAddr(t *testing.T) string {
+// localAddrs is n loopback addresses with free ports, all different.
+func localAddrs(t *testing.T, n int) (addrs []string) {
 	t.Helper()
-	l, err := net.Listen("tcp", anyPort)
-	if err != nil {
-		t.Fatal(err)
+	for range n {
+		l, err := net.Listen("tcp", anyPort)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close() // not earlier, or the port may come twice
+		addrs = append(addrs, l.Addr().String())
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return addrs
 }
 
 // start starts a process for n.
