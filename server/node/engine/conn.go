@@ -28,9 +28,10 @@ type Conn struct {
 	out        *outbox        // nil while there is nothing to send
 	doomed     bool           // no further byte may be written: the connection will be reset
 
-	links    [linkSets]link
-	interest ports.Readiness
-	heard    int64 // mono ns of the last read; at first, when it was accepted
+	waitRead  ports.Wait[*Conn] // for something from its client
+	waitWrite ports.Wait[*Conn] // to get rid of something
+	interest  ports.Readiness
+	heard     int64 // mono ns of the last read; at first, when it was accepted
 }
 
 // connState is what a connection's next byte means.

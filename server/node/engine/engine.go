@@ -242,7 +242,7 @@ func (e *Engine) open(c *Conn, token []byte, name string) {
 		c.loop.arm(c.loop.idle, c, c.loop.now)
 		return
 	}
-	c.leave(waitRead) // it is never closed for silence
+	c.waitRead.End() // it is never closed for silence
 	c.loop.arm(c.loop.quiet, c, c.loop.now)
 }
 

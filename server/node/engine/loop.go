@@ -56,10 +56,10 @@ type Loop struct {
 	stallOver int64 // they wait no longer
 
 	// The time limits of its connections.
-	handshakes, denied, idle, lingering *fifo // of waitRead
-	quiet, slow                         *fifo // of waitWrite
-	due                                 int64 // mono ns before which none of them has anything to do
-	idleTimeout                         int64 // ns after which a v1 connection has been silent for too long
+	handshakes, denied, idle, lingering *ports.Timeouts[*Conn] // of waitRead
+	quiet, slow                         *ports.Timeouts[*Conn] // of waitWrite
+	due                                 int64                  // mono ns before which none of them has anything to do
+	idleTimeout                         int64                  // ns after which a v1 connection has been silent for too long
 }
 
 // input is what one connection sent.
@@ -72,11 +72,13 @@ type input struct {
 // NewLoop returns a loop without connections, which still needs Wake. The first one that an engine gets also keeps the time. A v1 connection that is
 // silent for idleTimeout is closed.
 func NewLoop(s ports.Sockets, e *Engine, idleTimeout time.Duration) *Loop {
+	waitRead := func(c *Conn) *ports.Wait[*Conn] { return &c.waitRead }
+	waitWrite := func(c *Conn) *ports.Wait[*Conn] { return &c.waitWrite }
 	l := &Loop{
 		Sockets: s, Engine: e, arena: make([]byte, arenaSize), idleTimeout: int64(idleTimeout),
-		handshakes: newFifo(waitRead, HandshakeLimit), denied: newFifo(waitRead, denialDelay),
-		idle: newFifo(waitRead, idleTimeout/idleChecks), lingering: newFifo(waitRead, lingerLimit),
-		quiet: newFifo(waitWrite, legacyKeepAlive), slow: newFifo(waitWrite, slowReaderLimit),
+		handshakes: ports.NewTimeouts(waitRead, HandshakeLimit), denied: ports.NewTimeouts(waitRead, denialDelay),
+		idle: ports.NewTimeouts(waitRead, idleTimeout/idleChecks), lingering: ports.NewTimeouts(waitRead, lingerLimit),
+		quiet: ports.NewTimeouts(waitWrite, legacyKeepAlive), slow: ports.NewTimeouts(waitWrite, slowReaderLimit),
 	}
 	l.Peers = peer.Loop{Sockets: s, Do: l.do}
 	if e.timekeeper == nil {
@@ -208,9 +210,9 @@ func (l *Loop) end(c *Conn, reset bool) {
 }
 
 // arm puts c under the time limit of f, which counts from since.
-func (l *Loop) arm(f *fifo, c *Conn, since int64) {
-	f.push(c, since)
-	l.due = min(l.due, since+f.limit)
+func (l *Loop) arm(f *ports.Timeouts[*Conn], c *Conn, since int64) {
+	f.Push(c, since)
+	l.due = min(l.due, f.Deadline())
 }
 
 // judgeLimits deals with the connections whose time limit is over.
@@ -219,27 +221,26 @@ func (l *Loop) judgeLimits(now lock.Time) {
 		return
 	}
 	l.due = Never
-	for _, f := range [...]*fifo{l.handshakes, l.denied, l.idle, l.lingering, l.quiet, l.slow} {
-		for f.deadline() <= now.Mono {
-			c := f.ends.next.conn
-			c.leave(f.kind)
+	for _, f := range [...]*ports.Timeouts[*Conn]{l.handshakes, l.denied, l.idle, l.lingering, l.quiet, l.slow} {
+		for f.Deadline() <= now.Mono {
+			c := f.Pop()
 			l.judge(now, f, c)
 		}
-		l.due = min(l.due, f.deadline())
+		l.due = min(l.due, f.Deadline())
 	}
 }
 
 // judge deals with c, whose time in f is over.
-func (l *Loop) judge(now lock.Time, f *fifo, c *Conn) {
+func (l *Loop) judge(now lock.Time, f *ports.Timeouts[*Conn], c *Conn) {
 	switch {
 	case f == l.denied:
 		c.refuse(wire.AuthFailed)
 	case f == l.quiet:
 		o := c.box()
 		o.bytes = append(o.bytes, '\n')
-		f.push(c, now.Mono)
+		f.Push(c, now.Mono)
 	case f == l.idle && now.Mono-c.heard < l.idleTimeout:
-		f.push(c, now.Mono)
+		f.Push(c, now.Mono)
 	default:
 		if f == l.slow {
 			l.Engine.Log.Warn("a client did not take its replies for 10 s: its connection is closed", "from", c.Remote)

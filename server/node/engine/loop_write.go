@@ -59,9 +59,9 @@ func (l *Loop) send(c *Conn) bool {
 // sentAll gives c's outbox back and lets c be read again.
 func (l *Loop) sentAll(c *Conn) {
 	l.takeOutbox(c)
-	if c.links[waitWrite].in == l.slow {
+	if c.waitWrite.In(l.slow) {
 		l.Engine.Look(func() { l.Engine.noteUnsent(c, 0) })
-		c.leave(waitWrite)
+		c.waitWrite.End()
 		if c.state != stateDenied {
 			l.setInterest(c, ports.Readable)
 		}
@@ -85,11 +85,11 @@ func (l *Loop) sentAll(c *Conn) {
 
 // pauseReading reads nothing more from c, whose peer does not take its replies, and waits for c to be writable.
 func (l *Loop) pauseReading(c *Conn, progress bool) {
-	if progress || c.links[waitWrite].in != l.slow {
+	if progress || !c.waitWrite.In(l.slow) {
 		l.arm(l.slow, c, l.now)
 	}
-	if c.links[waitRead].in == l.idle {
-		c.leave(waitRead)
+	if c.waitRead.In(l.idle) {
+		c.waitRead.End()
 	}
 	l.setInterest(c, ports.Writable)
 	var victim *Conn
@@ -135,8 +135,8 @@ func (l *Loop) discard(c *Conn) {
 	l.Sockets.End(&c.socket, c.doomed)
 	l.conns[c.socket.Fd] = nil
 	c.state = stateClosed
-	c.leave(waitRead)
-	c.leave(waitWrite)
+	c.waitRead.End()
+	c.waitWrite.End()
 	l.takeOutbox(c)
 	c.partial, c.legacy, c.handshake = nil, nil, nil
 	l.Engine.Look(c.giveWay)

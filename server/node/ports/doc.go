@@ -7,4 +7,6 @@
 // its source come in; the connection to close goes out. That is the newest of the source with the
 // most, so a flood pushes out its own connections. Some places are reserved for this machine and
 // the addresses of members.
+//
+// timeouts.go says which connection has waited too long, for a handshake, a request or its reader.
 package ports
