@@ -42,8 +42,11 @@ func newCluster(s *stage) *cluster {
 func (c *cluster) playSplitVote() {
 	c.until(time.Second)
 	c.crash(1)
-	c.until(1500 * time.Millisecond)
-	c.timeouts[1] = 800
+	c.say(name(2), "would be the first to ask, but stands still for a moment")
+	stalled := c.nodes[1]
+	c.nodes[1] = nil
+	c.until(1030 * time.Millisecond)
+	c.nodes[1], c.timeouts[1] = stalled, 800
 	c.until(2 * time.Second)
 	c.explain("A split vote: %d for node 2, %d for node 3. A leader needs 3 of 5.\nEach draws a new random timeout, so one of them asks first.\n", c.votes[1], c.votes[2])
 	c.until(3 * time.Second)
