@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
 )
 
 // simAim is a fault that waits for a step of some node: what goes wrong in the midst of a replacement would otherwise be seen once in
@@ -96,7 +97,8 @@ func (w *world) part(in func(i int) bool, span int64) {
 	w.after(span, func() { set(false) })
 }
 
-// spares reports whether the processes that run are majorities without h's: what crashes loses its vote for good.
+// spares reports whether the processes that run are majorities without h's: what crashes loses its vote for good. One that
+// has asked for its last yes to stop is as good as gone, for that yes may be on its way.
 func (w *world) spares(h *simHost) bool {
 	r := h.running.rules
 	latest := r.configAt(uint64(len(r.committed)))
@@ -108,7 +110,7 @@ func (w *world) spares(h *simHost) bool {
 	}
 	lives := func(m raft.Member) bool {
 		return slices.ContainsFunc(w.hosts, func(o *simHost) bool {
-			return o != h && o.running != nil && o.running.Member.Self == m && o.running.Member.Raft() != nil
+			return o != h && o.running != nil && o.running.Member.Self == m && o.running.Member.Raft() != nil && o.running.StopStep < engine.StopAskingAgain
 		})
 	}
 	return !slices.ContainsFunc(configs, func(c raft.Configuration) bool { return len(c.Voters) > 0 && !majorities(c, lives) })
