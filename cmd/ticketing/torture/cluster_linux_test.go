@@ -43,6 +43,7 @@ type node struct {
 	logStart   int64         // of this process
 	stopping   bool          // it was told to stop
 	mayFail    bool          // it may end with exitAgain
+	refused    bool          // its disk has failed in this round: a stop that cannot write ends with exitAgain
 }
 
 // addrs are those of all machines, with a seat or without.
@@ -107,7 +108,7 @@ func (t *torture) supervise() {
 		said, _ := io.ReadAll(io.NewSectionReader(n.log, n.logStart, 1<<40))
 		switch code := n.process.ProcessState.ExitCode(); {
 		case code == exitRetired && t.seat(n) == 0:
-		case code == 0 && n.stopping, code == exitAgain && n.mayFail:
+		case code == 0 && n.stopping, code == exitAgain && (n.mayFail || n.stopping && n.refused):
 			t.unasked = t.unasked || bytes.Contains(said, []byte("stops without permission"))
 			t.start(n)
 		default:

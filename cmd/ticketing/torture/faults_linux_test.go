@@ -74,7 +74,10 @@ var troubles = []harm{
 		return t.network.Degrade(t.network.Hosts, t.network.Hosts, 0, 0.02+0.3*t.random.Float64())
 	}},
 	{"full disk", 0, func(t *torture, n *node) func() { return fault.Fill(t, n.disk) }},
-	{"failing disk", 0, func(_ *torture, n *node) func() { return fault.RefuseWrites(n.process.Process) }},
+	{"failing disk", 0, func(_ *torture, n *node) func() {
+		n.refused = true
+		return fault.RefuseWrites(n.process.Process)
+	}},
 	{"wall clock jumps", 0, func(t *torture, n *node) func() {
 		return n.clock.Jump(pick(t.random, -10*time.Hour, -time.Minute, time.Minute, 10*time.Hour))
 	}},
@@ -170,7 +173,7 @@ func (t *torture) terminate(nodes ...*node) func() {
 		t.loseLocks()
 	}
 	for _, n := range nodes {
-		n.stopping, n.mayFail = true, t.alone() // a failing disk may refuse its last record
+		n.stopping, n.mayFail = true, t.alone() // its last record may be late, or refused
 		n.process.Process.Signal(syscall.SIGTERM)
 	}
 	return nil
@@ -214,7 +217,7 @@ func (t *torture) recover() {
 		t.makeAnew()
 	}
 	for _, n := range t.seats {
-		n.credential, n.mayFail = nil, false
+		n.credential, n.mayFail, n.refused = nil, false, false
 	}
 }
 
