@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"syscall"
 	"time"
 
 	"ticketing.internal/cmd/ticketing/bench"
@@ -62,12 +63,15 @@ of the same run only.`,
 			load.InFlight = 1024
 		}
 		if *contended {
+			if load.Keys > 1 {
+				return usageError("--contended uses one key: leave it out, or --keys")
+			}
 			load.InFlight, load.Keys = 1, 1
 		}
 		if err := load.Check(); err != nil {
 			return withExit(exitUsage, err)
 		}
-		ctx := interruptible()
+		ctx := interruptible(syscall.SIGHUP)
 		var addrs []string
 		for _, addr := range config.Addrs {
 			addrs = append(addrs, addressesOf(ctx, addr)...)

@@ -84,6 +84,7 @@ func TestBenchFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"--in-flight", "0"}, {"--connections", "0"}, {"--key-size", "8"}, {"--keys", "-1"}, {"--duration", "0s"}, {"somewhere:5225"},
 		{"--rate", "-1"}, {"--rate", "1", "--duration", "1s"}, {"--skewed"}, {"--held", "-1"}, {"--held", "1", "--duration", "4m"},
+		{"--contended", "--keys", "5"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()

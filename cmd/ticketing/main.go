@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -87,9 +88,9 @@ func commandName(args []string) (string, []string) {
 	return args[0], args[1:]
 }
 
-// interruptible returns a context that ends when this process is told to end, by one of these signals too.
+// interruptible returns a context that ends when this process is told to end, by one of these signals too, unless nohup has it ignored.
 func interruptible(others ...os.Signal) context.Context {
-	ctx, _ := signal.NotifyContext(context.Background(), append(others, syscall.SIGINT, syscall.SIGTERM)...)
+	ctx, _ := signal.NotifyContext(context.Background(), append(slices.DeleteFunc(others, signal.Ignored), syscall.SIGINT, syscall.SIGTERM)...)
 	return ctx
 }
 

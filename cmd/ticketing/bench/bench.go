@@ -49,7 +49,7 @@ func (l *Load) Check() error {
 	require(l.Rate >= 0 && l.Rate <= most, "--rate %d: want 0 to %d", l.Rate, most)
 	require(l.Rate <= 0 || float64(l.Rate)*l.Duration.Seconds() >= 4, "--rate %d plans too little in %v: raise it, or --duration", l.Rate, l.Duration)
 	require(l.Keys >= 0 && l.Keys <= most, "--keys %d: want 0 to %d", l.Keys, most)
-	require(!l.Skewed || l.Keys > 1, "--skewed needs keys to choose from: add --keys 1000")
+	require(!l.Skewed || l.Keys > 1, "--skewed needs keys to choose from: use --keys 1000")
 	require(l.Held >= 0 && l.Held <= most, "--held %d: want 0 to %d", l.Held, most)
 	require(l.Held == 0 || l.Duration <= heldDuration, "--duration %v: want at most %v with --held, because leases end", l.Duration, heldDuration)
 	require(l.KeySize >= 16 && l.KeySize <= wire.MaxKey, "--key-size %d: want 16 to %d", l.KeySize, wire.MaxKey)
