@@ -285,7 +285,13 @@ func (w *world) restartAll() {
 	for _, h := range w.hosts {
 		if p := h.running; p != nil && p.Member.Unready(p.local()).Code == "" {
 			before[h] = h.starts
-			w.after(w.between(0, span), func() { h.stops(true) })
+			w.after(w.between(0, span), func() {
+				if h.running == nil { // a late newcomer has taken its seat
+					delete(before, h)
+					return
+				}
+				h.stops(true)
+			})
 		}
 	}
 	(&schedule{w}).nextLives(before)
