@@ -38,6 +38,7 @@ type permission struct {
 	asked    stopLeader  // whom it asked last
 	yes      stopLeader  // who has let it go. It is void under any other leader or term
 	followed int64       // when it did not lead last, or its turn was asked for first
+	handedIn uint64      // the term in which it handed over, drained, since a seat last came back; 0: none
 	gaveUp   bool        // it ends without permission
 	said     raft.Member // whom it waited for when it last said so
 	saidAt   int64       // when that was; 0: never
@@ -85,7 +86,7 @@ func (m *Node) asksToStop(now lock.Time) bool {
 func (m *Node) permitted(now lock.Time) bool {
 	p, st := &m.permission, &m.replica.state
 	if newest := m.newestOther(); newest != p.newest {
-		p.newest, p.since = newest, now.Mono
+		p.newest, p.since, p.handedIn = newest, now.Mono, 0
 	}
 	if !m.leads() {
 		p.followed = now.Mono
@@ -128,17 +129,30 @@ func (m *Node) stopUnasked(why string) {
 // drained it serves nobody, so that anybody else is better.
 func (m *Node) handOverToStop(now lock.Time) {
 	p, node := &m.permission, m.replica.raft
-	if m.replica.state.Transferring || !p.last && now.Mono-p.followed < stopLeaderWait {
+	if m.replica.state.Transferring || !p.last && now.Mono-p.followed < stopLeaderWait || m.keepsLead(now) {
 		return
 	}
 	to, turn := node.Successor(), node.StopTurn()
 	switch {
 	case p.last || turn == m.Plan.Seat || turn == 0 && !to.IsZero(): // with the turn of another, the next leader would not know of it
 		_ = node.TransferLeadership(to) // zero: anybody, also one who stops later; refused or not, it is tried again
+		if p.last {
+			p.handedIn = m.replica.state.Term
+		}
 	case now.Mono >= p.askAt:
 		p.askAt = now.Mono + stopAskEvery
 		m.waitsToStop(now, m.Self, "this node leads, and goes when the others that stop are back")
 	}
+}
+
+// keepsLead reports whether a drained node to which leadership has come back holds on to it: long enough for a restarted node to be
+// admitted and to catch up. Else two that have drained hand it to and fro, and the one that they wait for never gets in.
+func (m *Node) keepsLead(now lock.Time) bool {
+	p, under := &m.permission, m.registry().Replacement
+	if p.handedIn == 0 || p.handedIn == m.replica.state.Term {
+		return false
+	}
+	return now.Mono-p.followed < m.replica.electionPatience+2*int64(askPauseMax) || under != nil && under.Admitted()
 }
 
 // handedOver has a leader that ends let another one lead, if somebody can, and reports whether that is over.

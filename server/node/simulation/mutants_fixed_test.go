@@ -44,6 +44,7 @@ var fixedMutants = []mutant{
 	{"a node of an open domain is patient", "^TestScheduleMarkerOfADomainThatHadJustOpened$", "server/node/cluster/join.go", "\t\tm.sawOpen = true\n", "\t\tm.sawOpen = !ON\n"},
 	{"a node that knows no member ends", "^TestScheduleNobodyToAsk$", "server/node/cluster/plan.go", "if len(d.LookAt) == 0 {", "if len(d.LookAt) == 0 && !ON {"},
 	{"a silent member takes little time from who returns", "^TestScheduleReturnBesideSilentNodes$", "server/node/cluster/join.go", "askPatience*q.pause,", "map[bool]time.Duration{false: askPatience * q.pause, true: 5 * time.Second}[ON],"},
+	{"two that have drained let the third in", "^TestScheduleTwoHaveDrained$", "server/node/cluster/stop.go", "if p.handedIn == 0 ||", "if ON || p.handedIn == 0 ||"},
 	{"who returns asks the leader first", "^TestScheduleReturnBesideSilentNodes$", "server/node/cluster/join.go", "if q.leader != \"\" {", "if q.leader != \"\" && !ON {"},
 	{"who catches up is not ready", "50", "server/node/cluster/node.go", "case (m.Plan.Mode != Bootstrap", "case !ON && (m.Plan.Mode != Bootstrap"},
 	{"a lost majority is named during the pause", "^TestScheduleMajorityIsLostDuringThePause$", "server/node/cluster/role.go", "&& r.leaderless(now):", "&& r.leaderless(now) && (!ON || now >= r.pauseEnd):"},

@@ -101,6 +101,29 @@ func TestScheduleCrashWhileAnotherDrains(t *testing.T) {
 	})
 }
 
+// Two nodes have drained, each by the yes of another leader, when the third crashes. They let it in again, and then stop in turn.
+func TestScheduleTwoHaveDrained(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opt.latency = 20 * ms
+		s.opens()
+		before := map[*simHost]int{}
+		for _, h := range s.others() {
+			before[h] = h.starts
+		}
+		third := s.others(s.leading())[0]
+		third.crashes()
+		for _, h := range s.others() {
+			p := h.running
+			p.restarts = true
+			p.do(func() { p.Batch(p.Drain) })
+		}
+		s.pass(3 * sec)
+		third.start()
+		s.await("the third is back", 30*sec, func() string { return string(third.unready()) })
+		s.nextLives(before)
+	})
+}
+
 // Nobody waits for ever: after its patience, without a leader, and at another signal a node stops, and says what that means.
 func TestScheduleStopsWithoutPermission(t *testing.T) {
 	for name, story := range map[string]func(s *schedule, told, away *simHost){
