@@ -2,7 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"os/signal"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ticketing.internal/cmd/ticketing/bench"
@@ -78,6 +80,22 @@ func TestBenchHoldsKeys(t *testing.T) {
 	s.run("bench", "--held", "11").said(t, "one too many", exitNegative, "--held 11", "too_many_keys")
 	s.run("bench", "--held", "10", "--duration", "1s", "--rate", "200").said(t, "no room left", exitNegative, "what it was to do: too_many_keys")
 	s.run("acquire", "room").expect(t, exitOK)
+}
+
+func TestBenchGivesKeysBackAtAHangUp(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("under nohup, bench ignores it too")
+	}
+	t.Parallel()
+	s := startTestServer(t)
+	held := func() int { return strings.Count(s.run("keys", "--json").expect(t, exitOK).stdout, `"key"`) }
+	r := s.start("bench", "--held", "10", "--rate", "2", "--duration", "1m")
+	eventually(t, "bench to hold its keys", func() bool { return held() >= 10 })
+	r.signal(syscall.SIGHUP)
+	r.wait()
+	if n := held(); n != 0 {
+		t.Errorf("%d keys stay held", n)
+	}
 }
 
 func TestBenchFlags(t *testing.T) {
