@@ -52,6 +52,7 @@ func TestTorture(t *testing.T) {
 	if *lasts == 0 {
 		t.Skip("takes a while: make torture runs it")
 	}
+	checkMachine(t)
 	*seed = cmp.Or(*seed, 1+rand.Uint64N(1e9))
 	binary := fault.Build(t, root)
 	for _, size := range []int{1, 3, 5} {
@@ -61,6 +62,17 @@ func TestTorture(t *testing.T) {
 			newTorture(t, binary, size).run()
 		})
 	}
+}
+
+// checkMachine fails where package fault would skip. .ci/steps looks for its message.
+func checkMachine(t *testing.T) {
+	defer func() {
+		if t.Skipped() {
+			t.Error("the torture needs Linux, root, ip (of iproute2) and /dev/net/tun")
+		}
+	}()
+	fault.NewNetwork(t, 0).Degrade(nil, nil, 0, 0)()
+	fault.NewDisk(t)
 }
 
 func newTorture(test *testing.T, binary string, size int) *torture {
