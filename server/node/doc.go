@@ -2,11 +2,11 @@
 // goroutine, channel, clock, socket or file, and randomness comes from one injected source. So whole clusters of nodes run in one goroutine
 // from a seed (package simulation).
 //
-// A node sees the world through four interfaces: engine.Clock (now), sockets.Sockets (read and write what is there), disk.Writer (begin a write;
+// A node sees the world through four interfaces: engine.Clock (now), ports.Sockets (read and write what is there), restart.Writer (begin a write;
 // its end is an event) and the log. In a cluster peer.World connects it to others.
 //
-//	sockets    connections as a node sees them, and who must leave while all places are taken
-//	disk       slots of the state file, and the pace at which they are written
+//	ports      connections as a node sees them, and who must leave while all places are taken
+//	restart    what a process keeps on the disk for the next one, and when it is written
 //	peer       connections between nodes: handshakes, frames, queues, whom to dial and when
 //	engine     sessions of both protocols around the lock manager, in batches: bytes in, bytes out
 //	alone      when a server by itself may grant: the gate and its record

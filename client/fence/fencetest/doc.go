@@ -1,3 +1,12 @@
-// Package fencetest tests package fence on a real PostgreSQL. It is a module of its own, so that nobody who uses the
-// client downloads a driver. README.md of the folder above says how to run it.
+// Package fencetest tests package fence on a real PostgreSQL. It is a module of its own, so that
+// nobody who uses the client downloads a driver.
+//
+//	fence_test.go      paused and competing holders, at each isolation level
+//	claim_test.go      the statements of docs/recipes.md for work that outlasts a lease
+//	postgres_test.go   starts a PostgreSQL for the test
+//
+// The tests skip without PostgreSQL. If they do not find it, set TICKETING_TEST_POSTGRES_BIN to the
+// folder of initdb. In the root of the repository, run:
+//
+//	go test -C client/fence/fencetest -count=1 -v
 package fencetest

@@ -1,3 +1,11 @@
-// Package pagetest opens the page of real servers in Chromium. It is a module of its own, so that the server does not depend on what drives
-// the browser. The tests run with PAGE=1.
+// Package pagetest opens the page of real servers in Chromium. It is a module of its own, so that
+// the server does not depend on what drives the browser.
+//
+//	page_test.go      numbers, hostile names, accessibility, outages, a cluster, memory
+//	browser_test.go   a tab; an exception or a breach of the page's policy fails the test
+//	servers_test.go   the processes and their clients
+//
+// The tests take minutes, and skip without PAGE=1 or chromium. In the root of the repository, run:
+//
+//	PAGE=1 go test -C server/admin/pagetest -count=1 -v -timeout 20m
 package pagetest

@@ -1,10 +1,5 @@
 //go:build linux
 
-// Command compare measures Ticketing beside other lock servers and writes docs/comparison.md.
-// `make compare` runs it in the root of the repository.
-//
-// Each scenario of each system runs in a child process, with fresh servers that end with it. So one
-// that hangs or crashes costs only its own figures, and no client needs a way to be cancelled.
 package main
 
 import (
