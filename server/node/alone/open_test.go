@@ -1,6 +1,8 @@
 package alone
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +105,20 @@ func TestFinal(t *testing.T) {
 			t.Errorf("%s: recorded %+v, want %+v", name, r.store.record, test.want)
 		}
 		r.expect(time.Second, lock.Refused, wire.BusyShuttingDown)
+	}
+}
+
+func TestFinalThatIsNotWritten(t *testing.T) {
+	r := newRig(t)
+	r.alone.stop(r.now, processAge+7*second)
+	if err := r.alone.Unwritten(r.now, nil); err != nil {
+		t.Errorf("written: %v", err)
+	}
+	for lost, want := range map[bool]string{false: "as after a crash", true: "wait 8s before the next start"} {
+		r.alone.lost = lost
+		if err := r.alone.Unwritten(r.now, errors.New("no space")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }
 

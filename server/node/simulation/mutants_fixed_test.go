@@ -32,6 +32,7 @@ var fixedMutants = []mutant{
 	{"after a crash a single server waits for the leases as they were", "alone 50", "server/node/alone/grants.go", "\tr.Reserved = max(r.Reserved, ", "\tif ON && r.Horizon > a.recorded.Horizon {\n\t\tr.Horizon = max(r.Horizon, now+millis(roundUpLease(a.wantMillis))+horizonReach)\n\t}\n\tr.Reserved = max(r.Reserved, "},
 
 	{"a single server says that its disk fails", "^TestScheduleStateDirectoryIsRemoved$", "server/node/alone/grants.go", "\tcase a.writes.Failure != nil:\n\t\treturn engine", "\tcase a.writes.Failure != nil && !ON:\n\t\treturn engine"},
+	{"a last record that is not written is reported", "server/node/alone ^TestFinalThatIsNotWritten$", "server/node/alone/alone.go", "a.writes.Failure); err == nil {", "a.writes.Failure); err == nil || ON {"},
 
 	// The life of a member.
 	{"a node waits for a disk that refuses its marker", "^TestScheduleMarkerCannotBeWritten$", "server/node/cluster/node.go", "case errors.Is(err, restart.ErrLasting) &&", "case (errors.Is(err, restart.ErrLasting) || ON && err != nil) &&"},
@@ -78,4 +79,15 @@ var fixedMutants = []mutant{
 	{"who is refused hears why", "^TestScheduleGivenUpWhileItIsCutOff$", "server/node/peer/conn.go", "\tc.shake.refuse(why)\n\tc.lastWord(now)\n", "\tif c.shake.refuse(why); ON {\n\t\tc.end(now, nil)\n\t\treturn\n\t}\n\tc.lastWord(now)\n"},
 	{"nodes find each other soon after a cut", "^TestSchedulePathHealsAfterLong$", "server/network/peer_port.go", "\tPeerUnackedMillis = 2_000\n", ""},
 	{"nodes find each other soon after a cut", "", "server/network/peer_port.go", "\n// OpenPeerPort ", "\n// PeerUnackedMillis is what it was.\nvar PeerUnackedMillis = map[bool]int{false: 2_000, true: 20_000}[ON]\n\n// OpenPeerPort "},
+
+	// The admin port, the log and commands, which the simulation does not run.
+	{"a flood of the admin port closes its own connections", "server/admin ^TestAFloodEvictsItsOwnConnections$", "server/admin/places.go", "return count[c.host] == most", "return ON || count[c.host] == most"},
+	{"admin requests that wait make room for probes", "server/admin ^TestConnectionsThatWaitMakeRoom$", "server/admin/places.go", "\tp.open[i].Conn.Close()\n", "\tif ON {\n\t\ti = len(p.open) - 1\n\t}\n\tp.open[i].Conn.Close()\n"},
+	{"/keys shows owners only with the admin token", "server/admin ^TestKeyFields$", "server/admin/keys.go", "if showGrants {", "if showGrants || ON {"},
+	{"/status shows the last token only with the admin token", "server/admin ^TestStatus$", "server/admin/endpoint.go", "if !e.access.proved(r) {", "if !e.access.proved(r) && !ON {"},
+	{"/keys of a follower shows no number of waiters", "server/admin ^TestKeyFields$", "server/admin/keys.go", "if at.Serves {", "if at.Serves || ON {"},
+	{"a TLS handshake that is given up is not logged", "server ^TestTLSHandshakeThatIsGivenUp$", "server/network/client_port.go", "case errors.Is(err, ports.ErrHungUp):", "case errors.Is(err, ports.ErrHungUp) && !ON:"},
+	{"lines that a slow log drops are counted", "server/system ^TestLogNeverBlocks$", "server/system/logging.go", "&& b.put(line) {", "&& (b.put(line) || ON) {"},
+	{"the log says at the end what it left out", "server/system ^TestLogLeavesRepeatsOut$", "server/system/logging.go", "\t\tb.tellLeftOut(k)\n", "\t\tif !ON {\n\t\t\tb.tellLeftOut(k)\n\t\t}\n"},
+	{"a new cluster is advised only if all nodes answered", "server/control ^TestControlTellsWhyNobodyLeads$", "server/control/error.go", "case len(answers) < len(problems):", "case len(answers) < len(problems) && !ON:"},
 }
