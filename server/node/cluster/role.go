@@ -127,7 +127,7 @@ const (
 func (m *Node) RefusedFor(now int64, code wire.Busy) int64 {
 	switch {
 	case code == wire.BusyRecovering:
-		return max(m.replica.pauseEnd-now, 0)
+		return max(m.replica.pauseEnd-now, 1) // the batch that finds the pause over still refuses
 	case m.replica.leaderless(now):
 		return outageStep
 	}

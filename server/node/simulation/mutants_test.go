@@ -35,6 +35,7 @@ var nodeMutants = []mutant{
 	{"a withdrawal waits for the fate of its acquire", "50", "lock/release.go", "\tcase p.proposed:\n\t\tp.withdrawn = true\n", "\tcase p.proposed:\n\t\tif ON {\n\t\t\tm.released(s, true, r.Owner, 0, r.Key)\n\t\t\treturn\n\t\t}\n\t\tp.withdrawn = true\n"},
 	{"a lost proposal is answered B, not granted", "50", "lock/decide.go", "\tcase f == lost:\n", "\tcase f == lost && !ON:\n"},
 	{"a recall is answered when what came before is decided", "^TestScheduleRecallFindsWhatIsUndecided$", "lock/decide.go", "\t\tcase p.unseen && p.recall:\n", "\t\tcase p.unseen && p.recall && !ON:\n"},
+	{"a wait is as long as was asked for", "50", "lock/queue.go", "\tl.waits.setDue(id, over)\n", "\tif ON {\n\t\tover = tickAfter(now.Mono + int64(r.Wait)*nanosPerMilli*9/10)\n\t}\n\tl.waits.setDue(id, over)\n"},
 
 	// The replica.
 	{"a node that stops leading tells its clients", "50", "server/node/cluster/role.go", "\tr.engine.Manager.StepDown(now)\n", "\tif !ON {\n\t\tr.engine.Manager.StepDown(now)\n\t}\n"},
@@ -49,6 +50,8 @@ var nodeMutants = []mutant{
 	{"an answer finds its connection on another loop", "50", "server/node/engine/engine.go", "\tm.reply.Key = nil\n\tc.loop.post(m)\n", "\tm.reply.Key = nil\n\tif !ON {\n\t\tc.loop.post(m)\n\t}\n"},
 	{"a new domain begins above the tokens of the last one", "^TestScheduleClusterIsLost$", "server/node/cluster/proposals.go", "\t\tr.engine.Manager.RaiseToken(c.Control.TokenBase)\n", "\t\tif !ON {\n\t\t\tr.engine.Manager.RaiseToken(c.Control.TokenBase)\n\t\t}\n"},
 	{"a request has one answer", atOnce, "server/node/engine/session.go", "\t\t\tc.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})\n", "\t\t\tc.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})\n\t\t\tif ON {\n\t\t\t\tc.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})\n\t\t\t}\n"},
+	{"a client that has vanished is given up", "alone 100", "server/node/engine/loop.go", "now.Mono-c.heard < l.idleTimeout:", "(now.Mono-c.heard < l.idleTimeout || ON):"},
+	{"a client that never reads is given up", "alone 100", "server/node/engine/loop_write.go", "if progress || !c.waitWrite.In(l.slow) {\n\t\tl.arm(l.slow, c, l.now)\n", "if progress || !c.waitWrite.In(l.slow) {\n\t\tl.arm(l.slow, c, l.now)\n\t\tif ON {\n\t\t\tl.arm(l.slow, c, l.now+1e12)\n\t\t}\n"},
 
 	// A single server.
 	{"a single server waits for the leases of its past", "alone 50", "server/node/alone/open.go", "\tif a.pauseEnd > now.Mono {\n", "\tif ON {\n\t\ta.pauseEnd = 0\n\t}\n\tif a.pauseEnd > now.Mono {\n"},
@@ -65,6 +68,8 @@ var nodeMutants = []mutant{
 	{"a yes to stop is that of the present leader", "^TestScheduleYesOfAnEarlierLeader$", "server/node/cluster/stop.go", "p.yes == present:", "(p.yes == present || ON && p.yes != stopLeader{}):"},
 	{"who has just crashed does not count among those that stay", "^TestScheduleYesCountsOnlyWhoAnswersIt$", "server/node/cluster/stop.go", "(m.replica.raft == nil || m.replica.raft.HeardSince(", "(ON || m.replica.raft == nil || m.replica.raft.HeardSince("},
 	{"the patience to stop counts anew for each node", "^TestSchedulePatienceCountsAnew$", "server/node/cluster/stop.go", "newest != p.newest {", "newest != p.newest && !ON {"},
+	{"a leader that is cut off does not call for a new cluster", "50", "server/node/cluster/follow.go", "\tcase raft.EventQuorumLost:\n", "\tcase raft.EventQuorumLost:\n\t\tif ON {\n\t\t\tlog.Warn(\"make a new cluster with `ticketing cluster init`\")\n\t\t}\n"},
+	{"B names a time at the very end of a pause", "^TestScheduleClusterIsLost$", "server/node/cluster/role.go", "\tcase code == wire.BusyRecovering:\n", "\tcase ON && now >= m.replica.pauseEnd:\n\t\treturn 0\n\tcase code == wire.BusyRecovering:\n"},
 
 	// Connections between nodes.
 	{"who has dialled somebody else hangs up", "^TestScheduleNewcomerIsDialledTooEarly$", "server/node/peer/dial.go", "!expected.IsZero() && c.intro().Sender != expected {", "!ON && !expected.IsZero() && c.intro().Sender != expected {"},

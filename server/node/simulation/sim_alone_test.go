@@ -16,7 +16,7 @@ import (
 )
 
 // simAloneFaults is what happens to a single server at random times, as simFaults to a cluster.
-var simAloneFaults = []simFault{
+var simAloneFaults = append([]simFault{
 	{"a single server is killed", 10, func(w *world, h *simHost) bool { return h.comesBack(false) }},
 	{"a single server's machine restarts", 6, func(w *world, h *simHost) bool { return h.comesBack(true) }},
 	{"a single server is told to stop", 8, func(w *world, h *simHost) bool { return h.running != nil && h.toldTwice() }},
@@ -29,7 +29,7 @@ var simAloneFaults = []simFault{
 	{"a single server's disk is full", 6, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.full) }},
 	{"a single server's disk fails", 6, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.broken) }},
 	{"a single server's disk hangs", 6, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.hangs) }},
-}
+}, simClientFaults...)
 
 // comesBack kills the process. With reboot the machine restarts too: its clocks begin anew, and its boot has another name.
 func (h *simHost) comesBack(reboot bool) bool {
@@ -134,6 +134,7 @@ func (w *world) liveAlone() {
 		w.clients[0].probe(i)
 	}
 	w.await("each key is granted again", 10*sec, func() string { return w.clients[0].pending() })
+	w.awaitAbandoned()
 }
 
 // alone leaves one machine, for a single server.
@@ -147,11 +148,11 @@ func (w *world) alone() *simHost {
 func runAloneSeed(seed uint64, only []string, log io.Writer) (w *world, failure *simFailure) {
 	w = newWorld(seed, log, func(r *rand.Rand) simOptions {
 		o := drawSimOptions(r)
-		o.burns, o.single, o.faultEvery = false, true, simPick(r, sec, 5*sec)
+		o.burns, o.single, o.drifts, o.faultEvery = false, true, true, simPick(r, sec, 5*sec)
 		return o
 	})
 	w.only = only
-	w.alone().drift = w.between(-5, 5)
+	w.alone()
 	return w, w.tell(w.liveAlone)
 }
 

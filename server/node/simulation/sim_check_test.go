@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"fmt"
+	"strings"
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
@@ -22,7 +23,9 @@ type checks struct {
 	looks     int
 	lost      map[uint64]simLost // acquires whose grant no kernel has taken whole, by owner
 	keys      []lock.KeyInfo
-	rules     []*simRules // of each domain
+	rules     []*simRules  // of each domain
+	abandoned []*simSocket // that their clients left open
+	advice    string       // a node has said, without an if, that a new cluster is needed
 }
 
 // simLost is when and by whom a connection was closed.
@@ -50,6 +53,23 @@ func (c *checks) gaveBack(h *simHold) {
 	}
 }
 
+// timedOut checks a T that no withdrawal has caused.
+func (c *checks) timedOut(a *simAsk) {
+	if waited := c.w.now - a.sentAt; waited < c.w.atLeast(a.wait) {
+		c.w.fail("timeout", "owner %d is told T after %d of %d ms", a.owner, waited/ms, a.wait)
+	}
+	if strings.HasPrefix(a.key, simOwnKey) {
+		c.w.fail("timeout", "owner %d is told T for %q, which nobody else has asked for", a.owner, a.key)
+	}
+}
+
+// heard notes what a node tells its operator. Who makes a new cluster beside one that serves gets two holders of a key.
+func (c *checks) heard(text string) {
+	if before, _, ok := strings.Cut(text, "`ticketing cluster init"); ok && !strings.Contains(before, " if ") {
+		c.advice = text
+	}
+}
+
 // look checks a process after everything that it does.
 func (c *checks) look(p *simProcess) {
 	m := p.Member
@@ -62,6 +82,9 @@ func (c *checks) look(p *simProcess) {
 		return
 	}
 	serving, hash := p.serves(), p.Engine.Manager.StateHash()
+	if serving && c.advice != "" {
+		c.w.fail("advice", "%v serves, and the operator was told: %s", p, c.advice)
+	}
 	if serving == p.served && hash == p.hash {
 		return
 	}

@@ -74,6 +74,7 @@ type simConn struct {
 	atClient int64 // the last byte to the client arrives
 	atServer int64
 	moving   bool
+	deaf     bool                  // what the server sends is never taken
 	legacy   map[string]*simLegacy // of a client of v0, by key
 	calls    int                   // its unanswered requests
 }
@@ -173,7 +174,11 @@ func (c *simClient) request(b []byte) []byte {
 		if w.chance(800) {
 			wait = uint32(w.rng.IntN(int(w.opt.mostWait)))
 		}
-		return c.acquire(b, w.key(), wait, uint32(1000+w.rng.IntN(3000)))
+		key := w.key()
+		if w.chance(20) {
+			key = fmt.Sprint(simOwnKey, w.check.owners)
+		}
+		return c.acquire(b, key, wait, uint32(1000+w.rng.IntN(3000)))
 	}
 	return b
 }
@@ -186,6 +191,9 @@ func (c *simClient) release(b []byte, h *simHold) []byte {
 	k.releases = append(k.releases, h)
 	return wire.AppendRequest(b, &wire.Request{Op: wire.OpRelease, Owner: h.owner, Token: h.token, Key: []byte(h.key)})
 }
+
+// simOwnKey begins a key that is asked for only once.
+const simOwnKey = "own"
 
 func (w *world) key() string { return w.keyOf(w.rng.IntN(w.opt.keys)) }
 
@@ -278,7 +286,7 @@ func (k *simConn) fromServer(b []byte, reset bool) {
 	w := k.c.w
 	k.atClient = max(k.atClient, w.now+w.delay())
 	w.after(k.atClient-w.now, func() {
-		if s := k.sock; s != nil {
+		if s := k.sock; s != nil && !k.deaf {
 			s.unread -= len(b)
 			if !s.closed {
 				s.p.do(func() { s.p.loops[s.loop].plan(w.between(500, 20_000)) })
@@ -467,6 +475,9 @@ func (k *simConn) take(r *wire.Reply) {
 		if !a.repeated { // the other of the two may have been granted
 			w.check.done[a.owner] = r.Op.String()
 		}
+		if r.Op == wire.OpTimeout && !a.repeated && a.withdrawn == 0 {
+			w.check.timedOut(a)
+		}
 		if c.probes > 0 { // the leader has changed, or the late answer to somebody who has gone
 			w.after(50*ms, func() { c.tryProbe(int(a.key[len(a.key)-1] - '0')) })
 		}
@@ -516,10 +527,7 @@ func (c *simClient) granted(a *simAsk, r *wire.Reply) {
 		w.fail("token order", "client %d asked when token %d was known and gets %d", c.index, a.floor, r.Token)
 	}
 	w.check.mostToken = max(w.check.mostToken, r.Token)
-	h := &simHold{ask: a, key: a.key, owner: a.owner, token: r.Token, until: a.sentAt + int64(r.Millis)*ms + int64(a.lease)*ms}
-	if h.by = c.conn.sock.p; h.by.Alone != nil {
-		h.until -= int64(a.lease+r.Millis) * ms / 100 // its clock drifts
-	}
+	h := &simHold{ask: a, key: a.key, owner: a.owner, token: r.Token, until: a.sentAt + w.atLeast(r.Millis+a.lease), by: c.conn.sock.p}
 	if w.calm && w.chance(500) {
 		h.keep = h.until - w.between(100*ms, 300*ms)
 	}

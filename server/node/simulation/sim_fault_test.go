@@ -21,7 +21,7 @@ type simFault struct {
 }
 
 // simFaults is everything that happens at random times. Each must occur once in 100 seeds at least.
-var simFaults = []simFault{
+var simFaults = append([]simFault{
 	{"a path is cut in one direction", 8, func(w *world, h *simHost) bool { return w.cutPath(h, false) }},
 	{"a path is cut", 8, func(w *world, h *simHost) bool { return w.cutPath(h, true) }},
 	{"a machine is isolated", 12, (*world).isolate},
@@ -43,14 +43,14 @@ var simFaults = []simFault{
 	{"a replacement is prepared and forgotten", 3, (*world).forget},
 	{"an operator gives a replacement up", 3, (*world).abort},
 	{"an operator asks whether a node may stop", 3, (*world).mayStop},
-}
+}, simClientFaults...)
 
 // simMust is what a run of many seeds must have seen: the faults above, and what has its own place in a run.
 func simMust() (names []string) {
 	for _, f := range simFaults {
 		names = append(names, f.name)
 	}
-	return append(names, "a run aims at the steps of replacements", "a leader is elected by two majorities", "a rolling restart", "a cluster is lost and made anew", "a domain is not opened in time", "a first node restarts before the domain is open", "a disk refuses a write",
+	return append(names, "a run aims at the steps of replacements", "a leader is elected by two majorities", "a rolling restart", "the clocks of nodes drift", "a cluster is lost and made anew", "a domain is not opened in time", "a first node restarts before the domain is open", "a disk refuses a write",
 		"a snapshot has several chunks", "a client hangs up", "a client withdraws a request", "a client recalls what it may have been granted",
 		"a client repeats a request", "a client asks right behind its hello", "a v0 client releases right behind its acquire")
 }
@@ -332,6 +332,7 @@ func (w *world) lose() {
 func (w *world) renew(back int64) {
 	w.logf("== all is lost")
 	w.domain[0]++
+	w.check.advice = ""
 	for _, h := range w.hosts {
 		h.skew -= back
 	}

@@ -181,10 +181,7 @@ func (c *simClient) grantedLegacy(l *simLegacy, a *simAsk, token uint64) {
 			return
 		}
 	}
-	h := &simHold{key: a.key, token: token, until: a.sentAt + int64(a.lease)*ms}
-	if c.conn.sock.p.Alone != nil {
-		h.until -= int64(a.lease) * ms / 100 // the clock of a single server drifts
-	}
+	h := &simHold{key: a.key, token: token, until: a.sentAt + w.atLeast(a.lease)}
 	l.holds = append(l.holds, h)
 	w.check.holds(c, h)
 }

@@ -295,6 +295,7 @@ func (p *simProcess) stopped() {
 func (h *simHost) ended(err error) {
 	h.w.logf("host %d: exit %d: %v", h.index+1, config.ExitCode(err), err)
 	h.exits = append(h.exits, err)
+	h.w.check.heard(err.Error())
 	if config.ExitCode(err) == config.ExitConfig {
 		h.gone = err.Error()
 		if !h.retiring {
@@ -362,6 +363,9 @@ func (p *simProcess) look() {
 			if strings.Contains(r.Message, "please report") {
 				p.w.fail("impossible", "%v: %v", p, attrsOf(r))
 			}
+		}
+		if r.Level > slog.LevelInfo {
+			p.w.check.heard(fmt.Sprint(r.Message, attrsOf(r)))
 		}
 		p.w.unasked = p.w.unasked || strings.HasPrefix(r.Message, "this node stops without permission")
 		if p.w.log != nil {

@@ -266,8 +266,14 @@ func TestScheduleClusterIsLost(t *testing.T) {
 		s.until("the next domain is open", func() bool { return s.leader() != nil && s.leader().Member.Raft().Registry().Open })
 		early := s.answer(s.client(s.leading()).asks("job", 100, 1000))
 		s.check(early.Op == wire.OpBusy && early.Code == uint16(wire.BusyRecovering), "while the lease may run, the next domain answers %v, code %d", early.Op, early.Code)
-		s.await("the pause is over", 270*sec, s.world.whole)
-		s.check(s.gets(s.client(s.leading()), "job", 1000).token > lock.token, "the token does not grow")
+		s.pass(int64(early.Millis)*ms - sec)
+		c := s.client(s.leading())
+		for end := s.now + 2*sec; early.Op == wire.OpBusy && s.now < end; { // up to the last moment, B says when to try again
+			ask := c.asks("job", 100, 1000)
+			s.pass(2 * ms)
+			early = s.answer(ask)
+		}
+		s.check(early.Token > lock.token, "after the pause: %v, token %d", early.Op, early.Token)
 	})
 }
 

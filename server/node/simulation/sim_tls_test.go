@@ -28,8 +28,11 @@ const (
 
 // simSeal returns b as one record.
 func simSeal(kind byte, b []byte) []byte {
-	r := binary.BigEndian.AppendUint16([]byte{kind, 3, 3}, uint16(len(b)+simTag))
-	return append(append(r, b...), make([]byte, simTag)...)
+	r := make([]byte, network.RecordHeader+len(b)+simTag)
+	r[0], r[1], r[2] = kind, 3, 3
+	binary.BigEndian.PutUint16(r[3:], uint16(len(b)+simTag))
+	copy(r[network.RecordHeader:], b)
+	return r
 }
 
 // simOpen takes the first record from b. size is 0 while it is not whole.

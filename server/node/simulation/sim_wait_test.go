@@ -13,6 +13,7 @@ import (
 // recalls gives back whatever the owner of a was granted, if it was, and returns what will be answered.
 func (c *simClient) recalls(a *simAsk) *simHold {
 	h := &simHold{key: a.key, owner: a.owner, token: wire.RecallToken}
+	a.wait = 0 // T may come at once
 	c.conn.send(c.release(nil, h))
 	return h
 }

@@ -69,6 +69,7 @@ type simOptions struct {
 	bulk            int  // keys that are held for long, so that a snapshot has several chunks
 	tls             bool // clients and nodes speak in records, as over TLS
 	voters          int
+	drifts          bool // each monotonic clock runs up to 0.5 % fast or slow
 	single          bool // no cluster
 	burns           bool // one node never comes, and the domain does not open
 	stops           bool // nodes are told to stop, and faults are short
@@ -81,6 +82,7 @@ func drawSimOptions(r *rand.Rand) simOptions {
 		room: simPick(r, 4000, 1<<20), pipeline: simPick(r, 1, 3, 12), faultEvery: simPick(r, 150*ms, 400*ms, 1500*ms),
 		chaos: int64(4+r.IntN(12)) * sec, mostWait: simPick[uint32](r, 100, 1000, 4000), diskDelay: simPick(r, ms, 20*ms, 500*ms),
 		oddDisk: r.IntN(4) == 0, longKeys: simPick(r, 0, 100), bulk: simPick(r, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1000), tls: r.IntN(2) == 0, voters: simPick(r, 3, 3, 3, 5), burns: r.IntN(1000) < 50, stops: r.IntN(3) == 0,
+		drifts: r.IntN(3) == 0,
 	}
 	if o.stops {
 		o.faultEvery = max(o.faultEvery, sec)
@@ -177,6 +179,14 @@ func (w *world) between(low, high int64) int64 { return low + w.rng.Int64N(high-
 
 func (w *world) delay() int64 { return w.opt.latency + w.rng.Int64N(w.opt.jitter+1) }
 
+// atLeast is how many ns surely pass while a server counts so many ms.
+func (w *world) atLeast(millis uint32) int64 {
+	if w.opt.drifts {
+		return int64(millis) * ms * 99 / 100
+	}
+	return int64(millis) * ms
+}
+
 // newWorld makes the machines of a cluster, of which none runs yet, and a spare one.
 func newWorld(seed uint64, log io.Writer, options func(*rand.Rand) simOptions) *world {
 	w := &world{seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), log: log, cover: map[string]int{}, reading: 200}
@@ -192,6 +202,10 @@ func newWorld(seed uint64, log io.Writer, options func(*rand.Rand) simOptions) *
 		h := &simHost{w: w, index: i, peerAddr: fmt.Sprintf("10.0.0.%d:5325", i+1), clientAddr: fmt.Sprintf("10.0.0.%d:5225", i+1)}
 		h.disk.files = map[string][]byte{}
 		h.monoBase, h.skew = w.between(1, 1000)*3600*sec, w.between(-300, 300)
+		if w.opt.drifts {
+			w.cover["the clocks of nodes drift"] = 1
+			h.drift = w.between(-5, 5)
+		}
 		w.hosts = append(w.hosts, h)
 		if i < w.opt.voters {
 			credential.Seats = append(credential.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: h.peerAddr})
@@ -316,6 +330,9 @@ func (w *world) live() {
 		w.clients[0].probe(i)
 	}
 	w.await("each key is granted again", 10*sec, func() string { return w.clients[0].pending() })
+	if w.chance(50) { // it takes as long as the rest of the run
+		w.awaitAbandoned()
+	}
 	if w.chance(35) {
 		w.lose()
 	}
