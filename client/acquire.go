@@ -159,14 +159,14 @@ func (b *Broker) enqueue(c *call, now time.Duration) *session {
 	c.session = nil
 	switch {
 	case b.closed:
-		b.settle(c, notSent(c.key, ErrClosed))
+		b.handBack(c, notSent(c.key, ErrClosed))
 		return nil
 	case len(b.routes) == 0:
 		b.parked = append(b.parked, c)
 		b.sweepBy(c.waitUntil)
 		return nil
 	case b.twoDomains():
-		b.settle(c, unreached(c.key, b.obstacles()))
+		b.handBack(c, unreached(c.key, b.obstacles()))
 		return nil
 	}
 	s := b.routes[0] // the oldest connection keeps the order, also while it is stuck
@@ -174,7 +174,7 @@ func (b *Broker) enqueue(c *call, now time.Duration) *session {
 		s = b.route(true, now)
 	}
 	if s == nil {
-		b.settle(c, newBusyError(c.key, wire.BusyTooManyInFlight, 0, b.routes[0].peer.addr, nil))
+		b.handBack(c, newBusyError(c.key, wire.BusyTooManyInFlight, 0, b.routes[0].peer.addr, nil))
 		return nil
 	}
 	c.session, c.queued = s, true
@@ -210,22 +210,22 @@ func (s *session) answer(c *call, r *wire.Reply, now time.Duration) error {
 		c.deadline = deadline(c.sentAt, now, millis, c.lease)
 		if c.abandoned || now >= c.deadline {
 			b.compensate(c, now)
-			b.settle(c, b.indeterminate(c, errLateGrant))
+			b.handBack(c, b.indeterminate(c, errLateGrant))
 			break
 		}
 		b.unreleased.count(c.deadline, 1)
-		b.settle(c, nil)
+		b.handBack(c, nil)
 	case wire.OpTimeout:
-		b.settle(c, &TimeoutError{Key: c.key, HolderLeft: millis})
+		b.handBack(c, &TimeoutError{Key: c.key, HolderLeft: millis})
 	case wire.OpBusy:
-		b.settle(c, newBusyError(c.key, wire.Busy(r.Code), millis, s.peer.addr, nil))
+		b.handBack(c, newBusyError(c.key, wire.Busy(r.Code), millis, s.peer.addr, nil))
 	default:
 		switch failure := wire.Failure(r.Code); failure {
 		case wire.InvalidKey, wire.InvalidWait, wire.InvalidLease, wire.InvalidOwner:
-			b.settle(c, fmt.Errorf("acquire %q: the server says: %w: %w", c.key, ErrInvalid, failure))
+			b.handBack(c, fmt.Errorf("acquire %q: the server says: %w: %w", c.key, ErrInvalid, failure))
 		default: // also a code that this version does not know: then nothing is known
 			b.stats.Lost++
-			b.settle(c, b.indeterminate(c, failure))
+			b.handBack(c, b.indeterminate(c, failure))
 		}
 	}
 	return nil
@@ -242,9 +242,9 @@ func deadline(sentAt, now, waited, lease time.Duration) time.Duration {
 
 const deadlineMargin = 50 * time.Millisecond
 
-// settle hands an acquire, which is in no table any more, back to its caller, if it still has one. Without an err it was granted.
+// handBack hands an acquire, which is in no table any more, back to its caller, if it still has one. Without an err it was granted.
 // b.mu is held.
-func (b *Broker) settle(c *call, err error) {
+func (b *Broker) handBack(c *call, err error) {
 	if c.abandoned {
 		b.recycle(c)
 		return

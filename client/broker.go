@@ -163,7 +163,7 @@ func (b *Broker) Close() error {
 
 	b.mu.Lock()
 	for _, c := range b.parked {
-		b.settle(c, notSent(c.key, ErrClosed))
+		b.handBack(c, notSent(c.key, ErrClosed))
 	}
 	b.parked = nil
 	for _, r := range b.releases {

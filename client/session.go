@@ -119,7 +119,7 @@ func (s *session) takeReplies() error {
 			break
 		}
 		rest = rest[n:]
-		err = s.take(&r, now)
+		err = s.handleReply(&r, now)
 	}
 	s.in.Discard(s.in.Buffered() - len(rest))
 	moved, leader, term := b.stats.Redirects > redirects, b.leader, b.term
@@ -137,8 +137,8 @@ func (s *session) takeReplies() error {
 	return nil
 }
 
-// take handles one reply. An error ends the session: the stream cannot be trusted. b.mu is held.
-func (s *session) take(r *wire.Reply, now time.Duration) error {
+// handleReply handles one reply. An error ends the session: the stream cannot be trusted. b.mu is held.
+func (s *session) handleReply(r *wire.Reply, now time.Duration) error {
 	switch r.Op {
 	case wire.OpGranted, wire.OpTimeout:
 		if c := s.calls[r.Owner]; c != nil && !c.queued {
@@ -186,7 +186,7 @@ func (s *session) clear(err error) error {
 		switch sent := !c.queued && c.pos < s.handed; {
 		case sent:
 			b.stats.Lost++
-			b.settle(c, b.indeterminate(c, s.peer.err))
+			b.handBack(c, b.indeterminate(c, s.peer.err))
 		case c.abandoned:
 			b.recycle(c)
 		default:

@@ -127,7 +127,7 @@ func (s *session) giveUpReply(c *call) {
 	orphan.abandoned = true
 	s.calls[c.owner] = &orphan
 	s.withdraw(&orphan)
-	s.b.settle(c, s.b.indeterminate(c, errSilence))
+	s.b.handBack(c, s.b.indeterminate(c, errSilence))
 }
 
 // expire fails the acquires of a queue that were not sent by their waitUntil, and returns the others. b.mu is held.
@@ -140,7 +140,7 @@ func (b *Broker) expire(queue []*call, now time.Duration, why func() error) []*c
 		if c.session != nil {
 			delete(c.session.calls, c.owner)
 		}
-		b.settle(c, unreached(c.key, why()))
+		b.handBack(c, unreached(c.key, why()))
 		return true
 	})
 }

@@ -59,9 +59,9 @@ func (p *proposals) kill() {
 	}
 }
 
-// settle says what the entry committed at (index, term) decides: how many of the oldest proposals are lost, and whether the next one
+// resolve says what the entry committed at (index, term) decides: how many of the oldest proposals are lost, and whether the next one
 // is this entry. Terms never fall along a log, so that no proposal of an earlier one can follow.
-func (p *proposals) settle(index, term uint64) (lost int, own bool) {
+func (p *proposals) resolve(index, term uint64) (lost int, own bool) {
 	lost = p.settleBefore(term)
 	if len(p.runs) == 0 || p.runs[0].term != term || p.runs[0].first != index {
 		return lost, false

@@ -115,7 +115,7 @@ func TestSettleAgainstTruth(t *testing.T) {
 					settled += p.covered(commit, by)
 					continue
 				}
-				lost, own := p.settle(commit, by)
+				lost, own := p.resolve(commit, by)
 				settled = checkSettled(t, seed, truth, settled, lost, false)
 				if own {
 					settled = checkSettled(t, seed, truth, settled, 1, true)

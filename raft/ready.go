@@ -92,7 +92,7 @@ func (n *Node) handOut(rd *Ready) {
 	for i := range n.applyBuf {
 		n.committed = append(n.committed, Committed{Entry: n.applyBuf[i]})
 		c := &n.committed[i]
-		c.Lost, c.Own = n.proposals.settle(c.Index, c.Term)
+		c.Lost, c.Own = n.proposals.resolve(c.Index, c.Term)
 		n.applied = c.Index
 		if c.Kind == EntryControl {
 			n.applyControl(c)

@@ -182,10 +182,10 @@ func (s *pipe) read(in io.Reader) error {
 		line, err := lines.ReadSlice('\n')
 		switch {
 		case err == nil:
-			s.take(string(line[:len(line)-1]))
+			s.handle(string(line[:len(line)-1]))
 			continue
 		case errors.Is(err, bufio.ErrBufferFull):
-			s.take(string(line) + "  ") // No key ends with a space, so the beginning of a longer one is refused, with the ID of its acquire.
+			s.handle(string(line) + "  ") // No key ends with a space, so the beginning of a longer one is refused, with the ID of its acquire.
 			for errors.Is(err, bufio.ErrBufferFull) {
 				_, err = lines.ReadSlice('\n')
 			}
@@ -198,8 +198,8 @@ func (s *pipe) read(in io.Reader) error {
 	}
 }
 
-// take takes one request.
-func (s *pipe) take(line string) {
+// handle takes one request.
+func (s *pipe) handle(line string) {
 	op, rest, _ := strings.Cut(line, " ")
 	args := strings.SplitN(rest, " ", 4)
 	id := args[0]

@@ -33,10 +33,10 @@ func OpenClientPort(address string, n *node.Node, loops Loops, secured *tlsconf.
 }
 
 // Run accepts until StopAccepting.
-func (p *ClientPort) Run() { p.Go(func() { p.accept(p.take) }) }
+func (p *ClientPort) Run() { p.Go(func() { p.accept(p.place) }) }
 
-// take finds a place for a connection, and gives it to a loop.
-func (p *ClientPort) take(tcp *net.TCPConn, from netip.AddrPort) {
+// place finds room for a connection, and gives it to a loop.
+func (p *ClientPort) place(tcp *net.TCPConn, from netip.AddrPort) {
 	p.next = (p.next + 1) % len(p.loops)
 	c := p.loops[p.next].Admit(from, p.node.IsNear(from.Addr()), tcp)
 	switch {

@@ -45,11 +45,11 @@ func OpenPeerPort(address string, t *peer.Transport, secured *tlsconf.Reloader, 
 // Start begins to accept. l carries all connections.
 func (p *PeerPort) Start(l *peer.Loop) {
 	p.transport.Use(p, l, p.secured != nil)
-	p.Go(func() { p.accept(p.take) })
+	p.Go(func() { p.accept(p.place) })
 }
 
-// take has the transport find a place for a connection.
-func (p *PeerPort) take(tcp *net.TCPConn, from netip.AddrPort) {
+// place has the transport find room for a connection.
+func (p *PeerPort) place(tcp *net.TCPConn, from netip.AddrPort) {
 	var opened peer.Opened
 	ctx, cancel := context.WithCancel(p.ctx)
 	p.batch(func(now lock.Time) { opened = p.transport.Accept(now, from, cancel) })

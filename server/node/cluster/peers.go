@@ -96,7 +96,7 @@ func (m *Node) noteTerm(from raft.Member, term uint64) {
 // Connected implements peer.Driver: what is known of the bootstrap is told again on each new connection.
 func (m *Node) Connected(*peer.Introduction) { m.wake() }
 
-// Take implements peer.Driver.
+// Receive implements peer.Driver.
 func (m *Node) Receive(now lock.Time, from *peer.Introduction, f *wire.PeerFrame) error {
 	switch f.Type {
 	case wire.PeerTypeInitialConfig:

@@ -16,7 +16,7 @@ type replica struct {
 	engine *engine.Engine
 
 	raft   *raft.Node // nil until this process takes part, and after its end
-	state  raft.State // as of the last drain
+	state  raft.State // as of the last workOff
 	tickAt int64      // mono ns of the next tick
 
 	pauseEnd         int64  // mono ns until which leases of a lost domain may run; 0: no pause
@@ -72,9 +72,9 @@ func (r *replica) hear(now lock.Time, m *raft.Message) {
 	case m.Kind != raft.MsgInstallSnapshot:
 		r.raft.Step(m)
 	default: // It can replace the state, which is for a node that has drained, and nothing else may find that half done.
-		r.drain(now)
+		r.workOff(now)
 		r.raft.Step(m)
-		r.drain(now)
+		r.workOff(now)
 	}
 }
 
@@ -90,7 +90,7 @@ func (r *replica) decide(now lock.Time) {
 	default:
 		r.raft.ReportStall()
 	}
-	r.drain(now)
+	r.workOff(now)
 	if now.Mono >= r.giveUpAt {
 		r.giveUp(now)
 	}
@@ -113,8 +113,8 @@ func (r *replica) tick(now lock.Time) {
 	r.refuse(now)
 }
 
-// drain works off Raft's output until there is none.
-func (r *replica) drain(now lock.Time) {
+// workOff handles Raft's output until there is none.
+func (r *replica) workOff(now lock.Time) {
 	for r.raft.HasReady() {
 		rd := r.raft.Ready()
 		r.stepDown(now, &rd.State)

@@ -165,7 +165,7 @@ func (l *Loop) batch(idle, last bool) (deadline int64) {
 	now := e.Clock.Now()
 	l.now = now.Mono
 	e.enter(l, now)
-	e.counters.take(&l.moved)
+	e.counters.addTraffic(&l.moved)
 	l.noticeStall(now.Mono, idle)
 	l.workOff(now)
 	l.Peers.Receive(now)

@@ -76,8 +76,8 @@ type proof struct {
 	revokeAt int64 // mono ns at which they end; Never while the token is accepted
 }
 
-// take adds what a loop has counted since its last batch.
-func (k *Counters) take(t *Traffic) {
+// addTraffic adds what a loop has counted since its last batch.
+func (k *Counters) addTraffic(t *Traffic) {
 	k.BytesIn += t.BytesIn
 	k.BytesOut += t.BytesOut
 	k.SlowReaders += t.SlowReaders

@@ -149,7 +149,7 @@ func (c *conn) shakeHands(now lock.Time, f *wire.PeerFrame) {
 	}
 	c.phase, c.until = open, lock.Never
 	c.stream.in.most = wire.MaxPeerBody
-	c.stream.in.take() // what was too long until now
+	c.stream.in.split() // what was too long until now
 	if call := c.call; call != nil {
 		c.call = nil
 		call.end(now, c, nil)

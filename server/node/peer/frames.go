@@ -12,8 +12,8 @@ type frameReader struct {
 	fault      error            // of what comes behind them
 }
 
-// take takes the frames that are whole.
-func (r *frameReader) take() {
+// split takes the frames that are whole.
+func (r *frameReader) split() {
 	for n := 1; n > 0; r.start += n {
 		var f wire.PeerFrame
 		if n, r.fault = wire.DecodePeerFrame(r.buf[r.start:r.end], r.most, &f); n > 0 {

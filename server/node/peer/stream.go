@@ -93,7 +93,7 @@ func (s *stream) read() bool {
 	switch {
 	case n > 0: // an error comes again
 		s.in.end += n
-		s.in.take()
+		s.in.split()
 	case err == ports.ErrNothing:
 		return false
 	case err == io.EOF:
