@@ -89,12 +89,12 @@ func TestWaitEndsWithT(t *testing.T) {
 func TestLeaseEndHandsOff(t *testing.T) {
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
+	asked := time.Now()
 	a.send(acquire(1, "k", 0, 1_000))
 	first := a.expect(wire.OpGranted, 0, 1)
-	granted := time.Now()
 	b.send(acquire(2, "k", 30_000, 1_000))
 	b.expect(wire.OpGranted, 0, 2)
-	if held := time.Since(granted); held < 990*time.Millisecond {
+	if held := time.Since(asked); held < time.Second {
 		t.Fatalf("the lease of 1 s ended after %v", held)
 	}
 	a.send(release(1, first.Token, "k"))

@@ -79,7 +79,8 @@ func TestStatusKnowsTheOtherMembers(t *testing.T) {
 		}
 		return *s.FailuresTolerated == 1
 	})
-	os.RemoveAll(c.nodes[sick].cfg.StateDir)
+	// A write under way can make the file anew before the directory is gone.
+	await(t, "the removal", func() bool { return os.RemoveAll(c.nodes[sick].cfg.StateDir) == nil })
 	othersSay("the disk", func(s admin.Status) bool { m := s.Members[sick]; return m.DiskFailing != nil && *m.DiskFailing })
 	c.nodes[sick].once.Do(func() { c.nodes[sick].kill(); <-c.nodes[sick].done })
 	othersSay("the end of a node", func(s admin.Status) bool {

@@ -17,9 +17,7 @@ func TestServerWhoseStateDirectoryIsRemoved(t *testing.T) {
 	s.acquire("order", "--lease", "60s")
 	refuses := func() {
 		t.Helper()
-		if err := os.RemoveAll(dir); err != nil {
-			t.Fatal(err)
-		}
+		eventually(t, "the removal", func() bool { return os.RemoveAll(dir) == nil })
 		eventually(t, "the server misses its directory", func() bool { return strings.Contains(s.run("status", "--json").stdout, "is gone") })
 		if got := s.run("acquire", "--wait", "0s", "other"); got.code != exitNotGranted {
 			t.Errorf("without its directory: exit code %d\n%s%s", got.code, got.stdout, got.stderr)

@@ -5,8 +5,8 @@
 //	claim_test.go      the statements of docs/recipes.md for work that outlasts a lease
 //	postgres_test.go   starts a PostgreSQL for the test
 //
-// The tests skip without PostgreSQL. If they do not find it, set TICKETING_TEST_POSTGRES_BIN to the
-// folder of initdb. In the root of the repository, run:
+// The tests skip without PostgreSQL. They then say how to name its folder.
+// In the root of the repository, run:
 //
 //	go test -C client/fence/fencetest -count=1 -v
 package fencetest
