@@ -58,7 +58,7 @@ chaos: build ## real processes killed, stopped and partitioned
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }
-	$(GO) test -C cmd/ticketing/torture -v -timeout 0 -parallel 3 -run '^TestTorture$$/nodes=$(NODES)' \
+	$(GO) test -C cmd/torture -v -timeout 0 -parallel 3 -run '^TestTorture$$/nodes=$(NODES)' \
 		-time $(TIME) -seed $(or $(SEED),0) -round $(or $(ROUND),1) -other '$(abspath $(OTHER))'
 
 interop: ## the clients that others published, against the real server (needs their languages)
@@ -81,7 +81,7 @@ microbench: ## benchmarks of the packages
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
 compare: build ## beside Valkey, PostgreSQL, etcd, ZooKeeper and NATS, into docs/comparison.md; ONLY=valkey,etcd chooses
-	$(GO) build -C cmd/ticketing/bench/compare -o '$(CURDIR)/.scratch/bin/compare'
+	$(GO) build -C cmd/compare -o '$(CURDIR)/.scratch/bin/compare'
 	.scratch/bin/compare -only '$(ONLY)' -scale $(or $(SCALE),1) $(if $(SMOKE),-smoke)
 
 cluster: build ## three nodes on this machine, until interrupted

@@ -132,7 +132,7 @@ func install(server string) (home, version string, err error) {
 		fmt.Sscanf(string(out), "ticketing %s", &version)
 		return ".", version, err
 	}
-	cmd := exec.Command("cmd/ticketing/bench/compare/install", server)
+	cmd := exec.Command("cmd/compare/install", server)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	home = strings.TrimSpace(string(out))

@@ -24,7 +24,7 @@ var (
 	other = flag.String("other", "", "run this binary on seat 1")
 )
 
-const root = "../../.."
+const root = "../.."
 
 // torture is one cluster, or a single server, and all that is done to it.
 type torture struct {

@@ -1,4 +1,4 @@
-module ticketing.internal/cmd/ticketing/torture
+module ticketing.internal/cmd/torture
 
 go 1.26.0
 
@@ -12,4 +12,4 @@ require (
 	golang.org/x/sys v0.50.0 // indirect
 )
 
-replace ticketing.internal => ../../..
+replace ticketing.internal => ../..

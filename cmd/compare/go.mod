@@ -1,4 +1,4 @@
-module ticketing.internal/cmd/ticketing/bench/compare
+module ticketing.internal/cmd/compare
 
 go 1.26.0
 
@@ -16,4 +16,4 @@ require (
 	golang.org/x/sys v0.50.0 // indirect
 )
 
-replace ticketing.internal => ../../../..
+replace ticketing.internal => ../..
