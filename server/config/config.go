@@ -49,6 +49,7 @@ type Config struct {
 	LogFormat string // TICKETING_LOG_FORMAT: text, json
 
 	Cluster Cluster
+	Compat  Compat
 
 	Version string // what /status calls this build; not of the environment
 

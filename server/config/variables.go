@@ -32,6 +32,7 @@ func (c *Config) variables() []variable {
 		{"TICKETING_TLS_CLIENT_CA", "", path(&c.TLS.ClientCA)},
 		{"TICKETING_TLS_BINDING", "any", either(&c.TLSExporterOnly, "exporter", "any")},
 		{"TICKETING_LEGACY", "on", either(&c.Legacy, "on", "off")},
+		{"TICKETING_COMPAT_FINGERPRINT", "", text(&c.Compat.Fingerprint, checkFingerprint)},
 		{"TICKETING_ADMIN_LISTEN", "127.0.0.1:5425", orOff(&c.AdminListen, listenAddress(&c.AdminListen))},
 		{"TICKETING_ADMIN_TOKEN", "", secretValue{one: &c.AdminToken, file: &c.adminTokenFile}},
 		{"TICKETING_STATE_DIR", "", path(&c.StateDir)},
