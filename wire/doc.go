@@ -22,9 +22,9 @@
 // A request, 24 bytes and the key; n is 1 to 128, and 0 for a ping:
 //
 //	offset   0   1  2     4        8         16         20      24
-//	acquire  A   n  0[2]  wait[4]  owner[8]  lease[4]   0[4]    key[n]       ms
+//	acquire  A   n  0[2]  wait[4]  owner[8]  lease[4]   age[4]  key[n]       ms; age: see FeatureAge
 //	release  R   n  0[2]  0[4]     owner[8]  token[8]           key[n]       token 0 withdraws, 2^64-1 recalls
-//	ping     P   0  0[2]  0[4]     any[8]    0[8]
+//	ping     P   0  0[2]  0[4]     any[8]    0[8]                            owner 2^64-1 asks for Features
 //
 // A reply, 24 bytes and, for M and E, a text:
 //
@@ -36,7 +36,7 @@
 //	busy     B   0  code[2]  hint[4]   owner[8]  0[8]                   ms; code: Busy
 //	error    E   n  code[2]  0[4]      owner[8]  0[8]      reason[n]    code: Failure; owner 0: answers no request
 //	moved    M   n  0[2]     0[4]      0[8]      term[8]   address[n]   n 0: unknown
-//	pong     P   0  0[2]     0[4]      owner[8]  0[8]
+//	pong     P   0  0[2]     0[4]      owner[8]  0[8]                   for owner 2^64-1: Features in place of 0[8]
 //
 // Fields written 0 are reserved. Another value there, an unknown op, or an n out of range makes the frame malformed, which
 // can be told from the header alone: the connection ends. Any other field out of range is answered with an E that carries

@@ -42,6 +42,7 @@ type Request struct {
 	Op    Op
 	Wait  uint32 // acquire: ms
 	Lease uint32 // acquire: ms
+	Age   uint32 // acquire: ms since the caller began to wait; only for a server with FeatureAge
 	Owner uint64 // acquire, release: the acquire's; ping: any
 	Token uint64 // release: the granted one; 0 withdraws, RecallToken recalls
 	Key   []byte // acquire, release; aliases the buffer that it was decoded from
@@ -64,12 +65,14 @@ func DecodeRequest(b []byte, r *Request) (n int, err error) {
 	tail := binary.BigEndian.Uint64(h[16:24])
 	r.Op = Op(h[0])
 	r.Owner = binary.BigEndian.Uint64(h[8:16])
+	r.Age = 0
 	switch r.Op {
 	case OpAcquire:
-		if h[1]-1 >= MaxKey || head&0x0000_ffff_0000_0000 != 0 || uint32(tail) != 0 {
+		if h[1]-1 >= MaxKey || head&0x0000_ffff_0000_0000 != 0 {
 			return 0, Malformed
 		}
 		r.Wait, r.Lease, r.Token = uint32(head), uint32(tail>>32), 0
+		r.Age = uint32(tail)
 	case OpRelease:
 		if h[1]-1 >= MaxKey || head&0x0000_ffff_ffff_ffff != 0 {
 			return 0, Malformed
@@ -97,7 +100,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	var wait, tail uint64
 	switch r.Op {
 	case OpAcquire:
-		wait, tail = uint64(r.Wait), uint64(r.Lease)<<32
+		wait, tail = uint64(r.Wait), uint64(r.Lease)<<32|uint64(r.Age)
 	case OpRelease:
 		tail = r.Token
 	}
@@ -122,7 +125,7 @@ type Reply struct {
 	Code   uint16 // B: a Busy; E: a Failure
 	Millis uint32 // A: ms waited, rounded down; T: ms that the holder's lease may still run, or 0; B: ms after which a retry makes sense, or 0
 	Owner  uint64 // of the request that is answered; 0 for M and for an E that answers none
-	Token  uint64 // A, R, N: the lock's; M: the Raft term
+	Token  uint64 // A, R, N: the lock's; M: the Raft term; P for FeaturesOwner: Features
 	Text   []byte // M: the leader's address; E: the reason; at most MaxText bytes; aliases the buffer
 }
 
@@ -147,7 +150,7 @@ func DecodeReply(b []byte, r *Reply) (n int, err error) {
 	case OpTimeout:
 		ok = h[1] == 0 && r.Code == 0 && r.Token == 0
 	case OpPong:
-		ok = h[1] == 0 && r.Code == 0 && r.Millis == 0 && r.Token == 0
+		ok = h[1] == 0 && r.Code == 0 && r.Millis == 0 && (r.Token == 0 || r.Owner == FeaturesOwner)
 	case OpBusy:
 		ok = h[1] == 0 && r.Token == 0
 	case OpError:

@@ -13,6 +13,7 @@ func TestRequestVectors(t *testing.T) {
 		t.Run(v.Name, func(t *testing.T) {
 			checkWholeFrame(t, v.Hex, decodeRequest)
 			want := Request{Op: v.op(), Wait: v.WaitMillis, Lease: v.LeaseMillis, Owner: v.Owner, Token: v.Token, Key: v.Key}
+			want.Age = v.AgeMillis
 			var got Request
 			if _, err := DecodeRequest(v.Hex, &got); err != nil || !sameRequest(&got, &want) {
 				t.Errorf("decoded %+v, %v; want %+v", got, err, want)
@@ -32,7 +33,8 @@ func TestRequestVectors(t *testing.T) {
 }
 
 func sameRequest(a, b *Request) bool {
-	return a.Op == b.Op && a.Wait == b.Wait && a.Lease == b.Lease && a.Owner == b.Owner && a.Token == b.Token && bytes.Equal(a.Key, b.Key)
+	return a.Op == b.Op && a.Wait == b.Wait && a.Lease == b.Lease && a.Owner == b.Owner && a.Token == b.Token &&
+		a.Age == b.Age && bytes.Equal(a.Key, b.Key)
 }
 
 func TestReplyVectors(t *testing.T) {

@@ -40,6 +40,7 @@ type requestVector struct {
 	Key          unhex  `json:"key_hex"`
 	WaitMillis   uint32 `json:"wait_ms"`
 	LeaseMillis  uint32 `json:"lease_ms"`
+	AgeMillis    uint32 `json:"age_ms"`
 	WaitSeconds  uint16 `json:"wait_s"`
 	LeaseSeconds uint16 `json:"lease_s"`
 	Owner        uint64 `json:"owner,string"`

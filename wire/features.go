@@ -1,0 +1,29 @@
+package wire
+
+// FeaturesOwner in a ping asks for the server's Features, which the pong carries in place of a token.
+const FeaturesOwner uint64 = 1<<64 - 1
+
+// Features is what a server says of itself. Bits 0 to 31 are flags, of which a client ignores those that it does not
+// know. Bits 32 to 63 are the domain's longest lease in ms, or 0 if that is MaxLeaseMillis. A server that does not know
+// the question answers 0.
+type Features uint64
+
+// FeatureAge says that the server reads Request.Age. Any other server ends the connection if that is not 0.
+const FeatureAge Features = 1 << 0
+
+// LongestLease returns the longest lease that the server grants, in ms: MinLeaseMillis to MaxLeaseMillis.
+func (f Features) LongestLease() uint32 {
+	millis := uint32(f >> 32)
+	if millis == 0 {
+		return MaxLeaseMillis
+	}
+	return min(max(millis, MinLeaseMillis), MaxLeaseMillis)
+}
+
+// WithLongestLease returns f with that longest lease, in ms.
+func (f Features) WithLongestLease(millis uint32) Features {
+	if millis >= MaxLeaseMillis {
+		millis = 0
+	}
+	return Features(uint32(f)) | Features(millis)<<32
+}
