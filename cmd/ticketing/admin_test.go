@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/server/admin"
 )
 
@@ -30,9 +31,9 @@ func TestAFrozenNodeDoesNotAgeTheOthers(t *testing.T) {
 
 func TestDifferentDomainsAreNamed(t *testing.T) {
 	t.Parallel()
-	a, b := adminURL(startTestServer(t)), adminURL(startTestServer(t))
+	a, b := startTestServer(t).AdminURL, startTestServer(t).AdminURL
 	for _, typed := range []string{"status", "status --json", "keys"} {
-		run(t, []string{"TICKETING_ADMIN_ADDRS=" + a + "," + b}, strings.Fields(typed)...).said(t, typed, exitOK, a+" and "+b+" are of different domains")
+		rig.Run(t, []string{"TICKETING_ADMIN_ADDRS=" + a + "," + b}, strings.Fields(typed)...).Said(t, typed, exitOK, a+" and "+b+" are of different domains")
 	}
 	if mixed := mixedDomains([]nodeReport{{Error: "gone"}, {status: admin.Status{Role: "joining"}}, {status: admin.Status{Domain: "aa"}}}); mixed != "" {
 		t.Errorf("of nodes that tell no domain: %s", mixed)
@@ -85,9 +86,9 @@ func TestAForcedReleaseWithoutAUserNamesTheUID(t *testing.T) {
 	t.Parallel()
 	const secret = "TICKETING_ADMIN_TOKEN=an admin secret of the tests"
 	s := startTestServer(t, secret)
-	s.environ = append(s.environ, secret)
+	s.ClientEnv = append(s.ClientEnv, secret)
 	s.acquire("k")
-	s.run("events", "--key", "k").said(t, "events", exitOK, "Each node has its own")
-	s.run("release", "--force", "k").expect(t, exitOK)
-	s.run("events", "--key", "k").said(t, "events", exitOK, `"force:uid-`)
+	s.Run("events", "--key", "k").Said(t, "events", exitOK, "Each node has its own")
+	s.Run("release", "--force", "k").Expect(t, exitOK)
+	s.Run("events", "--key", "k").Said(t, "events", exitOK, `"force:uid-`)
 }

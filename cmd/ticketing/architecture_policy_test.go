@@ -40,6 +40,9 @@ var mayImport = map[string][]string{
 	"cmd/ticketing/demo":  {"wire", "lock", "raft"},
 	"cmd/ticketing":       {"wire", "auth", "tlsconf", "client", "cmd/ticketing/bench", "cmd/ticketing/demo", "server", "server/admin", "server/config", "server/control", "server/network", "server/system"},
 	"interop":             {},
+
+	// For tests alone.
+	"cmd/internal/rig": {"tlsconf", "server/admin", "cmd/ticketing/fault"},
 }
 
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
@@ -52,7 +55,7 @@ var testsMayImport = map[string][]string{
 	"server":                 {"client"},
 	"client":                 {"lock", "server", "server/config", "server/control"},
 	"cmd/ticketing/bench":    {"client"},
-	"cmd/ticketing":          {"raft", "cmd/ticketing/fault"}, // raft: to act as a node
+	"cmd/ticketing":          {"raft", "cmd/ticketing/fault", "cmd/internal/rig"}, // raft: to act as a node
 	"interop":                {"wire", "auth", "tlsconf", "client", "server"},
 }
 
@@ -105,6 +108,7 @@ var clockFiles = map[string]string{
 	"client":              "clock",
 	"cmd/ticketing/bench": "",
 	"cmd/ticketing":       "",
+	"cmd/internal/rig":    "",
 }
 
 // immutableTypes are pointer types that nobody changes once they are made.
@@ -124,6 +128,9 @@ type ban struct {
 	except    []string // package folders
 }
 
+// readsEnvironment are the packages that may read the environment.
+var readsEnvironment = []string{"client", "cmd/ticketing", "cmd/internal/rig"}
+
 var bans = []ban{
 	{pkg: "log", instead: "log/slog, on the logger that was handed in", tests: true},
 	{pkg: "math/rand", instead: "a *rand.Rand of math/rand/v2 that was handed in", tests: true},
@@ -138,9 +145,9 @@ var bans = []ban{
 	{pkg: "fmt", name: "Println", instead: "fmt.Fprintln on the writer that was handed in"},
 	{pkg: "log/slog", name: "SetDefault", instead: "the logger that was handed in", tests: true},
 	{pkg: "os", name: "Exit", instead: "an error; main alone exits", except: []string{"cmd/ticketing"}},
-	{pkg: "os", name: "Getenv", instead: "the configuration; cmd and client.FromEnv read the environment", except: []string{"client", "cmd/ticketing"}},
-	{pkg: "os", name: "LookupEnv", instead: "the configuration; cmd and client.FromEnv read the environment", except: []string{"client", "cmd/ticketing"}},
-	{pkg: "os", name: "Environ", instead: "the configuration; cmd and client.FromEnv read the environment", except: []string{"client", "cmd/ticketing"}},
+	{pkg: "os", name: "Getenv", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
+	{pkg: "os", name: "LookupEnv", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
+	{pkg: "os", name: "Environ", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
 	{pkg: "net/http", name: "HandleFunc", instead: "a mux of one's own", tests: true},
 	{pkg: "net/http", name: "Handle", instead: "a mux of one's own", tests: true},
 	{pkg: "net/http", name: "ListenAndServe", instead: "an http.Server with time limits", tests: true},

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/bench"
 )
 
@@ -15,7 +16,7 @@ func TestBenchMeasuresAServer(t *testing.T) {
 	s := startTestServer(t)
 	measure := func(args ...string) (r bench.Result) {
 		t.Helper()
-		out := s.run(append([]string{"bench", "--json", "--duration", "100ms"}, args...)...).expect(t, exitOK).stdout
+		out := s.Run(append([]string{"bench", "--json", "--duration", "100ms"}, args...)...).Expect(t, exitOK).Stdout
 		if err := json.Unmarshal([]byte(out), &r); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
@@ -34,13 +35,13 @@ func TestBenchMeasuresAServer(t *testing.T) {
 	if r.Planned != 200 || r.Keys != 50 || r.Choice != "skewed" || r.Held != 3000 || r.InFlight != 1024 || r.Late.Max <= 0 {
 		t.Errorf("on schedule: %+v", r)
 	}
-	if out := s.run("bench", "--duration", "100ms").expect(t, exitOK).stdout; !strings.Contains(out, "requests/s") || !strings.Contains(out, "p99.99") {
+	if out := s.Run("bench", "--duration", "100ms").Expect(t, exitOK).Stdout; !strings.Contains(out, "requests/s") || !strings.Contains(out, "p99.99") {
 		t.Errorf("bench prints %s", out)
 	}
 	var status struct {
 		Held int `json:"held_keys"`
 	}
-	json.Unmarshal([]byte(s.run("status", "--json").stdout), &status)
+	json.Unmarshal([]byte(s.Run("status", "--json").Stdout), &status)
 	if status.Held != 0 {
 		t.Errorf("bench leaves %d keys held", status.Held)
 	}
@@ -49,27 +50,27 @@ func TestBenchMeasuresAServer(t *testing.T) {
 // Of the addresses of a cluster, the one of its leader is measured.
 func TestBenchFindsTheLeader(t *testing.T) {
 	t.Parallel()
-	c := newChaosCluster(t, 3)
-	c.startAll()
-	leader := c.leader()
+	c := rig.NewCluster(t, 3)
+	c.StartAll()
+	leader := c.Leader()
 	args := []string{"bench", "--duration", "100ms", "--connections", "2", "--addr", "127.0.0.1:1"}
-	run(t, nil, append(args, "--addr", "127.0.0.1:2")...).said(t, "nobody", exitUnreachable, "127.0.0.1:2: connect: connection refused", "name a server that serves")
-	run(t, nil, append(args, "--addr", c.others(leader)[0].client)...).said(t, "a follower", exitUnreachable, "does not lead; the leader is")
-	for _, n := range append(c.others(leader), leader) {
-		args = append(args, "--addr", n.client)
+	rig.Run(t, nil, append(args, "--addr", "127.0.0.1:2")...).Said(t, "nobody", exitUnreachable, "127.0.0.1:2: connect: connection refused", "name a server that serves")
+	rig.Run(t, nil, append(args, "--addr", c.Others(leader)[0].Client)...).Said(t, "a follower", exitUnreachable, "does not lead; the leader is")
+	for _, n := range append(c.Others(leader), leader) {
+		args = append(args, "--addr", n.Client)
 	}
-	eventually(t, "bench to measure the leader", func() bool { // it may change meanwhile
-		o := run(t, nil, args...)
-		return o.code == exitOK && strings.HasPrefix(o.stdout, c.leader().client+": ")
+	rig.Eventually(t, "bench to measure the leader", func() bool { // it may change meanwhile
+		o := rig.Run(t, nil, args...)
+		return o.Code == exitOK && strings.HasPrefix(o.Stdout, c.Leader().Client+": ")
 	})
 }
 
 func TestBenchDoesNotCallFailuresSpeed(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t, "TICKETING_MAX_KEYS=10")
-	got := s.run("bench", "--duration", "100ms", "--in-flight", "16").expect(t, exitNegative)
-	if !strings.Contains(got.stderr, "too_many_keys") {
-		t.Errorf("stderr: %s", got.stderr)
+	got := s.Run("bench", "--duration", "100ms", "--in-flight", "16").Expect(t, exitNegative)
+	if !strings.Contains(got.Stderr, "too_many_keys") {
+		t.Errorf("stderr: %s", got.Stderr)
 	}
 }
 
@@ -77,9 +78,9 @@ func TestBenchDoesNotCallFailuresSpeed(t *testing.T) {
 func TestBenchHoldsKeys(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t, "TICKETING_MAX_KEYS=10")
-	s.run("bench", "--held", "11").said(t, "one too many", exitNegative, "--held 11", "too_many_keys")
-	s.run("bench", "--held", "10", "--duration", "1s", "--rate", "200").said(t, "no room left", exitNegative, "what it was to do: too_many_keys")
-	s.run("acquire", "room").expect(t, exitOK)
+	s.Run("bench", "--held", "11").Said(t, "one too many", exitNegative, "--held 11", "too_many_keys")
+	s.Run("bench", "--held", "10", "--duration", "1s", "--rate", "200").Said(t, "no room left", exitNegative, "what it was to do: too_many_keys")
+	s.Run("acquire", "room").Expect(t, exitOK)
 }
 
 func TestBenchGivesKeysBackAtAHangUp(t *testing.T) {
@@ -88,11 +89,11 @@ func TestBenchGivesKeysBackAtAHangUp(t *testing.T) {
 	}
 	t.Parallel()
 	s := startTestServer(t)
-	held := func() int { return strings.Count(s.run("keys", "--json").expect(t, exitOK).stdout, `"key"`) }
-	r := s.start("bench", "--held", "10", "--rate", "2", "--duration", "1m")
-	eventually(t, "bench to hold its keys", func() bool { return held() >= 10 })
-	r.signal(syscall.SIGHUP)
-	r.wait()
+	held := func() int { return strings.Count(s.Run("keys", "--json").Expect(t, exitOK).Stdout, `"key"`) }
+	r := s.Start("bench", "--held", "10", "--rate", "2", "--duration", "1m")
+	rig.Eventually(t, "bench to hold its keys", func() bool { return held() >= 10 })
+	r.Signal(syscall.SIGHUP)
+	r.Await()
 	if n := held(); n != 0 {
 		t.Errorf("%d keys stay held", n)
 	}
@@ -106,7 +107,7 @@ func TestBenchFlags(t *testing.T) {
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()
-			run(t, nil, append([]string{"bench"}, args...)...).expect(t, exitUsage)
+			rig.Run(t, nil, append([]string{"bench"}, args...)...).Expect(t, exitUsage)
 		})
 	}
 }

@@ -13,6 +13,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // prometheus is a real one that watches the servers of a test, as one job, with the alerts as they ship.
@@ -52,9 +55,9 @@ scrape_configs:
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	addr := localAddr(t)
+	addr := rig.FreeAddr(t)
 	cmd := exec.CommandContext(t.Context(), binary, "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr)
-	var log syncBuffer
+	var log rig.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -67,7 +70,7 @@ scrape_configs:
 		}
 	})
 	p := &prometheus{t: t, url: "http://" + addr}
-	for began := time.Now(); len(p.query("ticketing_ready == 1")) < len(endpoints); pause(100 * time.Millisecond) {
+	for began := time.Now(); len(p.query("ticketing_ready == 1")) < len(endpoints); fault.Pause(100 * time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("Prometheus does not see all servers")
 		}
@@ -115,7 +118,7 @@ func (p *prometheus) fired() (names []string) {
 func (p *prometheus) await(patience time.Duration, names ...string) {
 	p.t.Helper()
 	began := time.Now()
-	for missing := names; len(missing) > 0; pause(500 * time.Millisecond) {
+	for missing := names; len(missing) > 0; fault.Pause(500 * time.Millisecond) {
 		fired := p.fired()
 		missing = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(fired, name) })
 		if time.Since(began) > patience {
@@ -138,8 +141,8 @@ func (p *prometheus) expectOnly(names ...string) {
 
 // adminURLs are the admin endpoints of all nodes.
 func (c *chaosCluster) adminURLs() (list []string) {
-	for _, n := range c.nodes {
-		list = append(list, "http://"+n.admin)
+	for _, n := range c.Nodes {
+		list = append(list, "http://"+n.Admin)
 	}
 	return list
 }
@@ -167,13 +170,13 @@ func TestChaosAlerts(t *testing.T) {
 
 // A server whose certificate ends soon, which may hold one key, and which a client with a wrong token keeps asking.
 func testAlertsOfClients(t *testing.T, all bool) {
-	cert, key := selfSignedFrom(t, time.Now().AddDate(-1, 0, 0))
-	s := startTestServer(t, "TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, "TICKETING_MAX_KEYS=1")
-	p := startPrometheus(t, strings.Replace(adminURL(s), "http://", "https://", 1))
-	s.run("acquire", "--tls-ca", cert, "--lease", "250s", "k").expect(t, exitOK)
-	s.run("acquire", "--tls-ca", cert, "--wait", "0s", "another").expect(t, exitNotGranted)
+	cert, key := rig.CertificateFrom(t, time.Now().AddDate(-1, 0, 0))
+	s := rig.StartServer(t, "TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, "TICKETING_MAX_KEYS=1")
+	p := startPrometheus(t, strings.Replace(s.AdminURL, "http://", "https://", 1))
+	s.Run("acquire", "--tls-ca", cert, "--lease", "250s", "k").Expect(t, exitOK)
+	s.Run("acquire", "--tls-ca", cert, "--wait", "0s", "another").Expect(t, exitNotGranted)
 	for range 15 {
-		run(t, append(s.environ, "TICKETING_TOKEN=not the secret of the tests"), "acquire", "--tls-ca", cert, "k").expect(t, exitAuth)
+		rig.Run(t, append(s.ClientEnv, "TICKETING_TOKEN=not the secret of the tests"), "acquire", "--tls-ca", cert, "k").Expect(t, exitAuth)
 	}
 	soon := []string{"CertificateEnds", "ClientsRefused", "WrongClients"}
 	p.await(time.Minute, soon...)
@@ -188,15 +191,15 @@ func testAlertsOfADisk(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", dir).CombinedOutput(); err != nil {
 		t.Skipf("needs root, to mount a small disk: %v: %s", err, out)
 	}
-	s := startTestServer(t, "TICKETING_STATE_DIR="+dir)
+	s := rig.StartServer(t, "TICKETING_STATE_DIR="+dir)
 	t.Cleanup(func() {
 		s.Process.Kill()
-		<-s.ended
+		<-s.Ended
 		if out, err := exec.Command("umount", dir).CombinedOutput(); err != nil {
 			t.Errorf("%v: %s", err, out)
 		}
 	})
-	p := startPrometheus(t, adminURL(s))
+	p := startPrometheus(t, s.AdminURL)
 	full := func() {
 		for i := 0; ; i++ {
 			if err := os.WriteFile(filepath.Join(dir, fmt.Sprint("other", i)), make([]byte, 1<<16), 0o600); err != nil {
@@ -206,10 +209,10 @@ func testAlertsOfADisk(t *testing.T) {
 	}
 	full()
 	p.await(time.Minute, "StateNotWritten")
-	eventually(t, "the server misses its state file", func() bool {
+	rig.Eventually(t, "the server misses its state file", func() bool {
 		os.Remove(filepath.Join(dir, "ticketing.state"))
 		full() // before the server has made another one
-		return strings.Contains(s.run("status", "--json").stdout, `"state_file"`)
+		return strings.Contains(s.Run("status", "--json").Stdout, `"state_file"`)
 	})
 	p.await(2*time.Minute, "StateNotWritten", "NobodyGrants")
 }
@@ -217,15 +220,15 @@ func testAlertsOfADisk(t *testing.T) {
 // All nodes are restarted as documented, under load, which is no reason for an alert. Then one is lost, and another.
 func testAlertsOfLosses(t *testing.T) {
 	c := newChaosCluster(t, 3)
-	c.environ = append(c.environ, "TICKETING_STOP_PATIENCE=5m") // which is the default
+	c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
 	c.startAll()
 	p := startPrometheus(t, c.adminURLs()...)
 	end := c.steadyCalls()
 	for range 2 {
-		old := map[*chaosNode]*running{}
-		for _, node := range c.nodes {
-			old[node] = node.process
-			node.process.signal(syscall.SIGTERM)
+		old := map[*rig.Node]*rig.Running{}
+		for _, node := range c.Nodes {
+			old[node] = node.Process
+			node.Process.Signal(syscall.SIGTERM)
 		}
 		c.restarted(2*time.Minute, old)
 	}
@@ -234,11 +237,11 @@ func testAlertsOfLosses(t *testing.T) {
 	c.finish()
 	p.expectOnly()
 
-	leader := c.leader()
-	others := c.others(leader)
-	c.kill(others[0])
+	leader := c.Leader()
+	others := c.Others(leader)
+	c.Kill(others[0])
 	p.await(4*time.Minute, "OneMoreFailureEndsCluster")
-	c.kill(others[1])
+	c.Kill(others[1])
 	p.await(3*time.Minute, "OneMoreFailureEndsCluster", "ClusterOver", "NobodyGrants")
 }
 
@@ -261,7 +264,7 @@ func testDashboard(t *testing.T, p *prometheus) {
 	variables := strings.NewReplacer("$__rate_interval", "1m", "$job", "ticketing")
 	for _, panel := range dashboard.Panels {
 		if len(panel.Targets) > 0 { // else it is a heading. A new leader is seen with the next scrape.
-			eventually(t, fmt.Sprintf("the dashboard shows something under %q", panel.Title), func() bool {
+			rig.Eventually(t, fmt.Sprintf("the dashboard shows something under %q", panel.Title), func() bool {
 				return slices.ContainsFunc(panel.Targets, func(target struct{ Expr string }) bool { return len(p.query(variables.Replace(target.Expr))) > 0 })
 			})
 		}
@@ -277,19 +280,19 @@ func testAlertsOfLeaders(t *testing.T) {
 		if round > 20 {
 			t.Fatalf("after 20 changes of the leader there are the alerts %v", p.fired())
 		}
-		leader := c.leader()
-		leader.freeze()
+		leader := c.Leader()
+		leader.Freeze()
 		if round == 1 {
-			pause(7 * time.Second) // which is slow
+			fault.Pause(7 * time.Second) // which is slow
 		}
-		eventually(t, "another leader", func() bool {
-			return slices.ContainsFunc(c.others(leader), func(n *chaosNode) bool {
-				v, ok := c.view(n)
+		rig.Eventually(t, "another leader", func() bool {
+			return slices.ContainsFunc(c.Others(leader), func(n *rig.Node) bool {
+				v, ok := c.View(n)
 				return ok && v.Role == "leader" && v.Ready
 			})
 		})
-		leader.process.signal(syscall.SIGCONT)
-		c.awaitReady(c.nodes...)
+		leader.Process.Signal(syscall.SIGCONT)
+		c.AwaitReady(c.Nodes...)
 	}
 	p.await(time.Minute, "LeadersChange", "Slow")
 }

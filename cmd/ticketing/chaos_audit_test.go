@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
 
@@ -212,7 +213,7 @@ func (a *auditor) work(l *chaosLoad, random *rand.Rand) {
 			var err error
 			if conn, err = dialFrames(l.place, l.addrs[i%len(l.addrs)], a.now); err != nil {
 				i++
-				pause(10 * time.Millisecond)
+				fault.Pause(10 * time.Millisecond)
 				continue
 			}
 		}
@@ -222,7 +223,7 @@ func (a *auditor) work(l *chaosLoad, random *rand.Rand) {
 			conn = nil
 			i++
 		}
-		pause(time.Duration(1+random.IntN(3)) * time.Millisecond)
+		fault.Pause(time.Duration(1+random.IntN(3)) * time.Millisecond)
 	}
 	if conn != nil {
 		conn.Close()

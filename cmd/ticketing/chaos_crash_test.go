@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
 
@@ -17,11 +19,11 @@ func TestChaosLeaderKilled(t *testing.T) {
 	l := c.load()
 	for range 3 {
 		l.progress()
-		leader := c.leader()
-		c.kill(leader)
+		leader := c.Leader()
+		c.Kill(leader)
 		l.progress()
-		c.start(leader)
-		c.awaitReady(leader)
+		c.Start(leader)
+		c.AwaitReady(leader)
 	}
 	c.finish()
 }
@@ -29,15 +31,15 @@ func TestChaosLeaderKilled(t *testing.T) {
 // A leader that stood still for 5 s, for itself no time at all, is the leader no more when it goes on, and says nothing untrue.
 func TestChaosLeaderStopped(t *testing.T) {
 	c := startChaosCluster(t, 3)
-	leader := c.leader()
+	leader := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(leader)
 	l.progress()
 	loyal.progress()
-	leader.freeze()
-	pause(5 * time.Second)
+	leader.Freeze()
+	fault.Pause(5 * time.Second)
 	l.progress()
-	leader.process.signal(syscall.SIGCONT)
-	c.awaitReady(leader)
+	leader.Process.Signal(syscall.SIGCONT)
+	c.AwaitReady(leader)
 	l.progress()
 	c.finish()
 }
@@ -46,13 +48,13 @@ func TestChaosLeaderStopped(t *testing.T) {
 // a lock whose lease is over by then, which becomes no Ticket, and a release that took effect.
 func TestChaosLateReplies(t *testing.T) {
 	c := startChaosCluster(t, 3)
-	h, leader := c.history, c.leader()
-	conn, err := dialFrames(nil, leader.client, h.now)
+	h, leader := c.history, c.Leader()
+	conn, err := dialFrames(nil, leader.Client, h.now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	broker, err := client.New(client.Config{Addrs: []string{leader.client}})
+	broker, err := client.New(client.Config{Addrs: []string{leader.Client}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,12 +66,12 @@ func TestChaosLateReplies(t *testing.T) {
 		return &asked{request: wire.Request{Op: wire.OpAcquire, Owner: uint64(len(key)), Key: []byte(key), Lease: uint32(lease.Milliseconds())}}
 	}
 	kept := ask("kept", time.Minute)
-	if err := conn.exchange([]*asked{kept}, testTime); err != nil || kept.word() != wire.OpGranted {
+	if err := conn.exchange([]*asked{kept}, rig.Patience); err != nil || kept.word() != wire.OpGranted {
 		t.Fatalf("%v, %v", kept.word(), err)
 	}
 
-	for _, n := range c.others(leader) {
-		n.freeze()
+	for _, n := range c.Others(leader) {
+		n.Freeze()
 	}
 	late, released := ask("late-grant", time.Second), &asked{request: kept.request}
 	released.request.Op, released.request.Token = wire.OpRelease, kept.reply.Token
@@ -78,28 +80,28 @@ func TestChaosLateReplies(t *testing.T) {
 		t.Fatal(err)
 	}
 	replies, ticket := make(chan error, 1), make(chan error, 1)
-	go func() { replies <- conn.await(list, testTime) }()
+	go func() { replies <- conn.await(list, rig.Patience) }()
 	go func() {
 		_, err := broker.Acquire(t.Context(), "late-ticket", 0, time.Second)
 		ticket <- err
 	}()
-	pause(200 * time.Millisecond) // in which the leader proposes: it would step down after 500 ms
-	leader.freeze()
-	for _, n := range c.others(leader) {
-		n.process.signal(syscall.SIGCONT)
+	fault.Pause(200 * time.Millisecond) // in which the leader proposes: it would step down after 500 ms
+	leader.Freeze()
+	for _, n := range c.Others(leader) {
+		n.Process.Signal(syscall.SIGCONT)
 	}
 
 	// The locks were granted: they are free when their lease is over, and not before.
-	c.nodes = c.others(leader)
-	addrs := strings.Join(c.clientAddrs(), ",")
+	c.Nodes = c.Others(leader)
+	addrs := strings.Join(c.ClientAddrs(), ",")
 	for _, key := range []string{"late-grant", "late-ticket", "kept"} {
-		run(t, nil, "acquire", "--addr", addrs, "--wait", "10s", key).expect(t, exitOK)
+		rig.Run(t, nil, "acquire", "--addr", addrs, "--wait", "10s", key).Expect(t, exitOK)
 		if h.now() < late.sent+time.Second {
 			t.Errorf("%s: the lease was over early, or the lock was never granted: then this says nothing", key)
 		}
 	}
-	pause(time.Second)
-	leader.process.signal(syscall.SIGCONT)
+	fault.Pause(time.Second)
+	leader.Process.Signal(syscall.SIGCONT)
 	if err := <-replies; err != nil {
 		t.Fatal(err)
 	}
@@ -118,12 +120,12 @@ func TestChaosLateReplies(t *testing.T) {
 func TestChaosFollowerKilled(t *testing.T) {
 	c := startChaosCluster(t, 3)
 	l := c.load()
-	follower := c.others(c.leader())[0]
+	follower := c.Others(c.Leader())[0]
 	l.progress()
-	c.kill(follower)
+	c.Kill(follower)
 	l.progress()
-	c.start(follower)
-	c.awaitReady(follower)
+	c.Start(follower)
+	c.AwaitReady(follower)
 	l.progress()
 	c.finish()
 }
@@ -131,16 +133,16 @@ func TestChaosFollowerKilled(t *testing.T) {
 func TestChaosRollingReboot(t *testing.T) {
 	c := startChaosCluster(t, 3)
 	l := c.load()
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		l.progress()
-		eventually(t, fmt.Sprintf("seat %d to be allowed to stop", n.seat), func() bool {
-			return c.control("can-stop", "--seat", fmt.Sprint(n.seat)).code == exitOK
+		rig.Eventually(t, fmt.Sprintf("seat %d to be allowed to stop", n.Seat), func() bool {
+			return c.Control("can-stop", "--seat", fmt.Sprint(n.Seat)).Code == exitOK
 		})
-		n.process.signal(syscall.SIGTERM)
-		n.process.wait().expect(t, exitOK)
+		n.Process.Signal(syscall.SIGTERM)
+		n.Process.Await().Expect(t, exitOK)
 		l.progress()
-		c.start(n)
-		c.awaitReady(n)
+		c.Start(n)
+		c.AwaitReady(n)
 	}
 	c.finish()
 }
@@ -149,12 +151,12 @@ func TestChaosRollingReboot(t *testing.T) {
 func TestChaosMajorityLost(t *testing.T) {
 	parallelChaos(t)
 	c := startChaosCluster(t, 3)
-	h, leader := c.history, c.leader()
+	h, leader := c.history, c.Leader()
 	l := c.load()
 	loyal := c.loyalLoad(leader)
 	l.progress()
 	loyal.progress()
-	conn, err := dialFrames(nil, leader.client, h.now)
+	conn, err := dialFrames(nil, leader.Client, h.now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,27 +167,27 @@ func TestChaosMajorityLost(t *testing.T) {
 		}}
 	}
 	held, queued, late := acquire(1, 0), acquire(2, time.Hour), acquire(3, 0)
-	if err := conn.exchange([]*asked{held}, testTime); err != nil || held.word() != wire.OpGranted {
+	if err := conn.exchange([]*asked{held}, rig.Patience); err != nil || held.word() != wire.OpGranted {
 		t.Fatalf("%v, %v", held.word(), err)
 	}
 	h.add(event{key: "held", token: held.reply.Token, asked: held.sent, granted: held.received, deadline: held.sent + auditLease})
 	if err := conn.send([]*asked{queued}); err != nil {
 		t.Fatal(err)
 	}
-	followers := c.others(leader)
+	followers := c.Others(leader)
 	for _, n := range followers {
-		c.kill(n)
+		c.Kill(n)
 	}
 	lost := h.now()
-	eventually(t, "the leader to step down", func() bool {
-		v, ok := c.view(leader)
+	rig.Eventually(t, "the leader to step down", func() bool {
+		v, ok := c.View(leader)
 		return ok && !v.Ready && v.Role != "leader"
 	})
 	release := &asked{request: wire.Request{Op: wire.OpRelease, Owner: 1, Token: held.reply.Token, Key: []byte("held")}}
-	if err := conn.await([]*asked{queued}, testTime); err != nil {
+	if err := conn.await([]*asked{queued}, rig.Patience); err != nil {
 		t.Fatal(err)
 	}
-	if err := conn.exchange([]*asked{late, release}, testTime); err != nil {
+	if err := conn.exchange([]*asked{late, release}, rig.Patience); err != nil {
 		t.Fatal(err)
 	}
 	for _, q := range []*asked{late, release} {
@@ -198,35 +200,35 @@ func TestChaosMajorityLost(t *testing.T) {
 	}
 	c.awaitLog(leader, "the majority is out of reach: this node stops leading")
 	for _, n := range followers {
-		c.start(n) // they ask to be replaced, which nobody can grant
+		c.Start(n) // they ask to be replaced, which nobody can grant
 	}
 	for _, n := range followers {
 		c.awaitLog(n, "not admitted yet")
 	}
-	pause(time.Second)
+	fault.Pause(time.Second)
 	c.expectOver(lost)
 }
 
 // expectOver verifies of a domain that has lost its majority that nothing was granted since, that no process serves, and that each of
 // them runs on and says why.
 func (c *chaosCluster) expectOver(lost time.Duration) {
-	c.t.Helper()
-	for _, n := range c.nodes {
-		if v, ok := c.view(n); !ok || v.Ready || v.WhyNotReady == "" {
-			c.t.Errorf("seat %d: ready %v, %q", n.seat, v.Ready, v.WhyNotReady)
+	c.T.Helper()
+	for _, n := range c.Nodes {
+		if v, ok := c.View(n); !ok || v.Ready || v.WhyNotReady == "" {
+			c.T.Errorf("seat %d: ready %v, %q", n.Seat, v.Ready, v.WhyNotReady)
 		}
 	}
-	c.expectAlive(c.nodes...)
-	run(c.t, nil, "acquire", "--addr", strings.Join(c.clientAddrs(), ","), "--wait", "1s", "after").expect(c.t, exitUnreachable)
-	c.history.expectNone(c.t, "all", lost, c.history.now())
-	c.history.expectNone(c.t, "loyal", lost, c.history.now())
+	c.ExpectAlive(c.Nodes...)
+	rig.Run(c.T, nil, "acquire", "--addr", strings.Join(c.ClientAddrs(), ","), "--wait", "1s", "after").Expect(c.T, exitUnreachable)
+	c.history.expectNone(c.T, "all", lost, c.history.now())
+	c.history.expectNone(c.T, "loyal", lost, c.history.now())
 	for _, l := range c.loads {
 		l.stop()
 		for _, a := range l.auditors {
 			a.settle()
 		}
 	}
-	c.history.check(c.t, c.token, c.history.largest()) // how many tokens were taken nobody can tell any more
+	c.history.check(c.T, c.token, c.history.largest()) // how many tokens were taken nobody can tell any more
 }
 
 // All processes end, and are started with the environment of before while the credential is still valid: the domain is over, also
@@ -236,24 +238,24 @@ func TestChaosAllRestarted(t *testing.T) {
 	c := newChaosCluster(t, 3)
 	const valid = 6 * time.Second
 	end := time.Now().Add(valid)
-	c.prepareBootstrap(valid)
+	c.PrepareBootstrap(valid)
 	c.startAll()
 	l := c.load()
 	l.progress()
-	for _, n := range c.nodes {
-		c.kill(n)
+	for _, n := range c.Nodes {
+		c.Kill(n)
 	}
 	lost := c.history.now()
-	for _, n := range c.nodes {
-		c.start(n)
+	for _, n := range c.Nodes {
+		c.Start(n)
 	}
 	if time.Now().After(end) {
 		t.Fatal("the credential has ended before the processes were started again: then this says nothing")
 	}
-	pause(time.Until(end) + time.Second)
-	for _, n := range c.nodes {
-		if v, ok := c.view(n); !ok || v.Role != "joining" {
-			t.Errorf("seat %d: role %q", n.seat, v.Role)
+	fault.Pause(time.Until(end) + time.Second)
+	for _, n := range c.Nodes {
+		if v, ok := c.View(n); !ok || v.Role != "joining" {
+			t.Errorf("seat %d: role %q", n.Seat, v.Role)
 		}
 	}
 	c.expectOver(lost)

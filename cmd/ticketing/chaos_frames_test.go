@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/bench"
 	"ticketing.internal/wire"
 )
@@ -53,14 +54,14 @@ type frameConn struct {
 }
 
 // dialFrames connects to a node that serves, from a place.
-func dialFrames(from place, addr string, now func() time.Duration) (*frameConn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), testTime)
+func dialFrames(from rig.Place, addr string, now func() time.Duration) (*frameConn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), rig.Patience)
 	defer cancel()
-	conn, err := from.dial(ctx, "tcp", addr)
+	conn, err := from.Dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	conn.SetDeadline(time.Now().Add(testTime))
+	conn.SetDeadline(time.Now().Add(rig.Patience))
 	_, rest, err := bench.ShakeHands(conn, nil)
 	if err != nil {
 		conn.Close()
@@ -84,7 +85,7 @@ func (c *frameConn) send(list []*asked) error {
 		out = wire.AppendRequest(out, &q.request)
 		q.sent = now
 	}
-	c.SetDeadline(time.Now().Add(testTime))
+	c.SetDeadline(time.Now().Add(rig.Patience))
 	_, err := c.Write(out)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/raft"
 	"ticketing.internal/wire"
 )
@@ -18,7 +19,7 @@ type letter struct {
 }
 
 // firstID is the NodeId of a node that took part in the bootstrap.
-func (n *chaosNode) firstID() raft.NodeID { return raft.NodeID(n.seat) }
+func firstID(n *rig.Node) raft.NodeID { return raft.NodeID(n.Seat) }
 
 // cutAfter takes the entries behind an index away.
 func (l *letter) cutAfter(index uint64) {
@@ -62,7 +63,7 @@ func startGatedCluster(t *testing.T, n int) *chaosCluster {
 	requireChaos(t)
 	c := newChaosCluster(t, n)
 	c.gates = &gates{t: t}
-	for _, node := range c.nodes {
+	for _, node := range c.Nodes {
 		c.gates.build(node)
 	}
 	c.startAll()
@@ -70,13 +71,13 @@ func startGatedCluster(t *testing.T, n int) *chaosCluster {
 }
 
 // build puts a gate at the peer address of a node that is not started yet, and its peer port behind.
-func (g *gates) build(n *chaosNode) {
+func (g *gates) build(n *rig.Node) {
 	g.t.Helper()
-	l, err := net.Listen("tcp", n.peer)
+	l, err := net.Listen("tcp", n.Peer)
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	n.listen = localAddr(g.t)
+	n.Listen = rig.FreeAddr(g.t)
 	var open sync.WaitGroup
 	open.Go(func() {
 		for {
@@ -94,9 +95,9 @@ func (g *gates) build(n *chaosNode) {
 }
 
 // carry connects who came to the gate with the node, until either ends.
-func (g *gates) carry(outside net.Conn, n *chaosNode) {
+func (g *gates) carry(outside net.Conn, n *rig.Node) {
 	defer outside.Close()
-	inside, err := net.Dial("tcp", n.listen)
+	inside, err := net.Dial("tcp", n.Listen)
 	if err != nil {
 		return // as if nobody were there: the other side finds its connection closed
 	}
@@ -107,7 +108,7 @@ func (g *gates) carry(outside net.Conn, n *chaosNode) {
 		return
 	}
 	if err := wire.DecodePeerHello(first[wire.PeerHeaderSize:], &hello); err != nil {
-		g.t.Errorf("to seat %d: %v", n.seat, err)
+		g.t.Errorf("to seat %d: %v", n.Seat, err)
 		return
 	}
 	if _, err := inside.Write(first); err != nil {

@@ -85,7 +85,7 @@ func (h *history) largest() (token uint64) {
 }
 
 // expectNone verifies that the loads of a name were granted nothing that they asked for, from one moment to another.
-func (h *history) expectNone(t *testing.T, name string, from, to time.Duration) {
+func (h *history) expectNone(t testing.TB, name string, from, to time.Duration) {
 	t.Helper()
 	for _, e := range h.grantsOf(name) {
 		if e.asked > from && e.granted < to {
@@ -96,7 +96,7 @@ func (h *history) expectNone(t *testing.T, name string, from, to time.Duration) 
 
 // check fails the test for everything that must not have happened, whatever was done to the cluster. before is the last token that
 // was granted when the history began, and after that when all who ask had stopped.
-func (h *history) check(t *testing.T, before, after uint64) {
+func (h *history) check(t testing.TB, before, after uint64) {
 	t.Helper()
 	problems := h.problems(before, after)
 	for _, p := range problems[:min(len(problems), 20)] {

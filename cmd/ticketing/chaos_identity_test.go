@@ -7,28 +7,30 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // prepareReplacement prepares the replacement of a seat and returns its node, not started yet.
-func (c *chaosCluster) prepareReplacement(seat int) *chaosNode {
-	c.t.Helper()
-	return c.prepareReplacementAt(newChaosNode(c.t, seat))
+func (c *chaosCluster) prepareReplacement(seat int) *rig.Node {
+	c.T.Helper()
+	return c.prepareReplacementAt(rig.NewNode(c.T, seat))
 }
 
 // prepareReplacementAt prepares the replacement of its seat by next.
-func (c *chaosCluster) prepareReplacementAt(next *chaosNode) *chaosNode {
-	c.t.Helper()
-	c.mayJoin(next, c.control("replace", "--seat", fmt.Sprint(next.seat), "--peer-addr", next.peer).expect(c.t, exitOK).stdout)
+func (c *chaosCluster) prepareReplacementAt(next *rig.Node) *rig.Node {
+	c.T.Helper()
+	c.mayJoin(next, c.Control("replace", "--seat", fmt.Sprint(next.Seat), "--peer-addr", next.Peer).Expect(c.T, exitOK).Stdout)
 	return next
 }
 
 // mayJoin gives a node a join credential, and tells it where to look for the cluster.
-func (c *chaosCluster) mayJoin(n *chaosNode, credential string) {
+func (c *chaosCluster) mayJoin(n *rig.Node, credential string) {
 	var peers []string
-	for _, n := range c.nodes {
-		peers = append(peers, n.peer)
+	for _, n := range c.Nodes {
+		peers = append(peers, n.Peer)
 	}
-	n.environ = []string{"TICKETING_JOIN=" + strings.TrimSpace(credential), "TICKETING_PEERS=" + strings.Join(peers, ",")}
+	n.Env = []string{"TICKETING_JOIN=" + strings.TrimSpace(credential), "TICKETING_PEERS=" + strings.Join(peers, ",")}
 }
 
 // A node that was only believed dead finds its seat taken when it comes to itself, also one that led.
@@ -38,21 +40,21 @@ func TestChaosPredecessorComesBack(t *testing.T) {
 			c := startChaosCluster(t, 3)
 			l := c.load()
 			l.progress()
-			old := c.leader()
+			old := c.Leader()
 			if role == "follower" {
-				old = c.others(old)[0]
+				old = c.Others(old)[0]
 			}
 			c.loyalLoad(old)
-			old.freeze()
-			c.nodes = c.others(old)
-			c.leader()
-			next := c.prepareReplacement(old.seat)
-			c.start(next)
-			c.awaitReady(next)
-			old.process.signal(syscall.SIGCONT)
-			old.process.wait().expect(t, exitConfig)
+			old.Freeze()
+			c.Nodes = c.Others(old)
+			c.Leader()
+			next := c.prepareReplacement(old.Seat)
+			c.Start(next)
+			c.AwaitReady(next)
+			old.Process.Signal(syscall.SIGCONT)
+			old.Process.Await().Expect(t, exitConfig)
 			l.progress()
-			c.nodes = append(c.nodes, next)
+			c.Nodes = append(c.Nodes, next)
 			c.finish()
 		})
 	}
@@ -63,13 +65,13 @@ func TestChaosLeaderReplaced(t *testing.T) {
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	l.progress()
-	old := c.leader()
+	old := c.Leader()
 	c.loyalLoad(old).progress()
-	next := c.prepareReplacement(old.seat)
-	c.start(next)
-	old.process.wait().expect(t, exitConfig)
-	c.nodes[old.seat-1] = next
-	c.awaitReady(c.nodes...)
+	next := c.prepareReplacement(old.Seat)
+	c.Start(next)
+	old.Process.Await().Expect(t, exitConfig)
+	c.Nodes[old.Seat-1] = next
+	c.AwaitReady(c.Nodes...)
 	l.progress()
 	c.finish()
 }
@@ -80,54 +82,54 @@ func TestChaosReplaceAndReboot(t *testing.T) {
 	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
-	old := c.others(c.leader())[0]
-	c.kill(old)
-	candidates := []*chaosNode{newChaosNode(t, old.seat), newChaosNode(t, old.seat)}
-	outcomes := make([]outcome, len(candidates))
+	old := c.Others(c.Leader())[0]
+	c.Kill(old)
+	candidates := []*rig.Node{rig.NewNode(t, old.Seat), rig.NewNode(t, old.Seat)}
+	outcomes := make([]rig.Outcome, len(candidates))
 	var both sync.WaitGroup
 	for i, n := range candidates {
 		both.Go(func() {
-			outcomes[i] = c.control("replace", "--seat", fmt.Sprint(old.seat), "--peer-addr", n.peer)
+			outcomes[i] = c.Control("replace", "--seat", fmt.Sprint(old.Seat), "--peer-addr", n.Peer)
 		})
 	}
 	both.Wait()
-	won := slices.IndexFunc(outcomes, func(o outcome) bool { return o.code == exitOK })
+	won := slices.IndexFunc(outcomes, func(o rig.Outcome) bool { return o.Code == exitOK })
 	if won < 0 {
 		t.Fatalf("neither replacement was prepared: %v", outcomes)
 	}
-	if lost := outcomes[1-won]; lost.code != exitNegative || !strings.Contains(lost.stderr, "a replacement is under way") {
-		t.Errorf("the other replacement: exit code %d, %s", lost.code, lost.stderr)
+	if lost := outcomes[1-won]; lost.Code != exitNegative || !strings.Contains(lost.Stderr, "a replacement is under way") {
+		t.Errorf("the other replacement: exit code %d, %s", lost.Code, lost.Stderr)
 	}
 	next := candidates[won]
-	c.mayJoin(next, outcomes[won].stdout)
-	environ := next.environ
-	c.nodes[old.seat-1] = next
-	c.start(next)
-	c.awaitReady(next)
+	c.mayJoin(next, outcomes[won].Stdout)
+	environ := next.Env
+	c.Nodes[old.Seat-1] = next
+	c.Start(next)
+	c.AwaitReady(next)
 	l.progress()
 
 	// Another process with the same credential, while the first one has its NodeId.
-	second := newChaosNode(t, old.seat)
-	second.environ = environ
-	c.start(second).wait().expect(t, exitConfig)
+	second := rig.NewNode(t, old.Seat)
+	second.Env = environ
+	c.Start(second).Await().Expect(t, exitConfig)
 
-	next.environ = nil // rebooted without the credential
-	c.kill(next)
-	c.start(next)
-	c.awaitReady(next)
+	next.Env = nil // rebooted without the credential
+	c.Kill(next)
+	c.Start(next)
+	c.AwaitReady(next)
 
 	// The retired process, and a second use of the credential at its own address, end with 78.
-	if o := c.start(old).wait().expect(t, exitConfig); !strings.Contains(o.stderr, "seat taken by another process") {
-		t.Errorf("stderr %q", o.stderr)
+	if o := c.Start(old).Await().Expect(t, exitConfig); !strings.Contains(o.Stderr, "seat taken by another process") {
+		t.Errorf("stderr %q", o.Stderr)
 	}
-	thief := newChaosNode(t, old.seat)
-	thief.peer = next.peer
-	thief.environ = environ
-	c.kill(next)
-	if o := c.start(thief).wait().expect(t, exitConfig); !strings.Contains(o.stderr, "TICKETING_JOIN is refused") {
-		t.Errorf("stderr %q", o.stderr)
+	thief := rig.NewNode(t, old.Seat)
+	thief.Peer = next.Peer
+	thief.Env = environ
+	c.Kill(next)
+	if o := c.Start(thief).Await().Expect(t, exitConfig); !strings.Contains(o.Stderr, "TICKETING_JOIN is refused") {
+		t.Errorf("stderr %q", o.Stderr)
 	}
-	c.start(next)
+	c.Start(next)
 	l.progress()
 	c.finish()
 }
@@ -136,20 +138,20 @@ func TestChaosReplaceAndReboot(t *testing.T) {
 func TestChaosSecondUse(t *testing.T) {
 	c := startChaosCluster(t, 3)
 	l := c.load()
-	n := c.nodes[0]
-	twin := &chaosNode{seat: 1, client: localAddr(t), peer: localAddr(t), admin: localAddr(t), dir: n.dir, environ: n.environ}
-	o := c.start(twin).wait().expect(t, exitConfig)
-	if !strings.Contains(o.stderr, "another process uses the directory") {
-		t.Errorf("stderr %q", o.stderr)
+	n := c.Nodes[0]
+	twin := &rig.Node{Seat: 1, Client: rig.FreeAddr(t), Peer: rig.FreeAddr(t), Admin: rig.FreeAddr(t), Dir: n.Dir, Env: n.Env}
+	o := c.Start(twin).Await().Expect(t, exitConfig)
+	if !strings.Contains(o.Stderr, "another process uses the directory") {
+		t.Errorf("stderr %q", o.Stderr)
 	}
 	// The disk of seat 1 was lost, and it is started with the credential of the bootstrap once more.
-	c.kill(n)
-	again := &chaosNode{seat: 1, client: n.client, peer: n.peer, admin: n.admin, dir: t.TempDir(), environ: n.environ}
-	o = c.start(again).wait().expect(t, exitConfig)
-	if !strings.Contains(o.stderr, "ticketing cluster replace") {
-		t.Errorf("stderr %q", o.stderr)
+	c.Kill(n)
+	again := &rig.Node{Seat: 1, Client: n.Client, Peer: n.Peer, Admin: n.Admin, Dir: t.TempDir(), Env: n.Env}
+	o = c.Start(again).Await().Expect(t, exitConfig)
+	if !strings.Contains(o.Stderr, "ticketing cluster replace") {
+		t.Errorf("stderr %q", o.Stderr)
 	}
 	l.progress()
-	c.start(n)
+	c.Start(n)
 	c.finish()
 }

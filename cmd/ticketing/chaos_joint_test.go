@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/raft"
 )
 
@@ -62,23 +63,23 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := startGatedCluster(t, 3)
-			old := c.leader()
+			old := c.Leader()
 			l, loyal := c.load(), c.loyalLoad(old)
 			l.progress()
 			loyal.progress()
 
 			// Nobody hears from it: it is believed dead.
-			s := &jointScript{predecessor: old.firstID(), early: early}
+			s := &jointScript{predecessor: firstID(old), early: early}
 			c.gates.set(func(l *letter) bool { return l.from != s.predecessor && l.to != s.predecessor })
-			eventually(t, "the leader to step down", func() bool {
-				v, ok := c.view(old)
+			rig.Eventually(t, "the leader to step down", func() bool {
+				v, ok := c.View(old)
 				return ok && v.Role != "leader"
 			})
 			cut := c.history.now()
 			l.progress()
-			leader := c.leader()
-			s.leader = leader.firstID()
-			next := newChaosNode(t, old.seat)
+			leader := c.Leader()
+			s.leader = firstID(leader)
+			next := rig.NewNode(t, old.Seat)
 			c.gates.build(next)
 			c.prepareReplacementAt(next)
 
@@ -87,30 +88,30 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 			c.gates.set(func(l *letter) bool {
 				return l.to != newcomer || l.message.Kind != raft.MsgAppendEntries && l.message.Kind != raft.MsgInstallSnapshot
 			})
-			c.start(next)
-			eventually(t, "the admission of the newcomer", func() bool {
-				v, ok := c.view(leader)
+			c.Start(next)
+			rig.Eventually(t, "the admission of the newcomer", func() bool {
+				v, ok := c.View(leader)
 				return ok && v.Replacement != nil && v.Replacement.Phase == "learner"
 			})
-			c.awaitReady(old)
+			c.AwaitReady(old)
 			c.gates.set(s.pass)
-			eventually(t, "the predecessor to lead in the joint phase", func() bool {
-				v, ok := c.view(old)
+			rig.Eventually(t, "the predecessor to lead in the joint phase", func() bool {
+				v, ok := c.View(old)
 				return ok && v.Role == "leader" && v.Ready && v.Replacement != nil && v.Replacement.Phase == "joint"
 			})
 			loyal.progress()
 			l.progress()
-			if v, _ := c.view(old); v.Role != "leader" || v.Replacement == nil || v.Replacement.Phase != "joint" {
+			if v, _ := c.View(old); v.Role != "leader" || v.Replacement == nil || v.Replacement.Phase != "joint" {
 				t.Errorf("the predecessor does not lead in the joint phase any more: role %q, %v", v.Role, v.Replacement)
 			}
 
 			c.gates.mu.Lock()
 			s.handOver = true
 			c.gates.mu.Unlock()
-			if o := old.process.wait().expect(t, exitConfig); !strings.Contains(o.stderr, "this node is retired: member 4") {
-				t.Errorf("stderr %q", o.stderr)
+			if o := old.Process.Await().Expect(t, exitConfig); !strings.Contains(o.Stderr, "this node is retired: member 4") {
+				t.Errorf("stderr %q", o.Stderr)
 			}
-			c.nodes[old.seat-1] = next
+			c.Nodes[old.Seat-1] = next
 			l.progress()
 			c.finish()
 		})
@@ -121,34 +122,34 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 func TestChaosLearnerCrashes(t *testing.T) {
 	c := startGatedCluster(t, 3)
 	l := c.load()
-	old := c.others(c.leader())[0]
-	c.kill(old)
-	next := newChaosNode(t, old.seat)
+	old := c.Others(c.Leader())[0]
+	c.Kill(old)
+	next := rig.NewNode(t, old.Seat)
 	c.gates.build(next)
 	c.prepareReplacementAt(next)
-	c.nodes[old.seat-1] = next
+	c.Nodes[old.Seat-1] = next
 	sent := false
 	c.gates.set(func(l *letter) bool {
 		state := l.to == newcomer && (l.message.Kind == raft.MsgAppendEntries || l.message.Kind == raft.MsgInstallSnapshot)
 		sent = sent || state
 		return !state
 	})
-	c.start(next)
-	eventually(t, "the leader to send the learner its state", func() bool {
+	c.Start(next)
+	rig.Eventually(t, "the leader to send the learner its state", func() bool {
 		c.gates.mu.Lock()
 		defer c.gates.mu.Unlock()
 		return sent
 	})
-	before, _ := c.view(next)
+	before, _ := c.View(next)
 	if before.Role != "learner" {
 		t.Fatalf("the newcomer is a %s before it has anything", before.Role)
 	}
-	c.kill(next)
+	c.Kill(next)
 	l.progress()
 	c.gates.set(nil)
-	c.start(next)
-	c.awaitReady(next)
-	if after, _ := c.view(next); after.NodeID <= before.NodeID || after.Seat != before.Seat {
+	c.Start(next)
+	c.AwaitReady(next)
+	if after, _ := c.View(next); after.NodeID <= before.NodeID || after.Seat != before.Seat {
 		t.Errorf("node %d of seat %d came back as node %d of seat %d", before.NodeID, before.Seat, after.NodeID, after.Seat)
 	}
 	l.progress()

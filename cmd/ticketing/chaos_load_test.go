@@ -11,15 +11,17 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
 
 // chaosLoad keeps a cluster busy until stop: workers that contend for a few keys through one Broker, and auditors.
 type chaosLoad struct {
 	*history
-	t        *testing.T
+	t        testing.TB
 	name     string
-	place    place
+	place    rig.Place
 	addrs    []string // the nodes that it knows
 	broker   *client.Broker
 	quit     atomic.Bool
@@ -38,9 +40,9 @@ const (
 )
 
 // startLoad starts workers, and half as many auditors, in a place. patience is how long an auditor waits for a reply.
-func startLoad(t *testing.T, h *history, name string, place place, workers int, patience time.Duration, addrs ...string) *chaosLoad {
+func startLoad(t testing.TB, h *history, name string, place rig.Place, workers int, patience time.Duration, addrs ...string) *chaosLoad {
 	t.Helper()
-	b, err := client.New(client.Config{Addrs: addrs, Name: name, Dialer: place.dial})
+	b, err := client.New(client.Config{Addrs: addrs, Name: name, Dialer: place.Dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +71,7 @@ func (l *chaosLoad) stop() {
 func (l *chaosLoad) progress() {
 	l.t.Helper()
 	before := len(l.grantsOf(l.name))
-	eventually(l.t, "grants to go on", func() bool { return len(l.grantsOf(l.name)) > before+20 })
+	rig.Eventually(l.t, "grants to go on", func() bool { return len(l.grantsOf(l.name)) > before+20 })
 }
 
 func (l *chaosLoad) work(random *rand.Rand) {
@@ -82,7 +84,7 @@ func (l *chaosLoad) work(random *rand.Rand) {
 			served = l.once(fmt.Sprintf("chaos-%d", n), loadWait, loadLease, time.Duration(random.IntN(2_000))*time.Microsecond)
 		}
 		if !served {
-			pause(5 * time.Millisecond)
+			fault.Pause(5 * time.Millisecond)
 		}
 	}
 }
@@ -108,7 +110,7 @@ func (l *chaosLoad) once(key string, wait, lease, hold time.Duration) bool {
 		l.add(e)
 		return true
 	}
-	pause(hold)
+	fault.Pause(hold)
 	e.releasing = l.now()
 	switch err := ticket.Release(context.Background()); {
 	case err == nil:
@@ -140,12 +142,4 @@ func outcomeOf(err error) string {
 		return "not sent"
 	}
 	return err.Error()
-}
-
-// pause lets time pass: real processes have no other clock.
-func pause(d time.Duration) {
-	if d > 0 {
-		timer := time.NewTimer(d)
-		<-timer.C
-	}
 }

@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // knowing is a place whose /etc/hosts has other contents: a thread with mounts of its own, and the processes that it starts.
-func knowing(t *testing.T, hosts string) place {
+func knowing(t *testing.T, hosts string) rig.Place {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: it mounts an /etc/hosts of its own")
@@ -27,8 +29,12 @@ func knowing(t *testing.T, hosts string) place {
 	}
 	tasks, over, ready := make(chan func()), make(chan struct{}), make(chan error, 1)
 	go func() {
-		defer close(over)
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		// The thread is of no use to others afterwards. It must not end either: see rig.Tie.
+		defer func() {
+			close(over)
+			select {}
+		}()
+		runtime.LockOSThread()
 		err := os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNS))
 		if err == nil {
 			err = os.NewSyscallError("mount /", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
@@ -61,21 +67,21 @@ func knowing(t *testing.T, hosts string) place {
 // gets through to the others all the same, and a newcomer that is behind the name itself is admitted.
 func TestChaosOneNameForAllNodes(t *testing.T) {
 	c := startChaosCluster(t, 3)
-	stopped := c.others(c.leader())[0]
-	next := newChaosNode(t, stopped.seat)
+	stopped := c.Others(c.Leader())[0]
+	next := rig.NewNode(t, stopped.Seat)
 	var hosts strings.Builder // an admin endpoint answers to no other name than localhost and the one that it listens on
-	for _, n := range append([]*chaosNode{stopped, next}, c.others(stopped)...) {
-		for name, addr := range map[string]string{"clients.test": n.client, "peers.test": n.peer, "localhost": n.admin} {
+	for _, n := range append([]*rig.Node{stopped, next}, c.Others(stopped)...) {
+		for name, addr := range map[string]string{"clients.test": n.Client, "peers.test": n.Peer, "localhost": n.Admin} {
 			host, _, _ := net.SplitHostPort(addr)
 			fmt.Fprintln(&hosts, host, name)
 		}
 	}
-	_, port, _ := net.SplitHostPort(stopped.client) // of all
+	_, port, _ := net.SplitHostPort(stopped.Client) // of all
 	inside := knowing(t, hosts.String())
-	credential := c.control("replace", "--seat", fmt.Sprint(next.seat), "--peer-addr", next.peer).expect(t, exitOK).stdout
-	stopped.freeze()
-	c.nodes = c.others(stopped)
-	c.leader()
+	credential := c.Control("replace", "--seat", fmt.Sprint(next.Seat), "--peer-addr", next.Peer).Expect(t, exitOK).Stdout
+	stopped.Freeze()
+	c.Nodes = c.Others(stopped)
+	c.Leader()
 
 	const most = 8 * time.Second // a stopped node costs a bounded time
 	commands := map[string][]string{
@@ -88,18 +94,18 @@ func TestChaosOneNameForAllNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for range 4 { // the order is drawn
 				began := time.Now()
-				var o outcome
-				inside.do(func() { o = run(t, c.environ, args...) })
-				if took := time.Since(began); o.code != exitOK || took > most {
-					t.Fatalf("exit code %d after %v\n%s%s", o.code, took, o.stdout, o.stderr)
+				var o rig.Outcome
+				inside.Do(func() { o = rig.Run(t, c.Env, args...) })
+				if took := time.Since(began); o.Code != exitOK || took > most {
+					t.Fatalf("exit code %d after %v\n%s%s", o.Code, took, o.Stdout, o.Stderr)
 				}
 			}
 		})
 	}
 	t.Run("a newcomer", func(t *testing.T) {
-		next.place = inside
-		next.environ = []string{"TICKETING_JOIN=" + strings.TrimSpace(credential), "TICKETING_PEERS=peers.test:" + port}
-		c.start(next)
-		c.awaitReady(next)
+		next.Place = inside
+		next.Env = []string{"TICKETING_JOIN=" + strings.TrimSpace(credential), "TICKETING_PEERS=peers.test:" + port}
+		c.Start(next)
+		c.AwaitReady(next)
 	})
 }

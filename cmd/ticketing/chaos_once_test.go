@@ -13,27 +13,28 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/wire"
 )
 
 // answerGate stands before the client port of a node. The next grant does not pass if there is something to do instead: kill its node,
 // so that the grant is committed and nobody has heard of it.
 type answerGate struct {
-	n       *chaosNode
+	n       *rig.Node
 	inside  string // where the node listens
-	instead *atomic.Pointer[func(*chaosNode)]
+	instead *atomic.Pointer[func(*rig.Node)]
 }
 
 // buildAnswerGates puts a gate before every node that is not started yet. What is done instead of the next grant holds for all.
-func (c *chaosCluster) buildAnswerGates() (instead *atomic.Pointer[func(*chaosNode)]) {
-	c.t.Helper()
-	instead = new(atomic.Pointer[func(*chaosNode)])
-	for _, n := range c.nodes {
-		g := &answerGate{n: n, inside: localAddr(c.t), instead: instead}
-		n.environ = append(n.environ, "TICKETING_LISTEN="+g.inside, "TICKETING_ADVERTISE="+n.client)
-		l, err := net.Listen("tcp", n.client)
+func (c *chaosCluster) buildAnswerGates() (instead *atomic.Pointer[func(*rig.Node)]) {
+	c.T.Helper()
+	instead = new(atomic.Pointer[func(*rig.Node)])
+	for _, n := range c.Nodes {
+		g := &answerGate{n: n, inside: rig.FreeAddr(c.T), instead: instead}
+		n.Env = append(n.Env, "TICKETING_LISTEN="+g.inside, "TICKETING_ADVERTISE="+n.Client)
+		l, err := net.Listen("tcp", n.Client)
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		var open sync.WaitGroup
 		open.Go(func() {
@@ -45,7 +46,7 @@ func (c *chaosCluster) buildAnswerGates() (instead *atomic.Pointer[func(*chaosNo
 				open.Go(func() { g.carry(client) })
 			}
 		})
-		c.t.Cleanup(func() { // after the processes have ended, and their connections with them
+		c.T.Cleanup(func() { // after the processes have ended, and their connections with them
 			l.Close()
 			open.Wait()
 		})
@@ -117,14 +118,14 @@ func TestChaosOnce(t *testing.T) {
 			c.startAll()
 			for round := first; round < min(first+perCluster, rounds); round++ {
 				results[c.loseGrantOfOnce(instead, fmt.Sprint("job-", round))]++
-				for _, n := range c.nodes {
+				for _, n := range c.Nodes {
 					select {
-					case <-n.process.ended:
-						c.start(n)
+					case <-n.Process.Ended:
+						c.Start(n)
 					default:
 					}
 				}
-				c.awaitReady(c.nodes...)
+				c.AwaitReady(c.Nodes...)
 			}
 		})
 	}
@@ -132,39 +133,39 @@ func TestChaosOnce(t *testing.T) {
 }
 
 // loseGrantOfOnce has three machines start a job, loses the first grant, and returns what the three ended with.
-func (c *chaosCluster) loseGrantOfOnce(instead *atomic.Pointer[func(*chaosNode)], key string) string {
-	c.t.Helper()
+func (c *chaosCluster) loseGrantOfOnce(instead *atomic.Pointer[func(*rig.Node)], key string) string {
+	c.T.Helper()
 	killed := make(chan struct{})
-	kill := func(n *chaosNode) {
+	kill := func(n *rig.Node) {
 		defer close(killed)
-		c.kill(n)
+		c.Kill(n)
 	}
 	instead.Store(&kill)
-	var machines []*running
+	var machines []*rig.Running
 	for range 3 {
-		machines = append(machines, start(c.t, c.clientEnviron(), "once", key, "--", "echo", "ran"))
+		machines = append(machines, rig.Start(c.T, c.ClientEnv(), "once", key, "--", "echo", "ran"))
 	}
 	ran, failed, codes := 0, 0, ""
 	for _, m := range machines {
-		o := m.wait()
-		if o.stdout == "ran\n" {
+		o := m.Await()
+		if o.Stdout == "ran\n" {
 			ran++
 		}
-		if o.code != exitOK {
+		if o.Code != exitOK {
 			failed++
-			codes += fmt.Sprintf(", %d", o.code)
-			c.t.Logf("%s: exit code %d: %s", key, o.code, o.stderr)
+			codes += fmt.Sprintf(", %d", o.Code)
+			c.T.Logf("%s: exit code %d: %s", key, o.Code, o.Stderr)
 		}
 	}
 	if instead.Load() != nil {
-		c.t.Fatalf("%s: no grant was lost", key)
+		c.T.Fatalf("%s: no grant was lost", key)
 	}
 	<-killed
 	switch {
 	case ran == 0 && failed == 0:
-		c.t.Fatalf("%s ran nowhere, and nobody says so", key)
+		c.T.Fatalf("%s ran nowhere, and nobody says so", key)
 	case ran > 1:
-		c.t.Fatalf("%s ran %d times within its window", key, ran)
+		c.T.Fatalf("%s ran %d times within its window", key, ran)
 	}
 	return fmt.Sprintf("ran %d%s", ran, codes)
 }
@@ -175,14 +176,14 @@ func TestOnceThatCannotKnow(t *testing.T) {
 	c := newChaosCluster(t, 3)
 	instead := c.buildAnswerGates()
 	c.startAll()
-	killAll := func(*chaosNode) {
-		for _, n := range c.nodes {
-			c.kill(n)
+	killAll := func(*rig.Node) {
+		for _, n := range c.Nodes {
+			c.Kill(n)
 		}
 	}
 	instead.Store(&killAll)
-	got := run(t, c.clientEnviron(), "once", "--window", "8s", "job", "--", "echo", "ran").expect(t, exitIndeterminate)
-	if got.stdout != "" || !strings.Contains(got.stderr, "perhaps no machine has run the command") {
+	got := rig.Run(t, c.ClientEnv(), "once", "--window", "8s", "job", "--", "echo", "ran").Expect(t, exitIndeterminate)
+	if got.Stdout != "" || !strings.Contains(got.Stderr, "perhaps no machine has run the command") {
 		t.Errorf("got %+v", got)
 	}
 }

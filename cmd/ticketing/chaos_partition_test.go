@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
@@ -24,41 +25,41 @@ func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedC
 	requireChaos(t)
 	n := fault.NewNetwork(t, seats+spare+1)
 	c := &networkedCluster{network: n, clients: n.Hosts[len(n.Hosts)-1]}
-	c.chaosCluster = &chaosCluster{
-		t: t, place: c.clients.Do,
-		environ: []string{"TICKETING_CLUSTER_SECRET=" + chaosSecret, "TICKETING_ALLOW_EMPTY_TOKEN=yes", "TICKETING_STOP_PATIENCE=0s"},
-	}
+	c.chaosCluster = &chaosCluster{Cluster: &rig.Cluster{
+		T: t, Place: c.clients.Do,
+		Env: []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret, "TICKETING_ALLOW_EMPTY_TOKEN=yes", "TICKETING_STOP_PATIENCE=0s"},
+	}}
 	if tls {
 		var addrs []net.IP
 		for _, h := range n.Hosts {
 			addrs = append(addrs, net.ParseIP(h.Addr()))
 		}
-		c.environ = append(c.environ, peerTLS(t, addrs...)...)
+		c.Env = append(c.Env, peerTLS(t, addrs...)...)
 	}
 	for seat := 1; seat <= seats; seat++ {
-		c.nodes = append(c.nodes, c.nodeAt(n.Hosts[seat-1], seat))
+		c.Nodes = append(c.Nodes, c.nodeAt(n.Hosts[seat-1], seat))
 	}
-	c.prepareBootstrap(time.Minute)
+	c.PrepareBootstrap(time.Minute)
 	c.startAll()
 	return c
 }
 
 // nodeAt is a node on a host, not started.
-func (c *networkedCluster) nodeAt(h *fault.Host, seat int) *chaosNode {
-	return &chaosNode{
-		seat: seat, client: h.Addr() + ":5225", peer: h.Addr() + ":5325", admin: "127.0.0.1:5425",
-		dir: c.t.TempDir(), place: h.Do,
+func (c *networkedCluster) nodeAt(h *fault.Host, seat int) *rig.Node {
+	return &rig.Node{
+		Seat: seat, Client: h.Addr() + ":5225", Peer: h.Addr() + ":5325", Admin: "127.0.0.1:5425",
+		Dir: c.T.TempDir(), Place: h.Do,
 	}
 }
 
 // hostOf is where the first node of a seat is.
-func (c *networkedCluster) hostOf(n *chaosNode) *fault.Host { return c.network.Hosts[n.seat-1] }
+func (c *networkedCluster) hostOf(n *rig.Node) *fault.Host { return c.network.Hosts[n.Seat-1] }
 
 // probe asks for another lock at a steady pace, whatever became of those before: when none is granted nobody serves.
 func (l *chaosLoad) probe(interval time.Duration) {
 	for i := 0; !l.quit.Load(); i++ {
 		l.wg.Go(func() { l.once(fmt.Sprintf("probe-%d", i), loadWait, loadLease, 0) })
-		pause(interval)
+		fault.Pause(interval)
 	}
 }
 
@@ -67,12 +68,12 @@ const lastFailover = 5 * time.Second
 
 // failover makes a partition and waits until clients are served again by who can. It returns when the partition was complete.
 func (c *networkedCluster) failover(partition func()) (complete time.Duration) {
-	c.t.Helper()
-	p := c.loadAs("probe", c.place, 0, 0, c.clientAddrs()...)
+	c.T.Helper()
+	p := c.loadAs("probe", c.Place, 0, 0, c.ClientAddrs()...)
 	p.wg.Go(func() { p.probe(20 * time.Millisecond) })
 	served := func(after time.Duration) (first time.Duration) {
-		c.t.Helper()
-		eventually(c.t, "a grant", func() bool {
+		c.T.Helper()
+		rig.Eventually(c.T, "a grant", func() bool {
 			for _, e := range p.grantsOf(p.name) {
 				if e.asked > after && (first == 0 || e.granted < first) {
 					first = e.granted
@@ -87,22 +88,22 @@ func (c *networkedCluster) failover(partition func()) (complete time.Duration) {
 	partition()
 	complete = c.history.now()
 	took := served(complete) - begin
-	c.t.Logf("partition within %v, next grant after %v", (complete - begin).Round(time.Millisecond), took.Round(time.Millisecond))
+	c.T.Logf("partition within %v, next grant after %v", (complete - begin).Round(time.Millisecond), took.Round(time.Millisecond))
 	if took > lastFailover {
-		c.t.Errorf("the next grant came %v after the partition", took)
+		c.T.Errorf("the next grant came %v after the partition", took)
 	}
 	return complete
 }
 
 // expectDeposed verifies that a leader that was cut off leads no more, says so, and grants nothing.
-func (c *networkedCluster) expectDeposed(n *chaosNode) {
-	c.t.Helper()
-	eventually(c.t, "the leader to step down", func() bool {
-		v, ok := c.view(n)
-		return ok && v.Role != "leader" && (!v.Ready && v.WhyNotReady != "" || v.Leader != nil && v.Leader.ClientAddr != n.client)
+func (c *networkedCluster) expectDeposed(n *rig.Node) {
+	c.T.Helper()
+	rig.Eventually(c.T, "the leader to step down", func() bool {
+		v, ok := c.View(n)
+		return ok && v.Role != "leader" && (!v.Ready && v.WhyNotReady != "" || v.Leader != nil && v.Leader.ClientAddr != n.Client)
 	})
-	n.place.do(func() {
-		run(c.t, nil, "acquire", "--addr", n.client, "--wait", "500ms", "nobody-else-asks").expect(c.t, exitUnreachable)
+	n.Place.Do(func() {
+		rig.Run(c.T, nil, "acquire", "--addr", n.Client, "--wait", "500ms", "nobody-else-asks").Expect(c.T, exitUnreachable)
 	})
 }
 
@@ -135,9 +136,9 @@ func TestChaosPartition(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
 			c := startNetworkedCluster(t, p.seats, 0, p.tls)
-			leader := c.leader()
+			leader := c.Leader()
 			var followers []*fault.Host
-			for _, n := range c.others(leader) {
+			for _, n := range c.Others(leader) {
 				followers = append(followers, c.hostOf(n))
 			}
 			l, loyal := c.load(), c.loyalLoad(leader)
@@ -150,7 +151,7 @@ func TestChaosPartition(t *testing.T) {
 			l.progress()
 			c.history.expectNone(t, loyal.name, complete, c.history.now())
 			heal()
-			c.awaitReady(c.nodes...)
+			c.AwaitReady(c.Nodes...)
 			l.progress()
 			c.finish()
 		})
@@ -161,23 +162,23 @@ func TestChaosPartition(t *testing.T) {
 // the follower, who hears of nobody, deposes nobody.
 func TestChaosPartialPartition(t *testing.T) {
 	c := startNetworkedCluster(t, 3, 0, false)
-	leader := c.leader()
-	before, _ := c.view(leader)
-	deaf := c.others(leader)[0]
+	leader := c.Leader()
+	before, _ := c.View(leader)
+	deaf := c.Others(leader)[0]
 	l := c.load()
 	l.progress()
 	heal := c.network.Separate([]*fault.Host{c.hostOf(leader)}, []*fault.Host{c.hostOf(deaf)})
-	eventually(t, "the follower to miss its leader", func() bool {
-		v, ok := c.view(deaf)
+	rig.Eventually(t, "the follower to miss its leader", func() bool {
+		v, ok := c.View(deaf)
 		return ok && !v.Ready
 	})
-	pause(2 * time.Second)
+	fault.Pause(2 * time.Second)
 	l.progress()
 	heal()
-	c.awaitReady(c.nodes...)
+	c.AwaitReady(c.Nodes...)
 	l.progress()
 	c.finish()
-	if after, _ := c.view(leader); after.Term != before.Term {
+	if after, _ := c.View(leader); after.Term != before.Term {
 		t.Errorf("term %d before, %d after", before.Term, after.Term)
 	}
 }
@@ -185,22 +186,22 @@ func TestChaosPartialPartition(t *testing.T) {
 // A leader that is cut off, alive and taken for dead is replaced. When it is back it finds its seat taken, and ends.
 func TestChaosReplacedBehindPartition(t *testing.T) {
 	c := startNetworkedCluster(t, 3, 1, false)
-	old := c.leader()
+	old := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(old)
 	l.progress()
 	loyal.progress()
 	var plug func()
 	complete := c.failover(func() { plug = c.network.Unplug(c.hostOf(old)) })
-	c.nodes = c.others(old)
-	next := c.prepareReplacementAt(c.nodeAt(c.network.Hosts[3], old.seat))
-	c.start(next)
-	c.awaitReady(next)
+	c.Nodes = c.Others(old)
+	next := c.prepareReplacementAt(c.nodeAt(c.network.Hosts[3], old.Seat))
+	c.Start(next)
+	c.AwaitReady(next)
 	c.history.expectNone(t, loyal.name, complete, c.history.now())
-	c.expectAlive(old) // it cannot know yet
+	c.ExpectAlive(old) // it cannot know yet
 	plug()
-	old.process.wait().expect(t, exitConfig)
+	old.Process.Await().Expect(t, exitConfig)
 	l.progress()
-	c.nodes = append(c.nodes, next)
+	c.Nodes = append(c.Nodes, next)
 	c.finish()
 }
 
@@ -213,7 +214,7 @@ func TestChaosLongCut(t *testing.T) {
 	l.progress()
 	hosts := c.network.Hosts[:3]
 	first, rest := c.network.Separate(hosts[:1], hosts[1:]), c.network.Separate(hosts[1:2], hosts[2:])
-	pause(9 * time.Second) // the kernel would send again 12.6 s after the first loss
+	fault.Pause(9 * time.Second) // the kernel would send again 12.6 s after the first loss
 	first()
 	rest()
 	healed := time.Now()
@@ -221,6 +222,6 @@ func TestChaosLongCut(t *testing.T) {
 	if took := time.Since(healed); took > 3*time.Second {
 		t.Errorf("grants go on %v after the end of a cut", took)
 	}
-	c.awaitReady(c.nodes...)
+	c.AwaitReady(c.Nodes...)
 	c.finish()
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/raft"
 )
 
@@ -12,15 +14,15 @@ import (
 // before it knows: T for a lock that was given back would be untrue.
 func TestChaosLeaderBeforeItsNoop(t *testing.T) {
 	c := startGatedCluster(t, 3)
-	l, leader := c.load(), c.leader()
-	heir, third := c.others(leader)[0], c.others(leader)[1]
+	l, leader := c.load(), c.Leader()
+	heir, third := c.Others(leader)[0], c.Others(leader)[1]
 	l.progress()
-	conn, err := dialFrames(nil, leader.client, c.history.now)
+	conn, err := dialFrames(nil, leader.Client, c.history.now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	a := newAuditor(c.history, "reign", testTime)
+	a := newAuditor(c.history, "reign", rig.Patience)
 	for range 2 {
 		a.mustRound(t, conn, moveAcquire)
 		a.mustRound(t, conn, moveRelease)
@@ -29,7 +31,7 @@ func TestChaosLeaderBeforeItsNoop(t *testing.T) {
 
 	// The leader and its heir alone record what comes now, and the heir is not told that both have.
 	told := uint64(0)
-	leaderID, heirID, thirdID := leader.firstID(), heir.firstID(), third.firstID()
+	leaderID, heirID, thirdID := firstID(leader), firstID(heir), firstID(third)
 	c.gates.set(func(l *letter) bool {
 		m := l.message
 		if m.Kind == raft.MsgAppendEntries && l.to == heirID {
@@ -55,16 +57,16 @@ func TestChaosLeaderBeforeItsNoop(t *testing.T) {
 		return l.from != leaderID && l.to != leaderID && !(m.Kind == raft.MsgAppendEntriesReply && l.to == heirID) && !(vote && l.to == heirID)
 	})
 	leads := func() bool {
-		v, ok := c.view(heir)
+		v, ok := c.View(heir)
 		if ok && v.Role == "leader" && v.Ready {
 			t.Fatal("the heir serves before its Noop is committed")
 		}
 		return ok && v.Role == "leader"
 	}
-	eventually(t, "the heir to lead", leads)
-	for until := c.history.now() + time.Second; c.history.now() < until; pause(20 * time.Millisecond) {
+	rig.Eventually(t, "the heir to lead", leads)
+	for until := c.history.now() + time.Second; c.history.now() < until; fault.Pause(20 * time.Millisecond) {
 		leads()
-		early, err := dialFrames(nil, heir.client, c.history.now)
+		early, err := dialFrames(nil, heir.Client, c.history.now)
 		if err != nil {
 			continue // it does not serve
 		}
@@ -89,20 +91,20 @@ func (a *auditor) mustRound(t *testing.T, conn *frameConn, m move) {
 // A leader that stood still does not know of the locks that others granted meanwhile, and must not deny them.
 func TestChaosUnknownToken(t *testing.T) {
 	c := startChaosCluster(t, 3)
-	leader := c.leader()
+	leader := c.Leader()
 	var old []*frameConn
 	for range 8 {
-		conn, err := dialFrames(nil, leader.client, c.history.now)
+		conn, err := dialFrames(nil, leader.Client, c.history.now)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		old = append(old, conn)
 	}
-	leader.freeze()
-	all := c.nodes
-	c.nodes = c.others(leader)
-	present, err := dialFrames(nil, c.leader().client, c.history.now)
+	leader.Freeze()
+	all := c.Nodes
+	c.Nodes = c.Others(leader)
+	present, err := dialFrames(nil, c.Leader().Client, c.history.now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +112,7 @@ func TestChaosUnknownToken(t *testing.T) {
 	var auditors []*auditor
 	var late [][]*asked
 	for _, conn := range old {
-		a := newAuditor(c.history, "unknown", testTime)
+		a := newAuditor(c.history, "unknown", rig.Patience)
 		a.mustRound(t, present, moveAcquire)
 		var list []*asked
 		for i := range a.ledgers {
@@ -121,17 +123,17 @@ func TestChaosUnknownToken(t *testing.T) {
 		}
 		auditors, late = append(auditors, a), append(late, list)
 	}
-	leader.process.signal(syscall.SIGCONT)
+	leader.Process.Signal(syscall.SIGCONT)
 	for n, a := range auditors {
-		if err := old[n].await(late[n], testTime); err != nil {
+		if err := old[n].await(late[n], rig.Patience); err != nil {
 			t.Fatal(err)
 		}
 		for i := range a.ledgers {
 			a.judge(&a.ledgers[i], moveRelease, late[n][i:i+1])
 		}
 	}
-	c.nodes = all
-	c.awaitReady(c.nodes...)
+	c.Nodes = all
+	c.AwaitReady(c.Nodes...)
 	for _, a := range auditors {
 		c.audit(a)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // restartRounds is how often each test of planned stops restarts all nodes: twice, or CHAOS_RESTARTS times.
@@ -23,41 +25,41 @@ func restartRounds() int {
 
 // restarted is what a supervisor does with nodes that end after SIGTERM: it starts them again. Those that were killed are back a few seconds
 // later, as after a reboot. It returns once each has ended and is back.
-func (c *chaosCluster) restarted(patience time.Duration, old map[*chaosNode]*running) {
-	c.t.Helper()
-	down := map[*chaosNode]time.Time{} // since when a machine boots
-	for began := time.Now(); len(old) > 0; pause(20 * time.Millisecond) {
+func (c *chaosCluster) restarted(patience time.Duration, old map[*rig.Node]*rig.Running) {
+	c.T.Helper()
+	down := map[*rig.Node]time.Time{} // since when a machine boots
+	for began := time.Now(); len(old) > 0; fault.Pause(20 * time.Millisecond) {
 		for n, p := range old {
 			select {
-			case <-p.ended:
+			case <-p.Ended:
 				if killed := p.ProcessState.ExitCode() < 0; !killed {
-					p.wait().expect(c.t, exitOK)
+					p.Await().Expect(c.T, exitOK)
 				} else if since, boots := down[n]; !boots {
 					down[n] = time.Now()
 					continue
 				} else if time.Since(since) < 3*time.Second {
 					continue
 				}
-				c.start(n)
+				c.Start(n)
 				delete(old, n)
 			default:
 			}
 		}
 		if time.Since(began) > patience {
-			c.t.Fatalf("%d nodes have not ended within %v", len(old), patience)
+			c.T.Fatalf("%d nodes have not ended within %v", len(old), patience)
 		}
 	}
-	c.awaitReady(c.nodes...)
+	c.AwaitReady(c.Nodes...)
 }
 
 // steadyCalls has clients use the whole wait of each call. None may fail, whoever leads. The function that it returns ends them.
 func (c *chaosCluster) steadyCalls() (end func()) {
-	c.t.Helper()
-	b, err := client.New(client.Config{Addrs: c.clientAddrs(), Name: "steady"})
+	c.T.Helper()
+	b, err := client.New(client.Config{Addrs: c.ClientAddrs(), Name: "steady"})
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(c.t.Context())
+	ctx, cancel := context.WithCancel(c.T.Context())
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
@@ -70,7 +72,7 @@ func (c *chaosCluster) steadyCalls() (end func()) {
 					return nil
 				})
 				if err != nil {
-					c.t.Errorf("a call that uses its whole wait: %v", err)
+					c.T.Errorf("a call that uses its whole wait: %v", err)
 				}
 				if e.token != 0 {
 					c.history.add(e)
@@ -78,7 +80,7 @@ func (c *chaosCluster) steadyCalls() (end func()) {
 				if e.granted-e.asked > 50*time.Millisecond { // it has asked more than once: an answer may have been lost, and the grant recalled
 					c.history.addUnknown(e.asked)
 				}
-				pause(5 * time.Millisecond)
+				fault.Pause(5 * time.Millisecond)
 			}
 		})
 	}
@@ -87,11 +89,11 @@ func (c *chaosCluster) steadyCalls() (end func()) {
 		wg.Wait()
 		b.Close()
 	}
-	c.t.Cleanup(stop)
+	c.T.Cleanup(stop)
 	return func() {
 		stop()
 		if len(c.history.grantsOf("steady")) == 0 {
-			c.t.Error("no call was made")
+			c.T.Error("no call was made")
 		}
 	}
 }
@@ -102,18 +104,18 @@ func TestChaosAllToldToStop(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := newChaosCluster(t, n)
-			c.environ = append(c.environ, "TICKETING_STOP_PATIENCE=5m") // which is the default
+			c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
 			c.startAll()
 			l := c.load()
 			end := c.steadyCalls()
 			for round := range restartRounds() {
 				l.progress()
-				began, old := time.Now(), map[*chaosNode]*running{}
-				for _, node := range c.nodes {
-					old[node] = node.process
+				began, old := time.Now(), map[*rig.Node]*rig.Running{}
+				for _, node := range c.Nodes {
+					old[node] = node.Process
 				}
-				for _, node := range c.nodes {
-					node.process.signal(syscall.SIGTERM)
+				for _, node := range c.Nodes {
+					node.Process.Signal(syscall.SIGTERM)
 				}
 				c.restarted(2*time.Minute, old)
 				t.Logf("round %d: %v", round+1, time.Since(began).Round(100*time.Millisecond))
@@ -132,32 +134,32 @@ func TestChaosTwoOperators(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := newChaosCluster(t, n)
-			c.environ = append(c.environ, "TICKETING_STOP_PATIENCE=5m") // which is the default
+			c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
 			c.startAll()
 			l := c.load()
 			end := c.steadyCalls()
 			for round := range restartRounds() {
 				l.progress()
-				began, old := time.Now(), map[*chaosNode]*running{}
-				for _, node := range c.nodes {
-					old[node] = node.process
+				began, old := time.Now(), map[*rig.Node]*rig.Running{}
+				for _, node := range c.Nodes {
+					old[node] = node.Process
 				}
 				var operators sync.WaitGroup
-				for _, seats := range [][]*chaosNode{c.nodes[:n/2], c.nodes[n/2:]} {
+				for _, seats := range [][]*rig.Node{c.Nodes[:n/2], c.Nodes[n/2:]} {
 					operators.Go(func() {
 						for _, node := range seats {
-							for began := time.Now(); c.control("can-stop", "--seat", fmt.Sprint(node.seat)).code != exitOK; pause(200 * time.Millisecond) {
+							for began := time.Now(); c.Control("can-stop", "--seat", fmt.Sprint(node.Seat)).Code != exitOK; fault.Pause(200 * time.Millisecond) {
 								if time.Since(began) > 2*time.Minute {
-									t.Errorf("seat %d may never stop", node.seat)
+									t.Errorf("seat %d may never stop", node.Seat)
 									return
 								}
 							}
-							pause(2 * time.Second)
+							fault.Pause(2 * time.Second)
 							how := syscall.SIGTERM
-							if (round+node.seat)%2 == 0 {
+							if (round+node.Seat)%2 == 0 {
 								how = syscall.SIGKILL
 							}
-							node.process.Process.Signal(how)
+							node.Process.Process.Signal(how)
 						}
 					})
 				}
@@ -177,7 +179,7 @@ func TestOneSeatMayStopAtATime(t *testing.T) {
 	t.Parallel()
 	c := newChaosCluster(t, 3)
 	c.startAll()
-	eventually(t, "all to be heard", func() bool { return c.control("can-stop").code == exitOK })
-	c.control("can-stop", "--seat", "2").expect(t, exitOK)
-	c.control("can-stop", "--seat", "3").expect(t, exitNegative)
+	rig.Eventually(t, "all to be heard", func() bool { return c.Control("can-stop").Code == exitOK })
+	c.Control("can-stop", "--seat", "2").Expect(t, exitOK)
+	c.Control("can-stop", "--seat", "3").Expect(t, exitNegative)
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/raft"
 	"ticketing.internal/wire"
 )
@@ -93,7 +94,7 @@ func (f *forger) await(t *testing.T, refusals int) {
 	for range refusals {
 		select {
 		case <-f.answered:
-		case <-time.After(testTime):
+		case <-time.After(rig.Patience):
 			t.Fatal("nobody dials the forger")
 		}
 	}
@@ -106,24 +107,24 @@ func TestChaosForgedRefusal(t *testing.T) {
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	reasons := []raft.Refusal{raft.RefuseRetired, raft.RefuseRegressed, raft.RefuseOtherIncarnation}
-	victim := c.others(c.leader())[0]
-	c.kill(victim)
-	there := startForger(t, victim.peer, reasons...)
+	victim := c.Others(c.Leader())[0]
+	c.Kill(victim)
+	there := startForger(t, victim.Peer, reasons...)
 	there.await(t, 2*len(reasons))
-	c.expectAlive(c.others(victim)...)
+	c.ExpectAlive(c.Others(victim)...)
 	l.progress()
 
 	// A newcomer that knows no other address than a forger's goes on asking.
-	elsewhere := startForger(t, localAddr(t), reasons...)
-	next := c.prepareReplacement(victim.seat)
-	next.environ = append(next.environ, "TICKETING_PEERS="+elsewhere.Addr().String())
-	c.start(next)
+	elsewhere := startForger(t, rig.FreeAddr(t), reasons...)
+	next := c.prepareReplacement(victim.Seat)
+	next.Env = append(next.Env, "TICKETING_PEERS="+elsewhere.Addr().String())
+	c.Start(next)
 	elsewhere.await(t, 2*len(reasons))
-	c.expectAlive(next)
-	c.kill(next)
-	c.control("abort").expect(t, exitOK)
+	c.ExpectAlive(next)
+	c.Kill(next)
+	c.Control("abort").Expect(t, exitOK)
 	there.Close()
-	c.start(victim)
+	c.Start(victim)
 	c.finish()
 }
 
@@ -132,45 +133,45 @@ func TestChaosStrangers(t *testing.T) {
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	l.progress()
-	before, _ := c.view(c.leader())
+	before, _ := c.View(c.Leader())
 	const another = "TICKETING_CLUSTER_SECRET=another secret of sixteen bytes"
 	t.Run("wrong secret", func(t *testing.T) {
 		next := c.prepareReplacement(1)
-		next.environ = append(next.environ, another)
-		c.start(next).wait().expect(t, exitConfig) // the credential is none of its own secret's
-		run(t, []string{another}, "cluster", "status", "--peer", c.nodes[0].peer).expect(t, exitAuth)
-		c.control("abort").expect(t, exitOK)
+		next.Env = append(next.Env, another)
+		c.Start(next).Await().Expect(t, exitConfig) // the credential is none of its own secret's
+		rig.Run(t, []string{another}, "cluster", "status", "--peer", c.Nodes[0].Peer).Expect(t, exitAuth)
+		c.Control("abort").Expect(t, exitOK)
 
 		// A node that had a life before, and does not know the secret any more, waits.
-		follower := c.others(c.leader())[0]
-		environ := follower.environ
-		c.kill(follower)
-		follower.environ = []string{another}
-		c.start(follower)
+		follower := c.Others(c.Leader())[0]
+		environ := follower.Env
+		c.Kill(follower)
+		follower.Env = []string{another}
+		c.Start(follower)
 		c.awaitLog(follower, "does not know this cluster secret")
 		c.expectStranger(follower)
-		follower.environ = environ
-		c.start(follower)
-		c.awaitReady(follower)
+		follower.Env = environ
+		c.Start(follower)
+		c.AwaitReady(follower)
 	})
 	t.Run("wrong domain", func(t *testing.T) {
 		// Its credential names addresses at which there are nodes already.
 		other := newChaosCluster(t, 3)
-		stranger := other.nodes[0]
-		other.nodes[1].peer, other.nodes[2].peer = c.nodes[1].peer, c.nodes[2].peer
-		other.prepareBootstrap(time.Minute)
-		c.start(stranger)
+		stranger := other.Nodes[0]
+		other.Nodes[1].Peer, other.Nodes[2].Peer = c.Nodes[1].Peer, c.Nodes[2].Peer
+		other.PrepareBootstrap(time.Minute)
+		c.Start(stranger)
 		c.awaitLog(stranger, "another domain")
 		c.expectStranger(stranger)
 	})
 	t.Run("plaintext and garbage", func(t *testing.T) {
 		for _, junk := range []string{"GET / HTTP/1.1\r\n\r\n", strings.Repeat("\xff", 4096)} {
-			expectClosed(t, c.nodes[0].peer, junk)
+			expectClosed(t, c.Nodes[0].Peer, junk)
 		}
 	})
 	l.progress()
 	c.finish()
-	if after, _ := c.view(c.leader()); after.Term != before.Term {
+	if after, _ := c.View(c.Leader()); after.Term != before.Term {
 		t.Fatalf("term %d before, %d after", before.Term, after.Term)
 	}
 }
@@ -182,46 +183,46 @@ func TestChaosPlaintextToTLS(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newChaosCluster(t, 3)
 			var hosts []net.IP
-			for _, n := range c.nodes {
-				hosts = append(hosts, net.IP(netip.MustParseAddrPort(n.peer).Addr().AsSlice()))
+			for _, n := range c.Nodes {
+				hosts = append(hosts, net.IP(netip.MustParseAddrPort(n.Peer).Addr().AsSlice()))
 			}
-			with := map[bool][]string{true: slices.Concat(c.environ, peerTLS(t, hosts...)), false: c.environ}
-			c.environ = with[usual]
+			with := map[bool][]string{true: slices.Concat(c.Env, peerTLS(t, hosts...)), false: c.Env}
+			c.Env = with[usual]
 			c.startAll()
 			l := c.load()
 			l.progress()
-			n := c.others(c.leader())[0]
-			c.kill(n)
-			c.environ = with[!usual]
-			c.start(n)
-			c.environ = with[usual]
+			n := c.Others(c.Leader())[0]
+			c.Kill(n)
+			c.Env = with[!usual]
+			c.Start(n)
+			c.Env = with[usual]
 			c.awaitLog(n, "not admitted yet")
-			c.awaitLog(c.leader(), "set TICKETING_PEER_TLS_* on all nodes or on none")
+			c.awaitLog(c.Leader(), "set TICKETING_PEER_TLS_* on all nodes or on none")
 			l.progress()
 			c.expectStranger(n)
 			if usual {
-				expectClosed(t, c.leader().peer, "no record of TLS, and long enough to be seen for what it is")
+				expectClosed(t, c.Leader().Peer, "no record of TLS, and long enough to be seen for what it is")
 			}
-			c.start(n)
+			c.Start(n)
 			c.finish()
 		})
 	}
 }
 
 // awaitLog waits until the log of a node says something.
-func (c *chaosCluster) awaitLog(n *chaosNode, what string) {
-	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("seat %d to log %q", n.seat, what), func() bool { return strings.Contains(n.process.stderr.String(), what) })
+func (c *chaosCluster) awaitLog(n *rig.Node, what string) {
+	c.T.Helper()
+	rig.Eventually(c.T, fmt.Sprintf("seat %d to log %q", n.Seat, what), func() bool { return strings.Contains(n.Process.Log.String(), what) })
 }
 
 // expectStranger verifies that a process was not let in and goes on trying, and ends it.
-func (c *chaosCluster) expectStranger(n *chaosNode) {
-	c.t.Helper()
-	if v, ok := c.view(n); !ok || v.Ready || v.Role != "joining" {
-		c.t.Errorf("a stranger is there as a %q, ready: %v", v.Role, v.Ready)
+func (c *chaosCluster) expectStranger(n *rig.Node) {
+	c.T.Helper()
+	if v, ok := c.View(n); !ok || v.Ready || v.Role != "joining" {
+		c.T.Errorf("a stranger is there as a %q, ready: %v", v.Role, v.Ready)
 	}
-	c.expectAlive(n)
-	c.kill(n)
+	c.ExpectAlive(n)
+	c.Kill(n)
 }
 
 // expectClosed verifies that a peer port closes a connection that speaks another protocol.
@@ -232,7 +233,7 @@ func expectClosed(t *testing.T, addr, junk string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(testTime))
+	conn.SetDeadline(time.Now().Add(rig.Patience))
 	conn.Write([]byte(junk))
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("%.20q does not end a connection to the peer port", junk)

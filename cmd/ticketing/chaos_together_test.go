@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // worker is a program in one language. For each line that it reads, which says how long to wait, it takes the key `together`, and
@@ -72,8 +73,8 @@ func TestTogether(t *testing.T) {
 		q.inOrder()
 		q.refused()
 		killed := q.contend()
-		q.start(killed)
-		q.awaitReady(q.nodes...)
+		q.Start(killed)
+		q.AwaitReady(q.Nodes...)
 	}
 	q.inOrder()
 	q.refused()
@@ -84,23 +85,23 @@ func TestTogether(t *testing.T) {
 
 // startProgram starts the worker of a language.
 func (q *queue) startProgram(path string) {
-	q.t.Helper()
-	cmd := exec.CommandContext(q.t.Context(), path)
-	cmd.Env = cleanEnviron(append(q.clientEnviron(), "TICKETING_BINARY="+os.Getenv(binaryVariable))...)
+	q.T.Helper()
+	cmd := exec.CommandContext(q.T.Context(), path)
+	cmd.Env = rig.Environ(append(q.ClientEnv(), "TICKETING_BINARY="+rig.Binary(q.T))...)
 	cmd.Stderr = os.Stderr
 	input, err := cmd.StdinPipe()
 	if err != nil {
-		q.t.Fatal(err)
+		q.T.Fatal(err)
 	}
 	output, err := cmd.StdoutPipe()
 	if err != nil {
-		q.t.Fatal(err)
+		q.T.Fatal(err)
 	}
 	if err := cmd.Start(); err != nil {
-		q.t.Fatal(err)
+		q.T.Fatal(err)
 	}
 	ended := q.add(filepath.Base(path), input, output)
-	q.t.Cleanup(func() {
+	q.T.Cleanup(func() {
 		<-ended
 		cmd.Wait()
 	})
@@ -108,10 +109,10 @@ func (q *queue) startProgram(path string) {
 
 // startGo starts the worker with the Go client.
 func (q *queue) startGo() {
-	q.t.Helper()
-	broker, err := client.New(client.Config{Addrs: q.clientAddrs()})
+	q.T.Helper()
+	broker, err := client.New(client.Config{Addrs: q.ClientAddrs()})
 	if err != nil {
-		q.t.Fatal(err)
+		q.T.Fatal(err)
 	}
 	orders, input := io.Pipe()
 	output, answers := io.Pipe()
@@ -120,7 +121,7 @@ func (q *queue) startGo() {
 		defer broker.Close()
 		for read := bufio.NewScanner(orders); read.Scan(); {
 			wait, _ := time.ParseDuration(read.Text() + "s")
-			ticket, err := broker.Lock(q.t.Context(), "together", wait, 30*time.Second)
+			ticket, err := broker.Lock(q.T.Context(), "together", wait, 30*time.Second)
 			if err != nil {
 				fmt.Fprintln(answers, refusal(err))
 				continue
@@ -138,7 +139,7 @@ func (q *queue) startGo() {
 		}
 	}()
 	ended := q.add("go", input, output)
-	q.t.Cleanup(func() {
+	q.T.Cleanup(func() {
 		input.Close()
 		<-ended
 	})
@@ -157,7 +158,7 @@ func (q *queue) add(language string, input io.Writer, output io.Reader) (ended c
 			}
 			select {
 			case q.lines <- said{w, read.Text()}:
-			case <-q.t.Context().Done():
+			case <-q.T.Context().Done():
 			}
 		}
 	}()
@@ -195,27 +196,27 @@ func (q *queue) judge(s said) (word string, err error) {
 
 // next waits for what the next worker hears. If the hold is over before, it returns nobody.
 func (q *queue) next(hold <-chan time.Time) (by *worker, word string) {
-	q.t.Helper()
+	q.T.Helper()
 	select {
 	case s := <-q.lines:
 		word, err := q.judge(s)
 		if err != nil {
-			q.t.Fatal(err)
+			q.T.Fatal(err)
 		}
 		return s.by, word
 	case <-hold:
-	case <-time.After(2 * testTime):
-		q.t.Fatal("nobody hears anything")
+	case <-time.After(2 * rig.Patience):
+		q.T.Fatal("nobody hears anything")
 	}
 	return nil, ""
 }
 
 // expect waits until n workers have heard the same word.
 func (q *queue) expect(n int, want string) {
-	q.t.Helper()
+	q.T.Helper()
 	for range n {
 		if by, word := q.next(nil); word != want {
-			q.t.Fatalf("%s hears %q, want %q", by.language, word, want)
+			q.T.Fatalf("%s hears %q, want %q", by.language, word, want)
 		}
 	}
 }
@@ -236,9 +237,9 @@ func (q *queue) shuffled() []*worker {
 
 // term returns that of the leader.
 func (q *queue) term() (term uint64) {
-	q.t.Helper()
-	eventually(q.t, "a leader to tell its term", func() bool {
-		v, ok := q.view(q.leader())
+	q.T.Helper()
+	rig.Eventually(q.T, "a leader to tell its term", func() bool {
+		v, ok := q.View(q.Leader())
 		if ok {
 			term = v.Term
 		}
@@ -250,14 +251,14 @@ func (q *queue) term() (term uint64) {
 // inOrder has all ask for the key, one after the other: they are granted it in that order. If the leader changes by itself meanwhile,
 // which costs those who wait their places, they do it again.
 func (q *queue) inOrder() {
-	q.t.Helper()
+	q.T.Helper()
 	term := q.term()
 	list := q.shuffled()
 	list[0].take("60")
 	q.expect(1, "granted")
 	for i, w := range list[1:] {
 		w.take("60")
-		q.awaitWaiters(i + 1)
+		q.AwaitWaiters(i + 1)
 	}
 	var asked, granted []string
 	for _, w := range list {
@@ -270,18 +271,18 @@ func (q *queue) inOrder() {
 	}
 	switch now := q.term(); {
 	case now != term:
-		q.t.Logf("the leader of term %d was followed by that of term %d: once more", term, now)
+		q.T.Logf("the leader of term %d was followed by that of term %d: once more", term, now)
 		q.inOrder()
 	case !slices.Equal(asked, granted):
-		q.t.Errorf("asked in the order %v, granted in the order %v", asked, granted)
+		q.T.Errorf("asked in the order %v, granted in the order %v", asked, granted)
 	default:
-		q.t.Logf("term %d: asked and granted in the order %v", term, granted)
+		q.T.Logf("term %d: asked and granted in the order %v", term, granted)
 	}
 }
 
 // refused has all but a holder wait for a short time, and hear that somebody else holds the key.
 func (q *queue) refused() {
-	q.t.Helper()
+	q.T.Helper()
 	list := q.shuffled()
 	list[0].take("60")
 	q.expect(1, "granted")
@@ -294,8 +295,8 @@ func (q *queue) refused() {
 }
 
 // contend has all take the key again and again, some with little patience. While one holds it, the leader is killed.
-func (q *queue) contend() (killed *chaosNode) {
-	q.t.Helper()
+func (q *queue) contend() (killed *rig.Node) {
+	q.T.Helper()
 	const before, after = 100, 200 // grants
 	waits := []string{"0.1", "1", "20"}
 	for _, w := range q.workers {
@@ -311,8 +312,8 @@ func (q *queue) contend() (killed *chaosNode) {
 		case word == "granted":
 			hold = time.After(2 * time.Millisecond)
 			if grants++; grants == before {
-				killed = q.leader()
-				q.kill(killed)
+				killed = q.Leader()
+				q.Kill(killed)
 			}
 		case grants < before+after:
 			by.take(waits[rand.IntN(len(waits))])

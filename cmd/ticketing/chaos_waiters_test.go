@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // contendedKey notes how long a key was granted to nobody.
@@ -62,7 +64,7 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 	var over atomic.Bool
 	var waiters sync.WaitGroup
 	for range 10 {
-		broker, err := client.New(client.Config{Addrs: c.clientAddrs()})
+		broker, err := client.New(client.Config{Addrs: c.ClientAddrs()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +75,7 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 				for !over.Load() {
 					err := broker.Do(t.Context(), fmt.Sprint("key-", w%len(keys)), time.Minute, 30*time.Second, func(context.Context, *client.Ticket) error {
 						key.grant(c.history.now())
-						pause(10 * time.Millisecond)
+						fault.Pause(10 * time.Millisecond)
 						return nil
 					})
 					if err != nil {
@@ -91,7 +93,7 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 		t.Helper()
 		for i := range keys {
 			before := keys[i].count()
-			eventually(t, "grants", func() bool { return keys[i].count() >= before+50 })
+			rig.Eventually(t, "grants", func() bool { return keys[i].count() >= before+50 })
 		}
 		longest := time.Duration(0)
 		for i := range keys {
@@ -104,12 +106,12 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 	}
 	settle("at first")
 	for range changes {
-		c.control("transfer").expect(t, exitOK)
+		c.Control("transfer").Expect(t, exitOK)
 		settle("a planned change of leader")
-		killed := c.leader()
-		c.kill(killed)
+		killed := c.Leader()
+		c.Kill(killed)
 		settle("a killed leader")
-		c.start(killed)
-		c.awaitReady(killed)
+		c.Start(killed)
+		c.AwaitReady(killed)
 	}
 }

@@ -12,21 +12,22 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func TestAcquireAndRelease(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	first := s.run("acquire", "order-1").expect(t, exitOK).stdout
+	first := s.Run("acquire", "order-1").Expect(t, exitOK).Stdout
 	token, owner, ok := strings.Cut(strings.TrimSpace(strings.TrimPrefix(first, "token=")), " owner=")
 	if !ok {
 		t.Fatalf("acquire prints %q", first)
 	}
-	s.run("acquire", "--wait", "0s", "order-1").expect(t, exitNotGranted)
-	s.run("acquire", "order-1", "--wait=50ms").expect(t, exitNotGranted)
-	s.run("release", "--owner", owner, "--token", "1", "order-1").expect(t, exitNegative)
-	s.run("release", "order-1", "--owner", owner, "--token", token).expect(t, exitOK)
-	s.run("release", "--owner", owner, "--token", token, "order-1").expect(t, exitNegative)
+	s.Run("acquire", "--wait", "0s", "order-1").Expect(t, exitNotGranted)
+	s.Run("acquire", "order-1", "--wait=50ms").Expect(t, exitNotGranted)
+	s.Run("release", "--owner", owner, "--token", "1", "order-1").Expect(t, exitNegative)
+	s.Run("release", "order-1", "--owner", owner, "--token", token).Expect(t, exitOK)
+	s.Run("release", "--owner", owner, "--token", token, "order-1").Expect(t, exitNegative)
 
 	second := s.acquire("order-1", "--lease", "30s")
 	if second.Key != "order-1" || atoi(t, second.Token) <= atoi(t, token) {
@@ -65,7 +66,7 @@ func TestExitCodesOfClientCommands(t *testing.T) {
 		{"no server, bench", []string{unreachable}, []string{"bench"}, exitUnreachable, "127.0.0.1:1"},
 		{"no admin endpoint", []string{"TICKETING_ADMIN_ADDRS=http://127.0.0.1:1"}, []string{"status"}, exitUnreachable, "127.0.0.1:1"},
 		{"no admin endpoint, keys", nil, []string{"keys", "--admin", "127.0.0.1:1"}, exitUnreachable, "what --admin or TICKETING_ADMIN_ADDRS names"},
-		{"one admin endpoint of two", nil, []string{"status", "--admin", "http://127.0.0.1:1", "--admin", adminURL(s)}, exitNegative, ""},
+		{"one admin endpoint of two", nil, []string{"status", "--admin", "http://127.0.0.1:1", "--admin", s.AdminURL}, exitNegative, ""},
 		{"bad key", nil, []string{"acquire", "a key"}, exitUsage, "key"},
 		{"bad lease", nil, []string{"acquire", "--lease", "1h", "k"}, exitUsage, "lease"},
 		{"bad wait", nil, []string{"acquire", "--wait", "-1s", "k"}, exitUsage, "wait"},
@@ -100,30 +101,25 @@ func TestExitCodesOfClientCommands(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			got := run(t, append(append([]string(nil), s.environ...), c.environ...), c.args...).expect(t, c.code)
-			if !strings.Contains(got.stderr, c.says) {
-				t.Errorf("stderr does not say %q: %s", c.says, got.stderr)
+			got := rig.Run(t, append(append([]string(nil), s.ClientEnv...), c.environ...), c.args...).Expect(t, c.code)
+			if !strings.Contains(got.Stderr, c.says) {
+				t.Errorf("stderr does not say %q: %s", c.says, got.Stderr)
 			}
-			if strings.Contains(got.stderr, "hush") {
-				t.Errorf("a secret shows: %s", got.stderr)
+			if strings.Contains(got.Stderr, "hush") {
+				t.Errorf("a secret shows: %s", got.Stderr)
 			}
 		})
 	}
-}
-
-// adminURL is the URL of the server's admin endpoint.
-func adminURL(s *testServer) string {
-	return strings.TrimPrefix(s.environ[2], "TICKETING_ADMIN_ADDRS=")
 }
 
 func TestAnEmptyTokenIsNoToken(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte(testToken+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(rig.ClientSecret+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run(t, append(s.environ, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+file), "acquire", "k").expect(t, exitOK)
+	rig.Run(t, append(s.ClientEnv, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+file), "acquire", "k").Expect(t, exitOK)
 }
 
 func TestAcquireGivesBackWhatItCannotPrint(t *testing.T) {
@@ -134,7 +130,7 @@ func TestAcquireGivesBackWhatItCannotPrint(t *testing.T) {
 		t.Skip("needs /dev/full: ", err)
 	}
 	defer full.Close()
-	cmd := prepare(t, s.environ, "acquire", "k")
+	cmd := rig.Command(t, s.ClientEnv, "acquire", "k")
 	cmd.Stdout = full
 	if err := cmd.Run(); err == nil {
 		t.Error("a token that could not be printed is no error")
@@ -146,10 +142,10 @@ func TestAcquireLeavesTheQueueWhenInterrupted(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	s.acquire("k")
-	waiting := s.start("acquire", "--wait", "1h", "k")
-	eventually(t, "it waits", func() bool { return s.waiters() == 1 })
-	waiting.signal(syscall.SIGINT)
-	waiting.wait().expect(t, exitNotGranted)
+	waiting := s.Start("acquire", "--wait", "1h", "k")
+	rig.Eventually(t, "it waits", func() bool { return s.waiters() == 1 })
+	waiting.Signal(syscall.SIGINT)
+	waiting.Await().Expect(t, exitNotGranted)
 	if s.waiters() != 0 {
 		t.Error("it still waits")
 	}
@@ -159,15 +155,15 @@ func TestProcessesGetALockInTheOrderOfAsking(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	first := s.acquire("k")
-	var queue []*running
+	var queue []*rig.Running
 	for i := range 3 {
-		queue = append(queue, s.start("acquire", "--wait", "1m", "--json", "k"))
-		eventually(t, "it waits", func() bool { return s.waiters() == i+1 })
+		queue = append(queue, s.Start("acquire", "--wait", "1m", "--json", "k"))
+		rig.Eventually(t, "it waits", func() bool { return s.waiters() == i+1 })
 	}
 	held := first
 	for _, next := range queue {
-		s.run("release", "--owner", held.Owner, "--token", held.Token, "k").expect(t, exitOK)
-		out := next.wait().expect(t, exitOK).stdout
+		s.Run("release", "--owner", held.Owner, "--token", held.Token, "k").Expect(t, exitOK)
+		out := next.Await().Expect(t, exitOK).Stdout
 		var g grant
 		if err := json.Unmarshal([]byte(out), &g); err != nil {
 			t.Fatal(err)
@@ -185,19 +181,19 @@ func TestStatusAndKeys(t *testing.T) {
 	escape := "\u009b31m\u202ered" // a terminal would obey
 	s.acquire("plain-key")
 	s.acquire(escape)
-	s.start("acquire", "--wait", "1m", "plain-key")
-	eventually(t, "one waits", func() bool { return s.waiters() == 1 })
+	s.Start("acquire", "--wait", "1m", "plain-key")
+	rig.Eventually(t, "one waits", func() bool { return s.waiters() == 1 })
 
-	s.run("acquire", "--wait", "0s", "plain-key").said(t, "acquire", exitNotGranted, "held by somebody else for another ", " s at most: `ticketing keys` shows who")
-	s.run("keys", "--waiters").said(t, "keys", exitOK, " s left", "\n  1. ", "waiting for ")
-	s.run("keys", "--waiters", "--json").said(t, "keys", exitOK, `"since": "20`, `"waiting": []`)
-	status := s.run("status", "--watch").expect(t, exitOK).stdout
+	s.Run("acquire", "--wait", "0s", "plain-key").Said(t, "acquire", exitNotGranted, "held by somebody else for another ", " s at most: `ticketing keys` shows who")
+	s.Run("keys", "--waiters").Said(t, "keys", exitOK, " s left", "\n  1. ", "waiting for ")
+	s.Run("keys", "--waiters", "--json").Said(t, "keys", exitOK, `"since": "20`, `"waiting": []`)
+	status := s.Run("status", "--watch").Expect(t, exitOK).Stdout
 	for _, line := range []string{"version      v0.0.0-test", "role         standalone", "ready        yes", "held keys    2", "waiters      1", "LONGEST QUEUES", "HELD LONGEST", strconv.Quote(escape)} {
 		if !strings.Contains(status, line) {
 			t.Errorf("status lacks %q:\n%s", line, status)
 		}
 	}
-	table := s.run("keys").expect(t, exitOK).stdout
+	table := s.Run("keys").Expect(t, exitOK).Stdout
 	if strings.ContainsAny(table, "\u009b\u202e") {
 		t.Errorf("a key reaches the terminal as it is: %q", table)
 	}
@@ -214,7 +210,7 @@ func TestStatusAndKeys(t *testing.T) {
 	decode := func(args ...string) {
 		t.Helper()
 		list.Keys = nil
-		out := s.run(append([]string{"keys", "--json"}, args...)...).expect(t, exitOK).stdout
+		out := s.Run(append([]string{"keys", "--json"}, args...)...).Expect(t, exitOK).Stdout
 		if err := json.Unmarshal([]byte(out), &list); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
@@ -235,12 +231,12 @@ func TestStatusAndKeys(t *testing.T) {
 		t.Errorf("--limit 1: %+v", list.Keys)
 	}
 	// Without an admin token, here or at the server, the refusal says how to make one.
-	for name, got := range map[string]outcome{
-		"here":          s.run("release", "--force", "plain-key").expect(t, exitConfig),
-		"at the server": run(t, append(s.environ, "TICKETING_ADMIN_TOKEN=x"), "release", "--force", "plain-key").expect(t, exitAuth),
+	for name, got := range map[string]rig.Outcome{
+		"here":          s.Run("release", "--force", "plain-key").Expect(t, exitConfig),
+		"at the server": rig.Run(t, append(s.ClientEnv, "TICKETING_ADMIN_TOKEN=x"), "release", "--force", "plain-key").Expect(t, exitAuth),
 	} {
-		if !strings.Contains(got.stderr, "ticketing gen-token > admin-token") {
-			t.Errorf("no admin token %s: %s", name, got.stderr)
+		if !strings.Contains(got.Stderr, "ticketing gen-token > admin-token") {
+			t.Errorf("no admin token %s: %s", name, got.Stderr)
 		}
 	}
 }
@@ -248,7 +244,7 @@ func TestStatusAndKeys(t *testing.T) {
 func TestKeysReadsEveryPage(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	broker, err := client.New(client.Config{Addrs: []string{strings.TrimPrefix(s.environ[0], "TICKETING_ADDRS=")}, Token: testToken})
+	broker, err := client.New(client.Config{Addrs: []string{strings.TrimPrefix(s.ClientEnv[0], "TICKETING_ADDRS=")}, Token: rig.ClientSecret})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +255,7 @@ func TestKeysReadsEveryPage(t *testing.T) {
 		}
 	}
 	var list struct{ Keys []heldKey }
-	out := s.run("keys", "--json").expect(t, exitOK).stdout
+	out := s.Run("keys", "--json").Expect(t, exitOK).Stdout
 	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list.Keys) != 2500 {
 		t.Fatalf("%d keys (%v)", len(list.Keys), err)
 	}
@@ -275,29 +271,29 @@ func TestKeysReadsEveryPage(t *testing.T) {
 func TestReleaseByForce(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t, "TICKETING_ADMIN_TOKEN=the admin's secret of the tests")
-	s.run("status").expect(t, exitAuth)
-	s.environ = append(s.environ, "TICKETING_ADMIN_TOKEN=the admin's secret of the tests")
+	s.Run("status").Expect(t, exitAuth)
+	s.ClientEnv = append(s.ClientEnv, "TICKETING_ADMIN_TOKEN=the admin's secret of the tests")
 	held := s.acquire("stuck")
 	s.acquire("stuck-too")
-	got := s.run("release", "--force", "stuck").expect(t, exitOK)
+	got := s.Run("release", "--force", "stuck").Expect(t, exitOK)
 	for _, s := range []string{`"stuck"`, held.Owner, held.Token, "released"} {
-		if !strings.Contains(got.stdout, s) {
-			t.Errorf("release --force does not show %q:\n%s", s, got.stdout)
+		if !strings.Contains(got.Stdout, s) {
+			t.Errorf("release --force does not show %q:\n%s", s, got.Stdout)
 		}
 	}
-	s.run("release", "--force", "stuck").expect(t, exitNegative)
+	s.Run("release", "--force", "stuck").Expect(t, exitNegative)
 	s.acquire("stuck", "--wait", "0s")
-	s.run("acquire", "--wait", "0s", "stuck-too").expect(t, exitNotGranted)
+	s.Run("acquire", "--wait", "0s", "stuck-too").Expect(t, exitNotGranted)
 }
 
 func TestHelpDescribesEveryCommand(t *testing.T) {
 	t.Parallel()
-	all := run(t, nil, "help").expect(t, exitOK).stdout
+	all := rig.Run(t, nil, "help").Expect(t, exitOK).Stdout
 	for _, c := range commands() {
 		if !strings.Contains(all, "\n  "+c.name+" ") {
 			t.Errorf("help does not list %s", c.name)
 		}
-		one := run(t, nil, "help", c.name).expect(t, exitOK).stdout
+		one := rig.Run(t, nil, "help", c.name).Expect(t, exitOK).Stdout
 		for _, name := range flagNames(&c.flags) {
 			if !strings.Contains(one, "--"+name) {
 				t.Errorf("help %s does not show --%s", c.name, name)
@@ -308,7 +304,7 @@ func TestHelpDescribesEveryCommand(t *testing.T) {
 				t.Errorf("help %s has no %q", c.name, section)
 			}
 		}
-		if other := run(t, nil, c.name, "--help").expect(t, exitOK).stdout; other != one {
+		if other := rig.Run(t, nil, c.name, "--help").Expect(t, exitOK).Stdout; other != one {
 			t.Errorf("%s --help differs from help %s", c.name, c.name)
 		}
 	}
@@ -321,14 +317,14 @@ func TestHelpDescribesEveryCommand(t *testing.T) {
 
 func TestVersionAndGenToken(t *testing.T) {
 	t.Parallel()
-	if got := run(t, nil, "version").expect(t, exitOK).stdout; !strings.Contains(got, "v0.0.0-test") {
+	if got := rig.Run(t, nil, "version").Expect(t, exitOK).Stdout; !strings.Contains(got, "v0.0.0-test") {
 		t.Errorf("version prints %q", got)
 	}
 	var b build
-	if err := json.Unmarshal([]byte(run(t, nil, "--version", "--json").expect(t, exitOK).stdout), &b); err != nil || b.Version != "v0.0.0-test" {
+	if err := json.Unmarshal([]byte(rig.Run(t, nil, "--version", "--json").Expect(t, exitOK).Stdout), &b); err != nil || b.Version != "v0.0.0-test" {
 		t.Errorf("version --json: %+v %v", b, err)
 	}
-	one, two := run(t, nil, "gen-token").expect(t, exitOK).stdout, run(t, nil, "gen-token").expect(t, exitOK).stdout
+	one, two := rig.Run(t, nil, "gen-token").Expect(t, exitOK).Stdout, rig.Run(t, nil, "gen-token").Expect(t, exitOK).Stdout
 	if len(one) != 44 || one == two {
 		t.Errorf("gen-token prints %q and %q", one, two)
 	}

@@ -18,41 +18,29 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// said fails the test unless the process ended with code and said everything wanted.
-func (o outcome) said(t *testing.T, name string, code int, want ...string) {
-	t.Helper()
-	if o.code != code {
-		t.Errorf("%s: exit code %d, want %d\nstdout: %s\nstderr: %s", name, o.code, code, o.stdout, o.stderr)
-		return
-	}
-	for _, text := range want {
-		if !strings.Contains(o.stdout+o.stderr, text) {
-			t.Errorf("%s: no %q in\n%s%s", name, text, o.stdout, o.stderr)
-		}
-	}
-}
+	"ticketing.internal/cmd/internal/rig"
+)
 
 func TestClusterCommands(t *testing.T) {
 	t.Parallel()
-	c := newChaosCluster(t, 3)
-	c.startAll()
-	leader := c.leader()
-	others := c.others(leader)
-	seat := func(n *chaosNode) string { return fmt.Sprint(n.seat) }
-	named := func(n *chaosNode) string { return fmt.Sprintf("seat %d (%s)", n.seat, n.peer) }
-	control := func(code int, args []string, want ...string) outcome {
+	c := rig.NewCluster(t, 3)
+	c.StartAll()
+	leader := c.Leader()
+	others := c.Others(leader)
+	seat := func(n *rig.Node) string { return fmt.Sprint(n.Seat) }
+	named := func(n *rig.Node) string { return fmt.Sprintf("seat %d (%s)", n.Seat, n.Peer) }
+	control := func(code int, args []string, want ...string) rig.Outcome {
 		t.Helper()
-		o := c.control(args...)
-		o.said(t, strings.Join(args, " "), code, want...)
+		o := c.Control(args...)
+		o.Said(t, strings.Join(args, " "), code, want...)
 		return o
 	}
-	eventually(t, "all to be heard", func() bool { return c.control("can-stop").code == exitOK })
+	rig.Eventually(t, "all to be heard", func() bool { return c.Control("can-stop").Code == exitOK })
 
-	control(exitOK, []string{"status"}, "serving    yes", leader.client)
-	eventually(t, "the version of each member", func() bool { return strings.Count(c.control("status").stdout, "v0.0.0-test") == 3 })
-	control(exitOK, []string{"can-stop"}, "yes: "+named(c.nodes[0])+" may stop")
+	control(exitOK, []string{"status"}, "serving    yes", leader.Client)
+	rig.Eventually(t, "the version of each member", func() bool { return strings.Count(c.Control("status").Stdout, "v0.0.0-test") == 3 })
+	control(exitOK, []string{"can-stop"}, "yes: "+named(c.Nodes[0])+" may stop")
 	control(exitUsage, []string{"can-stop", "--seat", "4"}, "seat 4: the cluster has no such seat; its seats are 1, 2, 3")
 	control(exitUsage, []string{"can-stop", "--seat", "6"}, `--seat "6": a seat is 1 to 5`)
 	control(exitUsage, []string{"transfer", "--to", "0"}, `--to "0": a seat is 1 to 5`)
@@ -76,17 +64,17 @@ func TestClusterCommands(t *testing.T) {
 		PeerAddr                    string `json:"peer_addr"`
 	}
 	o := control(exitOK, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:5325", "--json"})
-	if err := json.Unmarshal([]byte(o.stdout), &prepared); err != nil || prepared.Seat != 2 || prepared.PeerAddr != "10.0.0.9:5325" ||
+	if err := json.Unmarshal([]byte(o.Stdout), &prepared); err != nil || prepared.Seat != 2 || prepared.PeerAddr != "10.0.0.9:5325" ||
 		!regexp.MustCompile(`^[0-9a-f]{32}$`).MatchString(prepared.Domain) || !isUTC(prepared.Expires) || !strings.HasPrefix(prepared.Credential, "tkj1.") {
-		t.Errorf("replace --json: %v in %s", err, o.stdout)
+		t.Errorf("replace --json: %v in %s", err, o.Stdout)
 	}
 	const shown = `replacement:? seat 2 by node 4: prepared`
-	for _, args := range [][]string{{"cluster", "status", "--peer", leader.peer}, {"status", "--admin", leader.admin}, {"status", "--admin", leader.admin, "--admin", others[0].admin}} {
-		if o := run(t, []string{"TICKETING_CLUSTER_SECRET=" + chaosSecret}, args...); len(regexp.MustCompile(shown).FindAllString(strings.Join(strings.Fields(o.stdout), " "), -1)) != 1 {
-			t.Errorf("%q does not show the replacement once:\n%s%s", args, o.stdout, o.stderr)
+	for _, args := range [][]string{{"cluster", "status", "--peer", leader.Peer}, {"status", "--admin", leader.Admin}, {"status", "--admin", leader.Admin, "--admin", others[0].Admin}} {
+		if o := rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, args...); len(regexp.MustCompile(shown).FindAllString(strings.Join(strings.Fields(o.Stdout), " "), -1)) != 1 {
+			t.Errorf("%q does not show the replacement once:\n%s%s", args, o.Stdout, o.Stderr)
 		}
 	}
-	control(exitOK, []string{"can-stop", "--seat", "1", "--ask"}, "yes: "+named(c.nodes[0])+" may stop")
+	control(exitOK, []string{"can-stop", "--seat", "1", "--ask"}, "yes: "+named(c.Nodes[0])+" may stop")
 	control(exitNegative, []string{"replace", "--seat", "3", "--peer-addr", "10.0.0.9:5325"}, "rejected: a replacement is under way: seat 2 is being replaced by node 4 (prepared): wait for it, or give it up with `ticketing cluster abort`")
 	control(exitOK, []string{"abort"}, "the replacement is given up")
 
@@ -96,22 +84,22 @@ func TestClusterCommands(t *testing.T) {
 		StateHash                  string `json:"state_hash"`
 		Members                    []struct{ Incarnation string }
 	}
-	if err := json.Unmarshal([]byte(o.stdout), &status); err != nil || len(status.Members) != 3 || !regexp.MustCompile(`^[0-9]+$`).MatchString(status.Token) ||
+	if err := json.Unmarshal([]byte(o.Stdout), &status); err != nil || len(status.Members) != 3 || !regexp.MustCompile(`^[0-9]+$`).MatchString(status.Token) ||
 		!regexp.MustCompile(`^([0-9a-f]{32}){5}$`).MatchString(status.Domain+status.Incarnation+status.StateHash+status.StateHash+status.Members[0].Incarnation+status.Members[1].Incarnation) {
-		t.Errorf("status --json: %v in %s", err, o.stdout)
+		t.Errorf("status --json: %v in %s", err, o.Stdout)
 	}
 
-	c.kill(others[0])
-	eventually(t, "the leader to miss it", func() bool { return c.control("can-stop", "--ask", "--seat", seat(others[1])).code == exitNegative })
+	c.Kill(others[0])
+	rig.Eventually(t, "the leader to miss it", func() bool { return c.Control("can-stop", "--ask", "--seat", seat(others[1])).Code == exitNegative })
 	control(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--ask"}, "no: "+named(others[0])+" ", "without it and seat "+seat(others[1])+" there is no majority: wait, or start it")
 	control(exitUsage, []string{"can-stop", "--all", "--seat", "1"}, "--all goes with no other flag than --cancel")
 	control(exitUsage, []string{"can-stop", "--cancel"}, "--cancel goes with --all")
-	control(exitOK, []string{"can-stop", "--all"}, "for 10 min 2 nodes stop as soon as", "to take this back: ticketing cluster can-stop --all --cancel", "not told: "+others[0].peer)
+	control(exitOK, []string{"can-stop", "--all"}, "for 10 min 2 nodes stop as soon as", "to take this back: ticketing cluster can-stop --all --cancel", "not told: "+others[0].Peer)
 	control(exitOK, []string{"status"}, "stopping   all nodes may stop at once until ")
-	run(t, nil, "status", "--admin", leader.admin, "--admin", others[1].admin).said(t, "status", exitOK, "\nstopping:\n  http://"+leader.admin+": all nodes may stop at once until ")
+	rig.Run(t, nil, "status", "--admin", leader.Admin, "--admin", others[1].Admin).Said(t, "status", exitOK, "\nstopping:\n  http://"+leader.Admin+": all nodes may stop at once until ")
 	control(exitOK, []string{"can-stop", "--all", "--cancel"}, "2 nodes wait for their turn again")
-	if o := control(exitOK, []string{"status"}); strings.Contains(o.stdout, "stopping") {
-		t.Errorf("what was taken back is still shown:\n%s", o.stdout)
+	if o := control(exitOK, []string{"status"}); strings.Contains(o.Stdout, "stopping") {
+		t.Errorf("what was taken back is still shown:\n%s", o.Stdout)
 	}
 	control(exitOK, []string{"can-stop", "--seat", seat(others[0])})
 	o = control(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--json"}, "it is the turn of "+named(others[0]))
@@ -119,19 +107,19 @@ func TestClusterCommands(t *testing.T) {
 		MayStop *bool `json:"may_stop"`
 		Why     string
 	}
-	if err := json.Unmarshal([]byte(o.stdout), &answer); err != nil || answer.MayStop == nil || *answer.MayStop || answer.Why == "" {
-		t.Errorf("can-stop --json: %v in %s", err, o.stdout)
+	if err := json.Unmarshal([]byte(o.Stdout), &answer); err != nil || answer.MayStop == nil || *answer.MayStop || answer.Why == "" {
+		t.Errorf("can-stop --json: %v in %s", err, o.Stdout)
 	}
 	control(exitNegative, []string{"transfer", "--to", seat(others[0])}, "rejected: "+named(others[0])+" ", "name another seat")
 
-	c.kill(others[1])
-	var leaderless outcome
-	eventually(t, "the last node to say that nobody leads", func() bool {
-		leaderless = c.control("status", "--timeout", "1s") // on a busy machine that can be too short to be answered
-		return strings.Contains(leaderless.stderr, "cluster init --after-loss")
+	c.Kill(others[1])
+	var leaderless rig.Outcome
+	rig.Eventually(t, "the last node to say that nobody leads", func() bool {
+		leaderless = c.Control("status", "--timeout", "1s") // on a busy machine that can be too short to be answered
+		return strings.Contains(leaderless.Stderr, "cluster init --after-loss")
 	})
-	leaderless.said(t, "status --timeout 1s", exitUnreachable, "1 of 3 nodes answered, and it does not lead", leader.peer, others[0].peer+": ")
-	c.kill(leader)
+	leaderless.Said(t, "status --timeout 1s", exitUnreachable, "1 of 3 nodes answered, and it does not lead", leader.Peer, others[0].Peer+": ")
+	c.Kill(leader)
 	control(exitUnreachable, []string{"status"}, "no node of the cluster can be reached", "connection refused")
 }
 
@@ -149,39 +137,39 @@ func TestClusterInit(t *testing.T) {
 		code          int
 		want          string
 	}{
-		{"two seats", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2"}, exitUsage, "2 seats: a cluster has 3 or 5"},
-		{"a seat left out", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "4=c:3"}, exitUsage, "seat 3 is missing"},
-		{"no port", chaosSecret, []string{"--seat", "1=a", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, `seat 1="a": use host:port`},
-		{"a seat twice", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "2=c:3"}, exitUsage, `--seat "2=c:3": seat 2 is given twice, the first time as b:2`},
-		{"no seat", chaosSecret, []string{"--seat", "a:1"}, exitUsage, `--seat "a:1": want N=HOST:PORT, such as`},
-		{"a seat too many", chaosSecret, []string{"--seat", "6=a:1"}, exitUsage, `--seat "6=a:1": a cluster has 3 or 5 nodes`},
-		{"loopback and others", chaosSecret, []string{"--seat", "1=127.0.0.1:1", "--seat", "2=10.0.0.2:2", "--seat", "3=c:3"}, exitUsage,
+		{"two seats", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2"}, exitUsage, "2 seats: a cluster has 3 or 5"},
+		{"a seat left out", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "4=c:3"}, exitUsage, "seat 3 is missing"},
+		{"no port", rig.ClusterSecret, []string{"--seat", "1=a", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, `seat 1="a": use host:port`},
+		{"a seat twice", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "2=c:3"}, exitUsage, `--seat "2=c:3": seat 2 is given twice, the first time as b:2`},
+		{"no seat", rig.ClusterSecret, []string{"--seat", "a:1"}, exitUsage, `--seat "a:1": want N=HOST:PORT, such as`},
+		{"a seat too many", rig.ClusterSecret, []string{"--seat", "6=a:1"}, exitUsage, `--seat "6=a:1": a cluster has 3 or 5 nodes`},
+		{"loopback and others", rig.ClusterSecret, []string{"--seat", "1=127.0.0.1:1", "--seat", "2=10.0.0.2:2", "--seat", "3=c:3"}, exitUsage,
 			"127.0.0.1:1 is reached from its own machine alone, but there is 10.0.0.2:2 too"},
-		{"a wildcard", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=:2", "--seat", "3=c:3"}, exitUsage, `seat 2=":2": use host:port, with a host that`},
-		{"no port that there is", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:99999", "--seat", "3=c:3"}, exitUsage, `seat 2="b:99999": use host:port, with a port from 1 to 65535`},
-		{"a floor that is too high", chaosSecret, []string{"--token-floor", "18446744073709551615", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, "token floor 18446744073709551615: use at most "},
+		{"a wildcard", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=:2", "--seat", "3=c:3"}, exitUsage, `seat 2=":2": use host:port, with a host that`},
+		{"no port that there is", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:99999", "--seat", "3=c:3"}, exitUsage, `seat 2="b:99999": use host:port, with a port from 1 to 65535`},
+		{"a floor that is too high", rig.ClusterSecret, []string{"--token-floor", "18446744073709551615", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, "token floor 18446744073709551615: use at most "},
 		{"a short secret", "short", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET: "},
 		{"no secret", "", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET is not set"},
-		{"all", chaosSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitOK, "tkb1."},
+		{"all", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitOK, "tkb1."},
 	} {
-		run(t, []string{"TICKETING_CLUSTER_SECRET=" + test.environ}, append([]string{"cluster", "init"}, test.args...)...).said(t, test.name, test.code, test.want)
+		rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + test.environ}, append([]string{"cluster", "init"}, test.args...)...).Said(t, test.name, test.code, test.want)
 	}
 	// A script takes stdout as the credential.
-	alone := run(t, []string{"TICKETING_CLUSTER_SECRET=" + chaosSecret}, "cluster", "init", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3").stdout
+	alone := rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, "cluster", "init", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3").Stdout
 	if credential, rest, _ := strings.Cut(alone, "\n"); len(strings.Split(credential, ".")) != 3 || rest != "" {
 		t.Errorf("stdout is not the credential alone: %q", alone)
 	}
-	o := run(t, []string{"TICKETING_CLUSTER_SECRET=" + chaosSecret}, "cluster", "init", "--json", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3")
+	o := rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, "cluster", "init", "--json", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3")
 	var made struct{ Expires, Credential string }
-	if err := json.Unmarshal([]byte(o.stdout), &made); err != nil || !isUTC(made.Expires) || !strings.HasPrefix(made.Credential, "tkb1.") || o.stderr != "" {
-		t.Errorf("--json: %v, %s%s", err, o.stdout, o.stderr)
+	if err := json.Unmarshal([]byte(o.Stdout), &made); err != nil || !isUTC(made.Expires) || !strings.HasPrefix(made.Credential, "tkb1.") || o.Stderr != "" {
+		t.Errorf("--json: %v, %s%s", err, o.Stdout, o.Stderr)
 	}
 }
 
 func TestClusterHelp(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"help", "cluster"}, {"cluster", "--help"}, {"cluster", "-h"}, {"cluster", "help"}} {
-		run(t, nil, args...).said(t, strings.Join(args, " "), exitOK, "Usage: ticketing cluster init", "Usage: ticketing cluster can-stop")
+		rig.Run(t, nil, args...).Said(t, strings.Join(args, " "), exitOK, "Usage: ticketing cluster init", "Usage: ticketing cluster can-stop")
 	}
 	for _, c := range findCommands("cluster") {
 		changes := slices.Contains([]string{"cluster replace", "cluster abort", "cluster transfer"}, c.name)
@@ -189,8 +177,8 @@ func TestClusterHelp(t *testing.T) {
 			t.Errorf("%s ends with %q; an unknown outcome has what changes a cluster, and that alone", c.name, c.exits)
 		}
 	}
-	run(t, nil, "cluster").said(t, "cluster alone", exitUsage, "ticketing help cluster")
-	run(t, nil, "cluster", "stat").said(t, "cluster stat", exitUsage, "did you mean cluster status?")
+	rig.Run(t, nil, "cluster").Said(t, "cluster alone", exitUsage, "ticketing help cluster")
+	rig.Run(t, nil, "cluster", "stat").Said(t, "cluster stat", exitUsage, "did you mean cluster status?")
 }
 
 // nodeCA issues certificates for nodes and commands.
@@ -256,24 +244,24 @@ func (a *nodeCA) peerTLS(name string, ends time.Duration, hosts ...net.IP) []str
 func TestClusterCommandsThatReachNobody(t *testing.T) {
 	t.Parallel()
 	ca := newNodeCA(t, "nodes")
-	plain, secured := newChaosCluster(t, 3), newChaosCluster(t, 3)
+	plain, secured := rig.NewCluster(t, 3), rig.NewCluster(t, 3)
 	var hosts []net.IP
-	for _, n := range secured.nodes {
-		host, _, _ := net.SplitHostPort(n.peer)
+	for _, n := range secured.Nodes {
+		host, _, _ := net.SplitHostPort(n.Peer)
 		hosts = append(hosts, net.ParseIP(host))
 	}
-	secured.environ = append(secured.environ, ca.peerTLS("node", 24*time.Hour, hosts...)...)
-	plain.startAll()
-	secured.startAll()
-	if log := secured.nodes[0].process.stderr.String(); !strings.Contains(log, "TICKETING_PEER_TLS_CERT: TLS certificate") || !strings.Contains(log, " expires at ") {
+	secured.Env = append(secured.Env, ca.peerTLS("node", 24*time.Hour, hosts...)...)
+	plain.StartAll()
+	secured.StartAll()
+	if log := secured.Nodes[0].Process.Log.String(); !strings.Contains(log, "TICKETING_PEER_TLS_CERT: TLS certificate") || !strings.Contains(log, " expires at ") {
 		t.Errorf("a node with a certificate for a day more does not warn:\n%s", log)
 	}
 	with := func(environ ...string) []string {
-		return append([]string{"TICKETING_CLUSTER_SECRET=" + chaosSecret}, environ...)
+		return append([]string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, environ...)
 	}
 	for _, test := range []struct {
 		name    string
-		cluster *chaosCluster
+		cluster *rig.Cluster
 		environ []string
 		code    int
 		want    []string
@@ -298,10 +286,10 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 					continue
 				}
 				args := append([]string{"cluster"}, command...)
-				for _, n := range test.cluster.nodes {
-					args = append(args, "--peer", n.peer)
+				for _, n := range test.cluster.Nodes {
+					args = append(args, "--peer", n.Peer)
 				}
-				run(t, test.environ, args...).said(t, command[0], test.code, test.want...)
+				rig.Run(t, test.environ, args...).Said(t, command[0], test.code, test.want...)
 			}
 		})
 	}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // Each shell runs on a terminal, and Tab is pressed. There, ticketing is a script that shows what the line has become.
@@ -25,7 +27,7 @@ func TestCompletionInRealShells(t *testing.T) {
 			}
 			home := t.TempDir()
 			for name, text := range map[string]string{
-				"_ticketing":  run(t, nil, "completion", shell.name).expect(t, exitOK).stdout,
+				"_ticketing":  rig.Run(t, nil, "completion", shell.name).Expect(t, exitOK).Stdout,
 				"ticketing":   "#!/bin/sh\necho; echo \"got $*\"\n",
 				"payroll job": "",
 				"nightly-job": "",
@@ -34,11 +36,11 @@ func TestCompletionInRealShells(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			c := openConsole(t, []string{"HOME=" + home, "PATH=" + home + ":" + os.Getenv("PATH")})
-			c.enter("cd; ticketing; exec " + shell.name + " " + shell.flags)
-			c.await("got")
-			c.enter(shell.load + "; ticketing")
-			c.await("got")
+			c := rig.OpenConsole(t, []string{"HOME=" + home, "PATH=" + home + ":" + os.Getenv("PATH")})
+			c.Enter("cd; ticketing; exec " + shell.name + " " + shell.flags)
+			c.Await("got")
+			c.Enter(shell.load + "; ticketing")
+			c.Await("got")
 			for typed, want := range map[string]string{
 				"acq\t--lea\t":                "acquire --lease",
 				"clu\tcan\t--canc\t":          "cluster can-stop --cancel",
@@ -51,8 +53,8 @@ func TestCompletionInRealShells(t *testing.T) {
 				"lock k -- nightly-\tpayr\t":  "lock k -- nightly-job payroll job",
 				"lock k -- nightly-job --l\t": "lock k -- nightly-job --l",
 			} {
-				c.enter("ticketing " + typed)
-				if got := strings.TrimPrefix(c.await("got "), "got "); got != want {
+				c.Enter("ticketing " + typed)
+				if got := strings.TrimPrefix(c.Await("got "), "got "); got != want {
 					t.Errorf("%q becomes %q, want %q", typed, got, want)
 				}
 			}

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func TestDemoPrintsWhatHowItWorksShows(t *testing.T) {
@@ -17,7 +19,7 @@ func TestDemoPrintsWhatHowItWorksShows(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?s)```text\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		scenes = append(scenes, m[1])
 	}
-	if got := run(t, nil, "demo").expect(t, exitOK).stdout; got != strings.Join(scenes, "\n") {
+	if got := rig.Run(t, nil, "demo").Expect(t, exitOK).Stdout; got != strings.Join(scenes, "\n") {
 		t.Errorf("the blocks of docs/how-it-works.md differ from the demo:\n%s", got)
 	}
 }

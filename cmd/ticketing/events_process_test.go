@@ -9,30 +9,31 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func (s *testServer) events(flags ...string) (events []nodeEvent, notes string) {
-	s.t.Helper()
-	o := s.run(append([]string{"events", "--json"}, flags...)...).expect(s.t, exitOK)
+	s.T.Helper()
+	o := s.Run(append([]string{"events", "--json"}, flags...)...).Expect(s.T, exitOK)
 	var all struct{ Events []nodeEvent }
-	if err := json.Unmarshal([]byte(o.stdout), &all); err != nil {
-		s.t.Fatalf("%v: %s", err, o.stdout)
+	if err := json.Unmarshal([]byte(o.Stdout), &all); err != nil {
+		s.T.Fatalf("%v: %s", err, o.Stdout)
 	}
-	return all.Events, o.stderr
+	return all.Events, o.Stderr
 }
 
 func TestEventsAreFollowedThroughARestart(t *testing.T) {
 	t.Parallel()
 	const secret = "TICKETING_ADMIN_TOKEN=an admin secret of the tests"
-	atA, atB := localAddr(t), localAddr(t)
+	atA, atB := rig.FreeAddr(t), rig.FreeAddr(t)
 	a, b := startTestServer(t, "TICKETING_ADMIN_LISTEN="+atA, secret), startTestServer(t, "TICKETING_ADMIN_LISTEN="+atB)
-	a.environ = append(a.environ, secret, "TICKETING_NAME=ann")
-	follower := a.start("events", "--follow", "--admin", atA, "--admin", atB)
+	a.ClientEnv = append(a.ClientEnv, secret, "TICKETING_NAME=ann")
+	follower := a.Start("events", "--follow", "--admin", atA, "--admin", atB)
 	next := func(parts ...string) {
 		t.Helper()
-		line := follower.line()
+		line := follower.Line()
 		for strings.Contains(line, " stall ") { // on a busy machine
-			line = follower.line()
+			line = follower.Line()
 		}
 		for _, part := range parts {
 			if !strings.Contains(line, part) {
@@ -40,33 +41,33 @@ func TestEventsAreFollowedThroughARestart(t *testing.T) {
 			}
 		}
 	}
-	b.signal(syscall.SIGHUP)
+	b.Signal(syscall.SIGHUP)
 	next(atB, "reloaded")
 	a.acquire("stuck")
-	a.run("release", "--force", "stuck").expect(t, exitOK)
+	a.Run("release", "--force", "stuck").Expect(t, exitOK)
 	next(atA, `"stuck" was released by force, by "force:ann"`, "token=")
 
-	b.signal(syscall.SIGKILL)
-	b.wait()
+	b.Signal(syscall.SIGKILL)
+	b.Await()
 	a.acquire("job", "--lease", "1s")
 	next(atA, `The lease of "job" ran out: "ann" at 127.`, "nobody waited")
 	if events, notes := a.events("--admin", atB, "--admin", atA, "--key", "job", "--since", "1h"); len(events) != 1 || !strings.Contains(notes, atB+" are missing") {
 		t.Errorf("%+v\n%s", events, notes)
 	}
-	b.run("events").expect(t, exitUnreachable)
-	b.run("events", "--since", "today").expect(t, exitUsage)
+	b.Run("events").Expect(t, exitUnreachable)
+	b.Run("events", "--since", "today").Expect(t, exitUsage)
 
-	startTestServer(t, "TICKETING_ADMIN_LISTEN="+atB).signal(syscall.SIGHUP)
+	startTestServer(t, "TICKETING_ADMIN_LISTEN="+atB).Signal(syscall.SIGHUP)
 	next(atB, "reloaded")
-	follower.signal(syscall.SIGINT)
-	follower.wait().expect(t, exitOK)
+	follower.Signal(syscall.SIGINT)
+	follower.Await().Expect(t, exitOK)
 }
 
 func TestEventsOfAFloodComeInPagesAndSayWhatIsDropped(t *testing.T) {
 	t.Parallel()
-	addr := localAddr(t)
+	addr := rig.FreeAddr(t)
 	s := startTestServer(t, "TICKETING_LISTEN="+addr)
-	broker, err := client.New(client.Config{Addrs: []string{addr}, Token: testToken, Name: strings.Repeat("n", 64)})
+	broker, err := client.New(client.Config{Addrs: []string{addr}, Token: rig.ClientSecret, Name: strings.Repeat("n", 64)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ func TestEventsOfAFloodComeInPagesAndSayWhatIsDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "each lease is shown once, or counted as dropped", func() bool {
+	rig.Eventually(t, "each lease is shown once, or counted as dropped", func() bool {
 		events, notes := s.events()
 		shown := 0
 		for i, e := range events {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
@@ -46,11 +47,14 @@ func ownMachine(t *testing.T) *fault.Host {
 	return h
 }
 
+// terminal is a shell in which examples are typed.
+type terminal struct{ *rig.Console }
+
 // openTerminal opens a shell in a folder. Each of its prompts tells how the command before has ended.
-func openTerminal(t *testing.T, folder string, environ ...string) *console {
+func openTerminal(t *testing.T, folder string, environ ...string) *terminal {
 	t.Helper()
-	c := openConsole(t, environ)
-	c.enter(fmt.Sprintf(`cd '%s'; PS1='\n@$?@\n'; trap 'echo @exit@' EXIT`, folder))
+	c := &terminal{rig.OpenConsole(t, environ)}
+	c.Enter(fmt.Sprintf(`cd '%s'; PS1='\n@$?@\n'; trap 'echo @exit@' EXIT`, folder))
 	c.awaitPrompt()
 	return c
 }
@@ -61,36 +65,36 @@ var (
 )
 
 // next returns the next line.
-func (c *console) next(limit <-chan time.Time) string {
-	c.t.Helper()
+func (c *terminal) next(limit <-chan time.Time) string {
+	c.T.Helper()
 	select {
-	case line, ok := <-c.lines:
+	case line, ok := <-c.Lines:
 		if !ok || line == "@exit@" { // what runs in its background may keep the terminal open
-			c.t.Fatal("the shell has ended")
+			c.T.Fatal("the shell has ended")
 		}
 		if line != "" && !promptLine.MatchString(line) {
-			c.t.Log(line)
+			c.T.Log(line)
 		}
 		return line
 	case <-limit:
-		c.t.Fatalf("nothing more within %v", exampleTime)
+		c.T.Fatalf("nothing more within %v", exampleTime)
 		return ""
 	}
 }
 
-func (c *console) awaitPrompt() {
-	c.t.Helper()
+func (c *terminal) awaitPrompt() {
+	c.T.Helper()
 	for limit := time.After(exampleTime); !promptLine.MatchString(c.next(limit)); {
 	}
 }
 
 // paste enters commands, and returns what they wrote once they have ended, or once the last one says that it serves. Each must succeed.
-func (c *console) paste(commands string) (wrote []string, serves bool) {
-	c.t.Helper()
+func (c *terminal) paste(commands string) (wrote []string, serves bool) {
+	c.T.Helper()
 	commands = strings.TrimSuffix(commands, "\n")
-	c.t.Log("$ " + strings.ReplaceAll(commands, "\n", "\n$ "))
-	c.enter(commands)
-	c.enter("echo @end@")
+	c.T.Log("$ " + strings.ReplaceAll(commands, "\n", "\n$ "))
+	c.Enter(commands)
+	c.Enter("echo @end@")
 	for limit := time.After(exampleTime); ; {
 		line := c.next(limit)
 		if line == "@end@" {
@@ -106,15 +110,15 @@ func (c *console) paste(commands string) (wrote []string, serves bool) {
 		case code == nil:
 			wrote = append(wrote, line)
 		case code[1] != "0":
-			c.t.Errorf("an example fails with %s:\n%s\n\n%s", code[1], commands, strings.Join(wrote, "\n"))
+			c.T.Errorf("an example fails with %s:\n%s\n\n%s", code[1], commands, strings.Join(wrote, "\n"))
 		}
 	}
 }
 
 // interrupt ends what runs in the terminal, as Control-C does.
-func (c *console) interrupt() {
-	c.t.Helper()
-	c.press(3)
+func (c *terminal) interrupt() {
+	c.T.Helper()
+	c.Press(3)
 	c.awaitPrompt()
 }
 
@@ -168,9 +172,9 @@ func TestExamplesOfReadme(t *testing.T) {
 		t.Skipf("needs the driver for PostgreSQL: %v\n%s", err, out)
 	}
 
-	var c *console
+	var c *terminal
 	var wrote []string
-	terminals, serving := map[string]*console{}, map[*console]bool{}
+	terminals, serving := map[string]*terminal{}, map[*terminal]bool{}
 	for _, b := range blocksOf(string(page)) {
 		if b.notRun != "" || runElsewhere(t, "README.md", b) {
 			continue
@@ -277,7 +281,7 @@ func TestExamplesOfDocs(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var c *console
+			var c *terminal
 			folder := t.TempDir()
 			ownMachine(t).Do(func() { c = openTerminal(t, folder, commandPath(t)) })
 			wrote, _ := c.paste("(ticketing 2>log &); ticketing lock --wait 1m up -- true")
@@ -348,7 +352,7 @@ func withoutNetwork(t *testing.T) []string {
 // helpExample returns the example of a command as help shows it.
 func helpExample(t *testing.T, name string) string {
 	t.Helper()
-	page := run(t, nil, append([]string{"help"}, strings.Fields(name)...)...).expect(t, exitOK).stdout
+	page := rig.Run(t, nil, append([]string{"help"}, strings.Fields(name)...)...).Expect(t, exitOK).Stdout
 	_, example, ok := strings.Cut(page, "\nExample:\n")
 	if !ok {
 		t.Fatalf("help %s has no example", name)
@@ -360,7 +364,7 @@ func helpExample(t *testing.T, name string) string {
 func commandPath(t *testing.T) string {
 	t.Helper()
 	folder := t.TempDir()
-	if err := os.Symlink(os.Getenv(binaryVariable), filepath.Join(folder, "ticketing")); err != nil {
+	if err := os.Symlink(rig.Binary(t), filepath.Join(folder, "ticketing")); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range standIns {
@@ -373,7 +377,7 @@ func commandPath(t *testing.T) string {
 
 func TestExamplesOfHelp(t *testing.T) {
 	t.Parallel()
-	var c *console
+	var c *terminal
 	ownMachine(t).Do(func() { c = openTerminal(t, t.TempDir(), commandPath(t)) })
 	for _, command := range commands() {
 		if !strings.HasPrefix(command.name, "cluster ") {
@@ -387,14 +391,14 @@ func TestExamplesOfHelp(t *testing.T) {
 func TestExamplesOfHelpForACluster(t *testing.T) {
 	t.Parallel()
 	script, folder := threeNodes(t), t.TempDir()
-	var said syncBuffer
+	var said rig.Buffer
 	nodes := script(folder, freeOffset(t))
 	nodes.Stdout, nodes.Stderr = &said, &said
 	if err := nodes.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nodes.Wait() })
-	eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
+	rig.Eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
 	c := openTerminal(t, t.TempDir(), commandPath(t))
 	c.paste(". " + folder + "/env")
 	for _, command := range findCommands("cluster") {

@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // Where nobody leads, an empty list does not look like one of no locks.
@@ -39,12 +41,12 @@ func TestKeysSaysWhatItDoesNotKnow(t *testing.T) {
 		for _, url := range test.admins {
 			args = append(args, "--admin", url)
 		}
-		got := run(t, nil, args...).expect(t, test.code)
-		if !strings.Contains(got.stderr, test.stderr) || test.stderr == "" && got.stderr != "" || strings.Contains(got.stdout, `"k"`) != (test.code == exitOK) {
+		got := rig.Run(t, nil, args...).Expect(t, test.code)
+		if !strings.Contains(got.Stderr, test.stderr) || test.stderr == "" && got.Stderr != "" || strings.Contains(got.Stdout, `"k"`) != (test.code == exitOK) {
 			t.Errorf("%q: %+v", args, got)
 		}
 	}
 	secret := []string{"TICKETING_ADMIN_TOKEN=the token of the tests"}
-	run(t, secret, "release", "--force", "--admin", alone, "other").said(t, "release", exitUnreachable, `whether somebody holds "other" is not known: the list of `+alone)
-	run(t, secret, "release", "--force", "--admin", leader, "other").said(t, "release", exitNegative, `nobody holds "other"`)
+	rig.Run(t, secret, "release", "--force", "--admin", alone, "other").Said(t, "release", exitUnreachable, `whether somebody holds "other" is not known: the list of `+alone)
+	rig.Run(t, secret, "release", "--force", "--admin", leader, "other").Said(t, "release", exitNegative, `nobody holds "other"`)
 }

@@ -15,6 +15,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // processes returns those of which matches says so, given what /proc tells of them.
@@ -60,7 +63,7 @@ func TestLockKilledAtAnyMomentLeavesNothing(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	begin := time.Now()
-	s.run("lock", "warm", "--", "true").expect(t, exitOK)
+	s.Run("lock", "warm", "--", "true").Expect(t, exitOK)
 	span := time.Since(begin)
 	seed := uint64(begin.UnixNano())
 	t.Logf("seed %d, moments up to %v", seed, span)
@@ -74,15 +77,15 @@ func TestLockKilledAtAnyMomentLeavesNothing(t *testing.T) {
 				if i%2 == 0 {
 					killed = "kill -KILL $PPID; "
 				}
-				r := start(t, s.environ, "lock", key, "--", "sh", "-c", "sleep 100 & "+killed+"sleep 100")
+				r := rig.Start(t, s.ClientEnv, "lock", key, "--", "sh", "-c", "sleep 100 & "+killed+"sleep 100")
 				if killed == "" {
-					pause(time.Duration(random.Int64N(int64(span))))
-					r.signal(syscall.SIGKILL)
+					fault.Pause(time.Duration(random.Int64N(int64(span))))
+					r.Signal(syscall.SIGKILL)
 				}
-				<-r.ended
+				<-r.Ended
 				// A process that is just executing a program shows neither arguments nor environment.
 				for clear := 0; clear < 3; clear++ {
-					eventually(t, "nothing of the command is left", func() bool { return len(holders(t, key)) == 0 })
+					rig.Eventually(t, "nothing of the command is left", func() bool { return len(holders(t, key)) == 0 })
 				}
 			}
 		})
@@ -98,15 +101,15 @@ func TestLockReplacesAGuardThatIsKilled(t *testing.T) {
 		t.Fatalf("guards %v", before)
 	}
 	syscall.Kill(before[0], syscall.SIGKILL)
-	eventually(t, "there is another guard", func() bool {
+	rig.Eventually(t, "there is another guard", func() bool {
 		now := guards(t, r.Process.Pid)
 		return len(now) == 1 && now[0] != before[0]
 	})
 	if gone(child) || gone(grandchild) {
 		t.Error("the command ended with its guard")
 	}
-	r.signal(syscall.SIGKILL)
-	eventually(t, "the command and its child are gone", func() bool { return gone(child) && gone(grandchild) })
+	r.Signal(syscall.SIGKILL)
+	rig.Eventually(t, "the command and its child are gone", func() bool { return gone(child) && gone(grandchild) })
 }
 
 func TestCommandDiesWithItsLockAlsoWithoutAGuard(t *testing.T) {
@@ -117,8 +120,8 @@ func TestCommandDiesWithItsLockAlsoWithoutAGuard(t *testing.T) {
 		syscall.Kill(guard, syscall.SIGSTOP)
 		defer syscall.Kill(guard, syscall.SIGCONT)
 	}
-	r.signal(syscall.SIGKILL)
-	eventually(t, "the command is gone", func() bool { return gone(child) })
+	r.Signal(syscall.SIGKILL)
+	rig.Eventually(t, "the command is gone", func() bool { return gone(child) })
 	if gone(grandchild) {
 		t.Error("the guard was not stopped, so that this shows nothing")
 	}
@@ -130,9 +133,9 @@ func TestLockHandsItsCommandWhatItWasGiven(t *testing.T) {
 	// A file is listed if it is open still once the list is made: that of the list is not.
 	const look = `for f in /proc/$$/fd/*; do [ -e $f ] && echo fd ${f##*/}; done; env; pwd; umask; ulimit -n; grep -E "^Sig(Blk|Ign)" /proc/self/status`
 	given := func(t *testing.T, command string) []string {
-		cmd := prepare(t, append(s.environ, "ODD= a=b ", "GOGC=50", "TICKETING_LOCK_KEY=old"))
+		cmd := rig.Command(t, append(s.ClientEnv, "ODD= a=b ", "GOGC=50", "TICKETING_LOCK_KEY=old"))
 		cmd.Path = "/bin/sh"
-		cmd.Args = []string{"sh", "-c", `trap "" INT; ulimit -Sn 77; exec 3</dev/null 4</dev/null 9</dev/null; exec ` + command, "sh", look, os.Getenv(binaryVariable)}
+		cmd.Args = []string{"sh", "-c", `trap "" INT; ulimit -Sn 77; exec 3</dev/null 4</dev/null 9</dev/null; exec ` + command, "sh", look, rig.Binary(t)}
 		cmd.Dir = t.TempDir()
 		out, err := cmd.Output()
 		if err != nil {
@@ -151,7 +154,7 @@ func TestLockHandsItsCommandWhatItWasGiven(t *testing.T) {
 		}
 	}
 	for _, line := range without {
-		if !slices.Contains(with, line) && line != "TICKETING_TOKEN="+testToken { // secrets are kept from it
+		if !slices.Contains(with, line) && line != "TICKETING_TOKEN="+rig.ClientSecret { // secrets are kept from it
 			t.Errorf("only without the lock: %q", line)
 		}
 	}
@@ -167,7 +170,7 @@ func TestChildThatIsKilledAfterAStopWasLookedAtIsKnownToBe(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd.Process.Kill()
-	eventually(t, "it has ended", func() bool { return gone(cmd.Process.Pid) })
+	rig.Eventually(t, "it has ended", func() bool { return gone(cmd.Process.Pid) })
 	child := childWait{pid: cmd.Process.Pid}
 	if child.wait(syscall.WUNTRACED); !child.reaped {
 		t.Errorf("it was stopped: %#x", child.status)

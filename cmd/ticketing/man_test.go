@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func TestFormattedManualSaysWhatHelpSays(t *testing.T) {
@@ -15,7 +17,7 @@ func TestFormattedManualSaysWhatHelpSays(t *testing.T) {
 	}
 	const hard = ".SH a\n'b \\fB `c` \"d\" ~^\n.e"
 	var warnings strings.Builder
-	mandoc.Stdin, mandoc.Stderr = strings.NewReader(run(t, nil, "man").expect(t, exitOK).stdout+roff(hard)), &warnings
+	mandoc.Stdin, mandoc.Stderr = strings.NewReader(rig.Run(t, nil, "man").Expect(t, exitOK).Stdout+roff(hard)), &warnings
 	out, _ := mandoc.Output() // a warning is an exit code too
 	for line := range strings.Lines(warnings.String()) {
 		if strings.Contains(line, "<stdin>") && !strings.Contains(line, "missing date") {

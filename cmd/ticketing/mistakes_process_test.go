@@ -3,13 +3,15 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func TestAMistakeGetsOneLineThatLeadsOn(t *testing.T) {
 	t.Parallel()
-	cert, key := selfSigned(t)
+	cert, key := rig.Certificate(t)
 	ports := func(s *testServer) (lock, admin string) {
-		return strings.TrimPrefix(s.environ[0], "TICKETING_ADDRS="), strings.TrimPrefix(adminURL(s), "http://")
+		return strings.TrimPrefix(s.ClientEnv[0], "TICKETING_ADDRS="), strings.TrimPrefix(s.AdminURL, "http://")
 	}
 	lock, admin := ports(startTestServer(t))
 	lockTLS, adminTLS := ports(startTestServer(t, "TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key))
@@ -33,12 +35,12 @@ func TestAMistakeGetsOneLineThatLeadsOn(t *testing.T) {
 		{"clutser status", exitUsage, "mean cluster?"},
 		{"lock --lease 1h k -- true", exitUsage, "into steps"},
 	} {
-		got := run(t, nil, strings.Fields(c.typed)...)
-		got.said(t, c.typed, c.code, c.says)
+		got := rig.Run(t, nil, strings.Fields(c.typed)...)
+		got.Said(t, c.typed, c.code, c.says)
 		// Ahead of it, net/http may log a greeting that came before its request.
-		if _, said, _ := strings.Cut(got.stderr, "ticketing"); strings.Count(said, "\n") != 1 {
-			t.Errorf("%s: want one line, got:\n%s", c.typed, got.stderr)
+		if _, said, _ := strings.Cut(got.Stderr, "ticketing"); strings.Count(said, "\n") != 1 {
+			t.Errorf("%s: want one line, got:\n%s", c.typed, got.Stderr)
 		}
 	}
-	run(t, nil, "-v").said(t, "-v", exitOK, "protocols")
+	rig.Run(t, nil, "-v").Said(t, "-v", exitOK, "protocols")
 }

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // A service manager must not take a node that waits for its cluster for dead: it is ready when its ports are open, and shows signs of
@@ -18,7 +20,7 @@ func TestNodeThatWaitsNotifiesItsServiceManager(t *testing.T) {
 		t.Skip("there are no datagram sockets here:", err)
 	}
 	defer manager.Close()
-	manager.SetReadDeadline(time.Now().Add(testTime))
+	manager.SetReadDeadline(time.Now().Add(rig.Patience))
 	next := func() string {
 		t.Helper()
 		b := make([]byte, 256)
@@ -28,10 +30,10 @@ func TestNodeThatWaitsNotifiesItsServiceManager(t *testing.T) {
 		}
 		return string(b[:n])
 	}
-	c := newChaosCluster(t, 3)
-	alone := c.nodes[0]
-	alone.environ = append(alone.environ, "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=1000000")
-	p := c.start(alone)
+	c := rig.NewCluster(t, 3)
+	alone := c.Nodes[0]
+	alone.Env = append(alone.Env, "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=1000000")
+	p := c.Start(alone)
 	told := map[string]int{}
 	for told["READY=1"] == 0 || told["WATCHDOG=1"] < 3 {
 		text := next()
@@ -39,11 +41,11 @@ func TestNodeThatWaitsNotifiesItsServiceManager(t *testing.T) {
 			t.Fatalf("told %q, of %v", text, told)
 		}
 	}
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	for text := next(); text != "STOPPING=1"; text = next() {
 		if text != "WATCHDOG=1" {
 			t.Fatalf("told %q at the stop", text)
 		}
 	}
-	p.wait().expect(t, exitOK)
+	p.Await().Expect(t, exitOK)
 }

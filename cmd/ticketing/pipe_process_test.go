@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // pipeProgram is a program that has started ticketing pipe.
@@ -23,13 +25,13 @@ type pipeProgram struct {
 	in     io.WriteCloser
 	out    io.ReadCloser
 	lines  *bufio.Reader
-	stderr syncBuffer
+	stderr rig.Buffer
 }
 
 // startPipe starts ticketing pipe and reads its first line.
 func startPipe(t *testing.T, environ []string) *pipeProgram {
 	t.Helper()
-	p := &pipeProgram{Cmd: prepare(t, environ, "pipe"), t: t}
+	p := &pipeProgram{Cmd: rig.Command(t, environ, "pipe"), t: t}
 	var err error
 	if p.in, err = p.StdinPipe(); err != nil {
 		t.Fatal(err)
@@ -42,7 +44,7 @@ func startPipe(t *testing.T, environ []string) *pipeProgram {
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
-	limit := time.AfterFunc(3*testTime, func() { p.Process.Kill() })
+	limit := time.AfterFunc(3*rig.Patience, func() { p.Process.Kill() })
 	t.Cleanup(func() {
 		limit.Stop()
 		p.in.Close()
@@ -83,11 +85,11 @@ func (p *pipeProgram) ends(code int) {
 func TestPipeAnswersEachRequest(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	p := startPipe(t, s.environ)
+	p := startPipe(t, s.ClientEnv)
 
 	p.say("acquire a 5 30 order-1")
 	token := p.expect(`a granted (\d+) [23]\d\.\d{3}`)[1]
-	if keys := s.run("keys").expect(t, exitOK).stdout; runtime.GOOS == "linux" && !strings.Contains(keys, fmt.Sprintf("[%d]", os.Getpid())) {
+	if keys := s.Run("keys").Expect(t, exitOK).Stdout; runtime.GOOS == "linux" && !strings.Contains(keys, fmt.Sprintf("[%d]", os.Getpid())) {
 		t.Errorf("operators do not see which program holds the lock:\n%s", keys)
 	}
 	p.say("acquire b 0.05 30 order-1")
@@ -115,7 +117,7 @@ func TestPipeAnswersEachRequest(t *testing.T) {
 
 func TestPipeRefusesWhatMakesNoSense(t *testing.T) {
 	t.Parallel()
-	p := startPipe(t, startTestServer(t).environ)
+	p := startPipe(t, startTestServer(t).ClientEnv)
 	for _, c := range []struct{ line, answer string }{
 		{"", `- invalid "": want acquire .*`},
 		{"acquire", `- invalid "acquire": want .*`},
@@ -148,7 +150,7 @@ func TestPipeRefusesWhatMakesNoSense(t *testing.T) {
 
 func TestPipeSaysWhenALeaseIsOver(t *testing.T) {
 	t.Parallel()
-	p := startPipe(t, startTestServer(t).environ)
+	p := startPipe(t, startTestServer(t).ClientEnv)
 	begin := time.Now()
 	p.say("acquire a 5 2 k")
 	p.expect(`a granted \d+ \d\.\d{3}`)
@@ -165,7 +167,7 @@ func TestPipeSaysWhenALeaseIsOver(t *testing.T) {
 func TestPipeGivesBackWhatAProgramThatEndsHeld(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	p := startPipe(t, s.environ)
+	p := startPipe(t, s.ClientEnv)
 	const held = 1000
 	for i := range held {
 		p.say(fmt.Sprintf("acquire %d 5 250 k%d", i, i))
@@ -174,7 +176,7 @@ func TestPipeGivesBackWhatAProgramThatEndsHeld(t *testing.T) {
 		p.expect(`\d+ granted .*`)
 	}
 	p.say("acquire waits 3600 250 k0")
-	eventually(t, "the last acquire waits", func() bool { return s.waiters() == 1 })
+	rig.Eventually(t, "the last acquire waits", func() bool { return s.waiters() == 1 })
 	begin := time.Now()
 	p.in.Close()
 	p.ends(exitOK)
@@ -188,7 +190,7 @@ func TestPipeGivesBackWhatAProgramThatEndsHeld(t *testing.T) {
 func TestPipeGivesBackWhenNobodyReads(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	p := startPipe(t, s.environ)
+	p := startPipe(t, s.ClientEnv)
 	p.say("acquire a 5 250 k")
 	p.expect("a granted .*")
 	p.out.Close()
@@ -202,7 +204,7 @@ func TestPipeGivesBackWhenNobodyReads(t *testing.T) {
 
 func TestPipeIsSilentAboutAProgramThatEnds(t *testing.T) {
 	t.Parallel()
-	p := startPipe(t, startTestServer(t).environ)
+	p := startPipe(t, startTestServer(t).ClientEnv)
 	p.out.Close()
 	p.say("release unknown") // Its answer reaches nobody.
 	p.in.Close()
@@ -215,7 +217,7 @@ func TestPipeIsSilentAboutAProgramThatEnds(t *testing.T) {
 func TestPipeIsSilentAboutAProgramThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	p := startPipe(t, s.environ)
+	p := startPipe(t, s.ClientEnv)
 	p.say("acquire a 5 250 k")
 	p.say(slices.Repeat([]string{"release unknown"}, 10000)...) // Their answers do not fit into the kernel's buffer.
 	p.in.Close()
@@ -229,14 +231,14 @@ func TestPipeIsSilentAboutAProgramThatDoesNotRead(t *testing.T) {
 func TestPipeManyWaiters(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	p := startPipe(t, s.environ)
+	p := startPipe(t, s.ClientEnv)
 	const waiting = 10000
 	p.say("acquire holder 5 250 k")
 	p.expect("holder granted .*")
 	for i := range waiting {
 		p.say(fmt.Sprintf("acquire %d 3600 30 k", i))
 	}
-	eventually(t, "all wait", func() bool { return s.waiters() == waiting })
+	rig.Eventually(t, "all wait", func() bool { return s.waiters() == waiting })
 	p.say("release holder")
 	next := 0
 	for range 2*waiting + 1 { // each is granted the key when the one before releases it
@@ -252,7 +254,7 @@ func TestPipeManyWaiters(t *testing.T) {
 
 func TestPipeIgnoresSignals(t *testing.T) {
 	t.Parallel()
-	p := startPipe(t, startTestServer(t).environ)
+	p := startPipe(t, startTestServer(t).ClientEnv)
 	p.say("acquire a 5 30 k")
 	p.expect("a granted .*")
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM} {
@@ -272,7 +274,7 @@ func TestPipeWithoutAServer(t *testing.T) {
 	}
 	addr := probe.Addr().String()
 	probe.Close()
-	p := startPipe(t, []string{"TICKETING_ADDRS=" + addr, "TICKETING_TOKEN=" + testToken})
+	p := startPipe(t, []string{"TICKETING_ADDRS=" + addr, "TICKETING_TOKEN=" + rig.ClientSecret})
 	p.say("acquire a 0.2 30 k")
 	p.expect("a busy .*" + regexp.QuoteMeta(addr) + ".*refused.*")
 
@@ -283,7 +285,7 @@ func TestPipeWithoutAServer(t *testing.T) {
 
 func TestPipeSaysAtOnceThatTheTokenIsWrong(t *testing.T) {
 	t.Parallel()
-	p := startPipe(t, append(startTestServer(t).environ, "TICKETING_TOKEN=wrong"))
+	p := startPipe(t, append(startTestServer(t).ClientEnv, "TICKETING_TOKEN=wrong"))
 	p.say("acquire a 3600 30 k")
 	p.expect("a busy .*do not have the same token.*")
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func TestServerStopsOnSignals(t *testing.T) {
@@ -14,8 +16,8 @@ func TestServerStopsOnSignals(t *testing.T) {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			s := startTestServer(t)
-			s.signal(sig)
-			s.wait().expect(t, exitOK)
+			s.Signal(sig)
+			s.Await().Expect(t, exitOK)
 		})
 	}
 }
@@ -23,19 +25,19 @@ func TestServerStopsOnSignals(t *testing.T) {
 func TestServerWaitsForHoldersAndNotAfterASecondSignal(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t, "TICKETING_DRAIN_TIMEOUT=1h")
-	holder := s.start("lock", "held", "--", "sh", "-c", "echo started; exec sleep 100")
-	if holder.line() != "started" {
+	holder := s.Start("lock", "held", "--", "sh", "-c", "echo started; exec sleep 100")
+	if holder.Line() != "started" {
 		t.Fatal("the holder did not start")
 	}
-	s.signal(syscall.SIGTERM)
-	eventually(t, "the server drains", func() bool { return strings.Contains(s.stderr.String(), "stopping") })
+	s.Signal(syscall.SIGTERM)
+	rig.Eventually(t, "the server drains", func() bool { return strings.Contains(s.Log.String(), "stopping") })
 	select {
-	case <-s.ended:
+	case <-s.Ended:
 		t.Fatal("the server did not wait for the holder")
 	default:
 	}
-	s.signal(syscall.SIGTERM)
-	s.wait()
+	s.Signal(syscall.SIGTERM)
+	s.Await()
 }
 
 func TestServerRefusesToStart(t *testing.T) {
@@ -67,10 +69,10 @@ func TestServerRefusesToStart(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			got := run(t, c.environ, c.args...).expect(t, c.code)
+			got := rig.Run(t, c.environ, c.args...).Expect(t, c.code)
 			for _, s := range c.says {
-				if !strings.Contains(got.stderr, s) {
-					t.Errorf("stderr does not say %q: %s", s, got.stderr)
+				if !strings.Contains(got.Stderr, s) {
+					t.Errorf("stderr does not say %q: %s", s, got.Stderr)
 				}
 			}
 		})
@@ -79,9 +81,9 @@ func TestServerRefusesToStart(t *testing.T) {
 
 func TestServerCheckShowsNoSecret(t *testing.T) {
 	t.Parallel()
-	got := run(t, []string{"TICKETING_TOKEN=" + testToken, "TICKETING_MAX_KEYS=77"}, "server", "--check").expect(t, exitOK)
-	if strings.Contains(got.stdout, testToken) || !strings.Contains(got.stdout, "77") {
-		t.Errorf("--check prints:\n%s", got.stdout)
+	got := rig.Run(t, []string{"TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_MAX_KEYS=77"}, "server", "--check").Expect(t, exitOK)
+	if strings.Contains(got.Stdout, rig.ClientSecret) || !strings.Contains(got.Stdout, "77") {
+		t.Errorf("--check prints:\n%s", got.Stdout)
 	}
 }
 
@@ -95,16 +97,16 @@ func TestServerReadsTokensAgain(t *testing.T) {
 	}
 	write("the first secret of this test")
 	s := startTestServer(t, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+path)
-	with := func(secret string) outcome {
-		return run(t, append(s.environ, "TICKETING_TOKEN="+secret), "release", "--owner", "1", "--token", "1", "nothing")
+	with := func(secret string) rig.Outcome {
+		return rig.Run(t, append(s.ClientEnv, "TICKETING_TOKEN="+secret), "release", "--owner", "1", "--token", "1", "nothing")
 	}
-	with("the first secret of this test").expect(t, exitNegative)
-	with("another secret of this test").expect(t, exitAuth)
+	with("the first secret of this test").Expect(t, exitNegative)
+	with("another secret of this test").Expect(t, exitAuth)
 	write("another secret of this test")
-	s.signal(syscall.SIGHUP)
-	eventually(t, "the server reads its secret again", func() bool { return strings.Contains(s.stderr.String(), "reloaded") })
-	with("another secret of this test").expect(t, exitNegative)
-	with("the first secret of this test").expect(t, exitAuth)
+	s.Signal(syscall.SIGHUP)
+	rig.Eventually(t, "the server reads its secret again", func() bool { return strings.Contains(s.Log.String(), "reloaded") })
+	with("another secret of this test").Expect(t, exitNegative)
+	with("the first secret of this test").Expect(t, exitAuth)
 }
 
 // A server whose stdout and stderr are a pipe that nobody reads any more goes on.
@@ -114,7 +116,7 @@ func TestServerOutlivesItsLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := prepare(t, []string{"TICKETING_LISTEN=127.0.0.1:0", "TICKETING_ADMIN_LISTEN=off"})
+	cmd := rig.Command(t, []string{"TICKETING_LISTEN=127.0.0.1:0", "TICKETING_ADMIN_LISTEN=off"})
 	cmd.Stderr, cmd.Stdout = in, in
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -3,20 +3,21 @@
 package main
 
 import (
-	"os"
 	"testing"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func TestStatusWatchOnATerminal(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	c := openConsole(t, s.environ)
-	c.enter(os.Getenv(binaryVariable) + " status --watch; printf '\\nended %d\\n' $?")
-	c.await("\x1b[Keach second")
+	c := rig.OpenConsole(t, s.ClientEnv)
+	c.Enter(rig.Binary(t) + " status --watch; printf '\\nended %d\\n' $?")
+	c.Await("\x1b[Keach second")
 	s.acquire("since-the-start")
 	s.acquire("brief", "--lease", "1s")
-	c.await("\x1b[K\"since-the-start\"")
-	c.await("\x1b[KAGO")
-	c.press(3)
-	c.await("ended 0")
+	c.Await("\x1b[K\"since-the-start\"")
+	c.Await("\x1b[KAGO")
+	c.Press(3)
+	c.Await("ended 0")
 }

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // threeNodes returns a function that prepares deploy/three-nodes around the binary under test.
@@ -26,7 +28,7 @@ func threeNodes(t *testing.T) func(folder string, offset int) *exec.Cmd {
 		t.Fatal(err)
 	}
 	root := t.TempDir()
-	for link, target := range map[string]string{"deploy/three-nodes": script, "bin/ticketing": os.Getenv(binaryVariable)} {
+	for link, target := range map[string]string{"deploy/three-nodes": script, "bin/ticketing": rig.Binary(t)} {
 		link = filepath.Join(root, link)
 		if err := os.Mkdir(filepath.Dir(link), 0o700); err != nil {
 			t.Fatal(err)
@@ -36,12 +38,12 @@ func threeNodes(t *testing.T) func(folder string, offset int) *exec.Cmd {
 		}
 	}
 	return func(folder string, offset int) *exec.Cmd {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*testTime)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Patience)
 		t.Cleanup(cancel)
 		cmd := exec.CommandContext(ctx, filepath.Join(root, "deploy", "three-nodes"), folder, fmt.Sprint(offset))
-		cmd.Env = cleanEnviron()
+		cmd.Env = rig.Environ()
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends its nodes
-		cmd.WaitDelay = testTime
+		cmd.WaitDelay = rig.Patience
 		return cmd
 	}
 }
@@ -73,14 +75,14 @@ func TestThreeNodesLeaveAnotherClusterAlone(t *testing.T) {
 	t.Parallel()
 	script := threeNodes(t)
 	folder, elsewhere, offset := t.TempDir(), filepath.Join(t.TempDir(), "other"), freeOffset(t)
-	var said syncBuffer
+	var said rig.Buffer
 	first := script(folder, offset)
 	first.Stdout, first.Stderr = &said, &said
 	if err := first.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { first.Wait() })
-	eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
+	rig.Eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
 	files := func() (contents []byte) {
 		for _, name := range []string{"secret", "env", "bootstrap", "pid", "node1/pid", "node2/pid", "node3/pid"} {
 			content, err := os.ReadFile(filepath.Join(folder, name))
@@ -134,7 +136,7 @@ func TestThreeNodesEndWithTheirFirst(t *testing.T) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}
 	}
-	if err == nil || time.Since(begun) > testTime {
+	if err == nil || time.Since(begun) > rig.Patience {
 		t.Errorf("it ended with %v after %v", err, time.Since(begun))
 	}
 }

@@ -63,17 +63,14 @@ func NewHost(t testing.TB) *Host {
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("needs ip (of iproute2)")
 	}
-	made := make(chan error)
 	h := &Host{t: t}
-	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-		err := os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNET))
-		if err == nil {
-			h.file, err = os.Open("/proc/thread-self/ns/net")
+	var err error
+	visit(func() {
+		if err = os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNET)); err == nil {
+			h.file, err = os.Open(threadNamespace)
 		}
-		made <- err
-	}()
-	if err := <-made; err != nil {
+	})
+	if err != nil {
 		t.Skipf("needs root, to make network namespaces: %v", err)
 	}
 	h.Path = keep(t, h.file)
@@ -99,18 +96,29 @@ func (h *Host) Addr() string { return fmt.Sprintf("10.83.0.%d", h.number) }
 
 // Do runs f on the host: sockets and processes that f makes are there.
 func (h *Host) Do(f func()) {
+	visit(func() {
+		if err := unix.Setns(int(h.file.Fd()), unix.CLONE_NEWNET); err != nil {
+			panic(fmt.Sprintf("entering a network namespace: %v", err))
+		}
+		f()
+	})
+}
+
+const threadNamespace = "/proc/thread-self/ns/net"
+
+// visit runs f on a thread that it may move to another network namespace, and moves the thread back. The thread must
+// live on, because processes that it has started may be set to die with it.
+func visit(f func()) {
 	runtime.LockOSThread()
-	before, err := os.Open("/proc/thread-self/ns/net")
-	if err == nil {
-		defer before.Close()
-		err = unix.Setns(int(h.file.Fd()), unix.CLONE_NEWNET)
-	}
+	before, err := os.Open(threadNamespace)
 	if err != nil {
-		panic(fmt.Sprintf("entering a network namespace: %v", err))
+		panic(fmt.Sprintf("opening the network namespace: %v", err))
 	}
+	defer before.Close()
 	defer func() {
-		if unix.Setns(int(before.Fd()), unix.CLONE_NEWNET) == nil {
-			runtime.UnlockOSThread() // else the thread is of no use to others, and ends with the goroutine
+		// Without the right to move back, the thread had no right to leave.
+		if err := unix.Setns(int(before.Fd()), unix.CLONE_NEWNET); err == nil || err == unix.EPERM {
+			runtime.UnlockOSThread()
 		}
 	}()
 	f()

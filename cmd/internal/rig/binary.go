@@ -1,0 +1,81 @@
+//go:build unix
+
+package rig
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// binaryVariable names a binary to test in place of the one that Binary builds. It does not begin with TICKETING_,
+// which the server would refuse.
+const binaryVariable = "TEST_BINARY"
+
+// Version is the version that the binary reports.
+const Version = "v0.0.0-test"
+
+// Binary returns the path of the program. All test packages share one file in .scratch, which go build leaves alone
+// while it is up to date.
+func Binary(t testing.TB) string {
+	t.Helper()
+	if path := os.Getenv(binaryVariable); path != "" {
+		return path
+	}
+	root := Root(t)
+	folder := filepath.Join(root, ".scratch", "test")
+	must(t, os.MkdirAll(folder, 0o755))
+	lock, err := os.Open(folder)
+	must(t, err)
+	defer lock.Close()
+	must(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	if path := os.Getenv(binaryVariable); path != "" { // a parallel test has built it meanwhile
+		return path
+	}
+	path := filepath.Join(folder, "ticketing")
+	build := exec.Command("go", "build", "-C", root, "-buildvcs=false", "-o", path,
+		"-ldflags", "-X main.version="+Version, "./cmd/ticketing")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building the program: %v\n%s", err, out)
+	}
+	must(t, readFolders(root))
+	must(t, os.Setenv(binaryVariable, path))
+	return path
+}
+
+// readFolders lists every folder of the sources. The cache of go test records what a test has read, and so runs the
+// test again when a source of the program changes.
+func readFolders(root string) error {
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), ".") {
+			return filepath.SkipDir
+		}
+		return err
+	})
+}
+
+// Root returns the absolute path of the repository.
+func Root(t testing.TB) string {
+	t.Helper()
+	dir, err := os.Getwd()
+	must(t, err)
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "cmd", "ticketing", "main.go")); err == nil {
+			return dir
+		}
+	}
+	t.Fatal("the working directory is outside of the repository")
+	return ""
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,279 @@
+//go:build unix
+
+package rig
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/ticketing/fault"
+	"ticketing.internal/server/admin"
+)
+
+// ClusterSecret is the secret of the nodes of a Cluster.
+const ClusterSecret = "the cluster secret of the chaos tests"
+
+// Node is one node: its addresses, its state directory, and the process that runs for it, if one does.
+type Node struct {
+	Seat                int
+	Client, Peer, Admin string
+	Listen              string   // its peer port, if a proxy listens at Peer; "": Peer is its peer port
+	Dir                 string   // its state directory is "state" in there
+	Env                 []string // beyond what all nodes have
+	Binary              string   // the program that it runs; "": that of the cluster
+	Place               Place
+	Process             *Running
+}
+
+// Cluster is a cluster of real processes on this machine.
+type Cluster struct {
+	T         testing.TB
+	Nodes     []*Node
+	Bootstrap string   // the credential
+	Env       []string // of all nodes and of operators
+	Binary    string   // the program that nodes and operators run; "": that of this source
+	Place     Place    // of clients and operators
+}
+
+// Place runs a function somewhere else, such as in a network namespace. The nil Place is here.
+type Place func(func())
+
+// NewNode chooses addresses and a folder for a node.
+func NewNode(t testing.TB, seat int) *Node {
+	t.Helper()
+	return &Node{Seat: seat, Client: FreeAddr(t), Peer: FreeAddr(t), Admin: FreeAddr(t), Dir: t.TempDir()}
+}
+
+// NewCluster makes the credential of a cluster of n nodes, and starts nothing.
+func NewCluster(t testing.TB, n int) *Cluster {
+	t.Helper()
+	return NewClusterOf(t, "", n)
+}
+
+// NewClusterOf is NewCluster for another version of the program.
+func NewClusterOf(t testing.TB, binary string, n int) *Cluster {
+	t.Helper()
+	c := &Cluster{T: t, Binary: binary}
+	c.Env = []string{"TICKETING_CLUSTER_SECRET=" + ClusterSecret, "TICKETING_STOP_PATIENCE=0s"}
+	for seat := 1; seat <= n; seat++ {
+		c.Nodes = append(c.Nodes, NewNode(t, seat))
+	}
+	c.PrepareBootstrap(2 * Patience)
+	return c
+}
+
+// StartAll starts the nodes, and waits until all are ready.
+func (c *Cluster) StartAll() {
+	c.T.Helper()
+	for _, n := range c.Nodes {
+		c.Start(n)
+	}
+	c.AwaitReady(c.Nodes...)
+}
+
+// Start starts the process of a node. If the test fails, it shows the node's log.
+func (c *Cluster) Start(n *Node) *Running {
+	c.T.Helper()
+	environ := slices.Concat(c.Env, []string{
+		"TICKETING_LISTEN=" + n.Client,
+		"TICKETING_ADMIN_LISTEN=" + n.Admin,
+		"TICKETING_PEER_LISTEN=" + cmp.Or(n.Listen, n.Peer),
+		"TICKETING_STATE_DIR=" + filepath.Join(n.Dir, "state"),
+		"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
+	}, n.Env)
+	cmd := CommandOf(c.T, cmp.Or(n.Binary, c.binary()), environ, "server")
+	n.Place.Do(func() { n.Process = StartCommand(c.T, cmd) })
+	process := n.Process
+	c.T.Cleanup(func() {
+		if c.T.Failed() {
+			c.T.Logf("node of seat %d (%s):\n%s", n.Seat, n.Client, process.Log.String())
+		}
+	})
+	return process
+}
+
+func (c *Cluster) binary() string {
+	if c.Binary != "" {
+		return c.Binary
+	}
+	return Binary(c.T)
+}
+
+// Kill ends a node as a power failure would.
+func (c *Cluster) Kill(n *Node) { n.Process.Kill() }
+
+// Run runs a command as an operator.
+func (c *Cluster) Run(args ...string) (o Outcome) {
+	c.T.Helper()
+	cmd := CommandOf(c.T, c.binary(), c.Env, args...)
+	c.Place.Do(func() { o = RunCommand(c.T, cmd) })
+	return o
+}
+
+// Control runs `ticketing cluster ...` against the nodes.
+func (c *Cluster) Control(args ...string) Outcome {
+	c.T.Helper()
+	args = append([]string{"cluster"}, args...)
+	for _, n := range c.Nodes {
+		args = append(args, "--peer", n.Peer)
+	}
+	return c.Run(args...)
+}
+
+// ExpectAlive ends the test if the process of one of the nodes has ended.
+func (c *Cluster) ExpectAlive(nodes ...*Node) {
+	c.T.Helper()
+	for _, n := range nodes {
+		if p := n.Process; p.HasEnded() {
+			c.T.Fatalf("seat %d has ended with %d: %s", n.Seat, p.ProcessState.ExitCode(), p.Log.String())
+		}
+	}
+}
+
+// Do runs f at the place.
+func (p Place) Do(f func()) {
+	if p == nil {
+		f()
+		return
+	}
+	p(f)
+}
+
+// Dial connects from the place.
+func (p Place) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	p.Do(func() { conn, err = new(net.Dialer).DialContext(ctx, network, addr) })
+	return conn, err
+}
+
+// PrepareBootstrap makes the credential of the nodes.
+func (c *Cluster) PrepareBootstrap(valid time.Duration) {
+	c.T.Helper()
+	args := []string{"cluster", "init", "--valid", valid.String()}
+	for _, node := range c.Nodes {
+		args = append(args, "--seat", fmt.Sprintf("%d=%s", node.Seat, node.Peer))
+	}
+	c.Bootstrap = strings.TrimSpace(c.Run(args...).Expect(c.T, 0).Stdout)
+	for _, node := range c.Nodes {
+		node.Env = []string{"TICKETING_BOOTSTRAP=" + c.Bootstrap, fmt.Sprintf("TICKETING_SEAT=%d", node.Seat)}
+	}
+}
+
+// Freeze makes the process of a node stand still.
+func (n *Node) Freeze() { fault.Freeze(n.Process.Process) }
+
+// View is what /status says of a node, as far as the tests look.
+type View struct {
+	admin.Status
+	Seat         int    `json:"seat"`
+	NodeID       uint32 `json:"node_id"`
+	Term         uint64 `json:"term"`
+	StateHash    string `json:"state_hash"`
+	AppliedIndex uint64 `json:"applied_index"`
+}
+
+// View asks a node about itself; ok is false while it does not answer.
+func (c *Cluster) View(n *Node) (v View, ok bool) {
+	c.T.Helper()
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: n.Place.Dial}
+	asking := &http.Client{Timeout: 2 * time.Second, Transport: transport}
+	answer, err := asking.Get("http://" + n.Admin + "/status")
+	if err != nil {
+		return v, false
+	}
+	defer answer.Body.Close()
+	if err := json.NewDecoder(answer.Body).Decode(&v); err != nil {
+		return v, false
+	}
+	return v, v.Mode != ""
+}
+
+// AwaitReady waits until each of the nodes serves or follows one that does.
+func (c *Cluster) AwaitReady(nodes ...*Node) {
+	c.T.Helper()
+	for _, n := range nodes {
+		Eventually(c.T, fmt.Sprintf("seat %d to be ready", n.Seat), func() bool {
+			c.ExpectAlive(n)
+			v, ok := c.View(n)
+			return ok && v.Ready
+		})
+	}
+}
+
+// Leader waits until one of the running nodes leads and serves.
+func (c *Cluster) Leader() *Node {
+	c.T.Helper()
+	var leader *Node
+	Eventually(c.T, "a leader that serves", func() bool {
+		for _, n := range c.Nodes {
+			if v, ok := c.View(n); ok && v.Role == "leader" && v.Ready {
+				leader = n
+				return true
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+// Others are the nodes but n.
+func (c *Cluster) Others(n *Node) []*Node {
+	var list []*Node
+	for _, o := range c.Nodes {
+		if o != n {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// ClientAddrs are where clients find the nodes.
+func (c *Cluster) ClientAddrs() []string {
+	var list []string
+	for _, n := range c.Nodes {
+		list = append(list, n.Client)
+	}
+	return list
+}
+
+// AwaitEqual waits until the nodes hold the same state.
+func (c *Cluster) AwaitEqual(nodes ...*Node) {
+	c.T.Helper()
+	Eventually(c.T, "equal states", func() bool {
+		hashes := map[string]bool{}
+		for _, n := range nodes {
+			v, ok := c.View(n)
+			if !ok {
+				return false
+			}
+			hashes[fmt.Sprint(v.StateHash, v.AppliedIndex)] = true
+		}
+		return len(hashes) == 1
+	})
+}
+
+// ClientEnv is that of client commands that know all nodes.
+func (c *Cluster) ClientEnv() []string {
+	return []string{"TICKETING_ADDRS=" + strings.Join(c.ClientAddrs(), ",")}
+}
+
+// AwaitWaiters waits until n acquires wait in the queues of the leader, and returns it.
+func (c *Cluster) AwaitWaiters(n int) (leader *Node) {
+	c.T.Helper()
+	Eventually(c.T, "the waiters to queue", func() bool {
+		return slices.ContainsFunc(c.Nodes, func(node *Node) bool {
+			v, ok := c.View(node)
+			leader = node
+			return ok && v.Role == "leader" && v.Waiters == n
+		})
+	})
+	return leader
+}

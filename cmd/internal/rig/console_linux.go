@@ -1,0 +1,99 @@
+package rig
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Console is a shell with job control on a terminal of its own.
+type Console struct {
+	T     testing.TB
+	keys  *os.File // what is typed; the terminal's other end
+	Lines chan string
+}
+
+// OpenConsole starts an interactive shell with the environment.
+func OpenConsole(t testing.TB, environ []string) *Console {
+	t.Helper()
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		t.Skip("needs bash, for its job control")
+	}
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		t.Skip("needs /dev/ptmx: ", err)
+	}
+	keys := os.NewFile(uintptr(fd), "/dev/ptmx")
+	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	terminal, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Skip("needs /dev/pts: ", err)
+	}
+	shell := exec.Command(bash, "--norc", "--noprofile", "-i")
+	shell.Env = append(Environ(environ...), "PS1=", "TERM=dumb")
+	shell.Stdin, shell.Stdout, shell.Stderr = terminal, terminal, terminal
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := Tie(shell).Start(); err != nil {
+		t.Fatal(err)
+	}
+	terminal.Close()
+	c := &Console{T: t, keys: keys, Lines: make(chan string, 1000)}
+	go func() {
+		defer close(c.Lines)
+		for in := bufio.NewScanner(keys); in.Scan(); {
+			c.Lines <- strings.TrimRight(in.Text(), "\r")
+		}
+	}()
+	t.Cleanup(func() {
+		shell.Process.Kill()
+		shell.Wait()
+		keys.Close()
+	})
+	c.Enter("stty -echo; set -b; bind 'set enable-bracketed-paste off'; echo shell is ready")
+	c.Await("shell is ready")
+	return c
+}
+
+// Enter types a line.
+//
+// Commands here block in a builtin of sh: an sh that is just starting another program (vfork) does not notice a stop.
+func (c *Console) Enter(line string) { fmt.Fprintf(c.keys, "%s\n", line) }
+
+// Press types one character, such as 3 for Control-C.
+func (c *Console) Press(key byte) { c.keys.Write([]byte{key}) }
+
+// Await reads lines until one is, or begins with, the wanted one, and returns it.
+func (c *Console) Await(want string) string {
+	c.T.Helper()
+	limit := time.After(Patience)
+	var seen []string
+	for {
+		select {
+		case line, ok := <-c.Lines:
+			c.T.Logf("%q", line)
+			if strings.HasPrefix(line, want) {
+				return line
+			}
+			seen = append(seen, line)
+			if !ok {
+				c.T.Fatalf("the shell ended before %q: %q", want, seen)
+			}
+		case <-limit:
+			c.T.Fatalf("no line %q, but %q", want, seen)
+		}
+	}
+}
