@@ -52,7 +52,7 @@ sim: ## SEEDS (10000) clusters of the server that ships, each from a seed, and a
 	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run '^TestSim(Alone)?$$'
 
 chaos: build ## real processes killed, stopped and partitioned
-	CHAOS=1 $(GO) test ./cmd/ticketing -count=1 -v -timeout 30m -run '^TestChaos'
+	CHAOS=1 $(GO) test ./cmd/internal/chaos -count=1 -v -timeout 30m -run '^TestChaos'
 	CHAOS=1 BENCH_BINARY=$(CURDIR)/bin/ticketing $(GO) test ./cmd/ticketing/bench -count=1 -v -run '^TestBudgets'
 	CHAOS=1 $(GO) test ./client -count=1 -v -timeout 10m -run '^TestCluster'
 

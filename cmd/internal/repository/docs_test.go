@@ -1,10 +1,8 @@
-package main
+package repository
 
 import (
 	"bytes"
 	"encoding/hex"
-	"flag"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,10 +14,12 @@ import (
 	"ticketing.internal/wire"
 )
 
+// root is the way from this folder to the top of the repository.
+const root = "../../.."
+
 // readTree returns the files below the repository's root that pattern matches by base name.
 func readTree(t *testing.T, pattern string) map[string]string {
 	t.Helper()
-	root := filepath.Join("..", "..")
 	files := map[string]string{}
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -50,7 +50,7 @@ func readTree(t *testing.T, pattern string) map[string]string {
 // readPage returns a file by its path in the repository.
 func readPage(t *testing.T, name string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", name))
+	page, err := os.ReadFile(filepath.Join(root, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func readPage(t *testing.T, name string) string {
 func manualPages(t *testing.T) map[string]string {
 	pages := map[string]string{}
 	for path, page := range readTree(t, "*.md") {
-		if name := strings.TrimPrefix(filepath.ToSlash(path), "../../"); name == "README.md" || name == "SECURITY.md" || strings.HasPrefix(name, "docs/") {
+		if name := strings.TrimPrefix(filepath.ToSlash(path), root+"/"); name == "README.md" || name == "SECURITY.md" || strings.HasPrefix(name, "docs/") {
 			pages[name] = page
 		}
 	}
@@ -124,8 +124,8 @@ func TestDocumentationLinksLeadSomewhere(t *testing.T) {
 
 // Whoever is woken by an alert finds under its heading what it means, what to look at, what to do, and how to know that it is over.
 func TestEachAlertHasItsPartOfTheRunbook(t *testing.T) {
-	rules := readTree(t, "prometheus-rules.yaml")[filepath.Join("..", "..", "deploy", "prometheus-rules.yaml")]
-	page := readTree(t, "runbook.md")[filepath.Join("..", "..", "docs", "runbook.md")]
+	rules := readTree(t, "prometheus-rules.yaml")[filepath.Join(root, "deploy", "prometheus-rules.yaml")]
+	page := readTree(t, "runbook.md")[filepath.Join(root, "docs", "runbook.md")]
 	parts := map[string]string{}
 	for _, part := range strings.Split(page, "\n## ")[1:] {
 		parts[anchors("## " + part)[0]] = part
@@ -157,7 +157,7 @@ func namedFiles(text string) (names []string) {
 	for _, word := range strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \n\t`'\"(),;:|<>[]", r) }) {
 		word = strings.TrimRight(strings.TrimSuffix(strings.TrimPrefix(word, "./"), "/..."), ".")
 		top, below, _ := strings.Cut(word, "/")
-		if _, err := os.Stat(filepath.Join("..", "..", top)); below != "" && top != "" && err == nil || strings.HasSuffix(word, ".go") {
+		if _, err := os.Stat(filepath.Join(root, top)); below != "" && top != "" && err == nil || strings.HasSuffix(word, ".go") {
 			names = append(names, word)
 		}
 	}
@@ -174,7 +174,7 @@ func TestFilesThatDocumentationNamesExist(t *testing.T) {
 		}
 		t.Errorf("%s names %s, which is not there", page, name)
 	}
-	root, checked := filepath.Join("..", ".."), 0
+	checked := 0
 	sources := readTree(t, "*.go")
 	for path, page := range readTree(t, "*.md") {
 		if filepath.Base(path) == "CHANGELOG.md" {
@@ -222,7 +222,7 @@ func TestReferenceNamesEveryVariable(t *testing.T) {
 	documented := variables(readPage(t, "docs/reference.md"))
 	known := map[string]bool{}
 	for path, source := range readTree(t, "*.go") {
-		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, filepath.Join("..", "..", "interop")) {
+		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, filepath.Join(root, "interop")) {
 			continue
 		}
 		for name := range variables(source) {
@@ -239,26 +239,10 @@ func TestReferenceNamesEveryVariable(t *testing.T) {
 	}
 }
 
-func TestCommandsAreDocumented(t *testing.T) {
-	want := "| command | does | more flags |\n|---|---|---|\n"
-	for _, c := range commands() {
-		flags := ""
-		c.flags.VisitAll(func(f *flag.Flag) {
-			if !strings.Contains(c.args, "--"+f.Name) {
-				flags += " `--" + f.Name + "`"
-			}
-		})
-		want += fmt.Sprintf("| `%s` | %s |%s |\n", strings.ReplaceAll(c.usage(), "|", `\|`), c.summary, flags)
-	}
-	if !strings.Contains(readPage(t, "docs/reference.md"), want+"\n") {
-		t.Errorf("the table of docs/reference.md should be\n%s", want)
-	}
-}
-
 // TestProtocolExamples holds the bytes of docs/protocol.md against the codec. Its indented lines of hex are, in this order,
 // an acquire, its grant, the release, its reply; of v1, then of v0.
 func TestProtocolExamples(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "protocol.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "protocol.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package repository
 
 import (
 	"fmt"
@@ -162,13 +162,13 @@ func TestExamplesOfReadme(t *testing.T) {
 			t.Skip("needs ", tool)
 		}
 	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
+	page, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	clone := filepath.Join(t.TempDir(), "clone")
 	copyClone(t, clone)
-	if out, err := exec.Command("go", "-C", "../../client/fence/fencetest", "mod", "download").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "-C", root+"/client/fence/fencetest", "mod", "download").CombinedOutput(); err != nil {
 		t.Skipf("needs the driver for PostgreSQL: %v\n%s", err, out)
 	}
 
@@ -270,10 +270,6 @@ func TestExamplesOfDocs(t *testing.T) {
 	if os.Getenv("DOCS") == "" {
 		t.Skip("needs DOCS=1, and curl, openssl and promtool")
 	}
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for name, page := range manualPages(t) {
 		blocks := slices.DeleteFunc(blocksOf(page), func(b block) bool { return b.notRun != "" || runElsewhere(t, name, b) })
 		if name == "README.md" || !slices.ContainsFunc(blocks, func(b block) bool { return b.language != "text" }) {
@@ -298,10 +294,10 @@ func TestExamplesOfDocs(t *testing.T) {
 			}
 			if functions != "" {
 				program := filepath.Join(folder, "main.go")
-				if err := os.WriteFile(program, []byte(readPage(t, "cmd/ticketing/testdata/recipes.go.txt")+functions), 0o600); err != nil {
+				if err := os.WriteFile(program, []byte(readPage(t, "cmd/internal/repository/testdata/recipes.go.txt")+functions), 0o600); err != nil {
 					t.Fatal(err)
 				}
-				c.paste(fmt.Sprintf("go -C '%s' run '%s'", root, program))
+				c.paste(fmt.Sprintf("go -C '%s' run '%s'", rig.Root(t), program))
 			}
 		})
 	}
@@ -310,7 +306,6 @@ func TestExamplesOfDocs(t *testing.T) {
 // copyClone copies the sources, as a clone has them.
 func copyClone(t *testing.T, folder string) {
 	t.Helper()
-	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -349,10 +344,23 @@ func withoutNetwork(t *testing.T) []string {
 	return []string{"GOPROXY=file://" + strings.TrimSpace(string(modules)) + "/cache/download", "GOSUMDB=off"}
 }
 
+// commandNames returns the commands that help lists, in its order.
+func commandNames(t *testing.T) (names []string) {
+	t.Helper()
+	page := rig.Run(t, nil, "help").Expect(t, 0).Stdout
+	for _, m := range regexp.MustCompile(`(?m)^  ((?:cluster )?[a-z-]+) `).FindAllStringSubmatch(page, -1) {
+		names = append(names, m[1])
+	}
+	if !slices.Contains(names, "lock") || !slices.Contains(names, "cluster init") {
+		t.Fatalf("only %q were found in the help:\n%s", names, page)
+	}
+	return names
+}
+
 // helpExample returns the example of a command as help shows it.
 func helpExample(t *testing.T, name string) string {
 	t.Helper()
-	page := rig.Run(t, nil, append([]string{"help"}, strings.Fields(name)...)...).Expect(t, exitOK).Stdout
+	page := rig.Run(t, nil, append([]string{"help"}, strings.Fields(name)...)...).Expect(t, 0).Stdout
 	_, example, ok := strings.Cut(page, "\nExample:\n")
 	if !ok {
 		t.Fatalf("help %s has no example", name)
@@ -379,9 +387,9 @@ func TestExamplesOfHelp(t *testing.T) {
 	t.Parallel()
 	var c *terminal
 	ownMachine(t).Do(func() { c = openTerminal(t, t.TempDir(), commandPath(t)) })
-	for _, command := range commands() {
-		if !strings.HasPrefix(command.name, "cluster ") {
-			c.paste(helpExample(t, command.name))
+	for _, command := range commandNames(t) {
+		if !strings.HasPrefix(command, "cluster ") {
+			c.paste(helpExample(t, command))
 		}
 	}
 	c.paste("kill %1; wait %1")
@@ -401,7 +409,9 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 	rig.Eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
 	c := openTerminal(t, t.TempDir(), commandPath(t))
 	c.paste(". " + folder + "/env")
-	for _, command := range findCommands("cluster") {
-		c.paste(helpExample(t, command.name))
+	for _, command := range commandNames(t) {
+		if strings.HasPrefix(command, "cluster ") {
+			c.paste(helpExample(t, command))
+		}
 	}
 }

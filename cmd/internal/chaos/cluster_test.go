@@ -1,4 +1,4 @@
-package main
+package chaos
 
 import (
 	"encoding/json"
@@ -9,6 +9,17 @@ import (
 
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/server/admin"
+)
+
+// The program's exit codes, as docs/reference.md lists them.
+const (
+	exitOK            = 0
+	exitNegative      = 1
+	exitUnreachable   = 69
+	exitNotGranted    = 75
+	exitIndeterminate = 76
+	exitAuth          = 77
+	exitConfig        = 78
 )
 
 // chaosCluster is a cluster of real processes, with the clients that load it and what they were told.

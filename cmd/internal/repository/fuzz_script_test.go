@@ -1,4 +1,4 @@
-package main
+package repository
 
 import (
 	"os"
@@ -59,7 +59,7 @@ case "$*" in
 *) cat "$(dirname "$0")/said"; exit 1 ;;
 esac
 `)
-			cmd := exec.Command(bash, "../../.ci/fuzz")
+			cmd := exec.Command(bash, root+"/.ci/fuzz")
 			cmd.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 			out, err := cmd.CombinedOutput()
 			if passed := err == nil; passed != tc.passes {

@@ -1,4 +1,4 @@
-package main
+package repository
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ func threeNodes(t *testing.T) func(folder string, offset int) *exec.Cmd {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("deploy/three-nodes needs bash")
 	}
-	script, err := filepath.Abs(filepath.Join("..", "..", "deploy", "three-nodes"))
+	script, err := filepath.Abs(filepath.Join(root, "deploy", "three-nodes"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package main
+package repository
 
 import (
 	"os"
@@ -10,7 +10,6 @@ import (
 // TestArchitecture holds the rules of docs/architecture.md against the whole module. It is policy: a finding
 // is answered by changing the code, not the tables in architecture_policy_test.go.
 func TestArchitecture(t *testing.T) {
-	root := filepath.Join("..", "..")
 	tree, err := loadTree(root)
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +45,6 @@ func TestArchitecture(t *testing.T) {
 func report(t *testing.T, problems []string) {
 	t.Helper()
 	for _, p := range problems {
-		t.Error(strings.TrimPrefix(p, "../../"))
+		t.Error(strings.TrimPrefix(p, root+"/"))
 	}
 }

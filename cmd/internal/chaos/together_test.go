@@ -1,4 +1,4 @@
-package main
+package chaos
 
 import (
 	"bufio"
@@ -107,6 +107,21 @@ func (q *queue) startProgram(path string) {
 	})
 }
 
+// refusal is the word that a worker says for an acquire that failed.
+func refusal(err error) string {
+	var timeout *client.TimeoutError
+	var unknown *client.IndeterminateError
+	switch {
+	case errors.As(err, &unknown): // also beside a timeout
+		return "unknown"
+	case errors.As(err, &timeout):
+		return "timeout"
+	case errors.Is(err, context.Canceled), errors.Is(err, client.ErrInvalid):
+		return "invalid"
+	}
+	return "busy"
+}
+
 // startGo starts the worker with the Go client.
 func (q *queue) startGo() {
 	q.T.Helper()
@@ -123,7 +138,7 @@ func (q *queue) startGo() {
 			wait, _ := time.ParseDuration(read.Text() + "s")
 			ticket, err := broker.Lock(q.T.Context(), "together", wait, 30*time.Second)
 			if err != nil {
-				fmt.Fprintln(answers, refusal(err))
+				fmt.Fprintf(answers, "%s %q\n", refusal(err), err)
 				continue
 			}
 			fmt.Fprintln(answers, "granted", ticket.Token())

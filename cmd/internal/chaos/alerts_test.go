@@ -1,4 +1,4 @@
-package main
+package chaos
 
 import (
 	"encoding/json"
@@ -31,7 +31,7 @@ func startPrometheus(t *testing.T, endpoints ...string) *prometheus {
 	if err != nil {
 		t.Skip("needs prometheus, of Debian's package of that name")
 	}
-	rules, err := filepath.Abs(filepath.Join("..", "..", "deploy", "prometheus-rules.yaml"))
+	rules, err := filepath.Abs(filepath.Join(rig.Root(t), "deploy", "prometheus-rules.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func testAlertsOfLosses(t *testing.T) {
 // testDashboard verifies that each panel of the dashboard shows something of a cluster that works.
 func testDashboard(t *testing.T, p *prometheus) {
 	t.Helper()
-	file, err := os.ReadFile(filepath.Join("..", "..", "deploy", "grafana.json"))
+	file, err := os.ReadFile(filepath.Join(rig.Root(t), "deploy", "grafana.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

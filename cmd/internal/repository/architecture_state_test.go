@@ -1,4 +1,4 @@
-package main
+package repository
 
 import (
 	"go/ast"
@@ -159,7 +159,7 @@ func (p *goPackage) judgeGlobal(name *ast.Ident, value *ast.ValueSpec, written m
 func (p *goPackage) writtenGlobals() map[types.Object]bool {
 	written := map[types.Object]bool{}
 	mark := func(e ast.Expr) {
-		if id := root(e); id != nil {
+		if id := rootIdent(e); id != nil {
 			written[p.info.Uses[id]] = true
 		}
 	}
@@ -213,8 +213,8 @@ func (p *goPackage) takesAddress(sel *ast.SelectorExpr) bool {
 	return wantsPointer && !hasPointer
 }
 
-// root is the variable at the left end of a selector or index expression.
-func root(e ast.Expr) *ast.Ident {
+// rootIdent is the variable at the left end of a selector or index expression.
+func rootIdent(e ast.Expr) *ast.Ident {
 	for {
 		switch x := e.(type) {
 		case *ast.Ident:

@@ -1,4 +1,4 @@
-package main
+package repository
 
 // modulePath is the module whose packages are held to the policy; nested modules have their own.
 const modulePath = "ticketing.internal"
@@ -42,7 +42,9 @@ var mayImport = map[string][]string{
 	"interop":             {},
 
 	// For tests alone.
-	"cmd/internal/rig": {"tlsconf", "server/admin", "cmd/ticketing/fault"},
+	"cmd/internal/rig":        {"tlsconf", "server/admin", "cmd/ticketing/fault"},
+	"cmd/internal/chaos":      {},
+	"cmd/internal/repository": {},
 }
 
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
@@ -55,8 +57,12 @@ var testsMayImport = map[string][]string{
 	"server":                 {"client"},
 	"client":                 {"lock", "server", "server/config", "server/control"},
 	"cmd/ticketing/bench":    {"client"},
-	"cmd/ticketing":          {"raft", "cmd/ticketing/fault", "cmd/internal/rig"}, // raft: to act as a node
-	"interop":                {"wire", "auth", "tlsconf", "client", "server"},
+	"cmd/ticketing":          {"cmd/ticketing/fault", "cmd/internal/rig"},
+	"cmd/internal/chaos": { // raft: to act as a node
+		"wire", "auth", "tlsconf", "raft", "client", "server/...", "cmd/ticketing/...", "cmd/internal/rig",
+	},
+	"cmd/internal/repository": {"wire", "cmd/ticketing/fault", "cmd/internal/rig"},
+	"interop":                 {"wire", "auth", "tlsconf", "client", "server"},
 }
 
 // pure packages decide everything from their inputs, and wait for nothing: same input, same output.
