@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"ticketing.internal/auth"
-	"ticketing.internal/server/node/ports"
 	"ticketing.internal/wire"
 )
 
@@ -163,8 +162,7 @@ func (w *world) reset(h *simHost) bool {
 	}
 	for _, s := range h.running.wires {
 		if !s.closed && w.chance(500) {
-			s.breaks(ports.ErrHungUp)
-			s.other.breaks(ports.ErrHungUp)
+			s.resets()
 		}
 	}
 	return true

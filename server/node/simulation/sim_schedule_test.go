@@ -28,7 +28,13 @@ type schedule struct {
 // there, which has no seat: hosts[nodes]. With 1 it is a single server's. With SIM_SEED=n it plays only that one and shows its log, with SIM_LOG=file in a file.
 func play(t *testing.T, nodes int, story func(s *schedule)) {
 	t.Helper()
-	from, n := simEnv("SIM_SEED", 1), 4
+	playSeeds(t, nodes, 4, story)
+}
+
+// playSeeds is play with n seeds.
+func playSeeds(t *testing.T, nodes, n int, story func(s *schedule)) {
+	t.Helper()
+	from := simEnv("SIM_SEED", 1)
 	if os.Getenv("SIM_SEED") != "" {
 		n = 1
 	}
@@ -165,8 +171,16 @@ func (h *simHost) vanishes() { h.running.crash(true) }
 func (h *simHost) pauses(span int64) { h.running.pause(span) }
 
 // says reports whether a process of this machine has logged a line that contains text.
-func (h *simHost) says(text string) bool {
-	return slices.ContainsFunc(h.said, func(line string) bool { return strings.Contains(line, text) })
+func (h *simHost) says(text string) bool { return h.count(text) > 0 }
+
+// count returns how many such lines there are.
+func (h *simHost) count(text string) (lines int) {
+	for _, line := range h.said {
+		if strings.Contains(line, text) {
+			lines++
+		}
+	}
+	return lines
 }
 
 // client connects a new client to a machine. It does only what the story says, and stays where it is.

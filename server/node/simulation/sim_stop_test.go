@@ -5,7 +5,6 @@ package simulation
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -193,12 +192,7 @@ func TestScheduleEverybodyStops(t *testing.T) {
 		s.pass(60 * sec)
 		s.check(len(s.others()) == 2, "%d nodes run: want those that wait for their turn", len(s.others()))
 		for _, h := range s.others() {
-			lines := 0
-			for _, line := range h.said {
-				if strings.Contains(line, "waiting to stop: a second signal ends this wait; ") {
-					lines++
-				}
-			}
+			lines := h.count("waiting to stop: a second signal ends this wait; ")
 			s.check(lines > 0 && lines <= 6, "machine %d says %d times in a minute that it waits to stop", h.index+1, lines)
 			tell := wire.ControlRequest{Kind: wire.ControlCanStop, Everybody: true}
 			s.check(s.asks(h, &tell).Code == wire.ControlDone, "refused")

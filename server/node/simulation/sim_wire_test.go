@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -68,7 +69,7 @@ func (s *simWire) room() int {
 	if s.p.w.now < s.breath {
 		return 0
 	}
-	return max(simWindow-s.unread, 0)
+	return max(cmp.Or(s.p.w.opt.tcpWindow, simWindow)-s.unread, 0)
 }
 
 func (s *simWire) ready() (events ports.Readiness) {
@@ -190,6 +191,12 @@ func (s *simWire) breaks(why error) {
 		s.failure, s.flying = why, nil
 		s.wake()
 	}
+}
+
+// resets breaks both ends of the connection.
+func (s *simWire) resets() {
+	s.breaks(ports.ErrHungUp)
+	s.other.breaks(ports.ErrHungUp)
 }
 
 // keepAlive is what the kernel does about a silent connection: it asks the other one whether it is still there.
@@ -314,12 +321,15 @@ type simLink struct {
 	*peer.Transport
 	p        *simProcess
 	promises simPromises
+
+	snapshotOffset uint64 // of the last chunk that it has sent
 }
 
 func (l *simLink) Send(m *raft.Message) {
 	l.promises.sends(l.p, m)
 	if m.Kind == raft.MsgInstallSnapshot && m.Offset > 0 {
 		l.p.w.cover["a snapshot has several chunks"]++
+		l.snapshotOffset = m.Offset
 	}
 	l.Transport.Send(m)
 }

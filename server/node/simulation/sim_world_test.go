@@ -59,6 +59,7 @@ type simOptions struct {
 	every           int64 // ns between two actions of a client
 	logMemory       int64
 	room            int // bytes that a client's kernel takes
+	tcpWindow       int // bytes between nodes that are sent and not read; 0: simWindow
 	pipeline        int
 	faultEvery      int64
 	chaos           int64 // ns
