@@ -61,7 +61,8 @@ type Ready struct {
 
 // HasReady reports whether Ready has anything to say.
 func (n *Node) HasReady() bool {
-	if len(n.msgs) > 0 || n.installed != nil || n.applied < n.commit || n.proposals.deadHead() || n.reign.outgoing.unsent {
+	if len(n.msgs) > 0 || n.installed != nil || n.applied < n.commit || n.proposals.deadHead() ||
+		n.reign.outgoing.unsent() {
 		return true
 	}
 	return slices.ContainsFunc(n.reign.peers, n.maySend) || n.state() != n.lastState
@@ -77,7 +78,7 @@ func (n *Node) Ready() *Ready {
 	for _, p := range n.reign.peers {
 		n.replicate(p)
 	}
-	n.sendChunk()
+	n.sendChunks()
 	rd.Messages = n.msgs
 	rd.State = n.state()
 	rd.Changed = rd.State != n.lastState

@@ -60,7 +60,7 @@ func (n *Node) beginIncoming(m *Message) bool {
 func (n *Node) takeChunk(m *Message) bool {
 	in := &n.incoming
 	if m.Offset != in.received {
-		return m.Offset < in.received // a duplicate
+		return true // a duplicate, or one behind a gap: the reply says where the sender has to go on
 	}
 	if len(m.Data) > 0 {
 		if in.restore.Chunk(m.Data) != nil {

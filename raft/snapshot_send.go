@@ -9,30 +9,41 @@ import (
 const (
 	minSnapshotRetry = time.Second
 	maxSnapshotRetry = 30 * time.Second
-	holdBackFrom     = 3 // the attempt from which acquires are held back
+	// snapshotPatience is how long a receiver may be silent. It is far above an election timeout, because an attempt
+	// that is given up begins again at its first byte.
+	snapshotPatience = 10 * time.Second
+	holdBackAfter    = 2 // attempts that the log has outgrown; during the next ones acquires are held back
 	holdBackTime     = 5 * time.Second
-	// maxChunkBytes lets a chunk arrive and be acknowledged in an election timeout over a link of 2 Mbit/s.
-	maxChunkBytes = 64 << 10
 )
 
 // snapshotAttempts counts the attempts since the member was last caught up.
 type snapshotAttempts struct {
-	count   int
-	began   uint64 // tick of the last
-	retryAt uint64 // tick before which no other begins
+	count    int
+	outgrown int    // those that failed because the log grew past its bound
+	began    uint64 // tick of the last
+	retryAt  uint64 // tick before which no other begins
 	// retain keeps the entries that follow the snapshot beyond the bound of the log, until the member is caught up.
 	retain bool
 }
 
-// outgoing is the one snapshot that a leader is sending: a chunk at a time, the next when it is acknowledged.
+// outgoing is the one snapshot that a leader is sending.
+//
+// A chunk is not sent again because it is late: a receiver that stands still would find its queue full of copies. The
+// leader sends a probe, which is a chunk without data. Its reply comes behind those of all earlier chunks. If it
+// reports no progress, they are lost.
 type outgoing struct {
-	to      *progress // nil: none is being sent
-	capture Capture
-	chunk   Message // the InstallSnapshot that is next, or on its way
-	unsent  bool
-	sentAt  uint64 // tick
-	ackedAt uint64 // tick of the last chunk acknowledged
+	to     *progress // nil: none is being sent
+	header Message   // what its InstallSnapshot messages have in common
+	window window
+
+	ackedAt  uint64 // tick of the last progress
+	probeAt  uint64 // tick of the next probe
+	probeDue bool   // it leaves with the next Ready
+	probed   bool   // one has left since the last progress
 }
+
+// unsent reports whether the next Ready has a chunk or a probe.
+func (o *outgoing) unsent() bool { return o.probeDue || o.window.maySend() }
 
 // leaveSnapshot goes back to sending entries.
 func (n *Node) leaveSnapshot(p *progress, why string) {
@@ -47,18 +58,11 @@ func (n *Node) leaveSnapshot(p *progress, why string) {
 func (n *Node) tickSnapshot() {
 	o := &n.reign.outgoing
 	if o.to != nil {
-		switch {
-		case n.now-o.ackedAt >= n.electionTicks:
-			n.endSnapshot("no chunk acknowledged", true)
-		case len(o.chunk.Data) == 0 && !o.chunk.Last:
-			n.loadChunk()
-		case !o.unsent && n.now-o.sentAt >= n.electionTicks/3:
-			o.unsent = true
-		}
+		n.continueSnapshot()
 	}
 	for _, p := range n.reign.peers {
-		// A member that fell silent on its way from the snapshot to the end of the log is not waited for.
-		if p.snapshots.retain && n.now-p.ackedAt >= n.electionTicks && o.to != p {
+		// A member that fell silent on its way from the snapshot to the end of the log is not waited for without end.
+		if p.snapshots.retain && n.now-p.ackedAt >= n.snapshotTicks() && o.to != p {
 			n.snapshotFailed(p)
 		}
 	}
@@ -67,6 +71,34 @@ func (n *Node) tickSnapshot() {
 			n.beginSnapshot(p)
 		}
 	}
+}
+
+// snapshotTicks is how long the receiver of a snapshot may be silent.
+func (n *Node) snapshotTicks() uint64 { return max(n.ticks(snapshotPatience), n.electionTicks) }
+
+// continueSnapshot gives up the snapshot that is being sent, or does what is due for it.
+func (n *Node) continueSnapshot() {
+	o := &n.reign.outgoing
+	if len(o.window.chunks) == 0 {
+		n.noteSnapshotProgress() // the application is slow, not the receiver
+	}
+	switch {
+	case n.now-o.ackedAt >= n.snapshotTicks():
+		n.endSnapshot("no chunk acknowledged", true)
+		return
+	case !o.to.heard && n.now-o.to.ackedAt >= n.electionTicks && n.nextReceiver() != nil:
+		n.endSnapshot("its connection has ended, and another member waits", true)
+		return
+	case n.now >= o.probeAt:
+		o.probeDue, o.probeAt = true, n.now+n.electionTicks
+	}
+	o.window.load()
+}
+
+// noteSnapshotProgress restarts the patience with the receiver.
+func (n *Node) noteSnapshotProgress() {
+	o := &n.reign.outgoing
+	o.ackedAt, o.probeAt, o.probeDue, o.probed = n.now, n.now+n.electionTicks, false, false
 }
 
 // nextReceiver returns a member that needs a snapshot, is alive and is due: a voter before the learner.
@@ -91,37 +123,41 @@ func (n *Node) beginSnapshot(p *progress) {
 	p.snapshots.count++
 	p.snapshots.began, p.snapshots.retain = n.now, true
 	n.reign.outgoing = outgoing{
-		to: p, capture: n.cfg.StateMachine.Capture(), ackedAt: n.now,
-		chunk: Message{
+		to: p, window: window{capture: n.cfg.StateMachine.Capture(), size: 1},
+		header: Message{
 			Kind: MsgInstallSnapshot, To: p.member, Term: n.term, Index: state.Index, LogTerm: term, Attempt: n.attempts,
 			Raft: AppendSnapshotState(nil, &state),
 		},
 	}
 	n.trace(Event{Kind: EventSnapshotStarted, Peer: p.member, Index: state.Index})
-	n.loadChunk()
+	n.noteSnapshotProgress()
+	n.reign.outgoing.window.load()
 }
 
-// loadChunk reads the next bytes, if the application has them.
-func (n *Node) loadChunk() {
+// sendChunks puts the chunks and the probe that are due into the present Ready.
+func (n *Node) sendChunks() {
 	o := &n.reign.outgoing
-	o.chunk.Data, o.chunk.Last = o.capture.AppendChunk(o.chunk.Data[:0], maxChunkBytes)
-	o.unsent = len(o.chunk.Data) > 0 || o.chunk.Last
-	if !o.unsent {
-		o.ackedAt = n.now // the application is slow, not the receiver
+	if o.probeDue {
+		o.probeDue, o.probed = false, true
+		n.sendChunk(&chunk{offset: o.window.acked})
+	}
+	for o.window.maySend() {
+		n.sendChunk(o.window.next(n.now))
 	}
 }
 
-// sendChunk puts the chunk that is due into the present Ready.
-func (n *Node) sendChunk() {
-	if o := &n.reign.outgoing; o.unsent {
-		o.unsent, o.sentAt = false, n.now
-		n.send(o.chunk)
+func (n *Node) sendChunk(c *chunk) {
+	m := n.reign.outgoing.header
+	m.Offset, m.Data, m.Last = c.offset, c.data, c.last
+	if c.offset != 0 {
+		m.Raft = nil
 	}
+	n.send(m)
 }
 
 func (n *Node) handleSnapshotReply(p *progress, m *Message) {
 	o := &n.reign.outgoing
-	if o.to != p || o.chunk.Attempt != m.Attempt || o.chunk.Index != m.Index {
+	if o.to != p || o.header.Attempt != m.Attempt || o.header.Index != m.Index {
 		return
 	}
 	switch {
@@ -133,9 +169,12 @@ func (n *Node) handleSnapshotReply(p *progress, m *Message) {
 		p.roundGoal, p.roundBegan = n.commit, n.now // it has yet to catch up with what was committed meanwhile
 		n.maybeCommit()
 		n.maybeTimeoutNow(p)
-	case !o.chunk.Last && m.Offset == o.chunk.Offset+uint64(len(o.chunk.Data)):
-		o.chunk.Offset, o.chunk.Raft, o.ackedAt = m.Offset, nil, n.now
-		n.loadChunk()
+	case o.window.acknowledge(m.Offset, n.now, n.electionTicks):
+		n.noteSnapshotProgress()
+		o.window.load()
+	case o.probed && m.Offset == o.window.acked:
+		o.probed = false
+		o.window.rewind()
 	}
 }
 
@@ -145,8 +184,8 @@ func (n *Node) endSnapshot(why string, failed bool) {
 	if o.to == nil {
 		return
 	}
-	o.capture.Close()
-	n.trace(Event{Kind: EventSnapshotEnded, Peer: o.to.member, Index: o.chunk.Index, Detail: why})
+	o.window.capture.Close()
+	n.trace(Event{Kind: EventSnapshotEnded, Peer: o.to.member, Index: o.header.Index, Detail: why})
 	if failed {
 		n.snapshotFailed(o.to)
 	}
@@ -160,10 +199,12 @@ func (n *Node) snapshotFailed(p *progress) {
 	p.snapshots.retryAt = n.now + n.ticks(wait)
 }
 
-// holdBack reports whether acquires are to be answered B overloaded so that a snapshot can catch up.
+// holdBack reports whether acquires are to be answered B overloaded so that a snapshot can catch up. That helps only
+// where the log grows faster than the snapshot travels, and not against a receiver that is silent.
 func (n *Node) holdBack() bool {
 	return slices.ContainsFunc(n.reign.peers, func(p *progress) bool {
-		return p.snapshots.retain && p.snapshots.count >= holdBackFrom && n.now-p.snapshots.began < n.ticks(holdBackTime)
+		a := &p.snapshots
+		return a.retain && a.outgrown >= holdBackAfter && n.now-a.began < n.ticks(holdBackTime)
 	})
 }
 
@@ -203,7 +244,7 @@ func (n *Node) retained() (*progress, uint64) {
 		}
 		from := p.match
 		if o := &n.reign.outgoing; o.to == p {
-			from = max(from, o.chunk.Index)
+			from = max(from, o.header.Index)
 		}
 		if slowest == nil || from < after {
 			slowest, after = p, min(after, from)
@@ -214,6 +255,9 @@ func (n *Node) retained() (*progress, uint64) {
 
 // endRetention keeps nothing for p any more: the log has grown past its bound.
 func (n *Node) endRetention(p *progress) {
+	if p.snapshots.retain {
+		p.snapshots.outgrown++
+	}
 	switch {
 	case n.reign.outgoing.to == p:
 		n.endSnapshot("the log grew past its bound", true)

@@ -62,15 +62,15 @@ func TestSnapshotBringsAFollowerUpToDate(t *testing.T) {
 
 func TestSnapshotKeepsTheEntriesThatFollowIt(t *testing.T) {
 	c, l, _ := behind(t)
-	// The snapshot is on its way, one chunk at a time; meanwhile far more is written than the log's bound.
+	// The snapshot is on its way; meanwhile far more is written than the log's bound.
 	c.drop = func(m *Message) bool { return m.Kind == MsgInstallSnapshotReply && m.Offset > 100_000 }
-	c.until(50, "a snapshot is on its way", func() bool { return l.reign.outgoing.chunk.Offset > 0 })
+	c.until(50, "a snapshot is on its way", func() bool { return l.reign.outgoing.window.acked > 0 })
 	fill(c, l, 200)
 	if l.log.bytes < 150<<10 {
 		t.Fatalf("the log holds %d bytes while a snapshot is on its way", l.log.bytes)
 	}
 	c.drop = nil
-	c.until(60, "member 3 is up to date", func() bool { return c.converged() })
+	c.until(120, "member 3 is up to date", func() bool { return c.converged() })
 	if got := count(l, EventSnapshotStarted); got != 1 {
 		t.Errorf("%d snapshots", got)
 	}
@@ -85,7 +85,7 @@ func TestSnapshotAttemptsAreBounded(t *testing.T) {
 	c.drop = func(m *Message) bool { return m.Kind == MsgInstallSnapshot }
 	var at []uint64
 	held := 0
-	for range 12_000 {
+	for range 17_000 {
 		before := count(l, EventSnapshotStarted)
 		c.tick(1)
 		if count(l, EventSnapshotStarted) > before {
@@ -95,17 +95,83 @@ func TestSnapshotAttemptsAreBounded(t *testing.T) {
 			held++
 		}
 	}
-	// An attempt ends after 50 ticks without an acknowledgement; then it waits 1, 2, 4 ... 30 s.
+	// An attempt ends after 10 s without an acknowledgement; then it waits 1, 2, 4 ... 30 s.
 	var gaps []uint64
 	for i := 1; i < len(at); i++ {
 		gaps = append(gaps, at[i]-at[i-1])
 	}
-	if want := []uint64{150, 250, 450, 850, 1650, 3050, 3050}; len(gaps) < 7 || !slices.Equal(gaps[:7], want) {
+	if want := []uint64{1100, 1200, 1400, 1800, 2600, 4000, 4000}; len(gaps) < 7 || !slices.Equal(gaps[:7], want) {
 		t.Errorf("attempts %v ticks apart, expected %v", gaps, want)
 	}
-	// From the third on, while it lasts (50 ticks each).
-	if want := 50 * (len(at) - 2); held < want-60 || held > want {
-		t.Errorf("acquires were held back for %d ticks in %d attempts", held, len(at))
+	if held > 0 {
+		t.Errorf("acquires were held back for %d ticks, though the log did not grow", held)
+	}
+}
+
+func TestAcquiresAreHeldBackWhenTheLogOutgrowsTheSnapshot(t *testing.T) {
+	c, l, _ := behind(t, func(cfg *Config) { cfg.RetainBytes = 256 << 10 })
+	c.drop = func(m *Message) bool { return m.Kind == MsgInstallSnapshot }
+	for attempt := 1; attempt <= 3; attempt++ {
+		c.until(500, "a snapshot is on its way", func() bool { return l.reign.outgoing.to != nil })
+		if got := l.state().HoldBack; got != (attempt == 3) {
+			t.Fatalf("attempt %d: held back: %v", attempt, got)
+		}
+		if attempt < 3 {
+			fill(c, l, 400)
+		}
+	}
+	c.drop = nil
+	c.until(200, "member 3 is up to date", func() bool { return c.converged() && !l.state().HoldBack })
+}
+
+func TestSnapshotGoesOnBehindLostMessages(t *testing.T) {
+	for _, kind := range []MessageKind{MsgInstallSnapshot, MsgInstallSnapshotReply} {
+		for lost := 1; lost <= 5; lost++ {
+			c, l, f := behind(t)
+			seen := 0
+			c.drop = func(m *Message) bool {
+				if m.Kind == kind {
+					seen++
+				}
+				return m.Kind == kind && seen == lost
+			}
+			c.until(100, "member 3 is up to date", c.converged)
+			if begun := count(l, EventSnapshotStarted); begun != 1 || count(f, EventSnapshotInstalled) != 1 {
+				t.Errorf("%v %d is lost: %d snapshots begun", kind, lost, begun)
+			}
+		}
+	}
+}
+
+// The window is as large as the path is long, and stays small where chunks queue.
+func TestSnapshotWindowFollowsThePath(t *testing.T) {
+	for _, path := range []struct {
+		name                     string
+		roundTrip, ticksPerChunk uint64
+		least, most              int
+	}{
+		{"near", 0, 0, baseWindowChunks, baseWindowChunks},
+		{"far", 4, 0, maxWindowChunks, maxWindowChunks},
+		{"50 Mbit/s", 2, 1, 3, 12}, // it overshoots for one round trip
+		{"2 Mbit/s", 2, 26, 1, 1},
+	} {
+		w := window{capture: &journalCapture{rest: make([]byte, 100*maxChunkBytes)}, size: 1}
+		var now, linkFreeAt uint64
+		var ackAt []uint64
+		largest := 0
+		for w.load(); !w.whole; w.load() {
+			for w.maySend() {
+				w.next(now)
+				linkFreeAt = max(linkFreeAt, now) + path.ticksPerChunk
+				ackAt = append(ackAt, linkFreeAt+path.roundTrip)
+			}
+			now, ackAt = ackAt[0], ackAt[1:]
+			w.acknowledge(w.chunks[0].end(), now, 25)
+			largest = max(largest, w.size)
+		}
+		if largest < path.least || largest > path.most {
+			t.Errorf("%s: a window of %d chunks, want %d to %d", path.name, largest, path.least, path.most)
+		}
 	}
 }
 
