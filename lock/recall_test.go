@@ -18,8 +18,8 @@ func (f *fixture) recall(s Session, owner uint64, key string) {
 func TestRecallStandalone(t *testing.T) {
 	f := newFixture(t, roomy)
 	a, b := f.open("10.0.0.1:1"), f.open("10.0.0.2:2")
-	f.recall(b, 1, k)
-	f.want("2 N owner=1 token=" + recallToken)
+	f.recall(b, 9, k)
+	f.want("2 N owner=9 token=" + recallToken)
 	f.acquire(a, 1, k)
 	f.acquire(a, 2, k)
 	f.want("1 A owner=1 token=101")
@@ -170,12 +170,12 @@ func TestRecallEndsAWaiter(t *testing.T) {
 		f.apply(1)
 		f.want("1 N owner=2 token=" + recallToken)
 	})
-	t.Run("but not one that came after the recall", func(t *testing.T) {
+	t.Run("also one that came after the recall", func(t *testing.T) {
 		f, _, b := heldPending(t)
 		f.recall(b, 2, k)
 		f.acquire(b, 2, k)
 		f.apply(1)
-		f.want("2 N owner=2 token=" + recallToken)
+		f.want("2 T owner=2", "2 N owner=2 token="+recallToken)
 	})
 }
 
