@@ -16,6 +16,10 @@ func (m *Manager) Acquire(now Time, s Session, r *wire.Request) {
 		m.failed(s, f, r.Owner, r.Key)
 		return
 	}
+	if m.recalls.has(now, r.Owner, r.Key) {
+		m.timedOut(s, r.Owner, 0, r.Key)
+		return
+	}
 	if code := m.refusal(); code != 0 {
 		m.busy(s, code, r.Owner, r.Key)
 		return
@@ -36,8 +40,20 @@ func (m *Manager) checkAcquire(s Session, ss *session, id uint32, r *wire.Reques
 	if ss.inFlight > 0 && m.line.find(s, r.Owner) != 0 || id != 0 && m.records.at(id).repeats(s, r.Owner) {
 		return wire.InvalidOwner, false
 	}
-	return wire.CheckAcquire(r)
+	if f, ok = wire.CheckAcquire(r); ok && r.Lease > m.longestLease {
+		return wire.InvalidLease, false
+	}
+	return f, ok
 }
+
+// SetLongestLease has acquires with a lease above millis refused as invalid. 0 means wire.MaxLeaseMillis, which is the
+// default. What is held or queued already keeps its lease.
+func (m *Manager) SetLongestLease(millis uint32) {
+	m.longestLease = wire.Features(0).WithLongestLease(millis).LongestLease()
+}
+
+// LongestLease returns the longest lease that is granted, in ms.
+func (m *Manager) LongestLease() uint32 { return m.longestLease }
 
 // repeats reports whether an acquire of s with this owner repeats the one that has been granted the key: it crossed its answer, and would
 // wait behind itself.
@@ -111,7 +127,7 @@ func (m *Manager) handOff(now Time, id uint32) {
 		m.makeDue(now, id)
 		return
 	}
-	w := m.queues.at(k.queue).first
+	w := m.firstOf(k)
 	p := m.waiters.at(w)
 	verdict, _ := m.propose(now, KindGrant, true, m.keyOf(k), p.owner, 0, p.lease)
 	switch verdict {

@@ -24,7 +24,7 @@ import (
 //  7. A waiter is either in the queue of its key with its timer set, or proposed without. Each
 //     acquire gets one reply.
 //  8. Queues are first in, first out. Only a waiter whose Grant was rejected comes back, to the
-//     front.
+//     front. Returned waiters stand before all others, by the time at which they began to wait.
 //  9. No timer fires before its tick has come, and Tick is due no later than the first of them: see
 //     NextDeadline.
 //  10. What is counted (keys, waiters, in flight, held by session, hash of the state) equals what
@@ -39,6 +39,7 @@ func (m *Manager) CheckInvariants() error {
 	c.checkIDs("records", &m.records.ids)
 	c.checkIDs("waiters", &m.waiters.ids)
 	c.checkIDs("queues", &m.queues.ids)
+	c.checkIDs("heaps", &m.heaps.ids)
 	c.checkIDs("sessions", &m.sessions.ids)
 	c.checkIndex("keys", &m.index, &m.records.ids)
 	c.checkIndex("owners", &m.owners, &m.waiters.ids)
@@ -171,7 +172,7 @@ func (c *checker) checkWaiters() {
 // checkQueues walks the queues of all keys.
 func (c *checker) checkQueues() {
 	m := c.m
-	queues, queued, longest := 0, 0, 0
+	queues, heaps, queued, longest := 0, 0, 0, 0
 	for id := m.records.next(0); id != 0; id = m.records.next(id) {
 		r := m.records.at(id)
 		if r.queue == 0 {
@@ -179,21 +180,40 @@ func (c *checker) checkQueues() {
 		}
 		queues++
 		q := m.queues.at(r.queue)
-		c.want(q.first != 0, "record %d: an empty queue", id)
+		c.want(q.length != 0, "record %d: an empty queue", id)
 		length, prev := 0, uint32(0)
 		for w := q.first; w != 0 && length <= m.waiters.used; w = m.waiters.at(w).next {
 			p := m.waiters.at(w)
 			c.want(m.waiters.inUse(w) && !p.proposed && p.record == id && p.prev == prev, "record %d: waiter %d is wrong", id, w)
+			c.want(p.ageMillis == 0, "record %d: waiter %d has returned, and is in the list", id, w)
 			prev = w
 			length++
+		}
+		if q.returned != 0 {
+			heaps++
+			length += c.checkReturned(id, m.heaps.at(q.returned))
 		}
 		c.want(q.last == prev && int(q.length) == length, "record %d: a queue of %d is said to have %d", id, length, q.length)
 		queued += length
 		longest = max(longest, length)
 	}
 	c.want(m.queues.used == queues, "%d queues in use, %d belong to a record", m.queues.used, queues)
+	c.want(m.heaps.used == heaps, "%d heaps in use, %d belong to a queue", m.heaps.used, heaps)
 	c.want(int(m.line.lengths.longest) == longest, "the longest queue has %d waiters, %d are said", longest, m.line.lengths.longest)
 	c.want(m.line.queued == queued, "%d waiters in queues, %d counted", queued, m.line.queued)
+}
+
+// checkReturned checks the heap of a record, and counts its waiters.
+func (c *checker) checkReturned(id uint32, h *returnedHeap) int {
+	c.want(h.Len() > 0, "record %d: an empty heap", id)
+	for i, entry := range h.entries {
+		p := c.m.waiters.at(entry.waiter)
+		queued := c.m.waiters.inUse(entry.waiter) && !p.proposed && p.record == id
+		placed := p.ageMillis != 0 && int(p.prev) == i && p.since() == entry.since
+		c.want(queued && placed, "record %d: returned waiter %d is wrong", id, entry.waiter)
+		c.want(!h.Less(i, (i-1)/2), "record %d: returned waiter %d is behind a later one", id, entry.waiter)
+	}
+	return h.Len()
 }
 
 // checkSessions checks what is counted for each session.

@@ -241,6 +241,9 @@ func (m *Manager) Apply(now Time, c *Command) {
 	hash := m.table.hash(c.Key)
 	id := m.table.find(hash, c.Key)
 	switch {
+	case c.Kind == KindRelease && c.Token == wire.RecallToken:
+		m.recalls.add(now, c.Owner, c.Key) // this node may lead when the acquire arrives
+		return
 	case c.Kind != KindGrant:
 		if id != 0 && m.records.at(id).endedBy(c.Kind, c.Owner, c.Token) {
 			m.end(now, id, c.Kind)
@@ -257,7 +260,10 @@ func (m *Manager) Apply(now Time, c *Command) {
 }
 
 // Lead makes the manager propose, and judge leases. The Log must hold no undecided proposal of an earlier reign.
-func (m *Manager) Lead(now Time) { m.leading, m.retryAt = true, now.Mono }
+func (m *Manager) Lead(now Time) {
+	m.leading, m.retryAt = true, now.Mono
+	m.BeginServing(now)
+}
 
 // StepDown ends the reign: what only waits is told B not_leader, and nothing is proposed until Lead. Withdrawals wait for
 // their acquires.

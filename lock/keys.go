@@ -19,7 +19,7 @@ type KeyInfo struct {
 // WaiterInfo is an acquire in a queue.
 type WaiterInfo struct {
 	Client
-	Since int64 // ns of Time.Mono
+	Since int64 // ns of Time.Mono; of a waiter that has returned after a change of leader, when it first asked
 }
 
 // KeysQuery selects held keys.
@@ -88,10 +88,17 @@ func (m *Manager) waiting(r *record, most int) []WaiterInfo {
 	if len(list) == 0 {
 		return list
 	}
-	w := m.line.queues.at(r.queue).first
-	for i := range list {
+	q := m.line.queues.at(r.queue)
+	var waiters []uint32
+	if q.returned != 0 {
+		waiters = m.heaps.at(q.returned).earliest(len(list))
+	}
+	for w := q.first; len(waiters) < len(list); w = m.waiters.at(w).next {
+		waiters = append(waiters, w)
+	}
+	for i, w := range waiters {
 		p := m.waiters.at(w)
-		list[i], w = WaiterInfo{m.sessions.at(uint32(p.session)).client, p.readAt}, p.next
+		list[i] = WaiterInfo{m.sessions.at(uint32(p.session)).client, p.since()}
 	}
 	return list
 }

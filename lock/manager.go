@@ -59,6 +59,11 @@ type Manager struct {
 	trimAt    int64     // mono ns at which trim is called next
 	trimming  bool      // the last trim found memory to give back
 
+	longestLease uint32 // ms
+	servingSince int64  // mono ns; see BeginServing
+	returnsUntil int64  // mono ns from which ages are ignored
+	recalls      recalls
+
 	stats  Stats
 	intake intake
 	limits Limits
@@ -78,6 +83,8 @@ const (
 // NewManager returns a manager that leads, serves, and holds nothing.
 func NewManager(c Config) *Manager {
 	m := &Manager{limits: c.Limits, log: c.Log, sink: c.Sink, leading: true}
+	m.longestLease = wire.MaxLeaseMillis
+	m.recalls.seed = c.Seed
 	m.table.init(c.Seed, c.TokenBase)
 	m.line.init(maphash.Bytes(c.Seed, nil))
 	return m
@@ -146,6 +153,7 @@ func (m *Manager) Starting() bool { return len(m.freshIDs) > 0 }
 // trim gives back the memory that a peak has left, slowly, so that a load that comes and goes makes no garbage.
 func (m *Manager) trim(now Time) {
 	m.trimAt = now.Mono + trimPause
+	m.recalls.trim(now)
 	table, line, sessions := m.table.trim(), m.line.trim(), m.sessions.trim()
 	m.trimming = table || line || sessions != noChunk
 }

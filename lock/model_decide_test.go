@@ -104,6 +104,7 @@ func (m *model) decideGrant(now Time, p *modelProposal, k *modelKey, f fate, cod
 			over(wire.OpBusy, uint16(wire.BusyShuttingDown))
 		default:
 			k.queue = slices.Insert(k.queue, 0, w)
+			k.sortQueue()
 		}
 	}
 }
@@ -111,6 +112,9 @@ func (m *model) decideGrant(now Time, p *modelProposal, k *modelKey, f fate, cod
 // apply applies a command of another leader.
 func (m *model) apply(now Time, c Command) {
 	k := m.key(string(c.Key))
+	if c.Kind == KindRelease && c.Token == wire.RecallToken {
+		m.recalled[fmt.Sprint(c.Owner, c.Key)] = now.Mono
+	}
 	if c.Kind != KindGrant {
 		found := k.holder != nil && k.holder.token == c.Token && (c.Kind == KindExpire || k.holder.owner == c.Owner)
 		if found {
@@ -200,8 +204,12 @@ func (m *model) look(now Time, keys []string) {
 func (m *model) describe() (lines []string) {
 	for key, k := range m.keys {
 		if h := k.holder; h != nil {
-			lines = append(lines, fmt.Sprintf("%s owner=%d token=%d at=%d session=%d due=%d waiters=%d",
-				key, h.owner, h.token, h.at, h.session, h.due, len(k.queue)))
+			var since []int64
+			for _, w := range k.queue {
+				since = append(since, min(w.since, w.readAt))
+			}
+			lines = append(lines, fmt.Sprintf("%s owner=%d token=%d at=%d session=%d due=%d waiters=%d since=%d",
+				key, h.owner, h.token, h.at, h.session, h.due, len(k.queue), since))
 		}
 	}
 	slices.Sort(lines)

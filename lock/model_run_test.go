@@ -141,6 +141,7 @@ func (r *modelRun) request() *wire.Request {
 		Owner: uint64(1 + r.c.pick(6)), Key: []byte(modelKeys[r.c.pick(len(modelKeys))]),
 		Wait: []uint32{0, 1, 20, 3000, wire.MaxWaitMillis}[r.c.pick(5)], Lease: []uint32{1000, 1001, 5000, 250_000, 10}[r.c.pick(5)],
 	}
+	q.Age = []uint32{0, 1, 2000, 40_000, 40_000, wire.MaxWaitMillis, 1<<32 - 1}[r.c.pick(7)]
 	switch r.c.pick(8) {
 	case 0:
 		q.Token = tokenBase + uint64(r.c.pick(4)) // mostly old
@@ -169,7 +170,7 @@ func (r *modelRun) step() {
 	switch n := r.c.pick(40); {
 	case n < 12:
 		s, q := r.session(), r.request()
-		r.note("acquire %d %d %s wait %d lease %d", s, q.Owner, q.Key, q.Wait, q.Lease)
+		r.note("acquire %d %d %s wait %d lease %d age %d", s, q.Owner, q.Key, q.Wait, q.Lease, q.Age)
 		r.m.Acquire(now, s, q)
 		play = func() { r.model.acquire(now, s, q) }
 	case n < 20:
@@ -296,6 +297,11 @@ func (r *modelRun) changeMode(now Time) (play func()) {
 		r.note("recovering")
 		r.m.Refuse(wire.BusyRecovering)
 		return func() { r.model.refuse = wire.BusyRecovering }
+	case n == 3 || n == 4:
+		r.note("begin to serve")
+		r.m.Refuse(0)
+		r.m.BeginServing(now)
+		return func() { r.model.refuse, r.model.began = 0, now.Mono }
 	case n < 6:
 		r.note("serve")
 		r.m.Refuse(0)
@@ -303,7 +309,10 @@ func (r *modelRun) changeMode(now Time) (play func()) {
 	case !r.model.leading && len(r.model.pending) == 0:
 		r.note("lead")
 		r.m.Lead(now)
-		return func() { r.model.leading, r.model.retryAt = true, now.Mono }
+		return func() {
+			r.model.leading, r.model.retryAt = true, now.Mono
+			r.model.began = now.Mono
+		}
 	}
 	return func() {}
 }
@@ -341,15 +350,19 @@ func (r *modelRun) compare(ordered bool) {
 	if len(r.model.commands) > 0 {
 		r.t.Fatalf("proposed %s", commandLine(&r.model.commands[0]))
 	}
-	keys, _ := r.m.Keys(r.now, nil, &KeysQuery{})
+	keys, _ := r.m.Keys(r.now, nil, &KeysQuery{Waiters: 10})
 	var lines []string
 	for _, k := range keys {
 		s := Session(0)
 		if k.Here {
 			s = r.m.records.at(r.m.table.find(r.m.table.hash([]byte(k.Key)), []byte(k.Key))).session
 		}
-		lines = append(lines, fmt.Sprintf("%s owner=%d token=%d at=%d session=%d due=%d waiters=%d",
-			k.Key, k.Owner, k.Token, k.GrantedAt, s, uint64(k.LeaseEnd)>>tickShift, k.Waiters))
+		var since []int64
+		for _, w := range k.Waiting {
+			since = append(since, w.Since)
+		}
+		lines = append(lines, fmt.Sprintf("%s owner=%d token=%d at=%d session=%d due=%d waiters=%d since=%d",
+			k.Key, k.Owner, k.Token, k.GrantedAt, s, uint64(k.LeaseEnd)>>tickShift, k.Waiters, since))
 	}
 	slices.Sort(lines)
 	if want := r.model.describe(); !slices.Equal(lines, want) {

@@ -1,8 +1,11 @@
 package lock
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"ticketing.internal/wire"
 )
@@ -21,6 +24,8 @@ type model struct {
 	leading  bool
 	refuse   wire.Busy
 	retryAt  int64
+	began    int64            // to serve; 0: never said
+	recalled map[string]int64 // when, by owner and key
 
 	commands []Command // of the manager in this step, to be matched
 	answers  []Verdict
@@ -53,6 +58,7 @@ type modelWaiter struct {
 	key       string
 	lease     uint32
 	readAt    int64
+	since     int64  // of one that has returned; else Never
 	due       uint64 // tick
 	proposed  bool
 	millis    int64
@@ -72,6 +78,7 @@ type modelProposal struct {
 func newModel(t testing.TB, limits Limits) *model {
 	return &model{
 		t: t, limits: limits, keys: map[string]*modelKey{}, sessions: map[Session]bool{}, counter: tokenBase, leading: true,
+		recalled: map[string]int64{},
 	}
 }
 
@@ -86,6 +93,11 @@ func (m *model) reply(s Session, op wire.Op, code uint16, owner, token uint64, m
 	if m.sessions[s] {
 		m.replies = append(m.replies, exactLine(s, &Reply{Op: op, Code: code, Owner: owner, Token: token, Millis: uint32(millis)}))
 	}
+}
+
+// sortQueue puts the waiters that have returned first.
+func (k *modelKey) sortQueue() {
+	slices.SortStableFunc(k.queue, func(a, b *modelWaiter) int { return cmp.Compare(a.since, b.since) })
 }
 
 // left is the ms that the holder's lease may still run.
@@ -166,6 +178,10 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 		m.reply(s, wire.OpError, uint16(f), r.Owner, 0, 0)
 		return
 	}
+	if at, ok := m.recalled[fmt.Sprint(r.Owner, r.Key)]; ok && now.Mono-at < int64(20*time.Second) {
+		m.reply(s, wire.OpTimeout, 0, r.Owner, 0, 0)
+		return
+	}
 	if code := m.refusal(); code != 0 {
 		m.busy(s, code, r.Owner)
 		return
@@ -177,6 +193,10 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 	w := &modelWaiter{session: s, owner: r.Owner, key: string(r.Key), lease: r.Lease, readAt: now.Mono, due: tickBefore(now.Mono)}
 	if r.Wait > 0 {
 		w.due = tickAfter(now.Mono + int64(r.Wait)*1_000_000)
+	}
+	w.since = now.Mono - int64(min(time.Duration(r.Age)*time.Millisecond, time.Hour))
+	if m.began == 0 || w.since >= m.began || now.Mono-m.began >= int64(30*time.Second) {
+		w.since = Never
 	}
 	k := m.key(w.key)
 	if k.holder == nil && !k.grant && len(k.queue) == 0 {
@@ -218,6 +238,7 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 	}
 	m.waiters = append(m.waiters, w)
 	k.queue = append(k.queue, w)
+	k.sortQueue()
 	if k.end {
 		m.handOff(now, w.key)
 	}
@@ -357,6 +378,9 @@ func (m *model) judge(now Time, s Session, key string, owner, token uint64) {
 	case token > m.counter:
 		c := Command{Kind: KindRelease, Key: []byte(key), Owner: owner, Token: token}
 		v := m.propose(c)
+		if v != Refused && token == wire.RecallToken {
+			m.recalled[fmt.Sprint(owner, c.Key)] = now.Mono
+		}
 		if v == ApplyNow && k.grant && token == wire.RecallToken {
 			v = Pending
 		}

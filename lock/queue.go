@@ -12,9 +12,10 @@ type waiter struct {
 	session Session // 0: the connection has ended
 	lease   uint32  // ms
 
-	next, prev               uint32 // in the queue of the key
+	next, prev               uint32 // in the list of the key; of a returned waiter, see returnedHeap
 	sessionNext, sessionPrev uint32 // in the list of the session
 
+	ageMillis    uint32 // how long it had waited before readAt; 0 unless it has returned
 	waitedMicros uint32 // from the reading to the proposing
 	withdrawn    bool   // a release with token 0 waits for the decision
 	recalled     bool   // a recall came for it: it does not go back to a queue
@@ -24,8 +25,9 @@ type waiter struct {
 
 // queue is who waits for a key: somebody.
 type queue struct {
-	first, last uint32 // waiters
-	length      uint32
+	first, last uint32 // of the list of waiters
+	returned    uint32 // in heaps: the waiters that stand before the list; 0: none
+	length      uint32 // of both
 }
 
 // lengths knows how long the longest queue is, though queues grow and shrink at any time: by how many there are of each length. That of
@@ -63,7 +65,9 @@ type line struct {
 	queued  int          // waiters in queues
 	lengths lengths
 
-	queues pool[queue]
+	queues   pool[queue]
+	heaps    pool[returnedHeap]
+	arrivals uint64 // returned waiters so far
 }
 
 func (l *line) init(secret uint64) {
@@ -78,7 +82,7 @@ func (l *line) trim() (trimmed bool) {
 	if waiters != noChunk {
 		dropLinks(&l.owners, &l.waits, waiters)
 	}
-	return max(waiters, l.queues.trim()) != noChunk
+	return max(waiters, l.queues.trim(), l.heaps.trim()) != noChunk
 }
 
 // ownerGroups is how many hashes an owner can have, by the number of its session. A recall looks at all of them. With fewer, clients that use
@@ -106,6 +110,7 @@ func (m *Manager) addWaiter(now Time, s Session, ss *session, record uint32, r *
 	w := l.waiters.at(id)
 	*w = waiter{}
 	w.owner, w.readAt, w.record, w.session, w.lease, w.sessionNext = r.Owner, now.Mono, record, s, r.Lease, ss.waiters
+	w.ageMillis = m.honouredAge(now, r)
 	if grown {
 		addLinks(&l.owners, &l.waits, id)
 	}
@@ -160,7 +165,7 @@ func (m *Manager) queueLen(r *record) int {
 }
 
 // enqueue puts a waiter at the end of the queue of its key, or at the front if it has been there already, and sets the timer of
-// its wait.
+// its wait. A returned waiter goes to the place of its age.
 func (m *Manager) enqueue(now Time, w uint32, inFront bool) {
 	l := &m.line
 	p := l.waiters.at(w)
@@ -170,13 +175,17 @@ func (m *Manager) enqueue(now Time, w uint32, inFront bool) {
 		*l.queues.at(r.queue) = queue{}
 	}
 	q := l.queues.at(r.queue)
-	if inFront {
-		p.prev, p.next = 0, q.first
+	if p.ageMillis != 0 {
+		l.addReturned(q, w, inFront)
 	} else {
-		p.prev, p.next = q.last, 0
+		if inFront {
+			p.prev, p.next = 0, q.first
+		} else {
+			p.prev, p.next = q.last, 0
+		}
+		*l.linkTo(p.prev, &q.first) = w
+		*l.linkFrom(p.next, &q.last) = w
 	}
-	*l.linkTo(p.prev, &q.first) = w
-	*l.linkFrom(p.next, &q.last) = w
 	q.length++
 	l.lengths.grown(q.length)
 	p.queued = true
@@ -190,8 +199,12 @@ func (m *Manager) dequeue(w uint32) {
 	p := l.waiters.at(w)
 	r := m.records.at(p.record)
 	q := l.queues.at(r.queue)
-	*l.linkTo(p.prev, &q.first) = p.next
-	*l.linkFrom(p.next, &q.last) = p.prev
+	if p.ageMillis != 0 {
+		l.removeReturned(q, p)
+	} else {
+		*l.linkTo(p.prev, &q.first) = p.next
+		*l.linkFrom(p.next, &q.last) = p.prev
+	}
 	p.prev, p.next = 0, 0
 	l.lengths.shrinks(q.length)
 	l.queued--
@@ -200,6 +213,15 @@ func (m *Manager) dequeue(w uint32) {
 		l.queues.free(r.queue)
 		r.queue = 0
 	}
+}
+
+// firstOf returns the waiter whose turn is next, of a key that has a queue.
+func (l *line) firstOf(r *record) uint32 {
+	q := l.queues.at(r.queue)
+	if q.returned != 0 {
+		return l.heaps.at(q.returned).entries[0].waiter
+	}
+	return q.first
 }
 
 // leaveQueue takes a waiter out of its queue for good and returns what it was.
@@ -219,7 +241,8 @@ func (m *Manager) Unhindered(s Session, owner uint64) bool {
 	}
 	p := m.line.waiters.at(w)
 	k := m.records.at(p.record)
-	return p.proposed || p.prev == 0 && k.flags&grantProposed == 0 && (k.flags&(held|endProposed) != held || k.session == s)
+	return p.proposed ||
+		m.firstOf(k) == w && k.flags&grantProposed == 0 && (k.flags&(held|endProposed) != held || k.session == s)
 }
 
 // linkTo returns the link that leads forward from prev, or first if prev is 0.

@@ -6,7 +6,8 @@ import (
 )
 
 // Authority stands between the lock manager's commands and their application. It is the only difference between a standalone
-// server and a node of a cluster: alone lets commands pass, a replica has a majority record them first.
+// server and a node of a cluster: alone.Alone lets commands pass, and cluster.Node has a majority record them
+// first.
 type Authority interface {
 	// Called inside a batch of the engine.
 
@@ -20,7 +21,7 @@ type Authority interface {
 	// MayLeave reports whether the grants of a batch may be sent. It is called once their leases have started, at now. None of them was
 	// proposed before first (both in mono ns).
 	MayLeave(first, now int64) bool
-	// Deadline is by when decide must be called again, in mono ns.
+	// Deadline is by when Decide must be called again, in mono ns.
 	Deadline() int64
 	// Unready says why acquires are refused at now (mono ns).
 	Unready(now int64) NotReady
@@ -35,8 +36,9 @@ type Authority interface {
 	// Measure fills in those of /metrics that it knows, at now (mono ns).
 	Measure(now int64, m *Metrics)
 
-	// Written takes the outcome of the write that was started last, and mislaid that what was written is gone from the disk.
+	// Written takes the outcome of the write that was started last.
 	Written(now lock.Time, err error)
+	// Mislaid takes the news that what was written is gone from the disk.
 	Mislaid(now lock.Time, err error)
 	// Final ends everything: from now on nothing is granted or proposed. It returns the slot that is to be written last, nil if none is.
 	Final(now lock.Time) (slot []byte)

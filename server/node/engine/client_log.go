@@ -28,3 +28,21 @@ func (e *Engine) refuseLegacyKey(c *Conn) {
 	e.Log.Warn("a v0 client sent an invalid key: use version 0.1.0 of the published clients", "from", c.Remote)
 	c.failLegacy(wire.InvalidKey.String())
 }
+
+// leaseRefusal returns the reason of an E invalid_lease, which names the limit.
+func (e *Engine) leaseRefusal() string {
+	longest := e.Manager.LongestLease()
+	if longest == wire.MaxLeaseMillis {
+		return wire.InvalidLease.Error()
+	}
+	return fmt.Sprintf("invalid_lease: a lease is %d to %d ms: this cluster was made with --max-lease %gs",
+		wire.MinLeaseMillis, longest, float64(longest)/1000)
+}
+
+// refuseLegacyLease answers a v0 lease above the domain's longest. The reasons of v0 are fixed words, and its clients
+// show this one as a timeout. So the log names the limit.
+func (e *Engine) refuseLegacyLease(c *Conn, seconds uint16) {
+	e.Log.Warn("a v0 client asked for a lease above the longest of this cluster: give it a shorter one",
+		"from", c.Remote, "lease_seconds", seconds, "reason", e.leaseRefusal())
+	c.failLegacy(wire.InvalidLease.String())
+}

@@ -83,7 +83,11 @@ func (c *Conn) reply(r *wire.Reply) {
 
 // fail appends an E reply with its reason for people.
 func (c *Conn) fail(f wire.Failure, owner uint64) {
-	c.reply(&wire.Reply{Op: wire.OpError, Code: uint16(f), Owner: owner, Text: []byte(f.Error())})
+	reason := f.Error()
+	if f == wire.InvalidLease {
+		reason = c.loop.Engine.leaseRefusal()
+	}
+	c.reply(&wire.Reply{Op: wire.OpError, Code: uint16(f), Owner: owner, Text: []byte(reason)})
 }
 
 // failLegacy appends an E line of v0.

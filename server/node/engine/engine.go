@@ -34,7 +34,7 @@ type Engine struct {
 	timekeeper *Loop           // the loop to wake when somebody else sets a timer nearer than nextTick
 
 	mu sync.Mutex
-	// Guarded by Mu.
+	// Guarded by mu.
 	Manager    *lock.Manager
 	Random     *rand.ChaCha8 // of domains, nonces, and owners of v0 acquires
 	Leadership Leadership

@@ -89,6 +89,8 @@ func (e *Engine) legacyAcquire(now lock.Time, c *Conn, r *wire.LegacyRequest) {
 		e.refuseLegacyKey(c)
 	case r.LeaseSeconds < wire.MinLegacyLeaseSeconds || r.LeaseSeconds > wire.MaxLegacyLeaseSeconds:
 		c.failLegacy(wire.InvalidLease.String())
+	case call.lease > e.Manager.LongestLease():
+		e.refuseLegacyLease(c, r.LeaseSeconds)
 	default:
 		owner := uint64(0)
 		for owner == 0 || l.calls[owner] != nil { // random, so that no v1 release guesses it

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"ticketing.internal/lock"
 )
 
 // NotReadyCode says to programs why a server does not serve acquires. WhyNotReady of a Status says it to people.
@@ -60,6 +62,9 @@ func (e *Engine) NoteReadiness(now int64) {
 		why = NotReady{NotReadyStopping, "shutting down"}
 	}
 	last := e.unready.Load()
+	if last == nil || why.Code == NotReadyRecovering { // waiters of an earlier process return once the pause is over
+		e.Manager.BeginServing(lock.Time{Mono: now})
+	}
 	if last != nil && *last == why {
 		return
 	}

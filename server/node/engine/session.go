@@ -53,11 +53,20 @@ func (e *Engine) consumeFrames(now lock.Time, c *Conn, data []byte) (rest []byte
 			e.Manager.Release(now, c.session, r)
 		default:
 			e.counters.Pings++
-			c.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})
+			e.pong(c, r.Owner)
 		}
 		data = data[n:]
 	}
 	return nil
+}
+
+// pong answers a ping, and tells the server's features if it asks for them.
+func (e *Engine) pong(c *Conn, owner uint64) {
+	var features wire.Features
+	if owner == wire.FeaturesOwner {
+		features = wire.FeatureAge.WithLongestLease(e.Manager.LongestLease())
+	}
+	c.reply(&wire.Reply{Op: wire.OpPong, Owner: owner, Token: uint64(features)})
 }
 
 // hangUp ends a connection whose stream cannot be trusted any more, saying why.
