@@ -3,15 +3,9 @@ package client
 import (
 	"bufio"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"strings"
 	"testing"
@@ -19,6 +13,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 	"ticketing.internal/wire"
 )
 
@@ -213,27 +208,8 @@ func TestWelcomeOfFollower(t *testing.T) {
 // authority returns a server's configuration and a client's that trusts it.
 func authority(t *testing.T, name string) (server, client *tls.Config) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	parsed, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	roots := x509.NewCertPool()
-	roots.AddCert(parsed)
-	certificate := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-	return &tls.Config{Certificates: []tls.Certificate{certificate}}, &tls.Config{RootCAs: roots}
+	files := tlstest.New(t, name)
+	return &tls.Config{Certificates: []tls.Certificate{files.Certificate(t)}}, &tls.Config{RootCAs: files.Pool(t)}
 }
 
 // listen has serve talk on a real socket, as TLS in practice does.

@@ -2,27 +2,21 @@ package server
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"ticketing.internal/server/config"
+	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 	"ticketing.internal/wire"
 )
 
-// writeCertificate makes a self-signed certificate for 127.0.0.1 and returns its files and a pool that trusts it.
+// writeCertificate makes a certificate for 127.0.0.1 and returns its files and a pool that trusts it.
 func writeCertificate(t *testing.T) (cert, key string, trust *x509.CertPool) {
 	t.Helper()
 	return writeCertificateUntil(t, time.Now().Add(time.Hour))
@@ -31,32 +25,9 @@ func writeCertificate(t *testing.T) (cert, key string, trust *x509.CertPool) {
 // writeCertificateUntil does the same with one that ends at notAfter.
 func writeCertificateUntil(t *testing.T, notAfter time.Time) (cert, key string, trust *x509.CertPool) {
 	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: notAfter, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write := func(name, kind string, b []byte) string {
-		path := filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: b}), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	trust = x509.NewCertPool()
-	trust.AppendCertsFromPEM(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	return write("cert.pem", "CERTIFICATE", der), write("key.pem", "PRIVATE KEY", raw), trust
+	subject := tlsconf.Subject{NotBefore: time.Now().Add(-time.Hour), NotAfter: notAfter}
+	files := tlstest.NewAuthority(t, "ca").Issue(subject)
+	return files.Cert, files.Key, files.Pool(t)
 }
 
 // startTLS runs a server with a certificate, and returns what a client needs to trust it.

@@ -1,9 +1,6 @@
 package tlsconf
 
 import (
-	"crypto/x509"
-	"encoding/pem"
-	"math/big"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,12 +14,7 @@ const day = 24 * time.Hour
 func lasting(t *testing.T, dir string, a *authority, from, to time.Duration) ServerFiles {
 	t.Helper()
 	begin := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	_, private, cert := a.sign(t, &x509.Certificate{SerialNumber: big.NewInt(3), NotBefore: begin.Add(from), NotAfter: begin.Add(to), IsCA: true, BasicConstraintsValid: true})
-	der, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+	cert, key := a.issueBetween(t, "lasting", begin.Add(from), begin.Add(to))
 	return ServerFiles{Cert: write(t, filepath.Join(dir, "cert.pem"), cert), Key: write(t, filepath.Join(dir, "key.pem"), key)}
 }
 

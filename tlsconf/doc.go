@@ -6,5 +6,6 @@
 // time.
 //
 // Start with server.go or client.go; peer.go is for connections between nodes. binding.go ties the
-// proof of a secret to one session, and dates.go tells of certificates that expire.
+// proof of a secret to one session, and dates.go tells of certificates that expire. authority.go
+// issues certificates.
 package tlsconf

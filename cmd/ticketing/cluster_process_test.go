@@ -1,18 +1,9 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +11,8 @@ import (
 	"time"
 
 	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 )
 
 func TestClusterCommands(t *testing.T) {
@@ -181,76 +174,29 @@ func TestClusterHelp(t *testing.T) {
 	rig.Run(t, nil, "cluster", "stat").Said(t, "cluster stat", exitUsage, "did you mean cluster status?")
 }
 
-// nodeCA issues certificates for nodes and commands.
-type nodeCA struct {
-	t    *testing.T
-	dir  string
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
-
-func newNodeCA(t *testing.T, name string) *nodeCA {
-	t.Helper()
-	a := &nodeCA{t: t, dir: t.TempDir()}
-	a.cert, a.key = a.issue("ca", &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	})
-	return a
-}
-
-// issue writes a certificate NAME.crt and its key NAME.key. The first signs itself.
-func (a *nodeCA) issue(name string, template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	template.SerialNumber, template.NotBefore = big.NewInt(time.Now().UnixNano()), time.Now().Add(-100*24*time.Hour)
-	parent, signer := a.cert, a.key
-	if parent == nil {
-		parent, signer = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	for end, block := range map[string]*pem.Block{"crt": {Type: "CERTIFICATE", Bytes: der}, "key": {Type: "PRIVATE KEY", Bytes: private}} {
-		if err := os.WriteFile(filepath.Join(a.dir, name+"."+end), pem.EncodeToMemory(block), 0o600); err != nil {
-			a.t.Fatal(err)
-		}
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return cert, key
-}
-
 // peerTLS is the environment of nodes at hosts, or of a command, with a certificate that ends so long from now.
-func (a *nodeCA) peerTLS(name string, ends time.Duration, hosts ...net.IP) []string {
-	a.t.Helper()
-	a.issue(name, &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(ends), IPAddresses: hosts})
-	file := func(f string) string { return filepath.Join(a.dir, f) }
+func peerTLS(ca *tlstest.Authority, name string, ends time.Duration, hosts ...string) []string {
+	now := time.Now()
+	subject := tlsconf.Subject{Name: name, Hosts: hosts, NotBefore: now.AddDate(0, 0, -100), NotAfter: now.Add(ends)}
+	files := ca.Issue(subject)
 	return []string{
-		"TICKETING_PEER_TLS_CERT=" + file(name+".crt"), "TICKETING_PEER_TLS_KEY=" + file(name+".key"), "TICKETING_PEER_TLS_CA=" + file("ca.crt"),
+		"TICKETING_PEER_TLS_CERT=" + files.Cert,
+		"TICKETING_PEER_TLS_KEY=" + files.Key,
+		"TICKETING_PEER_TLS_CA=" + files.CA,
 	}
 }
 
 // What keeps a command from a cluster is named, with what to do, and has its exit code.
 func TestClusterCommandsThatReachNobody(t *testing.T) {
 	t.Parallel()
-	ca := newNodeCA(t, "nodes")
+	ca := tlstest.NewAuthority(t, "nodes")
 	plain, secured := rig.NewCluster(t, 3), rig.NewCluster(t, 3)
-	var hosts []net.IP
+	var hosts []string
 	for _, n := range secured.Nodes {
 		host, _, _ := net.SplitHostPort(n.Peer)
-		hosts = append(hosts, net.ParseIP(host))
+		hosts = append(hosts, host)
 	}
-	secured.Env = append(secured.Env, ca.peerTLS("node", 24*time.Hour, hosts...)...)
+	secured.Env = append(secured.Env, peerTLS(ca, "node", 24*time.Hour, hosts...)...)
 	plain.StartAll()
 	secured.StartAll()
 	if log := secured.Nodes[0].Process.Log.String(); !strings.Contains(log, "TICKETING_PEER_TLS_CERT: TLS certificate") || !strings.Contains(log, " expires at ") {
@@ -267,15 +213,15 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 		want    []string
 	}{
 		{"plaintext", plain, with(), exitOK, []string{"serving"}},
-		{"TLS", secured, with(ca.peerTLS("operator", time.Hour)...), exitOK, []string{"serving"}},
+		{"TLS", secured, with(peerTLS(ca, "operator", time.Hour)...), exitOK, []string{"serving"}},
 		{"another secret", plain, []string{"TICKETING_CLUSTER_SECRET=another secret of the tests"}, exitAuth, []string{"compare TICKETING_CLUSTER_SECRET"}},
-		{"TLS to plaintext", plain, with(ca.peerTLS("eager", time.Hour)...), exitUnreachable, []string{"TICKETING_PEER_TLS_* if and only if the nodes have them"}},
+		{"TLS to plaintext", plain, with(peerTLS(ca, "eager", time.Hour)...), exitUnreachable, []string{"TICKETING_PEER_TLS_* if and only if the nodes have them"}},
 		{"plaintext to TLS", secured, with(), exitAuth, []string{"the node uses TLS, and this command does not: set TICKETING_PEER_TLS_CERT"}},
 		{"a missing certificate", secured, with("TICKETING_PEER_TLS_CERT=/none", "TICKETING_PEER_TLS_KEY=/none", "TICKETING_PEER_TLS_CA=/none"), exitConfig,
 			[]string{`TICKETING_PEER_TLS_CERT="/none"`, "no such file"}},
-		{"an expired certificate", secured, with(ca.peerTLS("expired", -time.Hour)...), exitAuth,
+		{"an expired certificate", secured, with(peerTLS(ca, "expired", -time.Hour)...), exitAuth,
 			[]string{"expired certificate: the node refuses the certificate in TICKETING_PEER_TLS_CERT"}},
-		{"a CA that the nodes do not know", secured, with(newNodeCA(t, "others").peerTLS("stranger", time.Hour)...), exitAuth,
+		{"a CA that the nodes do not know", secured, with(peerTLS(tlstest.NewAuthority(t, "others"), "stranger", time.Hour)...), exitAuth,
 			[]string{": a certificate was refused: ", "unknown authority: compare TICKETING_PEER_TLS_CA"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

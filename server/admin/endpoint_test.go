@@ -23,6 +23,7 @@ import (
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/system"
 	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 )
 
 // quietSource is a Source of a server that holds what a test gives it.
@@ -410,8 +411,9 @@ func ask(c net.Conn, path string, headers ...string) int {
 }
 
 func TestOverTLS(t *testing.T) {
-	certFile, keyFile, trust := writeCertificate(t)
-	certificates, err := tlsconf.NewServer(tlsconf.ServerFiles{Cert: certFile, Key: keyFile})
+	files := tlstest.New(t)
+	trust := files.Pool(t)
+	certificates, err := tlsconf.NewServer(tlsconf.ServerFiles{Cert: files.Cert, Key: files.Key})
 	if err != nil {
 		t.Fatal(err)
 	}

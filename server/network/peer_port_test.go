@@ -3,22 +3,14 @@ package network
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"io"
 	"log/slog"
-	"math/big"
 	mrand "math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -32,6 +24,7 @@ import (
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/system"
 	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 	"ticketing.internal/wire"
 )
 
@@ -222,33 +215,8 @@ func connected(t testing.TB, w way) (a, b *portNode) {
 // peerCertificates makes a CA and a certificate of it for 127.0.0.1.
 func peerCertificates(t testing.TB) *tlsconf.Reloader {
 	t.Helper()
-	dir := t.TempDir()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "node"}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	public, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := func(name, kind string, der []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	cert := file("cert.pem", "CERTIFICATE", public)
-	r, err := tlsconf.NewServer(tlsconf.ServerFiles{Cert: cert, Key: file("key.pem", "PRIVATE KEY", private), ClientCA: cert})
+	files := tlstest.New(t)
+	r, err := tlsconf.NewServer(tlsconf.ServerFiles{Cert: files.Cert, Key: files.Key, ClientCA: files.CA})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,8 @@ import (
 
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
+	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 )
 
 // prometheus is a real one that watches the servers of a test, as one job, with the alerts as they ship.
@@ -170,13 +172,14 @@ func TestChaosAlerts(t *testing.T) {
 
 // A server whose certificate ends soon, which may hold one key, and which a client with a wrong token keeps asking.
 func testAlertsOfClients(t *testing.T, all bool) {
-	cert, key := rig.CertificateFrom(t, time.Now().AddDate(-1, 0, 0))
-	s := rig.StartServer(t, "TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, "TICKETING_MAX_KEYS=1")
+	subject := tlsconf.Subject{NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(time.Hour)}
+	files := tlstest.NewAuthority(t, "ca").Issue(subject)
+	s := rig.StartServer(t, "TICKETING_TLS_CERT="+files.Cert, "TICKETING_TLS_KEY="+files.Key, "TICKETING_MAX_KEYS=1")
 	p := startPrometheus(t, strings.Replace(s.AdminURL, "http://", "https://", 1))
-	s.Run("acquire", "--tls-ca", cert, "--lease", "250s", "k").Expect(t, exitOK)
-	s.Run("acquire", "--tls-ca", cert, "--wait", "0s", "another").Expect(t, exitNotGranted)
+	s.Run("acquire", "--tls-ca", files.CA, "--lease", "250s", "k").Expect(t, exitOK)
+	s.Run("acquire", "--tls-ca", files.CA, "--wait", "0s", "another").Expect(t, exitNotGranted)
 	for range 15 {
-		rig.Run(t, append(s.ClientEnv, "TICKETING_TOKEN=not the secret of the tests"), "acquire", "--tls-ca", cert, "k").Expect(t, exitAuth)
+		rig.Run(t, append(s.ClientEnv, "TICKETING_TOKEN=not the secret of the tests"), "acquire", "--tls-ca", files.CA, "k").Expect(t, exitAuth)
 	}
 	soon := []string{"CertificateEnds", "ClientsRefused", "WrongClients"}
 	p.await(time.Minute, soon...)

@@ -42,10 +42,14 @@ var mayImport = map[string][]string{
 	"interop":             {},
 
 	// For tests alone.
-	"cmd/internal/rig":        {"tlsconf", "server/admin", "cmd/ticketing/fault"},
+	"tlsconf/tlstest":         {"tlsconf"},
+	"cmd/internal/rig":        {"tlsconf/...", "server/admin", "cmd/ticketing/fault"},
 	"cmd/internal/chaos":      {},
 	"cmd/internal/repository": {},
 }
+
+// everyTestMayImport is what the tests of any package may import.
+var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest"}
 
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
 // stands on the package.

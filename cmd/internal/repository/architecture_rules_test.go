@@ -58,7 +58,8 @@ func checkImports(p *goPackage) (problems []string) {
 			case isOurs:
 				allowed := covers(ours, short)
 				if f.test {
-					allowed = allowed || short == p.dir || covers(testsMayImport[p.dir], short)
+					allowed = allowed || short == p.dir || covers(testsMayImport[p.dir], short) ||
+						covers(everyTestMayImport, short)
 				}
 				if !allowed {
 					problems = append(problems, p.at(spec.Pos(), "%s may not import %s", p.dir, short))
