@@ -1,0 +1,188 @@
+"""Locks under gevent, eventlet, gunicorn and uWSGI, against the real server that client/test starts.
+
+Run with an interpreter that has them, such as Debian's: /usr/bin/python3 -m unittest test_servers
+"""
+
+import concurrent.futures
+import contextlib
+import http.client
+import importlib.util
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+import unittest
+import uuid
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+PATIENCE = 60  # seconds
+
+PATCH = {
+    "gevent": "from gevent import monkey; monkey.patch_all()\n",
+    "eventlet": "import eventlet; eventlet.monkey_patch()\n",
+}
+
+IMPORT = """
+import os, sys, threading, time, ticketing_locks
+locks, key = ticketing_locks.Locks(), os.environ["KEY"]
+"""
+
+FIRST_LOCK = "with locks.lock(key): pass\n"
+
+# Twenty threads take turns, and each gives way while it holds the key.
+CONTEND = """
+tokens, inside, processes = [], [], set()
+def work():
+    with locks.lock(key, wait=30) as lock:
+        inside.append(lock)
+        time.sleep(0.005)
+        assert inside == [lock]
+        tokens.append(inside.pop().token)
+        processes.add(lock._child.process.pid)
+threads = [threading.Thread(target=work) for _ in range(20)]
+for thread in threads: thread.start()
+for thread in threads: thread.join()
+assert len(tokens) == 20 and tokens == sorted(tokens), tokens
+assert len(processes) == 1, processes
+"""
+
+REFUSALS = """
+held = locks.lock(key, lease=1).acquire()
+try:
+    locks.lock(key, wait=0).acquire()
+except ticketing_locks.Timeout:
+    pass
+assert held.over.wait(30)
+try:
+    ticketing_locks.Locks({"TICKETING_BINARY": "false"}).lock(key).acquire()
+    sys.exit("a lock without a program")
+except ticketing_locks.Busy:
+    pass
+locks.close()
+"""
+
+# A greenlet outlives a fork, unlike a thread. In the new process it must not take the answers of the parent.
+FORK = """
+pid = os.fork()
+if pid == 0:
+    time.sleep(0.1)
+for _ in range(100):
+    with locks.lock(key, wait=30): pass
+if pid == 0:
+    os._exit(0)
+assert os.waitpid(pid, 0)[1] == 0
+"""
+
+
+def needs(*modules):
+    missing = [module for module in modules if not importlib.util.find_spec(module)]
+    return unittest.skipIf(missing, f"{sys.executable} has no {', '.join(missing)}")
+
+
+def environment(**more):
+    return {**os.environ, "PYTHONPATH": HERE, "KEY": f"python-{uuid.uuid4()}", **more}
+
+
+@unittest.skipUnless(os.environ.get("TICKETING_ADDRS"), "no server: run client/test python")
+class GreenThreadsTest(unittest.TestCase):
+    def succeeds(self, *parts):
+        command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", "".join(parts)]
+        done = subprocess.run(command, env=environment(), timeout=PATIENCE, capture_output=True, text=True)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+    @needs("gevent")
+    def test_gevent(self):
+        self.succeeds(PATCH["gevent"], IMPORT, CONTEND, REFUSALS)
+
+    @needs("gevent")
+    def test_gevent_after_the_import(self):
+        self.succeeds(IMPORT, PATCH["gevent"], CONTEND, REFUSALS)
+
+    @needs("gevent")
+    def test_gevent_while_a_lock_is_held(self):
+        hold = "earlier = locks.lock(key + '-earlier').acquire()\n"
+        self.succeeds(IMPORT, hold, PATCH["gevent"], CONTEND, "earlier.release()\n", REFUSALS)
+
+    @needs("gevent")
+    def test_gevent_with_real_threads(self):
+        self.succeeds("from gevent import monkey; monkey.patch_all(thread=False)\n", IMPORT, CONTEND, REFUSALS)
+
+    @needs("gevent")
+    def test_gevent_forks(self):
+        self.succeeds(PATCH["gevent"], IMPORT, FIRST_LOCK, FORK)
+
+    @needs("eventlet")
+    def test_eventlet(self):
+        self.succeeds(PATCH["eventlet"], IMPORT, CONTEND, REFUSALS)
+
+
+@unittest.skipUnless(os.environ.get("TICKETING_ADDRS"), "no server: run client/test python")
+class WebServersTest(unittest.TestCase):
+    """Each serves testdata/app.py, which takes a lock at import and one for each request."""
+
+    def serves(self, command, **settings):
+        """Sends requests side by side. LISTENER in the command stands for the descriptor of the server's socket."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+        server = subprocess.Popen(
+            [word.replace("LISTENER", str(listener.fileno())) for word in command],
+            cwd=os.path.join(HERE, "testdata"),
+            env=environment(**settings),
+            pass_fds=[listener.fileno()],
+            start_new_session=True,
+        )
+        self.addCleanup(server.wait)
+        self.addCleanup(os.killpg, server.pid, signal.SIGKILL)
+
+        def request(_):
+            with contextlib.closing(http.client.HTTPConnection(*listener.getsockname(), timeout=PATIENCE)) as client:
+                client.request("GET", "/")
+                response = client.getresponse()
+                self.assertEqual(response.status, 200)
+                return response.read().split()
+
+        visits, limit = [], time.monotonic() + PATIENCE
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            while len({pid for *_, pid in visits}) < 2:  # until both workers have served
+                self.assertLess(time.monotonic(), limit)
+                visits += pool.map(request, range(16))
+        times = [int(at) for _, *span, _ in sorted(visits, key=lambda visit: int(visit[0])) for at in span]
+        self.assertEqual(times, sorted(times), "the holders did not follow each other in the order of their tokens")
+
+    def gunicorn(self, *flags, **settings):
+        common = ["--workers", "2", "--bind", "fd://LISTENER", "--log-level", "warning", "app"]
+        self.serves([sys.executable, "-m", "gunicorn", *flags, *common], **settings)
+
+    def uwsgi(self, *flags, **settings):
+        if not shutil.which("uwsgi_python3"):
+            self.skipTest("no uwsgi_python3")
+        common = ["--master", "--processes", "2", "--http-socket", "fd://LISTENER", "--module", "app", "--need-app"]
+        self.serves(["uwsgi_python3", "--log-drain", ".", *flags, *common], **settings)
+
+    @needs("gunicorn", "gevent")
+    def test_gunicorn_gevent(self):
+        self.gunicorn("-k", "gevent")
+
+    @needs("gunicorn", "gevent")
+    def test_gunicorn_gevent_preloaded(self):
+        self.gunicorn("-k", "gevent", "--preload")
+
+    @needs("gunicorn", "gevent")
+    def test_gunicorn_gevent_patched_and_preloaded(self):
+        self.gunicorn("-k", "gevent", "--preload", PATCH="yes")
+
+    def test_uwsgi(self):
+        self.uwsgi()
+
+    def test_uwsgi_threads(self):
+        self.uwsgi("--threads", "4")
+
+    def test_uwsgi_gevent(self):
+        self.uwsgi("--plugin", "gevent_python3", "--gevent", "16", "--gevent-early-monkey-patch")
+
+
+if __name__ == "__main__":
+    unittest.main()
