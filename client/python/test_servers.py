@@ -90,7 +90,7 @@ def environment(**more):
 class GreenThreadsTest(unittest.TestCase):
     def succeeds(self, *parts):
         command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", "".join(parts)]
-        done = subprocess.run(command, env=environment(), timeout=PATIENCE, capture_output=True, text=True)
+        done = subprocess.run(command, env=environment(), timeout=PATIENCE, capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     @needs("gevent")
@@ -108,7 +108,8 @@ class GreenThreadsTest(unittest.TestCase):
 
     @needs("gevent")
     def test_gevent_with_real_threads(self):
-        self.succeeds("from gevent import monkey; monkey.patch_all(thread=False)\n", IMPORT, CONTEND, REFUSALS)
+        patch = "from gevent import monkey; monkey.patch_all(thread=False)\n"
+        self.succeeds(patch, IMPORT, FIRST_LOCK, CONTEND, REFUSALS)  # gevent starts processes in the main thread only.
 
     @needs("gevent")
     def test_gevent_forks(self):

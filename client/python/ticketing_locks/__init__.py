@@ -12,15 +12,18 @@ In asyncio, write `async with`. The program `ticketing` does the work, as one ch
 
 from __future__ import annotations
 
+import _thread
 import asyncio
 import contextlib
+import io
 import itertools
 import os
+import selectors
 import subprocess
 import threading
 import time
 import weakref
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 
 __all__ = ["Busy", "Cancelled", "Error", "Invalid", "Lock", "Locks", "NotHeld", "Timeout", "Unconfirmed", "Unknown"]
@@ -64,11 +67,12 @@ class Locks:
     """Takes locks. Make one and share it. `settings` go before the environment variables of the same names, as in
     Locks({"TICKETING_ADDRS": "10.0.0.1,10.0.0.2,10.0.0.3", "TICKETING_TOKEN": secret})."""
 
-    _child: _Child | None = None
-
     def __init__(self, settings: Mapping[str, str] | None = None) -> None:
+        self._children: list[_Child] = []  # of this process, as long as they run
+        self._child: _Child | None = None  # the one that takes new locks
         self._settings = dict(settings or {})
-        self._mutex = threading.RLock()  # guards _child, and the state of each Lock
+        self._runtime: object = None  # the key of the mutex that guards both
+        self._mutexes: dict[object, threading.RLock] = {}
         self._ids = itertools.count(1)
         _everyone.add(self)
 
@@ -79,22 +83,45 @@ class Locks:
 
     def close(self) -> None:
         """Releases every lock. The end of the process does that too."""
-        with self._mutex:
-            child, self._child = self._child, None
-            if child:
+        with self._mutex():
+            children, self._children, self._child = self._children, [], None
+        for child in children:
+            with child.mutex:
                 child.stdin.close()
-        if child:
-            child.reader.join()
+            child.poll_if_patched(child.finished.is_set)
+            child.finished.wait()
 
     def __del__(self) -> None:  # Nobody has a lock of it either: a Lock refers to its Locks.
-        if self._child:
-            self._child.stdin.close()
+        for child in self._children:
+            child.stdin.close()
+
+    def _mutex(self) -> threading.RLock:
+        """Returns the mutex, after a check that the process and its kind of threads are still the same.
+
+        uWSGI forks without Python's hooks, and gevent may replace `threading` after the import. Either needs a new
+        mutex, and a new child with a new reader.
+        """
+        runtime = (os.getpid(), threading.Lock)
+        mutex = self._mutexes.get(runtime) or self._mutexes.setdefault(runtime, threading.RLock())
+        if self._runtime != runtime:
+            with mutex:
+                if self._runtime != runtime:
+                    for child in self._children:
+                        if child.inherited():
+                            child.disown()
+                    self._children = [child for child in self._children if not child.ended]
+                    self._child = None
+                    self._mutexes = {runtime: mutex}
+                    self._runtime = runtime
+        return mutex
 
     def _ask(self, lock: Lock) -> None:
-        with self._mutex:
+        mutex = self._mutex()
+        with mutex:
             while True:
                 if not self._child or self._child.ended:
-                    self._child = _Child(self._settings, self._mutex)
+                    self._child = _Child(self._settings, mutex)
+                    self._children = [self._child, *(child for child in self._children if not child.ended)]
                 if self._child.ask(lock):
                     return
                 self._child = None
@@ -128,11 +155,11 @@ class Lock:
 
     def release(self) -> None:
         """Gives the lock back. Raises NotHeld if it had ended before, and Unconfirmed if no server answers for 5 s."""
-        self._give_back().result()
+        self._release().result()
 
     def cancel(self) -> None:
         """Ends the wait of an acquire(), from another thread. It has no effect on a lock that has been granted."""
-        with self._locks._mutex:
+        with self._mutex():
             if self._child and not self._acquired.done():
                 self._child.say(f"cancel {self._id}")
 
@@ -140,7 +167,7 @@ class Lock:
         return self.acquire()
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
-        _leave(error, self._give_back().exception())
+        _leave(error, self._release().exception())
 
     async def __aenter__(self) -> Lock:
         with self._asked():
@@ -150,11 +177,16 @@ class Lock:
         released = asyncio.wrap_future(self._give_back())
         _leave(error, *await asyncio.gather(released, return_exceptions=True))
 
+    def _mutex(self) -> threading.RLock:
+        """Returns the mutex that guards the state of the lock: the one that the reader of its answers takes."""
+        current = self._locks._mutex()
+        return self._child.mutex if self._child and not self._child.inherited() else current
+
     @contextlib.contextmanager
     def _asked(self) -> Iterator[None]:
         """Asks for the lock. If its block ends without one, by KeyboardInterrupt or the end of a task, a grant that
         still comes is given back."""
-        with self._locks._mutex:
+        with self._mutex():
             if self._end:
                 raise RuntimeError("a Lock is taken once: call Locks.lock for the next one")
             self._end = _now()  # The lease counts from the moment before the line is written.
@@ -168,8 +200,15 @@ class Lock:
             self._acquired.add_done_callback(lambda answer: answer.exception() or self._give_back())
             raise
 
+    def _release(self) -> Future[None]:
+        """Gives the lock back, for a caller who will block on the answer."""
+        released = self._give_back()
+        if self._child:
+            self._child.poll_if_patched(released.done)
+        return released
+
     def _give_back(self) -> Future[None]:
-        with self._locks._mutex:
+        with self._mutex():
             if not self._child or not self.token:
                 raise RuntimeError("the lock was not acquired")
             if not self.over.is_set():
@@ -217,19 +256,28 @@ class _Child:
     def __init__(self, settings: Mapping[str, str], mutex: threading.RLock) -> None:
         environ = {**os.environ, **settings}
         program = environ.get("TICKETING_BINARY") or "ticketing"
-        pipe = subprocess.PIPE
-        try:  # Without a buffer, which a fork would copy with a line in it, or locked.
-            self.process = subprocess.Popen([program, "pipe"], env=environ, stdin=pipe, stdout=pipe, bufsize=0)
-        except OSError as error:
+        # Pipes of our own, because gevent changes how those of Popen behave.
+        (their_input, requests), (self.answers, their_output) = os.pipe(), os.pipe()
+        self.stdin = io.FileIO(requests, "w")  # Without a buffer, which a fork would copy with a line in it, or locked.
+        try:
+            self.process = subprocess.Popen([program, "pipe"], env=environ, stdin=their_input, stdout=their_output)
+        except BaseException as error:
+            self.stdin.close()
+            os.close(self.answers)
+            if not isinstance(error, OSError):
+                raise
             reason = f"cannot run {program!r}: {error.strerror}"
             raise Busy(f"{reason}: install ticketing, or set TICKETING_BINARY") from None
-        assert self.process.stdin and self.process.stdout
-        self.stdin, self.stdout = self.process.stdin, self.process.stdout
+        finally:
+            for descriptor in their_input, their_output:
+                io.FileIO(descriptor).close()  # at once: gevent's os.close may put it off
+        self.parent = os.getpid()
+        self.lock_type: object = threading.Lock  # gevent replaces it
         self.mutex = mutex
         self.locks: dict[str, Lock] = {}  # by the ID of their acquire
         self.started = self.ended = False
-        self.reader = threading.Thread(target=self._read, name="ticketing", daemon=True)
-        self.reader.start()
+        self.finished = threading.Event()  # The reader has told each lock of the end.
+        _thread.start_new_thread(self._read, ())  # Under gevent a threading.Thread fails when it ends after a fork.
 
     def ask(self, lock: Lock) -> bool:
         """Writes an acquire. False: the process has ended without reading it."""
@@ -249,35 +297,65 @@ class _Child:
         except (BrokenPipeError, ValueError):  # ValueError: it is closed
             return False
 
+    def _lines(self) -> Iterator[str]:
+        """Yields the answers until the process ends. Under gevent, the selector lets other greenlets run meanwhile."""
+        rest = b""
+        with selectors.DefaultSelector() as selector:
+            selector.register(self.answers, selectors.EVENT_READ)
+            while True:
+                ready = selector.select()
+                if self.inherited():  # A greenlet outlives a fork, but the answers are for the parent.
+                    return
+                if ready:
+                    chunk = os.read(self.answers, 65536)
+                    if not chunk:
+                        return
+                    *lines, rest = (rest + chunk).split(b"\n")
+                    yield from (line.decode(errors="replace") for line in lines)
+
     def _read(self) -> None:
-        with open(self.stdout.fileno(), encoding="utf-8", errors="replace", newline="\n", closefd=False) as answers:
-            greeting = answers.readline()
-            self.started = greeting == "ticketing 1\n"
+        for line in self._lines():
             if self.started:
-                for line in answers:
-                    name, outcome, detail = (line.strip() + "  ").split(" ", 2)
-                    with self.mutex:
-                        if name in self.locks and not self.locks[name]._hear(outcome, detail.strip()):
-                            del self.locks[name]
-            elif greeting:
+                name, outcome, detail = (line.strip() + "  ").split(" ", 2)
+                with self.mutex:
+                    if name in self.locks and not self.locks[name]._hear(outcome, detail.strip()):
+                        del self.locks[name]
+            elif line == "ticketing 1":
+                self.started = True
+            else:
                 self.process.kill()
-        code = self.process.wait()
+                break
+        os.close(self.answers)
+        if self.inherited():
+            return
+        limit = _now() + 1  # gevent's wait() may never return outside of the main thread.
+        while self.process.poll() is None and _now() < limit:
+            time.sleep(0.001)
+        code = self.process.returncode
         with self.mutex:
             self.ended = True
             self.stdin.close()
-            self.stdout.close()
             for lock in self.locks.values():
                 if self.started:
                     lock._lost()
                 else:
                     lock._hear("busy", f"`ticketing pipe` did not start (exit code {code}): see standard error")
             self.locks.clear()
+        self.finished.set()
 
-    def forked(self) -> None:
+    def poll_if_patched(self, done: Callable[[], bool]) -> None:
+        """Waits for `done` if gevent was patched in after the reader began. A real thread may not wake a greenlet."""
+        while self.lock_type is not threading.Lock and not done():
+            time.sleep(0.001)
+
+    def inherited(self) -> bool:
+        """Reports whether this is a forked process, and the child that of its parent."""
+        return self.parent != os.getpid()
+
+    def disown(self) -> None:
         """Leaves the process and its locks to the parent. The process must see when the parent ends."""
         self.ended = True
         self.stdin.close()
-        self.stdout.close()
         for lock in self.locks.values():  # What is left can be read; a release does nothing.
             lock.over, lock._released = threading.Event(), Future()
 
@@ -311,9 +389,7 @@ _everyone: weakref.WeakSet[Locks] = weakref.WeakSet()
 
 def _forked() -> None:
     for locks in _everyone:
-        locks._mutex, child = threading.RLock(), locks._child
-        if child:
-            child.forked()
+        locks._mutex()
 
 
 os.register_at_fork(after_in_child=_forked)
