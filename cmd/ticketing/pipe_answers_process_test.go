@@ -1,0 +1,83 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/rig"
+)
+
+// expectDeadline reads an answer that ends in SECONDS. They count from written, and must not promise more than a lease
+// that begins now.
+func (p *pipeProgram) expectDeadline(answer string, written time.Time, lease time.Duration) time.Duration {
+	p.t.Helper()
+	seconds, err := time.ParseDuration(p.expect(answer + ` (\d+\.\d{3})`)[1] + "s")
+	if most := time.Since(written) + lease; err != nil || seconds > most {
+		p.t.Fatalf("%s: the deadline is after %v (%v), the lease ends by %v", answer, seconds, err, most)
+	}
+	return seconds
+}
+
+func TestPipeCountsTheWaitOnce(t *testing.T) {
+	t.Parallel()
+	p := startPipe(t, startTestServer(t).ClientEnv)
+	p.say("acquire a 60 2 k")
+	p.expect("a granted .*")
+	written := time.Now()
+	p.say("acquire b 60 30 k")
+	p.expect("a ended")
+	p.expectDeadline(`b granted \d+`, written, 30*time.Second)
+}
+
+func TestPipeSaysUnknownWhenAnAnswerIsLost(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	p := startPipe(t, s.ClientEnv)
+	p.say("acquire a 60 30 other")
+	p.expect("a granted .*")
+	s.Signal(syscall.SIGSTOP)
+	p.say("acquire b 1 30 k", "release sync")
+	p.expect("sync not-held") // So the acquire is written.
+	s.Kill()
+	seconds, _ := strconv.ParseFloat(p.expect(`b unknown (\S+)`)[1], 64)
+	if seconds > 32 {
+		t.Errorf("the program is to stay away for %v s", seconds)
+	}
+}
+
+func TestPipeTakesLinesAsWindowsWritesThem(t *testing.T) {
+	t.Parallel()
+	p := startPipe(t, startTestServer(t).ClientEnv)
+	p.say("\ufeffacquire a 60 30 k\r")
+	p.expect("a granted .*")
+	p.say("acquire b 0 30 k")
+	p.expect("b timeout .*")
+	p.say("acquire c 60 30 k\r", "cancel c\r")
+	p.expect("c cancelled")
+	p.say("acquire d 60 30 k\r\r")
+	p.expect(`d invalid "k\\r": .*`)
+	p.say("release a\r")
+	p.expect("a released")
+}
+
+func TestPipeGrantsAFirstLockWithATinyWait(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for i := range 3 {
+		p := startPipe(t, s.ClientEnv)
+		p.say(fmt.Sprint("acquire a 0.000001 30 k", i))
+		p.expect("a granted .*")
+	}
+}
+
+func TestPipeTellsMistakesFromOutages(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	p := startPipe(t, append(s.ClientEnv, "TICKETING_TOKEN=wrong"))
+	p.say("acquire a 3600 30 k")
+	p.expect("a busy .*authentication failed.*")
+	rig.Run(t, []string{"TICKETING_TOKEN_FILE=/no/such/file"}, "pipe").Expect(t, exitConfig)
+}
