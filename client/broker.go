@@ -44,8 +44,9 @@ import (
 // new one. If the recall is not answered either, their error is ErrIndeterminate, perhaps beside
 // ErrTimeout: look for ErrIndeterminate first.
 type Broker struct {
-	set *settings
-	sys system
+	set     *settings
+	sys     system
+	created time.Duration
 
 	calls   sync.Pool // of *call
 	waiters sync.Pool // of *waiter
@@ -110,7 +111,7 @@ func newBroker(cfg Config, sys system) (*Broker, error) {
 		sys.resolve = resolveShuffled
 	}
 	b := &Broker{
-		set: set, sys: sys,
+		set: set, sys: sys, created: sys.clock.Now(),
 		releases: make(map[uint64]*release), changed: make(chan struct{}),
 	}
 	var seed [32]byte

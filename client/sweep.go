@@ -66,7 +66,11 @@ func (b *Broker) sweep(now time.Duration, stalled bool) {
 		}
 		s.sweep(now)
 	}
-	b.parked = b.expire(b.parked, now, b.obstacles)
+	if len(b.parked) > 0 && b.firstDialPending(now) {
+		b.sweepBy(now + minPause)
+	} else {
+		b.parked = b.expire(b.parked, now, b.obstacles)
+	}
 	b.sweepReleases(now)
 	switch due := max(b.hinted, b.lastServed) + hintPatience; {
 	case len(b.routes) > 0:
@@ -77,6 +81,13 @@ func (b *Broker) sweep(now time.Duration, stalled bool) {
 	default:
 		b.askAgain()
 	}
+}
+
+// firstDialPending reports whether a new Broker still waits for the outcome of its first dial to some address. That may
+// take longer than a short wait, which must not fare worse than a wait of 0. b.mu is held.
+func (b *Broker) firstDialPending(now time.Duration) bool {
+	pending := func(p *peer) bool { return p.session == nil && p.err == nil }
+	return now < b.created+b.set.TryFor && slices.ContainsFunc(b.peers, pending)
 }
 
 // sweep judges one session and its acquires. b.mu is held.
