@@ -1,0 +1,272 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// The numbers of the rule in docs/protocol-lead.md.
+const (
+	candidateLease = time.Second           // of the key that a candidate waits for
+	candidatePause = 10 * time.Millisecond // before a candidate asks again, unless it has met a leader
+	minLeadLease   = 3 * time.Second
+
+	// maxCandidateWait bounds one acquire. A grant's deadline is early by a thousandth of the time in the queue, so
+	// after a much longer wait nothing would be left of candidateLease.
+	maxCandidateWait = 2 * time.Minute
+)
+
+// Why a tenure ends.
+var (
+	errNoNextKey   = errors.New("the lease ended before the next one was granted")
+	errOtherDomain = errors.New("the server has restarted, or another one has taken its place")
+)
+
+// leadPhase only moves forward. A candidate that gives up goes straight to leadEnding.
+type leadPhase uint8
+
+const (
+	leadCampaigning leadPhase = iota
+	leadLeading
+	leadLost   // the work may still run, so the key is kept, but no other is asked for
+	leadEnding // the work has returned, or never began: everything is given back
+)
+
+// leadOp is what a leadAction asks for.
+type leadOp uint8
+
+const (
+	opCampaign     leadOp = iota // acquire as a candidate; answered by granted or refused
+	opExtend                     // acquire as the leader; answered likewise
+	opWithdraw                   // end the acquire that is under way; it is still answered
+	opRelease                    // answered by released
+	opReleaseCheck               // the same, and "not held" shows a gap in the tenure
+)
+
+// leadAction is a request that leadState wants to have made.
+type leadAction struct {
+	op          leadOp
+	key         string        // of an acquire
+	wait, lease time.Duration // of an acquire
+	ticket      *Ticket       // of a release
+}
+
+// leadState decides everything about one call of Lead. It has no clock, goroutine or connection: each input comes with
+// the time, and its requests leave through takeActions. At most one acquire is under way.
+type leadState struct {
+	name      string
+	lease     time.Duration
+	oneTry    bool          // the wait is 0
+	waitUntil time.Duration // the end of the campaign; never for Forever
+
+	phase     leadPhase
+	at        int           // 0 or 1: the key that is held, or else the one to wait for
+	held      *Ticket       // of key at; nil: none
+	askAt     time.Duration // when the next acquire is due; never while one is under way
+	asking    bool          // an acquire is under way
+	withdrawn bool          // opWithdraw was issued
+	releasing int           // releases under way
+
+	token    uint64        // of the tenure; 0 until it begins
+	deadline time.Duration // of the tenure; it moves forward while leading, and back to the moment of a loss
+
+	failure     error // why the campaign ended without a tenure
+	loss        error // why the tenure ended before its work did
+	unconfirmed error // of the release at the end
+
+	actions []leadAction
+}
+
+// newLeadState returns a candidate whose first acquire is due at now.
+func newLeadState(name string, wait, lease, now time.Duration) *leadState {
+	s := &leadState{name: name, lease: lease, oneTry: wait == 0, waitUntil: never, askAt: now}
+	if wait != Forever {
+		s.waitUntil = now + wait
+	}
+	return s
+}
+
+// leadKey returns key 0 or 1 of a lead.
+func leadKey(name string, index int) string { return fmt.Sprintf("%s#lead.%d", name, index) }
+
+// takeActions returns the requests that are to be made, in order.
+func (s *leadState) takeActions() []leadAction {
+	actions := s.actions
+	s.actions = nil
+	return actions
+}
+
+// nextTick returns when tick must be called next, or never.
+func (s *leadState) nextTick() time.Duration {
+	if s.phase == leadLeading {
+		return min(s.askAt, s.deadline)
+	}
+	return s.askAt
+}
+
+// done reports whether the lead has ended and all its requests are answered.
+func (s *leadState) done() bool { return s.phase == leadEnding && !s.asking && s.releasing == 0 }
+
+// tick does what is due at now. It may be called at any time.
+func (s *leadState) tick(now time.Duration) {
+	s.checkDeadline(now)
+	if now < s.askAt {
+		return
+	}
+	switch {
+	case s.phase == leadLeading:
+		s.acquire(opExtend, 1-s.at, s.deadline-now, s.lease)
+	case s.oneTry:
+		s.acquire(opCampaign, s.at, 0, candidateLease)
+	default:
+		s.acquire(opCampaign, s.at, min(max(s.waitUntil-now, time.Millisecond), maxCandidateWait), candidateLease)
+	}
+}
+
+// granted takes the grant of the acquire that was under way.
+func (s *leadState) granted(now time.Duration, t *Ticket) {
+	s.asking = false
+	s.checkDeadline(now)
+	if s.phase >= leadLost {
+		s.release(opRelease, t)
+		return
+	}
+	if s.held == nil {
+		s.held = t
+		s.acquire(opCampaign, 1-s.at, 0, s.lease)
+		return
+	}
+	last, next := &s.held.release.grant, &t.release.grant
+	switch holdsBoth := now < last.deadline && next.domain == last.domain; {
+	case holdsBoth && s.phase == leadCampaigning:
+		s.phase, s.token = leadLeading, next.token
+		s.changeKeys(opRelease, t)
+	case holdsBoth:
+		s.changeKeys(opReleaseCheck, t)
+	case s.phase == leadCampaigning:
+		s.release(opRelease, t)
+		s.retry(now, unreached(next.key, errLateGrant))
+	default:
+		s.release(opRelease, t)
+		s.lose(now, errOtherDomain)
+	}
+}
+
+// refused takes the error of the acquire that was under way. permanent says that asking again is pointless.
+func (s *leadState) refused(now time.Duration, err error, permanent bool) {
+	s.asking = false
+	s.checkDeadline(now)
+	switch {
+	case s.phase >= leadLost:
+	case permanent:
+		s.abort(now, err)
+	case s.phase == leadLeading:
+		s.askAt = now + candidatePause
+	default:
+		s.retry(now, err)
+	}
+}
+
+// released takes the outcome of a release.
+func (s *leadState) released(now time.Duration, a leadAction, err error) {
+	s.releasing--
+	s.checkDeadline(now)
+	switch {
+	case errors.Is(err, ErrNotHeld) && a.op == opReleaseCheck:
+		s.lose(now, fmt.Errorf("its key was released by force, or the server has lost it: %w", err))
+	case !errors.Is(err, ErrUnconfirmed):
+	case s.phase == leadLeading && now < a.ticket.release.deadline:
+		// The next change of keys needs this one. "Not held" would then say only that this attempt had arrived.
+		s.release(opRelease, a.ticket)
+	case s.phase == leadEnding && a.ticket == s.held && s.token != 0:
+		s.unconfirmed = err
+	}
+	s.maybeWithdraw()
+}
+
+// abort ends the campaign or the tenure because of err.
+func (s *leadState) abort(now time.Duration, err error) {
+	switch s.phase {
+	case leadCampaigning:
+		s.failure = err
+		s.end(now)
+	case leadLeading:
+		s.lose(now, err)
+	}
+}
+
+// end gives everything back. The work has returned, or will never begin.
+func (s *leadState) end(now time.Duration) {
+	s.checkDeadline(now)
+	switch {
+	case s.phase == leadLeading:
+		s.release(opReleaseCheck, s.held)
+	case s.held != nil:
+		s.release(opRelease, s.held)
+	}
+	s.phase, s.askAt, s.deadline = leadEnding, never, min(s.deadline, now)
+	s.maybeWithdraw()
+}
+
+func (s *leadState) checkDeadline(now time.Duration) {
+	if s.phase == leadLeading && now >= s.deadline {
+		s.lose(now, errNoNextKey)
+	}
+}
+
+// lose ends the tenure for good.
+func (s *leadState) lose(now time.Duration, why error) {
+	if s.loss == nil {
+		s.loss = why
+	}
+	s.phase, s.askAt, s.deadline = max(s.phase, leadLost), never, min(s.deadline, now)
+	s.maybeWithdraw()
+}
+
+// changeKeys makes next the key that is held, and releases the last one with op.
+func (s *leadState) changeKeys(op leadOp, next *Ticket) {
+	s.release(op, s.held)
+	s.held, s.at = next, 1-s.at
+	s.deadline = next.release.deadline
+	s.askAt = s.deadline - s.lease*2/3
+}
+
+// retry chooses where a candidate waits after err, or gives up at the end of its wait.
+func (s *leadState) retry(now time.Duration, err error) {
+	refusedKey := s.at
+	if s.held != nil {
+		refusedKey = 1 - s.at
+		s.release(opRelease, s.held)
+		s.held = nil
+	}
+	timeout, timedOut := errors.AsType[*TimeoutError](err)
+	switch {
+	case now >= s.waitUntil:
+		s.abort(now, err)
+	case timedOut && timeout.HolderLeft > candidateLease: // Only a leader has so long a lease.
+		s.at, s.askAt = refusedKey, now
+		s.tick(now)
+	default: // Candidates in both queues would keep both keys held for ever.
+		s.at, s.askAt = 0, now+candidatePause
+	}
+}
+
+// maybeWithdraw ends an acquire that is no longer needed. It lets the releases finish first: by then a grant that was
+// on its way has usually arrived, and is released before Lead returns and its caller closes the Broker.
+func (s *leadState) maybeWithdraw() {
+	if s.phase >= leadLost && s.asking && !s.withdrawn && s.releasing == 0 {
+		s.withdrawn = true
+		s.actions = append(s.actions, leadAction{op: opWithdraw})
+	}
+}
+
+func (s *leadState) acquire(op leadOp, index int, wait, lease time.Duration) {
+	s.asking, s.askAt = true, never
+	s.actions = append(s.actions, leadAction{op: op, key: leadKey(s.name, index), wait: wait, lease: lease})
+}
+
+func (s *leadState) release(op leadOp, t *Ticket) {
+	s.releasing++
+	s.actions = append(s.actions, leadAction{op: op, ticket: t})
+}

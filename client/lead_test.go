@@ -1,0 +1,183 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ticketing.internal/wire"
+)
+
+// scriptedLeader is a call of Lead with a lease of 9 s, whose server is a script. Its work returns at finish.
+type scriptedLeader struct {
+	*running
+	*Leadership
+	ctx    context.Context
+	finish context.CancelFunc
+}
+
+// elect lets a candidate win: it holds n#lead.1 with token 2.
+func elect(ctx context.Context, w *world, r *remote) *scriptedLeader {
+	w.Helper()
+	working, finish := context.WithCancel(w.Context())
+	w.Cleanup(finish)
+	l := &scriptedLeader{finish: finish}
+	l.running = w.start(func() (*Ticket, error) {
+		return nil, w.broker.Lead(ctx, "n", Forever, 9*time.Second, func(ctx context.Context, lead *Leadership) error {
+			l.ctx, l.Leadership = ctx, lead
+			select {
+			case <-working.Done():
+			case <-time.After(time.Hour):
+			}
+			return nil
+		})
+	})
+	first := r.acquire("n#lead.0")
+	r.grant(first, 1)
+	second := r.acquire("n#lead.1")
+	if first.Lease != 1000 || second.Wait != 0 || second.Lease != 9000 {
+		w.Fatalf("the candidate asks for %+v, and then for %+v", first, second)
+	}
+	r.grant(second, 2)
+	r.released(r.release("n#lead.0", 1))
+	synctest.Wait()
+	return l
+}
+
+func (l *scriptedLeader) expectLoss(why string) {
+	l.w.Helper()
+	synctest.Wait()
+	if cause := context.Cause(l.ctx); cause != ErrLeadLost || l.Deadline().After(l.w.clock.Wall()) {
+		l.w.Errorf("the cause is %v, and the deadline %v", cause, l.Deadline())
+	}
+	l.finish()
+	if err := l.result().err; !errors.Is(err, ErrLeadLost) || !strings.Contains(err.Error(), why) {
+		l.w.Errorf("Lead returns %v, want a loss that says %q", err, why)
+	}
+}
+
+func TestLeadChangesKeysAndKeepsItsToken(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		ctx, cancel := context.WithCancel(w.Context())
+		l := elect(ctx, w, r)
+		cancel() // It leads on until its work has returned.
+		for token := uint64(3); token < 100; token++ {
+			extended, before := l.Extended(), l.Deadline()
+			r.grant(r.acquire(leadKey("n", int(1-token%2))), token)
+			r.released(r.release(leadKey("n", int(token%2)), token-1))
+			<-extended
+			if moved := l.Deadline().Sub(before); moved < 2800*time.Millisecond || moved > 3*time.Second {
+				w.Fatalf("the deadline has moved by %v", moved)
+			}
+		}
+		if l.Token() != 2 || context.Cause(l.ctx) != context.Canceled {
+			w.Errorf("token %d, cause %v", l.Token(), context.Cause(l.ctx))
+		}
+		l.finish()
+		r.released(r.release("n#lead.0", 99))
+		l.succeeds()
+	})
+}
+
+func TestLeadIsLostWhenTheNextKeyDoesNotCome(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		l := elect(w.Context(), w, r)
+		r.acquire("n#lead.0")
+		w.pass(time.Until(l.Deadline()) - time.Millisecond)
+		if l.ctx.Err() != nil {
+			w.Fatal("lost before the deadline")
+		}
+		w.pass(time.Millisecond)
+		l.expectLoss("the lease ended before the next one was granted")
+	})
+}
+
+func TestLeadIsLostAtOnceAfterASuspension(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		l := elect(w.Context(), w, r)
+		w.clock.suspended.Add(int64(9 * time.Second))
+		if l.ctx.Err() == nil {
+			w.Error("the context has not ended")
+		}
+		l.expectLoss("paused")
+	})
+}
+
+func TestLeadIsLostWhenItsKeyWasTakenAway(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		l := elect(w.Context(), w, r)
+		r.grant(r.acquire("n#lead.0"), 3)
+		r.notHeld(r.release("n#lead.1", 2))
+		r.silent() // The new key is kept while the work runs.
+		l.expectLoss("released by force")
+	})
+}
+
+func TestLeadIsLostWhenTheBrokerCloses(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		l := elect(w.Context(), w, r)
+		b.Close()
+		l.expectLoss(ErrClosed.Error())
+	})
+}
+
+func TestLeadSurvivesAnUnconfirmedRelease(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		l := elect(w.Context(), w, r)
+		r.grant(r.acquire("n#lead.0"), 3)
+		w.pass(releaseTime + time.Second)
+		if l.ctx.Err() != nil || b.Stats().Unconfirmed != 1 || b.Stats().Releases != 1 {
+			w.Errorf("the context says %v; want a release that is tried again: %+v", l.ctx.Err(), b.Stats())
+		}
+		l.finish()
+		l.fails(ErrUnconfirmed)
+	})
+}
+
+func TestLeadGivesUpAsLockDoes(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		lead := func(ctx context.Context, name string, wait, lease time.Duration) *running {
+			return w.start(func() (*Ticket, error) {
+				return nil, b.Lead(ctx, name, wait, lease, func(context.Context, *Leadership) error {
+					w.Error("the work was called")
+					return nil
+				})
+			})
+		}
+		lead(w.Context(), strings.Repeat("n", 122), 0, time.Minute).fails(ErrInvalid, wire.InvalidKey)
+		lead(w.Context(), "", 0, time.Minute).fails(ErrInvalid, wire.InvalidKey)
+		lead(w.Context(), "n", -1, time.Minute).fails(ErrInvalid, wire.InvalidWait)
+		lead(w.Context(), "n", 0, 2*time.Second).fails(ErrInvalid, wire.InvalidLease)
+		w.start(func() (*Ticket, error) { return b.Lock(w.Context(), "k", Forever, time.Minute) }).fails(ErrInvalid)
+
+		longest := strings.Repeat("n", 121)
+		call := lead(w.Context(), longest, 0, time.Minute)
+		r.send(wire.Reply{Op: wire.OpTimeout, Owner: r.acquire(longest + "#lead.0").Owner, Millis: 5000})
+		call.fails(ErrTimeout)
+
+		ctx, cancel := context.WithCancel(w.Context())
+		call = lead(ctx, "n", Forever, time.Minute)
+		r.acquire("n#lead.0")
+		cancel()
+		call.fails(context.Canceled)
+	})
+}
+
+func TestLeadForeverReportsAWrongSecret(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.host("a:1", func(h *host) { h.token = "another secret" })
+		b := w.openWith(Config{Addrs: []string{"a:1"}}, nil)
+		w.start(func() (*Ticket, error) { return nil, b.Lead(w.Context(), "n", Forever, time.Minute, nil) }).
+			fails(ErrBusy, ErrAuth)
+	})
+}
