@@ -1,20 +1,16 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"ticketing.internal/client"
 	"ticketing.internal/wire"
@@ -45,9 +41,13 @@ clients for other languages do that: docs/languages.md lists them.
                               ID unconfirmed             the lock ends with its lease at the latest
   cancel ID                   ID cancelled               without effect and answer if the acquire was answered before
                               ID ended                   the lease is over, and the lock was not released
+  lead ID WAIT LEASE NAME     as for acquire             lead NAME until the release; WAIT may be "forever"
+                              ID until SECONDS           a later deadline, counted from the same moment
+                              ID ended                   the lead is lost
 
-ID is a word of at most 32 characters, a new one for each acquire. WAIT and LEASE are seconds, such as 5 or 0.5. The first
-line is "ticketing 1". A line that makes no sense is answered "- invalid REASON".
+ID is a word of at most 32 characters, a new one for each acquire or lead. WAIT and LEASE are seconds, such as 5 or
+0.5. Lines end in LF or CRLF. The first answer is "ticketing 1". A line that makes no sense is answered
+"- invalid REASON". After a wrong secret or certificate, the REASON of busy contains "authentication failed".
 
 When the input ends, also because the program was killed, what waits is withdrawn and what is held is released.
 Signals do not end this command, so that a program which gets them too can finish its work.`,
@@ -101,7 +101,7 @@ type pipe struct {
 	kept   error                 // why a lock was not given back at the end
 }
 
-// pipedLock is an acquire, from its line until its lock is over.
+// pipedLock is an acquire or a lead, from its line until its lock is over.
 type pipedLock struct {
 	withdraw context.CancelCauseFunc
 	release  chan struct{} // closed when the program asks for it
@@ -172,241 +172,4 @@ func (s *pipe) keep(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.kept = err
-}
-
-// read takes requests until the input ends, and returns io.EOF then.
-func (s *pipe) read(in io.Reader) error {
-	lines := bufio.NewReaderSize(in, maxPipedLine)
-	for {
-		s.answers.wait()
-		line, err := lines.ReadSlice('\n')
-		switch {
-		case err == nil:
-			s.handle(string(line[:len(line)-1]))
-			continue
-		case errors.Is(err, bufio.ErrBufferFull):
-			s.handle(string(line) + "  ") // No key ends with a space, so the beginning of a longer one is refused, with the ID of its acquire.
-			for errors.Is(err, bufio.ErrBufferFull) {
-				_, err = lines.ReadSlice('\n')
-			}
-		case len(line) > 0: // It may be the beginning of another request, with another key.
-			s.answers.add("- invalid %.40q: the input ended inside this line", line)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// handle takes one request.
-func (s *pipe) handle(line string) {
-	op, rest, _ := strings.Cut(line, " ")
-	args := strings.SplitN(rest, " ", 4)
-	id := args[0]
-	known := op == "acquire" && len(args) == 4 || (op == "release" || op == "cancel") && len(args) == 1
-	if !known || id == "-" || !wire.ValidKey([]byte(id)) || utf8.RuneCountInString(id) > 32 {
-		s.answers.add("- invalid %.40q: want acquire ID WAIT LEASE KEY, release ID or cancel ID; an ID has 1 to 32 characters", line)
-		return
-	}
-	if op == "acquire" {
-		s.acquire(id, args[1], args[2], args[3])
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.locks[id]
-	switch {
-	case op == "cancel":
-		if l != nil {
-			l.withdraw(nil)
-		}
-	case l == nil || l.leaving:
-		s.answers.add("%s not-held", id)
-	default:
-		l.leaving = true
-		close(l.release)
-	}
-}
-
-// acquire starts an acquire.
-func (s *pipe) acquire(id, wait, lease, key string) {
-	const maxWait, minLease, maxLease = wire.MaxWaitMillis / 1000, wire.MinLeaseMillis / 1000, wire.MaxLeaseMillis / 1000
-	read := suspendClock()
-	waitTime, waitOK := parseSeconds(wait, 0, maxWait)
-	leaseTime, leaseOK := parseSeconds(lease, minLease, maxLease)
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-	case s.locks[id] != nil:
-		s.answers.add("- invalid acquire %s: this ID is in use", id)
-	case !waitOK:
-		s.answers.add("%s invalid a wait of %.40q: want %d to %d seconds", id, wait, 0, maxWait)
-	case !leaseOK:
-		s.answers.add("%s invalid a lease of %.40q: want %d to %d seconds", id, lease, minLease, maxLease)
-	case !wire.ValidKey([]byte(key)):
-		s.answers.add("%s invalid %.40q: %v", id, key, wire.InvalidKey)
-	case len(s.locks) == maxPiped:
-		s.answers.add("%s busy this program waits for or holds %d locks already", id, maxPiped)
-	default:
-		waiting, withdraw := context.WithCancelCause(s.over)
-		l := &pipedLock{withdraw: withdraw, release: make(chan struct{})}
-		s.locks[id] = l
-		outcome := s.broker.Queue(waiting, key, waitTime, leaseTime) // not in the goroutine: the order of the lines counts
-		s.tasks.Go(func() {
-			defer withdraw(nil)
-			ticket, err := s.await(waiting, withdraw, outcome)
-			if err != nil {
-				s.finish(id, refusal(err), false)
-				return
-			}
-			s.hold(id, l, ticket, read)
-		})
-	}
-}
-
-// parseSeconds returns the time that text, a number of seconds, stands for, and whether it is in range.
-func parseSeconds(text string, least, most float64) (time.Duration, bool) {
-	n, err := strconv.ParseFloat(text, 64)
-	return time.Duration(n * float64(time.Second)), err == nil && n >= least && n <= most
-}
-
-// await returns the outcome of an acquire. Until a server has been met it does not wait for the end of the wait to say that all
-// servers refuse the token or the certificate.
-func (s *pipe) await(ctx context.Context, stop context.CancelCauseFunc, outcome func() (*client.Ticket, error)) (*client.Ticket, error) {
-	if !s.met.Load() {
-		go func() {
-			if err := s.broker.WaitReady(ctx); err == nil {
-				s.met.Store(true)
-			} else if errors.Is(err, client.ErrAuth) {
-				stop(err)
-			}
-		}()
-	}
-	ticket, err := outcome()
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, client.ErrAuth) {
-		err = cause
-	}
-	return ticket, err
-}
-
-// refusal is the answer to an acquire that failed.
-func refusal(err error) string {
-	var timeout *client.TimeoutError
-	var unknown *client.IndeterminateError
-	var busy *client.BusyError
-	switch {
-	case errors.Is(err, context.Canceled):
-		return "cancelled"
-	case errors.As(err, &unknown): // also beside a timeout
-		return "unknown " + formatSeconds(max(0, time.Until(unknown.Until))+time.Millisecond)
-	case errors.As(err, &timeout):
-		return "timeout " + formatSeconds(timeout.HolderLeft)
-	case errors.Is(err, client.ErrInvalid):
-		return "invalid " + oneLine(err)
-	case errors.As(err, &busy) && busy.Cause == nil:
-		return "busy " + oneLine(busy.Code)
-	case errors.As(err, &busy):
-		return "busy " + oneLine(busy.Cause)
-	}
-	return "busy " + oneLine(err)
-}
-
-func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
-
-// formatSeconds rounds down to milliseconds.
-func formatSeconds(d time.Duration) string {
-	return fmt.Sprintf("%d.%03d", d/time.Second, d%time.Second/time.Millisecond)
-}
-
-// hold tells the program of its lock, and sees the lock to its end. read is when the acquire was read, on suspendClock.
-func (s *pipe) hold(id string, l *pipedLock, ticket *client.Ticket, read time.Duration) {
-	// The clock is read first: a pause between the two makes the lease shorter for the program, never longer.
-	passed := suspendClock() - read
-	s.answers.add("%s granted %d %s", id, ticket.Token(), formatSeconds(passed+time.Until(ticket.Deadline())))
-	select {
-	case <-l.release:
-		s.finish(id, s.release(ticket), true)
-	case <-ticket.Context().Done():
-		s.finish(id, "ended", false)
-	case <-s.over.Done():
-		if err := ticket.Release(context.Background()); errors.Is(err, client.ErrUnconfirmed) {
-			s.keep(fmt.Errorf("%q: %w", ticket.Key(), err))
-		}
-	}
-}
-
-func (s *pipe) release(ticket *client.Ticket) string {
-	switch err := ticket.Release(context.Background()); {
-	case err == nil:
-		return "released"
-	case errors.Is(err, client.ErrNotHeld):
-		return "not-held"
-	}
-	return "unconfirmed"
-}
-
-// finish forgets a lock that is over and says how it ended. A release that did not end it has crossed that, and is answered too.
-func (s *pipe) finish(id, how string, released bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	crossed := s.locks[id].leaving && !released
-	delete(s.locks, id)
-	s.answers.add("%s %s", id, how)
-	if crossed {
-		s.answers.add("%s not-held", id)
-	}
-}
-
-// answers are lines on their way to the program. Nobody but the reader of requests waits for a program that does not read them.
-type answers struct {
-	mu      sync.Mutex
-	changed sync.Cond
-	unsent  []byte
-	closed  bool
-}
-
-func (a *answers) add(format string, args ...any) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.unsent = append(fmt.Appendf(a.unsent, format, args...), '\n')
-	a.changed.Broadcast()
-}
-
-// wait waits until few enough answers are unsent.
-func (a *answers) wait() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for len(a.unsent) > maxPipedUnread {
-		a.changed.Wait()
-	}
-}
-
-// close ends writeTo once everything is written.
-func (a *answers) close() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.closed = true
-	a.changed.Broadcast()
-}
-
-// writeTo writes answers until close, or until that fails.
-func (a *answers) writeTo(w io.Writer) error {
-	var batch []byte
-	for {
-		a.mu.Lock()
-		for len(a.unsent) == 0 && !a.closed {
-			a.changed.Wait()
-		}
-		batch, a.unsent = a.unsent, batch[:0]
-		a.changed.Broadcast()
-		a.mu.Unlock()
-		if len(batch) == 0 {
-			return nil
-		}
-		if _, err := w.Write(batch); err != nil {
-			return err
-		}
-	}
 }

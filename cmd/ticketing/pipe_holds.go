@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ticketing.internal/client"
+)
+
+// lostLeadGrace is how long the key of a lost lead is kept, so that the program reads "ended" before another leads.
+const lostLeadGrace = time.Second
+
+// lock sees an acquire through, until its lock is over.
+func (s *pipe) lock(waiting context.Context, r pipeRequest, l *pipedLock, outcome func() (*client.Ticket, error)) {
+	defer l.withdraw(nil)
+	ticket, err := outcome()
+	if err != nil {
+		s.refuse(waiting, r.id, err)
+		return
+	}
+	s.answers.add("%s granted %d %s", r.id, ticket.Token(), secondsUntil(r.read, ticket.Deadline))
+	select {
+	case <-l.release:
+		s.finish(r.id, releaseAnswer(ticket.Release(context.Background())), true)
+	case <-ticket.Context().Done():
+		s.finish(r.id, "ended", false)
+	case <-s.over.Done():
+		if err := ticket.Release(context.Background()); errors.Is(err, client.ErrUnconfirmed) {
+			s.keep(fmt.Errorf("%q: %w", ticket.Key(), err))
+		}
+	}
+}
+
+// lead sees a lead through, until its tenure is over.
+func (s *pipe) lead(waiting context.Context, r pipeRequest, l *pipedLock) {
+	defer l.withdraw(nil)
+	// A cancel ends the campaign, but not the tenure.
+	campaign, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	ignoreCancel := context.AfterFunc(waiting, cancel)
+	var granted, released bool
+	err := s.broker.Lead(campaign, r.key, r.wait, r.lease, func(tenure context.Context, lead *client.Leadership) error {
+		if granted = ignoreCancel(); !granted {
+			return context.Canceled
+		}
+		released = s.reportTenure(tenure, r, l, lead)
+		return nil
+	})
+	switch {
+	case !granted:
+		s.refuse(waiting, r.id, err)
+	case released:
+		s.finish(r.id, releaseAnswer(err), true)
+	case s.over.Err() != nil && errors.Is(err, client.ErrUnconfirmed):
+		s.keep(err)
+	}
+}
+
+// reportTenure tells the program of each deadline of its lead, and of a loss. It reports whether a release ended it.
+func (s *pipe) reportTenure(tenure context.Context, r pipeRequest, l *pipedLock, lead *client.Leadership) bool {
+	extended := lead.Extended()
+	s.answers.add("%s granted %d %s", r.id, lead.Token(), secondsUntil(r.read, lead.Deadline))
+	for {
+		select {
+		case <-extended:
+			extended = lead.Extended()
+			if seconds := secondsUntil(r.read, lead.Deadline); tenure.Err() == nil {
+				s.answers.add("%s until %s", r.id, seconds)
+			}
+		case <-l.release:
+			return true
+		case <-s.over.Done():
+			return false
+		case <-tenure.Done():
+			s.finish(r.id, "ended", false)
+			select {
+			case <-time.After(lostLeadGrace):
+			case <-s.over.Done():
+			}
+			return false
+		}
+	}
+}
+
+// watchForRefusal ends a wait as soon as all servers refuse the secret or the certificate, until one has been met.
+func (s *pipe) watchForRefusal(waiting context.Context, stop context.CancelCauseFunc) {
+	if s.met.Load() {
+		return
+	}
+	go func() {
+		if err := s.broker.WaitReady(waiting); err == nil {
+			s.met.Store(true)
+		} else if errors.Is(err, client.ErrAuth) {
+			stop(err)
+		}
+	}()
+}
+
+// refuse answers a request whose wait has ended with err.
+func (s *pipe) refuse(waiting context.Context, id string, err error) {
+	if cause := context.Cause(waiting); errors.Is(cause, client.ErrAuth) && !errors.Is(err, client.ErrInvalid) {
+		err = cause
+	}
+	s.finish(id, refusal(err), false)
+}
+
+// finish forgets a lock that is over, and says how it ended. A release that crossed that end is answered too.
+func (s *pipe) finish(id, how string, released bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	crossed := s.locks[id].leaving && !released
+	delete(s.locks, id)
+	s.answers.add("%s %s", id, how)
+	if crossed {
+		s.answers.add("%s not-held", id)
+	}
+}
