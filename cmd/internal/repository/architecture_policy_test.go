@@ -45,6 +45,7 @@ var mayImport = map[string][]string{
 	"tlsconf/tlstest":         {"tlsconf"},
 	"cmd/internal/rig":        {"tlsconf/...", "server/admin", "cmd/ticketing/fault"},
 	"cmd/internal/chaos":      {},
+	"cmd/internal/promises":   {},
 	"cmd/internal/repository": {},
 }
 
@@ -66,6 +67,7 @@ var testsMayImport = map[string][]string{
 		"wire", "auth", "tlsconf", "raft", "client", "server/...", "cmd/ticketing/...", "cmd/internal/rig",
 	},
 	"cmd/internal/repository": {"wire", "cmd/ticketing/fault", "cmd/internal/rig"},
+	"cmd/internal/promises":   {"tlsconf", "server/system", "cmd/internal/rig"},
 	"interop":                 {"wire", "auth", "tlsconf", "client", "server"},
 }
 
