@@ -7,5 +7,5 @@
 //	sim_fault_test.go     what goes wrong
 //	sim_check_test.go     what must hold for users; sim_rules_test.go, for Raft
 //	sim_schedule_test.go  stories written by hand
-//	mutants_test.go       mistakes that the simulation must find
+//	mutants_test.go       mistakes that the simulation must find; testdata/mutants has them
 package simulation

@@ -112,16 +112,3 @@ func TestScheduleAdmissionWaitsForTheDisk(t *testing.T) {
 		s.until("the predecessor ends", func() bool { return back.gone != "" })
 	})
 }
-
-// promiseMutants move, one at a time, a promise before the write that it has to wait for, and Raft before the acceptance.
-var promiseMutants = []mutant{
-	{"a domain is accepted when the marker says so", inPromises, "server/node/cluster/bootstrap.go", "m.keep(m.marker.Enter(", "m.keepLate(ON, m.marker.Enter("},
-	{"a newcomer asks when its marker says so", inPromises, "server/node/cluster/join.go", "m.keep(m.marker.Enter(", "m.keepLate(ON, m.marker.Enter("},
-	{"who returns asks when its marker says so", inPromises, "server/node/cluster/join.go", "m.keep(k.With(", "m.keepLate(ON, k.With("},
-	{"a NodeID is used when the marker has it", inPromises, "server/node/cluster/join.go", "m.keep(m.marker.With(self)", "m.keepLate(ON, m.marker.With(self)"},
-	{"Raft starts behind the acceptance", inPromises, "server/node/cluster/bootstrap.go", "\tm.tellAcceptances(proposed)\n", "\tif !ON {\n\t\tm.tellAcceptances(proposed)\n\t}\n"},
-	{"Raft starts behind the acceptance", "", "server/node/cluster/bootstrap.go", "\tif m.missing == nil ||", "\tif ON {\n\t\tm.tellAcceptances(proposed)\n\t}\n\tif m.missing == nil ||"},
-	{"", "", "server/node/cluster/node.go", "\n// Written implements", "\nfunc (m *Node) keepLate(late bool, next *restart.Marker, then func()) {\n\tif !late {\n\t\tm.keep(next, then)\n\t\treturn\n\t}\n\tm.marker, m.stepAt = next, engine.Never\n\tthen()\n\tm.writes.Wanted = true\n}\n\n// Written implements"},
-}
-
-const inPromises = "^TestSchedule.*WaitsForTheDisk$"
