@@ -53,20 +53,21 @@ func (e *Engine) consumeFrames(now lock.Time, c *Conn, data []byte) (rest []byte
 			e.Manager.Release(now, c.session, r)
 		default:
 			e.counters.Pings++
-			e.pong(c, r.Owner)
+			if r.Owner == wire.FeaturesOwner {
+				e.tellFeatures(c)
+				break
+			}
+			c.reply(&wire.Reply{Op: wire.OpPong, Owner: r.Owner})
 		}
 		data = data[n:]
 	}
 	return nil
 }
 
-// pong answers a ping, and tells the server's features if it asks for them.
-func (e *Engine) pong(c *Conn, owner uint64) {
-	var features wire.Features
-	if owner == wire.FeaturesOwner {
-		features = wire.FeatureAge.WithLongestLease(e.Manager.LongestLease())
-	}
-	c.reply(&wire.Reply{Op: wire.OpPong, Owner: owner, Token: uint64(features)})
+// tellFeatures answers the ping that asks for the server's features.
+func (e *Engine) tellFeatures(c *Conn) {
+	features := wire.FeatureAge.WithLongestLease(e.Manager.LongestLease())
+	c.reply(&wire.Reply{Op: wire.OpPong, Owner: wire.FeaturesOwner, Token: uint64(features)})
 }
 
 // hangUp ends a connection whose stream cannot be trusted any more, saying why.

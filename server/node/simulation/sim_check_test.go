@@ -20,6 +20,7 @@ type checks struct {
 	hashes    map[uint64]uint64   // state by applied index
 	done      map[uint64]string   // acquires that were answered T or B: definite
 	recalled  map[uint64]bool     // acquires of ended connections that were recalled: nobody holds a key for them any more
+	order     simOrder
 	looks     int
 	lost      map[uint64]simLost // acquires whose grant no kernel has taken whole, by owner
 	keys      []lock.KeyInfo
@@ -91,6 +92,9 @@ func (c *checks) look(p *simProcess) {
 	st := m.Raft().Status()
 	if serving && !p.served && st.Undecided != 0 {
 		c.w.fail("reign", "%v begins to serve with %d of its proposals undecided", p, st.Undecided)
+	}
+	if serving && !p.served {
+		c.order.serves(p)
 	}
 	p.served, p.hash = serving, hash
 	if before, ok := c.hashes[st.Applied]; !ok {

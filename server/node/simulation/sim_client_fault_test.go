@@ -2,13 +2,18 @@
 
 package simulation
 
-import "slices"
+import (
+	"slices"
+
+	"ticketing.internal/wire"
+)
 
 // simClientFaults happen to clusters and to single servers. The client goes on with a new connection, and leaves the old one open.
 var simClientFaults = []simFault{
 	{"a client's machine vanishes", 3, abandon(func(k *simConn) { k.deaf = true })},
 	{"a client asks and never reads", 3, abandon((*simConn).neverReads)},
 	{"a client floods", 2, abandon((*simConn).floods)},
+	{"a recall overtakes its acquire", 3, abandon((*simConn).isOvertaken)},
 }
 
 // abandon makes a fault of the last thing that a client of v1 does on its connection.
@@ -44,6 +49,17 @@ func (k *simConn) floods() {
 	b := make([]byte, len(f.frame)*simPick(w.rng, 200, 500, 2000))
 	k.send(b[:f.read(b)])
 	w.after(w.between(0, sec), func() { k.hangUp(true) })
+}
+
+// isOvertaken sends an acquire that is held up on its way. The client recalls it on its next connection to that node.
+func (k *simConn) isOvertaken() {
+	c, w := k.c, k.c.w
+	k.atServer = max(k.atServer, w.now+w.between(200*ms, 3*sec))
+	key := simPick(w.rng, w.key(), "overtaken")
+	k.send(c.acquire(nil, key, w.opt.mostWait, 4000))
+	recall := simHold{key: key, owner: w.check.owners, token: wire.RecallToken, from: k.sock, overtakes: true}
+	c.maybe = slices.Insert(c.maybe, 0, recall)
+	c.target, k.moving = k.sock.p.h.index, true
 }
 
 // awaitAbandoned waits until the servers have given up the connections that clients left open.

@@ -40,7 +40,8 @@ type simHold struct {
 	keep         int64       // it is not released before
 	by           *simProcess // that has granted it
 	from         *simSocket  // of a recall: the connection on which it may have been granted
-	ended        bool        // that was closed before the recall
+	overtakes    bool        // its acquire is held up on that connection, for a few seconds
+	final        bool        // once the recall is answered, its acquire must never be granted
 	answer       *wire.Reply
 }
 
@@ -51,10 +52,12 @@ type simAsk struct {
 	sentAt    int64
 	wait      uint32
 	lease     uint32
-	floor     uint64 // largest token that any client had before it was sent
-	withdrawn int    // withdrawals that are not answered
-	done      bool   // only these are waited for
-	repeats   int    // acquires of the same owner and key right behind it, not answered yet
+	age       uint32
+	service   simService // that it was sent to
+	floor     uint64     // largest token that any client had before it was sent
+	withdrawn int        // withdrawals that are not answered
+	done      bool       // only these are waited for
+	repeats   int        // acquires of the same owner and key right behind it, not answered yet
 	repeated  bool
 	answer    *wire.Reply
 }
@@ -125,7 +128,7 @@ func (c *simClient) request(b []byte) []byte {
 	case len(c.maybe) > 0:
 		h := c.maybe[0]
 		c.maybe = c.maybe[1:]
-		h.ended = h.from == nil || h.from.closed
+		h.final = h.from == nil || h.from.closed || h.overtakes && h.from.p == k.sock.p
 		w.cover["a client recalls what it may have been granted"]++
 		return c.release(b, &h)
 	case c.bulk < w.opt.bulk && !w.healed && c.index == 0:
@@ -178,7 +181,7 @@ func (c *simClient) request(b []byte) []byte {
 		if w.chance(20) {
 			key = fmt.Sprint(simOwnKey, w.check.owners)
 		}
-		return c.acquire(b, key, wait, uint32(1000+w.rng.IntN(3000)))
+		return c.acquireAged(b, key, wait, uint32(1000+w.rng.IntN(3000)), w.drawAge())
 	}
 	return b
 }
@@ -202,12 +205,18 @@ func (w *world) keyOf(i int) string {
 }
 
 func (c *simClient) acquire(b []byte, key string, wait, lease uint32) []byte {
+	return c.acquireAged(b, key, wait, lease, 0)
+}
+
+func (c *simClient) acquireAged(b []byte, key string, wait, lease, age uint32) []byte {
 	w := c.w
 	w.check.owners++
 	w.check.longest = max(w.check.longest, int64(lease)*ms)
 	a := &simAsk{owner: w.check.owners, key: key, sentAt: w.now, wait: wait, lease: lease, floor: w.check.mostToken}
+	a.age, a.service = age, simService{c.conn.sock.p, c.conn.sock.p.term()}
 	c.conn.asks = append(c.conn.asks, a)
-	return wire.AppendRequest(b, &wire.Request{Op: wire.OpAcquire, Owner: a.owner, Key: []byte(key), Wait: wait, Lease: lease})
+	r := wire.Request{Op: wire.OpAcquire, Owner: a.owner, Key: []byte(key), Wait: wait, Lease: lease, Age: age}
+	return wire.AppendRequest(b, &r)
 }
 
 // probe asks for a key that nobody holds.
@@ -506,7 +515,7 @@ func (k *simConn) released(r *wire.Reply, wrong func()) {
 	h := k.releases[i]
 	k.releases = slices.Delete(k.releases, i, i+1)
 	h.answer = copyOf(r)
-	if h.token == wire.RecallToken && h.ended && r.Op != wire.OpBusy && r.Op != wire.OpError {
+	if h.token == wire.RecallToken && h.final && r.Op != wire.OpBusy && r.Op != wire.OpError {
 		k.c.w.check.recalled[h.owner] = true
 	}
 	if h.by != nil && h.by.Alone != nil && h.by != k.sock.p {
@@ -533,6 +542,7 @@ func (c *simClient) granted(a *simAsk, r *wire.Reply) {
 	}
 	c.holds = append(c.holds, h)
 	w.check.holds(c, h)
+	w.check.order.granted(h.by, a, r)
 	if c.probes > 0 {
 		c.probes--
 	}
