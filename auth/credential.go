@@ -45,6 +45,12 @@ type BootstrapCredential struct {
 	NotBeforeMillis int64            // Unix milliseconds
 	NotAfterMillis  int64            // Unix milliseconds: from then on it counts as not given
 	AfterLoss       bool             // leases of a lost domain may still run
+
+	// A credential with one of these is refused by nodes that speak peer protocol 2 only.
+
+	MaxLeaseMillis uint32     // the longest lease of the domain; 0: that of the protocol
+	Generation     uint64     // of the roster that a successor inherits; 0: the domain is no successor
+	Homes          [][16]byte // of a successor: the only state directory that may take each seat
 }
 
 // JoinCredential lets one process become the replacement in a seat.
@@ -77,6 +83,12 @@ func (c *BootstrapCredential) Mint(s *ClusterSecrets) (string, error) {
 	}
 	for _, v := range []any{c.TokenBase, c.NotBeforeMillis, c.NotAfterMillis, c.AfterLoss} {
 		b, _ = binary.Append(b, binary.BigEndian, v)
+	}
+	if c.MaxLeaseMillis != 0 || c.Generation != 0 {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, c.MaxLeaseMillis), c.Generation)
+	}
+	for _, home := range c.Homes {
+		b = append(b, home[:]...)
 	}
 	return s.seal(BootstrapPrefix, bootstrapCredentialKey, b), nil
 }
@@ -113,6 +125,9 @@ func (c *BootstrapCredential) problem() string {
 			}
 		}
 	}
+	if c.Generation == 0 && len(c.Homes) != 0 || c.Generation != 0 && len(c.Homes) != len(c.Seats) {
+		return "a successor names the home of each seat, and no other domain names any"
+	}
 	if c.NotAfterMillis <= c.NotBeforeMillis {
 		return "it ends before it begins"
 	}
@@ -137,7 +152,22 @@ func (c *BootstrapCredential) read(payload []byte) bool {
 		return false
 	}
 	c.NotBeforeMillis, c.NotAfterMillis, c.AfterLoss = int64(notBefore), int64(notAfter), afterLoss == 1
-	return s.Empty() && afterLoss <= 1
+	return afterLoss <= 1 && (s.Empty() || c.readSuccession(&s) && s.Empty())
+}
+
+// readSuccession reads the longest lease and the inherited roster, of which one at least is there.
+func (c *BootstrapCredential) readSuccession(s *cryptobyte.String) bool {
+	if !s.ReadUint32(&c.MaxLeaseMillis) || !s.ReadUint64(&c.Generation) {
+		return false
+	}
+	for i := 0; c.Generation != 0 && i < len(c.Seats); i++ {
+		var home [16]byte
+		if !s.CopyBytes(home[:]) {
+			return false
+		}
+		c.Homes = append(c.Homes, home)
+	}
+	return c.MaxLeaseMillis != 0 || c.Generation != 0
 }
 
 // Mint returns c as text, made with the first of the secrets. The error is ErrCredentialForm: a field is out of range.

@@ -45,6 +45,11 @@ func (f *form) control(c *Control) {
 		f.member(&c.Newcomer)
 		number(f, &c.Cause, 1)
 		number(f, &c.Seat, 1)
+	case ControlRoster:
+		list(f, &c.Voters, f.member)
+		f.roster(&c.Roster)
+		f.leases(&c.Leases)
+		f.flags(&c.Refounded)
 	default:
 		f.require(false)
 	}

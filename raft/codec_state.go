@@ -62,10 +62,10 @@ func (f *form) configuration(c *Configuration) {
 }
 
 func (f *form) registry(r *Registry) {
-	replacement := r.Replacement != nil
+	replacement, roster := r.Replacement != nil, !r.Roster.IsZero()
 	f.bytes(r.Domain[:])
 	number(f, &r.Issued, 4)
-	f.flags(&r.Bootstrapped, &r.Open, &r.Burned, &r.AfterLoss, &replacement)
+	f.flags(&r.Bootstrapped, &r.Open, &r.Burned, &r.AfterLoss, &replacement, &roster)
 	number(f, &r.TokenBase, 8)
 	number(f, &r.NotAfterMillis, 8)
 	number(f, &r.BootstrapIndex, 8)
@@ -84,9 +84,15 @@ func (f *form) registry(r *Registry) {
 		number(f, &g.Seat, 1)
 	})
 	f.require(len(r.Retired) <= maxRetired && len(r.Consumed) <= maxConsumed && len(r.GivenWay) <= maxGivenWay)
-	if !replacement {
-		return
+	if replacement {
+		f.replacement(r)
 	}
+	if roster {
+		f.registryRoster(r)
+	}
+}
+
+func (f *form) replacement(r *Registry) {
 	if f.reading {
 		r.Replacement = new(Replacement)
 	}

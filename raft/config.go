@@ -19,6 +19,13 @@ type Config struct {
 	TokenBase uint64
 	// AfterLoss is the credential's after-loss, or that an acceptor had a marker of another domain.
 	AfterLoss bool
+	// Inherited is the roster of the lost domain whose successor this one is. TokenBase then has the clock's part in it
+	// already, and the leader adds none of its own.
+	Inherited Roster
+	// RosterRequired keeps a new domain closed until it has a roster.
+	RosterRequired bool
+	// Keeper lets this node record and change a roster while it leads. Without one it records none.
+	Keeper RosterKeeper
 
 	Tick            time.Duration // what one Tick stands for; 10 ms
 	Heartbeat       time.Duration // 100 ms; at most a third of ElectionTimeout
@@ -76,6 +83,8 @@ func (c *Config) validate() error {
 	if c.Initial != nil {
 		require(c.Initial.valid() && c.Initial.Domain == c.Domain, "raft: InitialConfig of another domain, or not a whole one")
 		require(c.Initial.find(c.Self) != nil, "raft: InitialConfig does not name %v", c.Self)
+		require(c.Inherited.valid() && (c.Inherited.IsZero() || len(c.Inherited.Seats) == len(c.Initial.Members)),
+			"raft: the inherited roster is not one of %d seats", len(c.Initial.Members))
 	}
 	return errors.Join(errs...)
 }

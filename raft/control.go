@@ -19,6 +19,9 @@ const (
 	ControlFinal       ControlKind = 7 // Configuration
 	ControlAbort       ControlKind = 8 // Newcomer.NodeID (0: whichever is under way), Cause, Seat (with AbortReturn)
 	ControlBurn        ControlKind = 9 // none: the domain did not open before its credential ended
+
+	// ControlRoster records the first roster: Voters, Roster, Leases, Refounded. Peer protocol 2 does not have it.
+	ControlRoster ControlKind = 10
 )
 
 var controlNames = [256]string{
@@ -31,6 +34,7 @@ var controlNames = [256]string{
 	ControlFinal:       "final",
 	ControlAbort:       "abort",
 	ControlBurn:        "burn",
+	ControlRoster:      "roster",
 }
 
 // String returns the kind's name.
@@ -77,6 +81,11 @@ type Control struct {
 	TokenBase uint64
 	AfterLoss bool
 
+	Voters    []Member // that are known to decode the roster
+	Roster    Roster
+	Leases    Leases
+	Refounded bool // the roster is inherited from a lost domain
+
 	// Marker is not part of the entry: the incarnations in the rejoining process's marker, by which the leader
 	// fills in Replaces (Node.ProposeControl).
 	Marker []Member
@@ -94,6 +103,8 @@ type Outcome struct {
 	ExpiresMillis int64
 	// PeerAddr is the address that the newcomer is bound to.
 	PeerAddr string
+	// Restarted is set by the final entry of a node that is back after a restart.
+	Restarted bool
 }
 
 // Reason says why a Control was rejected. It is an error value.

@@ -138,6 +138,9 @@ func (n *Node) duties() {
 	case !n.registry.Open:
 		n.openDomain()
 	case rep == nil:
+		if n.registry.Roster.IsZero() && n.hearsAll() {
+			n.maybeRecordRoster()
+		}
 	case conf.conf.Joint():
 		n.completeReplacement(conf.conf)
 	case !rep.Admitted():
@@ -155,12 +158,17 @@ func (n *Node) openDomain() {
 	case n.wallMillis > r.NotAfterMillis:
 		n.appendControl(Control{Kind: ControlBurn})
 	case !r.Bootstrapped && n.cfg.Initial != nil:
+		base := max(n.cfg.TokenBase, n.cfg.Initial.TokenBase)
+		if n.cfg.Inherited.IsZero() {
+			base = max(base, clockTokenBase(n.wallMillis))
+		}
 		n.appendControl(Control{
-			Kind: ControlBootstrap, Initial: n.cfg.Initial, AfterLoss: n.cfg.AfterLoss,
-			TokenBase: max(n.cfg.TokenBase, n.cfg.Initial.TokenBase, clockTokenBase(n.wallMillis)),
+			Kind: ControlBootstrap, Initial: n.cfg.Initial, AfterLoss: n.cfg.AfterLoss, TokenBase: base,
 		})
 	case r.Bootstrapped && n.allAcknowledged():
-		n.appendControl(Control{Kind: ControlServiceOpen})
+		if !n.maybeRecordRoster() && !(n.cfg.RosterRequired && r.Roster.IsZero()) {
+			n.appendControl(Control{Kind: ControlServiceOpen})
+		}
 	}
 }
 
@@ -175,6 +183,9 @@ func (n *Node) allAcknowledged() bool {
 	}
 	return have == len(n.registry.Initial)
 }
+
+// ClockTokenBase is the token base of a domain that is made at wallMillis (Unix milliseconds), by the clock alone.
+func ClockTokenBase(wallMillis int64) uint64 { return clockTokenBase(wallMillis) }
 
 // clockTokenBase is the token base by the clock (docs/semantics.md, Tokens over restarts).
 func clockTokenBase(wallMillis int64) uint64 {
@@ -203,6 +214,9 @@ func (n *Node) promoteLearner(rep *Replacement, conf Configuration) {
 	}
 	if rep.Predecessor == n.self {
 		_ = n.TransferLeadership(Member{}) // refused or not, it is tried again after an election timeout
+		return
+	}
+	if !n.mayChangeRoster(rep) {
 		return
 	}
 	n.appendControl(Control{Kind: ControlJoint, Configuration: joint})

@@ -36,6 +36,11 @@ type Registry struct {
 	BootstrapIndex uint64 // of the Bootstrap entry; 0: not applied
 	TokenBase      uint64
 	AfterLoss      bool // acquires wait out the leases of the domain before
+
+	// Roster is zero until a ControlRoster is applied, and so is the rest.
+	Roster          Roster
+	Leases          Leases
+	RefoundedMillis int64 // Unix milliseconds at which this domain succeeded a lost one; 0: an operator made it
 }
 
 // RetiredMember is a member that is no longer one.
@@ -65,6 +70,7 @@ type Replacement struct {
 	PeerAddr      string
 	ExpiresMillis int64 // of the join credential, Unix milliseconds; 0 for a rejoin
 	Joint         bool  // the joint entry is applied
+	Home          Home  // the newcomer's; zero if it keeps the seat's, and while there is no roster
 }
 
 // Admitted reports whether the learner is bound to an incarnation.

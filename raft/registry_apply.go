@@ -21,19 +21,30 @@ func (r *Registry) apply(index uint64, c *Control) Outcome {
 		r.Open = true
 	case ControlBurn:
 		r.Burned = true
+	case ControlRoster:
+		r.Roster, r.Leases = c.Roster, c.Leases
+		if c.Refounded {
+			r.RefoundedMillis = c.WallMillis
+		}
 	case ControlPrepare:
 		r.begin(c)
 		return Outcome{Seat: c.Seat, Member: r.Replacement.Newcomer, PeerAddr: c.PeerAddr, ExpiresMillis: c.ExpiresMillis}
 	case ControlAdmit:
 		r.consume(c.Credential, r.Replacement.ExpiresMillis)
 		r.Replacement.Newcomer.Incarnation = c.Newcomer.Incarnation
+		if !r.Roster.IsZero() {
+			r.Replacement.Home = Home(c.Newcomer.Incarnation)
+		}
 		return r.admit(c)
 	case ControlRejoin:
 		var learner Outcome
+		var home Home // a newcomer that restarts as a learner still brings in its own
 		if r.Replacement != nil {
+			home = r.Replacement.Home
 			learner = r.abort()
 		}
 		r.begin(c)
+		r.Replacement.Home = home
 		out := r.admit(c)
 		out.Retired = learner.Retired
 		return out
@@ -74,6 +85,8 @@ func (r *Registry) check(c *Control) Reason {
 		return r.checkBootstrap(c)
 	case ControlServiceOpen, ControlBurn:
 		return r.checkOpening(c)
+	case ControlRoster:
+		return r.checkRoster(c)
 	}
 	if !r.Open {
 		if r.Burned {
@@ -254,13 +267,16 @@ func (r *Registry) admit(c *Control) Outcome {
 
 // applyFinal ends the replacement: the predecessor is retired.
 func (r *Registry) applyFinal() Outcome {
-	rep := r.Replacement
+	rep, restarted := r.Replacement, r.IsRestart()
+	if rep.Home != (Home{}) {
+		r.Roster = r.Roster.next(rep.Seat, RosterSeat{Home: rep.Home, PeerAddr: rep.PeerAddr})
+	}
 	r.retire(rep.Predecessor, rep.Seat)
 	if m := r.Member(rep.Newcomer); m != nil {
 		m.Learner = false
 	}
 	r.Replacement = nil
-	return Outcome{Seat: rep.Seat, Member: rep.Newcomer, Retired: rep.Predecessor}
+	return Outcome{Seat: rep.Seat, Member: rep.Newcomer, Retired: rep.Predecessor, Restarted: restarted}
 }
 
 // abort gives the replacement up; the newcomer's NodeID is retired with it.

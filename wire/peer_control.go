@@ -16,6 +16,9 @@ const (
 	ControlAdmit    ControlKind = 6 // Self, PeerAddr, ClientAddr, Credential
 	ControlRejoin   ControlKind = 7 // Seat, Self (NodeID 0), PeerAddr, ClientAddr, Marker
 	ControlStop     ControlKind = 8 // Self: a node that was told to stop asks for its turn
+
+	ControlSurvey ControlKind = 9  // none: what does the node know of its roster, and of a leader?
+	ControlFound  ControlKind = 10 // Self (the process that was surveyed), Credential of the successor
 )
 
 var controlNames = []string{
@@ -27,6 +30,8 @@ var controlNames = []string{
 	ControlAdmit:    "admit",
 	ControlRejoin:   "rejoin",
 	ControlStop:     "stop",
+	ControlSurvey:   "survey",
+	ControlFound:    "found",
 }
 
 // String returns the kind's name.
@@ -44,6 +49,11 @@ func (k ControlKind) AllowedIn(role PeerRole) bool {
 	return role == PeerRoleControl
 }
 
+// KnownIn reports whether a node that speaks that version of the peer protocol knows the kind.
+func (k ControlKind) KnownIn(version uint16) bool {
+	return k < ControlSurvey || version >= PeerVersionRoster
+}
+
 // ControlRequest is the body of Control: a request of an operator's command or of a joining process.
 type ControlRequest struct {
 	Kind        ControlKind
@@ -52,7 +62,7 @@ type ControlRequest struct {
 	Self        PeerPair // the newcomer
 	PeerAddr    string   // host:port, at most MaxText bytes
 	ClientAddr  string   // host:port, at most MaxText bytes
-	Credential  string   // the text of the join credential
+	Credential  string   // the text of the join credential, or of the successor's
 	Marker      []PeerPair
 	TakeTurn    bool // a yes is the seat's turn to stop
 	Everybody   bool // the node that is asked, and every other that is, may stop without asking
@@ -62,7 +72,10 @@ type ControlRequest struct {
 func (r *ControlRequest) fill(f *form) {
 	f.values(&r.Kind)
 	switch r.Kind {
-	case ControlStatus, ControlAbort:
+	case ControlStatus, ControlAbort, ControlSurvey:
+	case ControlFound:
+		f.values(&r.Self)
+		text[uint16](f, &r.Credential)
 	case ControlPrepare:
 		f.values(&r.Seat)
 		text[uint8](f, &r.PeerAddr)
@@ -127,7 +140,7 @@ type ControlReply struct {
 	Member        PeerPair // prepare: its NodeID; admit, rejoin: the newcomer's pair; stop: the leader that says yes, or who is waited for
 	PeerAddr      string   // that the newcomer is bound to
 	ExpiresMillis int64    // end of the join credential, Unix milliseconds
-	Data          []byte   // status: JSON; aliases the buffer that it was decoded from
+	Data          []byte   // status: JSON; survey: the report; aliases the buffer that it was decoded from
 }
 
 func (r *ControlReply) fill(f *form) {

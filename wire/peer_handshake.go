@@ -3,8 +3,10 @@ package wire
 // The versions of the protocol between nodes that this code speaks. The layout of Hello is the same in all of them. Version 1 was never
 // released.
 const (
-	PeerVersion       = 2 // the highest
+	PeerVersion       = 3 // the highest
 	PeerVersionLowest = 2
+	// PeerVersionRoster is the first with rosters, and with the requests survey and found.
+	PeerVersionRoster = 3
 )
 
 // PeerProofSize is the size of a proof, in bytes.
@@ -66,11 +68,23 @@ type PeerProof struct {
 	Seat       uint8    // 0: none yet
 	Credential [16]byte // id of the bootstrap credential that the sender was given; zero: none
 	ClientAddr string   // where clients reach the sender, at most MaxText bytes
+
+	// From version 3 on, a first node of a domain says what it knows of earlier leases. Two zeros are not sent.
+
+	LongestLeaseMillis uint32 // the longest that its marker names; 0: it names none
+	AbsentMillis       uint32 // how long its state directory was out of Raft before the domain was founded
 }
 
 func (p *PeerProof) fill(f *form) {
 	f.values(&p.Term, &p.Seat, &p.Credential)
 	text[uint8](f, &p.ClientAddr)
+	if f.reading {
+		p.LongestLeaseMillis, p.AbsentMillis = 0, 0
+	}
+	if p.LongestLeaseMillis|p.AbsentMillis != 0 || f.reading && len(f.b) > PeerProofSize {
+		f.values(&p.LongestLeaseMillis, &p.AbsentMillis)
+		f.require(p.LongestLeaseMillis|p.AbsentMillis != 0)
+	}
 }
 
 // AppendPeerProof appends the body of p up to the proof, which covers it: the caller makes it and appends it.

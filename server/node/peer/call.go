@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ticketing.internal/lock"
+	"ticketing.internal/raft"
 	"ticketing.internal/wire"
 )
 
@@ -55,6 +56,9 @@ func (c *call) next(now lock.Time) {
 	}
 	c.conn = c.t.newConn(now, time.Duration(c.until-now.Mono)/time.Duration(len(left)))
 	c.conn.call = c
+	if c.role == wire.PeerRoleControl { // as a command does: the other side may be in any domain
+		c.conn.shake.Identity = func(raft.Member) Identity { return Identity{} }
+	}
 	c.conn.intro().Dialled, c.conn.intro().remote = c.target.Addr, left[0]
 	c.conn.cancel = c.t.world.Dial(left[0], c.host, c.conn.opened)
 }

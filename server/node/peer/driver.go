@@ -61,6 +61,15 @@ type Identity struct {
 	Term       uint64            // the present one
 	// Shown is the highest term that the other pair has shown in a Proof or a message; 0: none.
 	Shown uint64
+
+	Version uint16      // the highest of the peer protocol that it speaks; 0: wire.PeerVersion
+	Prior   PriorLeases // of a first node of a domain
+}
+
+// PriorLeases is what a first node of a domain knows of the leases of the domains before.
+type PriorLeases struct {
+	LongestMillis uint32 // the longest lease that its marker names; 0: it names none
+	AbsentMillis  uint32 // how long its state directory was out of Raft before the domain was founded
 }
 
 // Introduction is what a handshake has proved of the other side.
@@ -74,6 +83,8 @@ type Introduction struct {
 	Credential raft.CredentialID
 	ClientAddr string
 	Dialled    string // the address that this node has dialled; "" if the connection was accepted
+	Version    uint16 // of the peer protocol: the highest that both sides speak
+	Prior      PriorLeases
 	remote     netip.AddrPort
 }
 

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 var (
 	// ErrSecret says that the proof of one side does not verify on the other.
 	ErrSecret = errors.New("the other side does not know this cluster secret (TICKETING_CLUSTER_SECRET)")
+	// ErrOlderNode says that a request was not sent, because the other side would not know it.
+	ErrOlderNode = errors.New("it runs an older version, which does not know this request")
 	// errSelf says that this process has reached itself.
 	errSelf = errors.New("this node has reached itself: look at TICKETING_PEERS and the credential, unless a name there stands for several nodes")
 	// errTLS says that the other side has begun a handshake of TLS.
@@ -139,6 +142,7 @@ func (h *Handshake) receiveProof(body []byte) error {
 	}
 	h.intro.Term = p.Term
 	h.intro.Seat, h.intro.Credential, h.intro.ClientAddr = raft.Seat(p.Seat), p.Credential, p.ClientAddr
+	h.intro.Prior = PriorLeases{LongestMillis: p.LongestLeaseMillis, AbsentMillis: p.AbsentMillis}
 	h.proved, h.Want = true, 0
 	if !h.dials {
 		h.say(wire.PeerTypeProof, h.proof())
@@ -156,13 +160,23 @@ func (h *Handshake) secretFault() error {
 // hello returns the body of this side's Hello or HelloReply.
 func (h *Handshake) hello(expected raft.Member) []byte {
 	hello := wire.PeerHello{
-		Version: wire.PeerVersion, Lowest: wire.PeerVersionLowest, Role: h.intro.Role,
+		Version: h.highestVersion(), Lowest: wire.PeerVersionLowest, Role: h.intro.Role,
 		Domain: h.self.Domain, Self: PairOf(h.self.Self), Expected: PairOf(expected),
 	}
 	for i := 0; i < len(hello.Nonce); i += 8 {
 		binary.BigEndian.PutUint64(hello.Nonce[i:], h.Random.Uint64())
 	}
 	return wire.AppendPeerHello(nil, &hello)
+}
+
+func (h *Handshake) highestVersion() uint16 { return cmp.Or(h.self.Version, wire.PeerVersion) }
+
+// CheckRequest returns ErrOlderNode if the other side does not know requests of that kind.
+func (h *Handshake) CheckRequest(kind wire.ControlKind) error {
+	if !kind.KnownIn(h.intro.Version) {
+		return ErrOlderNode
+	}
+	return nil
 }
 
 // readHello decodes the other side's Hello, keeps its body for the proofs, and settles the version.
@@ -184,7 +198,7 @@ func (h *Handshake) readHello(body []byte, kept *[]byte) (*wire.PeerHello, error
 // meet takes down who the other side says it is.
 func (h *Handshake) meet(hello *wire.PeerHello) error {
 	in, self := &h.intro, h.self.Self
-	in.Own = self
+	in.Own, in.Version = self, min(hello.Version, h.highestVersion())
 	in.Introduction = raft.Introduction{
 		Domain: hello.Domain, Sender: MemberOf(hello.Self), Receiver: MemberOf(hello.Expected), ShownTerm: h.self.Shown,
 	}
@@ -205,8 +219,12 @@ func (h *Handshake) meet(hello *wire.PeerHello) error {
 // its Hello, so it cannot be lower.
 func (h *Handshake) proof() []byte {
 	id := h.Identity(h.intro.Sender)
+	if h.intro.Version < wire.PeerVersionRoster {
+		id.Prior = PriorLeases{}
+	}
 	return h.sign(wire.PeerTypeProof, wire.AppendPeerProof(nil, &wire.PeerProof{
 		Term: id.Term, Seat: uint8(id.Seat), Credential: id.Credential, ClientAddr: id.ClientAddr,
+		LongestLeaseMillis: id.Prior.LongestMillis, AbsentMillis: id.Prior.AbsentMillis,
 	}))
 }
 

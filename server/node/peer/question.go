@@ -11,7 +11,8 @@ import (
 // ErrRequestSent says that a request had left when its connection ended: it may have taken effect.
 var ErrRequestSent = errors.New("no answer came back")
 
-// Query puts a request to the node at addr (host:port), in the role join, over a connection of its own. The handshake may take as long as patience,
+// Query puts a request to the node at addr (host:port), over a connection of its own. Its role is join where that allows the
+// request, else control. The handshake may take as long as patience,
 // or as any may. answer is called once, later and inside a batch, unless the transport is closed before. Refusals are errors: a *ProvedRefusal if
 // the other side has proved the secret.
 func (t *Transport) Query(now lock.Time, addr string, request *wire.ControlRequest, patience time.Duration, answer func(lock.Time, *wire.ControlReply, error)) {
@@ -19,7 +20,16 @@ func (t *Transport) Query(now lock.Time, addr string, request *wire.ControlReque
 		return
 	}
 	until := now.Mono + int64(askLimit)
-	(&call{t: t, target: Target{Addr: addr}, role: wire.PeerRoleJoin}).begin(now, min(patience, HandshakeLimit), func(now lock.Time, c *conn, err error) {
+	attempt := &call{t: t, target: Target{Addr: addr}, role: wire.PeerRoleJoin}
+	if !request.Kind.AllowedIn(attempt.role) {
+		attempt.role = wire.PeerRoleControl
+	}
+	attempt.begin(now, min(patience, HandshakeLimit), func(now lock.Time, c *conn, err error) {
+		if err == nil {
+			if err = c.shake.CheckRequest(request.Kind); err != nil {
+				c.end(now, nil)
+			}
+		}
 		if err != nil {
 			answer(now, nil, err)
 			return

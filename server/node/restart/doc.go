@@ -5,6 +5,7 @@
 //
 //	record.go                    of a single server
 //	marker.go, marker_format.go  of a node
+//	marker_roster.go             what a node needs to refound a lost cluster
 //	slot.go                      the file that has one or the other
 //	writes.go                    when it is written
 package restart

@@ -12,8 +12,8 @@ import (
 type Marker struct {
 	Domain raft.Domain
 	Seat   raft.Seat
-	// Incarnations are those of processes that this state directory has had in the domain, oldest first: voter, and the newest 63 others.
-	// The NodeID is 0 while unknown.
+	// Incarnations are those of processes that this state directory has had in the domain, oldest first: Voter, and the
+	// newest 63 others. The NodeID is 0 while unknown.
 	Incarnations  []raft.Member
 	Voter         raft.Incarnation // the one that was last a voter; zero: none is known to have been
 	PeerAddr      string           // this node's, as the registry holds it
@@ -21,6 +21,8 @@ type Marker struct {
 	TokenMark     uint64           // at least 2^24 above the largest token applied here; carried over to the next domain
 	CredentialEnd int64            // Unix ms: end of the credential by which this node came into the domain
 	Opened        bool             // ServiceOpen was applied here
+
+	Succession
 }
 
 const (
@@ -31,12 +33,12 @@ const (
 	markStep = 1 << 24
 )
 
-// has reports whether a process of this state directory had the incarnation.
+// Has reports whether a process of this state directory had the incarnation.
 func (m *Marker) Has(i raft.Incarnation) bool {
 	return slices.ContainsFunc(m.Incarnations, func(x raft.Member) bool { return x.Incarnation == i })
 }
 
-// hasNodeID reports whether a process of this state directory had the NodeID.
+// HasNodeID reports whether a process of this state directory had the NodeID.
 func (m *Marker) HasNodeID(id raft.NodeID) bool {
 	return slices.ContainsFunc(m.Incarnations, func(x raft.Member) bool { return x.NodeID == id })
 }
@@ -49,7 +51,7 @@ func (m *Marker) Covers(old *Marker) bool {
 		!slices.ContainsFunc(old.Incarnations, func(x raft.Member) bool { return !m.Has(x.Incarnation) })
 }
 
-// with adds an incarnation, or sets the NodeID of one that is there.
+// With adds an incarnation, or sets the NodeID of one that is there.
 func (m *Marker) With(member raft.Member) *Marker {
 	at := slices.IndexFunc(m.Incarnations, func(x raft.Member) bool { return x.Incarnation == member.Incarnation })
 	switch {
@@ -70,23 +72,28 @@ func (m *Marker) forget() {
 	}
 }
 
-// enter returns the marker of a node that enters the domain of fresh, in which it has one incarnation so far. m is the marker that is there,
-// or nil. The token mark of another domain is carried over.
+// Enter returns the marker of a node that enters the domain of fresh, in which it has one incarnation so far. m is the
+// marker that is there, or nil. The token mark of another domain is carried over. A directory that enters its own
+// domain again, by a join credential, becomes another home.
 func (m *Marker) Enter(fresh *Marker) *Marker {
 	switch {
 	case m == nil:
 		return fresh
 	case m.Domain != fresh.Domain:
-		fresh.TokenMark = m.TokenMark
+		fresh.TokenMark = max(fresh.TokenMark, m.TokenMark)
 		return fresh
 	}
+	if m.Home != (raft.Home{}) {
+		m.Home, m.Roster, m.Changing = raft.Home(fresh.Incarnations[0].Incarnation), raft.Roster{}, 0
+	}
+	m.DropSuccessor()
 	m.With(fresh.Incarnations[0])
 	m.Peers = MergeAddresses(fresh.Peers, m.Peers)
 	m.CredentialEnd = max(m.CredentialEnd, fresh.CredentialEnd)
 	return m
 }
 
-// Applied takes the largest token applied so far, and reports whether the mark had to move.
+// NoteToken takes the largest token applied so far, and reports whether the mark had to move.
 func (m *Marker) NoteToken(token uint64) bool {
 	if m.TokenMark == math.MaxInt64 || token+markReserve+markStep/2 <= m.TokenMark {
 		return false

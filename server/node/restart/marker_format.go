@@ -26,6 +26,7 @@ import (
 //	0      16   incarnation
 //	16     4    its NodeID; 0 while unknown
 //	       1    which of them was last a voter, counted from 1; 0: none is known to have been. Not in version 1
+//	            in version 3 the Succession follows (marker_roster.go)
 //
 // Example: the seventh write, domain 00010203-...-0e0f, seat 2, open, mark 2^25, credential until 2026-01-01T00:15:00Z, address n2:5325, other
 // members at n1:5325 and n3:5325, one incarnation a0a1...af with NodeID 2:
@@ -64,7 +65,11 @@ func EncodeMarker(m *Marker) []byte {
 		dst = append(dst, i.Incarnation[:]...)
 		dst = binary.BigEndian.AppendUint32(dst, uint32(i.NodeID))
 	}
-	return append(dst, byte(slices.IndexFunc(m.Incarnations, m.isVoter)+1))
+	dst = append(dst, byte(slices.IndexFunc(m.Incarnations, m.isVoter)+1))
+	if m.Succession.isZero() {
+		return dst
+	}
+	return appendSuccession(dst, m)
 }
 
 func appendMarkerAddress(dst []byte, address string) []byte {
@@ -103,7 +108,7 @@ func (m *Marker) decode(s cryptobyte.String, first bool) bool {
 		}
 		m.Peers = append(m.Peers, address)
 	}
-	return m.decodeIncarnations(&s, first) && s.Empty()
+	return m.decodeIncarnations(&s, first) && (s.Empty() || !first && m.decodeSuccession(&s) && s.Empty())
 }
 
 func (m *Marker) decodeIncarnations(s *cryptobyte.String, first bool) bool {

@@ -12,7 +12,7 @@ import (
 //
 //	offset size field
 //	0      8    "TKSTATE\n"
-//	8      2    format version: 2
+//	8      2    format version: 2, or 3 for a marker with a Succession
 //	10     1    mode: 1 standalone, 2 cluster
 //	11     1    0
 //	12     4    length of the body
@@ -95,8 +95,12 @@ func openSlot(b []byte, header int) (s Slot, err error) {
 	if string(b[:8]) != Magic {
 		return s, ErrForeign
 	}
-	if v := binary.BigEndian.Uint16(b[8:]); v > version {
-		return s, fmt.Errorf("%w: format %d, known here is %d", ErrVersion, v, version)
+	known := uint16(version)
+	if b[10] == ModeCluster {
+		known = markerVersion
+	}
+	if v := binary.BigEndian.Uint16(b[8:]); v > known {
+		return s, fmt.Errorf("%w: format %d, known here is %d", ErrVersion, v, known)
 	}
 	size := uint64(header) + uint64(binary.BigEndian.Uint32(b[12:]))
 	if size+crc32.Size > uint64(len(b)) {
