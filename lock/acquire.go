@@ -16,7 +16,7 @@ func (m *Manager) Acquire(now Time, s Session, r *wire.Request) {
 		m.failed(s, f, r.Owner, r.Key)
 		return
 	}
-	if m.recalls.has(now, r.Owner, r.Key) {
+	if m.recalls.has(r.Owner, r.Key) {
 		m.timedOut(s, r.Owner, 0, r.Key)
 		return
 	}

@@ -242,7 +242,7 @@ func (m *Manager) Apply(now Time, c *Command) {
 	id := m.table.find(hash, c.Key)
 	switch {
 	case c.Kind == KindRelease && c.Token == wire.RecallToken:
-		m.recalls.add(now, c.Owner, c.Key) // this node may lead when the acquire arrives
+		m.recalls.add(c.Owner, c.Key) // this node may lead when the acquire arrives
 		return
 	case c.Kind != KindGrant:
 		if id != 0 && m.records.at(id).endedBy(c.Kind, c.Owner, c.Token) {

@@ -142,6 +142,7 @@ func (m *Manager) endWaits(now Time, tick uint64, budget *int) {
 func (m *Manager) EndBatch(now Time) {
 	m.intake = intake{before: m.stats.taken()}
 	m.startLeases(now.Mono)
+	m.recalls.endBatch(now)
 	if now.Mono >= m.trimAt {
 		m.trim(now)
 	}
@@ -153,7 +154,6 @@ func (m *Manager) Starting() bool { return len(m.freshIDs) > 0 }
 // trim gives back the memory that a peak has left, slowly, so that a load that comes and goes makes no garbage.
 func (m *Manager) trim(now Time) {
 	m.trimAt = now.Mono + trimPause
-	m.recalls.trim(now)
 	table, line, sessions := m.table.trim(), m.line.trim(), m.sessions.trim()
 	m.trimming = table || line || sessions != noChunk
 }

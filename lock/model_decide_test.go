@@ -113,7 +113,7 @@ func (m *model) decideGrant(now Time, p *modelProposal, k *modelKey, f fate, cod
 func (m *model) apply(now Time, c Command) {
 	k := m.key(string(c.Key))
 	if c.Kind == KindRelease && c.Token == wire.RecallToken {
-		m.recalled[fmt.Sprint(c.Owner, c.Key)] = now.Mono
+		m.recalled[fmt.Sprint(c.Owner, c.Key)] = 0
 	}
 	if c.Kind != KindGrant {
 		found := k.holder != nil && k.holder.token == c.Token && (c.Kind == KindExpire || k.holder.owner == c.Owner)
@@ -127,6 +127,10 @@ func (m *model) apply(now Time, c Command) {
 }
 
 func (m *model) endBatch(now Time) {
+	for name := range m.recalled {
+		m.recalled[name] += min(now.Mono-m.batchAt, 1e9)
+	}
+	m.batchAt = now.Mono
 	for _, k := range m.keys {
 		if h := k.holder; h != nil && h.fresh {
 			h.fresh = false

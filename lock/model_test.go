@@ -25,7 +25,8 @@ type model struct {
 	refuse   wire.Busy
 	retryAt  int64
 	began    int64            // to serve; 0: never said
-	recalled map[string]int64 // when, by owner and key
+	recalled map[string]int64 // by owner and key: how long ago, without stalls
+	batchAt  int64
 
 	commands []Command // of the manager in this step, to be matched
 	answers  []Verdict
@@ -178,7 +179,7 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 		m.reply(s, wire.OpError, uint16(f), r.Owner, 0, 0)
 		return
 	}
-	if at, ok := m.recalled[fmt.Sprint(r.Owner, r.Key)]; ok && now.Mono-at < int64(20*time.Second) {
+	if ago, ok := m.recalled[fmt.Sprint(r.Owner, r.Key)]; ok && ago < int64(20*time.Second) {
 		m.reply(s, wire.OpTimeout, 0, r.Owner, 0, 0)
 		return
 	}
@@ -379,7 +380,7 @@ func (m *model) judge(now Time, s Session, key string, owner, token uint64) {
 		c := Command{Kind: KindRelease, Key: []byte(key), Owner: owner, Token: token}
 		v := m.propose(c)
 		if v != Refused && token == wire.RecallToken {
-			m.recalled[fmt.Sprint(owner, c.Key)] = now.Mono
+			m.recalled[fmt.Sprint(owner, c.Key)] = 0
 		}
 		if v == ApplyNow && k.grant && token == wire.RecallToken {
 			v = Pending

@@ -173,7 +173,7 @@ func (m *Manager) proposeUnseen(now Time, s Session, id, hash uint32, key []byte
 	recall := token == wire.RecallToken
 	verdict, code := m.propose(now, KindRelease, false, key, owner, token, 0)
 	if recall && verdict != Refused {
-		m.recalls.add(now, owner, key)
+		m.recalls.add(owner, key)
 	}
 	if verdict == ApplyNow && recall && id != 0 && m.records.at(id).flags&grantProposed != 0 {
 		verdict = Pending // that Grant may be to this owner
