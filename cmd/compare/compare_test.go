@@ -49,8 +49,8 @@ func TestReportKeepsEarlierFiguresAndExplainsGaps(t *testing.T) {
 		}
 	}
 	for file, wants := range map[string][]string{
-		"README.md":                   {"above\n", "| Valkey | 100,000 (1.3×) |", "| 4,000 (0.1×) |", "below\n"},
-		"docs/comparison.md":          {"70 at 5,500: out of time", "| failed |", "etcd-3, failover: no grant", "stores no holder"},
+		"README.md":                   {"above\n", "grants 100,000.", "grant 4,000.", "below\n"},
+		"docs/comparison.md":          {"| 100,000 (1.3×) |", "| 4,000 (0.1×) |", "70 at 5,500: out of time", "| failed |", "etcd-3, failover: no grant", "stores no holder"},
 		"docs/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
 	} {
 		for _, want := range wants {
@@ -59,7 +59,7 @@ func TestReportKeepsEarlierFiguresAndExplainsGaps(t *testing.T) {
 			}
 		}
 	}
-	if lines := strings.Count(readFile(root+"/README.md"), "\n") - 4; lines > 12 {
-		t.Errorf("README's table has %d lines", lines)
+	if lines := strings.Count(readFile(root+"/README.md"), "\n") - 4; lines != 3 {
+		t.Errorf("README has %d figures, want 3", lines)
 	}
 }

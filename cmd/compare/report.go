@@ -52,7 +52,8 @@ func (all results) write(root string) error {
 	}
 	files := map[string]string{rawFile: string(raw) + "\n"}
 	t := template.Must(template.New("").Funcs(template.FuncMap{
-		"table": all.table,
+		"table":  all.table,
+		"figure": all.figure,
 		"plot": func(name, figure, title, xLabel string) string {
 			file := "comparison/" + name + "-" + figure + ".svg"
 			files["docs/"+file] = all.plot(name, figure, title, xLabel)
@@ -70,7 +71,7 @@ func (all results) write(root string) error {
 	if _, after, ok := strings.Cut(rest, end); ok {
 		files["README.md"] = before + begin + summary.String() + end + after
 	} else if !*smoke {
-		log.Printf("README.md gets no table: add the lines %q and %q", begin, end)
+		log.Printf("README.md gets no figures: add the lines %q and %q", begin, end)
 	}
 	for name, content := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))
@@ -103,6 +104,13 @@ func (all results) table(leftOut string, columns ...string) string {
 		}
 	}
 	return text
+}
+
+// figure returns one figure of a system in words. cell is "CELL N FIGURE".
+func (all results) figure(name, cell string) string {
+	i := slices.IndexFunc(systems, func(s system) bool { return s.name == name })
+	_, words := all.lookUp(systems[i], " = "+cell)
+	return words
 }
 
 // lookUp returns the median of a column's cells. Its value is 0 if it cannot be compared.

@@ -5,18 +5,12 @@ import (
 	"strings"
 )
 
-// etcd's figures, in pairs of acquire and release a second, are those of three nodes on a RAM file system, the best that it had.
-const (
-	etcdPairsOne  = 751   // 1 worker
-	etcdPairsMany = 3_505 // 64 workers
-)
-
 func (l *lab) clusterDeep() {
 	c := l.startCluster(nil)
 	s := c.loaded(nil, l.load(4, 512))
 	l.peak = s.Rate
-	l.report("three nodes, deep pipelines", "over 400,000 requests/s, aim 1,000,000", s.Rate > 400_000, s.conditions, "%s, %.0f times etcd",
-		rateAndCost(s), s.Rate/(2*etcdPairsMany))
+	l.report("three nodes, deep pipelines", "over 400,000 requests/s, aim 1,000,000", s.Rate > 400_000, s.conditions,
+		"%s", rateAndCost(s))
 	var peaks []string
 	met := true
 	for _, n := range c.nodes {
@@ -40,18 +34,18 @@ func (l *lab) clusterWorkers() {
 	for _, row := range []struct {
 		what                  string
 		connections, inFlight int
-		etcd, budget          float64 // pairs/s, and how many times that; 0: no budget
+		budget                float64 // pairs/s; 0: none
 	}{
-		{"1 worker", 1, 1, etcdPairsOne, 5},
-		{"64 workers on one connection, as those of a Broker are", 1, 64, etcdPairsMany, 30},
-		{"64 workers, a connection each", 64, 1, etcdPairsMany, 0},
+		{"1 worker", 1, 1, 3_755},
+		{"64 workers on one connection, as those of a Broker are", 1, 64, 105_150},
+		{"64 workers, a connection each", 64, 1, 0},
 	} {
 		s := c.loaded(nil, l.load(row.connections, row.inFlight))
 		budget := "-"
 		if row.budget > 0 {
-			budget = fmt.Sprintf("at least %s pairs/s (%g times etcd)", thousands(row.budget*row.etcd), row.budget)
+			budget = fmt.Sprintf("at least %s pairs/s", thousands(row.budget))
 		}
-		l.report("three nodes, "+row.what, budget, s.Rate/2 >= row.budget*row.etcd, s.conditions, "%s pairs/s, %.1f times etcd (p50 %s, p99 %s)",
-			thousands(s.Rate/2), s.Rate/2/row.etcd, micros(s.Latency.P50), micros(s.Latency.P99))
+		l.offPage().report("three nodes, "+row.what, budget, s.Rate/2 >= row.budget, s.conditions,
+			"%s pairs/s (p50 %s, p99 %s)", thousands(s.Rate/2), micros(s.Latency.P50), micros(s.Latency.P99))
 	}
 }

@@ -117,7 +117,7 @@ func (l *lab) deep() {
 func (l *lab) pipelined() {
 	s := l.alone(apart(), l.load(4, 64))
 	l.report("one server, pipelined", "over 3,000,000 requests/s", s.Rate > 3_000_000, s.conditions, "%s", rateAndCost(s))
-	l.againstRedis("4 x 64", s, 2, 4)
+	l.offPage().againstRedis("4 x 64", s, 2, 4)
 }
 
 // againstRedis reports what a sample is as a multiple of Redis with DEL, and with compare-and-delete.
@@ -164,7 +164,7 @@ func (l *lab) many() {
 	m := l.pairs(p, l.load(50, 1), func(load Load) sample { return l.alone(p, load) }, rates)
 	l.report("50 connections, nothing pipelined, against a bare echo", "at least 0.85", m.ratio >= 0.85, m.conditions,
 		"%.2f (%s against %s requests/s)", m.ratio, thousands(m.Rate), thousands(m.echo.Rate))
-	l.againstRedis("50 connections", m.sample, 1, 1)
+	l.offPage().againstRedis("50 connections", m.sample, 1, 1)
 }
 
 // latencyRow measures one client, nothing pipelined, with everything on two processors and on one: a round trip takes three times as
@@ -191,9 +191,9 @@ func (l *lab) contended() {
 	const bestPeer = 14_200 // hand-offs/s
 	s := l.alone(apart(), l.handOffs())
 	each := float64(s.Granted) / s.Seconds
-	l.report("8 clients on one key", fmt.Sprintf("at least %s hand-offs/s (1.3 times the best peer's)", thousands(1.3*bestPeer)), each >= 1.3*bestPeer, s.conditions,
+	l.offPage().report("8 clients on one key", fmt.Sprintf("at least %s hand-offs/s (1.3 times the best peer's)", thousands(1.3*bestPeer)), each >= 1.3*bestPeer, s.conditions,
 		"%s hand-offs/s (p50 %s, p99 %s)", thousands(each), micros(s.Latency.P50), micros(s.Latency.P99))
-	l.report("the slowest of them", "at least 0.9 of the mean", s.Slowest >= 0.9, s.conditions, "%.2f", s.Slowest)
+	l.report("the slowest of 8 clients on one key", "at least 0.9 of the mean", s.Slowest >= 0.9, s.conditions, "%.2f", s.Slowest)
 }
 
 func (l *lab) idle() {
@@ -213,7 +213,7 @@ func (l *lab) idle() {
 		l.must(err)
 	}
 	rss, peak := residentBytes(server.pid())
-	l.report("10,000 idle connections, server RSS", "under 20 MB", peak < 20e6, conditions{"a ping on each, no keys", readUsage(server).others(before)}, "%s, peak %s", megabytes(rss), megabytes(peak))
+	l.offPage().report("10,000 idle connections, server RSS", "under 20 MB", peak < 20e6, conditions{"a ping on each, no keys", readUsage(server).others(before)}, "%s, peak %s", megabytes(rss), megabytes(peak))
 }
 
 func (l *lab) size() {

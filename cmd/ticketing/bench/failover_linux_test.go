@@ -63,7 +63,7 @@ func (l *lab) killed() {
 		c.stop()
 	}
 	met := g.median() < 200*time.Millisecond && g.worst() < 1200*time.Millisecond
-	l.reportGaps("leader killed (-9) to next grant", "median under 0.2 s, worst of 20 under 1.2 s", met, &g)
+	l.offPage().reportGaps("leader killed (-9) to next grant", "median under 0.2 s, worst of 20 under 1.2 s", met, &g)
 }
 
 // stopped measures how long nothing is granted after a leader was stopped (SIGSTOP), which leaves its connections open.

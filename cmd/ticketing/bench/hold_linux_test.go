@@ -7,7 +7,7 @@ import (
 	"ticketing.internal/wire"
 )
 
-// held measures what a million held keys cost, and whether others are served while all of them expire.
+// held measures what a million held keys cost, and whether others are served while a million keys expire.
 func (l *lab) held() {
 	n, lease := 1_000_000, 10*time.Second
 	if l.brief {
@@ -36,7 +36,7 @@ func (l *lab) held() {
 
 	under := conditions{"1 connection, 1 key every 1ms, " + counted(n, "other") + " held", readUsage(server).others(before)}
 	_, peak := residentBytes(server.pid())
-	l.report("1,000,000 held keys of 16 bytes, server RSS", "under 140 MB", held < 140e6, under, "%s (peak %s, %d bytes a key; acquired at %s/s)",
+	l.offPage().report("1,000,000 held keys of 16 bytes, server RSS", "under 140 MB", held < 140e6, under, "%s (peak %s, %d bytes a key; acquired at %s/s)",
 		megabytes(held), megabytes(peak), (held-empty)/int64(n), thousands(float64(n)/end.Sub(begin).Seconds()))
 	l.report("longest request of a probe while all of them expire", "at most 50 ms", expiring <= 50*time.Millisecond, under, "%s (before: %s)",
 		millis(expiring), millis(quiet))

@@ -126,6 +126,13 @@ func (l *lab) report(what, budget string, met bool, under conditions, format str
 	}
 }
 
+// offPage returns a lab whose rows are printed and judged, but not written into docs/benchmarks.md. It is for figures
+// that stand in docs/comparison.md.
+func (l *lab) offPage() *lab {
+	other := *l
+	return &other
+}
+
 func (l *lab) printf(format string, args ...any) {
 	fmt.Printf(format, args...)
 	l.table += fmt.Sprintf(format, args...)
