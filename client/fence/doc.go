@@ -19,6 +19,7 @@
 // overlap. To raise the mark in a transaction of its own and to write afterwards is not safe: the
 // pause can come in between.
 //
-// PostgreSQL is supported, on any driver for database/sql, at every isolation level. The tests, on
-// a real one, are the nested module fencetest.
+// Check is for PostgreSQL through database/sql, and CheckPgx for a pgx.Tx. MySQL.Check is for MySQL
+// and MariaDB, and SQLite.Check for SQLite. Each works at every isolation level. The tests, on the
+// real databases, are the nested module fencetest.
 package fence

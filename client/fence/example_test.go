@@ -36,9 +36,12 @@ func ExampleCheck() {
 func ExampleSchema() {
 	fmt.Println(fence.Schema(fence.PostgreSQL))
 	// Output:
-	// CREATE TABLE IF NOT EXISTS ticketing_fence (
-	// 	key       text COLLATE "C" PRIMARY KEY,
-	// 	token     bigint NOT NULL,
-	// 	raised_at timestamptz NOT NULL DEFAULT now()
-	// )
+	// DO $$ BEGIN
+	// 	PERFORM pg_advisory_xact_lock(hashtext('ticketing_fence'));
+	// 	CREATE TABLE IF NOT EXISTS ticketing_fence (
+	// 		key       text COLLATE "C" PRIMARY KEY,
+	// 		token     bigint NOT NULL,
+	// 		raised_at timestamptz NOT NULL DEFAULT now()
+	// 	);
+	// END $$
 }

@@ -18,52 +18,105 @@ type Dialect int
 // The dialects that are tested.
 const (
 	PostgreSQL Dialect = 1
+	MySQL      Dialect = 2 // and MariaDB. The guarded tables must be InnoDB.
+	SQLite     Dialect = 3 // 3.24 or newer
 )
 
 // Schema returns the statement that makes the table of marks, for a migration; "" for an unknown dialect. Running it
-// again is harmless. A row is about 100 bytes and stays: delete those that were raised longer ago than any process can
-// have been paused, by their raised_at.
+// again is harmless, also from several processes at once. A row is about 100 bytes and stays: delete those that were
+// raised longer ago than any process can have been paused, by their raised_at.
 func Schema(d Dialect) string {
-	if d != PostgreSQL {
-		return ""
+	switch d {
+	case PostgreSQL:
+		return postgresSchema
+	case MySQL:
+		return mysqlSchema
+	case SQLite:
+		return sqliteSchema
 	}
-	// Collation C: two keys are equal only if their bytes are.
-	return `CREATE TABLE IF NOT EXISTS ticketing_fence (
-	key       text COLLATE "C" PRIMARY KEY,
-	token     bigint NOT NULL,
-	raised_at timestamptz NOT NULL DEFAULT now()
-)`
+	return ""
 }
 
-// raise does not touch the row of a higher token, but locks it all the same: two transactions with the same key come one
-// after the other whatever their tokens are.
-const raise = `INSERT INTO ticketing_fence AS mark (key, token) VALUES ($1, $2)
-ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
-WHERE mark.token <= excluded.token`
+// Check is [Dialect.Check] for PostgreSQL.
+func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
+	return PostgreSQL.Check(ctx, tx, key, token)
+}
 
 // Check raises the mark of key to token in the caller's transaction. The same token again is allowed: it is the same
-// grant. A lower one is ErrStale, and the transaction must be rolled back.
+// grant. A lower one is ErrStale, and the transaction must be rolled back. Keys are compared as bytes. A token of 2^63
+// or more is an error, and so is a key of more than 255 bytes on MySQL: no server grants either.
 //
-// If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is the
-// database's, and the transaction must be rolled back too. At the isolation levels repeatable
-// read and serializable a concurrent transaction with the same key makes it a serialization failure (SQLSTATE 40001):
-// run the whole transaction again, as for any other.
-func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
+// If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is
+// the database's, and the transaction must be rolled back too. A concurrent transaction with the same key can cause a
+// serialization failure or a deadlock (SQLSTATE 40001), or SQLITE_BUSY: run the whole transaction again then.
+func (d Dialect) Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
+	return check(ctx, key, token, func(token int64) (bool, error) {
+		switch d {
+		case PostgreSQL:
+			return upsert(ctx, tx, postgresRaise, key, token)
+		case MySQL:
+			return raiseInMySQL(ctx, tx, key, token)
+		case SQLite:
+			return upsert(ctx, tx, sqliteRaise, key, token)
+		}
+		return false, fmt.Errorf("unknown dialect %d: use fence.PostgreSQL, fence.MySQL or fence.SQLite", d)
+	})
+}
+
+// PgxTx is a transaction of pgx. Tag is its pgconn.CommandTag. The compiler infers it.
+type PgxTx[Tag interface{ RowsAffected() int64 }] interface {
+	Exec(ctx context.Context, sql string, arguments ...any) (Tag, error)
+	// Commit is never called. It keeps out a connection or a pool, on which a check would protect nothing.
+	Commit(ctx context.Context) error
+}
+
+// CheckPgx is [Dialect.Check] for a pgx.Tx.
+func CheckPgx[Tag interface{ RowsAffected() int64 }](
+	ctx context.Context, tx PgxTx[Tag], key string, token uint64,
+) error {
+	return check(ctx, key, token, func(token int64) (bool, error) {
+		tag, err := tx.Exec(ctx, postgresRaise, key, token)
+		return err == nil && tag.RowsAffected() > 0, err
+	})
+}
+
+// check turns the result of raise, which reports whether the database accepted the token, into that of a Check.
+func check(ctx context.Context, key string, token uint64, raise func(token int64) (bool, error)) error {
 	if token > math.MaxInt64 {
 		return fmt.Errorf("fence %q: token %d does not fit a bigint, and no server grants it", key, token)
 	}
-	result, err := tx.ExecContext(ctx, raise, key, int64(token))
+	accepted, err := raise(int64(token))
 	if err != nil {
 		return failed(ctx, key, err)
 	}
-	accepted, err := result.RowsAffected()
-	if err != nil {
-		return failed(ctx, key, err)
-	}
-	if accepted == 0 {
+	if !accepted {
 		return fmt.Errorf("fence %q with token %d: %w", key, token, ErrStale)
 	}
 	return nil
+}
+
+// upsert runs a statement that affects a row unless the token is stale.
+func upsert(ctx context.Context, tx *sql.Tx, statement, key string, token int64) (accepted bool, err error) {
+	result, err := tx.ExecContext(ctx, statement, key, token)
+	if err != nil {
+		return false, err
+	}
+	rows, err := result.RowsAffected()
+	return rows > 0, err
+}
+
+// raiseInMySQL reads the mark back. The count of rows cannot tell: by default it is 0 for the same token again, as for
+// a stale one, and with the connection's flag CLIENT_FOUND_ROWS it is 1 for both.
+func raiseInMySQL(ctx context.Context, tx *sql.Tx, key string, token int64) (accepted bool, err error) {
+	if len(key) > mysqlMaxKeyBytes { // Outside of strict mode MySQL would cut it, and raise the mark of another key.
+		return false, fmt.Errorf("the key has %d bytes, and the table takes %d", len(key), mysqlMaxKeyBytes)
+	}
+	if _, err := tx.ExecContext(ctx, mysqlRaise, []byte(key), token); err != nil {
+		return false, err
+	}
+	var mark int64
+	err = tx.QueryRowContext(ctx, mysqlRead, []byte(key)).Scan(&mark)
+	return mark == token, err
 }
 
 // failed wraps an error of the database. If ctx has ended, the driver says only that it was interrupted, and the cause says why.

@@ -1,12 +1,14 @@
-// Package fencetest tests package fence on a real PostgreSQL. It is a module of its own, so that
+// Package fencetest tests package fence on real databases. It is a module of its own, so that
 // nobody who uses the client downloads a driver.
 //
-//	fence_test.go      paused and competing holders, at each isolation level
-//	claim_test.go      the statements of docs/recipes.md for work that outlasts a lease
-//	postgres_test.go   starts a PostgreSQL for the test
+//	fence_test.go      paused and competing holders, on each database and at each isolation level
+//	schema_test.go     processes that make the table at once
+//	driver_test.go     one kind of transaction for database/sql, pgx and the statements of the README
+//	server_test.go     starts a database server for a test
+//	postgres_test.go, mysql_test.go, sqlite_test.go   each database, and what is special to it
 //
-// The tests skip without PostgreSQL. They then say how to name its folder.
+// The tests of a database that is not installed skip, and say what to install.
 // In the root of the repository, run:
 //
-//	go test -C client/fence/fencetest -count=1 -v
+//	go test -C client/fence/fencetest -count=1 -tags libsqlite3 -v
 package fencetest

@@ -1,92 +1,116 @@
 package fencetest
 
 import (
-	"bytes"
-	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 
 	"ticketing.internal/client/fence"
 )
 
-// postgres starts a PostgreSQL of its own, on a unix socket in a folder of its own, and returns a pool of connections to
-// it. It skips the test where PostgreSQL is not installed.
-func postgres(t *testing.T) *sql.DB {
-	t.Helper()
-	bin := binaries(t)
-	account := unprivileged(t)
-	dir, err := os.MkdirTemp("/tmp", "fencetest") // a socket's path may have 107 bytes
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	data, sockets := filepath.Join(dir, "data"), filepath.Join(dir, "sockets")
-	if err := os.Mkdir(sockets, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if account != nil {
-		for _, d := range []string{dir, sockets} {
-			if err := os.Chown(d, int(account.Uid), int(account.Gid)); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	command := func(name string, args ...string) *exec.Cmd {
-		cmd := exec.Command(filepath.Join(bin, name), args...)
-		cmd.Dir = dir
-		cmd.Env = []string{"PATH=" + bin + ":/usr/bin:/bin", "LC_ALL=C"}
-		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: account}
-		return cmd
-	}
-	initdb := command("initdb", "-D", data, "-U", "fence", "-A", "trust", "-E", "UTF8", "--no-sync")
-	if out, err := initdb.CombinedOutput(); err != nil {
-		t.Fatalf("initdb: %v\n%s", err, out)
-	}
-	var log bytes.Buffer
-	server := command("postgres", "-D", data, "-k", sockets, "-h", "", "-F", "-c", "max_connections=100",
-		"-c", "statement_timeout=60s") // a test that blocks itself fails instead of hanging
-	server.Stdout, server.Stderr = &log, &log
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		server.Process.Signal(syscall.SIGINT) // fast shutdown
-		server.Wait()
-	})
+const postgresWaiters = `SELECT count(*) FROM pg_locks WHERE NOT granted`
 
-	db, err := sql.Open("postgres", fmt.Sprintf("host=%s user=fence dbname=postgres sslmode=disable", sockets))
+func TestPostgreSQL(t *testing.T) {
+	t.Parallel()
+	db, source := startPostgres(t)
+	t.Run("schema at once", func(t *testing.T) {
+		schemaAtOnce(t, fence.PostgreSQL, "postgres", source)
+		schemaAtOnce(t, fence.PostgreSQL, "pgx", source)
+	})
+	t.Run("schema behind an open transaction", func(t *testing.T) { schemaBehindTransaction(t, db) })
+
+	pool, err := pgxpool.New(t.Context(), fmt.Sprintf("%s pool_max_conns=%d", source, stressWorkers))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { db.Close() })
-	for deadline := time.Now().Add(time.Minute); ; {
-		if err = db.PingContext(t.Context()); err == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("PostgreSQL does not answer: %v\n%s", err, log.String())
-		}
-		<-time.After(20 * time.Millisecond)
+	t.Cleanup(pool.Close)
+	d := database{
+		db:      db,
+		dialect: fence.PostgreSQL,
+		levels:  levels,
+		heading: "PostgreSQL",
+		drivers: map[string]beginFunc{
+			"pq":                   throughSQL(db, fence.Check),
+			"pgx":                  throughPgx(pool),
+			"pgx for database-sql": throughSQL(open(t, "pgx", source), fence.PostgreSQL.Check),
+		},
+		retry:       func(err error, level sql.IsolationLevel) bool { return snapshots(level) && serialization(err) },
+		awaitWaiter: func(t *testing.T) { awaitWaiter(t, db, postgresWaiters) },
 	}
-	for range 2 { // running the schema again is harmless
-		must(t, db, fence.Schema(fence.PostgreSQL))
-	}
-	return db
+	d.run(t)
+	t.Run("a million keys", func(t *testing.T) { millionKeys(t, db) })
 }
 
-// binaries returns the folder of initdb and postgres: of TICKETING_TEST_POSTGRES_BIN, of Debian, or of the path.
-func binaries(t *testing.T) string {
+// serialization reports whether the whole transaction is to be run again.
+func serialization(err error) bool {
+	var e interface{ SQLState() string }
+	return errors.As(err, &e) && e.SQLState() == "40001"
+}
+
+// snapshots reports whether the level sees the database as it was at the transaction's first statement.
+func snapshots(level sql.IsolationLevel) bool { return level >= sql.LevelRepeatableRead }
+
+// The second to make the table waits for the first. So does a statement of the caller's that follows the schema.
+func schemaBehindTransaction(t *testing.T, db *sql.DB) {
+	statements := fence.Schema(fence.PostgreSQL) + "; CREATE TABLE IF NOT EXISTS paid (cents int)"
+	for _, level := range levels {
+		must(t, db, "DROP TABLE IF EXISTS ticketing_fence, paid")
+		h := holders{T: t, beginAt: throughSQL(db, nil), level: level}
+		first, second := h.begin(), h.begin()
+		h.ok(first.exec(statements))
+		result := make(chan error, 1)
+		go func() { result <- second.exec(statements) }()
+		awaitWaiter(t, db, postgresWaiters)
+		h.ok(first.Commit())
+		h.ok(<-result)
+		h.ok(second.Commit())
+	}
+}
+
+func millionKeys(t *testing.T, db *sql.DB) {
+	if os.Getenv("LONG") == "" {
+		t.Skip("takes long: LONG=1 runs it")
+	}
+	const keys = 1_000_000
+	must(t, db, `INSERT INTO ticketing_fence SELECT 'k' || g, g + 10 FROM generate_series(1, $1::bigint) g`, keys)
+	h := holders{T: t, beginAt: throughSQL(db, fence.Check)}
+	tx := h.begin()
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 5000 {
+		i := 1 + random.Uint64N(keys)
+		h.key = fmt.Sprint("k", i)
+		h.stale(h.check(tx, i+9))
+		h.ok(h.check(tx, i+10))
+	}
+}
+
+// startPostgres starts a PostgreSQL with the table of marks. It returns a pool of connections, and its data source.
+func startPostgres(t *testing.T) (db *sql.DB, source string) {
+	t.Helper()
+	bin := postgresFolder(t)
+	s := newServer(t, "postgres")
+	s.run(filepath.Join(bin, "initdb"), "-D", "data", "-U", "fence", "-A", "trust", "-E", "UTF8", "--no-sync")
+	source = fmt.Sprintf("host=%s user=fence dbname=postgres sslmode=disable", s.dir)
+	db = open(t, "postgres", source)
+	s.serve(db, syscall.SIGINT, filepath.Join(bin, "postgres"), "-D", "data", "-k", s.dir, "-h", "", "-F",
+		"-c", "max_connections=100", "-c", fmt.Sprint("statement_timeout=", patience.Milliseconds()))
+	must(t, db, fence.Schema(fence.PostgreSQL))
+	return db, source
+}
+
+// postgresFolder returns the folder of initdb and postgres: of TICKETING_TEST_POSTGRES_BIN, of Debian, or of the path.
+func postgresFolder(t *testing.T) string {
 	t.Helper()
 	if dir := os.Getenv("TICKETING_TEST_POSTGRES_BIN"); dir != "" {
 		return dir
@@ -96,32 +120,8 @@ func binaries(t *testing.T) string {
 		found = append(found, path)
 	}
 	if len(found) == 0 {
-		t.Skip("needs PostgreSQL (Debian: apt-get install postgresql; else set TICKETING_TEST_POSTGRES_BIN to the folder of initdb)")
+		t.Skip("needs PostgreSQL: apt-get install postgresql, or set TICKETING_TEST_POSTGRES_BIN to initdb's folder")
 	}
 	slices.Sort(found)
 	return filepath.Dir(found[len(found)-1])
-}
-
-// unprivileged returns an account for PostgreSQL, which refuses to run as root; nil if this process is not root.
-func unprivileged(t *testing.T) *syscall.Credential {
-	t.Helper()
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	for _, name := range []string{"postgres", "nobody"} {
-		if u, err := user.Lookup(name); err == nil {
-			uid, _ := strconv.ParseUint(u.Uid, 10, 32)
-			gid, _ := strconv.ParseUint(u.Gid, 10, 32)
-			return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
-		}
-	}
-	t.Skip("needs an account that is not root: PostgreSQL refuses to run as root")
-	return nil
-}
-
-func must(t *testing.T, db *sql.DB, statement string, args ...any) {
-	t.Helper()
-	if _, err := db.ExecContext(context.Background(), statement, args...); err != nil {
-		t.Fatalf("%s: %v", statement, err)
-	}
 }
