@@ -2,12 +2,16 @@ package fence
 
 // README.md has these statements too, for other languages.
 
-// Under collation C two keys are equal only if their bytes are.
-const postgresSchema = `CREATE TABLE IF NOT EXISTS ticketing_fence (
-	key       text COLLATE "C" PRIMARY KEY,
-	token     bigint NOT NULL,
-	raised_at timestamptz NOT NULL DEFAULT now()
-)`
+// IF NOT EXISTS does not see a table that another transaction is making, so the advisory lock lets one in at a time.
+// It is held until the transaction ends. Under collation C two keys are equal only if their bytes are.
+const postgresSchema = `DO $$ BEGIN
+	PERFORM pg_advisory_xact_lock(hashtext('ticketing_fence'));
+	CREATE TABLE IF NOT EXISTS ticketing_fence (
+		key       text COLLATE "C" PRIMARY KEY,
+		token     bigint NOT NULL,
+		raised_at timestamptz NOT NULL DEFAULT now()
+	);
+END $$`
 
 // postgresRaise does not touch the row of a higher token, but locks it all the same: two transactions with the same key
 // come one after the other whatever their tokens are.
