@@ -53,6 +53,8 @@ type simHost struct {
 	monoBase, skew       int64    // ns, ms
 	astray               int64    // until when names lead elsewhere
 	starts               int
+	resolver             simResolver
+	tunnelClosed         bool                 // new connections to other nodes are refused, and open ones stay
 	boot                 byte                 // names the boot of a single server's machine
 	drift                int64                // of its clock: us a ms
 	freezes              int64                // it stands still for so long behind the next batch that grants something, before its leases start

@@ -243,28 +243,6 @@ type simNet struct{ p *simProcess }
 
 func (n simNet) batch(f func(lock.Time)) { n.p.do(func() { n.p.Batch(f) }) }
 
-// simEverybody is a name that stands for all machines.
-const simEverybody = "nodes.example:5325"
-
-// Resolve implements World. A name leads astray now and then.
-func (n simNet) Resolve(addr string, _ time.Duration, found func(lock.Time, string, []netip.AddrPort, error)) {
-	w, h := n.p.w, n.p.h
-	if addr == simEverybody { // this machine first
-		where := []netip.AddrPort{netip.MustParseAddrPort(h.peerAddr)}
-		for _, other := range w.hosts {
-			where = append(where, netip.MustParseAddrPort(other.peerAddr))
-		}
-		w.after(w.delay(), func() { n.batch(func(now lock.Time) { found(now, "", where, nil) }) })
-		return
-	}
-	where := []netip.AddrPort{netip.MustParseAddrPort(addr)}
-	if h.astray > w.now && w.chance(500) {
-		where = slices.Insert(where, 0, netip.MustParseAddrPort(w.hosts[w.rng.IntN(len(w.hosts))].peerAddr))
-		where = where[:1+w.rng.IntN(2)]
-	}
-	w.after(w.delay(), func() { n.batch(func(now lock.Time) { found(now, "", where, nil) }) })
-}
-
 var errSimRefused = errors.New("dial: connection refused")
 
 // Dial implements World.
@@ -281,7 +259,7 @@ func (n simNet) Dial(where netip.AddrPort, _ string, opened peer.Opened) (cancel
 		switch {
 		case w.cut[from][i] || w.cut[i][from]:
 			w.after(int64(network.PeerDialLimit), func() { fails(unix.ETIMEDOUT) })
-		case h.running == nil:
+		case h.running == nil || n.p.h.tunnelClosed:
 			fails(errSimRefused)
 		default:
 			own, other := n.p.newWire(), h.running.newWire()
