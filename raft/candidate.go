@@ -37,6 +37,9 @@ func (n *Node) handlePreVote(m *Message) {
 	if n.role == RolePreCandidate && !n.mayGrant(m.From) && !n.log.upToDate(m.Index, m.LogTerm) {
 		n.electionAt = n.now // the sender refused this node while it still heard the leader, and would agree now
 	}
+	if n.role == RoleFollower && !n.sticky() && !n.log.upToDate(m.Index, m.LogTerm) {
+		n.electionAt -= min(n.spacingTicks, n.electionAt) // no time is left to a sender that this node refuses
+	}
 	if m.Term <= n.term || n.sticky() || !n.log.upToDate(m.Index, m.LogTerm) {
 		n.reject(m)
 		return

@@ -1,5 +1,7 @@
 package raft
 
+import "time"
+
 // turnsPerTimeout spaces the followers of a leader that falls silent. They all heard it last at about the same time, so they need no dice:
 // they stand by rank, this part of an election timeout apart. The first waits one turn too, until the others have stopped being sticky.
 const turnsPerTimeout = 12
@@ -15,8 +17,21 @@ func (n *Node) followsSender(m *Message) bool {
 		n.becomeFollower(m.Term, m.From)
 	}
 	n.heardAt, n.hinted = n.now, false
-	n.electionAt = n.now + n.electionTicks + min(n.rank(m.From)*max(1, n.electionTicks/turnsPerTimeout), n.electionTicks)
+	n.electionAt = n.now + n.electionTicks + n.rankDelay(n.rank(m.From), max(1, n.electionTicks/turnsPerTimeout))
 	return true
+}
+
+// SetRoundTrip tells the longest round trip between this node and a voter that may stand against it. Followers space
+// their elections by it. Safety does not rely on it, and more than an election timeout counts as one.
+func (n *Node) SetRoundTrip(d time.Duration) {
+	n.spacingTicks = n.ticks(2 * min(max(d, 0), n.cfg.ElectionTimeout))
+}
+
+// rankDelay is how many ticks the follower of a rank waits before it stands: a turn for each rank, and two round trips
+// for each follower before it. The pre-vote of that one takes one, and its request for votes half of one. It may also
+// have heard the leader half of one later.
+func (n *Node) rankDelay(rank, turn uint64) uint64 {
+	return rank*turn + (max(rank, 1)-1)*n.spacingTicks
 }
 
 // handleAppendEntries is the receiver's side of AppendEntries (Raft paper, figure 2). It looks at the term and the log only,
@@ -104,7 +119,7 @@ func (n *Node) ReportConnectionLoss(m Member) {
 	n.trace(Event{Kind: EventHint, Peer: m})
 	if rank := n.rank(m); rank > 0 {
 		jitter := n.cfg.Rand.Uint64N(n.hintTicks/2 + 1)
-		n.electionAt = min(n.electionAt, n.now+rank*n.hintTicks+jitter)
+		n.electionAt = min(n.electionAt, n.now+n.rankDelay(rank, n.hintTicks)+jitter)
 	}
 }
 

@@ -58,6 +58,7 @@ type Node struct {
 	electionTicks  uint64
 	heartbeatTicks uint64
 	hintTicks      uint64
+	spacingTicks   uint64 // between the elections of two ranks, because of their distance
 
 	// The persistent state of the Raft paper, here as volatile as the rest.
 	term uint64

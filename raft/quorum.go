@@ -34,6 +34,11 @@ func majority(c Configuration, is func(Member) bool) bool {
 	}) == 1
 }
 
+// MajorityWithout reports whether the voters in force are still a majority, in each half, without those that are gone.
+func (n *Node) MajorityWithout(gone func(Member) bool) bool {
+	return majority(n.confs.current().conf, func(m Member) bool { return !gone(m) })
+}
+
 // FailuresTolerated returns how many more voters may end before a leader has no majority: of those that it hears and that are up to date.
 func (n *Node) FailuresTolerated() int {
 	spare := func(half []Member) int {

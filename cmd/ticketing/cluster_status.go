@@ -57,7 +57,7 @@ func printCluster(w io.Writer, s admin.Status, width int) error {
 
 func membersGrid(s admin.Status) grid {
 	g := grid{spare: []string{"PEERS", "NODE", "CLIENTS"}}
-	g.add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD")
+	g.add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD", "ROUND TRIP")
 	for _, m := range s.Members {
 		heard := "-"
 		switch {
@@ -69,7 +69,11 @@ func membersGrid(s admin.Status) grid {
 		default:
 			heard = "silent for " + roughly(time.Duration(*m.LastHeardMs)*time.Millisecond)
 		}
-		g.add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard)
+		roundTrip := "-"
+		if m.RoundTripMs != nil {
+			roundTrip = fmt.Sprintf("%.1f ms", *m.RoundTripMs)
+		}
+		g.add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard, roundTrip)
 	}
 	return g
 }

@@ -5,9 +5,12 @@ package network
 import (
 	"context"
 	"crypto/tls"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"ticketing.internal/lock"
@@ -80,6 +83,9 @@ func (p *PeerPort) Dial(where netip.AddrPort, host string, opened peer.Opened) (
 	p.Go(func() {
 		defer cancel()
 		nc, err := (&net.Dialer{Timeout: PeerDialLimit}).DialContext(ctx, "tcp", where.String())
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			err = fmt.Errorf("%w: %w", peer.ErrPortClosed, err)
+		}
 		if err != nil {
 			p.batch(func(now lock.Time) { opened(now, nil, nil, err) })
 			return

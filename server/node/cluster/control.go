@@ -29,6 +29,10 @@ func (m *Node) Control(now lock.Time, _ *peer.Introduction, request *wire.Contro
 	case wire.ControlCanStop:
 		m.onceHeard(func(now lock.Time) { m.canStop(now, request, answer) })
 	case wire.ControlStop:
+		if request.Self == (wire.PeerPair{}) { // a ping
+			answer(m.reply(wire.ControlRejected, ""))
+			return
+		}
 		m.onceHeard(func(lock.Time) { answer(m.letStop(peer.MemberOf(request.Self))) })
 	default:
 		m.change(now, request, answer)

@@ -11,5 +11,5 @@
 //	replica.go, role.go, snapshot.go commands by way of Raft, who leads, and the lock table as one piece
 //	control.go, proposals.go         what operators and joiners ask for
 //	follow.go, peers.go              what the cluster decides about its members, and who is let in
-//	stop.go                          whose turn it is to stop
+//	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
 package cluster

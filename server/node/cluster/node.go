@@ -58,10 +58,7 @@ type Node struct {
 	sawOpen         bool            // a member has answered that knows the domain to be open
 	burned          bool            // the domain is burned: this process ends in the next round of chores, when the others have heard of it
 
-	// Permission to stop.
-
-	permission    permission     // once the process was told to stop
-	stopQuestions []stopQuestion // of others, in the order in which they came
+	stop stopState
 }
 
 // Config is what an operator chooses for a member.
@@ -180,6 +177,7 @@ func (m *Node) chores(now lock.Time) {
 	m.stepAt = now.Mono + chorePause
 	m.noteMarker(now.Mono)
 	m.noteSilence()
+	m.measureDistance(now)
 	if now.Mono-m.writes.StartAt >= markerPeriod {
 		m.writes.Wanted = true
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
@@ -91,6 +92,18 @@ func (m *Node) noteTerm(from raft.Member, term uint64) {
 		maps.DeleteFunc(m.shown, func(other raft.Member, _ uint64) bool { return m.registry().Member(other) == nil })
 	}
 	m.shown[from] = term
+}
+
+// measureDistance pings the members, and tells Raft how far away those are that may stand for election.
+func (m *Node) measureDistance(now lock.Time) {
+	m.Transport.Ping(now)
+	var longest time.Duration
+	for _, info := range m.registry().Members {
+		if roundTrip, ok := m.Transport.RoundTrip(info.Member); ok && info.Member != m.replica.state.Leader {
+			longest = max(longest, roundTrip)
+		}
+	}
+	m.replica.raft.SetRoundTrip(longest)
 }
 
 // Connected implements peer.Driver: what is known of the bootstrap is told again on each new connection.

@@ -80,6 +80,9 @@ func (m *Node) memberStatus(info *raft.MemberInfo, st *raft.Status) engine.Statu
 	if info.Learner {
 		s.Role = "learner"
 	}
+	if roundTrip, ok := m.Transport.RoundTrip(info.Member); ok {
+		s.RoundTripMs = new(float64(roundTrip.Microseconds()) / 1000)
+	}
 	leads, p := st.State.Role == raft.RoleLeader, peerOf(st, info.Member)
 	switch {
 	case info.Member == m.Self:

@@ -1,10 +1,7 @@
 package cluster
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"ticketing.internal/lock"
@@ -21,13 +18,21 @@ const (
 	// stopLeaderWait is how long a leader that was told to stop waits before it hands over: by then all others that were told too have
 	// asked it, and it can choose one that stays.
 	stopLeaderWait = int64(1500 * time.Millisecond)
-	// stopLeaderless is how long a node without a leader waits for one.
+	// stopLeaderless is how long a node waits for a leader although a majority seems to have ended.
 	stopLeaderless = int64(10 * time.Second)
 	// stopSayEvery is how often a node says whom it waits for, if that does not change.
 	stopSayEvery = int64(30 * time.Second)
 	// stopEverybody is for how long everybody may stop after `ticketing cluster can-stop --all`.
 	stopEverybody = int64(10 * time.Minute)
 )
+
+// stopState is all that a member keeps about stops, beside the turn, which is in its Raft (docs/architecture.md, The
+// way of a stop).
+type stopState struct {
+	own       permission     // once this process was told to stop
+	freeTill  int64          // mono ns until which an operator lets everybody stop without asking
+	questions []stopQuestion // of others, in the order in which they came; stop_answer.go judges them
+}
 
 // permission is what a node that was told to stop knows of its turn (docs/cluster.md, Reboots). All times are mono ns.
 type permission struct {
@@ -42,7 +47,6 @@ type permission struct {
 	gaveUp   bool        // it ends without permission
 	said     raft.Member // whom it waited for when it last said so
 	saidAt   int64       // when that was; 0: never
-	freeTill int64       // until then everybody may stop
 }
 
 // stopLeader is a leader in its term.
@@ -54,7 +58,7 @@ type stopLeader struct {
 // MayStop implements engine.Authority. Before the first yes the node serves on. With the last one it falls silent at once: no later leader
 // may count on it.
 func (m *Node) MayStop(now lock.Time, last, insist bool) bool {
-	p := &m.permission
+	p := &m.stop.own
 	if p.since == 0 || p.last != last {
 		p.last, p.since, p.askAt, p.followed, p.yes = last, now.Mono, now.Mono, now.Mono, stopLeader{}
 		if !last && m.asksToStop(now) {
@@ -79,12 +83,12 @@ func (m *Node) MayStop(now lock.Time, last, insist bool) bool {
 
 // asksToStop reports whether the others may need this node. A process that joins, a learner, and a node of a domain that is not open ask nobody.
 func (m *Node) asksToStop(now lock.Time) bool {
-	return m.cfg.StopPatience > 0 && m.running && m.registry().Open && m.replica.state.Voter && now.Mono >= m.permission.freeTill
+	return m.cfg.StopPatience > 0 && m.running && m.registry().Open && m.replica.state.Voter && now.Mono >= m.stop.freeTill
 }
 
 // permitted reports whether this node may go on to stop, and does what is due for that.
 func (m *Node) permitted(now lock.Time) bool {
-	p, st := &m.permission, &m.replica.state
+	p, st := &m.stop.own, &m.replica.state
 	if newest := m.newestOther(); newest != p.newest {
 		p.newest, p.since, p.handedIn = newest, now.Mono, 0
 	}
@@ -99,13 +103,27 @@ func (m *Node) permitted(now lock.Time) bool {
 	case m.leads():
 		m.handOverToStop(now)
 	case st.Leader.IsZero():
-		if now.Mono-max(m.replica.leaderlessAt, p.since) >= stopLeaderless {
-			m.stopUnasked("there is no leader to ask")
-		}
+		m.awaitLeaderToStop(now)
 	case now.Mono >= p.askAt || p.asked != present:
 		m.askToStop(now, present)
 	}
 	return p.gaveUp
+}
+
+// awaitLeaderToStop gives up only if a majority is known to have ended. Members that are only silent may come back, and
+// then the cluster needs this node.
+func (m *Node) awaitLeaderToStop(now lock.Time) {
+	gone := func(voter raft.Member) bool {
+		info := m.registry().Member(voter)
+		return info != nil && m.Transport.Gone(voter, info.Seat)
+	}
+	switch {
+	case now.Mono-max(m.replica.leaderlessAt, m.stop.own.since) < stopLeaderless:
+	case m.replica.raft.MajorityWithout(gone):
+		m.waitsToStop(now, raft.Member{}, "no leader is known, and the nodes that are silent may come back")
+	default:
+		m.stopUnasked("there is no leader to ask, and a majority of the nodes has ended")
+	}
 }
 
 // newestOther is the highest NodeID among the voters of other seats.
@@ -120,7 +138,7 @@ func (m *Node) newestOther() (newest raft.NodeID) {
 
 // stopUnasked has this node end without permission, because of why.
 func (m *Node) stopUnasked(why string) {
-	m.permission.gaveUp = true
+	m.stop.own.gaveUp = true
 	m.engine.Log.Warn("this node stops without permission: if that leaves no majority, the cluster is over until the others are back, and for good "+
 		"if they have ended; then make a new one with `ticketing cluster init --after-loss`", "why", why)
 }
@@ -128,7 +146,7 @@ func (m *Node) stopUnasked(why string) {
 // handOverToStop lets somebody else lead who stays, for a leader cannot let itself go. If all others stop too, it goes last. Once it has
 // drained it serves nobody, so that anybody else is better.
 func (m *Node) handOverToStop(now lock.Time) {
-	p, node := &m.permission, m.replica.raft
+	p, node := &m.stop.own, m.replica.raft
 	if m.replica.state.Transferring || !p.last && now.Mono-p.followed < stopLeaderWait || m.keepsLead(now) {
 		return
 	}
@@ -148,7 +166,7 @@ func (m *Node) handOverToStop(now lock.Time) {
 // keepsLead reports whether a drained node to which leadership has come back holds on to it: long enough for a restarted node to be
 // admitted and to catch up. Else two that have drained hand it to and fro, and the one that they wait for never gets in.
 func (m *Node) keepsLead(now lock.Time) bool {
-	p, under := &m.permission, m.registry().Replacement
+	p, under := &m.stop.own, m.registry().Replacement
 	if p.handedIn == 0 || p.handedIn == m.replica.state.Term {
 		return false
 	}
@@ -170,7 +188,7 @@ func (m *Node) askToStop(now lock.Time, leader stopLeader) {
 	if info == nil {
 		return // it is a voter since a moment ago
 	}
-	p, last, askedAt := &m.permission, m.permission.last, now.Mono
+	p, last, askedAt := &m.stop.own, m.stop.own.last, now.Mono
 	p.asked, p.askAt = leader, now.Mono+stopAnswerPatience
 	m.tellOfStop(now, info, m.Self, func(now lock.Time, reply *wire.ControlReply) {
 		if !m.running || p.last != last {
@@ -200,7 +218,7 @@ func (m *Node) tellOfStop(now lock.Time, to *raft.MemberInfo, who raft.Member, a
 
 // waitsToStop logs whom this node waits for: at once if that is news, else now and then. whom is zero if it is nobody in particular.
 func (m *Node) waitsToStop(now lock.Time, whom raft.Member, why string) {
-	p := &m.permission
+	p := &m.stop.own
 	if p.saidAt != 0 && whom == p.said && now.Mono-p.saidAt < stopSayEvery {
 		return
 	}
@@ -209,88 +227,9 @@ func (m *Node) waitsToStop(now lock.Time, whom raft.Member, why string) {
 		"why", why)
 }
 
-// stopQuestion is a question of who may stop that a leader has not judged yet.
-type stopQuestion struct {
-	asked uint64 // tick of Raft
-	judge func(now lock.Time)
-}
-
-// onceHeard has a leader judge a question when every other voter has answered it since, or is silent: one that has crashed a moment ago must
-// not be counted. Others judge at the end of this batch.
-func (m *Node) onceHeard(judge func(now lock.Time)) {
-	q := stopQuestion{judge: judge}
-	if m.replica.raft != nil {
-		q.asked = m.replica.raft.Ticks()
-	}
-	m.stopQuestions = append(m.stopQuestions, q)
-}
-
-// judgeStops judges the questions whose time has come.
-func (m *Node) judgeStops(now lock.Time) {
-	for len(m.stopQuestions) > 0 && (m.replica.raft == nil || m.replica.raft.HeardSince(m.stopQuestions[0].asked)) {
-		q := m.stopQuestions[0]
-		m.stopQuestions = slices.Delete(m.stopQuestions, 0, 1)
-		q.judge(now)
-	}
-}
-
-// letStop answers a node that was told to stop, or the leader, which says that it is this node's turn.
-func (m *Node) letStop(who raft.Member) *wire.ControlReply {
-	if who == m.Self && m.replica.raft != nil {
-		m.replica.raft.NoteTurn()
-		reply := m.reply(wire.ControlDone, "")
-		reply.Member = peer.PairOf(m.replica.state.Leader)
-		return reply
-	}
-	seat := raft.Seat(0) // of nobody
-	if info := m.registry().Member(who); info != nil {
-		seat = info.Seat
-	}
-	return m.stopReply(seat, raft.StopProcess)
-}
-
-// canStop answers an operator.
-func (m *Node) canStop(now lock.Time, r *wire.ControlRequest, answer func(*wire.ControlReply)) {
-	if r.Everybody || r.AskAgain {
-		m.letEverybodyStop(now, r.Everybody)
-		answer(m.reply(wire.ControlDone, ""))
-		return
-	}
-	seat := cmp.Or(raft.Seat(r.Seat), m.Plan.Seat)
-	if !r.TakeTurn {
-		answer(m.stopReply(seat, raft.StopQuestion))
-		return
-	}
-	if reply := m.stopReply(seat, raft.StopOperator); reply.Code == wire.ControlDone {
-		m.tellTurn(now, m.registry().Voter(seat), reply, answer)
-	} else {
-		answer(reply)
-	}
-}
-
-// tellTurn tells a node that an operator has its turn, and then the operator. The machine may go down without asking again, so the next
-// leader must hear from the node itself whose turn it is. If there is one already, which may not have heard, the operator has to ask again.
-func (m *Node) tellTurn(now lock.Time, who *raft.MemberInfo, yes *wire.ControlReply, answer func(*wire.ControlReply)) {
-	if who.Member == m.Self {
-		m.replica.raft.NoteTurn()
-	}
-	if !m.replica.raft.Hears(who.Member) { // it is this node, or down already
-		answer(yes)
-		return
-	}
-	term, no := m.replica.state.Term, m.reply(wire.ControlRejected, m.seatText(who.Member)+" did not hear that it is its turn: ask again")
-	m.tellOfStop(now, who, who.Member, func(_ lock.Time, reply *wire.ControlReply) {
-		if reply.Code != wire.ControlDone || peer.MemberOf(reply.Member) != m.Self || m.replica.state.Term != term {
-			answer(no)
-			return
-		}
-		answer(yes)
-	})
-}
-
 // letEverybodyStop has this node stop without asking for a while, or ask again.
 func (m *Node) letEverybodyStop(now lock.Time, may bool) {
-	p := &m.permission
+	p := &m.stop
 	switch {
 	case may:
 		p.freeTill = now.Mono + stopEverybody
@@ -304,51 +243,9 @@ func (m *Node) letEverybodyStop(now lock.Time, may bool) {
 
 // allMayStopUntil is how long this node may stop without asking, by its wall clock; nil: it may not.
 func (m *Node) allMayStopUntil(now lock.Time) *time.Time {
-	left := m.permission.freeTill - now.Mono
+	left := m.stop.freeTill - now.Mono
 	if left <= 0 {
 		return nil
 	}
 	return new(time.UnixMilli(now.Wall + left/int64(time.Millisecond)).UTC().Truncate(time.Second))
-}
-
-// stopReply says whether the node of a seat may stop now, or what it waits for.
-func (m *Node) stopReply(seat raft.Seat, who raft.StopAsker) *wire.ControlReply {
-	if m.replica.raft == nil {
-		return m.refusalReply(raft.ErrNotLeader)
-	}
-	err := m.replica.raft.MayStop(seat, who)
-	var no raft.StopRefusal
-	switch {
-	case errors.As(err, &no):
-		whom, text := m.stopRefusal(seat, no)
-		reply := m.reply(wire.ControlRejected, text)
-		reply.Member = peer.PairOf(whom)
-		return reply
-	case err != nil:
-		return m.refusalReply(err)
-	}
-	reply := m.reply(wire.ControlDone, m.seatText(m.registry().Voter(seat).Member)+" may stop")
-	reply.Seat, reply.Member = uint8(seat), peer.PairOf(m.Self)
-	return reply
-}
-
-// stopRefusal says for whom the node of a seat has to wait, and why; zero: for nobody in particular.
-func (m *Node) stopRefusal(seat raft.Seat, no raft.StopRefusal) (whom raft.Member, why string) {
-	registry := m.registry()
-	switch {
-	case no.Turn != 0:
-		whom = registry.Voter(no.Turn).Member
-		return whom, "it is the turn of " + m.seatText(whom) + ": wait until it is back, or for 2 min if it does not stop after all"
-	case no.Waits != 0:
-		whom = registry.Voter(no.Waits).Member
-		return whom, fmt.Sprintf("%s waits for its turn, and seat %d has had one", m.seatText(whom), seat)
-	case !no.Silent.IsZero():
-		return no.Silent, m.absence(no.Silent) + ": wait until it is back, or away for 2 min"
-	case !no.Missing.IsZero():
-		return no.Missing, fmt.Sprintf("%s, and without it and seat %d there is no majority: wait, or start it", m.absence(no.Missing), seat)
-	}
-	if r := registry.Replacement; r != nil && r.Admitted() {
-		return whom, replacementText(r)
-	}
-	return whom, "a change of the members is under way: wait for it"
 }

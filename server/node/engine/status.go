@@ -91,6 +91,8 @@ type StatusMember struct {
 	LastHeardMs *int64  `json:"last_heard_ms"`
 	Version     *string `json:"version"`
 	DiskFailing *bool   `json:"disk_failing"`
+	// RoundTripMs is the round trip from the node that answers to this member.
+	RoundTripMs *float64 `json:"round_trip_ms"`
 }
 
 // StatusReplacement is the replacement of a member that is under way.

@@ -93,8 +93,14 @@ func (t *Transport) judge(c *conn) (why Refusal) {
 }
 
 // isTarget reports whether this node dials m.
-func (t *Transport) isTarget(m raft.Member) bool {
-	return slices.ContainsFunc(t.dialers, func(d *dialer) bool { return d.target.Member == m })
+func (t *Transport) isTarget(m raft.Member) bool { return t.dialerOf(m) != nil }
+
+// dialerOf returns the dialer whose target is m, or nil.
+func (t *Transport) dialerOf(m raft.Member) *dialer {
+	if i := slices.IndexFunc(t.dialers, func(d *dialer) bool { return d.target.Member == m }); i >= 0 {
+		return t.dialers[i]
+	}
+	return nil
 }
 
 // receiveRequest hands a request of a command or of a joining process to the driver.

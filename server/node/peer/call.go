@@ -22,7 +22,8 @@ type call struct {
 
 	// Of the present attempt.
 
-	until int64 // mono ns
+	limit time.Duration // for the lookup, and once more for the handshakes
+	until int64         // mono ns at which the time of either is over
 	// done takes the outcome: a connection whose handshake is over, or an error, and the last connection that could carry bytes at least, if
 	// there was one. nil: the attempt was cancelled, or is over.
 	done     func(now lock.Time, c *conn, err error)
@@ -32,19 +33,17 @@ type call struct {
 	problems []error // one of each address that was tried
 }
 
-// begin begins an attempt, which ends within limit.
+// begin begins an attempt. It waits for its name for at most limit, and then ends within limit.
 func (c *call) begin(now lock.Time, limit time.Duration, done func(now lock.Time, c *conn, err error)) {
-	c.until, c.done, c.conn, c.carried, c.problems = now.Mono+int64(limit), done, nil, nil, nil
-	c.t.world.Resolve(c.target.Addr, limit, func(now lock.Time, host string, where []netip.AddrPort, err error) {
-		switch {
-		case c.done == nil || c.t.closed:
-		case err != nil:
-			c.end(now, nil, err)
-		default:
-			c.host, c.where = host, where
-			c.next(now)
-		}
-	})
+	c.limit, c.done, c.conn, c.carried, c.problems = limit, done, nil, nil, nil
+	c.t.resolve(now, c)
+}
+
+// connect goes on with what the name stands for.
+func (c *call) connect(now lock.Time, host string, where []netip.AddrPort) {
+	c.host, c.where = host, where
+	c.until = now.Mono + int64(c.limit)
+	c.next(now)
 }
 
 // next tries the next address.

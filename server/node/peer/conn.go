@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,11 +26,12 @@ type conn struct {
 	shake Handshake
 
 	// What it is for. An accepted connection has none of these until its handshake is over.
-	call   *call                                      // dialled: the attempt that it is part of, during its handshake
-	dialer *dialer                                    // dialled, to carry frames
-	answer func(lock.Time, *wire.ControlReply, error) // dialled, for one request
-	asks   bool                                       // accepted, for the requests of a command or of a joining process
-	letIn  bool                                       // accepted, of the role peer: one for each pair
+	call    *call                                      // dialled: the attempt that it is part of, during its handshake
+	dialer  *dialer                                    // dialled, to carry frames
+	answer  func(lock.Time, *wire.ControlReply, error) // dialled, for one request
+	control *controlConn                               // dialled, for any number of requests
+	asks    bool                                       // accepted, for the requests of a command or of a joining process
+	letIn   bool                                       // accepted, of the role peer: one for each pair
 }
 
 // phase is how far a connection between nodes has come.
@@ -213,6 +215,8 @@ func (c *conn) deliver(now lock.Time, f *wire.PeerFrame) error {
 	case c.answer != nil:
 		c.receiveAnswer(now, f)
 		return nil
+	case c.control != nil:
+		return c.control.receive(now, f)
 	case c.asks && f.Type == wire.PeerTypeControl:
 		return c.receiveRequest(now, f)
 	case c.fits(f.Type):
@@ -274,6 +278,9 @@ func (c *conn) end(now lock.Time, err error) {
 	switch {
 	case c.answer != nil:
 		c.answer(now, nil, fmt.Errorf("%w: %w", ErrRequestSent, err))
+	case c.control != nil:
+		c.control.open = nil
+		c.control.fail(now, lock.Never, cmp.Or(err, ports.ErrHungUp))
 	case c.dialer != nil:
 		c.dialer.ended(now, c, before)
 	case c.letIn:

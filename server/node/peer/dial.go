@@ -17,6 +17,9 @@ type dialer struct {
 	early bool          // dialling again at once is worthwhile
 	open  *conn         // what frames go over; nil while there is none
 	lost  bool          // nobody could be reached there when it was dialled last
+
+	evidence evidence
+	control  controlConn
 }
 
 // heardFrom notes that m has just connected to this node. If m is the target, a dial will probably succeed now.
@@ -40,6 +43,7 @@ func (d *dialer) dial(now lock.Time) {
 func (d *dialer) reached(now lock.Time, c *conn, err error) {
 	t := d.t
 	if err != nil {
+		d.evidence.failed(d.where, d.problems)
 		if c != nil {
 			c.logFailure(err)
 		} else {
@@ -50,6 +54,7 @@ func (d *dialer) reached(now lock.Time, c *conn, err error) {
 		return
 	}
 	c.dialer = d
+	d.evidence.answered(d.target.Member, c.intro())
 	if why := t.driver.Admit(c.intro()); why.Reason != raft.RefuseNone {
 		t.logRefusal("another node was refused", c.intro(), &why)
 		c.refuse(now, why)
@@ -91,6 +96,10 @@ func (d *dialer) rest(now lock.Time) {
 // drop ends d and what it has made.
 func (d *dialer) drop() {
 	d.cancel()
+	d.control.cancel()
+	if c := d.control.open; c != nil {
+		c.expire()
+	}
 	for _, c := range d.t.conns {
 		if c.dialer == d {
 			c.dialer = nil

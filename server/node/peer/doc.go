@@ -4,6 +4,8 @@
 //
 //	transport.go                   whom to be connected to, and over which connection a message goes
 //	dial.go, call.go, question.go  connections of our own: kept up for Raft, or made for one request
+//	control_conn.go                one more to each member, kept up for requests and to measure the round trip
+//	names.go, gone.go              lookups and the last address of a name; whether a member is known to have ended
 //	accept.go                      connections of others: places, bounds, who is let in
 //	conn.go, handshake.go          one connection, from its first byte to its end
 //	stream.go, queue.go, frames.go its bytes: written without waiting, and read by an event loop

@@ -106,5 +106,5 @@ func (p *Refusal) Words() string {
 // Target is whom to be connected to.
 type Target struct {
 	Member raft.Member // zero: whoever answers at addr; such a connection carries no Raft
-	Addr   string      // host:port; the name is resolved at each dial
+	Addr   string      // host:port; the name is resolved at each dial, and its last address is kept
 }

@@ -11,13 +11,19 @@ import (
 // ErrRequestSent says that a request had left when its connection ended: it may have taken effect.
 var ErrRequestSent = errors.New("no answer came back")
 
-// Query puts a request to the node at addr (host:port), over a connection of its own. Its role is join where that allows the
-// request, else control. The handshake may take as long as patience,
-// or as any may. answer is called once, later and inside a batch, unless the transport is closed before. Refusals are errors: a *ProvedRefusal if
-// the other side has proved the secret.
+// Query puts a request to the node at addr (host:port). Its role is join where that allows the request, else control.
+// It uses the control connection that is open to that address, or else one of its own, whose handshake may take as long
+// as patience, or as any may. answer is called once, later and inside a batch, unless the transport is closed before.
+// Refusals are errors: a *ProvedRefusal if the other side has proved the secret.
 func (t *Transport) Query(now lock.Time, addr string, request *wire.ControlRequest, patience time.Duration, answer func(lock.Time, *wire.ControlReply, error)) {
 	if t.closed {
 		return
+	}
+	for _, d := range t.dialers {
+		if d.target.Addr == addr && d.control.carries(request.Kind) {
+			d.control.ask(now, request, answer)
+			return
+		}
 	}
 	until := now.Mono + int64(askLimit)
 	attempt := &call{t: t, target: Target{Addr: addr}, role: wire.PeerRoleJoin}

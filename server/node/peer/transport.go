@@ -35,6 +35,7 @@ type Transport struct {
 	self    raft.Member
 	conns   []*conn
 	dialers []*dialer
+	names   []*name // the one used last comes last
 	places  ports.Places[*conn]
 
 	unsent struct {
@@ -72,7 +73,15 @@ func (t *Transport) Step(now lock.Time) {
 			d.dial(now)
 		}
 	}
+	for _, n := range slices.Clone(t.names) {
+		n.release(now, now.Mono, errLookupRuns)
+	}
 	t.due = lock.Never
+	for _, n := range t.names {
+		for _, c := range n.waiting {
+			t.wakeBy(c.until)
+		}
+	}
 	for _, c := range t.conns {
 		t.wakeBy(c.until)
 	}
@@ -99,6 +108,7 @@ func (t *Transport) SetTargets(self raft.Member, targets []Target) {
 	var dialers []*dialer
 	for _, target := range targets {
 		next := &dialer{call: call{t: t, target: target, role: wire.PeerRolePeer}, pause: shortestPause} // due at once
+		next.control.call = call{t: t, target: Target{Addr: target.Addr}, role: wire.PeerRoleJoin}
 		for _, d := range t.dialers {
 			if self == t.self && d.target == target {
 				next = d

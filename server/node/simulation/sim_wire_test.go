@@ -5,7 +5,6 @@ package simulation
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net/netip"
 	"slices"
@@ -243,8 +242,6 @@ type simNet struct{ p *simProcess }
 
 func (n simNet) batch(f func(lock.Time)) { n.p.do(func() { n.p.Batch(f) }) }
 
-var errSimRefused = errors.New("dial: connection refused")
-
 // Dial implements World.
 func (n simNet) Dial(where netip.AddrPort, _ string, opened peer.Opened) (cancel func()) {
 	w := n.p.w
@@ -260,7 +257,7 @@ func (n simNet) Dial(where netip.AddrPort, _ string, opened peer.Opened) (cancel
 		case w.cut[from][i] || w.cut[i][from]:
 			w.after(int64(network.PeerDialLimit), func() { fails(unix.ETIMEDOUT) })
 		case h.running == nil || n.p.h.tunnelClosed:
-			fails(errSimRefused)
+			fails(peer.ErrPortClosed)
 		default:
 			own, other := n.p.newWire(), h.running.newWire()
 			own.other, other.other, own.dialled = other, own, true

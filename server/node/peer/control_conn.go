@@ -1,0 +1,124 @@
+package peer
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ticketing.internal/lock"
+	"ticketing.internal/raft"
+	"ticketing.internal/wire"
+)
+
+// controlConn is a connection of the role join that stays open to a member, beside the one that carries Raft. Requests
+// to the member use it, so a node can ask for its turn to stop when its machine makes no new connections any more.
+// Pings keep it open, and measure the round trip.
+type controlConn struct {
+	call
+
+	open    *conn // nil while there is none
+	lastID  uint32
+	pending []request
+	pinging bool // a ping is among pending
+
+	roundTrips []time.Duration // the last few, oldest first
+}
+
+// request is one that has left over a controlConn, and is not answered yet.
+type request struct {
+	id     uint32
+	until  int64 // mono ns
+	answer func(lock.Time, *wire.ControlReply, error)
+}
+
+// keptRoundTrips is how many samples the round trip is the shortest of. A pause of either process lengthens only one.
+const keptRoundTrips = 3
+
+// Ping opens the missing control connections, and measures the round trip over the others. Call it once a second.
+func (t *Transport) Ping(now lock.Time) {
+	for _, d := range t.dialers {
+		k := &d.control
+		k.fail(now, now.Mono, errSlow)
+		switch {
+		case k.open != nil:
+			k.ping(now)
+		case k.done == nil && d.open != nil && d.open.intro().Bound:
+			k.begin(now, HandshakeLimit, func(now lock.Time, c *conn, err error) {
+				if err == nil { // else the dialer meets the same error, and logs it
+					k.adopt(now, c, d.target.Member)
+				}
+			})
+		}
+	}
+}
+
+// RoundTrip returns how long a request to m and its reply take. ok is false until that was measured.
+func (t *Transport) RoundTrip(m raft.Member) (roundTrip time.Duration, ok bool) {
+	if d := t.dialerOf(m); d != nil && len(d.control.roundTrips) > 0 {
+		return slices.Min(d.control.roundTrips), true
+	}
+	return 0, false
+}
+
+// adopt keeps c if it leads to the member.
+func (k *controlConn) adopt(now lock.Time, c *conn, member raft.Member) {
+	if c.intro().Sender != member {
+		c.expire()
+		return
+	}
+	k.open, c.control = c, k
+	k.ping(now)
+}
+
+// ping sends a stop request that names no member. It has no effect, and every version of the protocol answers it.
+func (k *controlConn) ping(now lock.Time) {
+	if k.pinging {
+		return
+	}
+	k.pinging = true
+	sentAt := now.Mono
+	k.ask(now, &wire.ControlRequest{Kind: wire.ControlStop}, func(now lock.Time, _ *wire.ControlReply, err error) {
+		k.pinging = false
+		if err == nil {
+			k.roundTrips = append(k.roundTrips, time.Duration(now.Mono-sentAt))
+			k.roundTrips = slices.Delete(k.roundTrips, 0, max(len(k.roundTrips)-keptRoundTrips, 0))
+		}
+	})
+}
+
+// carries reports whether a request of this kind can be sent now.
+func (k *controlConn) carries(kind wire.ControlKind) bool {
+	return k.open != nil && kind.AllowedIn(k.role) && k.open.shake.CheckRequest(kind) == nil
+}
+
+// ask sends r over the open connection. A late answer does not end the connection: the member may only stand still.
+func (k *controlConn) ask(now lock.Time, r *wire.ControlRequest, answer func(lock.Time, *wire.ControlReply, error)) {
+	k.lastID++
+	k.pending = append(k.pending, request{id: k.lastID, until: now.Mono + int64(askLimit), answer: answer})
+	if !k.open.send(wire.PeerTypeControl, k.lastID, func(dst []byte) []byte { return wire.AppendControlRequest(dst, r) }) {
+		k.open.expire()
+	}
+}
+
+// receive takes a frame of the member. An error ends the connection.
+func (k *controlConn) receive(now lock.Time, f *wire.PeerFrame) error {
+	reply, err := k.open.shake.ReadReply(f)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(k.pending, func(r request) bool { return r.id == f.RequestID }); i >= 0 {
+		answer := k.pending[i].answer
+		k.pending = slices.Delete(k.pending, i, i+1)
+		answer(now, reply, nil)
+	}
+	return nil
+}
+
+// fail answers with err the requests whose time ends by due, in mono ns.
+func (k *controlConn) fail(now lock.Time, due int64, err error) {
+	for len(k.pending) > 0 && k.pending[0].until <= due {
+		answer := k.pending[0].answer
+		k.pending = slices.Delete(k.pending, 0, 1)
+		answer(now, nil, fmt.Errorf("%w: %w", ErrRequestSent, err))
+	}
+}

@@ -1,0 +1,104 @@
+package peer
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"ticketing.internal/lock"
+)
+
+const (
+	// lookupLimit is how long a lookup may run, whether or not a call still waits for it. A resolver loses 5 s on each
+	// of its servers that is silent.
+	lookupLimit = 30 * time.Second
+	// freshWait is how long after its start a lookup is waited for, if the name has addresses from an earlier one.
+	freshWait = 500 * time.Millisecond
+	// mostNames is how many names are remembered. The one that was used longest ago is forgotten first.
+	mostNames = 64
+)
+
+var errLookupRuns = errors.New("the lookup of its name has not ended yet")
+
+// name is a peer address and what it was resolved to last. One lookup runs at a time, and all calls share it. When it
+// fails or is slow they use the last addresses. That is safe, because the handshake shows who answers there.
+type name struct {
+	addr    string           // host:port
+	host    string           // as a certificate must name it
+	where   []netip.AddrPort // nil until a lookup has succeeded
+	failing bool             // the last lookup failed, and the log has said so
+
+	running bool
+	began   int64   // mono ns at which the running lookup began
+	waiting []*call // for the running lookup, each until its own time
+}
+
+// resolve has c go on when its name is resolved.
+func (t *Transport) resolve(now lock.Time, c *call) {
+	n := t.name(c.target.Addr)
+	if !n.running {
+		n.running, n.began = true, now.Mono
+		t.world.Resolve(n.addr, lookupLimit, func(now lock.Time, host string, where []netip.AddrPort, err error) {
+			t.resolved(now, n, host, where, err)
+		})
+	}
+	c.until = now.Mono + int64(c.limit)
+	if n.where != nil {
+		c.until = n.began + int64(freshWait)
+	}
+	n.waiting = append(n.waiting, c)
+	t.wakeBy(c.until)
+}
+
+// name returns the entry of addr, and makes it the one used last.
+func (t *Transport) name(addr string) *name {
+	n := &name{addr: addr}
+	i := slices.IndexFunc(t.names, func(known *name) bool { return known.addr == addr })
+	if i >= 0 {
+		n = t.names[i]
+	} else if len(t.names) >= mostNames {
+		i = slices.IndexFunc(t.names, func(known *name) bool { return !known.running })
+	}
+	if i >= 0 {
+		t.names = slices.Delete(t.names, i, i+1)
+	}
+	t.names = append(t.names, n)
+	return n
+}
+
+// resolved takes the outcome of a lookup.
+func (t *Transport) resolved(now lock.Time, n *name, host string, where []netip.AddrPort, err error) {
+	if t.closed {
+		return
+	}
+	switch {
+	case err == nil:
+		n.host, n.where, n.failing = host, where, false
+	case n.where != nil && !n.failing:
+		n.failing = true
+		t.log.Warn("the name of another node cannot be resolved: using its last address", "peer", n.addr, "why", err)
+	}
+	n.running = false
+	n.release(now, lock.Never, err)
+}
+
+// release lets the calls go on whose wait ends by the time due, in mono ns. Without an address they fail with err.
+func (n *name) release(now lock.Time, due int64, err error) {
+	var ready []*call
+	n.waiting = slices.DeleteFunc(n.waiting, func(c *call) bool {
+		if c.until <= due {
+			ready = append(ready, c)
+		}
+		return c.until <= due
+	})
+	for _, c := range ready {
+		switch {
+		case c.done == nil:
+		case n.where == nil:
+			c.end(now, nil, err)
+		default:
+			c.connect(now, n.host, n.where)
+		}
+	}
+}
