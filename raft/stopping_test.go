@@ -200,3 +200,19 @@ func TestStopTurnOfAnEarlierLeader(t *testing.T) {
 		c.tick(100)
 	}
 }
+
+// A voter that answers heartbeats, but needs a snapshot, cannot record anything. So it does not count as staying:
+// neither while the snapshot is on its way, nor between two attempts.
+func TestVoterThatWaitsForASnapshotDoesNotStay(t *testing.T) {
+	c, l, f := behind(t)
+	c.drop = func(m *Message) bool { return m.Kind == MsgInstallSnapshot }
+	c.until(50, "a snapshot is on its way", func() bool { return l.reign.outgoing.to != nil })
+	for count(l, EventSnapshotStarted) < 2 {
+		if err := l.MayStop(2, StopQuestion); err != (StopRefusal{Missing: f.self}) {
+			t.Fatalf("at tick %d seat 2 is answered %v", l.now, err)
+		}
+		c.tick(1)
+	}
+	c.drop = nil
+	c.until(200, "seat 2 may stop", func() bool { return l.MayStop(2, StopQuestion) == nil })
+}

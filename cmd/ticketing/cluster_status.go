@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"ticketing.internal/server/admin"
 	"ticketing.internal/server/control"
+	"ticketing.internal/server/node/engine"
 )
 
 func clusterStatusCommand() *command {
@@ -57,7 +59,14 @@ func printCluster(w io.Writer, s admin.Status, width int) error {
 
 func membersGrid(s admin.Status) grid {
 	g := grid{spare: []string{"PEERS", "NODE", "CLIENTS"}}
-	g.add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD", "ROUND TRIP")
+	measured := slices.ContainsFunc(s.Members, func(m engine.StatusMember) bool { return m.RoundTripMs != nil })
+	add := func(cells ...any) {
+		if !measured { // an older node does not measure
+			cells = cells[:len(cells)-1]
+		}
+		g.add(cells...)
+	}
+	add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD", "ROUND TRIP")
 	for _, m := range s.Members {
 		heard := "-"
 		switch {
@@ -73,7 +82,8 @@ func membersGrid(s admin.Status) grid {
 		if m.RoundTripMs != nil {
 			roundTrip = fmt.Sprintf("%.1f ms", *m.RoundTripMs)
 		}
-		g.add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard, roundTrip)
+		add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))),
+			plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard, roundTrip)
 	}
 	return g
 }

@@ -31,6 +31,18 @@ func TestStatusSaysWhatIsNotKnown(t *testing.T) {
 	}
 }
 
+func TestClusterStatusShowsRoundTrips(t *testing.T) {
+	var s admin.Status
+	if err := json.Unmarshal([]byte(`{"members": [{"seat": 1}, {"seat": 2, "round_trip_ms": 80.42}]}`), &s); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	printCluster(&out, s, 0)
+	if !regexp.MustCompile(`ROUND TRIP\n.* -\n.* 80\.4 ms\n`).Match(out.Bytes()) {
+		t.Errorf("it shows\n%s", &out)
+	}
+}
+
 // An endpoint that does not answer, or is not ready, leaves the columns of the others where they are.
 func TestStatusKeepsItsColumns(t *testing.T) {
 	up := admin.Status{Role: "follower", Ready: true, Seat: new(1), Term: new(uint64(12)), HeldKeys: 100000}

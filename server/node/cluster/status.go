@@ -33,6 +33,9 @@ func (m *Node) Describe(s *engine.Status) {
 		if registry.Members[i].Member == m.Self {
 			member.Version, member.DiskFailing = new(s.Version), new(s.DiskFailing())
 		}
+		if roundTrip, ok := m.Transport.RoundTrip(registry.Members[i].Member); ok {
+			member.RoundTripMs = new(float64(roundTrip.Microseconds()) / 1000)
+		}
 		s.Members = append(s.Members, member)
 	}
 	if m.leads() {
@@ -79,9 +82,6 @@ func (m *Node) memberStatus(info *raft.MemberInfo, st *raft.Status) engine.Statu
 	}
 	if info.Learner {
 		s.Role = "learner"
-	}
-	if roundTrip, ok := m.Transport.RoundTrip(info.Member); ok {
-		s.RoundTripMs = new(float64(roundTrip.Microseconds()) / 1000)
 	}
 	leads, p := st.State.Role == raft.RoleLeader, peerOf(st, info.Member)
 	switch {

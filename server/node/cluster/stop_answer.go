@@ -18,8 +18,8 @@ type stopQuestion struct {
 	judge func(now lock.Time)
 }
 
-// onceHeard has a leader judge a question when every other voter has answered it since, or is silent: one that has crashed a moment ago must
-// not be counted. Others judge at the end of this batch.
+// onceHeard has a leader judge a question when every other voter has answered it since, or is silent: one that has
+// crashed a moment ago must not be counted. Others judge at the end of this batch.
 func (m *Node) onceHeard(judge func(now lock.Time)) {
 	q := stopQuestion{judge: judge}
 	if m.replica.raft != nil {
@@ -71,8 +71,9 @@ func (m *Node) canStop(now lock.Time, r *wire.ControlRequest, answer func(*wire.
 	}
 }
 
-// tellTurn tells a node that an operator has its turn, and then the operator. The machine may go down without asking again, so the next
-// leader must hear from the node itself whose turn it is. If there is one already, which may not have heard, the operator has to ask again.
+// tellTurn tells a node that an operator has its turn, and then the operator. The machine may go down without
+// asking again, so the next leader must hear from the node itself whose turn it is. If there is one already, which may
+// not have heard, the operator has to ask again.
 func (m *Node) tellTurn(now lock.Time, who *raft.MemberInfo, yes *wire.ControlReply, answer func(*wire.ControlReply)) {
 	if who.Member == m.Self {
 		m.replica.raft.NoteTurn()
@@ -81,7 +82,8 @@ func (m *Node) tellTurn(now lock.Time, who *raft.MemberInfo, yes *wire.ControlRe
 		answer(yes)
 		return
 	}
-	term, no := m.replica.state.Term, m.reply(wire.ControlRejected, m.seatText(who.Member)+" did not hear that it is its turn: ask again")
+	term := m.replica.state.Term
+	no := m.reply(wire.ControlRejected, m.seatText(who.Member)+" did not hear that it is its turn: ask again")
 	m.tellOfStop(now, who, who.Member, func(_ lock.Time, reply *wire.ControlReply) {
 		if reply.Code != wire.ControlDone || peer.MemberOf(reply.Member) != m.Self || m.replica.state.Term != term {
 			answer(no)
@@ -118,14 +120,16 @@ func (m *Node) stopRefusal(seat raft.Seat, no raft.StopRefusal) (whom raft.Membe
 	switch {
 	case no.Turn != 0:
 		whom = registry.Voter(no.Turn).Member
-		return whom, "it is the turn of " + m.seatText(whom) + ": wait until it is back, or for 2 min if it does not stop after all"
+		return whom, "it is the turn of " + m.seatText(whom) +
+			": wait until it is back, or for 2 min if it does not stop after all"
 	case no.Waits != 0:
 		whom = registry.Voter(no.Waits).Member
 		return whom, fmt.Sprintf("%s waits for its turn, and seat %d has had one", m.seatText(whom), seat)
 	case !no.Silent.IsZero():
 		return no.Silent, m.absence(no.Silent) + ": wait until it is back, or away for 2 min"
 	case !no.Missing.IsZero():
-		return no.Missing, fmt.Sprintf("%s, and without it and seat %d there is no majority: wait, or start it", m.absence(no.Missing), seat)
+		return no.Missing, fmt.Sprintf("%s, and without it and seat %d there is no majority: wait, or start it",
+			m.absence(no.Missing), seat)
 	}
 	if r := registry.Replacement; r != nil && r.Admitted() {
 		return whom, replacementText(r)

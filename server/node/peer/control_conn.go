@@ -95,7 +95,8 @@ func (k *controlConn) carries(kind wire.ControlKind) bool {
 func (k *controlConn) ask(now lock.Time, r *wire.ControlRequest, answer func(lock.Time, *wire.ControlReply, error)) {
 	k.lastID++
 	k.pending = append(k.pending, request{id: k.lastID, until: now.Mono + int64(askLimit), answer: answer})
-	if !k.open.send(wire.PeerTypeControl, k.lastID, func(dst []byte) []byte { return wire.AppendControlRequest(dst, r) }) {
+	body := func(dst []byte) []byte { return wire.AppendControlRequest(dst, r) }
+	if !k.open.send(wire.PeerTypeControl, k.lastID, body) {
 		k.open.expire()
 	}
 }

@@ -391,3 +391,38 @@ func TestScheduleYesCountsOnlyWhoAnswersIt(t *testing.T) {
 		s.until("it stops when the other is back", func() bool { return both[1].running == nil })
 	})
 }
+
+// A yes that comes late is void, though the same leader leads: another node may have crashed since.
+func TestScheduleYesThatComesLate(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		followers := s.others(s.leading())
+		told := followers[0]
+		answers := &heldAnswers{Link: told.running.Member.Link, p: told.running}
+		told.running.Member.Link = answers
+		told.stops(false)
+		s.until("the leader has answered", func() bool { return len(answers.held) == 1 })
+		followers[1].crashes()
+		s.pass(3100 * ms)
+		told.running.do(answers.held[0])
+		s.pass(100 * ms)
+		s.check(told.running.StopStep == engine.StopAsking, "it takes a yes that is more than 3 s old")
+	})
+}
+
+// `ticketing cluster can-stop --all` holds for 10 minutes. A reboot after that does not end the cluster.
+func TestScheduleEverybodyMayStopForTenMinutes(t *testing.T) {
+	for seconds, left := range map[int64]int{590: 0, 601: 2} {
+		play(t, 3, func(s *schedule) {
+			s.opens()
+			for _, h := range s.others() {
+				s.asks(h, &wire.ControlRequest{Kind: wire.ControlCanStop, Everybody: true})
+				h.monoBase += seconds * sec
+			}
+			s.pass(sec)
+			s.tellsAllToStop(false)
+			s.pass(5 * sec)
+			s.check(len(s.others()) == left, "after %d s, %d nodes wait for their turn", seconds, len(s.others()))
+		})
+	}
+}
