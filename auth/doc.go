@@ -1,6 +1,6 @@
 // Package auth proves that both ends of a client connection know the same token, a secret of any
 // bytes, which itself never crosses the wire. Its proofs do no I/O and draw no randomness. It also
-// reads secrets from an environment, for servers and clients alike, and keeps them out of messages.
+// reads secrets and other settings, for servers and clients alike, and keeps secrets out of messages.
 //
 // The nonce that enters every proof is the text of the greeting: EncodedNonceSize characters, not
 // the bytes that they stand for. The binding is empty on plaintext, and on TLS the 32 bytes of the
@@ -8,5 +8,6 @@
 // exporters use the hash of the server's certificate.
 //
 // Start with handshake.go. tokens.go has the secrets of clients, peerkeys.go the keys between
-// nodes, and credential.go what lets a process found or join a cluster.
+// nodes, and credential.go what lets a process found or join a cluster. secrets.go, values.go and
+// files.go read what people write, and variables.go finds misspelled names.
 package auth

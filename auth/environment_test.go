@@ -33,11 +33,10 @@ func TestSecretsOfAnEnvironment(t *testing.T) {
 		{name: "nothing"},
 		{name: "one", text: "hush", want: []string{"hush"}, one: "hush"},
 		{name: "two", text: "hush,b", want: []string{"hush", "b"}, one: "hush,b"},
-		{name: "an empty one", text: "hush,", one: "hush,", says: "X: secret 2 of 2 is empty"},
-		{name: "a file", file: "/hush,b\r\n", want: []string{"hush,b"}, one: "hush,b"},
+		{name: "an empty one", text: ",hush", one: ",hush", says: "X: secret 1 of 2 is empty"},
+		{name: "a file", file: "/hush,b", want: []string{"hush,b"}, one: "hush,b"},
 		{name: "a file of two", file: "/hush\nb", want: []string{"hush", "b"}},
 		{name: "an empty file", file: "/", says: `X_FILE="/": 0 lines`},
-		{name: "an empty line", file: "/\n", says: "secret 1 of 1 is empty"},
 		{name: "both", text: "hush", file: "/b", says: "both are set"},
 		{name: "the secret in place of its file", file: "hush/hush", says: "X_FILE=(not shown: it may be the secret itself): file does not exist"},
 	} {

@@ -9,12 +9,25 @@ import (
 // Tokens is the set of tokens that a server accepts: more than one while a token is being replaced.
 // It is immutable and safe for concurrent use.
 type Tokens struct {
-	list secrets
+	list   secrets
+	places []int // of each in list, from 1
+	count  int   // of places
 }
 
 // NewTokens returns the set of the given tokens, copied. The empty token is a token like any other;
-// a set of none accepts nobody.
-func NewTokens(list ...[]byte) *Tokens { return &Tokens{copied(list)} }
+// a set of none accepts nobody. A token that only Trim tells from an earlier one shares its place.
+func NewTokens(list ...[]byte) *Tokens {
+	t := &Tokens{list: copied(list)}
+	for i, token := range t.list {
+		if clean := t.list[:i].index([]byte(Trim(string(token)))); clean >= 0 && !bytes.Equal(t.list[clean], token) {
+			t.places = append(t.places, t.places[clean])
+		} else {
+			t.count++
+			t.places = append(t.places, t.count)
+		}
+	}
+	return t
+}
 
 // MatchClient returns the token with which a client's proof was made; the server's own proof is made with the same.
 // The time taken depends on the number of tokens and not on which of them matches. The caller must not change the token.
@@ -38,11 +51,14 @@ func (t *Tokens) Has(token []byte) bool { return t.Place(token) > 0 }
 
 // Place returns where among the tokens one is that was matched earlier, from 1; 0 if it is none of them.
 func (t *Tokens) Place(token []byte) int {
-	return 1 + slices.IndexFunc(t.list, func(other []byte) bool { return bytes.Equal(token, other) })
+	if i := t.list.index(token); i >= 0 {
+		return t.places[i]
+	}
+	return 0
 }
 
 // Len is how many tokens there are.
-func (t *Tokens) Len() int { return len(t.list) }
+func (t *Tokens) Len() int { return t.count }
 
 // secrets are those that one side accepts.
 type secrets [][]byte
@@ -52,6 +68,11 @@ func copied(list [][]byte) (s secrets) {
 		s = append(s, bytes.Clone(secret))
 	}
 	return s
+}
+
+// index returns where secret is in s, or -1. It does not take constant time.
+func (s secrets) index(secret []byte) int {
+	return slices.IndexFunc(s, func(other []byte) bool { return bytes.Equal(secret, other) })
 }
 
 // match returns the secret for which equal gives 1. It asks about all of them.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,6 +45,8 @@ type Config struct {
 	// TryFor is how long an attempt with wait 0 may look for a node that serves. Lock and Do also ask again for that
 	// long. Default: 1 s.
 	TryFor time.Duration
+
+	env *environment // nil unless FromEnv made this Config
 }
 
 // Hooks are functions that a Broker calls. Each may be nil. They are called from many goroutines and must not block.
@@ -66,7 +67,6 @@ type Hooks struct {
 type settings struct {
 	Config          // with its defaults
 	addrs  []string // distinct
-	token  []byte
 	name   []byte
 	domain domain // noDomain: the first one met
 }
@@ -83,7 +83,7 @@ const defaultPort = "5225"
 
 // newSettings returns every problem of cfg at once.
 func newSettings(cfg Config) (*settings, error) {
-	s := &settings{Config: cfg, token: []byte(cfg.Token), name: []byte(cfg.Name)}
+	s := &settings{Config: cfg, name: []byte(cfg.Name)}
 	s.TLS = cfg.TLS.Clone()
 	s.TryFor = cmp.Or(cfg.TryFor, time.Second)
 	var problems []error
@@ -124,27 +124,14 @@ func newSettings(cfg Config) (*settings, error) {
 	if cfg.Logger == nil {
 		s.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.env != nil && cfg.env.warning != "" {
+		s.Logger.Warn(cfg.env.warning)
+	}
 	return s, errors.Join(problems...)
 }
 
-// address returns a as host:port with a port. An error does not repeat a, which may hold a password that nobody asked for.
-func address(a string) (string, error) {
-	host, port, err := net.SplitHostPort(a)
-	if err != nil { // it has no port, or is IPv6, whose colons are its own
-		host, port = strings.Trim(a, "[]"), defaultPort
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", errors.New("the port is not a number from 1 to 65535")
-	}
-	if host == "" {
-		return "", errors.New("the host is missing")
-	}
-	odd := func(c rune) bool { return c <= ' ' || c == 0x7f || strings.ContainsRune(":/@", c) }
-	if _, err := netip.ParseAddr(host); err != nil && strings.ContainsFunc(host, odd) {
-		return "", errors.New("want host:port, with an IPv6 address in brackets; a host's name has no space, colon, slash or @")
-	}
-	return net.JoinHostPort(host, port), nil
-}
+// address returns a as host:port with a port.
+func address(a string) (string, error) { return auth.ParseAddress(a, defaultPort) }
 
 // defaultName is program@host[pid], cut to what fits, without what a name may not hold.
 func defaultName() []byte {

@@ -143,7 +143,7 @@ func TestFromEnv(t *testing.T) {
 			errs: []string{"TICKETING_TOKEN_FILE", "TICKETING_TLS_CA"}},
 		{name: "a password in an address", env: map[string]string{"TICKETING_ADDRS": "hush@a,b:hush@c,d:hush@e:1,f:1:hush@g"},
 			errs: []string{"TICKETING_ADDRS", `"***@a"`, `"***@c"`, `"***@e:1"`, `"***@g"`}},
-		{name: "an empty address", env: map[string]string{"TICKETING_ADDRS": "a:1,"}, errs: []string{"TICKETING_ADDRS"}},
+		{name: "an empty address", env: map[string]string{"TICKETING_ADDRS": ","}, errs: []string{"TICKETING_ADDRS"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -1,10 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/tlsconf"
@@ -20,39 +20,66 @@ import (
 //	TICKETING_TLS_INSECURE         yes: the server's certificate is not checked (the token still is)
 //
 // An empty value counts as not set. Any of the variables of TLS turns it on. Errors name the variable, never a secret, all of
-// them at once, and wrap ErrInvalid.
-func FromEnv() (Config, error) {
-	return fromEnv(auth.NewEnvironment(os.Environ()), auth.ReadSecretFile)
+// them at once, and wrap ErrInvalid. A misspelled TICKETING_ADDRS is an error. New tells Config.Logger of other unknown
+// variables.
+//
+// The files are read again for each connection, so a secret or certificate can be changed under a running program.
+func FromEnv() (Config, error) { return FromEnviron(os.Environ()) }
+
+// FromEnviron is FromEnv for the entries NAME=value of environ. Of two with one name the first counts.
+func FromEnviron(environ []string) (Config, error) {
+	return fromEnv(auth.NewEnvironment(environ), auth.ReadSecretFile)
 }
 
 func fromEnv(env auth.Environment, read auth.FileReader) (Config, error) {
+	cfg := Config{Name: auth.Trim(env["TICKETING_NAME"]), env: &environment{warning: env.UnknownVariables()}}
 	var problems []error
-	invalid := func(err error) { problems = append(problems, fmt.Errorf("%w: %w", ErrInvalid, err)) }
-
-	cfg := Config{Addrs: []string{"127.0.0.1:" + defaultPort}, Name: env["TICKETING_NAME"]}
-	if list := env["TICKETING_ADDRS"]; list != "" {
-		cfg.Addrs = strings.Split(list, ",")
-		for i, a := range cfg.Addrs {
-			cfg.Addrs[i] = strings.TrimSpace(a)
-			if _, err := address(cfg.Addrs[i]); err != nil {
-				invalid(fmt.Errorf("TICKETING_ADDRS: %q: %w", auth.ShowAddress(a), err))
-			}
-		}
-	}
-	tokens, _, err := env.Secrets("TICKETING_TOKEN", read)
-	if err != nil {
-		invalid(err)
-	} else if len(tokens) > 0 {
-		cfg.Token = tokens[0]
-	}
-	options, err := tlsconf.ClientOptionsFromEnv(env)
-	if err != nil {
-		invalid(err)
-	}
-	if options != (tlsconf.ClientOptions{}) {
-		if cfg.TLS, err = tlsconf.NewClient(options); err != nil {
-			invalid(fmt.Errorf("TICKETING_TLS_CA, TICKETING_TLS_CLIENT_CERT, TICKETING_TLS_CLIENT_KEY: %w", err))
+	for _, err := range []error{cfg.readAddrs(env), cfg.readSecret(env, read), cfg.readTLS(env)} {
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%w: %w", ErrInvalid, err))
 		}
 	}
 	return cfg, errors.Join(problems...)
+}
+
+func (c *Config) readAddrs(env auth.Environment) error {
+	list := cmp.Or(auth.CleanValue(env["TICKETING_ADDRS"]), "127.0.0.1:"+defaultPort)
+	c.Addrs = auth.SplitList(list)
+	if _, err := auth.ParseAddresses(list, defaultPort); err != nil {
+		return fmt.Errorf("TICKETING_ADDRS: %w", err)
+	}
+	return env.CheckMisspelled("TICKETING_ADDRS")
+}
+
+func (c *Config) readSecret(env auth.Environment, read auth.FileReader) error {
+	const name, file = "TICKETING_TOKEN", "TICKETING_TOKEN_FILE"
+	latest, err := auth.Follow(func(paths ...string) (auth.SecretText, error) {
+		own := auth.Environment{name: env[name], file: cmp.Or(paths[0], env[file])}
+		secrets, _, err := own.SecretTexts(name, read)
+		if len(secrets) == 0 {
+			return auth.SecretText{}, err
+		}
+		return secrets[0], nil
+	}, auth.CleanPath(env[file]))
+	if err != nil {
+		return err
+	}
+	c.Token = latest().Clean
+	c.env.secret, c.env.latestSecret = c.Token, latest
+	return nil
+}
+
+func (c *Config) readTLS(env auth.Environment) error {
+	options, invalid := tlsconf.ClientOptionsFromEnv(env)
+	if options == (tlsconf.ClientOptions{}) {
+		return invalid
+	}
+	latest, err := tlsconf.FollowClient(options)
+	if err != nil {
+		const names = "TICKETING_TLS_CA, TICKETING_TLS_CLIENT_CERT, TICKETING_TLS_CLIENT_KEY"
+		return errors.Join(invalid, fmt.Errorf("%s: %w", names, err))
+	}
+	c.env.tls, c.env.latestTLS = latest(), latest
+	c.TLS = c.env.tls.Clone()
+	return invalid
 }

@@ -33,8 +33,10 @@ type greeted struct {
 	others   bool // the name that was dialled has other addresses too
 }
 
-// connectTo dials target, which is addr or one of the addresses of its name, and shakes hands.
-func (b *Broker) connectTo(ctx context.Context, addr, target string) (*greeted, error) {
+// connectWith is one try of connectTo. config is nil on plaintext.
+func (b *Broker) connectWith(
+	ctx context.Context, addr, target string, secret []byte, config *tls.Config,
+) (*greeted, error) {
 	where := addr
 	if target != addr {
 		where = fmt.Sprintf("%s (%s)", addr, target)
@@ -45,7 +47,7 @@ func (b *Broker) connectTo(ctx context.Context, addr, target string) (*greeted, 
 	}
 	// A conn has no context: its reads and writes end when it is closed.
 	unwatch := context.AfterFunc(ctx, func() { raw.Close() })
-	g, err := b.shakeHands(ctx, raw, addr)
+	g, err := b.shakeHands(ctx, raw, addr, secret, config)
 	if !unwatch() && err == nil {
 		err = ctx.Err()
 	}
@@ -63,23 +65,25 @@ func (b *Broker) connectTo(ctx context.Context, addr, target string) (*greeted, 
 	return g, nil
 }
 
-func (b *Broker) shakeHands(ctx context.Context, raw net.Conn, addr string) (*greeted, error) {
+func (b *Broker) shakeHands(
+	ctx context.Context, raw net.Conn, addr string, secret []byte, config *tls.Config,
+) (*greeted, error) {
 	conn, binding := raw, []byte(nil)
-	if b.set.TLS != nil {
+	if config != nil {
 		var err error
-		if conn, binding, err = startTLS(ctx, raw, b.set.TLS, addr); err != nil {
+		if conn, binding, err = startTLS(ctx, raw, config, addr); err != nil {
 			return nil, err
 		}
 	}
 	in := bufio.NewReaderSize(conn, inboxSize)
-	nonce, err := readGreeting(in, b.set.TLS != nil)
+	nonce, err := readGreeting(in, config != nil)
 	if err != nil {
 		return nil, err
 	}
 
 	hello := wire.Hello{Name: b.set.name}
 	rand.Read(hello.Nonce[:]) // never fails
-	hello.Proof = auth.ClientProof(b.set.token, nonce[:], hello.Nonce[:], binding, b.set.name)
+	hello.Proof = auth.ClientProof(secret, nonce[:], hello.Nonce[:], binding, b.set.name)
 	if _, err := conn.Write(wire.AppendHello(nil, &hello)); err != nil {
 		return nil, fmt.Errorf("send the hello: %w", err)
 	}
@@ -87,7 +91,7 @@ func (b *Broker) shakeHands(ctx context.Context, raw net.Conn, addr string) (*gr
 	if err != nil {
 		return nil, err
 	}
-	if !auth.VerifyServer(welcome.Proof[:], b.set.token, hello.Nonce[:], nonce[:], binding) {
+	if !auth.VerifyServer(welcome.Proof[:], secret, hello.Nonce[:], nonce[:], binding) {
 		return nil, fmt.Errorf("%w: the server does not know the token; nothing was asked of it", ErrAuth)
 	}
 	return &greeted{

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+
+	"ticketing.internal/auth"
 )
 
 // ClientOptions says how a client checks the server and shows who it is. The zero value trusts the system's CAs and
@@ -18,13 +20,15 @@ type ClientOptions struct {
 // ClientOptionsFromEnv returns what the TICKETING_TLS_ variables of a client in env say.
 func ClientOptionsFromEnv(env map[string]string) (ClientOptions, error) {
 	o := ClientOptions{
-		CA:       env["TICKETING_TLS_CA"],
-		Cert:     env["TICKETING_TLS_CLIENT_CERT"],
-		Key:      env["TICKETING_TLS_CLIENT_KEY"],
-		Insecure: env["TICKETING_TLS_INSECURE"] == "yes",
+		CA:   auth.CleanPath(env["TICKETING_TLS_CA"]),
+		Cert: auth.CleanPath(env["TICKETING_TLS_CLIENT_CERT"]),
+		Key:  auth.CleanPath(env["TICKETING_TLS_CLIENT_KEY"]),
 	}
-	if text := env["TICKETING_TLS_INSECURE"]; text != "" && text != "no" && text != "yes" {
-		return o, fmt.Errorf("TICKETING_TLS_INSECURE=%q: use yes or no", text)
+	if text := auth.CleanValue(env["TICKETING_TLS_INSECURE"]); text != "" {
+		var err error
+		if o.Insecure, err = auth.ParseBool(text); err != nil {
+			return o, fmt.Errorf("TICKETING_TLS_INSECURE=%q: %w", text, err)
+		}
 	}
 	return o, nil
 }
@@ -62,4 +66,22 @@ func NewClient(o ClientOptions) (*tls.Config, error) {
 	}
 	c.Certificates = []tls.Certificate{pair}
 	return c, nil
+}
+
+// FollowClient is NewClient for a program that outlives its certificates. Each call of latest looks at the files, and
+// returns the last configuration that could be made of them. The caller must not change it.
+func FollowClient(o ClientOptions) (latest func() *tls.Config, err error) {
+	var fields []*string
+	var paths []string
+	for _, field := range []*string{&o.CA, &o.Cert, &o.Key} {
+		if *field != "" {
+			fields, paths = append(fields, field), append(paths, *field)
+		}
+	}
+	return auth.Follow(func(paths ...string) (*tls.Config, error) {
+		for i, field := range fields {
+			*field = paths[i]
+		}
+		return NewClient(o)
+	}, paths...)
 }

@@ -2,17 +2,20 @@ package tlsconf
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
+	"unicode/utf8"
+
+	"ticketing.internal/auth"
 )
 
 func readFile(what, path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := auth.ReadPEMFile(path)
 	if err == nil {
 		return text, nil
 	}
@@ -29,6 +32,10 @@ func parsePair(certFile, keyFile string, cert, key []byte) (tls.Certificate, err
 	switch {
 	case err == nil:
 		return pair, nil
+	case whyNotPEM(cert) != "":
+		return pair, fmt.Errorf("TLS certificate %s: no PEM data in certificate: %s", certFile, whyNotPEM(cert))
+	case whyNotPEM(key) != "":
+		return pair, fmt.Errorf("TLS key %s: no PEM data in key: %s", keyFile, whyNotPEM(key))
 	case bytes.Contains(key, []byte("ENCRYPTED")): // in the type of its block, or in a header
 		return pair, fmt.Errorf("TLS key %s: it is encrypted; decrypt it (openssl pkey -in FILE -out FILE) and protect it by file permissions", keyFile)
 	}
@@ -49,7 +56,27 @@ func parseCA(what, path string, text []byte) (cas []*x509.Certificate, pool *x50
 		}
 	}
 	if len(cas) == 0 {
-		err = fmt.Errorf("%s %s: no usable CERTIFICATE in it; it must be PEM", what, path)
+		err = fmt.Errorf("%s %s: no usable CERTIFICATE in it; %s", what, path, cmp.Or(whyNotPEM(text), "it must be PEM"))
 	}
 	return cas, pool, err
+}
+
+// whyNotPEM says what text is, if it has no PEM block, and what to do. Otherwise it returns "".
+func whyNotPEM(text []byte) string {
+	has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
+	switch block, _ := pem.Decode(text); {
+	case block != nil:
+		return ""
+	case len(bytes.TrimSpace(text)) == 0:
+		return "the file is empty; it must be PEM"
+	case has(`-----\n`):
+		return `it has \n in place of line breaks; it must be PEM, with real ones`
+	case has("-----BEGIN"):
+		return "its PEM block is cut off or damaged, or has lost its line breaks; copy the file again"
+	case has("LS0tLS1CRUdJTi"):
+		return "it is PEM that was encoded once more; decode it with base64 -d"
+	case text[0] == 0x30 && !utf8.Valid(text):
+		return "it is binary, perhaps DER or PKCS #12; convert it to PEM with openssl x509, pkey or pkcs12"
+	}
+	return "it is other text; it must be PEM"
 }

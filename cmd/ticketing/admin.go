@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -14,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/server/admin"
@@ -35,59 +35,6 @@ func adminEnviron() []string {
 
 func adminExits() []string {
 	return []string{"64 usage", "69 no admin endpoint reachable", "77 authentication or certificate", "78 configuration"}
-}
-
-// adminFlags say where the admin endpoints are.
-type adminFlags struct {
-	tlsFlags
-	urls listFlag
-}
-
-func (f *adminFlags) register(fs *flag.FlagSet) {
-	fs.Var(&f.urls, "admin", "`URL` of an admin endpoint; may be repeated")
-	f.tlsFlags.register(fs)
-}
-
-// endpoints joins flags and environment.
-func (f *adminFlags) endpoints(p *process) (list []*adminEndpoint, err error) {
-	env := p.env()
-	if len(f.urls) == 0 {
-		list := env["TICKETING_ADMIN_ADDRS"]
-		if list == "" {
-			list = "127.0.0.1:5425"
-		}
-		if err := f.urls.Set(list); err != nil {
-			return nil, withExit(exitConfig, fmt.Errorf("TICKETING_ADMIN_ADDRS %q: %w", auth.ShowAddress(list), err))
-		}
-	}
-	token, _, err := env.Secret("TICKETING_ADMIN_TOKEN", auth.ReadSecretFile)
-	if err != nil {
-		return nil, withExit(exitConfig, err)
-	}
-	tls, err := f.tlsFlags.config(p)
-	if err != nil {
-		return nil, err
-	}
-	for _, s := range f.urls {
-		text := s
-		if !strings.Contains(s, "://") {
-			text = "http://" + s
-			if tls.RootCAs != nil || tls.InsecureSkipVerify {
-				text = "https://" + s
-			}
-		}
-		u, err := url.Parse(text)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return nil, usageError("admin endpoint %q: want a URL such as http://127.0.0.1:5425", s)
-		}
-		e := &adminEndpoint{url: strings.TrimSuffix(u.String(), "/"), where: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)), token: token, limit: adminTimeout}
-		e.http.Transport = &http.Transport{TLSClientConfig: tls, DialContext: e.dial}
-		e.http.CheckRedirect = func(*http.Request, []*http.Request) error {
-			return http.ErrUseLastResponse // the token must go to no other address than the one given
-		}
-		list = append(list, e)
-	}
-	return list, nil
 }
 
 // keyring returns the endpoint that knows best who holds what: the leader's, else that of a node that is ready, else of one that is not. Then
@@ -119,13 +66,13 @@ const lookAtAdmin = "does a server run there? its admin port (TICKETING_ADMIN_LI
 
 // adminEndpoint is one node's.
 type adminEndpoint struct {
-	url   string
-	where string // host:port of the URL
-	token string
-	http  http.Client
-	limit time.Duration // of one request
-	addrs []string      // that may answer; the first is asked
-	spoke bool          // it has answered in HTTP, so the port is the right one
+	url    string
+	where  string                 // host:port of the URL
+	secret func() auth.SecretText // returns the admin token; may be nil
+	http   http.Client
+	limit  time.Duration // of one request
+	addrs  []string      // that may answer; the first is asked
+	spoke  bool          // it has answered in HTTP, so the port is the right one
 }
 
 // dial connects to that address, in place of the URL's name.
@@ -160,10 +107,8 @@ func (e *adminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 	if err != nil {
 		return nil, usageError("admin endpoint %q: %v", e.url, err)
 	}
-	if e.token != "" {
-		request.Header.Set("Authorization", "Bearer "+e.token)
-	}
-	response, err := e.http.Do(request)
+	secret := e.token()
+	response, err := e.send(request, secret)
 	if err != nil {
 		return nil, e.explain(err, limit)
 	}
@@ -173,6 +118,9 @@ func (e *adminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 	switch {
 	case err != nil:
 		return nil, withExit(exitUnreachable, fmt.Errorf("reading the answer of %s: %w", e.url, inTime(err, e.url, limit)))
+	case response.StatusCode == http.StatusUnauthorized && auth.SuspectSecret(secret.Clean) != "":
+		return nil, withExit(exitAuth, fmt.Errorf("%s refuses: %s; the likely cause: TICKETING_ADMIN_TOKEN %s",
+			e.url, response.Status, auth.SuspectSecret(secret.Clean)))
 	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
 		return nil, withExit(exitAuth, fmt.Errorf("%s refuses: %s; set TICKETING_ADMIN_TOKEN to the server's admin token, or TICKETING_ADMIN_TOKEN_FILE to its file", e.url, response.Status))
 	case response.StatusCode == http.StatusBadRequest && strings.Contains(string(body), "HTTPS server"): // net/http gives no other sign
@@ -181,6 +129,32 @@ func (e *adminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 		return nil, withExit(exitUnreachable, fmt.Errorf("%s answers %s: %.200q", e.url, response.Status, body))
 	}
 	return body, nil
+}
+
+// token returns the admin token as it is at this moment; the zero value without one.
+func (e *adminEndpoint) token() auth.SecretText {
+	if e.secret == nil {
+		return auth.SecretText{}
+	}
+	return e.secret()
+}
+
+// send sends request with secret. A server that does not trim its secret knows only the written form, so a refusal is
+// followed by a second try with that. It goes as a password, which may hold any bytes.
+func (e *adminEndpoint) send(request *http.Request, secret auth.SecretText) (*http.Response, error) {
+	if strings.ContainsFunc(secret.Clean, unicode.IsControl) {
+		request.SetBasicAuth("", secret.Clean)
+	} else if secret.Clean != "" {
+		request.Header.Set("Authorization", "Bearer "+secret.Clean)
+	}
+	response, err := e.http.Do(request)
+	if err != nil || response.StatusCode != http.StatusUnauthorized || secret.Written == secret.Clean {
+		return response, err
+	}
+	response.Body.Close()
+	request = request.Clone(request.Context())
+	request.SetBasicAuth("", secret.Written)
+	return e.http.Do(request)
 }
 
 // explain says what to do about a request that got no answer in HTTP.

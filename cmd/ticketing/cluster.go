@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -47,25 +46,20 @@ func asksCluster(c *command, ask func(context.Context, *process, *control.Client
 }
 
 // clusterClient joins the flag --peer and the environment.
-func clusterClient(p *process, peers listFlag) (*control.Client, error) {
+func clusterClient(p *process, flagged listFlag) (*control.Client, error) {
 	env := p.env()
-	if err := checkPeers(peers); err != nil {
-		return nil, usageError("--peer %v", err)
-	}
-	if list := env["TICKETING_PEERS"]; len(peers) == 0 && list != "" {
-		if err := errors.Join(peers.Set(list), checkPeers(peers)); err != nil {
-			return nil, withExit(exitConfig, fmt.Errorf("TICKETING_PEERS=%q: %w", auth.ShowAddress(list), err))
-		}
-	}
-	if len(peers) == 0 {
-		return nil, withExit(exitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS, with TICKETING_CLUSTER_SECRET. For a single server, run `ticketing status`"))
+	peers, err := peerAddresses(env, flagged)
+	if err != nil {
+		return nil, err
 	}
 	secrets, err := p.clusterSecrets()
 	if err != nil {
 		return nil, err
 	}
 	certificate, err := config.PeerCertificate(tlsconf.ServerFiles{
-		Cert: env["TICKETING_PEER_TLS_CERT"], Key: env["TICKETING_PEER_TLS_KEY"], ClientCA: env["TICKETING_PEER_TLS_CA"],
+		Cert:     auth.CleanPath(env["TICKETING_PEER_TLS_CERT"]),
+		Key:      auth.CleanPath(env["TICKETING_PEER_TLS_KEY"]),
+		ClientCA: auth.CleanPath(env["TICKETING_PEER_TLS_CA"]),
 	})
 	if err != nil {
 		return nil, withExit(exitConfig, err)
@@ -73,37 +67,28 @@ func clusterClient(p *process, peers listFlag) (*control.Client, error) {
 	return control.NewClient(peers, secrets, certificate), nil
 }
 
-// checkPeers adds the default port to the addresses that have none, and reports all that are wrong.
-func checkPeers(peers []string) error {
-	var problems []error
-	for i, addr := range peers {
-		if _, _, err := net.SplitHostPort(addr); err != nil { // it has no port, or is IPv6, whose colons are its own
-			peers[i] = net.JoinHostPort(strings.Trim(addr, "[]"), "5325")
-		}
-		if err := config.CheckDialAddress(peers[i]); err != nil {
-			problems = append(problems, fmt.Errorf("%q: %w", auth.ShowAddress(addr), err))
-		}
+// peerAddresses returns those of --peer, or else of TICKETING_PEERS.
+func peerAddresses(env auth.Environment, flagged listFlag) ([]string, error) {
+	list, from, code := flagged.String(), "--peer", exitUsage
+	if list == "" {
+		list, from, code = auth.CleanValue(env["TICKETING_PEERS"]), "TICKETING_PEERS", exitConfig
 	}
-	return errors.Join(problems...)
+	if list == "" {
+		return nil, withExit(exitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS, "+
+			"with TICKETING_CLUSTER_SECRET. For a single server, run `ticketing status`"))
+	}
+	peers, err := config.ParsePeers(list)
+	if err != nil {
+		return nil, withExit(code, fmt.Errorf("%s %q: %w", from, auth.ShowAddress(list), err))
+	}
+	return peers, nil
 }
 
 // clusterSecrets reads the cluster secrets of the environment.
 func (p *process) clusterSecrets() (*auth.ClusterSecrets, error) {
-	const name = "TICKETING_CLUSTER_SECRET"
-	texts, _, err := p.env().Secrets(name, auth.ReadSecretFile)
-	if err != nil {
-		return nil, withExit(exitConfig, err)
+	secrets, err := config.ClusterSecretsFromEnv(p.env(), auth.ReadSecretFile)
+	if secrets == nil && err == nil {
+		err = errors.New("TICKETING_CLUSTER_SECRET is not set: it is what the nodes have (ticketing gen-token makes one)")
 	}
-	if len(texts) == 0 {
-		return nil, withExit(exitConfig, errors.New(name+" is not set: it is what the nodes have (ticketing gen-token makes one)"))
-	}
-	list := make([][]byte, len(texts))
-	for i, text := range texts {
-		list[i] = []byte(text)
-	}
-	secrets, err := auth.NewClusterSecrets(list...)
-	if err != nil {
-		err = withExit(exitConfig, fmt.Errorf("%s: %w", name, err))
-	}
-	return secrets, err
+	return secrets, withExit(exitConfig, err)
 }

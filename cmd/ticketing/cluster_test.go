@@ -16,11 +16,11 @@ import (
 func TestPeersHaveADefaultPort(t *testing.T) {
 	peers := []string{"10.0.0.1", "node", "::1", "[::1]", "node:7", "[::1]:7"}
 	want := []string{"10.0.0.1:5325", "node:5325", "[::1]:5325", "[::1]:5325", "node:7", "[::1]:7"}
-	if err := checkPeers(peers); err != nil || !slices.Equal(peers, want) {
+	if peers, err := peerAddresses(nil, peers); err != nil || !slices.Equal(peers, want) {
 		t.Errorf("%q, %v; want %q", peers, err, want)
 	}
 	for _, wrong := range []string{"a b", "node:", "node:x", "0.0.0.0"} {
-		if err := checkPeers([]string{wrong}); err == nil || !strings.Contains(err.Error(), strconv.Quote(wrong)) {
+		if _, err := peerAddresses(nil, []string{wrong}); err == nil || !strings.Contains(err.Error(), strconv.Quote(wrong)) {
 			t.Errorf("%q: %v", wrong, err)
 		}
 	}
@@ -37,7 +37,7 @@ func TestClusterSecretsAreReadAsNodesReadThem(t *testing.T) {
 	}{
 		"one":                   {variable: second, want: second},
 		"two":                   {variable: second + "," + second, want: second + "|" + second},
-		"an empty one":          {variable: second + ",", code: exitConfig},
+		"an empty one":          {variable: "," + second, code: exitConfig},
 		"a short one":           {variable: "short", code: exitConfig},
 		"none":                  {code: exitConfig},
 		"a file":                {file: first + "\n", want: first},

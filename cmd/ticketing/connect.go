@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ticketing.internal/auth"
 	"ticketing.internal/client"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
@@ -45,16 +46,34 @@ func (f *tlsFlags) register(fs *flag.FlagSet) {
 	fs.BoolVar(&f.insecure, "tls-insecure", false, "TLS without verifying the server's certificate")
 }
 
-// config joins flags and environment.
+// environ returns the environment of p, behind the variables that the flags override.
+func (f *tlsFlags) environ(p *process) (entries []string) {
+	if f.ca != "" {
+		entries = append(entries, "TICKETING_TLS_CA="+f.ca)
+	}
+	if f.insecure {
+		entries = append(entries, "TICKETING_TLS_INSECURE=yes")
+	}
+	return append(entries, p.environ...)
+}
+
+// config joins flags and environment. The client's certificate follows its files.
 func (f *tlsFlags) config(p *process) (*tls.Config, error) {
-	options, err := tlsconf.ClientOptionsFromEnv(p.env())
+	options, err := tlsconf.ClientOptionsFromEnv(auth.NewEnvironment(f.environ(p)))
 	if err != nil {
 		return nil, withExit(exitConfig, err)
 	}
-	options.CA = cmp.Or(f.ca, options.CA)
-	options.Insecure = options.Insecure || f.insecure
-	config, err := tlsconf.NewClient(options)
-	return config, withExit(exitConfig, err)
+	latest, err := tlsconf.FollowClient(options)
+	if err != nil {
+		return nil, withExit(exitConfig, err)
+	}
+	config := latest().Clone()
+	if options.Cert != "" {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &latest().Certificates[0], nil
+		}
+	}
+	return config, nil
 }
 
 // clientFlags say where the servers are.
@@ -71,7 +90,14 @@ func (f *clientFlags) register(fs *flag.FlagSet) {
 
 // config joins flags and environment. The token comes from the environment only.
 func (f *clientFlags) config(p *process) (client.Config, error) {
-	config, err := client.FromEnv()
+	environ := f.environ(p)
+	if len(f.addrs) > 0 {
+		if _, err := auth.ParseAddresses(f.addrs.String(), "5225"); err != nil {
+			return client.Config{}, withExit(exitConfig, fmt.Errorf("--addr %w", err))
+		}
+		environ = append([]string{"TICKETING_ADDRS=" + f.addrs.String()}, environ...)
+	}
+	config, err := client.FromEnviron(environ)
 	if err != nil {
 		return config, withExit(exitConfig, err)
 	}
@@ -79,13 +105,7 @@ func (f *clientFlags) config(p *process) (client.Config, error) {
 		name := wire.ForcePrefix + cmp.Or(config.Name, p.env()["USER"], p.env()["USERNAME"], fmt.Sprint("uid-", os.Getuid()))
 		config.Name = strings.ToValidUTF8(name[:min(len(name), wire.MaxName)], "")
 	}
-	if len(f.addrs) > 0 {
-		config.Addrs = f.addrs
-	}
-	if f.ca != "" || f.insecure {
-		config.TLS, err = f.tlsFlags.config(p)
-	}
-	return config, err
+	return config, nil
 }
 
 // connect returns a broker that is connected to a serving node. It waits for one as long as it would wait for the lock, but at

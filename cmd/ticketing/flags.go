@@ -3,11 +3,11 @@ package main
 import (
 	"errors"
 	"flag"
+	"strconv"
 	"strings"
 	"time"
 
 	"ticketing.internal/auth"
-	"ticketing.internal/server/config"
 )
 
 var errHelp = errors.New("help was asked for")
@@ -45,21 +45,39 @@ func (c *command) parse(args []string) (rest []string, err error) {
 		default:
 			value, args = args[0], args[1:]
 		}
-		if err := c.flags.Set(name, value); err != nil {
-			if getter, ok := f.Value.(flag.Getter); ok { // one of package flag, whose errors say less
-				switch getter.Get().(type) {
-				case time.Duration:
-					err = errors.New("want a duration with its unit, such as 500ms, 30s or 1m30s")
-				case bool:
-					err = errors.New("want true or false")
-				default:
-					err = errors.New("want a number")
-				}
-			}
+		if err := c.setFlag(f, value); err != nil {
 			return rest, usageError("--%s %q: %v", name, auth.ShowAddress(value), err)
 		}
 	}
 	return rest, nil
+}
+
+// setFlag sets f to text. Durations, booleans and numbers are read as those of variables are.
+func (c *command) setFlag(f *flag.Flag, text string) error {
+	var value any
+	if getter, ok := f.Value.(flag.Getter); ok { // one of package flag, whose errors say less
+		value = getter.Get()
+	}
+	switch value.(type) {
+	case nil, string:
+		return c.flags.Set(f.Name, text)
+	case time.Duration:
+		d, err := auth.ParseDuration(text)
+		if err != nil {
+			return err
+		}
+		text = d.String()
+	case bool:
+		yes, err := auth.ParseBool(text)
+		if err != nil {
+			return errors.New("want true or false")
+		}
+		text = strconv.FormatBool(yes)
+	}
+	if c.flags.Set(f.Name, auth.CleanValue(text)) != nil {
+		return errors.New("want a number")
+	}
+	return nil
 }
 
 func flagNames(fs *flag.FlagSet) []string {
@@ -76,10 +94,11 @@ func (l *listFlag) String() string { return strings.Join(*l, ",") }
 
 // Set adds the values in s. It refuses a password in an address, which errors of package net would repeat.
 func (l *listFlag) Set(s string) error {
-	for _, v := range strings.Split(s, ",") {
-		if v = strings.TrimSpace(v); v == "" {
-			return errors.New("an empty value")
-		}
+	values := auth.SplitList(s)
+	if len(values) == 0 {
+		return errors.New("an empty value")
+	}
+	for _, v := range values {
 		if strings.Contains(v, "@") {
 			return errors.New("an address has no user and no password: secrets are read from TICKETING_TOKEN, TICKETING_ADMIN_TOKEN and the like, or from files")
 		}
@@ -92,7 +111,7 @@ func (l *listFlag) Set(s string) error {
 func hint(name string, candidates []string, prefix string) string {
 	best, least := "", 1+max(1, len(name)/3)
 	for _, c := range candidates {
-		if d := config.Distance(name, c); d < least {
+		if d := auth.Distance(name, c); d < least {
 			best, least = c, d
 		}
 	}

@@ -36,7 +36,7 @@ func TestParseFlags(t *testing.T) {
 		{name: "no value", args: "--wait", err: "--wait needs a value"},
 		{name: "bad value", args: "--wait soon", err: `--wait "soon": want a duration with its unit, such as`},
 		{name: "bad bool", args: "--force=perhaps", err: `--force "perhaps"`},
-		{name: "empty element", args: "--addr a,,b", err: "--addr"},
+		{name: "empty list", args: "--addr ,", err: "--addr"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

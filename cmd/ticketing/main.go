@@ -63,6 +63,10 @@ func (p *process) run(args []string) int {
 	case c.takes >= 0 && len(parsed) != c.takes:
 		err = usageError("arguments beside flags: want %d, got %q. Usage: %s", c.takes, parsed, c.usage())
 	default:
+		// The server refuses unknown variables, and a command that lists none reads none.
+		if warning := p.env().UnknownVariables(); warning != "" && len(c.environ) > 0 && name != "server" {
+			writeError(p.stderr, name, warning)
+		}
 		err = c.run(p, parsed)
 	}
 	return p.report(name, err)

@@ -75,7 +75,7 @@ func holderOf(ctx context.Context, p *process, admin *adminFlags, key string) (*
 	if err != nil {
 		return nil, err
 	}
-	if endpoints[0].token == "" {
+	if endpoints[0].token().Clean == "" {
 		return nil, withExit(exitConfig, errors.New("--force needs the admin token of the server: set TICKETING_ADMIN_TOKEN_FILE to its file. "+makeAdminToken))
 	}
 	endpoint, doubt, err := keyring(ctx, endpoints)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"net"
@@ -23,8 +24,13 @@ func (a *access) setToken(token config.Secret) {
 		a.token.Store(nil)
 		return
 	}
-	digest := sha256.Sum256([]byte(token))
+	digest := digestOf(token)
 	a.token.Store(&digest)
+}
+
+// digestOf ignores the white space around a token: HTTP drops some of it, and some programs send it.
+func digestOf(token config.Secret) [sha256.Size]byte {
+	return sha256.Sum256([]byte(cmp.Or(token.Trim(), token)))
 }
 
 // granted reports whether r may see what is not open to all: it shows the admin token, or none is asked for.
@@ -44,7 +50,7 @@ func (a *access) proved(r *http.Request) bool {
 			return false
 		}
 	}
-	got := sha256.Sum256([]byte(shown))
+	got := digestOf(config.Secret(shown))
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ticketing.internal/auth"
 	"ticketing.internal/wire"
 )
 
@@ -39,6 +41,15 @@ func CheckDialAddress(address string) error {
 		return fmt.Errorf("use at most %d bytes", wire.MaxText)
 	}
 	return nil
+}
+
+// ParsePeers returns the addresses of peer ports in a list, each with a port: 5325 if it has none.
+func ParsePeers(list string) ([]string, error) {
+	addresses, err := auth.ParseAddresses(list, "5325")
+	for _, address := range addresses {
+		err = cmp.Or(err, CheckDialAddress(address))
+	}
+	return addresses, err
 }
 
 // IsLoopback reports whether what listens on host is reached from this machine alone. A name other than localhost may mean

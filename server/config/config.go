@@ -59,6 +59,7 @@ type Config struct {
 
 	// Where the secrets came from; empty: from the environment itself. They are read again on SIGHUP.
 	tokenFile, adminTokenFile string
+	writtenTokens             writtenForms
 
 	given        []string // names of the variables that the environment had, also with their defaults
 	serviceLinks []string // services for which Kubernetes made variables that look like ours; they were left out
@@ -81,22 +82,23 @@ type Cluster struct {
 	StopPatience    time.Duration // TICKETING_STOP_PATIENCE: the longest wait for permission to stop; 0 asks nobody
 
 	secretFile, bootstrapFile, joinFile string
+	writtenSecrets                      writtenForms
 }
 
 // Keys derives the keys of the cluster secret.
 func (k *Cluster) Keys() (*auth.ClusterSecrets, error) {
-	return auth.NewClusterSecrets(plain(k.Secrets)...)
+	return auth.NewClusterSecrets(k.writtenSecrets.accepted(k.Secrets)...)
 }
 
 // advertisedAddr is the address that clients are told to use.
 func (c *Config) advertisedAddr() string { return cmp.Or(c.Advertise, c.Listen) }
 
-// ClientTokens are the secrets that clients may prove, at least one.
+// ClientTokens are the secrets that clients may prove, at least one: Tokens, and then how they were written.
 func (c *Config) ClientTokens() [][]byte {
 	if len(c.Tokens) == 0 {
 		return [][]byte{{}}
 	}
-	return plain(c.Tokens)
+	return c.writtenTokens.accepted(c.Tokens)
 }
 
 // Secret is a string that does not show itself: whatever prints it prints (secret).
@@ -115,12 +117,8 @@ func (s Secret) Format(f fmt.State, _ rune) { io.WriteString(f, maskedSecret) }
 // MarshalText returns the mask, for encoders such as those of the log.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(maskedSecret), nil }
 
-func plain(secrets []Secret) (texts [][]byte) {
-	for _, s := range secrets {
-		texts = append(texts, []byte(s))
-	}
-	return texts
-}
+// Trim returns s without the white space and byte order marks around it.
+func (s Secret) Trim() Secret { return Secret(auth.Trim(string(s))) }
 
 // Error is a configuration that cannot be started, with everything that is wrong with it. A restart will not help.
 type Error struct {

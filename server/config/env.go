@@ -28,7 +28,7 @@ func Read(environ []string, files auth.FileReader) (Config, error) {
 	c := Default()
 	problems := &Error{}
 	env := auth.NewEnvironment(environ)
-	c.serviceLinks = takeServiceLinks(env)
+	c.serviceLinks = env.TakeServiceLinks()
 	known := clientVariables()
 	for _, v := range c.variables() {
 		given, err := v.value.read(v.name, env, files)
@@ -44,7 +44,7 @@ func Read(environ []string, files auth.FileReader) (Config, error) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if strings.HasPrefix(name, variablePrefix) && !slices.Contains(known, name) {
+		if strings.HasPrefix(name, variablePrefix) && !slices.Contains(known, name) && auth.CleanValue(env[name]) != "" {
 			problems.add("%q: unknown variable; %s", name, hint(name, known))
 		}
 	}

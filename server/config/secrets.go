@@ -9,43 +9,122 @@ import (
 
 // secretValue is a value that is never shown, and which a file can hold instead: one secret, or a list of them.
 type secretValue struct {
-	one        *Secret   // nil for a list
-	list       *[]Secret // nil for one
-	file       *string   // the file that they came from
-	least      int       // bytes of each
-	credential string    // how it begins, if it is one
+	one        *Secret       // nil for a list
+	list       *[]Secret     // nil for one
+	written    *writtenForms // of list
+	file       *string       // the file that they came from
+	least      int           // bytes of each
+	listen     *string       // if this address is exposed, check refuses short ones; may be nil
+	credential string        // how it begins, if it is one
+}
+
+func (k *Cluster) secretsValue() secretValue {
+	return secretValue{list: &k.Secrets, written: &k.writtenSecrets, file: &k.secretFile, least: minSecret}
+}
+
+// ClusterSecretsFromEnv reads TICKETING_CLUSTER_SECRET as a node does. It returns nil if that is not set.
+func ClusterSecretsFromEnv(env auth.Environment, files auth.FileReader) (*auth.ClusterSecrets, error) {
+	var k Cluster
+	if given, err := k.secretsValue().read("TICKETING_CLUSTER_SECRET", env, files); !given || err != nil {
+		return nil, err
+	}
+	return k.Keys()
 }
 
 func (v secretValue) read(name string, env auth.Environment, files auth.FileReader) (given bool, err error) {
+	if v.credential != "" { // it has no quotes of its own, and a blank one lets nobody in
+		env = auth.Environment{name: auth.CleanValue(env[name]), name + "_FILE": auth.CleanPath(env[name+"_FILE"])}
+	}
 	if env[name] == "" && env[name+"_FILE"] == "" {
 		return false, nil
 	}
-	texts, path := make([]string, 1), ""
+	texts, path := make([]auth.SecretText, 1), ""
 	if v.one != nil {
-		texts[0], path, err = env.Secret(name, files)
+		texts[0], path, err = env.SecretText(name, files)
 	} else {
-		texts, path, err = env.Secrets(name, files)
+		texts, path, err = env.SecretTexts(name, files)
 	}
 	if err != nil {
 		return true, err
 	}
 	secrets := make([]Secret, len(texts))
 	for i, text := range texts {
-		if len(text) < v.least {
+		secret := v.inForce(text)
+		if len(secret) < v.least {
 			return true, fmt.Errorf("%s: secret %d of %d is too short; use at least %d bytes each", name, i+1, len(texts), v.least)
 		}
-		if v.credential != "" && !isCredential(text, v.credential) {
+		if v.credential != "" && !isCredential(secret, v.credential) {
 			return true, fmt.Errorf("%s: use a credential %s.<payload>.<mac>", name, v.credential)
 		}
-		secrets[i] = Secret(text)
+		secrets[i] = Secret(secret)
 	}
 	if v.one != nil {
 		*v.one = secrets[0]
 	} else {
-		*v.list = secrets
+		*v.list, *v.written = secrets, newWrittenForms(texts)
 	}
 	*v.file = path
 	return true, nil
+}
+
+// inForce returns the clean form of a secret, unless only the written one is long enough.
+func (v secretValue) inForce(text auth.SecretText) string {
+	mustBeLong := v.least > 0 || v.listen != nil && exposed(*v.listen)
+	switch {
+	case v.credential != "":
+		return auth.CleanValue(text.Clean)
+	case mustBeLong && len(text.Clean) < minSecret && len(text.Written) >= minSecret:
+		return text.Written
+	}
+	return text.Clean
+}
+
+// writtenForms returns how a clean secret was written, where that differs. Programs that do not trim prove these
+// forms. It is a function because fmt prints unexported fields without their mask. Nil has none.
+type writtenForms func(clean Secret) [][]byte
+
+func newWrittenForms(texts []auth.SecretText) writtenForms {
+	forms := map[Secret][][]byte{}
+	for _, text := range texts {
+		if clean := Secret(text.Clean); text.Written != text.Clean {
+			forms[clean] = append(forms[clean], []byte(text.Written))
+		}
+	}
+	if len(forms) == 0 {
+		return nil
+	}
+	return func(clean Secret) [][]byte { return forms[clean] }
+}
+
+// accepted returns the secrets, followed by their written forms.
+func (w writtenForms) accepted(secrets []Secret) [][]byte {
+	var clean, written [][]byte
+	for _, s := range secrets {
+		clean = append(clean, []byte(s))
+		if w != nil {
+			written = append(written, w(s)...)
+		}
+	}
+	return append(clean, written...)
+}
+
+// secretWarnings names the secrets that were probably written with more than was meant.
+func (c *Config) secretWarnings() (lines []string) {
+	for _, v := range c.variables() {
+		var secrets []Secret
+		switch s, _ := v.value.(secretValue); {
+		case s.list != nil:
+			secrets = *s.list
+		case s.one != nil:
+			secrets = []Secret{*s.one}
+		}
+		for i, secret := range secrets {
+			if why := auth.SuspectSecret(string(secret)); why != "" {
+				lines = append(lines, fmt.Sprintf("%s: secret %d of %d %s", v.name, i+1, len(secrets), why))
+			}
+		}
+	}
+	return lines
 }
 
 // isCredential reports whether text has the form of a credential that begins with kind.

@@ -24,10 +24,15 @@ type value interface {
 type textValue struct {
 	get func() string
 	set func(text string) error // takes what get returns; an error says what is allowed
+
+	isPath bool
 }
 
 func (v textValue) read(name string, env auth.Environment, _ auth.FileReader) (given bool, err error) {
-	text := env[name]
+	text := auth.CleanValue(env[name])
+	if v.isPath {
+		text = auth.CleanPath(env[name])
+	}
 	if text == "" {
 		return false, nil
 	}
@@ -53,29 +58,45 @@ func text(field *string, check func(string) error) textValue {
 	}
 }
 
-func path(field *string) textValue { return text(field, func(string) error { return nil }) }
+func path(field *string) textValue {
+	v := text(field, func(string) error { return nil })
+	v.isPath = true
+	return v
+}
 
+// oneOf is one of the words, in any case.
 func oneOf(field *string, words ...string) textValue {
-	return text(field, func(text string) error {
+	v := text(field, func(text string) error {
 		if !slices.Contains(words, text) {
 			return fmt.Errorf("use one of %s", strings.Join(words, ", "))
 		}
 		return nil
 	})
+	return textValue{get: v.get, set: func(text string) error { return v.set(strings.ToLower(text)) }}
 }
 
-// either is one of two words.
+// either is one of two words, in any case. If no is a word for false, as off is, every boolean is taken.
 func either(field *bool, yes, no string) textValue {
 	return textValue{
 		get: func() string { return map[bool]string{true: yes, false: no}[*field] },
 		set: func(text string) error {
-			if text != yes && text != no {
+			if value, err := auth.ParseBool(text); err == nil && isFalse(no) {
+				*field = value
+				return nil
+			}
+			if !strings.EqualFold(text, yes) && !strings.EqualFold(text, no) {
 				return fmt.Errorf("use %s or %s", yes, no)
 			}
-			*field = text == yes
+			*field = strings.EqualFold(text, yes)
 			return nil
 		},
 	}
+}
+
+// isFalse reports whether text is a boolean that says no. YAML makes false of off.
+func isFalse(text string) bool {
+	value, err := auth.ParseBool(text)
+	return err == nil && !value
 }
 
 // listenAddress is where a port is opened.
@@ -91,7 +112,7 @@ func orOff(field *string, v textValue) textValue {
 	return textValue{
 		get: func() string { return cmp.Or(*field, "off") },
 		set: func(text string) error {
-			if text == "off" {
+			if isFalse(text) {
 				*field = ""
 			} else if err := v.set(text); err != nil {
 				return fmt.Errorf("%w, or off", err)
@@ -101,19 +122,16 @@ func orOff(field *string, v textValue) textValue {
 	}
 }
 
-// dialAddresses are several, separated by commas.
+// dialAddresses are those of peer ports, separated by commas.
 func dialAddresses(field *[]string) textValue {
 	return textValue{
 		get: func() string { return strings.Join(*field, ",") },
 		set: func(text string) error {
-			list := strings.Split(text, ",")
-			for _, address := range list {
-				if CheckDialAddress(address) != nil {
-					return fmt.Errorf("use host:port, with commas between several")
-				}
+			list, err := ParsePeers(text)
+			if err == nil {
+				*field = list
 			}
-			*field = list
-			return nil
+			return err
 		},
 	}
 }
@@ -148,7 +166,7 @@ func seat(field *int) textValue {
 }
 
 func duration(field *time.Duration, least, most time.Duration) textValue {
-	return within(field, least, most, time.ParseDuration, "use a duration from %s to %s, such as 500ms or 20s")
+	return within(field, least, most, auth.ParseDuration, "use a duration from %s to %s, such as 500ms or 20s")
 }
 
 func size(field *Size, least, most Size) textValue {
@@ -174,8 +192,8 @@ func (s Size) String() string {
 
 func parseSize(text string) (s Size, err error) {
 	for _, unit := range sizeUnits {
-		if number, ok := strings.CutSuffix(text, unit.name); ok {
-			n, err := strconv.ParseUint(number, 10, 63-unit.bits)
+		if number, ok := strings.CutSuffix(strings.ToLower(text), strings.ToLower(unit.name)); ok {
+			n, err := strconv.ParseUint(auth.Trim(number), 10, 63-unit.bits)
 			return Size(n) << unit.bits, err
 		}
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +24,7 @@ func (c *Config) variables() []variable {
 	return append([]variable{
 		{"TICKETING_LISTEN", "127.0.0.1:5225", listenAddress(&c.Listen)},
 		{"TICKETING_ADVERTISE", "", text(&c.Advertise, CheckDialAddress)},
-		{"TICKETING_TOKEN", "", secretValue{list: &c.Tokens, file: &c.tokenFile}},
+		{"TICKETING_TOKEN", "", secretValue{list: &c.Tokens, file: &c.tokenFile, written: &c.writtenTokens, listen: &c.Listen}},
 		{"TICKETING_ALLOW_EMPTY_TOKEN", "no", either(&c.AllowEmptyToken, "yes", "no")},
 		{"TICKETING_TLS_CERT", "", path(&c.TLS.Cert)},
 		{"TICKETING_TLS_KEY", "", path(&c.TLS.Key)},
@@ -60,7 +59,7 @@ func (k *Cluster) variables() []variable {
 		{"TICKETING_PEER_LISTEN", "", listenAddress(&k.PeerListen)},
 		{"TICKETING_PEER_ADVERTISE", "", text(&k.PeerAdvertise, CheckDialAddress)},
 		{"TICKETING_PEERS", "", dialAddresses(&k.Peers)},
-		{"TICKETING_CLUSTER_SECRET", "", secretValue{list: &k.Secrets, file: &k.secretFile, least: minSecret}},
+		{"TICKETING_CLUSTER_SECRET", "", k.secretsValue()},
 		{"TICKETING_PEER_TLS_CERT", "", path(&k.TLS.Cert)},
 		{"TICKETING_PEER_TLS_KEY", "", path(&k.TLS.Key)},
 		{"TICKETING_PEER_TLS_CA", "", path(&k.TLS.ClientCA)},
@@ -109,25 +108,6 @@ func SecretVariables() (names []string) {
 	return names
 }
 
-// takeServiceLinks takes the variables out of env that Kubernetes makes in every pod for a service whose name begins with
-// "ticketing", and returns the names of the services. For a service x-y they are X_Y_SERVICE_HOST, X_Y_PORT=tcp://..., and more
-// that begin with X_Y_SERVICE_PORT or X_Y_PORT.
-func takeServiceLinks(env auth.Environment) (services []string) {
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		prefix, ok := strings.CutSuffix(name, "_SERVICE_HOST")
-		if !ok || !strings.HasPrefix(prefix+"_", variablePrefix) || !strings.Contains(env[prefix+"_PORT"], "://") {
-			continue
-		}
-		services = append(services, strings.ReplaceAll(strings.ToLower(prefix), "_", "-"))
-		delete(env, name)
-		for _, kind := range []string{"_PORT", "_SERVICE_PORT"} {
-			delete(env, prefix+kind)
-			maps.DeleteFunc(env, func(name, _ string) bool { return strings.HasPrefix(name, prefix+kind+"_") })
-		}
-	}
-	return services
-}
-
 // hint guesses what an unknown variable was meant to be.
 func hint(unknown string, known []string) string {
 	if name, ok := strings.CutSuffix(unknown, "_FILE"); ok && slices.Contains(known, name) {
@@ -141,22 +121,4 @@ func hint(unknown string, known []string) string {
 }
 
 // Distance is how many letters to insert, delete, replace or swap with the next to make b of a.
-func Distance(a, b string) int {
-	d := make([][]int, len(a)+1) // d[i][j] is the distance of a[:i] and b[:j]
-	for i := range d {
-		d[i] = make([]int, len(b)+1)
-		for j := range d[i] {
-			switch {
-			case i == 0 || j == 0:
-				d[i][j] = i + j
-			case a[i-1] == b[j-1]:
-				d[i][j] = d[i-1][j-1]
-			case i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]:
-				d[i][j] = 1 + min(d[i-2][j-2], d[i-1][j], d[i][j-1])
-			default:
-				d[i][j] = 1 + min(d[i-1][j-1], d[i-1][j], d[i][j-1])
-			}
-		}
-	}
-	return d[len(a)][len(b)]
-}
+func Distance(a, b string) int { return auth.Distance(a, b) }

@@ -11,7 +11,7 @@ var allowedModules = []string{"golang.org/x/sys", "golang.org/x/crypto"}
 var mayImport = map[string][]string{
 	"wire":    {},
 	"auth":    {},
-	"tlsconf": {},
+	"tlsconf": {"auth"},
 	"lock":    {"wire"},
 	"raft":    {},
 

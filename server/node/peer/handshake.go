@@ -192,8 +192,14 @@ func (h *Handshake) readHello(body []byte, kept *[]byte) (*wire.PeerHello, error
 		h.refuse(Refusal{Reason: raft.RefuseVersion, Text: err.Error()})
 		return nil, err
 	}
+	if hello.Version <= lastUntrimmedVersion {
+		h.Secrets = h.Secrets.AsWritten()
+	}
 	return hello, nil
 }
+
+// lastUntrimmedVersion is the last peer protocol whose nodes take the white space around a secret for a part of it.
+const lastUntrimmedVersion = 2
 
 // meet takes down who the other side says it is.
 func (h *Handshake) meet(hello *wire.PeerHello) error {

@@ -1,0 +1,169 @@
+package auth
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// SecretText is a secret from a variable or a file, in its two forms. Neither is blank or has a NUL.
+type SecretText struct {
+	// Clean is the secret: without the white space and byte order mark around it.
+	Clean string
+	// Written is the secret with all that, as a program uses it that does not trim. Often it equals Clean.
+	Written string
+}
+
+// SecretTexts returns the secrets in the variable name, separated by commas, or in the file that name_FILE names, one
+// a line. path is that file. Without either variable there are none. An error names the variable, and never shows a
+// secret. docs/reference.md has the rules, and testdata/settings.json their cases.
+func (e Environment) SecretTexts(name string, read FileReader) (secrets []SecretText, path string, err error) {
+	return e.secretTexts(name, strings.Split(e[name], ","), read)
+}
+
+// SecretText is SecretTexts for a variable that has one secret: a comma in it is a character like any other.
+func (e Environment) SecretText(name string, read FileReader) (secret SecretText, path string, err error) {
+	secrets, path, err := e.secretTexts(name, []string{e[name]}, read)
+	if len(secrets) > 1 {
+		err = fmt.Errorf("%s_FILE=%s: %d lines; the file must have one line", name, ShowPath(path), len(secrets))
+	}
+	if err != nil || len(secrets) == 0 {
+		return SecretText{}, "", err
+	}
+	return secrets[0], path, nil
+}
+
+// Secrets returns the clean forms of SecretTexts.
+func (e Environment) Secrets(name string, read FileReader) (secrets []string, path string, err error) {
+	texts, path, err := e.SecretTexts(name, read)
+	for _, text := range texts {
+		secrets = append(secrets, text.Clean)
+	}
+	return secrets, path, err
+}
+
+// Secret returns the clean form of SecretText.
+func (e Environment) Secret(name string, read FileReader) (secret, path string, err error) {
+	text, path, err := e.SecretText(name, read)
+	return text.Clean, path, err
+}
+
+// secretTexts reads the file that name_FILE names, or else entries, which are the parts of the variable name.
+func (e Environment) secretTexts(name string, entries []string, read FileReader) ([]SecretText, string, error) {
+	inVariable, path := Trim(e[name]) != "", CleanPath(e[name+"_FILE"])
+	switch {
+	case inVariable && path != "":
+		return nil, "", fmt.Errorf("%s and %s_FILE: both are set; unset one of them", name, name)
+	case inVariable:
+		secrets, err := secretsOfVariable(entries)
+		if err != nil {
+			return nil, "", fmt.Errorf("%s: %w", name, err)
+		}
+		return secrets, "", nil
+	case path != "":
+		secrets, err := secretsOfFile(path, read)
+		if err != nil {
+			return nil, "", fmt.Errorf("%s_FILE=%s: %w", name, ShowPath(path), err)
+		}
+		return secrets, path, nil
+	}
+	// A blank value is more often a template that failed than a wish to let everybody in.
+	for _, variable := range []string{name, name + "_FILE"} {
+		if e[variable] != "" {
+			return nil, "", fmt.Errorf("%s: it is blank; fill it in, or unset it", variable)
+		}
+	}
+	return nil, "", nil
+}
+
+// errNUL refuses a NUL. HMAC pads its key with NULs, so such a secret could equal a shorter or the empty one.
+var errNUL = errors.New("a secret has a NUL byte; save it as UTF-8 text, or make a new one with `ticketing gen-token`")
+
+func secretsOfVariable(entries []string) (secrets []SecretText, err error) {
+	if last := len(entries) - 1; last > 0 && Trim(entries[last]) == "" { // a comma at the end
+		entries = entries[:last]
+	}
+	for i, entry := range entries {
+		if Trim(entry) == "" {
+			return nil, fmt.Errorf("secret %d of %d is empty; remove it, or fill it in", i+1, len(entries))
+		}
+		if strings.Contains(entry, "\x00") {
+			return nil, errNUL
+		}
+		secrets = append(secrets, SecretText{Clean: Trim(entry), Written: entry})
+	}
+	return secrets, nil
+}
+
+func secretsOfFile(path string, read FileReader) ([]SecretText, error) {
+	content, err := read(path)
+	if named, ok := errors.AsType[*fs.PathError](err); ok {
+		err = named.Err // the path could be a secret
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; name a readable file with one secret per line", err)
+	}
+	text, wide := decodeUTF16(content)
+	if !wide {
+		text = string(content)
+	}
+	if strings.Contains(text, "\x00") {
+		return nil, errNUL
+	}
+	text = strings.TrimSuffix(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
+	lines := filledLines(text, wide)
+	if len(lines) == 0 {
+		return nil, errors.New("0 lines that are not blank; write one secret per line")
+	}
+	// A secret may begin with "#" if it stands alone. Words above a blank line are a template whose secret is missing.
+	if len(lines) == 1 && (!strings.Contains(text, "\n") || !strings.ContainsAny(lines[0].Clean, " \t")) {
+		return lines, nil
+	}
+	if lines = slices.DeleteFunc(lines, isComment); len(lines) == 0 {
+		return nil, errors.New("it has only comments, which begin with #; write one secret per line")
+	}
+	return lines, nil
+}
+
+// filledLines returns the lines of text that are not blank. wide says that text was UTF-16, which has no written form.
+func filledLines(text string, wide bool) (lines []SecretText) {
+	for written := range strings.SplitSeq(text, "\n") {
+		parts := []string{written}
+		if utf8.ValidString(text) { // among random bytes a CR is one like any other
+			parts = strings.Split(written, "\r")
+		}
+		if wide {
+			written = ""
+		}
+		for _, part := range parts {
+			if clean := Trim(part); clean != "" {
+				lines = append(lines, SecretText{Clean: clean, Written: cmp.Or(written, clean)})
+				written = "" // it belongs to the first part alone
+			}
+		}
+	}
+	return lines
+}
+
+func isComment(line SecretText) bool { return strings.HasPrefix(line.Clean, "#") }
+
+// SuspectSecret says what in a clean secret was probably not meant to be a part of it, or returns "". The answer
+// continues a sentence about the secret, and does not show it.
+func SuspectSecret(secret string) string {
+	const quotes = "\"'\u2018\u2019\u201c\u201d"
+	switch {
+	case strings.TrimLeft(secret, quotes) != secret && strings.TrimRight(secret, quotes) != secret:
+		return "has quotes around it, which count as a part of it"
+	case strings.HasPrefix(strings.TrimPrefix(secret, "export "), variablePrefix):
+		return "begins with the name of a variable, which counts as a part of it"
+	case strings.ContainsFunc(secret, isLineBreak):
+		return "has a line break inside, which counts as a part of it"
+	case strings.HasPrefix(secret, "# "), strings.Contains(secret, " #"):
+		return "seems to have a comment, which counts as a part of it"
+	}
+	return ""
+}

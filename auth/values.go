@@ -1,0 +1,136 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const byteOrderMark = "\ufeff"
+
+// blanks are what editors, shells and the clipboard leave around a value: ASCII white space, the no-break space, the
+// zero width space, and the byte order mark.
+const blanks = " \t\r\n\v\f\u00a0\u200b" + byteOrderMark
+
+// Trim returns text without the white space and byte order marks around it.
+func Trim(text string) string { return strings.Trim(text, blanks) }
+
+// CleanValue returns a value that is no secret as it was meant: trimmed, and without the quotes that
+// docker --env-file leaves around it.
+func CleanValue(text string) string {
+	text = Trim(text)
+	if isQuoted(text) && !strings.Contains(text[1:len(text)-1], text[:1]) {
+		return Trim(text[1 : len(text)-1])
+	}
+	return text
+}
+
+func isQuoted(text string) bool {
+	return len(text) >= 2 && (text[0] == '"' || text[0] == '\'') && text[len(text)-1] == text[0]
+}
+
+func isLineBreak(c rune) bool { return c == '\n' || c == '\r' }
+
+// CleanPath is CleanValue for a path. If a file has the very name that is written, that file is meant.
+func CleanPath(text string) string {
+	clean := CleanValue(text)
+	if clean != text {
+		if _, err := os.Lstat(text); err == nil {
+			return text
+		}
+	}
+	return clean
+}
+
+// ParseBool reads yes, true, on or 1, and no, false, off or 0, in any case.
+func ParseBool(text string) (bool, error) {
+	switch strings.ToLower(CleanValue(text)) {
+	case "yes", "y", "true", "t", "on", "1":
+		return true, nil
+	case "no", "n", "false", "f", "off", "0":
+		return false, nil
+	}
+	return false, errors.New("use yes or no")
+}
+
+// spaceAtUnit matches the spaces in "30 s" and "1m 30s", but not that in "1 5s".
+var spaceAtUnit = regexp.MustCompile(` *([a-zµμ]+) *`)
+
+// ParseDuration is time.ParseDuration that also takes capitals, and spaces around the units.
+func ParseDuration(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(spaceAtUnit.ReplaceAllString(strings.ToLower(CleanValue(text)), "$1"))
+	if err != nil {
+		return 0, errors.New("want a duration with its unit, such as 500ms, 30s or 1m30s")
+	}
+	return d, nil
+}
+
+// SplitList returns the cleaned entries of a list with commas or line breaks between them. Empty ones are left out.
+func SplitList(text string) (entries []string) {
+	for entry := range strings.FieldsFuncSeq(CleanValue(text), func(c rune) bool { return c == ',' || isLineBreak(c) }) {
+		if entry = CleanValue(entry); entry != "" {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
+}
+
+// ParseAddresses returns the addresses in a list as ParseAddress does, at least one. The error names each wrong one.
+func ParseAddresses(text, defaultPort string) (addresses []string, err error) {
+	var problems []error
+	for _, entry := range SplitList(text) {
+		address, err := ParseAddress(entry, defaultPort)
+		host, _, _ := net.SplitHostPort(address)
+		switch {
+		case strings.ContainsAny(entry, " \t;\"'"):
+			err = errors.New("use host:port, with commas between several, and no spaces, semicolons or quotes in one")
+		case err == nil && strings.Trim(host, "0123456789") == "" && host == entry:
+			err = fmt.Errorf("the host is missing: use host:port, such as 127.0.0.1:%s", entry)
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%q: %w", ShowAddress(entry), err))
+		}
+		addresses = append(addresses, address)
+	}
+	if len(addresses) == 0 {
+		return nil, errors.New("there is no address: use host:port, with commas between several")
+	}
+	if len(problems) > 0 {
+		return nil, errors.Join(problems...)
+	}
+	return addresses, nil
+}
+
+// ParseAddress returns an address to dial as host:port, with defaultPort if it has none. An error does not repeat
+// text, which may hold a password.
+func ParseAddress(text, defaultPort string) (string, error) {
+	text = Trim(text)
+	host, port, err := net.SplitHostPort(text)
+	if err != nil { // it has no port, or is IPv6, whose colons are its own
+		host, port = strings.Trim(text, "[]"), defaultPort
+	}
+	if strings.Contains(text, "://") {
+		return "", errors.New("use host:port, without a scheme such as tcp:// or http://")
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return "", errors.New("use host:port, with a port from 1 to 65535")
+	}
+	if host == "" {
+		return "", errors.New("the host is missing: use host:port")
+	}
+	name := host
+	if ip, err := netip.ParseAddr(host); err == nil {
+		name = ip.Zone()
+	}
+	odd := func(c rune) bool { return c <= ' ' || c == 0x7f || strings.ContainsRune(":/@[]"+blanks, c) }
+	if strings.ContainsFunc(name, odd) {
+		return "", errors.New("use host:port, with an IPv6 address in brackets; a name has no space, colon, slash or @")
+	}
+	return net.JoinHostPort(host, port), nil
+}

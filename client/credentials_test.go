@@ -1,0 +1,25 @@
+package client
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestASecretOfTheProgramIsNotReplacedByTheFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("of the file \n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := FromEnviron([]string{"TICKETING_TOKEN_FILE=" + file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for token, written := range map[string]string{cfg.Token: "of the file ", " own": " own"} {
+		cfg.Token = token
+		s, _ := newSettings(cfg)
+		if secret, _ := s.credentials(); secret.Clean != token || secret.Written != written {
+			t.Errorf("Token %q gives %q", token, secret)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"ticketing.internal/auth"
+)
+
+const (
+	defaultAdminPort = "5425"
+	defaultAdmin     = "127.0.0.1:" + defaultAdminPort
+)
+
+// adminFlags say where the admin endpoints are.
+type adminFlags struct {
+	tlsFlags
+	urls listFlag
+}
+
+func (f *adminFlags) register(fs *flag.FlagSet) {
+	fs.Var(&f.urls, "admin", "`URL` of an admin endpoint, or HOST[:PORT], 5425 by default; may be repeated")
+	f.tlsFlags.register(fs)
+}
+
+// endpoints joins flags and environment.
+func (f *adminFlags) endpoints(p *process) (list []*adminEndpoint, err error) {
+	env := p.env()
+	if len(f.urls) == 0 {
+		if f.urls, err = adminsOfEnvironment(p); err != nil {
+			return nil, withExit(exitConfig, err)
+		}
+	}
+	secret, err := auth.Follow(func(paths ...string) (auth.SecretText, error) {
+		env["TICKETING_ADMIN_TOKEN_FILE"] = cmp.Or(paths[0], env["TICKETING_ADMIN_TOKEN_FILE"])
+		secret, _, err := env.SecretText("TICKETING_ADMIN_TOKEN", auth.ReadSecretFile)
+		return secret, err
+	}, auth.CleanPath(env["TICKETING_ADMIN_TOKEN_FILE"]))
+	if err != nil {
+		return nil, withExit(exitConfig, err)
+	}
+	tls, err := f.tlsFlags.config(p)
+	if err != nil {
+		return nil, err
+	}
+	scheme := "http"
+	if tls.RootCAs != nil || tls.InsecureSkipVerify {
+		scheme = "https"
+	}
+	for _, text := range f.urls {
+		u, err := adminURL(text, scheme)
+		if err != nil {
+			return nil, usageError("admin endpoint %q: %v", text, err)
+		}
+		e := &adminEndpoint{
+			url: strings.TrimSuffix(u.String(), "/"), where: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)),
+			secret: secret, limit: adminTimeout,
+		}
+		e.http.Transport = &http.Transport{TLSClientConfig: tls, DialContext: e.dial}
+		e.http.CheckRedirect = func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse // the token must go to no other address than the one given
+		}
+		list = append(list, e)
+	}
+	return list, nil
+}
+
+// adminsOfEnvironment returns TICKETING_ADMIN_ADDRS, or the endpoint of this machine. It says so if that may not be
+// the server which clients of this environment use. It does not guess the other's: the admin token would go there.
+func adminsOfEnvironment(p *process) (urls listFlag, err error) {
+	env := p.env()
+	if list := auth.CleanValue(env["TICKETING_ADMIN_ADDRS"]); list != "" {
+		if err := urls.Set(list); err != nil {
+			return nil, fmt.Errorf("TICKETING_ADMIN_ADDRS %q: %w", auth.ShowAddress(list), err)
+		}
+		return urls, nil
+	}
+	if err := cmp.Or(env.CheckMisspelled("TICKETING_ADMIN_ADDRS"), env.CheckMisspelled("TICKETING_ADDRS")); err != nil {
+		return nil, err
+	}
+	if list := auth.CleanValue(env["TICKETING_ADDRS"]); list != "" && !isDefaultServer(list) {
+		writeError(p.stderr, "", fmt.Sprintf("asking the server on this machine, at %s. TICKETING_ADDRS=%q does not "+
+			"choose the admin endpoint: --admin or TICKETING_ADMIN_ADDRS does", defaultAdmin, auth.ShowAddress(list)))
+	}
+	return listFlag{defaultAdmin}, nil
+}
+
+// isDefaultServer reports whether a list of client addresses names the default server alone.
+func isDefaultServer(list string) bool {
+	addrs, err := auth.ParseAddresses(list, "5225")
+	return err == nil && !slices.ContainsFunc(addrs, func(addr string) bool {
+		return addr != "127.0.0.1:5225" && addr != "localhost:5225" && addr != "[::1]:5225"
+	})
+}
+
+// adminURL reads a URL, or HOST[:PORT], which gets scheme and the default port.
+func adminURL(text, scheme string) (*url.URL, error) {
+	if !strings.Contains(text, "://") {
+		host, path, _ := strings.Cut(text, "/")
+		addrs, err := auth.ParseAddresses(host, defaultAdminPort)
+		if err != nil {
+			return nil, fmt.Errorf("want a URL such as http://%s, or a host: %w", defaultAdmin, err)
+		}
+		return &url.URL{Scheme: scheme, Host: addrs[0], Path: "/" + path}, nil
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, errors.New("want a URL such as http://" + defaultAdmin)
+	}
+	return u, nil
+}

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// adminEndpointsOf returns the endpoints that environ names, and what the command says about them. It dials nothing.
+func adminEndpointsOf(t *testing.T, environ ...string) (endpoints []*adminEndpoint, said string, err error) {
+	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stderr.Close()
+	endpoints, err = new(adminFlags).endpoints(&process{environ: environ, stderr: stderr})
+	text, _ := os.ReadFile(stderr.Name())
+	return endpoints, string(text), err
+}
+
+func TestWhichAdminEndpointIsAsked(t *testing.T) {
+	for _, c := range []struct{ variable, urls, says string }{
+		{"TICKETING_ADMIN_ADDRS=a, b:1,\r", "http://a:5425 http://b:1", ""},
+		{"TICKETING_ADMIN_ADDRS=::1, a/locks, https://proxy/", "http://[::1]:5425 http://a:5425/locks https://proxy", ""},
+		{"TICKETING_ADDRS=localhost", "http://127.0.0.1:5425", ""},
+		{"TICKETING_ADDRS=other", "http://127.0.0.1:5425", "on this machine, at 127.0.0.1:5425"},
+		{"TICKETING_ADMIN_ADDR=other", "", "TICKETING_ADMIN_ADDRS is not"},
+		{"TICKETING_ADDR=other", "", "TICKETING_ADDRS is not"},
+	} {
+		endpoints, said, err := adminEndpointsOf(t, c.variable)
+		if err != nil {
+			said += err.Error()
+		}
+		var urls []string
+		for _, e := range endpoints {
+			urls = append(urls, e.url)
+		}
+		if strings.Join(urls, " ") != c.urls || !strings.Contains(said, c.says) || (said == "") != (c.says == "") {
+			t.Errorf("%q: asks %q, and says %q", c.variable, urls, said)
+		}
+	}
+}
+
+func TestAnAdminEndpointThatDoesNotTrimItsSecret(t *testing.T) {
+	const written = "\ufeffsecret"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, shown, _ := r.BasicAuth(); shown != written && r.Header.Get("Authorization") != "Bearer "+written {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer server.Close()
+	endpoints, _, err := adminEndpointsOf(t, "TICKETING_ADMIN_ADDRS="+server.URL, "TICKETING_ADMIN_TOKEN="+written)
+	if err == nil {
+		_, err = endpoints[0].get(t.Context(), "/status")
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,63 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"ticketing.internal/auth"
+)
+
+// A client warns of every variable that package auth does not list.
+func TestClientsKnowAllVariables(t *testing.T) {
+	env := auth.Environment{}
+	for _, name := range clientVariables() {
+		env[name] = "x"
+	}
+	for _, v := range new(Config).variables() {
+		env[v.name] = "x"
+		if _, ok := v.value.(secretValue); ok {
+			env[v.name+"_FILE"] = "x"
+		}
+	}
+	if warning := env.UnknownVariables(); warning != "" {
+		t.Errorf("add them to auth/variables.go: %s", warning)
+	}
+}
+
+func TestWhichFormsOfASecretAreAccepted(t *testing.T) {
+	const short = "fifteen-letters"
+	for _, test := range []struct {
+		listen, secrets string
+		want            []string
+	}{
+		{"127.0.0.1:1", "new, old", []string{"new", "old", " old"}},
+		{":1", longSecret + "\n", []string{longSecret, longSecret + "\n"}},
+		{":1", short + "\n", []string{short + "\n"}}, // the clean form is too short for this address
+	} {
+		c, err := FromEnv([]string{"TICKETING_LISTEN=" + test.listen, "TICKETING_TOKEN=" + test.secrets})
+		got := c.ClientTokens()
+		if err != nil || !slices.EqualFunc(got, test.want, func(a []byte, b string) bool { return string(a) == b }) {
+			t.Errorf("%q on %s: %q, %v", test.secrets, test.listen, got, err)
+		}
+		if shown := fmt.Sprintf("%+v %#v", c, c); strings.Contains(shown, " old") || strings.Contains(shown, longSecret) {
+			t.Errorf("a secret shows: %s", shown)
+		}
+		c.Tokens = []Secret{"of the program"}
+		if got := c.ClientTokens(); len(got) != 1 {
+			t.Errorf("after a change of Tokens: %q", got)
+		}
+	}
+}
+
+func TestClusterValuesAsPeopleWriteThem(t *testing.T) {
+	files := secretFiles(map[string]string{"/f": "\ufeff# from cluster init\r\n'tkb1.p.m' \r\n"})
+	environ := append([]string{
+		"TICKETING_PEERS=a:1, b,\r", "TICKETING_BOOTSTRAP_FILE=\"/f\"", "TICKETING_JOIN=\r", "TICKETING_REJOIN=False",
+	}, nodeEnv()...)
+	c, err := Read(environ, files)
+	if k := c.Cluster; err != nil || !slices.Equal(k.Peers, []string{"a:1", "b:5325"}) || k.Bootstrap != "tkb1.p.m" || k.Rejoin {
+		t.Errorf("%+v, %v", k, err)
+	}
+}
