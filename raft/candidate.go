@@ -5,6 +5,15 @@ func (n *Node) startPreVote() {
 	n.stand(RolePreCandidate, Message{Kind: MsgPreVote, Term: n.term + 1})
 }
 
+// ReportConnected is the hint that a connection to another member has just opened. Before the first election of a
+// domain there is no leader to wait for, so a voter then asks for pre-votes after a short delay by rank.
+func (n *Node) ReportConnected() {
+	n.mustBeOpen()
+	if rank := n.rank(Member{}); n.term == 0 && rank > 0 {
+		n.electionAt = min(n.electionAt, n.now+rank*n.hintTicks)
+	}
+}
+
 // campaign stands for election in the next term. transferTerm is that of the leader that asked for it, else 0.
 func (n *Node) campaign(transferTerm uint64) {
 	n.term++

@@ -309,6 +309,19 @@ func TestConnectionLossElectsAtOnce(t *testing.T) {
 	}
 }
 
+func TestAConnectionHastensOnlyTheFirstElection(t *testing.T) {
+	c := newTestCluster(t, 3)
+	for _, p := range c.procs {
+		p.ReportConnected()
+	}
+	c.until(int(c.procs[0].electionTicks)-1, "the first leader", func() bool { return c.leader() != nil })
+	follower := c.procs[2]
+	before := follower.electionAt
+	if follower.ReportConnected(); follower.electionAt != before {
+		t.Errorf("in term %d the election moved from tick %d to %d", follower.term, before, follower.electionAt)
+	}
+}
+
 // TestProposalDuringDrain: what an application proposes as it applies comes after everything proposed before, and leaves alone what Ready
 // has handed out.
 func TestProposalDuringDrain(t *testing.T) {

@@ -49,6 +49,15 @@ func (m *Node) wake() {
 	}
 }
 
+// hastenOpening uses a new connection of a node that has started Raft in a domain that is not open yet. The start of
+// Raft has closed the earlier connections, and the last acceptance may have been lost with them.
+func (m *Node) hastenOpening() {
+	if m.Boot != nil && m.replica.raft != nil && !m.registry().Open {
+		m.stepAt = 0 // the chores repeat the acceptances
+		m.replica.raft.ReportConnected()
+	}
+}
+
 // advanceBootstrap takes part in the making of a new domain: it does what can be done now.
 func (m *Node) advanceBootstrap(now lock.Time) {
 	proposed := m.Boot.Propose()

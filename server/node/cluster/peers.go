@@ -107,7 +107,10 @@ func (m *Node) measureDistance(now lock.Time) {
 }
 
 // Connected implements peer.Driver: what is known of the bootstrap is told again on each new connection.
-func (m *Node) Connected(*peer.Introduction) { m.wake() }
+func (m *Node) Connected(*peer.Introduction) {
+	m.wake()
+	m.hastenOpening()
+}
 
 // Receive implements peer.Driver.
 func (m *Node) Receive(now lock.Time, from *peer.Introduction, f *wire.PeerFrame) error {

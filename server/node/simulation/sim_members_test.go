@@ -30,7 +30,9 @@ func TestScheduleCredentialIsUsedTwice(t *testing.T) {
 		old, spare := s.others(s.leading())[0], s.hosts[3]
 		old.retiring, spare.retiring = true, true
 		spare.joins(s.prepares(old.seat, spare, 60_000))
-		s.until("the first process is admitted", func() bool { return s.leader().Member.Raft().Registry().Replacement.Admitted() })
+		for began := s.now; !s.leader().Member.Raft().Registry().Replacement.Admitted(); s.pass(ms / 10) {
+			s.check(s.now-began < 60*sec, "the first process is not admitted") // and soon after, it is a voter
+		}
 		spare.crashes()
 		spare.disk = simDisk{files: map[string][]byte{}}
 		spare.start()

@@ -293,10 +293,14 @@ func TestScheduleYesOfAnEarlierLeader(t *testing.T) {
 		told.running.do(answers.held[0])
 		s.pass(100 * ms)
 		s.check(told.running.StopStep == engine.StopAsking, "it takes the yes of a leader whose term is over")
-		told.running.do(answers.held[1])
-		s.until("the present leader's answer lets it drain, and it asks once more", func() bool { return len(answers.held) > 2 })
+		next := 1
+		for ; told.running.StopStep == engine.StopAsking; next++ { // a new leader says no until its first commit
+			s.check(next <= 2, "the present leader's answers do not let it drain")
+			told.running.do(answers.held[next])
+			s.until("it has asked again", func() bool { return len(answers.held) > next+1 })
+		}
 		s.check(told.running.StopStep == engine.StopAskingAgain, "it does not ask once more")
-		told.running.do(answers.held[2])
+		told.running.do(answers.held[next])
 		s.until("it stops", func() bool { return told.running == nil })
 	})
 }
