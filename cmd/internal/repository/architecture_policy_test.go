@@ -42,15 +42,18 @@ var mayImport = map[string][]string{
 	"interop":             {},
 
 	// For tests alone.
-	"tlsconf/tlstest":         {"tlsconf"},
-	"cmd/internal/rig":        {"tlsconf/...", "server/admin", "cmd/ticketing/fault"},
-	"cmd/internal/chaos":      {},
-	"cmd/internal/promises":   {},
-	"cmd/internal/repository": {},
+	"tlsconf/tlstest":            {"tlsconf"},
+	"server/internal/intest":     {},
+	"server/servertest/freeport": {},
+	"server/servertest":          {"wire", "auth", "tlsconf/...", "client", "server/..."},
+	"cmd/internal/rig":           {"tlsconf/...", "server/servertest/freeport", "server/admin", "cmd/ticketing/fault"},
+	"cmd/internal/chaos":         {},
+	"cmd/internal/promises":      {},
+	"cmd/internal/repository":    {},
 }
 
 // everyTestMayImport is what the tests of any package may import.
-var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest"}
+var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/servertest/..."}
 
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
 // stands on the package.
@@ -121,6 +124,7 @@ var clockFiles = map[string]string{
 	"cmd/ticketing/bench": "",
 	"cmd/ticketing":       "",
 	"cmd/internal/rig":    "",
+	"server/servertest":   "",
 }
 
 // immutableTypes are pointer types that nobody changes once they are made.

@@ -236,6 +236,8 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		"docs/cluster.md sh", "README.md crontab", // deploy/package/test-cluster
 		"docs/recipes.md sql": // client/fence/fencetest
 		return true
+	case "docs/client.md go": // if it is a test that runs
+		return strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "README.md sh": // if it only repeats lines of install.md
 		install := readPage(t, "docs/install.md")
 		return !slices.ContainsFunc(slices.Collect(strings.Lines(b.text)), func(line string) bool { return !strings.Contains(install, "\n"+line) })

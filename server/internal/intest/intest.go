@@ -1,0 +1,15 @@
+// Package intest marks the context of a server that package servertest runs inside a test.
+//
+// Such a server differs in two ways. The end of its context stands for a crash: it tells no client or node, and writes
+// no last record. And it leaves the pages of the executable mapped, because they hold a debugger's breakpoints.
+package intest
+
+import "context"
+
+type key struct{}
+
+// Mark returns a context that is marked.
+func Mark(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
+
+// Marked reports whether ctx comes from Mark.
+func Marked(ctx context.Context) bool { return ctx.Value(key{}) != nil }

@@ -1,0 +1,92 @@
+//go:build unix
+
+package servertest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"ticketing.internal/client"
+	"ticketing.internal/wire"
+)
+
+// EndLease ends the lease on key now, and the next waiter gets the key. It ends the test if the key is not held.
+//
+// The holder is not told, like a process that was paused for longer than its lease. Its context goes on, and its
+// release returns client.ErrNotHeld. To see the context end, take a short lease.
+func (s *Server) EndLease(key string) {
+	s.t.Helper()
+	var page struct {
+		Keys []struct {
+			Owner uint64 `json:"owner,string"`
+			Token uint64 `json:"token,string"`
+		}
+	}
+	await(s.t, "the leader to name the holder", func() bool {
+		return s.Leader().get("/keys?key="+url.QueryEscape(key), &page) == nil
+	})
+	if len(page.Keys) == 0 {
+		s.t.Fatalf("servertest: cannot end the lease on %q: the key is not held", key)
+	}
+	config := s.Config()
+	config.Name = wire.ForcePrefix + "servertest"
+	broker := s.connect(config)
+	defer broker.Close()
+	await(s.t, "the end of the lease", func() bool {
+		err := broker.Release(context.Background(), key, page.Keys[0].Owner, page.Keys[0].Token)
+		return err == nil || errors.Is(err, client.ErrNotHeld)
+	})
+}
+
+// AwaitWaiters waits until exactly n acquires wait in the servers' queues, over all keys.
+func (s *Server) AwaitWaiters(n int) {
+	s.t.Helper()
+	await(s.t, fmt.Sprint(n, " waiters"), func() bool {
+		status := s.Leader().status()
+		return status.leads() && status.Waiters == n
+	})
+}
+
+// status is the part of /status that this package needs.
+type status struct {
+	Role    string
+	Ready   bool
+	Waiters int
+}
+
+func (s status) leads() bool { return s.Ready && (s.Role == "leader" || s.Role == "standalone") }
+
+// status is empty for a node that does not answer.
+func (n *Node) status() (s status) {
+	if n.crash == nil || n.get("/status", &s) != nil {
+		return status{}
+	}
+	return s
+}
+
+// get reads JSON from the admin endpoint.
+func (n *Node) get(path string, into any) error {
+	request, err := http.NewRequest(http.MethodGet, n.AdminURL()+path, nil)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Authorization", "Bearer "+string(n.config.AdminToken))
+	answer, err := n.server.admin.Do(request)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return errors.New(answer.Status)
+	}
+	body, err := io.ReadAll(answer.Body) // to its end, so that the connection is used again
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}

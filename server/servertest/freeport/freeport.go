@@ -1,0 +1,58 @@
+// Package freeport finds addresses on loopback for servers that must know them before they listen.
+package freeport
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"runtime"
+	"syscall"
+	"testing"
+)
+
+// The ports that this package hands out lie below those that the kernel gives to outgoing connections. So no
+// connection takes a port between the end of a server and its next start.
+const firstPort, portCount = 10_000, 20_000
+
+// Addr returns a loopback address on which nothing listens. On Linux it has a random host in 127.0.0.0/8, so
+// that parallel tests do not choose the same address.
+func Addr(t testing.TB) string {
+	t.Helper()
+	host := "127.0.0.1"
+	if runtime.GOOS == "linux" {
+		host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
+	}
+	port, err := Port(host, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("%s:%d", host, port)
+}
+
+// Port returns a port of host such that nothing listens on the port plus any of the offsets.
+func Port(host string, offsets ...int) (port int, err error) {
+	for range 100 {
+		port = firstPort + rand.IntN(portCount)
+		if err = checkFree(host, port, offsets); err == nil {
+			return port, nil
+		}
+	}
+	return 0, fmt.Errorf("looking for free ports: %w", err)
+}
+
+// checkFree binds the ports for a moment. It holds the lock of fork meanwhile: a child that inherited a listener
+// would keep its port until it executes its program.
+func checkFree(host string, port int, offsets []int) error {
+	if runtime.GOOS == "linux" { // elsewhere net.Listen takes this lock itself
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
+	for _, offset := range offsets {
+		listener, err := net.Listen("tcp", fmt.Sprintf("%s:%d", host, port+offset))
+		if err != nil {
+			return err
+		}
+		listener.Close()
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+//go:build unix
+
+package servertest
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"ticketing.internal/server"
+	"ticketing.internal/server/config"
+	"ticketing.internal/server/internal/intest"
+	"ticketing.internal/server/system"
+)
+
+// Node is a single server, or one node of a cluster. It keeps its addresses when it is started again.
+type Node struct {
+	t       testing.TB
+	server  *Server
+	environ []string
+	config  config.Config // with the ports that the last start has opened
+	log     logBuffer
+
+	crash context.CancelFunc // nil while the node is down
+	ended chan error         // gets the result of Run
+}
+
+// set sets variables. A secret and the file of that secret replace each other.
+func (n *Node) set(variables ...string) {
+	nameOf := func(variable string) string {
+		name, _, _ := strings.Cut(variable, "=")
+		return strings.TrimSuffix(name, "_FILE")
+	}
+	for _, variable := range variables {
+		n.environ = slices.DeleteFunc(n.environ, func(old string) bool { return nameOf(old) == nameOf(variable) })
+		n.environ = append(n.environ, variable)
+	}
+}
+
+// Addr returns the address for clients, as host:port.
+func (n *Node) Addr() string { return n.config.Listen }
+
+// AdminURL returns the URL of the admin endpoint. [Server.Environ] has its secret.
+func (n *Node) AdminURL() string {
+	if n.server.certificates != nil {
+		return "https://" + n.config.AdminListen
+	}
+	return "http://" + n.config.AdminListen
+}
+
+// Log returns all that the node has logged.
+func (n *Node) Log() string { return n.log.String() }
+
+// Start starts a node again after Kill. It returns when the ports are open; see [Node.AwaitReady].
+func (n *Node) Start() {
+	n.t.Helper()
+	n.open()()
+}
+
+// open opens the ports, and returns the function that runs the node.
+func (n *Node) open() (run func()) {
+	n.t.Helper()
+	if n.crash != nil {
+		n.t.Fatalf("servertest: the node at %s is already running", n.Addr())
+	}
+	var err error
+	n.config, err = config.FromEnv(n.environ)
+	must(n.t, err)
+	if n.config.AdminListen == "" {
+		n.t.Fatal("servertest: it needs the admin endpoint: leave out TICKETING_ADMIN_LISTEN=off")
+	}
+	running, err := server.New(n.config, system.NewLogger(&n.log, n.config.LogLevel, n.config.LogFormat))
+	must(n.t, err)
+	n.config.Listen, n.config.AdminListen = running.Addr().String(), running.AdminAddr().String()
+	n.set("TICKETING_LISTEN="+n.config.Listen, "TICKETING_ADMIN_LISTEN="+n.config.AdminListen)
+
+	ctx, crash := context.WithCancel(intest.Mark(context.Background()))
+	ended := make(chan error, 1)
+	n.crash, n.ended = crash, ended
+	return func() {
+		go func() { ended <- running.Run(ctx) }()
+	}
+}
+
+// AwaitReady waits until the node serves, or follows a leader that does.
+func (n *Node) AwaitReady() {
+	n.t.Helper()
+	await(n.t, "the node at "+n.Addr()+" to be ready", func() bool {
+		if n.crash == nil || len(n.ended) > 0 {
+			n.t.Fatalf("servertest: the node at %s is not running", n.Addr())
+		}
+		return n.status().Ready
+	})
+}
+
+// Kill ends the node as a crash would: its connections close, and it tells no client or node why. A single server
+// forgets its locks. Killing a node that is down does nothing.
+func (n *Node) Kill() {
+	n.t.Helper()
+	if n.crash == nil {
+		return
+	}
+	n.crash()
+	n.crash = nil
+	if err := <-n.ended; err != nil {
+		n.t.Errorf("servertest: the node at %s has failed: %v", n.Addr(), err)
+	}
+}
+
+func (n *Node) cleanUp() {
+	n.Kill()
+	if n.t.Failed() && n.Log() != "" {
+		n.t.Logf("servertest: the log of %s:\n%s", n.Addr(), n.Log())
+	}
+}
+
+// logBuffer collects the log of a node that still runs.
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *logBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}

@@ -1,0 +1,255 @@
+//go:build unix
+
+package servertest
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/client"
+	"ticketing.internal/server/control"
+	"ticketing.internal/server/servertest/freeport"
+	"ticketing.internal/tlsconf/tlstest"
+)
+
+// patience is how long anything may take that must come. It is generous, because machines that run tests are busy.
+const patience = time.Minute
+
+// Server is a single server or a cluster.
+type Server struct {
+	// Nodes are the nodes of a cluster in the order of their seats, or the single server.
+	Nodes []*Node
+
+	t            testing.TB
+	certificates *tlstest.Files // nil without TLS
+	admin        *http.Client
+}
+
+// Option changes what Start starts.
+type Option func(*options)
+
+type options struct {
+	nodes   int
+	tls     bool
+	environ []string
+}
+
+// Nodes starts a cluster of 3 or 5 nodes. 1 is a single server, as without this option.
+func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
+
+// TLS turns on TLS on every port, with a certificate authority that is made for the test.
+func TLS() Option { return func(o *options) { o.tls = true } }
+
+// Env sets variables of the server, such as "TICKETING_MAX_KEYS=10". The environment of the test is not read.
+func Env(variables ...string) Option {
+	return func(o *options) { o.environ = append(o.environ, variables...) }
+}
+
+// Start starts a single server or a cluster, and waits until it serves. It ends the test if that fails.
+//
+// Unless Env says otherwise, the servers have random secrets, and a single server has no state directory.
+func Start(t testing.TB, with ...Option) *Server {
+	t.Helper()
+	o := options{nodes: 1}
+	for _, option := range with {
+		option(&o)
+	}
+	if o.nodes != 1 && o.nodes != 3 && o.nodes != 5 {
+		t.Fatalf("servertest: %d nodes: use 1, 3 or 5", o.nodes)
+	}
+	s := &Server{t: t}
+	for range o.nodes {
+		s.Nodes = append(s.Nodes, &Node{t: t, server: s})
+	}
+	hosts := []string{"127.0.0.1", "::1", "localhost"}
+	s.set("TICKETING_LISTEN=127.0.0.1:0", "TICKETING_ADMIN_LISTEN=127.0.0.1:0")
+	s.set("TICKETING_TOKEN="+rand.Text(), "TICKETING_ADMIN_TOKEN="+rand.Text())
+	if o.nodes > 1 {
+		hosts = append(hosts, s.planCluster()...)
+	}
+	if o.tls {
+		s.planTLS(hosts)
+	}
+	s.set(o.environ...)
+	s.admin = &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: s.clientTLS()}}
+	t.Cleanup(s.admin.CloseIdleConnections)
+	s.startNodes()
+	for _, n := range s.Nodes {
+		n.AwaitReady()
+	}
+	return s
+}
+
+// startNodes opens all ports before any node runs. A node that dialled too early would pause before its next try.
+func (s *Server) startNodes() {
+	s.t.Helper()
+	for _, n := range s.Nodes {
+		s.t.Cleanup(n.cleanUp)
+		run := n.open()
+		defer run()
+	}
+}
+
+// set gives variables to every node.
+func (s *Server) set(variables ...string) {
+	for _, n := range s.Nodes {
+		n.set(variables...)
+	}
+}
+
+// planCluster gives the nodes their addresses and their credential. It returns the hosts of the addresses.
+func (s *Server) planCluster() (hosts []string) {
+	s.t.Helper()
+	secret := rand.Text()
+	secrets, err := auth.NewClusterSecrets([]byte(secret))
+	must(s.t, err)
+	domain := control.NewDomain{Secrets: secrets, Seats: map[int]string{}, Valid: 2 * patience}
+	dir := stateDirs(s.t)
+	for i, n := range s.Nodes {
+		seat := i + 1
+		clientAddr, peerAddr := freeport.Addr(s.t), freeport.Addr(s.t)
+		domain.Seats[seat] = peerAddr
+		n.set(
+			fmt.Sprint("TICKETING_SEAT=", seat),
+			"TICKETING_LISTEN="+clientAddr,
+			"TICKETING_PEER_LISTEN="+peerAddr,
+			"TICKETING_STATE_DIR="+filepath.Join(dir, fmt.Sprint(seat)),
+		)
+		for _, addr := range []string{clientAddr, peerAddr} {
+			host, _, _ := net.SplitHostPort(addr)
+			hosts = append(hosts, host)
+		}
+	}
+	credential, _, err := domain.Mint(time.Now())
+	must(s.t, err)
+	s.set("TICKETING_CLUSTER_SECRET="+secret, "TICKETING_BOOTSTRAP="+credential)
+	s.set("TICKETING_ALLOW_VOLATILE_STATE_DIR=yes")
+	s.set("TICKETING_HEARTBEAT=10ms") // followers learn by a heartbeat that the cluster is open
+	return hosts
+}
+
+// stateDirs returns a folder for state directories, in memory where that is possible. A node waits for its disk
+// before it joins.
+func stateDirs(t testing.TB) string {
+	dir, err := os.MkdirTemp("/dev/shm", "servertest")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
+}
+
+func (s *Server) planTLS(hosts []string) {
+	s.t.Helper()
+	files := tlstest.New(s.t, hosts...)
+	s.certificates = &files
+	s.set("TICKETING_TLS_CERT="+files.Cert, "TICKETING_TLS_KEY="+files.Key)
+	if len(s.Nodes) > 1 {
+		s.set("TICKETING_PEER_TLS_CERT="+files.Cert, "TICKETING_PEER_TLS_KEY="+files.Key)
+		s.set("TICKETING_PEER_TLS_CA=" + files.CA)
+	}
+}
+
+// Config returns the addresses, the secret and the TLS settings with which a client reaches the servers.
+func (s *Server) Config() client.Config {
+	s.t.Helper()
+	config := client.Config{Token: string(s.Nodes[0].config.ClientTokens()[0]), TLS: s.clientTLS()}
+	for _, n := range s.Nodes {
+		config.Addrs = append(config.Addrs, n.Addr())
+	}
+	return config
+}
+
+func (s *Server) clientTLS() *tls.Config {
+	s.t.Helper()
+	if s.certificates == nil {
+		return nil
+	}
+	return &tls.Config{RootCAs: s.certificates.Pool(s.t)}
+}
+
+// Environ returns the variables with which client.FromEnv and the commands reach the servers, each as NAME=VALUE.
+func (s *Server) Environ() []string {
+	s.t.Helper()
+	config := s.Config()
+	var adminURLs []string
+	for _, n := range s.Nodes {
+		adminURLs = append(adminURLs, n.AdminURL())
+	}
+	environ := []string{
+		"TICKETING_ADDRS=" + strings.Join(config.Addrs, ","),
+		"TICKETING_TOKEN=" + config.Token,
+		"TICKETING_ADMIN_ADDRS=" + strings.Join(adminURLs, ","),
+		"TICKETING_ADMIN_TOKEN=" + string(s.Nodes[0].config.AdminToken),
+	}
+	if s.certificates != nil {
+		environ = append(environ, "TICKETING_TLS_CA="+s.certificates.CA)
+	}
+	return environ
+}
+
+// Broker returns a new client that is connected, and is closed with the test. Each call stands for another process.
+func (s *Server) Broker() *client.Broker {
+	s.t.Helper()
+	return s.connect(s.Config())
+}
+
+func (s *Server) connect(config client.Config) *client.Broker {
+	s.t.Helper()
+	broker, err := client.New(config)
+	must(s.t, err)
+	s.t.Cleanup(func() { broker.Close() })
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	must(s.t, broker.WaitReady(ctx))
+	return broker
+}
+
+// Leader waits until a node leads and serves, and returns it. A single server is its own leader.
+func (s *Server) Leader() *Node {
+	s.t.Helper()
+	var i int
+	await(s.t, "a leader that serves", func() bool {
+		i = slices.IndexFunc(s.Nodes, func(n *Node) bool { return n.status().leads() })
+		return i >= 0
+	})
+	return s.Nodes[i]
+}
+
+// StopLeader kills the leader, and returns it. It does not wait for the election. [Node.Start] brings the node back.
+func (s *Server) StopLeader() *Node {
+	s.t.Helper()
+	leader := s.Leader()
+	leader.Kill()
+	return leader
+}
+
+func await(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	limit := time.After(patience)
+	for pause := time.Millisecond; !holds(); pause = min(pause+pause/4, 20*time.Millisecond) {
+		select {
+		case <-time.After(pause):
+		case <-limit:
+			t.Fatalf("servertest: waited %v in vain for %s", patience, what)
+		}
+	}
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("servertest: %v", err)
+	}
+}

@@ -1,0 +1,194 @@
+//go:build unix
+
+package servertest_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/client"
+	"ticketing.internal/server/servertest"
+)
+
+const long = 2 * time.Minute // as a wait or a lease, it outlasts a test
+
+func lock(t *testing.T, broker *client.Broker, key string) *client.Ticket {
+	t.Helper()
+	ticket, err := broker.Lock(t.Context(), key, long, long)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ticket
+}
+
+func TestEndLeaseHandsTheKeyToTheNextWaiter(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string][]servertest.Option{
+		"a single server":   nil,
+		"with TLS":          {servertest.TLS()},
+		"three nodes":       {servertest.Nodes(3)},
+		"five, with TLS":    {servertest.Nodes(5), servertest.TLS()},
+		"the test's secret": {servertest.Env("TICKETING_TOKEN=a secret of this test")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const key = "a&b=c"
+			s := servertest.Start(t, options...)
+			first := lock(t, s.Broker(), key)
+			next := s.Broker().Queue(t.Context(), key, long, long)
+			s.AwaitWaiters(1)
+			s.EndLease(key)
+			second, err := next()
+			if err != nil || second.Token() <= first.Token() {
+				t.Fatalf("the waiter got %v, %v after the token %d", second, err, first.Token())
+			}
+			if err := first.Release(t.Context()); !errors.Is(err, client.ErrNotHeld) {
+				t.Errorf("the release of the first holder: %v, want ErrNotHeld", err)
+			}
+		})
+	}
+}
+
+func TestALockOutlivesTheLeader(t *testing.T) {
+	t.Parallel()
+	s := servertest.Start(t, servertest.Nodes(3))
+	broker := s.Broker()
+	lock(t, broker, "held")
+	for round := range 2 { // the second election needs the node that came back
+		stopped := s.StopLeader()
+		if s.Leader() == stopped {
+			t.Fatal("the node that was stopped still leads")
+		}
+		lock(t, broker, fmt.Sprint("free-", round))
+		if _, err := s.Broker().Lock(t.Context(), "held", time.Second/10, long); err == nil {
+			t.Error("a held key was granted again")
+		}
+		if round == 0 {
+			stopped.Start()
+			stopped.AwaitReady()
+		}
+	}
+}
+
+// A server that stops in order answers its waiters. One that crashes cannot.
+func TestKillTellsNoWaiter(t *testing.T) {
+	t.Parallel()
+	s := servertest.Start(t)
+	lock(t, s.Broker(), "k")
+	waiter, failed := s.Broker(), make(chan error)
+	go func() {
+		_, err := waiter.Acquire(t.Context(), "k", long, long)
+		failed <- err
+	}()
+	s.AwaitWaiters(1)
+	s.Nodes[0].Kill()
+	if err := <-failed; !errors.Is(err, client.ErrIndeterminate) {
+		t.Errorf("the waiter got %v, want ErrIndeterminate", err)
+	}
+	s.Nodes[0].Start()
+	lock(t, waiter, "k")
+}
+
+func TestEnvironLeadsClientsToTheServer(t *testing.T) {
+	s := servertest.Start(t, servertest.TLS())
+	for _, variable := range s.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	config, err := client.FromEnv()
+	if err != nil || config.TLS == nil {
+		t.Fatalf("TLS is %v, and the error %v", config.TLS, err)
+	}
+	broker, err := client.New(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	lock(t, broker, "k")
+}
+
+func TestEverythingEndsWithTheTest(t *testing.T) {
+	before := runtime.NumGoroutine()
+	var addrs []string
+	t.Run("cluster", func(t *testing.T) {
+		s := servertest.Start(t, servertest.Nodes(3))
+		lock(t, s.Broker(), "k")
+		addrs = s.Config().Addrs
+	})
+	for _, addr := range addrs {
+		if conn, err := net.Dial("tcp", addr); err == nil {
+			conn.Close()
+			t.Errorf("%s still accepts connections", addr)
+		}
+	}
+	for limit := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; <-time.After(time.Millisecond) {
+		if time.Now().After(limit) {
+			stacks := make([]byte, 1<<20)
+			t.Fatalf("goroutines are left:\n%s", stacks[:runtime.Stack(stacks, true)])
+		}
+	}
+}
+
+// failing is a test that keeps its failure to itself.
+type failing struct {
+	testing.TB
+	message string
+}
+
+func (f *failing) Fatal(args ...any) { f.Fatalf("%s", fmt.Sprint(args...)) }
+
+func (f *failing) Fatalf(format string, args ...any) {
+	f.message = fmt.Sprintf(format, args...)
+	runtime.Goexit()
+}
+
+func TestMistakesAreNamed(t *testing.T) {
+	t.Parallel()
+	for want, mistake := range map[string]func(testing.TB){
+		"use 1, 3 or 5":      func(t testing.TB) { servertest.Start(t, servertest.Nodes(2)) },
+		"TICKETING_MAX_KEYS": func(t testing.TB) { servertest.Start(t, servertest.Env("TICKETING_MAX_KEYS=many")) },
+		"the admin endpoint": func(t testing.TB) { servertest.Start(t, servertest.Env("TICKETING_ADMIN_LISTEN=off")) },
+		"is not held":        func(t testing.TB) { servertest.Start(t).EndLease("free") },
+		"already running":    func(t testing.TB) { servertest.Start(t).Nodes[0].Start() },
+	} {
+		f, ended := &failing{TB: t}, make(chan struct{})
+		go func() {
+			defer close(ended)
+			mistake(f)
+		}()
+		if <-ended; !strings.Contains(f.message, want) {
+			t.Errorf("the failure is %q, want %q in it", f.message, want)
+		}
+	}
+}
+
+// BenchmarkStart measures the time until a Broker is connected.
+func BenchmarkStart(b *testing.B) {
+	for _, kind := range []struct {
+		name    string
+		options []servertest.Option
+	}{
+		{"single", nil},
+		{"single,TLS", []servertest.Option{servertest.TLS()}},
+		{"cluster", []servertest.Option{servertest.Nodes(3)}},
+		{"cluster,TLS", []servertest.Option{servertest.Nodes(3), servertest.TLS()}},
+	} {
+		b.Run(kind.name, func(b *testing.B) {
+			for b.Loop() {
+				s := servertest.Start(b, kind.options...)
+				broker := s.Broker()
+				b.StopTimer()
+				broker.Close()
+				for _, n := range s.Nodes {
+					n.Kill()
+				}
+				b.StartTimer()
+			}
+		})
+	}
+}
