@@ -54,7 +54,6 @@ sim: ## SEEDS (10000) clusters of the server that ships, each from a seed, and a
 chaos: build ## real processes killed, stopped and partitioned
 	CHAOS=1 $(GO) test ./cmd/internal/chaos -count=1 -v -timeout 30m -run '^TestChaos'
 	CHAOS=1 BENCH_BINARY=$(CURDIR)/bin/ticketing $(GO) test ./cmd/ticketing/bench -count=1 -v -run '^TestBudgets'
-	CHAOS=1 $(GO) test ./client -count=1 -v -timeout 10m -run '^TestCluster'
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }

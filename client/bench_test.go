@@ -17,14 +17,15 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/server/servertest"
 )
 
-// benchBroker returns a Broker of a server in a process of its own, or of the one whose host:port is in
+// benchBroker returns a Broker of a server in this process, or of the one whose host:port is in
 // TICKETING_BENCH_ADDR and whose token is in TICKETING_TOKEN.
 func benchBroker(b *testing.B) *client.Broker {
 	addr := os.Getenv("TICKETING_BENCH_ADDR")
 	if addr == "" {
-		return startServer(b).broker()
+		return servertest.Start(b).Broker()
 	}
 	broker, err := client.New(client.Config{Addrs: []string{addr}, Token: os.Getenv("TICKETING_TOKEN")})
 	if err != nil {
@@ -73,7 +74,7 @@ func pair(b *testing.B, broker *client.Broker, key string) {
 }
 
 // BenchmarkLatency is the time of one request of one goroutine, beside that of a bare echo of the same bytes, whose
-// other end is a process too.
+// other end is another process.
 func BenchmarkLatency(b *testing.B) {
 	b.Run("acquire", func(b *testing.B) {
 		broker := benchBroker(b)

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +14,7 @@ import (
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/servertest/freeport"
 	"ticketing.internal/wire"
 )
 
@@ -48,29 +46,13 @@ func inTime(t testing.TB) context.Context {
 	return ctx
 }
 
-// freeAddr is a loopback address with a port that nobody listens on. On Linux its host is one that nobody else has, for else somebody could be
-// given the port before it is listened on.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	host := "127.0.0.1"
-	if runtime.GOOS == "linux" {
-		host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
-	}
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // newCluster makes a credential for n nodes, and starts none.
 func newCluster(t *testing.T, n int) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, nodes: make([]*testServer, n)}
 	for i := range n {
-		c.seats = append(c.seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: freeAddr(t)})
-		c.clients = append(c.clients, freeAddr(t))
+		c.seats = append(c.seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: freeport.Addr(t)})
+		c.clients = append(c.clients, freeport.Addr(t))
 		c.dirs = append(c.dirs, t.TempDir())
 	}
 	c.mint([16]byte{1, 2, 3})

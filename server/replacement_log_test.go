@@ -7,6 +7,7 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/servertest/freeport"
 )
 
 // logged waits until each of the nodes has logged a line with all the parts.
@@ -69,7 +70,7 @@ func TestForgottenReplacementGivesWay(t *testing.T) {
 	for _, s := range c.seats {
 		peers = append(peers, s.PeerAddr)
 	}
-	late := freeAddr(t)
+	late := freeport.Addr(t)
 	prepared, err := operator(t, peers...).Prepare(inTime(t), 3, late, time.Minute)
 	if err != nil {
 		t.Fatal(err)

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,8 +15,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/server/servertest/freeport"
 )
 
 // A lab is the servers of one system for one scenario.
@@ -36,19 +36,18 @@ type node struct{ name, dir, client, peer, extra string }
 
 // open starts the servers and waits until they grant a lock.
 func (l *lab) open() error {
-	next := 10000 + rand.N(20000) // below the ports of outgoing connections
-	free := func() string {
-		for {
-			next++
-			if ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", next)); err == nil {
-				ln.Close()
-				return ln.Addr().String()
-			}
-		}
+	offsets := make([]int, 3*l.nodes)
+	for i := range offsets {
+		offsets[i] = i
 	}
+	first, err := freeport.Port("127.0.0.1", offsets...)
+	if err != nil {
+		return err
+	}
+	addr := func(offset int) string { return fmt.Sprint("127.0.0.1:", first+offset) }
 	for i := range l.nodes {
 		name := strconv.Itoa(i + 1)
-		l.members = append(l.members, node{name, filepath.Join(l.dir, name), free(), free(), free()})
+		l.members = append(l.members, node{name, filepath.Join(l.dir, name), addr(3 * i), addr(3*i + 1), addr(3*i + 2)})
 		if err := os.Mkdir(l.members[i].dir, 0o700); err != nil {
 			return err
 		}
@@ -114,10 +113,7 @@ func (l *lab) launch(command func(node) *exec.Cmd) error {
 		cmd := command(n)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.ExtraFiles = []*os.File{os.Stdout} // the parent reads it to its end, and so waits for the servers too
-		if cmd.SysProcAttr == nil {
-			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		}
-		if err := cmd.Start(); err != nil {
+		if err := rig.Tie(cmd).Start(); err != nil {
 			return err
 		}
 		l.pids = append(l.pids, cmd.Process.Pid)

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 var (
@@ -149,7 +151,7 @@ func runChild(ctx context.Context, s system, scenario, home string) (cells []cel
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", slices.Concat(os.Args[1:], []string{s.name, scenario, home, dir})...)
 	cmd.Stderr, cmd.WaitDelay = os.Stderr, 10*time.Second
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	rig.Tie(cmd)
 	out, err := cmd.Output()
 	for line := range bytes.Lines(out) {
 		if c := (cell{}); json.Unmarshal(line, &c) == nil {

@@ -10,9 +10,9 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
@@ -38,7 +38,7 @@ type node struct {
 	log   *os.File
 
 	credential []string
-	process    *exec.Cmd
+	process    *rig.Running
 	ended      chan struct{} // nil: it is down on purpose
 	logStart   int64         // of this process
 	stopping   bool          // it was told to stop
@@ -75,21 +75,18 @@ func (t *torture) start(n *node) {
 			"TICKETING_PEERS="+strings.Join(t.addrs(peerPort), ","))
 	}
 	cmd.Stderr = struct{ io.Writer }{n.log} // through a pipe, which no fault of the disk touches
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stdout = cmd.Stderr
 	n.logStart, _ = n.log.Seek(0, io.SeekCurrent)
 	t.note("start %s, seat %d", n.Addr(), t.seat(n))
-	n.Do(func() { t.must(cmd.Start()) })
-	ended := make(chan struct{})
-	n.process, n.ended, n.stopping = cmd, ended, false
-	go func() { cmd.Wait(); close(ended) }()
+	n.Do(func() { n.process = rig.StartCommand(t, cmd) })
+	n.ended, n.stopping = n.process.Ended, false
 }
 
 func (t *torture) kill(nodes ...*node) {
 	for _, n := range nodes {
 		if n.ended != nil {
 			t.note("kill %s", n.Addr())
-			n.process.Process.Kill()
-			<-n.ended
+			n.process.Kill()
 			n.ended, n.stopping = nil, false
 		}
 	}
@@ -196,7 +193,7 @@ func (t *torture) control(args ...string) (out string, err error) {
 	cmd.Env = []string{clusterSecret, "TICKETING_PEERS=" + strings.Join(t.addrs(peerPort), ",")}
 	var stdout, stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	t.clients.Do(func() { err = cmd.Run() })
+	t.clients.Do(func() { err = rig.Tie(cmd).Run() })
 	t.note("cluster %s: %v %q", strings.Join(args, " "), cmd.ProcessState, stderr.String())
 	return strings.TrimSpace(stdout.String()), err
 }

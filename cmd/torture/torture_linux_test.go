@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -58,7 +57,6 @@ func TestTorture(t *testing.T) {
 	for _, size := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint("nodes=", size), func(t *testing.T) {
 			t.Parallel()
-			runtime.LockOSThread() // servers die with the thread that started them
 			newTorture(t, binary, size).run()
 		})
 	}

@@ -64,7 +64,7 @@ var testsMayImport = map[string][]string{
 	"server/admin":           {"server/system", "tlsconf"},
 	"server":                 {"client"},
 	"client":                 {"lock", "server", "server/config", "server/control"},
-	"cmd/ticketing/bench":    {"client"},
+	"cmd/ticketing/bench":    {"client", "cmd/internal/rig"},
 	"cmd/ticketing":          {"cmd/ticketing/fault", "cmd/internal/rig"},
 	"cmd/internal/chaos": { // raft: to act as a node
 		"wire", "auth", "tlsconf", "raft", "client", "server/...", "cmd/ticketing/...", "cmd/internal/rig",

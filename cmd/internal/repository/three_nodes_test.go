@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/server/servertest/freeport"
 )
 
 // threeNodes returns a function that prepares deploy/three-nodes around the binary under test.
@@ -51,24 +50,11 @@ func threeNodes(t *testing.T) func(folder string, offset int) *exec.Cmd {
 // freeOffset returns an OFFSET of deploy/three-nodes at which all nine ports are free. They are below those that connections are given.
 func freeOffset(t *testing.T) int {
 	t.Helper()
-	for range 100 {
-		offset, free := 15000+rand.IntN(10000), true
-		for _, first := range []int{5225, 5325, 5425} {
-			for port := first; port < first+3; port++ {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+offset))
-				if err != nil {
-					free = false
-					continue
-				}
-				l.Close()
-			}
-		}
-		if free {
-			return offset
-		}
+	port, err := freeport.Port("127.0.0.1", 0, 1, 2, 100, 101, 102, 200, 201, 202)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no nine ports are free")
-	return 0
+	return port - 5225
 }
 
 func TestThreeNodesLeaveAnotherClusterAlone(t *testing.T) {

@@ -2,4 +2,8 @@ package rig
 
 import "syscall"
 
-func dieWithParent(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = syscall.SIGKILL }
+func dieWithParent(attributes *syscall.SysProcAttr) {
+	if attributes.Pdeathsig == 0 {
+		attributes.Pdeathsig = syscall.SIGKILL
+	}
+}

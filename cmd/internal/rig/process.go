@@ -123,13 +123,14 @@ func Start(t testing.TB, environ []string, args ...string) *Running {
 // StartCommand starts cmd. It is killed when the test ends.
 func StartCommand(t testing.TB, cmd *exec.Cmd) *Running {
 	t.Helper()
-	out, in, err := os.Pipe()
-	must(t, err)
-	defer in.Close()
-	t.Cleanup(func() { out.Close() })
-	r := &Running{Cmd: Tie(cmd), T: t, Out: bufio.NewReader(out), Ended: make(chan struct{})}
+	r := &Running{Cmd: Tie(cmd), T: t, Out: bufio.NewReader(strings.NewReader("")), Ended: make(chan struct{})}
 	if cmd.Stdout == nil {
+		out, in, err := os.Pipe()
+		must(t, err)
+		defer in.Close()
+		t.Cleanup(func() { out.Close() })
 		cmd.Stdout = in
+		r.Out.Reset(out)
 	}
 	if cmd.Stderr == nil {
 		cmd.Stderr = &r.Log

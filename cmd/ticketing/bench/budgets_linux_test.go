@@ -78,7 +78,7 @@ func (l *lab) alone(p places, load Load) sample {
 		room = []string{fmt.Sprintf("TICKETING_MAX_KEYS=%d", load.Held+load.Connections*load.InFlight)}
 	}
 	server := l.startServer(p.servers, room...)
-	defer server.kill()
+	defer server.Kill()
 	return l.measure(p.load, load, false, server)
 }
 
@@ -149,7 +149,7 @@ func (l *lab) pairs(p places, load Load, subject func(Load) sample, ratio func(s
 		s := subject(load)
 		echo := l.startEcho(p.servers)
 		e := l.measure(p.load, load, true, echo)
-		echo.kill()
+		echo.Kill()
 		all = append(all, pair{s, e, ratio(s, e)})
 	}
 	slices.SortFunc(all, func(a, b pair) int { return cmp.Compare(a.ratio, b.ratio) })

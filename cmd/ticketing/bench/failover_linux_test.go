@@ -56,7 +56,7 @@ func (l *lab) killed() {
 		c := l.startCluster(nil)
 		g.strike(c, failoverProbe, func(ctx context.Context, p *grantMonitor, leader *child) (time.Duration, error) {
 			begin := time.Now()
-			leader.kill()
+			leader.Kill()
 			next, err := p.firstAfter(ctx, time.Now())
 			return next.Sub(begin), err
 		})
@@ -73,10 +73,10 @@ func (l *lab) stopped() {
 	for range l.times(50) {
 		g.strike(c, failoverProbe, func(ctx context.Context, p *grantMonitor, leader *child) (time.Duration, error) {
 			begin := time.Now()
-			if err := leader.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+			if err := leader.Process.Signal(syscall.SIGSTOP); err != nil {
 				return 0, err
 			}
-			defer leader.cmd.Process.Signal(syscall.SIGCONT)
+			defer leader.Process.Signal(syscall.SIGCONT)
 			// The leader goes on until the signal has arrived.
 			next, err := p.firstAfter(ctx, begin.Add(20*time.Millisecond))
 			return next.Sub(begin), err
@@ -93,7 +93,7 @@ func (l *lab) transferred() {
 	for range l.times(10) {
 		g.strike(c, transferProbe, func(ctx context.Context, p *grantMonitor, leader *child) (time.Duration, error) {
 			begin := time.Now()
-			c.run("cluster", "transfer")
+			c.rig.Control("transfer").Expect(c.t, 0)
 			if c.leader()[0] == leader {
 				c.t.Fatal("the leader did not hand over")
 			}

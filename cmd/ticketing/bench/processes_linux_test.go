@@ -6,14 +6,12 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // echoVariable makes the test binary an echo server at that address.
@@ -31,31 +29,20 @@ func TestMain(m *testing.M) {
 
 // child is a process that is measured. It ends with its row of the table, if not before.
 type child struct {
-	cmd    *exec.Cmd
-	addr   string
-	admin  string        // URL of a server's admin endpoint
-	exited chan struct{} // closed when the process has ended
+	*rig.Running
+	addr  string
+	admin string // URL of a server's admin endpoint
 }
 
 // start starts a process that will listen on addr, bound to the processors, and waits until it does.
 func (l *lab) start(cpus []int, addr string, cmd *exec.Cmd) *child {
 	l.t.Helper()
-	c := &child{cmd: cmd, addr: addr, exited: make(chan struct{})}
+	c := &child{addr: addr}
 	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	var err error
-	l.bound(cpus, func() { err = cmd.Start() })
-	l.must(err)
-	go func() {
-		defer close(c.exited)
-		cmd.Wait()
-	}()
-	l.t.Cleanup(c.kill)
-	l.eventually("listening on "+addr, func() bool {
-		select {
-		case <-c.exited:
+	l.bound(cpus, func() { c.Running = rig.StartCommand(l.t, cmd) })
+	rig.Eventually(l.t, "listening on "+addr, func() bool {
+		if c.HasEnded() {
 			l.t.Fatalf("%v ended at its start: %v", cmd, cmd.ProcessState)
-		default:
 		}
 		conn, err := net.Dial("tcp", addr)
 		if err == nil {
@@ -66,10 +53,13 @@ func (l *lab) start(cpus []int, addr string, cmd *exec.Cmd) *child {
 	return c
 }
 
+// command prepares the binary that is measured.
+func (l *lab) command(args ...string) *exec.Cmd { return rig.CommandOf(l.t, l.binary, nil, args...) }
+
 // startServer starts a server. extra are variables.
 func (l *lab) startServer(cpus []int, extra ...string) *child {
 	l.t.Helper()
-	addr, admin := freeAddress(), freeAddress()
+	addr, admin := rig.FreeAddr(l.t), rig.FreeAddr(l.t)
 	cmd := l.command("server")
 	cmd.Env = append(cmd.Env, append([]string{"TICKETING_LISTEN=" + addr, "TICKETING_ADMIN_LISTEN=" + admin, "TICKETING_LOG_LEVEL=error"}, extra...)...)
 	c := l.start(cpus, addr, cmd)
@@ -80,30 +70,13 @@ func (l *lab) startServer(cpus []int, extra ...string) *child {
 // startEcho starts the bare echo server.
 func (l *lab) startEcho(cpus []int) *child {
 	l.t.Helper()
-	addr := freeAddress()
+	addr := rig.FreeAddr(l.t)
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), echoVariable+"="+addr)
 	return l.start(cpus, addr, cmd)
 }
 
-// command prepares the binary that is measured, without settings of whoever runs the tests.
-func (l *lab) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(l.binary, args...)
-	for _, e := range os.Environ() {
-		if !strings.HasPrefix(e, "TICKETING_") && !strings.HasPrefix(e, "NOTIFY_") && !strings.HasPrefix(e, "WATCHDOG_") {
-			cmd.Env = append(cmd.Env, e)
-		}
-	}
-	return cmd
-}
-
-func (c *child) pid() int { return c.cmd.Process.Pid }
-
-// kill ends the process as a power failure would.
-func (c *child) kill() {
-	c.cmd.Process.Kill()
-	<-c.exited
-}
+func (c *child) pid() int { return c.Process.Pid }
 
 // bound runs f on a thread that is bound to the processors, as are the processes that f starts. No processors: all.
 func (l *lab) bound(cpus []int, f func()) {
@@ -132,36 +105,6 @@ func processors() (cpus []int) {
 		}
 	}
 	return cpus
-}
-
-// portsTried keeps freeAddress from naming a port again before its server has started.
-var portsTried atomic.Int32
-
-// freeAddress returns a loopback address that nobody listens on. Its port is below those that the kernel gives to clients,
-// of which there are many here.
-func freeAddress() string {
-	for {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+(os.Getpid()+int(portsTried.Add(1)))%20_000))
-		if err == nil {
-			defer l.Close()
-			return l.Addr().String()
-		}
-	}
-}
-
-// eventually waits until the condition holds, for half a minute at most.
-func (l *lab) eventually(what string, holds func() bool) {
-	l.t.Helper()
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
-	limit := time.After(30 * time.Second)
-	for !holds() {
-		select {
-		case <-look.C:
-		case <-limit:
-			l.t.Fatalf("does not come true: %s", what)
-		}
-	}
 }
 
 // must ends the row with an error.

@@ -7,6 +7,8 @@ import (
 	"net"
 	"os/exec"
 	"time"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 // A Redis lock that is correct compares before it deletes, for the lock may be another's by then.
@@ -15,9 +17,9 @@ const redisRelease = `if redis.call("get",KEYS[1])==ARGV[1] then return redis.ca
 // startRedis starts a Redis without persistence.
 func (l *lab) startRedis(cpus []int) *child {
 	l.t.Helper()
-	addr := freeAddress()
-	_, port, _ := net.SplitHostPort(addr)
-	return l.start(cpus, addr, exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"))
+	addr := rig.FreeAddr(l.t)
+	host, port, _ := net.SplitHostPort(addr)
+	return l.start(cpus, addr, exec.Command("redis-server", "--port", port, "--bind", host, "--save", "", "--appendonly", "no"))
 }
 
 // measureRedis puts the load on Redis: with plain DEL, or with the script.

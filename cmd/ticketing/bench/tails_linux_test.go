@@ -46,11 +46,11 @@ func (l *lab) tails() {
 }
 
 func (l *lab) followerDead() {
-	l.followerRow("dead (-9)", func(_ context.Context, n *child) { n.cmd.Process.Kill() })
+	l.followerRow("dead (-9)", func(_ context.Context, n *child) { n.Process.Kill() })
 }
 
 func (l *lab) followerStopped() {
-	l.followerRow("stopped (SIGSTOP)", func(_ context.Context, n *child) { n.cmd.Process.Signal(syscall.SIGSTOP) })
+	l.followerRow("stopped (SIGSTOP)", func(_ context.Context, n *child) { n.Process.Signal(syscall.SIGSTOP) })
 }
 
 func (l *lab) followerSlow() {
@@ -89,7 +89,7 @@ func (l *lab) followerRow(what string, fault func(context.Context, *child)) {
 // stall stops the nodes in turn until ctx ends, and lets all run in between. It returns how long each stop really took.
 func stall(ctx context.Context, stopped, running time.Duration, nodes ...*child) (stops []time.Duration) {
 	for {
-		process, begin := nodes[len(stops)%len(nodes)].cmd.Process, time.Now()
+		process, begin := nodes[len(stops)%len(nodes)].Process, time.Now()
 		process.Signal(syscall.SIGSTOP)
 		<-time.After(stopped)
 		process.Signal(syscall.SIGCONT)

@@ -1,10 +1,6 @@
 package metricstest
 
 import (
-	"context"
-	"io"
-	"log/slog"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -14,20 +10,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"ticketing.internal/client"
-	"ticketing.internal/server"
-	"ticketing.internal/server/config"
+	"ticketing.internal/server/servertest"
 )
-
-// freeAddr is an address that nobody listens at.
-func freeAddr(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
 
 // scrape reads a whole answer, as Prometheus does.
 func scrape(t *testing.T, url string) map[string]*dto.MetricFamily {
@@ -49,26 +33,8 @@ func scrape(t *testing.T, url string) map[string]*dto.MetricFamily {
 }
 
 func TestPrometheusReadsTheMetrics(t *testing.T) {
-	cfg := config.Default()
-	cfg.Listen, cfg.AdminListen, cfg.StateDir = freeAddr(t), freeAddr(t), t.TempDir()
-	s, err := server.New(cfg, slog.New(slog.NewTextHandler(io.Discard, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx) }()
-	defer func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}()
-	c, err := client.New(client.Config{Addrs: []string{cfg.Listen}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	s := servertest.Start(t, servertest.Env("TICKETING_STATE_DIR="+t.TempDir(), "TICKETING_ADMIN_TOKEN="))
+	c := s.Broker()
 	const secret = "a-key-that-nobody-may-see"
 	for range 3 {
 		l, err := c.Lock(t.Context(), secret, 5*time.Second, 30*time.Second)
@@ -79,7 +45,7 @@ func TestPrometheusReadsTheMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	families := scrape(t, "http://"+cfg.AdminListen+"/metrics")
+	families := scrape(t, s.Nodes[0].AdminURL()+"/metrics")
 	for name, want := range map[string]float64{"ticketing_grants_total": 3, "ticketing_releases_total": 3} {
 		if got := families[name].GetMetric()[0].GetCounter().GetValue(); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)

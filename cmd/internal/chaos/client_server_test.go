@@ -1,135 +1,48 @@
-//go:build linux || darwin
-
-package client_test
+package chaos
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"os"
-	"os/exec"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"ticketing.internal/client"
-	"ticketing.internal/server"
-	"ticketing.internal/server/config"
+	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
-// serverProcess is the variable that makes this test's binary a server: see TestServerProcess.
-const serverProcess = "TICKETING_CLIENT_TEST_SERVER"
+// restartable is a single server that keeps its address. It has no state directory: after a restart it grants at once,
+// so that what keeps two holders apart is the Broker alone.
+type restartable struct{ *rig.Server }
 
-const processToken = "sixteen bytes or more"
-
-// process is a real server in a process of its own. It has no state directory: after a restart it grants at once, so
-// that what keeps two holders apart is the Broker alone.
-type process struct {
-	testing.TB
-	addr    string
-	environ []string
-	cmd     *exec.Cmd
-}
-
-func startServer(t testing.TB) *process {
+// startWithBroker starts a server, and connects the Go client to it.
+func startWithBroker(t *testing.T) (*restartable, *client.Broker) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs real servers: left out by -short")
-	}
-	p := &process{TB: t}
-	p.environ = []string{"TICKETING_LISTEN=127.0.0.1:0", "TICKETING_ADMIN_LISTEN=off"}
-	p.start()
-	p.environ[0] = "TICKETING_LISTEN=" + p.addr // when it is started again
-	t.Cleanup(p.kill)
-	return p
+	s := rig.StartServer(t, "TICKETING_LISTEN="+rig.FreeAddr(t))
+	return &restartable{s}, connect(t, client.Config{Addrs: []string{s.Addr}, Token: rig.ClientSecret})
 }
 
-// start returns when the server's port is open.
-func (p *process) start() {
-	p.Helper()
-	p.cmd = exec.Command(os.Args[0], "-test.run=^TestServerProcess$")
-	p.cmd.Env = append(append(os.Environ(), serverProcess+"=1", "TICKETING_TOKEN="+processToken), p.environ...)
-	p.cmd.Stderr = os.Stderr
-	out, err := p.cmd.StdoutPipe()
+// restart ends the server as kill -9 does, and starts it again.
+func (s *restartable) restart() {
+	s.T.Helper()
+	s.Kill()
+	s.Server = rig.StartServer(s.T, "TICKETING_LISTEN="+s.Addr)
+}
+
+func connect(t *testing.T, config client.Config) *client.Broker {
+	t.Helper()
+	b, err := client.New(config)
 	if err != nil {
-		p.Fatal(err)
+		t.Fatal(err)
 	}
-	if err := p.cmd.Start(); err != nil {
-		p.Fatal(err)
-	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		p.Fatalf("the server says %q and ends: %v", line, err)
-	}
-	p.addr = strings.TrimSpace(line)
-	go io.Copy(io.Discard, out)
-}
-
-// kill ends the server as kill -9 does.
-func (p *process) kill() {
-	p.cmd.Process.Kill()
-	p.cmd.Wait()
-}
-
-func (p *process) signal(s os.Signal) {
-	p.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
-		p.Fatal(err)
-	}
-}
-
-// pause stops the process, and returns when it stands still.
-func (p *process) pause() {
-	p.Helper()
-	p.signal(syscall.SIGSTOP)
-	var status syscall.WaitStatus
-	for !status.Stopped() {
-		if _, err := syscall.Wait4(p.cmd.Process.Pid, &status, syscall.WUNTRACED, nil); err != nil && err != syscall.EINTR {
-			p.Fatal(err)
-		}
-	}
-}
-
-func (p *process) broker() *client.Broker {
-	p.Helper()
-	b, err := client.New(client.Config{Addrs: []string{p.addr}, Token: processToken})
-	if err != nil {
-		p.Fatal(err)
-	}
-	p.Cleanup(func() { b.Close() })
-	if err := b.WaitReady(p.Context()); err != nil {
-		p.Fatal(err)
+	t.Cleanup(func() { b.Close() })
+	if err := b.WaitReady(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 	return b
-}
-
-// TestServerProcess is the server; by itself it does nothing.
-func TestServerProcess(t *testing.T) {
-	if os.Getenv(serverProcess) == "" {
-		t.Skip("runs as a process of other tests only")
-	}
-	var ours []string
-	for _, e := range os.Environ() {
-		if !strings.HasPrefix(e, serverProcess+"=") {
-			ours = append(ours, e)
-		}
-	}
-	cfg, err := config.FromEnv(ours)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := server.New(cfg, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	fmt.Fprintln(os.Stdout, s.Addr())
-	s.Run(context.Background())
 }
 
 // section finds out whether two are in a critical section at once, and whether tokens grow.
@@ -150,7 +63,8 @@ func (s *section) enter(t *testing.T, ticket *client.Ticket) {
 func (s *section) leave() { s.inside.Add(-1) }
 
 func TestTenThousandGoroutines(t *testing.T) {
-	b := startServer(t).broker()
+	t.Parallel()
+	_, b := startWithBroker(t)
 	const goroutines, keys = 10000, 500
 	sections := make([]section, keys)
 	var all sync.WaitGroup
@@ -182,7 +96,8 @@ func TestTenThousandGoroutines(t *testing.T) {
 // One in a hundred calls is cancelled at a random moment. Replies never reach the wrong caller, and at the end every
 // key is free.
 func TestRandomCancels(t *testing.T) {
-	b := startServer(t).broker()
+	t.Parallel()
+	_, b := startWithBroker(t)
 	const goroutines, calls = 100, 1000
 	var cancelled atomic.Int64
 	var all sync.WaitGroup
@@ -226,7 +141,8 @@ func TestRandomCancels(t *testing.T) {
 
 // A thousand waiters that are cancelled are out of the queue at once: the next in line does not wait for them.
 func TestCancelledWaitersLeaveTheQueue(t *testing.T) {
-	b := startServer(t).broker()
+	t.Parallel()
+	_, b := startWithBroker(t)
 	holder, err := b.Acquire(t.Context(), "k", 0, time.Minute)
 	if err != nil {
 		t.Fatal(err)
@@ -265,8 +181,8 @@ func TestCancelledWaitersLeaveTheQueue(t *testing.T) {
 // The server is killed under load, and started again: each acquire ends in one of the ways that there are, nobody
 // enters twice, tokens grow, and the Broker goes on by itself.
 func TestServerKilledUnderLoad(t *testing.T) {
-	p := startServer(t)
-	b := p.broker()
+	t.Parallel()
+	p, b := startWithBroker(t)
 	const goroutines, keys = 200, 20
 	sections := make([]section, keys)
 	outcomes := map[string]*atomic.Int64{}
@@ -327,8 +243,7 @@ func TestServerKilledUnderLoad(t *testing.T) {
 	defer stop()
 	progress()
 	for range 3 {
-		p.kill()
-		p.start()
+		p.restart()
 		progress()
 	}
 	stop()
@@ -346,13 +261,13 @@ func TestServerKilledUnderLoad(t *testing.T) {
 
 // A server that is stopped: callers return at their own limits, and after it has gone on nothing is left behind.
 func TestServerStopped(t *testing.T) {
-	p := startServer(t)
-	b := p.broker()
+	t.Parallel()
+	p, b := startWithBroker(t)
 	held, err := b.Acquire(t.Context(), "held", 0, 2*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.pause()
+	thaw := fault.Freeze(p.Process)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	var waiters sync.WaitGroup
@@ -373,7 +288,7 @@ func TestServerStopped(t *testing.T) {
 	if left := time.Until(held.Deadline()); left > 0 {
 		t.Errorf("the context ended %v before the deadline", left)
 	}
-	p.signal(syscall.SIGCONT)
+	thaw()
 	if err := held.Release(t.Context()); err != nil && !errors.Is(err, client.ErrNotHeld) {
 		t.Errorf("release: %v", err)
 	}
@@ -389,14 +304,13 @@ func TestServerStopped(t *testing.T) {
 // The server goes and comes back empty while a lock is held. Through this Broker nobody else gets the key before the
 // ticket's deadline, and the release says what became of it.
 func TestServerRestartsWhileHeld(t *testing.T) {
-	p := startServer(t)
-	b := p.broker()
+	t.Parallel()
+	p, b := startWithBroker(t)
 	ticket, err := b.Acquire(t.Context(), "k", 0, 2*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.kill()
-	p.start()
+	p.restart()
 	next, err := b.Acquire(t.Context(), "k", time.Minute, time.Second)
 	if err != nil {
 		t.Fatal(err)

@@ -1,119 +1,27 @@
-//go:build linux || darwin
-
-package client_test
+package chaos
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"ticketing.internal/auth"
 	"ticketing.internal/client"
-	"ticketing.internal/server/control"
+	"ticketing.internal/cmd/internal/rig"
 )
 
-// node is one member of a cluster, as a process that can be ended and started again.
-type node struct {
-	process
-	client, peer, admin string
-	dir                 string
-}
-
-// startCluster returns three nodes that serve.
-func startCluster(t *testing.T) []*node {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("runs real clusters: left out by -short")
-	}
-	const secret = "the cluster secret of these tests"
-	secrets, err := auth.NewClusterSecrets([]byte(secret))
-	if err != nil {
-		t.Fatal(err)
-	}
-	domain := control.NewDomain{Seats: map[int]string{}, Secrets: secrets, Valid: time.Minute}
-	var nodes []*node
-	for seat := range 3 {
-		n := &node{process: process{TB: t}, client: freeAddr(t), peer: freeAddr(t), admin: freeAddr(t), dir: t.TempDir()}
-		nodes = append(nodes, n)
-		domain.Seats[seat+1] = n.peer
-	}
-	bootstrap, _, err := domain.Mint(time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for seat, n := range nodes {
-		n.environ = []string{
-			"TICKETING_LISTEN=" + n.client, "TICKETING_PEER_LISTEN=" + n.peer, "TICKETING_ADMIN_LISTEN=" + n.admin,
-			"TICKETING_STATE_DIR=" + n.dir, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_CLUSTER_SECRET=" + secret,
-			"TICKETING_BOOTSTRAP=" + bootstrap, fmt.Sprint("TICKETING_SEAT=", seat+1),
-		}
-		n.start()
-		t.Cleanup(n.kill)
-	}
-	for _, n := range nodes {
-		n.awaitReady()
-	}
-	return nodes
-}
-
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	host := "127.0.0.1"
-	if runtime.GOOS == "linux" {
-		host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
-	}
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
-func (n *node) awaitReady() {
-	n.Helper()
-	last := ""
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(20 * time.Millisecond) {
-		answer, err := http.Get("http://" + n.admin + "/readyz")
-		if err != nil {
-			last = err.Error()
-			continue
-		}
-		body, _ := io.ReadAll(answer.Body)
-		answer.Body.Close()
-		if answer.StatusCode == http.StatusOK {
-			return
-		}
-		last = string(body)
-	}
-	n.Fatalf("the node is not ready after a minute: %s", last)
-}
-
-func TestClusterLeaderKilledUnderLoad(t *testing.T) {
-	nodes := startCluster(t)
-	var addrs []string
-	for _, n := range nodes {
-		addrs = append(addrs, n.client)
-	}
-	b, err := client.New(client.Config{Addrs: addrs, Token: processToken})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
-	if err := b.WaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+func TestChaosLeaderKilledUnderTheGoClient(t *testing.T) {
+	t.Parallel()
+	c := rig.NewCluster(t, 3)
+	c.StartAll()
+	addrs := c.ClientAddrs()
+	b := connect(t, client.Config{Addrs: addrs})
 	leader := func() int {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(10 * time.Millisecond) {
@@ -194,7 +102,7 @@ func TestClusterLeaderKilledUnderLoad(t *testing.T) {
 	}
 	for kill := range kills {
 		i := leader()
-		nodes[i].kill()
+		c.Kill(c.Nodes[i])
 		began := time.Now()
 		for granted := b.Stats().Granted; b.Stats().Granted == granted; <-time.After(time.Millisecond) {
 			if time.Since(began) > time.Minute {
@@ -204,8 +112,8 @@ func TestClusterLeaderKilledUnderLoad(t *testing.T) {
 		t.Logf("the next grant came %v after the leader was killed", time.Since(began))
 		progress()
 		if kill < kills-1 {
-			nodes[i].start()
-			nodes[i].awaitReady()
+			c.Start(c.Nodes[i])
+			c.AwaitReady(c.Nodes[i])
 			progress()
 		}
 	}
