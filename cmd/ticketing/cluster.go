@@ -19,7 +19,7 @@ import (
 func asksCluster(c *command, ask func(context.Context, *process, *control.Client) error) *command {
 	var peers listFlag
 	c.flags.Var(&peers, "peer", "`HOST[:PORT]` of a node's peer port, 5325 by default; may be repeated")
-	timeout := c.flags.Duration("timeout", 10*time.Second, "how long to wait for an answer") // long enough for an election in between
+	timeout := c.flags.Duration("timeout", 10*time.Second, "how long to wait for an answer, and before that for name lookups") // long enough for an election in between
 	c.environ = []string{
 		"TICKETING_PEERS peer addresses of nodes, with commas between them (--peer)",
 		"TICKETING_CLUSTER_SECRET the cluster secret (or TICKETING_CLUSTER_SECRET_FILE)",
@@ -38,6 +38,7 @@ func asksCluster(c *command, ask func(context.Context, *process, *control.Client
 			return err
 		}
 		ctx := interruptible()
+		client.AwaitNames(ctx, *timeout)
 		ctx, cancel := context.WithTimeout(ctx, *timeout)
 		defer cancel()
 		return ask(ctx, p, client)

@@ -31,6 +31,7 @@ type Client struct {
 	certificate *tlsconf.Reloader // nil on plaintext
 	lookUp      network.LookUp
 	clock       *system.Clock
+	names       *names
 }
 
 // Prepared is a replacement that the cluster has prepared.
@@ -46,7 +47,10 @@ type Prepared struct {
 // NewClient makes a client of the nodes at these peer addresses (host:port), of which one that answers is enough. certificate is nil where peers use
 // plaintext.
 func NewClient(peers []string, secrets *auth.ClusterSecrets, certificate *tlsconf.Reloader) *Client {
-	return &Client{peers: peers, secrets: secrets, certificate: certificate, lookUp: network.LookUpHost, clock: system.NewClock()}
+	return &Client{
+		peers: peers, secrets: secrets, certificate: certificate, lookUp: network.LookUpHost, clock: system.NewClock(),
+		names: &names{lookups: map[string]*lookup{}},
+	}
 }
 
 // Status returns what the leader knows of the cluster, as JSON with the fields of /status. ctx bounds it, as all that follow.
@@ -142,12 +146,17 @@ func (c *Client) LetAllStop(ctx context.Context, may bool) (told int, missed []e
 	}
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
-	for i, addr := range addrs {
-		if _, err := c.askNext(ctx, addr, len(addrs)-1-i, &wire.ControlRequest{Kind: wire.ControlCanStop, Everybody: may, AskAgain: !may}); err != nil {
+	c.awaitNames(ctx, addrs)
+	request := &wire.ControlRequest{Kind: wire.ControlCanStop, Everybody: may, AskAgain: !may}
+	for i, all := 0, len(addrs); i < len(addrs); i++ {
+		switch _, err := c.askNext(ctx, addrs[i], len(addrs)-1-i, request); {
+		case err == nil:
+			told++
+		case errors.Is(err, errLookupRuns) && i < all:
+			addrs = append(addrs, addrs[i]) // once more, behind the others
+		default:
 			missed = append(missed, err)
-			continue
 		}
-		told++
 	}
 	return told, missed
 }
@@ -165,7 +174,7 @@ func (c *Client) do(ctx context.Context, request *wire.ControlRequest) (reply wi
 			return reply, c.unknownSeat(ctx, request.Seat)
 		case leaderless != nil && ctx.Err() != nil && (errors.Is(err, ErrClusterUnreachable) || errors.Is(err, ErrNoLeader)):
 			return reply, leaderless // ctx has cut this round short: it knows less
-		case err == nil || !errors.Is(err, ErrNoLeader):
+		case err == nil || !errors.Is(err, ErrNoLeader) && !errors.Is(err, errLookupRuns):
 			return reply, err
 		}
 		leaderless = err

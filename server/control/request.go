@@ -22,12 +22,12 @@ import (
 // ask sends one request to the node at addr (host:port) and waits for its reply until ctx is over. The handshake may take as long as patience. A
 // name may stand for several nodes, of which some are stopped: its addresses are tried in turn, and share that time.
 func (c *Client) ask(ctx context.Context, addr string, request *wire.ControlRequest, patience time.Duration) (*wire.ControlReply, error) {
-	early, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	host, where, err := c.lookUp.Find(early, addr)
+	host, where, err := c.find(ctx, addr, patience)
 	if err != nil {
 		return nil, err
 	}
+	early, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	var problems []error
 	for _, at := range where {
 		s, err := c.connect(early, host, at, patience/time.Duration(len(where)))

@@ -15,6 +15,7 @@ import (
 type Survey struct {
 	mu      sync.Mutex
 	reports map[string]report // by incarnation
+	names   *names            // of its first client: lookups outlast one round of questions
 }
 
 type report struct {
@@ -35,8 +36,10 @@ func (v *Survey) Ask(ctx context.Context, c *Client, s *engine.Status, now int64
 	defer cancel()
 	v.mu.Lock()
 	if v.reports == nil {
-		v.reports = map[string]report{}
+		v.reports, v.names = map[string]report{}, c.names
 	}
+	shared := *c
+	shared.names, c = v.names, &shared
 	maps.DeleteFunc(v.reports, func(incarnation string, _ report) bool {
 		return !slices.ContainsFunc(s.Members, func(m engine.StatusMember) bool { return m.Incarnation == incarnation })
 	})
