@@ -17,10 +17,10 @@ import (
 // earlier standalone server left there. Errors say what to do, and ExitCode knows their exit codes.
 func planStart(cfg *config.Config, state *system.StateFile, nowMillis int64) (plan cluster.Plan, last *restart.Record, err error) {
 	var kept cluster.Kept
-	ram := ""
+	ram, warning := "", ""
 	if state != nil {
 		last = new(restart.Record)
-		if kept, *last, err = state.Inspect(); err != nil {
+		if kept, *last, warning, err = state.Recover(); err != nil {
 			return plan, nil, err
 		}
 		if ram, err = state.RamDisk(); err != nil {
@@ -28,6 +28,9 @@ func planStart(cfg *config.Config, state *system.StateFile, nowMillis int64) (pl
 		}
 	}
 	plan, err = cfg.Start(kept, ram, nowMillis).Plan()
+	if warning != "" {
+		plan.Notes = append(plan.Notes, warning)
+	}
 	return plan, last, err
 }
 

@@ -1,8 +1,11 @@
 package system
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -39,11 +42,37 @@ func readMemoryAndFiles() (resident, virtual int64, files int) {
 	return resident * page, virtual * page, files
 }
 
-// ReadBootID names this boot of the machine.
+// ReadBootID names the clock of this process: this boot of the machine, and the offset of its time namespace. It is
+// zero if that offset cannot be known.
 func ReadBootID() (restart.BootID, error) {
 	text, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return restart.BootID{}, fmt.Errorf("reading the boot id, by which a restart of the machine is told from one of the server: %w", err)
 	}
-	return restart.ParseBootID(string(text))
+	boot, err := restart.ParseBootID(string(text))
+	offset, known := bootClockOffset("/proc/self")
+	if err != nil || !known {
+		return restart.BootID{}, err
+	}
+	return boot.Shifted(offset), nil
+}
+
+// bootClockOffset returns by how many ns CLOCK_BOOTTIME is ahead of the machine's, for the process whose folder in
+// /proc is given.
+func bootClockOffset(process string) (offset int64, known bool) {
+	text, err := os.ReadFile(process + "/timens_offsets")
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, true // the kernel has no time namespaces
+	}
+	// The file shows the namespace of children. Older kernels do not move a process there at exec.
+	own, _ := os.Readlink(process + "/ns/time")
+	children, _ := os.Readlink(process + "/ns/time_for_children")
+	for line := range strings.Lines(string(text)) {
+		var clock string
+		var seconds, nanos int64
+		if _, err := fmt.Sscan(line, &clock, &seconds, &nanos); err == nil && clock == "boottime" {
+			return seconds*1e9 + nanos, own == children
+		}
+	}
+	return 0, false
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ticketing.internal/server/node/alone"
 	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/restart"
 )
@@ -33,6 +34,7 @@ type StateFile struct {
 	ram       string // the RAM file system that the directory was on at the start
 	allocated bool   // the file has both slots
 	next      int    // the slot to be written: the other one holds what was written last
+	damaged   bool   // the slot that was not read may have been the newer one
 	number    uint64 // of the last write, whether it succeeded or not
 }
 
@@ -106,6 +108,7 @@ func OpenStateFile(dir string) (*StateFile, error) {
 func (f *StateFile) Inspect() (kept cluster.Kept, last restart.Record, err error) {
 	slot, size, err := f.read()
 	f.allocated, f.next, f.number = size == 2*restart.SlotSize, 1-slot.Index, slot.Number
+	f.damaged = slot.OtherDamaged
 	switch slot.Mode {
 	case restart.ModeAlone:
 		kept.Alone = true
@@ -114,6 +117,31 @@ func (f *StateFile) Inspect() (kept cluster.Kept, last restart.Record, err error
 		kept.Marker, err = restart.DecodeMarker(slot)
 	}
 	return kept, last, newStateError(f.Dir, "read "+StateName, err)
+}
+
+// Recover is Inspect for a process that starts. If one slot is damaged, it returns what is safe whatever that said, and
+// a warning for the log.
+func (f *StateFile) Recover() (kept cluster.Kept, last restart.Record, warning string, err error) {
+	if kept, last, err = f.Inspect(); err != nil || !f.damaged {
+		return kept, last, "", err
+	}
+	warning = fmt.Sprintf("one slot of %s is damaged, by a torn write or by the disk: check the disk; ",
+		filepath.Join(f.Dir, StateName))
+	if kept.Alone {
+		warning += "it may have recorded leases, so nothing is granted for 250 s"
+		return kept, alone.AfterDamage(last), warning, nil
+	}
+	kept.Marker.NoteToken(kept.Marker.TokenMark) // the lost write may have moved the mark
+	return kept, last, warning + "this node goes on with the other slot", nil
+}
+
+// WriteFirst is Write for the first record of a process. It leaves no slot empty, so that one that the disk zeroes
+// later is known to be damaged.
+func (f *StateFile) WriteFirst(slot []byte) error {
+	if err := f.Write(slot); err != nil || f.number > 1 {
+		return err
+	}
+	return f.Write(slot)
 }
 
 // read returns the slot that counts, and how large the file is. Without a file both are zero.
@@ -194,6 +222,9 @@ func (f *StateFile) follow(slot []byte) error {
 
 // put writes a slot over the older one, or makes the file with it, in place of one that is there.
 func (f *StateFile) put(slot []byte) error {
+	if !f.allocated {
+		f.number = 0 // a new file begins with 1, by which its empty slot is told from a damaged one
+	}
 	f.number++ // that of a failed write may be on the disk
 	slot = restart.Seal(slot, f.number)
 	if f.allocated {

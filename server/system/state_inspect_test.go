@@ -16,7 +16,7 @@ import (
 func TestInspect(t *testing.T) {
 	whole := fileOf(restart.EncodeMarker(exampleMarker()))
 	later := slices.Clone(whole)
-	later[9] = 3
+	later[9] = 9
 	for name, test := range map[string]struct {
 		content []byte
 		want    cluster.Kept

@@ -5,6 +5,7 @@ import (
 
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/restart"
+	"ticketing.internal/wire"
 )
 
 // New makes the authority of a standalone server that starts now, during the boot of the machine that boot names. last is what the state
@@ -40,4 +41,10 @@ func pauseEnd(last restart.Record, now int64, boot restart.BootID) int64 {
 		return last.Horizon
 	}
 	return end
+}
+
+// AfterDamage returns a record that covers whatever the write behind last can have said: the longest lease there is,
+// begun at any time until now, and one more block of tokens.
+func AfterDamage(last restart.Record) restart.Record {
+	return restart.Record{LongestMillis: wire.MaxLeaseMillis, Reserved: last.Reserved + tokenBlock}
 }

@@ -41,6 +41,13 @@ func ParseBootID(text string) (BootID, error) {
 	return id, nil
 }
 
+// Shifted names the clock of a time namespace, which is so many ns ahead of that of the boot b. A horizon of one such
+// clock says nothing on another.
+func (b BootID) Shifted(offset int64) BootID {
+	binary.BigEndian.PutUint64(b[8:], binary.BigEndian.Uint64(b[8:])^uint64(offset))
+	return b
+}
+
 // Record is what a standalone server keeps on disk for its next process, in the order of the format.
 type Record struct {
 	Boot          BootID

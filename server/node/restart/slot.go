@@ -1,6 +1,7 @@
 package restart
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -61,6 +62,8 @@ type Slot struct {
 	Number uint64 // 0: the file is of version 1
 	Mode   byte
 	Body   []byte
+	// OtherDamaged says that the other slot was written, and is not whole. It may have been the newer one.
+	OtherDamaged bool
 }
 
 // Open returns the slot of a file that counts.
@@ -69,22 +72,37 @@ func Open(file []byte) (newest Slot, err error) {
 		return openSlot(file, firstHeaderSize)
 	}
 	err = fmt.Errorf("%w: %d bytes", ErrDamaged, len(file))
+	whole := 0
 	for i := 0; i < 2 && len(file) > i*SlotSize; i++ {
-		slot, bad := openSlot(file[i*SlotSize:min((i+1)*SlotSize, len(file))], HeaderSize)
+		b := file[i*SlotSize : min((i+1)*SlotSize, len(file))]
+		slot, bad := openSlot(b, HeaderSize)
+		if bad == nil {
+			whole++
+		}
 		switch {
-		case errors.Is(bad, ErrVersion):
+		case errors.Is(bad, ErrVersion) && checksumHolds(b, HeaderSize): // else the damage may be in its version
 			return Slot{}, bad
 		case bad == nil && slot.Number > newest.Number:
 			slot.Index = i
 			newest = slot
-		case i == 0:
+		case i == 0 || errors.Is(bad, ErrVersion):
 			err = bad
 		}
 	}
 	if newest.Number == 0 {
 		return Slot{}, err
 	}
+	// Only a file that was written once has an empty slot: its second one.
+	unused := newest.Index == 0 && newest.Number == 1 && len(bytes.Trim(file[min(SlotSize, len(file)):], "\x00")) == 0
+	newest.OtherDamaged = whole < 2 && !unused
 	return newest, nil
+}
+
+// checksumHolds reports whether b begins with a slot whose checksum is right. b has at least the header.
+func checksumHolds(b []byte, header int) bool {
+	size := uint64(header) + uint64(binary.BigEndian.Uint32(b[12:]))
+	return size+crc32.Size <= uint64(len(b)) &&
+		crc32.Checksum(b[:size], castagnoli()) == binary.BigEndian.Uint32(b[size:])
 }
 
 // openSlot reads a slot whose header has so many bytes.
@@ -106,7 +124,7 @@ func openSlot(b []byte, header int) (s Slot, err error) {
 	if size+crc32.Size > uint64(len(b)) {
 		return s, fmt.Errorf("%w: %d bytes", ErrDamaged, len(b))
 	}
-	if crc32.Checksum(b[:size], castagnoli()) != binary.BigEndian.Uint32(b[size:]) {
+	if !checksumHolds(b, header) {
 		return s, fmt.Errorf("%w: wrong checksum", ErrDamaged)
 	}
 	s.Mode, s.Body = b[10], b[header:size]
