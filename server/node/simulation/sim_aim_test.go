@@ -43,6 +43,7 @@ func (w *world) aim(end int64) {
 
 // stepped has the aims strike that wait for this step.
 func (w *world) stepped(p *simProcess, step string) {
+	w.stallAtStep(step)
 	for i := range w.aims {
 		a := &w.aims[i]
 		if a.step != step {

@@ -38,6 +38,7 @@ func (h *simHost) comesBack(reboot bool) bool {
 		return false
 	}
 	p.crash(reboot)
+	h.rots = w.chance(200)
 	if reboot {
 		h.boot++
 		h.monoBase = w.between(sec, 100*sec) - w.now - h.drifted()
@@ -70,12 +71,15 @@ func (p *simProcess) openAlone(cfg *config.Config, state *system.StateFile, last
 	d := &p.h.disk
 	d.fails = d.broken
 	err := p.ServeAlone(last, restart.BootID{p.h.boot}, cfg.TokenFloor)
-	if left := p.Alone.RefusedFor(p.local(), 0); last.Boot == (restart.BootID{p.h.boot}) && left > p.w.check.longest+aloneReach {
+	left := p.Alone.RefusedFor(p.local(), 0)
+	if last.Boot == (restart.BootID{p.h.boot}) && left > p.w.check.longest+aloneReach {
 		p.w.fail("pause", "%v refuses for %d ms after a crash, and no lease was longer than %d ms", p, left/ms, p.w.check.longest/ms)
 	}
 	if err == nil {
-		err = state.Write(p.Alone.First())
+		err = state.WriteFirst(p.Alone.First())
 	}
+	// A damaged slot costs 250 s. The clock leaps over the part in which no lease of this run can be left.
+	p.h.monoBase += max(left-p.w.check.longest-aloneReach/2, 0)
 	p.Engine.Authority = aloneWatch{p.Alone, p}
 	return err
 }
@@ -159,7 +163,7 @@ func runAloneSeed(seed uint64, only []string, log io.Writer) (w *world, failure 
 // TestSimAlone does for single servers what TestSim does for clusters.
 func TestSimAlone(t *testing.T) {
 	must := []string{"a disk refuses a write", "a client hangs up", "a client recalls what it may have been granted", "a v0 client releases right behind its acquire",
-		"a batch that took too long is withheld"}
+		"a batch that took too long is withheld", slotIsDamaged}
 	for _, f := range simAloneFaults {
 		must = append(must, f.name)
 	}

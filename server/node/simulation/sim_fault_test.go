@@ -30,6 +30,8 @@ var simFaults = append([]simFault{
 	{"a machine vanishes and comes back", 5, func(w *world, h *simHost) bool { return w.kill(h, true) }},
 	{"connections between nodes are reset", 6, (*world).reset},
 	{"a name leads to other nodes", 3, (*world).astray},
+	{"names stop resolving", 5, (*world).breakResolver},
+	{"the network slows down", 4, (*world).slowDown},
 	{"a clock jumps", 4, (*world).jump},
 	{"a disk is full", 4, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.full) }},
 	{"a disk fails", 4, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.broken) }},
@@ -49,6 +51,7 @@ func simMust() (names []string) {
 	for _, f := range simFaults {
 		names = append(names, f.name)
 	}
+	names = append(names, pausedInSnapshot, pausedInReboot, slotIsDamaged)
 	return append(names, "a run aims at the steps of replacements", "a leader is elected by two majorities", "a rolling restart", "the clocks of nodes drift", "a cluster is lost and made anew", "a domain is not opened in time", "a first node restarts before the domain is open", "a disk refuses a write",
 		"a snapshot has several chunks", "a client hangs up", "a client withdraws a request", "a client recalls what it may have been granted",
 		"a client repeats a request", "a client asks right behind its hello", "a v0 client releases right behind its acquire")
@@ -79,14 +82,8 @@ func (w *world) fault() {
 	}
 }
 
-// span draws how long a fault lasts. Where operators stop nodes it is short, for a node that is told to stop gives up after 10 s without a
-// leader, and that can be the end of the cluster.
-func (w *world) span(most int64) int64 {
-	if w.opt.stops {
-		most = min(most, 2*sec)
-	}
-	return w.between(10*ms, most)
-}
+// span draws how long a fault lasts.
+func (w *world) span(most int64) int64 { return w.between(10*ms, most) }
 
 func (w *world) cutPath(h *simHost, both bool) bool {
 	other := w.rng.IntN(len(w.hosts))
@@ -121,7 +118,7 @@ func (w *world) kill(h *simHost, silent bool) bool {
 		return false
 	}
 	h.running.crash(silent)
-	w.killedAt = w.now
+	w.killedAt, h.rots = w.now, w.chance(500)
 	w.after(w.between(100*ms, 3*sec), h.start)
 	return true
 }
@@ -144,14 +141,16 @@ func (w *world) stopAll(*simHost) bool {
 			told++
 		}
 	}
+	w.rebooting = w.rebooting || told >= w.opt.voters
 	return told >= w.opt.voters
 }
 
-// stop tells a node to stop, one at a time: what ends without permission, for it was cut off for long, must not be the end of the cluster.
+// stop tells one node of a whole cluster to stop.
 func (w *world) stop(h *simHost) bool {
 	if h.running == nil || w.whole() != "" {
 		return false
 	}
+	h.told = h.starts
 	h.stops(true)
 	return true
 }
@@ -280,6 +279,8 @@ func (w *world) replace(old *simHost, dead bool) bool {
 func (w *world) restartAll() {
 	w.cover["all nodes are told to stop at once"]++
 	before, span := map[*simHost]int{}, simPick(w.rng, 3*ms, sec, 10*sec)
+	resolver := simPick(w.rng, resolverWorks, resolverWorks, resolverStopped, resolverSilent)
+	w.rebooting, w.stalling = true, w.takes("stalls", 2)
 	for _, h := range w.hosts {
 		if p := h.running; p != nil && p.Member.Unready(p.local()).Code == "" {
 			before[h] = h.starts
@@ -288,11 +289,13 @@ func (w *world) restartAll() {
 					delete(before, h)
 					return
 				}
+				h.resolver, h.sets = resolver, h.resolvesAgain
 				h.stops(true)
 			})
 		}
 	}
 	(&schedule{w}).nextLives(before)
+	w.endStalls()
 }
 
 // rolling restarts one node after the other, as operators do: the next one once the last says that it is ready.
@@ -384,10 +387,11 @@ func (w *world) calmly(span int64) {
 // heal ends all faults and starts what is down.
 func (w *world) heal() {
 	w.logf("== heal")
-	w.healed = true
+	w.healed, w.detour = true, 0
 	w.cut = [simHosts][simHosts]bool{}
 	for _, h := range w.hosts {
 		h.disk.full, h.disk.broken, h.disk.hangs, h.astray, h.freezes, h.skew = false, false, false, 0, 0, w.between(-300, 300)
+		h.resolver = resolverWorks
 		if h.running != nil {
 			h.running.resume()
 		}

@@ -54,6 +54,7 @@ type simHost struct {
 	astray               int64    // until when names lead elsewhere
 	starts               int
 	resolver             simResolver
+	rots                 bool                 // a slot of its state file is damaged before the next start
 	tunnelClosed         bool                 // new connections to other nodes are refused, and open ones stay
 	boot                 byte                 // names the boot of a single server's machine
 	drift                int64                // of its clock: us a ms
@@ -219,7 +220,11 @@ func (h *simHost) start() {
 	}
 	p := &simProcess{w: w, h: h, id: h.starts, alive: true}
 	state := &system.StateFile{Dir: cfg.StateDir, Disk: &h.disk}
-	kept, last, err := state.Inspect()
+	if h.rots {
+		h.rots = false
+		h.damageSlot()
+	}
+	kept, last, _, err := state.Recover()
 	var plan cluster.Plan
 	if err == nil {
 		plan, err = cfg.Start(kept, "", p.time().Wall).Plan()
@@ -285,6 +290,7 @@ func (h *simHost) stops(restarts bool) {
 func (p *simProcess) stopped() {
 	p.w.logf("%v has stopped", p)
 	p.crash(false)
+	p.w.stallAtStep("stopped")
 	if p.Alone != nil {
 		p.endAlone()
 	}
@@ -369,12 +375,12 @@ func (p *simProcess) look() {
 		if r.Level > slog.LevelInfo {
 			p.w.check.heard(fmt.Sprint(r.Message, attrsOf(r)))
 		}
-		p.w.unasked = p.w.unasked || strings.HasPrefix(r.Message, "this node stops without permission")
 		if p.w.log != nil {
 			line := fmt.Sprintf("%v %s %v", r.Level, r.Message, attrsOf(r))
 			p.w.logf("%v %s", p, line)
 			p.h.said = append(p.h.said, line)
 		}
+		p.w.checkPermission(p, r.Message)
 	}
 	p.lines = p.lines[:0]
 	p.w.check.look(p)

@@ -18,30 +18,33 @@ import (
 // world is a simulation: real engines, lock managers, event loops and members of one cluster, under one clock, driven by one queue of
 // events. The same seed gives the same run.
 type world struct {
-	seed     uint64
-	opt      simOptions
-	now      int64 // ns since the beginning
-	queue    simQueue
-	order    uint64
-	rng      *rand.Rand
-	secrets  *auth.ClusterSecrets
-	domain   raft.Domain
-	hosts    []*simHost
-	cut      [simHosts][simHosts]bool // from, to
-	clients  []*simClient
-	log      io.Writer // nil: silent
-	events   int
-	healed   bool
-	killedAt int64 // when a process was killed last
-	unasked  bool  // a node has stopped without permission
-	calm     bool  // the leader stays: what is undelivered is taken back soon, and releases in time are exact
-	busy     int64 // until when a replacement may still begin
-	reading  int64 // ns that it takes to read the clock
-	check    checks
-	aims     []simAim
-	cover    map[string]int
-	only     []string // the parts that take place; nil: all
-	parts    []string // that have taken place
+	seed      uint64
+	opt       simOptions
+	now       int64 // ns since the beginning
+	queue     simQueue
+	order     uint64
+	rng       *rand.Rand
+	secrets   *auth.ClusterSecrets
+	domain    raft.Domain
+	hosts     []*simHost
+	cut       [simHosts][simHosts]bool // from, to
+	clients   []*simClient
+	log       io.Writer // nil: silent
+	events    int
+	healed    bool
+	killedAt  int64 // when a process was killed last
+	random    bool  // the run is no schedule
+	stalling  bool  // processes stand still during snapshots and reboots
+	rebooting bool  // all nodes were told to stop
+	detour    int64 // ns that are added to each delay
+	calm      bool  // the leader stays: what is undelivered is taken back soon, and releases in time are exact
+	busy      int64 // until when a replacement may still begin
+	reading   int64 // ns that it takes to read the clock
+	check     checks
+	aims      []simAim
+	cover     map[string]int
+	only      []string // the parts that take place; nil: all
+	parts     []string // that have taken place
 }
 
 const (
@@ -73,7 +76,7 @@ type simOptions struct {
 	drifts          bool // each monotonic clock runs up to 0.5 % fast or slow
 	single          bool // no cluster
 	burns           bool // one node never comes, and the domain does not open
-	stops           bool // nodes are told to stop, and faults are short
+	stops           bool // nodes are told to stop at any time
 }
 
 func drawSimOptions(r *rand.Rand) simOptions {
@@ -84,6 +87,9 @@ func drawSimOptions(r *rand.Rand) simOptions {
 		chaos: int64(4+r.IntN(12)) * sec, mostWait: simPick[uint32](r, 100, 1000, 4000), diskDelay: simPick(r, ms, 20*ms, 500*ms),
 		oddDisk: r.IntN(4) == 0, longKeys: simPick(r, 0, 100), bulk: simPick(r, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1000), tls: r.IntN(2) == 0, voters: simPick(r, 3, 3, 3, 5), burns: r.IntN(1000) < 50, stops: r.IntN(3) == 0,
 		drifts: r.IntN(3) == 0,
+	}
+	if r.IntN(8) == 0 {
+		o.latency = 80*ms - o.jitter
 	}
 	if o.stops {
 		o.faultEvery = max(o.faultEvery, sec)
@@ -178,7 +184,7 @@ func (w *world) chance(perMille int) bool { return w.rng.IntN(1000) < perMille }
 // between draws a span.
 func (w *world) between(low, high int64) int64 { return low + w.rng.Int64N(high-low+1) }
 
-func (w *world) delay() int64 { return w.opt.latency + w.rng.Int64N(w.opt.jitter+1) }
+func (w *world) delay() int64 { return w.opt.latency + w.detour + w.rng.Int64N(w.opt.jitter+1) }
 
 // atLeast is how many ns surely pass while a server counts so many ms.
 func (w *world) atLeast(millis uint32) int64 {
@@ -281,6 +287,7 @@ func (w *world) tell(story func()) (failure *simFailure) {
 
 // live is the story of a random run: anything may happen for a while, then everything is healed and must come to rest.
 func (w *world) live() {
+	w.random = true
 	w.switchOn()
 	if w.opt.burns {
 		w.cover["a domain is not opened in time"]++
@@ -294,6 +301,7 @@ func (w *world) live() {
 		c.legacy, c.quiet = i > 0 && w.chance(250), !w.takes("client", i)
 		w.after(int64(i), c.act)
 	}
+	w.stalling = w.takes("stalls", 1)
 	end := w.now + w.opt.chaos
 	w.often("fault", 1, 0, 2*w.opt.faultEvery, end, w.fault)
 	if w.chance(250) {
@@ -301,22 +309,11 @@ func (w *world) live() {
 	}
 	w.run(end)
 	w.heal()
-	if w.unasked {
-		// Somebody has stopped because there was nobody to ask, and has said that this may be the end of the cluster, and what to do then.
-		w.run(w.now + 60*sec)
-		if w.leader() == nil {
-			w.cover["a cluster has ended because nodes stopped without a leader"]++
-			for _, c := range w.clients {
-				c.quiet = true
-			}
-			w.lose()
-			return
-		}
-	}
 	w.await("all nodes are voters and the leader serves", 300*sec, w.whole)
+	w.endStalls()
 	w.calmly(4 * sec)
 	switch n := w.rng.IntN(10); {
-	case n > 1 || !w.takes("restart", 1):
+	case n > 2 || !w.takes("restart", 1):
 	case n == 0:
 		w.rolling()
 	default:
