@@ -67,6 +67,9 @@ func TestStatusKeepsItsColumns(t *testing.T) {
 			}
 		}
 	}
+	if waiters := lines[1][strings.Index(lines[0], "WAITERS")]; waiters != '-' {
+		t.Errorf("a follower cannot know who waits, and shows %q", waiters)
+	}
 	for _, want := range []string{
 		`http://127.0.0.1:5426: Get "http://127.0.0.1:5426/status": connection refused`, `http://127.0.0.1:5427: "no leader is known: \x1b[2J"`,
 		"slow:\n  http://127.0.0.1:5427: for 12.3s of the last minute it got no processor, and its clients waited\n",
