@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,11 +29,10 @@ var errSilence = fmt.Errorf("no reply by %v after the end of the wait", replyPat
 // between b.mu guards it. A caller that gives up leaves it behind, abandoned.
 type call struct {
 	waiter
-	grant                     // token, domain and deadline once it was granted
-	number      uint64        // of acquires up to this one: those that go elsewhere keep their order
-	inOrder     bool          // it goes the way of the one before, for a Queue
-	wait, lease time.Duration // whole milliseconds
-	waitUntil   time.Duration // when a serving node must have been found
+	grant // token, domain and deadline once it was granted
+	terms
+	waitUntil time.Duration // when a serving node must have been found
+	resume    func()        // of a Queue: asks again, though its caller may not be waiting yet
 
 	session   *session // nil: parked
 	queued    bool     // in the session's queue, and not encoded yet
@@ -41,7 +41,28 @@ type call struct {
 	pos       uint64        // of its first byte in the session's stream
 	sentAt    time.Duration // read before the write
 	replyBy   time.Duration
+	recallAt  time.Duration // of one that was withdrawn
 }
+
+// terms are what a caller asks for, and how. They pass from each of its acquires to the next.
+type terms struct {
+	wait, lease time.Duration // whole milliseconds, in a call
+	began       time.Duration // the wait
+	number      uint64        // of acquires up to the first one, which is their order; 0: not sent yet
+	retries     bool          // the caller asks again after an answer that passes
+	ageless     bool          // the caller wants no place back after a change of leader
+	inOrder     bool          // it goes the way of the one before
+
+	// Of the acquire before this one.
+	retry   bool   // there was one
+	refuser string // the address of the node that refused it; "" for none
+	group   uint64 // that it was displaced with; 0: none
+}
+
+// keepsPlace reports whether the acquire tells its age.
+func (t *terms) keepsPlace() bool { return t.wait > 0 && !t.ageless }
+
+func byNumber(a, b *call) int { return cmp.Compare(a.number, b.number) }
 
 // grant is a lock that was granted to an owner.
 type grant struct {
@@ -59,12 +80,12 @@ type grant struct {
 //
 // A nil error comes with a Ticket, always. Otherwise the error is one of ErrTimeout, ErrBusy, ErrIndeterminate,
 // ErrInvalid and ErrClosed to errors.Is. When ctx ends first, it wraps ctx.Err(), and if the request had been sent it is
-// ErrIndeterminate too; a grant that still arrives is given back.
+// ErrIndeterminate too; a grant that still arrives is given back, and one that never does is recalled.
 //
 // It is the exact primitive: one request, one answer. Lock also uses the rest of the wait when the answer is one that passes.
 func (b *Broker) Acquire(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
 	now := b.sys.clock.Now()
-	return b.ask(ctx, key, wait, lease, now, now)
+	return b.ask(ctx, key, &terms{wait: wait, lease: lease, began: now}, now)
 }
 
 // TryAcquire is Acquire with wait 0: it never queues.
@@ -73,19 +94,20 @@ func (b *Broker) TryAcquire(ctx context.Context, key string, lease time.Duration
 }
 
 // ask is an Acquire at now whose wait began before.
-func (b *Broker) ask(ctx context.Context, key string, wait, lease, began, now time.Duration) (*Ticket, error) {
-	c, err := b.prepare(ctx, key, wait, lease, began, now)
+func (b *Broker) ask(ctx context.Context, key string, t *terms, now time.Duration) (*Ticket, error) {
+	c, err := b.prepare(ctx, key, t, now)
 	if err == nil {
-		b.send(c, now)
+		b.send(c, t, now)
 	}
-	return b.await(ctx, c, err, began, now)
+	return b.await(ctx, c, err, t.began, now)
 }
 
 // prepare makes the call of an ask, or says why there is none.
-func (b *Broker) prepare(ctx context.Context, key string, wait, lease, began, now time.Duration) (*call, error) {
+func (b *Broker) prepare(ctx context.Context, key string, t *terms, now time.Duration) (*call, error) {
 	if h := b.set.Hooks.Request; h != nil {
 		h(ctx, wire.OpAcquire)
 	}
+	wait, lease, began := t.wait, t.lease, t.began
 	if wait > 0 {
 		wait = (wait + time.Millisecond - 1).Truncate(time.Millisecond)
 	}
@@ -99,18 +121,23 @@ func (b *Broker) prepare(ctx context.Context, key string, wait, lease, began, no
 		return nil, notSent(key, inWords(err, now-began))
 	}
 	c := b.calls.Get().(*call)
-	c.key, c.wait, c.lease = key, wait, lease
+	c.key, c.terms = key, *t
+	c.wait, c.lease = wait, lease
 	c.waitUntil = b.waitUntil(began, wait)
 	return c, nil
 }
 
-// send puts an acquire on its way. Those that follow it do not overtake it on the same connection.
-func (b *Broker) send(c *call, now time.Duration) {
+// send puts an acquire on its way. Those that follow it do not overtake it on the same connection. t are the caller's
+// terms, which c was made from.
+func (b *Broker) send(c *call, t *terms, now time.Duration) {
 	b.mu.Lock()
 	b.stats.Acquires++
-	c.number = b.stats.Acquires
+	t.number = cmp.Or(t.number, b.stats.Acquires)
+	c.number = t.number
 	c.owner = max(b.owners.Uint64(), 1)
 	turn := b.enqueue(c, now).claim(now)
+	b.rejoin(t.group, now)
+	t.group = 0
 	b.unlock()
 	turn.takeTurn(&c.waiter)
 }
@@ -161,7 +188,7 @@ func (b *Broker) enqueue(c *call, now time.Duration) *session {
 	case b.closed:
 		b.handBack(c, notSent(c.key, ErrClosed))
 		return nil
-	case len(b.routes) == 0:
+	case len(b.routes) == 0 || b.waitsForGroup(c, now):
 		b.parked = append(b.parked, c)
 		b.sweepBy(c.waitUntil)
 		return nil
@@ -169,7 +196,7 @@ func (b *Broker) enqueue(c *call, now time.Duration) *session {
 		b.handBack(c, unreached(c.key, b.obstacles()))
 		return nil
 	}
-	s := b.routes[0] // the oldest connection keeps the order, also while it is stuck
+	s := b.orderedRoute(c)
 	if !c.inOrder || len(s.calls) >= s.inFlight {
 		s = b.route(true, now)
 	}
@@ -180,7 +207,7 @@ func (b *Broker) enqueue(c *call, now time.Duration) *session {
 	c.session, c.queued = s, true
 	s.calls[c.owner] = c
 	s.acquireQueue = append(s.acquireQueue, c)
-	if s.stuck(now) {
+	if s.stuck(now) || !s.featuresKnown {
 		b.sweepBy(c.waitUntil)
 	}
 	b.sweepBy(now + sweepBusy)
@@ -222,10 +249,9 @@ func (s *session) answer(c *call, r *wire.Reply, now time.Duration) error {
 	default:
 		switch failure := wire.Failure(r.Code); failure {
 		case wire.InvalidKey, wire.InvalidWait, wire.InvalidLease, wire.InvalidOwner:
-			b.handBack(c, fmt.Errorf("acquire %q: the server says: %w: %w", c.key, ErrInvalid, failure))
+			b.handBack(c, fmt.Errorf("acquire %q: the server says: %w: %w", c.key, ErrInvalid, invalidReason(r)))
 		default: // also a code that this version does not know: then nothing is known
-			b.stats.Lost++
-			b.handBack(c, b.indeterminate(c, failure))
+			b.lose(c, failure, now)
 		}
 	}
 	return nil
@@ -250,6 +276,9 @@ func (b *Broker) handBack(c *call, err error) {
 		return
 	}
 	c.session, c.err, c.settled = nil, err, true
+	if err != nil {
+		b.displace(c, err)
+	}
 	switch {
 	case err == nil:
 		b.stats.Granted++
@@ -284,13 +313,17 @@ func notSent(key string, cause error) error {
 	return fmt.Errorf("acquire %q: not sent: %w", key, cause)
 }
 
-// indeterminate is the error for an acquire that was sent and not answered. A server that still has it can grant it until
-// the wait ends or it notices that the connection is silent; then the lease runs.
-func (b *Broker) indeterminate(c *call, cause error) error {
-	now := b.sys.clock.Now()
+// indeterminate is the error for an acquire that was sent and not answered.
+func (b *Broker) indeterminate(c *call, cause error) *IndeterminateError {
+	until := b.sys.clock.Wall().Add(c.mayStand(b.sys.clock.Now()))
+	return &IndeterminateError{Owner: c.owner, Key: c.key, Until: until, Cause: cause}
+}
+
+// mayStand returns for how long after now a grant of an unanswered acquire may stand. A server that still has the
+// acquire can grant it until the wait ends or it notices that the connection is silent; then the lease runs.
+func (c *call) mayStand(now time.Duration) time.Duration {
 	waits := min(max(0, c.replyBy-replyPatience-now), orphanWait)
-	stands := waits + c.lease + c.lease/100 + deadlineMargin
-	return &IndeterminateError{Owner: c.owner, Key: c.key, Until: b.sys.clock.Wall().Add(stands), Cause: cause}
+	return waits + c.lease + c.lease/100 + deadlineMargin
 }
 
 // giveUp ends an acquire whose caller's ctx has ended, with over. If the answer has arrived by then, that counts.
@@ -308,7 +341,7 @@ func (b *Broker) giveUp(over error, c *call) (*Ticket, error) {
 	case !c.queued:
 		b.stats.Indeterminate++
 		err = b.indeterminate(c, over)
-		c.session.withdraw(c)
+		c.session.withdraw(c, b.sys.clock.Now())
 	}
 	c.abandoned = true
 	b.unlock()

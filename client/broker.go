@@ -18,8 +18,10 @@ import (
 //	session.write  peer.attempt  with the session      writes what a caller could not write itself
 //	Broker.ring    New           Close                 pings, time limits, repeats of releases,
 //	                                                   ends of contexts (a timer but on Linux)
+//	peer.lookUp    peer.targets  after 30 s, Close     looks a name up
+//	call.resume    displace      with its Queue        asks again for a Queue that nobody waits for yet
 //
-// No goroutine works for a single caller. The caller queues its request under Broker.mu, writes it
+// No other goroutine works for a single caller. The caller queues its request under Broker.mu, writes it
 // if nobody else is writing, and waits until its waiter is woken by whoever settles the request,
 // most often the reader. If nothing else is in flight it reads the reply itself: see lend.go.
 //
@@ -42,7 +44,8 @@ import (
 // sending it again could take the lock twice. An Acquire that was not sent yet is tried elsewhere,
 // within its wait. Lock and Do recall what an unanswered Acquire may have been granted, and send a
 // new one. If the recall is not answered either, their error is ErrIndeterminate, perhaps beside
-// ErrTimeout: look for ErrIndeterminate first.
+// ErrTimeout: look for ErrIndeterminate first. The Broker goes on recalling after they have
+// returned, and also recalls an Acquire whose ctx has ended.
 type Broker struct {
 	set     *settings
 	sys     system
@@ -54,6 +57,7 @@ type Broker struct {
 	dialing context.Context // ends at Close
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup // peers' and sessions' goroutines
+	resumed sync.WaitGroup // goroutines that ask again for a Queue
 	alarm   alarm          // calls ring
 
 	mu     sync.Mutex // guards what follows, and sessions, calls and releases; unlock with b.unlock
@@ -65,7 +69,8 @@ type Broker struct {
 	sessions []*session // live, of one domain
 	routes   []*session // of these, where acquires and releases go, in turn
 	next     int        // in routes
-	parked   []*call    // acquires for which no node serves yet, oldest first
+	parked   []*call    // acquires that wait for a serving node, or for their group
+	group    regrouping
 	releases map[uint64]*release
 	changed  chan struct{} // closed at the next change of the connections
 
@@ -114,6 +119,7 @@ func newBroker(cfg Config, sys system) (*Broker, error) {
 		set: set, sys: sys, created: sys.clock.Now(),
 		releases: make(map[uint64]*release), changed: make(chan struct{}),
 	}
+	b.group.next()
 	var seed [32]byte
 	rand.Read(seed[:]) // never fails
 	b.owners = randv2.NewChaCha8(seed)
@@ -147,7 +153,8 @@ func (b *Broker) unlock() {
 
 // Close ends the Broker: what is pending fails with ErrClosed (and ErrIndeterminate or ErrUnconfirmed where it was
 // sent), and contexts of tickets end. No lock is released behind its holder's back. No goroutine is left when it
-// returns. It is idempotent and returns nil.
+// returns. Recalls end too: Stats.Waiting and Stats.Releases are 0 when none is under way. It is idempotent and
+// returns nil.
 func (b *Broker) Close() error {
 	b.mu.Lock()
 	if !b.closed {
@@ -175,6 +182,7 @@ func (b *Broker) Close() error {
 	}
 	b.open = nil
 	b.unlock()
+	b.resumed.Wait()
 	return nil
 }
 
@@ -226,7 +234,7 @@ type Stats struct {
 	Busy          uint64
 	Indeterminate uint64 // of which the caller was told so
 	Lost          uint64 // of which nothing was heard any more: a grant was neither seen nor given back
-	Recalled      uint64 // of those, how many hold nothing any more: Lock and Do have asked
+	Recalled      uint64 // of those, how many hold nothing any more: their recall was answered
 	Compensated   uint64 // grants that reached nobody and were given back
 	Released      uint64
 	NotHeld       uint64

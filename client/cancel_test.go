@@ -141,6 +141,9 @@ func TestCancelWhileWaiting(t *testing.T) {
 				if tt.back {
 					r.released(r.release("k", 12))
 				}
+				if tt.reply.Op == wire.OpError {
+					r.recalled(q)
+				}
 				r.silent()
 				if s := b.Stats(); s.Waiting != 0 || s.Releases != 0 || s.Unmatched != 0 || s.Granted != 0 {
 					w.Errorf("stats %+v", s)

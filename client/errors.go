@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"ticketing.internal/wire"
@@ -65,6 +66,7 @@ type BusyError struct {
 
 	refuser string        // the address of the node that said so; "" for none
 	hint    time.Duration // RetryAfter as the node said it; 0: it did not
+	group   uint64        // see regrouping; 0: none
 }
 
 func newBusyError(key string, code wire.Busy, hint time.Duration, refuser string, cause error) *BusyError {
@@ -98,6 +100,9 @@ type IndeterminateError struct {
 	// knows of has ended by then. A cluster that stood without a quorum may still grant later.
 	Until time.Time
 	Cause error // what hid the answer: the end of the connection, the end of the caller's context, silence
+
+	recall *release // that the Broker has started; nil: none
+	group  uint64   // see regrouping; 0: none
 }
 
 func (e *IndeterminateError) Error() string {
@@ -110,6 +115,22 @@ func (e *IndeterminateError) Error() string {
 }
 
 func (e *IndeterminateError) Unwrap() []error { return wrapped(e.Cause, ErrIndeterminate) }
+
+// leaseRefusal is an E invalid_lease in the server's words, which name the limit of its domain.
+type leaseRefusal string
+
+func (e leaseRefusal) Error() string { return string(e) }
+func (e leaseRefusal) Unwrap() error { return wire.InvalidLease }
+
+// invalidReason returns what an E reply says of a value that is out of range.
+func invalidReason(r *wire.Reply) error {
+	failure, text := wire.Failure(r.Code), string(r.Text)
+	printable := !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c > '~' })
+	if failure == wire.InvalidLease && printable && strings.HasPrefix(text, failure.String()+": ") {
+		return leaseRefusal(text)
+	}
+	return failure
+}
 
 // wrapped returns errs, and cause unless it is nil.
 func wrapped(cause error, errs ...error) []error {

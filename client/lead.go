@@ -229,7 +229,7 @@ func (l *Leadership) acquire(a leadAction) (t *Ticket, permanent bool, err error
 			return nil, true, unreached(a.key, err)
 		}
 	}
-	t, err = l.broker.Lock(l.acquires, a.key, a.wait, a.lease)
+	t, err = l.broker.lock(l.acquires, a.key, terms{wait: a.wait, lease: a.lease, ageless: a.op == opCampaign})
 	return t, errors.Is(err, ErrClosed) || errors.Is(err, ErrInvalid), err
 }
 

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
-
-	"ticketing.internal/wire"
 )
 
 const (
@@ -17,43 +16,72 @@ const (
 
 // Lock is Acquire that uses the whole wait. After an answer that passes by itself (no leader, a restart, a limit) it asks
 // again: at once if another node serves, else after a pause. After a lost answer it first recalls what may have been
-// granted. So a change of leader costs a waiter its place in the queue and nothing else. With wait 0 it goes on for
-// Config.TryFor.
+// granted. After a change of leader a waiter gets its place back when it asks again; until then others may be
+// served. With wait 0 it goes on for Config.TryFor.
 //
 // Its errors are those of Acquire, for the reason that stood until the end of the wait. ErrTimeout that is ErrIndeterminate
 // too says that a recall was not answered: the holder may be this caller's own lost grant.
 func (b *Broker) Lock(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
-	began := b.sys.clock.Now()
-	t, err := b.ask(ctx, key, wait, lease, began, began)
-	return b.insist(ctx, key, wait, lease, began, t, err)
+	return b.lock(ctx, key, terms{wait: wait, lease: lease})
+}
+
+func (b *Broker) lock(ctx context.Context, key string, t terms) (*Ticket, error) {
+	t.began, t.retries = b.sys.clock.Now(), true
+	ticket, err := b.ask(ctx, key, &t, t.began)
+	return b.insist(ctx, key, &t, ticket, err)
 }
 
 // Queue is Lock in two steps. It returns as soon as the acquire is on its way; the function that it returns waits for the
-// outcome, and must be called once. Acquires of one key that queue are granted in the order of these calls, unless the leader
-// changes or the connection is lost meanwhile.
+// outcome, and must be called once. Acquires of one key that queue are granted in the order of these calls. They keep
+// their place at a change of leader as those of Lock do, also before the function is called.
 func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duration) func() (*Ticket, error) {
-	began := b.sys.clock.Now()
-	c, err := b.prepare(ctx, key, wait, lease, began, began)
+	t := terms{wait: wait, lease: lease, began: b.sys.clock.Now(), retries: true, inOrder: true}
+	c, err := b.prepare(ctx, key, &t, t.began)
+	var (
+		taken  atomic.Bool // by the caller, or by the Broker when it has to ask again
+		done   = make(chan struct{})
+		ticket *Ticket
+	)
+	finish := func() {
+		if taken.CompareAndSwap(false, true) {
+			defer close(done)
+			ticket, err = b.await(ctx, c, err, t.began, t.began)
+			ticket, err = b.insist(ctx, key, &t, ticket, err)
+		}
+	}
 	if err == nil {
-		c.inOrder = true
-		b.send(c, began)
+		c.resume = finish
+		b.send(c, &t, t.began)
 	}
 	return func() (*Ticket, error) {
-		t, err := b.await(ctx, c, err, began, began)
-		return b.insist(ctx, key, wait, lease, began, t, err)
+		finish()
+		<-done
+		return ticket, err
 	}
 }
 
-// insist returns t, or, as long as it makes sense after err, asks again.
-func (b *Broker) insist(ctx context.Context, key string, wait, lease, began time.Duration, t *Ticket, err error) (*Ticket, error) {
-	p := patience{b: b, began: began, until: b.waitUntil(began, wait), pause: minPause}
+// insist returns ticket, or, as long as it makes sense after err, asks again.
+func (b *Broker) insist(ctx context.Context, key string, t *terms, ticket *Ticket, err error) (*Ticket, error) {
+	if err == nil {
+		return ticket, nil
+	}
+	defer b.leaveGroup(t)
+	p := patience{b: b, began: t.began, until: b.waitUntil(t.began, t.wait), pause: minPause}
+	t.retry, t.inOrder = true, t.keepsPlace()
 	for err != nil {
+		if group := groupOf(err); group != nil {
+			t.group = *group
+		}
+		t.refuser = ""
+		if busy, ok := err.(*BusyError); ok {
+			t.refuser = busy.refuser
+		}
 		if err := p.outlast(ctx, err); err != nil {
 			return nil, err
 		}
-		t, err = b.ask(ctx, key, wait, lease, began, b.sys.clock.Now())
+		ticket, err = b.ask(ctx, key, t, b.sys.clock.Now())
 	}
-	return t, nil
+	return ticket, nil
 }
 
 // patience is what a Lock knows between two acquires.
@@ -108,6 +136,8 @@ func (p *patience) rest(ctx context.Context, busy *BusyError) error {
 		}
 		select {
 		case <-changed:
+		case <-p.b.dialing.Done():
+			return nil // The next acquire says that the Broker is closed.
 		case <-timer.C:
 			if p.b.sys.clock.Now() >= p.until {
 				return busy
@@ -165,5 +195,8 @@ func (b *Broker) recalling(lost *IndeterminateError) *release {
 	if r := b.releases[lost.Owner]; r != nil {
 		return r
 	}
-	return &release{grant: grant{key: lost.Key, owner: lost.Owner, token: wire.RecallToken}, called: true}
+	if lost.recall != nil {
+		return lost.recall
+	}
+	return newRecall(lost.Key, lost.Owner)
 }

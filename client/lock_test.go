@@ -331,10 +331,11 @@ func TestQueueKeepsTheOrder(t *testing.T) {
 					w.acquire(w.Context(), "beside")
 				}
 			}
+			w.pass(regroupPatience) // The recalls of the round before are not answered.
 			var way *remote
 			for _, r := range conns {
 				for q, ok := r.buffered(); ok; q, ok = r.buffered() {
-					if string(q.Key) != "beside" {
+					if q.Op == wire.OpAcquire && string(q.Key) != "beside" {
 						came, way = append(came, string(q.Key)), r
 					}
 				}

@@ -17,15 +17,16 @@ import (
 // unanswered is how long an address may be silent before the next one of its name is tried beside it.
 const unanswered = 300 * time.Millisecond
 
-// connect dials addr and shakes hands. Of several addresses the first is taken whose node proves itself, and serves or knows who
+// connect dials the peer and shakes hands. Of several addresses the first is taken whose node proves itself, and serves or knows who
 // does; without one, any whose node proves itself. The error says what to do about it.
-func (b *Broker) connect(ctx context.Context, addr string) (*greeted, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTime)
-	defer cancel()
-	targets, err := b.resolve(ctx, addr)
+func (p *peer) connect() (*greeted, error) {
+	b, addr := p.b, p.addr
+	targets, err := p.targets()
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w (is the address right?)", addr, err)
 	}
+	ctx, cancel := context.WithTimeout(b.dialing, handshakeTime)
+	defer cancel()
 	type result struct {
 		g   *greeted
 		err error

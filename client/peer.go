@@ -19,10 +19,13 @@ type peer struct {
 	hinted bool          // named by a node, not in Config.Addrs
 	soon   chan struct{} // cuts a pause short; holds one
 
+	lookups lookups
+
 	// guarded by b.mu
-	session  *session
-	err      error // of the last attempt or session
-	stranger bool  // the last attempt met a serving node of another domain
+	session   *session
+	err       error // of the last attempt or session
+	stranger  bool  // the last attempt met a serving node of another domain
+	resolving bool  // it has no address yet, and the lookup is slow
 }
 
 // addPeer starts to dial addr. b.mu is held.
@@ -61,7 +64,7 @@ func (p *peer) attempt() (lived time.Duration) {
 		h(p.addr)
 	}
 	began := b.sys.clock.Now()
-	g, err := b.connect(b.dialing, p.addr)
+	g, err := p.connect()
 	opened := b.sys.clock.Now()
 
 	var s *session
@@ -71,7 +74,7 @@ func (p *peer) attempt() (lived time.Duration) {
 	b.stats.Dials++
 	p.stranger = false
 	if err == nil {
-		s, err = p.open(g, opened)
+		s, err = p.open(g, began, opened)
 	}
 	if err != nil {
 		level = p.failed(err)
@@ -104,7 +107,7 @@ func (p *peer) attempt() (lived time.Duration) {
 }
 
 // open makes the session of a connection whose node has proved itself, unless its domain is refused. b.mu is held.
-func (p *peer) open(g *greeted, now time.Duration) (*session, error) {
+func (p *peer) open(g *greeted, dialed, now time.Duration) (*session, error) {
 	b := p.b
 	if b.closed {
 		return nil, ErrClosed
@@ -113,6 +116,8 @@ func (p *peer) open(g *greeted, now time.Duration) (*session, error) {
 		return nil, err
 	}
 	s := newSession(p, g, now)
+	s.dialed = dialed
+	s.askFeatures()
 	b.sessions = append(b.sessions, s)
 	p.session, p.err = s, nil
 	if leader, bad := address(g.leader); bad == nil {

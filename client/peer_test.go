@@ -93,6 +93,7 @@ func TestJitter(t *testing.T) {
 func TestPingAndSilence(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, r := w.one()
+		r.tells(0)
 		began := w.clock.Now()
 		for _, want := range []time.Duration{5 * time.Second, 10 * time.Second} {
 			q, err := r.next()
@@ -124,6 +125,7 @@ func TestPingWhileOneWayIsBusy(t *testing.T) {
 	})
 	inWorld(t, func(w *world) {
 		_, r := w.one()
+		r.tells(0)
 		began := w.clock.Now()
 		pings := 0
 		for !r.ended() { // we send, the server does not

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -53,6 +54,9 @@ func TestAcquireWithoutAnAnswerIsRecalled(t *testing.T) {
 	}
 	for caller, call := range callers {
 		for story, tell := range stories {
+			if caller == "Acquire" && !strings.HasPrefix(story, "ctx ends") {
+				continue // Its caller is told so, and nothing more is sent.
+			}
 			t.Run(caller+": "+story, func(t *testing.T) {
 				inWorld(t, func(w *world) {
 					b, r := w.one()
@@ -84,11 +88,11 @@ func TestAcquireWithoutAnAnswerIsRecalled(t *testing.T) {
 func TestRecallEndsWithTheLease(t *testing.T) {
 	inWorld(t, func(w *world) {
 		b, r := w.one()
-		call := w.acquire(w.Context(), "k")
+		call := w.lock(w.Context(), 5*time.Second)
 		w.change(r.host, func() { r.host.refuse = errors.New("down") })
 		r.hangUp()
-		call.fails(ErrIndeterminate)
-		w.pass(36 * time.Second) // wait and lease
+		call.fails(ErrTimeout, ErrIndeterminate)
+		w.pass(31 * time.Second)
 		if s := b.Stats(); s.Releases != 0 || s.Lost != 1 || s.Recalled != 0 {
 			w.Errorf("stats %+v", s)
 		}
@@ -166,10 +170,12 @@ func TestUnwantedGrantIsGivenBackAfterAnOutage(t *testing.T) {
 func TestReleaseJoinsARecall(t *testing.T) {
 	inWorld(t, func(w *world) {
 		b, r := w.one()
-		call := w.acquire(w.Context(), "k")
+		ctx, cancel := context.WithCancel(w.Context())
+		call := w.acquire(ctx, "k")
 		q := r.acquire("k")
+		cancel()
+		call.fails(context.Canceled, ErrIndeterminate)
 		r.hangUp()
-		call.fails(ErrIndeterminate)
 		call = w.start(func() (*Ticket, error) { return nil, b.Release(w.Context(), "k", q.Owner, wire.RecallToken) })
 		w.next(r.host).recalled(q)
 		call.succeeds()

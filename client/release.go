@@ -14,14 +14,15 @@ const (
 	releasePause = 100 * time.Millisecond // before it is sent again after a refusal
 )
 
-// release is a grant that is being given back, for its holder or as a compensation. grant and ticket do not change; the rest is
-// guarded by b.mu.
+// release is a grant that is being given back, for its holder or as a compensation. It is guarded by b.mu, but the grant of a
+// ticket never changes.
 type release struct {
 	grant
 	ticket *Ticket // of the holder; nil where the Broker has none
 
 	over       bool // the server has said that the grant is no more
 	called     bool // by the holder
+	lost       bool // if it is a recall, Stats.Recalled counts it
 	unanswered bool // at least one attempt was sent whose outcome is not known
 
 	session  *session      // the one that carries it; nil: it waits for one
@@ -42,7 +43,13 @@ func (b *Broker) Release(ctx context.Context, key string, owner, token uint64) e
 	if token == 0 {
 		return fmt.Errorf("release %q: %w: no grant has the token 0", key, ErrInvalid)
 	}
-	return b.release(ctx, &release{grant: grant{key: key, owner: owner, token: token}, called: true})
+	given := &release{grant: grant{key: key, owner: owner, token: token}, called: true, lost: true}
+	b.mu.Lock()
+	if running := b.releases[owner]; running != nil && running.key == key && running.token == wire.RecallToken {
+		given = running // The Broker recalls that acquire already.
+	}
+	b.unlock()
+	return b.release(ctx, given)
 }
 
 // release starts r unless it is under way, and waits for its end.
@@ -118,22 +125,15 @@ func (b *Broker) enlist(r *release, now time.Duration) error {
 	return nil
 }
 
-// compensate gives back the grant of an acquire whose caller does not get it. If the queue is full, the lease ends it.
-// b.mu is held.
-func (b *Broker) compensate(c *call, now time.Duration) {
-	b.stats.Compensated++
-	r := &release{grant: c.grant, called: true}
-	if b.enlist(r, now) == nil {
-		b.assign(r, now).flushSoon()
-	}
-}
-
 // assign queues r with a serving session and returns it. Without one, r waits and assign returns nil. b.mu is held.
 func (b *Broker) assign(r *release, now time.Duration) *session {
 	b.detach(r)
 	r.retryAt = now + releaseRetry
 	b.sweepBy(r.retryAt)
 	s := b.route(false, now)
+	if s != nil && s.calls[r.owner] != nil {
+		s = b.route(false, now)
+	}
 	if s == nil || s.calls[r.owner] != nil { // a recall: as long as the acquire is in flight there, its owner names nothing else
 		return nil
 	}
@@ -208,7 +208,7 @@ func (b *Broker) settleRelease(r *release, err error) {
 	r.over = err == nil || err == ErrNotHeld
 	switch {
 	case r.token == wire.RecallToken:
-		if r.over {
+		if r.over && r.lost {
 			b.stats.Recalled++
 		}
 	case err == nil:

@@ -75,8 +75,14 @@ func (b *Broker) unpark(now time.Duration) {
 			b.assign(r, now).flushSoon()
 		}
 	}
+	b.unparkAcquires(now)
+}
+
+// unparkAcquires sends the parked acquires, in the order in which they were first made. b.mu is held.
+func (b *Broker) unparkAcquires(now time.Duration) {
 	calls := b.parked
 	b.parked = nil
+	slices.SortFunc(calls, byNumber)
 	for _, c := range calls {
 		if c.abandoned {
 			b.recycle(c)
@@ -153,6 +159,8 @@ func (b *Broker) obstacles() error {
 			continue
 		case p.session != nil:
 			err = fmt.Errorf("%s: connected, and does not serve", p.addr)
+		case p.err == nil && p.resolving:
+			err = fmt.Errorf("connect to %s: %w", p.addr, errSlowLookup)
 		case p.err != nil:
 			err = p.err
 		case b.set.TLS == nil:

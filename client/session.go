@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -24,6 +23,7 @@ type session struct {
 	peer    *peer
 	greeted // its in is owned by whoever reads; serves is guarded by b.mu
 	direct  directWrite
+	dialed  time.Duration
 	opened  time.Duration
 	wake    chan struct{} // makes the writer goroutine write; holds one value, sent by whoever set writing
 	over    chan struct{} // closed when the session ends
@@ -34,6 +34,11 @@ type session struct {
 
 	// guarded by b.mu
 	reason error // why it ends; nil while it lives
+
+	features      wire.Features
+	featuresKnown bool
+	featuresAsked bool          // and not answered yet
+	longestLease  time.Duration // as the node said it while it served; 0: unknown
 
 	calls        map[uint64]*call // acquires without an answer, by owner
 	releasing    int              // releases that this session carries
@@ -48,6 +53,7 @@ type session struct {
 	encoded    uint64        // bytes of the stream that were encoded
 	handed     uint64        // bytes of the stream that the socket may have been handed
 	key        []byte        // of the frame being encoded
+	agedAt     time.Duration // when the ages of the acquires that the last batch left over were taken; 0: it left none
 
 	offered bool // nobody reads: a caller may, who then gives the reading back through back, or leaves it lent
 	loaned  bool // a caller has borrowed it since the reader looked last
@@ -82,6 +88,7 @@ func (s *session) end(reason error) {
 	if s.reason == nil {
 		s.reason = reason
 	}
+	s.discardUnsent()
 	s.raw.Close()
 }
 
@@ -160,6 +167,9 @@ func (s *session) handleReply(r *wire.Reply, now time.Duration) error {
 	case wire.OpMoved:
 		s.b.moved(s, string(r.Text), r.Token, now)
 	case wire.OpPong:
+		if r.Owner == wire.FeaturesOwner {
+			s.takeFeatures(wire.Features(r.Token))
+		}
 	}
 	return nil
 }
@@ -185,8 +195,7 @@ func (s *session) clear(err error) error {
 	for _, c := range s.calls {
 		switch sent := !c.queued && c.pos < s.handed; {
 		case sent:
-			b.stats.Lost++
-			b.handBack(c, b.indeterminate(c, s.peer.err))
+			b.lose(c, s.peer.err, now)
 		case c.abandoned:
 			b.recycle(c)
 		default:
@@ -194,7 +203,7 @@ func (s *session) clear(err error) error {
 		}
 	}
 	s.calls = nil
-	slices.SortFunc(unsent, func(a, b *call) int { return cmp.Compare(a.number, b.number) }) // as they were asked for
+	slices.SortFunc(unsent, byNumber)
 	for _, c := range unsent {
 		b.enqueue(c, now).flushSoon()
 	}

@@ -66,6 +66,7 @@ func (b *Broker) sweep(now time.Duration, stalled bool) {
 		}
 		s.sweep(now)
 	}
+	b.sweepGroup(now)
 	if len(b.parked) > 0 && b.firstDialPending(now) {
 		b.sweepBy(now + minPause)
 	} else {
@@ -117,27 +118,32 @@ func (s *session) sweep(now time.Duration) {
 	}
 	if s.stuck(now) {
 		s.acquireQueue = s.b.expire(s.acquireQueue, now, func() error { return errors.New("the connection takes no more bytes") })
+	} else if len(s.acquireQueue) > 0 && s.awaitsFeatures(s.acquireQueue[0]) {
+		s.acquireQueue = s.b.expire(s.acquireQueue, now, func() error { return errors.New("a ping has no answer") })
+		s.flushSoon()
 	}
 	for _, c := range s.calls {
 		due := max(c.replyBy, s.reprieve)
 		switch {
-		case c.abandoned || c.queued:
+		case c.queued:
+		case c.abandoned:
+			s.recallWithdrawn(c, now)
 		case now < due:
 			s.b.sweepBy(due)
 		default:
-			s.giveUpReply(c)
+			s.giveUpReply(c, now)
 		}
 	}
 }
 
 // giveUpReply tells a caller that no answer came. An abandoned copy of the call stays in the table, for a grant that may
 // still arrive. b.mu is held.
-func (s *session) giveUpReply(c *call) {
+func (s *session) giveUpReply(c *call, now time.Duration) {
 	orphan := *c
 	orphan.waiter = newWaiter()
 	orphan.abandoned = true
 	s.calls[c.owner] = &orphan
-	s.withdraw(&orphan)
+	s.withdraw(&orphan, now)
 	s.b.handBack(c, s.b.indeterminate(c, errSilence))
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -124,7 +125,8 @@ func (s *session) wroteOut(n int, err error) (more bool) {
 		s.end(fmt.Errorf("write: %w", err))
 		return false
 	}
-	s.writing = s.written < len(s.out) || len(s.control)+len(s.releaseQueue)+len(s.acquireQueue) > 0
+	s.writing = s.written < len(s.out) || len(s.control)+len(s.releaseQueue) > 0 ||
+		len(s.acquireQueue) > 0 && !s.awaitsFeatures(s.acquireQueue[0])
 	return s.writing
 }
 
@@ -150,7 +152,9 @@ func (s *session) encode(now time.Duration) {
 	}
 	s.releaseQueue = slices.Delete(s.releaseQueue, 0, n)
 
-	for n = 0; n < len(s.acquireQueue) && len(out) < maxBatch; n++ {
+	// The server keeps the order of acquires whose ages do not rise. So one reading serves until the queue is empty.
+	agedAt := cmp.Or(s.agedAt, now)
+	for n = 0; n < len(s.acquireQueue) && len(out) < maxBatch && !s.awaitsFeatures(s.acquireQueue[n]); n++ {
 		c := s.acquireQueue[n]
 		if c.abandoned {
 			delete(s.calls, c.owner)
@@ -160,9 +164,15 @@ func (s *session) encode(now time.Duration) {
 		wait := c.waitLeft(now)
 		c.queued, c.pos = false, s.encoded+uint64(len(out))
 		c.sentAt, c.replyBy = now, now+wait+replyPatience
-		out = s.appendRequest(out, wire.Request{Op: wire.OpAcquire, Owner: c.owner, Wait: millis(wait), Lease: millis(c.lease)}, c.key)
+		out = s.appendRequest(out, wire.Request{
+			Op: wire.OpAcquire, Owner: c.owner, Wait: millis(wait), Lease: millis(c.lease), Age: s.ageOf(c, agedAt),
+		}, c.key)
 	}
 	s.acquireQueue = slices.Delete(s.acquireQueue, 0, n)
+	s.agedAt = 0
+	if n > 0 && len(s.acquireQueue) > 0 && len(out) >= maxBatch {
+		s.agedAt = agedAt
+	}
 
 	s.out, s.written = out, 0
 	s.encoded += uint64(len(out))
@@ -177,7 +187,9 @@ func (s *session) appendRequest(dst []byte, r wire.Request, key string) []byte {
 }
 
 // withdraw tells the server that nobody waits for an acquire that was sent. b.mu is held.
-func (s *session) withdraw(c *call) {
+func (s *session) withdraw(c *call, now time.Duration) {
+	c.recallAt = now + withdrawalPatience
+	s.b.sweepBy(c.recallAt)
 	s.control = s.appendRequest(s.control, wire.Request{Op: wire.OpRelease, Owner: c.owner}, c.key)
 	s.flushSoon()
 }

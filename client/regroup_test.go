@@ -1,0 +1,219 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/wire"
+)
+
+// tells answers the question for the server's features, which must be the next request.
+func (r *remote) tells(f wire.Features) {
+	r.Helper()
+	if q, ok := r.buffered(); !ok || q.Op != wire.OpPing || q.Owner != wire.FeaturesOwner {
+		r.Fatalf("got %+v, want the ping that asks for features", q)
+	}
+	r.send(wire.Reply{Op: wire.OpPong, Owner: wire.FeaturesOwner, Token: uint64(f)})
+}
+
+// leaderAndHeir opens a Broker to a leader and a follower, both of which have these features.
+func (w *world) leaderAndHeir(f wire.Features) (leader, heir *remote) {
+	a, b := w.host("a:1"), w.host("b:1", func(h *host) { h.role = wire.RoleNotLeader })
+	w.open("a:1", "b:1")
+	leader, heir = w.next(a), w.next(b)
+	leader.tells(f)
+	heir.tells(f)
+	return leader, heir
+}
+
+func TestRetryTellsItsAge(t *testing.T) {
+	for features, want := range map[wire.Features]uint32{wire.FeatureAge: 3700, 0: 0, 1 << 1: 0} {
+		inWorld(t, func(w *world) {
+			old, heir := w.leaderAndHeir(features)
+			w.lock(w.Context(), time.Minute)
+			q := old.acquire("k")
+			w.pass(3 * time.Second)
+			old.moved("", 2)
+			old.busy(q, wire.BusyNoLeader, 0)
+			w.pass(700 * time.Millisecond)
+			heir.moved("b:1", 2)
+			if again := heir.acquire("k"); q.Age != 0 || again.Age != want {
+				w.Errorf("features %#x: the ages are %d and %d ms, want 0 and %d", features, q.Age, again.Age, want)
+			}
+		})
+	}
+}
+
+// Only an acquire that has an age to tell waits for the features. That may be a first attempt.
+func TestWhoWaitsForFeatures(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.host("a:1")
+		w.open("a:1")
+		w.acquire(w.Context(), "new")
+		r := w.next(h)
+		r.buffered() // the ping
+		if q, ok := r.buffered(); !ok || q.Age != 0 {
+			w.Fatalf("got %+v, want the acquire before any pong", q)
+		}
+
+		w.change(h, func() { h.refuse = errors.New("down") })
+		r.hangUp()
+		began := w.clock.Now()
+		w.acquire(w.Context(), "parked")
+		w.pass(time.Second)
+		w.change(h, func() { h.refuse = nil })
+		r = w.next(h)
+		w.pass(time.Second)
+		r.silent()
+		r.tells(wire.FeatureAge)
+		if q, want := r.acquire("parked"), millis(w.clock.Now()-began); q.Age != want {
+			w.Errorf("the age is %d ms, want %d", q.Age, want)
+		}
+	})
+}
+
+func TestWaitEndsWithoutFeatures(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.open("a:1")
+		call := w.acquire(w.Context(), "k")
+		w.pass(time.Second)
+		w.next(w.host("a:1")) // It never answers.
+		if o := call.fails(ErrBusy); o.took != 5*time.Second {
+			w.Errorf("it took %v, want the wait", o.took)
+		}
+	})
+}
+
+// All are made in one millisecond, and nobody waits for their outcomes yet. The lease tells them apart.
+func TestRetriesKeepTheirOrder(t *testing.T) {
+	const n = 2500 // more than one batch
+	changes := map[string]func(w *world, old, heir *remote, sent []wire.Request){
+		"the leader hands over": func(_ *world, old, heir *remote, sent []wire.Request) {
+			old.moved("b:1", 2)
+			var refusals []wire.Reply
+			code := uint16(wire.BusyNotLeader)
+			for _, q := range slices.Backward(sent) {
+				refusals = append(refusals, wire.Reply{Op: wire.OpBusy, Code: code, Owner: q.Owner})
+			}
+			old.send(refusals...)
+			heir.moved("b:1", 2)
+		},
+		"the leader dies": func(w *world, old, heir *remote, sent []wire.Request) {
+			w.change(old.host, func() { old.host.refuse = errors.New("down") })
+			old.hangUp()
+			heir.moved("b:1", 2)
+			for chunk := range slices.Chunk(sent, 500) {
+				var answers []wire.Reply
+				for range chunk {
+					recall := heir.release("k", wire.RecallToken)
+					answers = append(answers, wire.Reply{Op: wire.OpNotHeld, Owner: recall.Owner, Token: recall.Token})
+				}
+				heir.send(answers...)
+				w.pass(time.Millisecond)
+			}
+		},
+	}
+	for name, change := range changes {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				old, heir := w.leaderAndHeir(wire.FeatureAge)
+				var sent []wire.Request
+				for i := range n {
+					w.broker.Queue(w.Context(), "k", time.Minute, time.Second+time.Duration(i)*time.Millisecond)
+					sent = append(sent, old.acquire("k"))
+				}
+				w.pass(time.Second)
+				change(w, old, heir, sent)
+				age := uint32(wire.MaxWaitMillis)
+				for i, first := range sent {
+					q := heir.acquire("k")
+					if q.Lease != first.Lease || q.Age > age || q.Age < 1000 {
+						w.Fatalf("retry %d is %+v, behind an age of %d ms", i, q, age)
+					}
+					age = q.Age
+				}
+			})
+		})
+	}
+}
+
+// The recall of one waiter is not answered.
+func TestRetriesDoNotWaitLongForEachOther(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		var sent []wire.Request
+		for range 2 {
+			w.lock(w.Context(), time.Minute)
+			sent = append(sent, r.acquire("k"))
+		}
+		r.failure(sent[0], wire.Indeterminate)
+		r.release("k", wire.RecallToken)
+		r.failure(sent[1], wire.Indeterminate)
+		r.recalled(sent[1])
+		if _, took := w.asked(r); took != regroupPatience {
+			w.Errorf("the second was sent after %v, want %v", took, regroupPatience)
+		}
+	})
+}
+
+func TestCandidatesTellNoAge(t *testing.T) {
+	inWorld(t, func(w *world) {
+		old, heir := w.leaderAndHeir(wire.FeatureAge)
+		ctx, cancel := context.WithCancel(w.Context())
+		defer cancel()
+		w.start(func() (*Ticket, error) { return nil, w.broker.Lead(ctx, "job", time.Minute, time.Minute, nil) })
+		q := old.acquire("job#lead.0")
+		w.pass(time.Second)
+		old.moved("b:1", 2)
+		old.busy(q, wire.BusyNotLeader, 0)
+		heir.moved("b:1", 2)
+		if q = heir.acquire("job#lead.0"); q.Age != 0 {
+			w.Errorf("a candidate tells an age of %d ms", q.Age)
+		}
+	})
+}
+
+// A node that is still joining does not know the limit. It is asked again once it serves.
+func TestLongestLease(t *testing.T) {
+	for _, told := range []uint32{0, 30_000} {
+		inWorld(t, func(w *world) {
+			h := w.host("a:1", func(h *host) { h.role = wire.RoleNotLeader })
+			b := w.open("a:1")
+			r := w.next(h)
+			r.tells(wire.FeatureAge)
+			var got time.Duration
+			call := w.start(func() (_ *Ticket, err error) {
+				got, err = b.LongestLease(w.Context())
+				return nil, err
+			})
+			r.moved("a:1", 1)
+			r.tells(wire.Features(told) << 32)
+			call.succeeds()
+			if want := map[uint32]time.Duration{0: 250 * time.Second, 30_000: 30 * time.Second}[told]; got != want {
+				w.Errorf("the longest lease is %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestRefusedLeaseNamesTheLimit(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		for reason, want := range map[string]string{
+			"invalid_lease: a lease is 1000 to 9000 ms": "1000 to 9000 ms",
+			"invalid_lease: \x1b[2J":                    "1000 to 250000 ms",
+		} {
+			call := w.acquire(w.Context(), "k")
+			code := uint16(wire.InvalidLease)
+			r.send(wire.Reply{Op: wire.OpError, Code: code, Owner: r.acquire("k").Owner, Text: []byte(reason)})
+			if text := fmt.Sprint(call.fails(ErrInvalid, wire.InvalidLease).err); !strings.HasSuffix(text, want) {
+				w.Errorf("got %q, want %q at its end", text, want)
+			}
+		}
+	})
+}
