@@ -44,6 +44,10 @@ func trialCases() []trialCase {
 		{"a node that does not lead, and knows nobody who does", lost},
 		{"another domain", anotherDomain},
 		{"M of another domain", movedAnew},
+		{"the age of a waiter", func(tr *trial) { returningWaiter(tr, wire.FeatureAge|1<<7|60_000<<32) }},
+		{"a server that knows no age", func(tr *trial) { returningWaiter(tr, 0) }},
+		{"a server with other features", func(tr *trial) { returningWaiter(tr, 1<<7) }},
+		{"a cancelled acquire whose answer is lost", abandoned},
 	}
 	for _, frame := range []string{"greeting", "welcome", "A", "R"} {
 		for quarters, where := range map[int]string{0: "before", 2: "in", 4: "after"} {

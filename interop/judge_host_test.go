@@ -26,12 +26,16 @@ type host struct {
 	crossed bool   // it proves itself with the binding that the client did not use
 	refuses bool   // it says that the client's proof is wrong
 	dials   int
-	mute    bool // it does not answer pings
-	pings   int
+	mute    bool                              // it does not answer pings
+	pings   int                               // for liveness
 	answer  func(c *visitor, r *wire.Request) // to an acquire or a release; nil: serve
 	cut     cut
 	held    map[string]wire.Request // by key: the acquire, with the token of its grant
 	conns   map[*visitor]bool
+
+	features     wire.Features // 0: it is an older server
+	featurePings int           // the first of each connection
+	uninformed   int           // acquires on a connection that has not asked for features
 
 	ended chan time.Duration // how long each connection has lived
 }
@@ -48,6 +52,9 @@ type visitor struct {
 	host    *host
 	in      *bufio.Reader
 	waiting map[uint64]string // keys of the acquires without an answer, by owner
+
+	askedFeatures bool
+	features      wire.Features // that it was told
 }
 
 // host starts a server that grants what is free, until it is told otherwise.
@@ -128,11 +135,20 @@ func (c *visitor) serve() {
 	for c.read(func(b []byte) (int, error) { return wire.DecodeRequest(b, &r) }) {
 		c.host.mu.Lock()
 		answer, mute := c.host.answer, c.host.mute
-		if r.Op == wire.OpPing {
+		asksFeatures := r.Op == wire.OpPing && r.Owner == wire.FeaturesOwner
+		switch {
+		case asksFeatures && !c.askedFeatures:
+			c.askedFeatures = true
+			c.host.featurePings++
+		case r.Op == wire.OpPing:
 			c.host.pings++
+		case r.Op == wire.OpAcquire && !c.askedFeatures:
+			c.host.uninformed++
 		}
 		c.host.mu.Unlock()
 		switch {
+		case asksFeatures && !mute:
+			c.tellFeatures()
 		case r.Op == wire.OpPing && !mute:
 			c.send(wire.Reply{Op: wire.OpPong, Owner: r.Owner})
 		case r.Op == wire.OpPing:
@@ -268,6 +284,8 @@ func (c *visitor) check(r *wire.Request) {
 	switch {
 	case !allowed:
 		tr.fault("the client sends an acquire that is not allowed: %v", f)
+	case r.Age != 0 && c.features&wire.FeatureAge == 0:
+		tr.fault("the client tells an age to a server that has not said that it reads one")
 	case again:
 		tr.fault("the client sends an acquire of %q twice", key)
 	case lost != 0:

@@ -102,6 +102,12 @@ func TestFaultsAreFound(t *testing.T) {
 		{"asks a follower", "self.serves = role == 1", "self.serves = True", "a node that does not lead", "has said that it does not lead"},
 		{"keeps the term of another domain", "self.term = 0", "pass", "M of another domain", "M has named"},
 		{"never pings", `self.send(b"P")`, "pass", "a silent server", "does not ping"},
+		{"tells an age to any server", "if self.features & 1 else 0", "", "a server that knows no age", "has not said"},
+		{"takes any feature for age", "self.features & 1", "self.features", "a server with other features", "has not said"},
+		{"tells its age in seconds", "(sent - began) * 1000", "sent - began", "the age of a waiter", "tells an age of"},
+		{"does not wait for features", "clock() - began > 0.5", "False", "the age of a waiter", "tells an age of"},
+		{"forgets what was cancelled", "self.orphans.items()", "[]", "a cancelled acquire whose answer is lost",
+			"is not recalled"},
 	} {
 		if strings.Count(string(source), m.right) != 1 {
 			t.Errorf("%s: client.py does not have %q once", m.name, m.right)

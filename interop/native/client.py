@@ -5,6 +5,7 @@ It speaks the lines of `ticketing pipe` (docs/languages.md). Programs use client
 """
 
 import asyncio
+import contextlib
 import hashlib
 import hmac
 import itertools
@@ -12,12 +13,13 @@ import math
 import os
 import random
 import secrets
+import socket
 import ssl
 import struct
 import sys
 import time
 
-RECALL = 2**64 - 1
+RECALL = FEATURES = 2**64 - 1  # as a token, and as the owner of a ping
 LOST = (b"", 0, 0, 0, "the connection ended")  # in place of an answer
 
 
@@ -43,6 +45,7 @@ class Connection:
         self.orphans = {}  # keys of acquires that nobody waits for any more, by owner
         self.left = asyncio.Event()  # no new requests go here
         self.output = None
+        self.features, self.informed = 0, asyncio.Event()  # set by the pong, or at the end
         self.heard = self.wrote = self.pinged = clock()
 
     async def open(self, token, tls):
@@ -70,18 +73,23 @@ class Connection:
         self.leader = (await self.input.readexactly(length)).decode()
         self.serves = role == 1
         self.heard = clock()
+        self.send(b"P", FEATURES)
 
     def close(self):
-        if self.output:
-            self.output.close()
+        self.informed.set()
+        if self.output and not self.output.is_closing():
+            if self.acquires or self.orphans:  # what is unsent must not arrive behind its recall
+                linger = struct.pack("ii", 1, 0)
+                self.output.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
+            self.output.transport.abort()
 
     def send(self, op, owner=0, key=b"", wait=0, last=0):
         self.output.write(struct.pack(">cBHIQQ", op, len(key), 0, wait, owner, last) + key)
         self.wrote = clock()
 
-    def acquire(self, owner, key, wait, lease):
+    def acquire(self, owner, key, wait, lease, age):
         self.acquires[owner] = asyncio.get_running_loop().create_future()
-        self.send(b"A", owner, key, wait, lease << 32)
+        self.send(b"A", owner, key, wait, lease << 32 | (age if self.features & 1 else 0))
         return self.acquires[owner]
 
     def release(self, owner, key, token):
@@ -107,8 +115,11 @@ class Connection:
                     break
                 elif owner in self.orphans and op in b"ATBE":
                     key = self.orphans.pop(owner)
-                    if op == b"A":
-                        client.start(client.release(key, owner, token))
+                    if op in b"AE":
+                        client.start(client.release(key, owner, token or RECALL))
+                elif op == b"P" and owner == FEATURES:
+                    self.features = token
+                    self.informed.set()
                 elif op in b"RN" and token == 0 or op == b"P":
                     pass  # a withdrawal, whose acquire has its own answer, or a pong
                 else:
@@ -120,6 +131,8 @@ class Connection:
             pass
         client.leave(self)
         self.close()
+        for owner, key in self.orphans.items():
+            client.start(client.release(key, owner, RECALL))
         for answer in [*self.acquires.values(), *self.releases.values()]:
             if not answer.done():
                 answer.set_result(LOST)
@@ -130,7 +143,7 @@ class Connection:
             await asyncio.sleep(0.5)
             now = clock()
             if now - self.heard >= 15:
-                self.output.transport.abort()
+                self.close()
             elif now - min(self.wrote, max(self.heard, self.pinged)) >= 5:
                 self.pinged = now
                 self.send(b"P")
@@ -210,15 +223,22 @@ class Client:
 
     async def acquire(self, key, wait, lease):
         """Return the owner, token and end of a lock, or a line that says why there is none."""
-        until, pause = clock() + (wait or 1), 0.05
+        began = clock()
+        until, pause = began + (wait or 1), 0.05
         while True:
             c = await self.leading(until)
             if not c:
                 return f"busy {self.why}"
+            if clock() - began > 0.5:  # a place in a queue is worth a round trip
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(c.informed.wait(), until - clock())
+                if self.serving is not c:
+                    continue
             owner = secrets.randbelow(RECALL) + 1
             left = min(wait, max(0.001, until - clock()))
             sent = clock()
-            answer = c.acquire(owner, key, math.ceil(left * 1000), int(lease * 1000))
+            age = min(int((sent - began) * 1000), 3_600_000)
+            answer = c.acquire(owner, key, math.ceil(left * 1000), int(lease * 1000), age)
             try:
                 op, code, ms, token, text = await asyncio.wait_for(asyncio.shield(answer), left + 10)
             except asyncio.TimeoutError:
