@@ -47,8 +47,24 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.job }} has lost the majority of its nodes'
-          description: 'Look whether the missing processes still run. If they do, mend the network. If they have ended, the cluster is over: make a new one with `ticketing cluster init --after-loss`.'
+          description: >-
+            {{ if printf "ticketing_refoundable{job=%q} == 1" $labels.job | query -}}
+            It can be refounded: run `ticketing cluster refound`.
+            {{- else -}}
+            It cannot be refounded now: `ticketing cluster refound --ask` says why.
+            If the missing processes still run, mend the network. If they have ended, start them.
+            If a machine is gone for good, use `ticketing cluster init --after-loss`.
+            {{- end }}
           runbook: docs/runbook.md#the-cluster-is-over
+
+      - alert: TicketingRefounded
+        expr: time() - max by (job) (ticketing_refounded_timestamp_seconds > 0) < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} was lost, and has been refounded'
+          description: 'The locks that were held are gone. Find out why a majority of the nodes ended.'
+          runbook: docs/runbook.md#the-cluster-was-refounded
 
       - alert: TicketingSlow
         expr: |

@@ -41,7 +41,10 @@ func clusterInitCommand() *command {
 		})
 	c.flags.DurationVar(&d.Valid, "valid", 15*time.Minute, "how long the nodes have to find each other")
 	c.flags.Uint64Var(&d.TokenFloor, "token-floor", 0, "the first fencing token is above this `number`")
-	c.flags.BoolVar(&d.AfterLoss, "after-loss", false, "a cluster was lost: its leases may still run, so nothing is granted for 250 s")
+	c.flags.BoolVar(&d.AfterLoss, "after-loss", false,
+		"a cluster was lost: its leases may still run, so nothing is granted for up to 250 s")
+	c.flags.DurationVar(&d.MaxLease, "max-lease", 0,
+		"the longest lease, 1s to 250s (default 250s); it is also the longest pause after a loss")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(p *process, args []string) (err error) {
 		if d.Secrets, err = p.clusterSecrets(); err != nil {

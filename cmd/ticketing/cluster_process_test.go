@@ -165,7 +165,8 @@ func TestClusterHelp(t *testing.T) {
 		rig.Run(t, nil, args...).Said(t, strings.Join(args, " "), exitOK, "Usage: ticketing cluster init", "Usage: ticketing cluster can-stop")
 	}
 	for _, c := range findCommands("cluster") {
-		changes := slices.Contains([]string{"cluster replace", "cluster abort", "cluster transfer"}, c.name)
+		changing := []string{"cluster replace", "cluster abort", "cluster transfer", "cluster refound"}
+		changes := slices.Contains(changing, c.name)
 		if slices.Contains(c.exits, unknownOutcome) != changes || !slices.IsSorted(c.exits) {
 			t.Errorf("%s ends with %q; an unknown outcome has what changes a cluster, and that alone", c.name, c.exits)
 		}

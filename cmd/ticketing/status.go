@@ -215,7 +215,13 @@ type notice struct{ title, text string }
 
 // notices returns those of a node, in the order in which they are shown.
 func notices(s admin.Status) (list []notice) {
-	if r := s.Replacement; r != nil {
+	if at := s.RefoundedAt; at != nil && s.Now.Sub(*at) < time.Hour {
+		const text = "the cluster was lost, and refounded at %s: the locks from before are gone"
+		list = append(list, notice{"refounded", fmt.Sprintf(text, at.UTC().Format(time.RFC3339))})
+	}
+	if r := s.Replacement; r != nil && r.Restart {
+		list = append(list, notice{"restart", fmt.Sprintf("seat %d restarted, and catches up", r.Seat)})
+	} else if r != nil {
 		list = append(list, notice{"replacement", fmt.Sprintf("seat %d by node %d: %s", r.Seat, r.NodeID, plain(r.Phase))})
 	}
 	for _, m := range s.Members {
@@ -256,7 +262,8 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 		}
 		for _, notice := range notices(s) {
 			text := n.Admin + ": " + notice.text
-			if notice.title == "replacement" || notice.title == "disk" && len(s.Members) > 0 { // all nodes say the same of it
+			ofCluster := slices.Contains([]string{"replacement", "restart", "refounded"}, notice.title)
+			if ofCluster || notice.title == "disk" && len(s.Members) > 0 { // all nodes say the same of it
 				text = notice.text
 			}
 			if !slices.Contains(below[notice.title], text) {

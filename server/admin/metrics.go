@@ -217,6 +217,22 @@ var raftMetrics = []metric{
 			x.put(1, strconv.Itoa(s.Raft.StopTurn))
 		}
 	}},
+	{"ticketing_refoundable", "", "gauge", "1 while the cluster is lost, and `ticketing cluster refound` would succeed",
+		writeRefoundable},
+	{"ticketing_refounded_timestamp_seconds", "", "gauge", "when this cluster succeeded a lost one; 0 if it did not",
+		writeRefounded},
+}
+
+func writeRefoundable(x *exposition, s *scrape) {
+	if s.Raft.Refoundable {
+		x.put(1)
+	} else {
+		x.put(0)
+	}
+}
+
+func writeRefounded(x *exposition, s *scrape) {
+	x.put(float64(s.Raft.RefoundedMillis) / 1000)
 }
 
 func writeReplies(x *exposition, s *scrape) {

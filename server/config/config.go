@@ -76,6 +76,7 @@ type Cluster struct {
 	Bootstrap       Secret              // TICKETING_BOOTSTRAP: tkb1...
 	Join            Secret              // TICKETING_JOIN: tkj1...
 	Rejoin          bool                // TICKETING_REJOIN: auto
+	Refound         bool                // TICKETING_AFTER_LOSS: refound
 	Heartbeat       time.Duration
 	ElectionTimeout time.Duration // the minimum; the maximum is twice it
 	LogMemory       Size          // TICKETING_LOG_MEMORY

@@ -28,7 +28,7 @@ func (c *Config) NodeConfig(places int) node.Config {
 		},
 		Member: cluster.Config{
 			Heartbeat: k.Heartbeat, ElectionTimeout: k.ElectionTimeout, LogBytes: int(k.LogMemory), RetainBytes: c.MostLogBytes(), StopPatience: k.StopPatience,
-			ClientAddr: c.advertisedAddr(), Join: string(k.Join),
+			ClientAddr: c.advertisedAddr(), Join: string(k.Join), Refound: k.Refound,
 		},
 	}
 }
@@ -49,8 +49,9 @@ func (c *Config) Start(kept cluster.Kept, ram string, nowMillis int64) *cluster.
 		notes = append(notes, fmt.Sprintf("TICKETING_TOKEN_FLOOR=%d has no effect on a node: that of a cluster is given to ticketing cluster init --token-floor", c.TokenFloor))
 	}
 	return &cluster.Start{
-		Variables: names, Lacks: c.nodeLacks(kept.Marker, ram), Choices: startChoices(names), StateDir: c.StateDir, Kept: kept, Given: readCredentials(k),
-		Seat: raft.Seat(k.Seat), PeerListen: k.PeerListen, PeerAdvertise: k.PeerAdvertise, Peers: k.Peers, Rejoin: k.Rejoin,
+		Variables: names, Lacks: c.nodeLacks(kept.Marker, ram), Choices: startChoices(names), StateDir: c.StateDir, Kept: kept,
+		Given: withSuccessor(readCredentials(k), k, kept.Marker),
+		Seat:  raft.Seat(k.Seat), PeerListen: k.PeerListen, PeerAdvertise: k.PeerAdvertise, Peers: k.Peers, Rejoin: k.Rejoin,
 		Notes: notes, NowMillis: nowMillis,
 	}
 }

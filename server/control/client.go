@@ -260,5 +260,6 @@ func (c *Client) askNext(ctx context.Context, addr string, others int, request *
 			err = fmt.Errorf("no answer within %v: is this the peer port of a node that runs, and can it be reached from here?", waited)
 		}
 	}
-	return reply, failureOf(addr, err, request.Kind != wire.ControlStatus && request.Kind != wire.ControlCanStop)
+	reads := []wire.ControlKind{wire.ControlStatus, wire.ControlCanStop, wire.ControlSurvey}
+	return reply, failureOf(addr, err, !slices.Contains(reads, request.Kind))
 }

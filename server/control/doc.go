@@ -8,5 +8,6 @@
 //	client.go   what can be asked: start here
 //	request.go  one question to one node
 //	domain.go   the credential of a new cluster
+//	refound.go  a new cluster on the machines of a lost one
 //	survey.go   what a server asks the other members for /status
 package control

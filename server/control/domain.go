@@ -12,6 +12,7 @@ import (
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/node/alone"
 	"ticketing.internal/server/node/cluster"
+	"ticketing.internal/wire"
 )
 
 // NewDomain says how a new cluster is to begin.
@@ -20,7 +21,8 @@ type NewDomain struct {
 	Seats      map[int]string // peer address, host:port, by seat: 1 to 3 or 1 to 5
 	Valid      time.Duration  // how long the nodes have to find each other; 1 s to 24 h
 	TokenFloor uint64         // every token is larger; at most 2^62
-	AfterLoss  bool           // leases of a lost domain may still run: nothing is granted for 250 s
+	AfterLoss  bool           // leases of a lost domain may still run: nothing is granted until they have ended
+	MaxLease   time.Duration  // the longest lease of the domain and its successors: 1 s to 250 s; 0: 250 s
 }
 
 // Mint makes the bootstrap credential of the domain, to be given to all of its first nodes, and says when it ends. It is a secret, and
@@ -35,6 +37,10 @@ func (d *NewDomain) Mint(now time.Time) (credential string, ends time.Time, err 
 	if d.TokenFloor > alone.MaxTokenBase {
 		return "", time.Time{}, fmt.Errorf("token floor %d: use at most %d (2^62)", d.TokenFloor, uint64(alone.MaxTokenBase))
 	}
+	const longest = wire.MaxLeaseMillis * time.Millisecond
+	if d.MaxLease != 0 && (d.MaxLease < time.Second || d.MaxLease > longest) {
+		return "", time.Time{}, fmt.Errorf("longest lease %v: allowed: 1s to %.0fs", d.MaxLease, longest.Seconds())
+	}
 	base, err := alone.TokenBase(now.UnixMilli(), d.TokenFloor, 0)
 	if err != nil {
 		return "", time.Time{}, err
@@ -42,6 +48,9 @@ func (d *NewDomain) Mint(now time.Time) (credential string, ends time.Time, err 
 	ends = now.Add(d.Valid)
 	c := auth.BootstrapCredential{
 		TokenBase: base, NotBeforeMillis: now.Add(-bootstrapClockSlack).UnixMilli(), NotAfterMillis: ends.UnixMilli(), AfterLoss: d.AfterLoss,
+	}
+	if d.MaxLease < longest { // without a limit, nodes of peer protocol 2 can read the credential too
+		c.MaxLeaseMillis = uint32(d.MaxLease.Milliseconds())
 	}
 	rand.Read(c.Domain[:])
 	if c.Seats, err = d.credentialSeats(); err != nil {

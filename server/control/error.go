@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type notLeading struct {
 	code      engine.NotReadyCode // "" from a node that does not tell
 	// forgot is the seat of a process that has restarted and is nobody's member yet, with its domain; zero: it is none.
 	forgot domainSeat
+	// advice is what to do, by a node that has a roster; "" from any other. why ends with it.
+	advice string
 }
 
 // domainSeat is a seat of one cluster.
@@ -76,12 +79,13 @@ func worst(problems []error) error {
 func leaderless(problems []error) error {
 	var answers []*notLeading
 	forgot := map[domainSeat]bool{}
-	stranded := false
+	stranded, advice := false, ""
 	for _, p := range problems {
 		var n *notLeading
 		if errors.As(p, &n) {
 			answers = append(answers, n)
 			stranded = stranded || n.code.LacksMajority()
+			advice = cmp.Or(advice, n.advice)
 			if n.forgot.seat != 0 {
 				forgot[n.forgot] = true
 			}
@@ -93,6 +97,8 @@ func leaderless(problems []error) error {
 	}
 	switch {
 	case !stranded:
+	case advice != "" && len(answers) == len(problems):
+		found += "; " + advice
 	case len(forgot) >= majorityOfMost && len(forgot) == len(problems):
 		found += "; all have restarted, and a node that restarts forgets locks and votes: to wait does not help. If a node was moved or replaced, ask at its new address " +
 			"(--peer): the cluster may still run there. If none was, the cluster is over: make a new one with `ticketing cluster init --after-loss` (docs/cluster.md, A majority is gone)"
@@ -104,6 +110,9 @@ func leaderless(problems []error) error {
 	if len(answers) == len(problems) { // what to do stands above them
 		for _, n := range answers {
 			n.why = strings.TrimSuffix(n.why, "; "+engine.MajorityAdvice)
+			if stranded && n.advice == advice {
+				n.why = strings.TrimSuffix(n.why, "; "+advice)
+			}
 		}
 	}
 	return fmt.Errorf("%w: %s\n%w", ErrNoLeader, found, errors.Join(problems...))
@@ -111,7 +120,7 @@ func leaderless(problems []error) error {
 
 // notLeadingOf reads the reply and the status of the node at addr, which does not lead and serve.
 func notLeadingOf(addr string, r *wire.ControlReply, st *engine.Status) *notLeading {
-	n := &notLeading{addr: addr, why: reasonOf(r, st), code: st.NotReadyCode}
+	n := &notLeading{addr: addr, why: reasonOf(r, st), code: st.NotReadyCode, advice: st.Advice}
 	// Only a process that finds the marker of an earlier one begins without a NodeID.
 	if st.Role == cluster.JoiningRole && st.NodeID != nil && *st.NodeID == 0 {
 		n.forgot = domainSeat{r.Domain, r.Seat}

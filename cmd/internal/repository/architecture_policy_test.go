@@ -16,12 +16,14 @@ var mayImport = map[string][]string{
 	"raft":    {},
 
 	// server/node and below: what decides.
+	"server/internal/succession": {"wire", "auth", "raft"}, // the nodes and their operator decide by it
+
 	"server/node/ports":      {},
 	"server/node/restart":    {"wire", "raft"},
 	"server/node/peer":       {"wire", "auth", "lock", "raft", "server/node/ports"},
 	"server/node/engine":     {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer"},
 	"server/node/alone":      {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine"},
-	"server/node/cluster":    {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine"},
+	"server/node/cluster":    {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine", "server/internal/succession"},
 	"server/node":            {"wire", "auth", "lock", "raft", "server/node/..."},
 	"server/node/simulation": {}, // tests alone
 
@@ -29,7 +31,7 @@ var mayImport = map[string][]string{
 	"server/config":  {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
 	"server/network": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
 	"server/system":  {"lock", "server/node/..."},
-	"server/control": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/...", "server/config", "server/network", "server/system"},
+	"server/control": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/...", "server/config", "server/network", "server/system", "server/internal/succession"},
 	"server/admin":   {"wire", "lock", "server/node/...", "server/config"},
 	"server":         {"wire", "auth", "lock", "raft", "tlsconf", "server/..."},
 
@@ -58,7 +60,7 @@ var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/serverte
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
 // stands on the package.
 var testsMayImport = map[string][]string{
-	"server/node/simulation": {"wire", "auth", "lock", "raft", "server/node/...", "server/network", "server/system", "server/config"},
+	"server/node/simulation": {"wire", "auth", "lock", "raft", "server/node/...", "server/network", "server/system", "server/config", "server/internal/succession"},
 	"server/network":         {"server/system"},
 	"server/system":          {"server/config", "raft"},
 	"server/admin":           {"server/system", "tlsconf"},
@@ -76,7 +78,7 @@ var testsMayImport = map[string][]string{
 
 // pure packages decide everything from their inputs, and wait for nothing: same input, same output.
 var pure = map[string]bool{
-	"lock": true, "raft": true,
+	"lock": true, "raft": true, "server/internal/succession": true,
 	"server/node/ports": true, "server/node/restart": true, "server/node/peer": true, "server/node/engine": true,
 	"server/node/alone": true, "server/node/cluster": true, "server/node": true,
 }

@@ -131,8 +131,8 @@ func TestEachAlertHasItsPartOfTheRunbook(t *testing.T) {
 		parts[anchors("## " + part)[0]] = part
 	}
 	alerts := strings.Split(rules, "- alert: ")[1:]
-	if len(alerts) != 10 {
-		t.Errorf("%d alerts, want 10", len(alerts))
+	if len(alerts) != 11 {
+		t.Errorf("%d alerts, want 11", len(alerts))
 	}
 	for _, alert := range alerts {
 		name, _, _ := strings.Cut(alert, "\n")

@@ -6,6 +6,7 @@
 const isSilent = member => member.last_heard_ms > 2000
 const isBehind = member => member.lag > 10000
 const isFull = freeBytes => freeBytes !== null && freeBytes < 1e6
+const isRecent = (time, now) => Boolean(time) && Date.parse(now) - Date.parse(time) < 3600e3
 const isNear = (used, limit) => used > 0.8 * limit
 
 // Only the node that grants knows who waits, and the names of clients.
@@ -32,7 +33,7 @@ function clientsOf(top) {
 const problem = (tone, title, text, advice) => ({ tone, title, text, advice })
 
 function judge(status, top) {
-  const problems = [quorum, absentNodes, disks, limits, greedyClients, stalls]
+  const problems = [quorum, refounding, absentNodes, disks, limits, greedyClients, stalls]
     .flatMap(rule => [...rule(status, top)])
   const since = `${between(status.ready_since, status.now)}, since ${instant(status.ready_since)}`
 
@@ -75,16 +76,30 @@ function judgeFailure({ code, message = '' }, lastAnswer) {
 }
 
 function* quorum(status) {
-  if (status.not_ready_code !== 'no_majority') return
+  if (status.not_ready_code !== 'no_majority' || status.refound?.possible) return
   yield problem('bad', 'No quorum: this node cannot reach a majority of the nodes',
     'The others are down, or the network to them is.',
-    'If they still run, mend the network and restart none. If most have ended, see `ticketing help cluster init`.')
+    'If they still run, mend the network and restart none. If most have ended, run `ticketing cluster refound`.')
+}
+
+function* refounding(status) {
+  if (status.refound?.possible) {
+    yield problem('bad', 'The cluster is lost, and can be refounded',
+      'A majority of its nodes has restarted, and has forgotten the locks. All seats answer.',
+      'Run `ticketing cluster refound`. The nodes do that by themselves if all have TICKETING_AFTER_LOSS=refound.')
+  } else if (isRecent(status.refounded_at, status.now)) {
+    yield problem('warn', 'The cluster was lost, and has been refounded',
+      `The locks that were held before ${instant(status.refounded_at)} are gone.`,
+      'Find out why a majority of the nodes ended.')
+  }
 }
 
 function* absentNodes(status) {
   for (const member of status.members.filter(member => member.role === 'voter')) {
     const node = `The node of seat ${member.seat}`
-    if (status.replacement?.seat === member.seat) {
+    if (status.replacement?.seat === member.seat && status.replacement.restart) {
+      yield problem('warn', `${node} has restarted`, 'It is catching up.', 'Stop no other node until it is back.')
+    } else if (status.replacement?.seat === member.seat) {
       yield problem('warn', `${node} is being replaced`, `The replacement is in the phase “${status.replacement.phase}”.`,
         'Stop no other node until it is done.')
     } else if (isSilent(member)) {

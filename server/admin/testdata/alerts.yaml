@@ -41,6 +41,34 @@ tests:
               description: 'Start the node of seat 3, or replace it with `ticketing cluster replace`. Stop no other node before that.'
               runbook: docs/runbook.md#one-more-failure-ends-the-cluster
 
+  - name: all nodes restart, and the cluster is refounded after four minutes
+    interval: 15s
+    input_series:
+      - {series: 'up{job="ticketing", instance="a"}', values: '1x280'}
+      - {series: 'ticketing_ready{job="ticketing", instance="a"}', values: '0x15 1x264'}
+      - {series: 'ticketing_raft_role{job="ticketing", instance="a", role="leader"}', values: '0x15 1x264'}
+      - {series: 'ticketing_refoundable{job="ticketing", instance="a"}', values: '1x15 0x264'}
+      - {series: 'ticketing_refounded_timestamp_seconds{job="ticketing", instance="a"}', values: '_x16 240x264'}
+    alert_rule_test:
+      - alertname: TicketingClusterOver
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: ticketing, severity: critical}
+            exp_annotations:
+              summary: ticketing has lost the majority of its nodes
+              description: 'It can be refounded: run `ticketing cluster refound`.'
+              runbook: docs/runbook.md#the-cluster-is-over
+      - {alertname: TicketingRefounded, eval_time: 3m}
+      - alertname: TicketingRefounded
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: ticketing, severity: warning}
+            exp_annotations:
+              summary: ticketing was lost, and has been refounded
+              description: 'The locks that were held are gone. Find out why a majority of the nodes ended.'
+              runbook: docs/runbook.md#the-cluster-was-refounded
+      - {alertname: TicketingRefounded, eval_time: 65m}
+
   - name: two nodes of three are killed
     interval: 15s
     input_series:
@@ -63,7 +91,7 @@ tests:
           - exp_labels: {job: ticketing, severity: critical}
             exp_annotations:
               summary: ticketing has lost the majority of its nodes
-              description: 'Look whether the missing processes still run. If they do, mend the network. If they have ended, the cluster is over: make a new one with `ticketing cluster init --after-loss`.'
+              description: 'It cannot be refounded now: `ticketing cluster refound --ask` says why. If the missing processes still run, mend the network. If they have ended, start them. If a machine is gone for good, use `ticketing cluster init --after-loss`.'
               runbook: docs/runbook.md#the-cluster-is-over
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}

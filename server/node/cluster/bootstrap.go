@@ -82,7 +82,7 @@ func (m *Node) advanceBootstrap(now lock.Time) {
 
 // accept accepts c, unless that is not what this process was told, or it has accepted another. The marker is on the disk before anybody is told.
 func (m *Node) accept(c *raft.InitialConfig) bool {
-	if m.onDisk != nil || m.Boot.AcceptedConfig() != nil || !m.Boot.Check(c) {
+	if m.onDisk != nil || m.loss.leaving || m.Boot.AcceptedConfig() != nil || !m.Boot.Check(c) {
 		return false
 	}
 	m.keep(m.marker.Enter(m.newMarker()), func() {
@@ -102,6 +102,10 @@ func (m *Node) neverOpened(missing []raft.Seat) {
 	who := ""
 	if len(missing) > 0 {
 		who = ": " + seatsText(missing) + " did not take part"
+	}
+	if m.hasRoster() {
+		m.endWith(fmt.Errorf("the new domain did not open before its credential ended%s: %w", who, errRestartAsNew))
+		return
 	}
 	m.endWith(restart.Lastingf("the new domain did not open before its credential ended%s; make another one with `ticketing cluster init`", who))
 }
@@ -162,6 +166,7 @@ func (m *Node) takeAccepted(body []byte) error {
 func (m *Node) startRaft(initial *raft.InitialConfig, tokenBase uint64, afterLoss bool) {
 	node, err := raft.New(raft.Config{
 		Domain: m.Plan.Domain, Self: m.Self, Initial: initial, TokenBase: tokenBase, AfterLoss: afterLoss,
+		Inherited: m.inheritedRoster(), RosterRequired: m.Plan.requiresRoster(), Keeper: &m.keeper,
 		Tick: raftTick, Heartbeat: m.cfg.Heartbeat, ElectionTimeout: m.cfg.ElectionTimeout, LogBytes: m.cfg.LogBytes, RetainBytes: m.cfg.RetainBytes,
 		StateMachine: &m.replica, Rand: rand.New(rand.NewPCG(m.random.Uint64(), m.random.Uint64())), Trace: m.trace, TraceEntries: m.Watch != nil,
 	})
@@ -170,6 +175,7 @@ func (m *Node) startRaft(initial *raft.InitialConfig, tokenBase uint64, afterLos
 		return
 	}
 	m.replica.raft, m.replica.tickAt = node, m.engine.Now.Mono
+	m.wasInRaft = true
 	m.stepAt = m.engine.Now.Mono + chorePause
 	m.connectToMembers()
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // Control implements peer.Driver: it answers operators and joiners.
-func (m *Node) Control(now lock.Time, _ *peer.Introduction, request *wire.ControlRequest, answer func(*wire.ControlReply)) {
+func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.ControlRequest, answer func(*wire.ControlReply)) {
 	switch request.Kind {
 	case wire.ControlStatus:
 		answer(m.statusReply())
@@ -34,7 +34,16 @@ func (m *Node) Control(now lock.Time, _ *peer.Introduction, request *wire.Contro
 			return
 		}
 		m.onceHeard(func(lock.Time) { answer(m.letStop(peer.MemberOf(request.Self))) })
+	case wire.ControlSurvey:
+		answer(m.surveyReply(now))
+	case wire.ControlFound:
+		m.found(now, request, answer)
 	default:
+		// Its connection may have been let in before the roster was recorded.
+		if from != nil && from.Role == wire.PeerRoleJoin && m.isTooOld(from.Version) {
+			answer(m.reply(wire.ControlUnavailable, olderVersionText))
+			return
+		}
 		m.change(now, request, answer)
 	}
 }

@@ -11,5 +11,7 @@
 //	replica.go, role.go, snapshot.go commands by way of Raft, who leads, and the lock table as one piece
 //	control.go, proposals.go         what operators and joiners ask for
 //	follow.go, peers.go              what the cluster decides about its members, and who is let in
+//	roster.go                        which state directories are the cluster's, and its longest lease
+//	loss.go, successor.go            whether a lost cluster can be refounded, and how a node takes part
 //	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
 package cluster

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -38,8 +39,29 @@ func (m *Node) noteRole(e *raft.Event) {
 	m.engine.Note(engine.EventElection, slog.LevelInfo, "a leader was elected", attrs...)
 }
 
-// noteRetired has the leader note it if a Control entry ends a membership.
+// noteRoster says that the domain has got its roster, and that it has opened as the successor of a lost one.
+func (m *Node) noteRoster(c *raft.Control) {
+	switch registry := m.registry(); {
+	case c.Kind == raft.ControlRoster:
+		m.engine.Log.Info("all nodes speak peer protocol 3: the cluster can be refounded, and refuses older versions")
+	case c.Kind == raft.ControlServiceOpen && registry.RefoundedMillis != 0:
+		m.engine.Note(engine.EventRefounded, slog.LevelWarn, "the cluster was lost, and is refounded: its locks are gone",
+			"pause", time.Duration(pauseOf(registry)))
+	}
+}
+
+// noteRetired has the leader note it if a Control entry ends a membership. The old process of a node that is back after
+// a restart is no news.
 func (m *Node) noteRetired(c *raft.Committed) {
+	if o := &c.Outcome; o.Restarted {
+		text, attrs := fmt.Sprintf("seat %d restarted, and is back", o.Seat), []any{"node_id", o.Member.NodeID}
+		if m.told.leading {
+			m.engine.Note(engine.EventMemberCame, slog.LevelInfo, text, attrs...)
+		} else {
+			m.engine.Log.Info(text, attrs...)
+		}
+		return
+	}
 	if gone := c.Outcome.Retired; m.told.leading && !gone.IsZero() {
 		m.engine.Note(engine.EventMemberWent, slog.LevelInfo, "a member is retired for good", "seat", m.registry().RetiredSeat(gone), "node_id", gone.NodeID)
 	}

@@ -16,6 +16,7 @@ import (
 func (m *Node) followControl(now lock.Time, c *raft.Committed) {
 	m.logReplacement(c.Control, &c.Outcome)
 	m.noteRetired(c)
+	m.noteRoster(c.Control)
 	m.followRegistry()
 	if c.Outcome.Retired == m.Self {
 		m.Fail(m.retired(refusalOf(m.registry(), m.Self, raft.RefuseRetired).Voter))
@@ -51,6 +52,7 @@ func (m *Node) followRegistry() {
 	}
 	before := restart.EncodeMarker(k)
 	k.Opened = k.Opened || registry.Open
+	m.followRoster()
 	if peers := restart.MergeAddresses(others); len(peers) > 0 {
 		k.Peers = peers
 	}
@@ -71,7 +73,7 @@ func (m *Node) trace(e *raft.Event) {
 		m.noteRole(e)
 	case raft.EventQuorumLost:
 		m.told.leading = false
-		m.engine.Note(engine.EventStepDown, slog.LevelWarn, "the majority is out of reach: this node stops leading; "+engine.MajorityAdvice, "term", e.Term)
+		m.engine.Note(engine.EventStepDown, slog.LevelWarn, "the majority is out of reach: this node stops leading; "+m.majorityAdvice(), "term", e.Term)
 	case raft.EventConfiguration:
 		log.Info("configuration in force", "index", e.Index, "voters", len(e.Configuration.Voters), "joint", e.Configuration.Joint())
 	case raft.EventSnapshotStarted:
@@ -100,6 +102,11 @@ func (m *Node) logReplacement(c *raft.Control, o *raft.Outcome) {
 	case raft.ControlAdmit:
 		message, cause = "the newcomer of a replacement is admitted", "its join credential"
 	case raft.ControlRejoin:
+		if m.registry().IsRestart() {
+			m.engine.Log.Info(fmt.Sprintf("seat %d restarted, and catches up", o.Seat),
+				"node_id", newcomer.NodeID, "peer", o.PeerAddr)
+			return
+		}
 		message, cause = "the newcomer of a replacement is admitted", "a rejoin after a restart"
 	case raft.ControlAbort:
 		message, newcomer, cause = "a replacement is given up", o.Retired, abortText(c)

@@ -29,8 +29,12 @@ func (m *Node) newMarker() *restart.Marker {
 	if m.Plan.Mode != Bootstrap {
 		self.NodeID = 0 // until it is admitted
 	}
-	return &restart.Marker{Domain: m.Plan.Domain, Seat: m.Plan.Seat, Incarnations: []raft.Member{self}, PeerAddr: m.Plan.PeerAddr,
+	fresh := &restart.Marker{Domain: m.Plan.Domain, Seat: m.Plan.Seat, Incarnations: []raft.Member{self}, PeerAddr: m.Plan.PeerAddr,
 		Peers: restart.MergeAddresses(m.Plan.LookAt), CredentialEnd: m.Plan.CredentialEnd}
+	if m.Plan.Mode == Bootstrap {
+		m.inherit(fresh)
+	}
+	return fresh
 }
 
 // join asks to be the replacement that the credential names.
@@ -68,6 +72,7 @@ func (m *Node) joined(reply *wire.ControlReply) {
 // rejoin asks to be the replacement of an earlier process of this node.
 func (m *Node) rejoin() {
 	k := m.marker
+	k.DropSuccessor()
 	m.Plan.Mode, m.Plan.Seat, m.Plan.PeerAddr, m.Plan.CredentialEnd = Rejoin, k.Seat, k.PeerAddr, k.CredentialEnd
 	m.keep(k.With(m.Self), func() {
 		request := &wire.ControlRequest{Kind: wire.ControlRejoin, Seat: uint8(k.Seat), Self: peer.PairOf(m.Self), PeerAddr: k.PeerAddr, ClientAddr: m.cfg.ClientAddr}
@@ -157,18 +162,25 @@ func (m *Node) askNext(now lock.Time) {
 		}
 		q.asked = append(q.asked, addr)
 		m.Link.Query(now, addr, q.request, askPatience*q.pause, func(now lock.Time, reply *wire.ControlReply, err error) {
-			if m.running {
+			if m.running && !m.loss.leaving {
 				m.answered(now, addr, reply, err)
 			}
 		})
 		return
 	}
-	if q.request.Kind == wire.ControlRejoin && !m.marker.Opened && !m.sawOpen && m.isTooLate(now) {
+	if q.request.Kind == wire.ControlRejoin && m.mayNeverHaveOpened() && m.isTooLate(now) {
 		m.neverOpened(nil)
 		return
 	}
 	m.stepAt = now.Mono + int64(q.pause/2) + m.random.Int64N(int64(q.pause))
 	q.pause = min(2*q.pause, askPauseMax)
+}
+
+// mayNeverHaveOpened reports whether nothing says that the domain of a rejoin was ever open. Only an open domain makes
+// join credentials, and a first node is the only one whose NodeID is its seat.
+func (m *Node) mayNeverHaveOpened() bool {
+	k := m.marker
+	return !k.Opened && !m.sawOpen && !m.hasRoster() && k.HasNodeID(raft.NodeID(k.Seat))
 }
 
 // answered takes what has come back from addr.
@@ -190,6 +202,7 @@ func (m *Node) answered(now lock.Time, addr string, reply *wire.ControlReply, er
 		m.sawOpen = true
 	}
 	switch {
+	case reason == raft.ReasonBurned && m.hasRoster(): // it stays, for the next attempt to refound the cluster
 	case reply.Code == wire.ControlDone, reply.Code == wire.ControlRejected && !reason.Retry():
 		m.question = nil
 		q.then(reply)
@@ -215,6 +228,9 @@ func (m *Node) noteWaiting(addr string, reply *wire.ControlReply, err error) {
 	}
 	if why.Why == "" {
 		return
+	}
+	if why.Code.LacksMajority() {
+		why.Advice = m.lossAdvice(why.Code)
 	}
 	m.engine.Log.Warn("not admitted yet: trying again", "asked", addr, "why", why.String())
 	if err == nil || !m.question.answered {

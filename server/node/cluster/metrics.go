@@ -9,6 +9,8 @@ func (m *Node) Measure(now int64, x *engine.Metrics) {
 	x.Raft = &engine.RaftMetrics{
 		Role: m.role(), LeaderChanges: r.leaderChanges, SnapshotsSent: m.snapshots.sent, SnapshotsTaken: m.snapshots.taken,
 	}
+	x.Raft.Refoundable = m.loss.verdict != nil && m.loss.verdict.Possible && !m.hearsLeader()
+	x.Raft.RefoundedMillis = m.registry().RefoundedMillis
 	if r.raft == nil {
 		return
 	}

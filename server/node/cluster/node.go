@@ -40,6 +40,8 @@ type Node struct {
 	told      told                         // what its events have said
 	running   bool                         // from Enter to Final, or to the error that ends the process
 	stepAt    int64                        // mono ns of the next step; never while something else brings it
+	enteredAt int64                        // mono ns of Enter
+	wasInRaft bool                         // at any time
 
 	// What the disk is to say.
 
@@ -58,6 +60,11 @@ type Node struct {
 	sawOpen         bool            // a member has answered that knows the domain to be open
 	burned          bool            // the domain is burned: this process ends in the next round of chores, when the others have heard of it
 
+	// What lets the same machines refound the cluster.
+
+	keeper rosterKeeper
+	loss   loss
+
 	stop stopState
 }
 
@@ -68,6 +75,7 @@ type Config struct {
 	StopPatience               time.Duration // the longest wait for permission to stop; 0 asks nobody
 	ClientAddr                 string        // host:port at which clients reach this node
 	Join                       string        // the credential of a replacement; "": none
+	Refound                    bool          // after the loss of a majority, found a successor without an operator
 }
 
 // Link is what a member needs of the transport between nodes. It is called inside a batch, and nothing waits.
@@ -86,6 +94,8 @@ func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, 
 	m := &Node{cfg: cfg, Plan: plan, marker: plan.Marker, shown: map[raft.Member]uint64{}, engine: e, random: random, stepAt: engine.Never}
 	m.Transport = peer.New(m, secrets, e.Log, rand.New(rand.NewPCG(random.Uint64(), random.Uint64())))
 	m.Link = m.Transport
+	m.keeper = rosterKeeper{node: m, own: priorLeases(&plan), capable: map[raft.Member]peer.PriorLeases{}}
+	m.loss = loss{lookAt: engine.Never, leaveAt: engine.Never}
 	m.replica = replica{
 		node: m, engine: e, tickAt: engine.Never, giveUpAt: engine.Never,
 		electionPatience: max(leastElectionPatience, 4*int64(cfg.ElectionTimeout)), // twice the longest time-out
@@ -119,7 +129,9 @@ func (m *Node) leads() bool { return m.replica.state.Role == raft.RoleLeader }
 
 // Enter implements engine.Authority: it begins to bring this process into its domain.
 func (m *Node) Enter(now lock.Time) {
-	m.running = true
+	m.running, m.enteredAt = true, now.Mono
+	m.loss.heardAt, m.loss.lookAt = now.Mono, now.Mono+chorePause
+	m.engine.Manager.SetLongestLease(m.Plan.maxLeaseMillis())
 	m.engine.Manager.StepDown(now) // until this node leads
 	switch m.Plan.Mode {
 	case Bootstrap:
@@ -139,6 +151,7 @@ func (m *Node) Decide(now lock.Time) {
 		if now.Mono >= m.stepAt && m.running {
 			m.step(now)
 		}
+		m.watchLoss(now)
 	}
 	m.replica.decide(now)
 	m.judgeStops(now)
@@ -149,6 +162,7 @@ func (m *Node) Decide(now lock.Time) {
 		m.writes.Wanted = true
 	}
 	if m.writes.Begin(now.Mono) {
+		m.keeper.writing = m.marker.Changing
 		m.engine.Disk.Start(restart.EncodeMarker(m.marker))
 	}
 }
@@ -157,6 +171,7 @@ func (m *Node) Decide(now lock.Time) {
 func (m *Node) step(now lock.Time) {
 	m.stepAt = engine.Never
 	switch {
+	case m.loss.leaving:
 	case m.replica.raft != nil:
 		m.chores(now)
 	case m.question != nil:
@@ -178,6 +193,9 @@ func (m *Node) chores(now lock.Time) {
 	m.noteMarker(now.Mono)
 	m.noteSilence()
 	m.measureDistance(now)
+	if m.followRoster() {
+		m.writes.Wanted = true
+	}
 	if now.Mono-m.writes.StartAt >= markerPeriod {
 		m.writes.Wanted = true
 	}
@@ -215,6 +233,9 @@ func (m *Node) Written(now lock.Time, err error) {
 	if !m.running {
 		return
 	}
+	if err == nil {
+		m.keeper.noteWritten()
+	}
 	switch then := m.onDisk; {
 	case errors.Is(err, restart.ErrLasting) && then != nil:
 		m.endWith(err) // it will never succeed
@@ -248,11 +269,17 @@ func (m *Node) noteMarker(now int64) {
 // Unready implements engine.Authority. A node that takes over a seat is not ready before its predecessor is retired: until then an operator
 // must not stop the next node.
 func (m *Node) Unready(now int64) engine.NotReady {
+	why := m.unready(now)
+	why.Advice = m.lossAdvice(why.Code)
+	return why
+}
+
+func (m *Node) unready(now int64) engine.NotReady {
 	registry, why := m.registry(), m.waiting
 	voter := registry.Voter(m.Plan.Seat)
 	switch {
 	case m.restarted != 0 && !registry.Open:
-		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: fmt.Sprintf("seat %d: %s", m.restarted, restartedText)}
+		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: fmt.Sprintf("seat %d: %s", m.restarted, m.restartedText())}
 	case m.replica.raft == nil:
 	case (m.Plan.Mode != Bootstrap || registry.Open) && (voter == nil || voter.Member != m.Self):
 		return engine.NotReady{Code: engine.NotReadyCatchingUp, Why: "this node is catching up to take over its seat"}
@@ -270,7 +297,7 @@ func (m *Node) TokenBase() uint64 { return 0 }
 
 // Deadline implements engine.Authority.
 func (m *Node) Deadline() int64 {
-	return min(m.stepAt, m.Transport.Deadline(), m.replica.tickAt, m.replica.giveUpAt)
+	return min(m.stepAt, m.Transport.Deadline(), m.replica.tickAt, m.replica.giveUpAt, m.loss.lookAt, m.loss.leaveAt)
 }
 
 // MayLeave implements engine.Authority. A grant that the log holds may be sent.

@@ -17,7 +17,7 @@ import (
 func (m *Node) Identity(other raft.Member) peer.Identity {
 	return peer.Identity{
 		Domain: m.Plan.Domain, Self: m.Self, Seat: m.Plan.Seat, Credential: m.Plan.Credential, ClientAddr: m.cfg.ClientAddr,
-		Term: m.replica.state.Term, Shown: m.shown[other],
+		Term: m.replica.state.Term, Shown: m.shown[other], Prior: m.keeper.own,
 	}
 }
 
@@ -43,6 +43,10 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 	if why != raft.RefuseNone {
 		return refusalOf(registry, in.Sender, why)
 	}
+	if m.isTooOld(in.Version) {
+		return peer.Refusal{Reason: raft.RefuseVersion, Text: olderVersionText}
+	}
+	m.keeper.noteVersion(in)
 	m.noteTerm(in.Sender, in.Term)
 	if m.Boot != nil && in.Role == wire.PeerRolePeer && in.Dialled == "" && in.Credential == m.Plan.Credential {
 		m.Boot.PeerShown(raft.MemberInfo{Member: in.Sender, Seat: in.Seat, ClientAddr: in.ClientAddr})
@@ -61,10 +65,16 @@ func (m *Node) noteRestart(seat raft.Seat) {
 		return
 	}
 	m.restarted = seat
-	m.engine.Log.Warn(restartedText, "seat", seat)
+	m.engine.Log.Warn(m.restartedText(), "seat", seat)
 }
 
-const restartedText = "a first node was restarted before the new domain was open: if it stays closed, make another one with `ticketing cluster init`"
+func (m *Node) restartedText() string {
+	const text = "a first node was restarted before the new domain was open: if it stays closed, make another one with "
+	if m.Plan.succeeds() {
+		return text + "`ticketing cluster refound`"
+	}
+	return text + "`ticketing cluster init`"
+}
 
 // refusalOf words a refusal.
 func refusalOf(registry *raft.Registry, sender raft.Member, why raft.Refusal) peer.Refusal {
@@ -153,6 +163,9 @@ func (m *Node) Refused(by *peer.Introduction, why peer.Refusal) {
 	switch {
 	case why.Reason == raft.RefuseRetired && !why.Voter.IsZero():
 		m.Fail(m.retired(why.Voter))
+	case m.Plan.succeeds() && m.replica.raft == nil &&
+		(why.Reason == raft.RefuseRetired || why.Reason == raft.RefuseOtherIncarnation):
+		m.noteRestart(m.Plan.Seat) // it stays, for the next attempt to refound the cluster
 	case why.Reason == raft.RefuseRetired, // the NodeID, of another process
 		why.Reason == raft.RefuseOtherIncarnation && m.Boot != nil && m.replica.raft == nil:
 		m.Fail(restart.Lastingf("TICKETING_SEAT=%d: this seat had a life: use `ticketing cluster replace`; if the domain has never been open, which "+

@@ -10,6 +10,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/restart"
+	"ticketing.internal/wire"
 )
 
 // Mode is what a process does when it starts.
@@ -80,6 +81,8 @@ type Credentials struct {
 	Bootstrap   *auth.BootstrapCredential
 	BootstrapID raft.CredentialID
 	Join        *auth.JoinCredential
+	Successor   *auth.BootstrapCredential // that the marker holds
+	SuccessorID raft.CredentialID
 	Unusable    []error // why one cannot be used, with its variable
 }
 
@@ -91,6 +94,7 @@ type Credentials struct {
 //	none               bootstrap           a first node; if it turns out that the others run: exit 78
 //	none               join                the replacement that the credential names
 //	this domain's      a join not used     that new member; the marker is updated
+//	with a successor   nothing else        a first node of that successor
 //	this domain's      else, or nothing    a replacement of itself; with TICKETING_REJOIN=off exit 78
 //	another domain's   bootstrap or join   as with none; the marker is overwritten when the new domain has answered
 //	none               node variables      exit 78: one of the two credentials is missing
@@ -121,7 +125,9 @@ func (s *Start) Plan() (d Plan, err error) {
 		if bootstrap != nil {
 			d.note("TICKETING_BOOTSTRAP is of the domain in which this node had a life already: it counts as not given")
 		}
-		err = s.rejoins(&d)
+		if !s.planSuccessor(&d) {
+			err = s.rejoins(&d)
+		}
 	}
 	if err == nil {
 		err = s.compare(&d)
@@ -154,6 +160,7 @@ func (s *Start) usable(d *Plan) (given Credentials, err error) {
 		ended("TICKETING_JOIN", c.NotAfterMillis)
 		given.Join = nil
 	}
+	given.dropEarlier(d)
 	if given.Bootstrap != nil && given.Join != nil {
 		return given, restart.Lastingf("TICKETING_BOOTSTRAP and TICKETING_JOIN are both given: a node takes part in a bootstrap or joins a cluster that " +
 			"runs; take one of them away")
@@ -167,6 +174,8 @@ func (s *Start) usable(d *Plan) (given Credentials, err error) {
 
 func (s *Start) bootstraps(d *Plan, c *auth.BootstrapCredential) error {
 	switch {
+	case c.Generation != 0 || c.MaxLeaseMillis > wire.MaxLeaseMillis:
+		return restart.Lastingf("TICKETING_BOOTSTRAP: give a credential that ticketing cluster init has made")
 	case s.Seat == 0:
 		return restart.Lastingf("TICKETING_SEAT: required with TICKETING_BOOTSTRAP: a number from 1 to %d, another on each node", len(c.Seats))
 	case int(s.Seat) > len(c.Seats):
@@ -176,13 +185,18 @@ func (s *Start) bootstraps(d *Plan, c *auth.BootstrapCredential) error {
 		return fmt.Errorf("TICKETING_BOOTSTRAP is not valid before %s, and the clock says %s: set the clock of this machine, or of the one that ran "+
 			"ticketing cluster init", formatMillis(c.NotBeforeMillis), formatMillis(s.NowMillis))
 	}
-	d.Mode, d.Bootstrap, d.Domain = Bootstrap, c, raft.Domain(c.Domain)
-	d.Seat, d.PeerAddr = s.Seat, c.Seats[s.Seat-1].PeerAddr
-	d.Credential, d.CredentialEnd = s.Given.BootstrapID, c.NotAfterMillis
-	for _, seat := range c.Seats {
-		d.LookAt = append(d.LookAt, seat.PeerAddr)
-	}
+	d.bootstrap(c, s.Given.BootstrapID, s.Seat)
 	return nil
+}
+
+// bootstrap makes d the plan of the first node in a seat of the domain of c.
+func (d *Plan) bootstrap(c *auth.BootstrapCredential, id raft.CredentialID, seat raft.Seat) {
+	d.Mode, d.Bootstrap, d.Domain = Bootstrap, c, raft.Domain(c.Domain)
+	d.Seat, d.PeerAddr = seat, c.Seats[seat-1].PeerAddr
+	d.Credential, d.CredentialEnd = id, c.NotAfterMillis
+	for _, other := range c.Seats {
+		d.LookAt = append(d.LookAt, other.PeerAddr)
+	}
 }
 
 func (s *Start) joins(d *Plan, c *auth.JoinCredential) {

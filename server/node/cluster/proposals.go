@@ -32,12 +32,24 @@ func (r *replica) proposeControl(now lock.Time, c *raft.Control, answer func(raf
 	r.awaited = awaitedControl{index: p.Index, term: p.Term, answer: answer}
 }
 
-// afterLossPause is how long leases of a lost domain may run, in ns.
+// afterLossPause is how long leases of a lost domain may run, in ns, unless its markers know better.
 const afterLossPause = int64(wire.MaxLeaseMillis) * int64(time.Millisecond)
+
+// pauseOf is how long a domain that follows a loss grants nothing, in ns.
+func pauseOf(registry *raft.Registry) int64 {
+	if registry.Roster.IsZero() {
+		return afterLossPause
+	}
+	return int64(registry.Leases.PauseMillis) * int64(time.Millisecond)
+}
 
 // applyControl follows a Control entry, which Raft has applied to its registry.
 func (r *replica) applyControl(now lock.Time, c *raft.Committed) {
-	if c.Control == nil || c.Outcome.Reason != 0 {
+	if c.Control == nil {
+		r.endAtUnknownEntry(c)
+		return
+	}
+	if c.Outcome.Reason != 0 {
 		return
 	}
 	switch c.Control.Kind {
@@ -45,7 +57,7 @@ func (r *replica) applyControl(now lock.Time, c *raft.Committed) {
 		r.engine.Manager.RaiseToken(c.Control.TokenBase)
 	case raft.ControlServiceOpen:
 		if r.raft.Registry().AfterLoss {
-			r.pauseEnd = now.Mono + afterLossPause
+			r.pauseEnd = now.Mono + pauseOf(r.raft.Registry())
 		}
 	}
 	r.node.followControl(now, c)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"ticketing.internal/lock"
@@ -156,9 +157,16 @@ func (r *replica) applyCommand(now lock.Time, c *raft.Committed) {
 	}
 	var cmd lock.Command
 	if lock.DecodeCommand(c.Data, &cmd) != nil {
-		return // apply is total: what does not fit does nothing, on every member alike
+		r.endAtUnknownEntry(c)
+		return
 	}
 	r.engine.Manager.Apply(now, &cmd)
+}
+
+// endAtUnknownEntry ends the process. Members that know the entry apply it, so this one's state would differ.
+func (r *replica) endAtUnknownEntry(c *raft.Committed) {
+	r.node.endWith(fmt.Errorf("entry %d of the log does not decode: this process ends; if the other nodes run a newer "+
+		"version, upgrade this one", c.Index))
 }
 
 // decided takes it that the log has decided the n oldest proposals, and returns how many of them still wait for their answer.

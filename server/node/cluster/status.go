@@ -20,6 +20,7 @@ func (m *Node) Describe(s *engine.Status) {
 		s.DiskFailure = m.writes.Failure.Error()
 	}
 	s.AllMayStopUntil = m.allMayStopUntil(m.engine.Clock.Now())
+	m.describeRefound(s)
 	if m.replica.raft == nil {
 		return
 	}
@@ -44,6 +45,7 @@ func (m *Node) Describe(s *engine.Status) {
 	slices.SortFunc(s.Members, func(a, b engine.StatusMember) int { return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) })
 	if r := registry.Replacement; r != nil {
 		s.Replacement = &engine.StatusReplacement{Seat: int(r.Seat), NodeID: uint32(r.Newcomer.NodeID), Phase: phaseName(r)}
+		s.Replacement.Restart = registry.IsRestart()
 	}
 }
 

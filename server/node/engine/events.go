@@ -27,6 +27,7 @@ const (
 	EventReloaded
 	EventReloadRefused
 	EventStateUnwritable
+	EventRefounded
 )
 
 // eventKinds has the name of each kind, and its share of the journal: under 512 KiB in all.
@@ -50,6 +51,7 @@ var eventKinds = [...]struct {
 	EventReloaded:        {"reloaded", 2},
 	EventReloadRefused:   {"reload_refused", 2},
 	EventStateUnwritable: {"state_unwritable", 2},
+	EventRefounded:       {"refounded", 2},
 }
 
 var endingLines = [...]string{

@@ -43,7 +43,9 @@ type RaftMetrics struct {
 	LogBytes                      int
 	LeaderChanges                 uint64
 	SnapshotsSent, SnapshotsTaken uint64
-	Leads                         bool // only a leader knows the rest
+	Refoundable                   bool  // the cluster is lost, and can be refounded
+	RefoundedMillis               int64 // Unix ms at which it was; 0: it was not
+	Leads                         bool  // only a leader knows the rest
 	StopTurn, FailuresTolerated   int
 	Peers                         []PeerMetrics // voters of the other seats
 }

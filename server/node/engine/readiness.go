@@ -35,15 +35,20 @@ func (c NotReadyCode) LacksMajority() bool {
 type NotReady struct {
 	Code NotReadyCode
 	Why  string
+	// Advice is what to do. If it is empty, a node without a majority gives MajorityAdvice.
+	Advice string
 }
 
 // Recovering says that some leases may run for so many ns more.
 func Recovering(which string, left int64) NotReady {
-	return NotReady{NotReadyRecovering, fmt.Sprintf("recovering: leases %s may run for %s more", which, (time.Duration(left) + time.Second).Truncate(time.Second))}
+	return NotReady{Code: NotReadyRecovering, Why: fmt.Sprintf("recovering: leases %s may run for %s more", which, (time.Duration(left) + time.Second).Truncate(time.Second))}
 }
 
 // String is the sentence for people, "" if acquires are served.
 func (n NotReady) String() string {
+	if n.Advice != "" {
+		return n.Why + "; " + n.Advice
+	}
 	if n.Code.LacksMajority() {
 		return n.Why + "; " + MajorityAdvice
 	}
@@ -59,7 +64,7 @@ const MajorityAdvice = "wait, if the other processes still run (they start, elec
 func (e *Engine) NoteReadiness(now int64) {
 	why := e.Authority.Unready(now)
 	if e.Draining() {
-		why = NotReady{NotReadyStopping, "shutting down"}
+		why = NotReady{Code: NotReadyStopping, Why: "shutting down"}
 	}
 	last := e.unready.Load()
 	if last == nil || why.Code == NotReadyRecovering { // waiters of an earlier process return once the pause is over

@@ -17,6 +17,7 @@ type Status struct {
 	Role        string `json:"role"` // standalone, leader, follower, candidate, learner, joining, retired
 	Ready       bool   `json:"ready"`
 	WhyNotReady string `json:"why_not_ready"` // for people; empty if ready
+	Advice      string `json:"advice"`        // the end of WhyNotReady, if that says how to refound the cluster; else empty
 	// NotReadyCode says the same to programs.
 	NotReadyCode NotReadyCode `json:"not_ready_code"`
 	Domain       string       `json:"domain"` // hex
@@ -41,6 +42,12 @@ type Status struct {
 	Replacement  *StatusReplacement `json:"replacement"`
 	// AllMayStopUntil is until when this node stops without waiting for its turn, after `ticketing cluster can-stop --all`.
 	AllMayStopUntil *time.Time `json:"all_may_stop_until"`
+	// RosterGeneration is null while the node's marker has no roster. Without one a cluster cannot be refounded.
+	RosterGeneration *uint64 `json:"roster_generation"`
+	// Refound is what a node without a leader has found out by asking all seats; null on any other.
+	Refound *StatusRefound `json:"refound"`
+	// RefoundedAt is when this cluster succeeded a lost one; null if an operator's credential made it.
+	RefoundedAt *time.Time `json:"refounded_at"`
 
 	HeldKeys      int          `json:"held_keys"`
 	Waiters       int          `json:"waiters"`
@@ -100,6 +107,14 @@ type StatusReplacement struct {
 	Seat   int    `json:"seat"`
 	NodeID uint32 `json:"node_id"`
 	Phase  string `json:"phase"`
+	// Restart is true if the node of the seat has restarted, and takes the place of its own earlier process.
+	Restart bool `json:"restart"`
+}
+
+// StatusRefound says whether `ticketing cluster refound` would succeed.
+type StatusRefound struct {
+	Possible bool   `json:"possible"`
+	Why      string `json:"why"` // for people: the state of the cluster, and what to do
 }
 
 // StatusLimits are the limits in force.
@@ -121,7 +136,7 @@ func (e *Engine) Live() bool { return e.Clock.Mono()-e.left.Load() < int64(liveL
 // Ready says why acquires are refused.
 func (e *Engine) Ready() (whyNot NotReady) {
 	if !e.Live() {
-		return NotReady{NotReadyStuck, fmt.Sprintf("the engine has not moved for %v", liveLimit)}
+		return NotReady{Code: NotReadyStuck, Why: fmt.Sprintf("the engine has not moved for %v", liveLimit)}
 	}
 	return *e.unready.Load()
 }
@@ -144,6 +159,7 @@ func (e *Engine) Describe() Status {
 		UptimeSeconds: (now.Mono - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
 		Limits: e.limits(), Refusing: e.refusing(),
 	}
+	s.Advice = whyNot.Advice
 	s.Now, s.ReadySince, s.Totals = time.UnixMilli(now.Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
 	if e.cfg.StateFree != nil {
 		if free := e.cfg.StateFree(); free >= 0 {

@@ -44,6 +44,9 @@ func (w *world) aim(end int64) {
 // stepped has the aims strike that wait for this step.
 func (w *world) stepped(p *simProcess, step string) {
 	w.stallAtStep(step)
+	if w.losses != nil {
+		w.losses.stepped(p, step)
+	}
 	for i := range w.aims {
 		a := &w.aims[i]
 		if a.step != step {

@@ -17,7 +17,6 @@ type checks struct {
 	mostToken uint64              // that a client has seen
 	longest   int64               // lease that a client has asked for, in ns
 	holders   map[string]*simHold // as clients see it
-	hashes    map[uint64]uint64   // state by applied index
 	done      map[uint64]string   // acquires that were answered T or B: definite
 	recalled  map[uint64]bool     // acquires of ended connections that were recalled: nobody holds a key for them any more
 	order     simOrder
@@ -97,8 +96,8 @@ func (c *checks) look(p *simProcess) {
 		c.order.serves(p)
 	}
 	p.served, p.hash = serving, hash
-	if before, ok := c.hashes[st.Applied]; !ok {
-		c.hashes[st.Applied] = hash
+	if before, ok := p.rules.hashes[st.Applied]; !ok {
+		p.rules.hashes[st.Applied] = hash
 	} else if before != hash {
 		c.w.fail("one state", "%v has another lock table than others after entry %d (%v)", p, st.Applied, st.State.Role)
 	}

@@ -521,6 +521,9 @@ func (k *simConn) released(r *wire.Reply, wrong func()) {
 	if h.by != nil && h.by.Alone != nil && h.by != k.sock.p {
 		return // a single server forgets what it has granted when it ends
 	}
+	if h.by != nil && h.by.Domain != k.sock.p.Domain {
+		return // and a successor knows nothing of what a lost domain has granted
+	}
 	if r.Op == wire.OpNotHeld && h.exact && k.c.w.calm {
 		k.c.w.fail("read first", "client %d has released %q (owner %d, token %d) in time, and is told that it is not held", k.c.index, h.key, h.owner, h.token)
 	}

@@ -65,8 +65,7 @@ func TestScheduleEventsOfAMember(t *testing.T) {
 
 		h.crashes()
 		h.start()
-		s.recordsAlone(leader, "member_came", "a rejoin after a restart")
-		s.recordsAlone(leader, "member_went", "retired")
+		s.recordsAlone(leader, "member_came", "restarted, and is back")
 
 		h.disk.broken = true
 		s.pass(10 * sec)

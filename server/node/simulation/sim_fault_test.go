@@ -359,7 +359,6 @@ func (w *world) renew(back int64) {
 	if err != nil {
 		w.fail("credential", "%v", err)
 	}
-	w.check.hashes = map[uint64]uint64{}
 	for i, h := range hosts {
 		h.bootstrap, h.join, h.seat = text, "", i+1
 		w.after(w.between(0, 3*sec), h.start)

@@ -28,7 +28,7 @@ func (s *schedule) opensWithKeys(n, length int) {
 			}
 		})
 	}
-	clear(s.world.check.hashes)
+	clear(s.rulesOf(s.domain).hashes)
 }
 
 // returnsUnnoticed restarts a follower. It must be a voter within limit. Until then the leader must grant each key

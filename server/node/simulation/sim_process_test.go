@@ -49,6 +49,7 @@ type simHost struct {
 	gone                 string // why its process has ended for good
 	exits                []error
 	said                 []string // log lines, in a schedule
+	older                bool     // its program speaks peer protocol 2
 	retiring             bool     // its seat is being given to another host
 	monoBase, skew       int64    // ns, ms
 	astray               int64    // until when names lead elsewhere
@@ -144,6 +145,7 @@ type simProcess struct {
 	alive    bool
 	restarts bool // once it has stopped
 	paused   bool
+	older    bool   // it speaks peer protocol 2
 	woke     int64  // when a pause ended last
 	served   bool   // when it was looked at last
 	hash     uint64 // of the lock table, then
@@ -263,6 +265,7 @@ func (h *simHost) start() {
 func (p *simProcess) openMember(plan cluster.Plan) error {
 	h, w := p.h, p.w
 	p.ServeAsMember(plan, w.secrets)
+	p.speakOlderVersion()
 	m := p.Member
 	p.link = &simLink{p: p, Transport: m.Transport}
 	m.Link = p.link

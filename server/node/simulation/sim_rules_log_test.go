@@ -180,7 +180,9 @@ func (c *simRules) extend(r *simRecord, index uint64) {
 		}
 		if v.control == raft.ControlServiceOpen {
 			c.checkAllHoldBootstrap(i)
+			c.checkOnlyDomain()
 		}
+		c.roster.recorded = c.roster.recorded || v.control == raft.ControlRoster
 	}
 }
 

@@ -142,6 +142,7 @@ func (c *simRules) controlProposed(r *simRecord, e *raft.Event) {
 		if before.Joint() || !config.Joint() || !slices.Equal(config.Voters, before.Voters) || !slices.Contains(config.Next, r.member) {
 			c.w.fail("configurations alternate", "%v appends %v behind %v", r.p, config, before)
 		}
+		c.checkChanging(r)
 		goal := r.commits[(r.tick+1)%uint64(len(r.commits))] // committed when the last round began, at the latest
 		for _, m := range config.Next {
 			if other := c.records[m]; !slices.Contains(config.Voters, m) && (other == nil || other.last() < goal) {

@@ -28,6 +28,8 @@ type simRules struct {
 	accepted  map[raft.Member]uint64 // hash of the InitialConfig
 	initial   *raft.InitialConfig
 	members   simMembers
+	roster    simRoster
+	hashes    map[uint64]uint64 // of the lock table, by applied index
 }
 
 // simRecord is what is known of one member's node.
@@ -72,6 +74,7 @@ func (w *world) rulesOf(domain raft.Domain) *simRules {
 	c := &simRules{
 		w: w, domain: domain, seed: maphash.MakeSeed(), records: map[raft.Member]*simRecord{}, hosts: map[raft.Incarnation]*simHost{},
 		accepted: map[raft.Member]uint64{}, committed: make([]simCommit, 1), entries: make([][]simEntry, 1), members: newSimMembers(),
+		roster: newSimRoster(), hashes: map[uint64]uint64{},
 	}
 	w.check.rules = append(w.check.rules, c)
 	return c
@@ -154,6 +157,7 @@ func (c *simRules) look(p *simProcess) {
 	if p.Member.Boot != nil && p.Member.Boot.AcceptedConfig() != p.accepted {
 		c.accepts(p)
 	}
+	c.lookAtRoster(p)
 	if p.Member.Raft() == nil {
 		c.hosts[p.Member.Self.Incarnation] = p.h
 		return

@@ -42,6 +42,7 @@ type world struct {
 	reading   int64 // ns that it takes to read the clock
 	check     checks
 	aims      []simAim
+	losses    *simLosses // nil unless majorities are killed
 	cover     map[string]int
 	only      []string // the parts that take place; nil: all
 	parts     []string // that have taken place
@@ -226,7 +227,7 @@ func newWorld(seed uint64, log io.Writer, options func(*rand.Rand) simOptions) *
 		h.bootstrap, h.seat = text, h.index+1
 	}
 	w.check.w = w
-	w.check.hashes, w.check.done = map[uint64]uint64{}, map[uint64]string{}
+	w.check.done = map[uint64]string{}
 	w.check.holders, w.check.lost, w.check.recalled = map[string]*simHold{}, map[uint64]simLost{}, map[uint64]bool{}
 	return w
 }

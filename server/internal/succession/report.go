@@ -1,0 +1,143 @@
+package succession
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+)
+
+// Report is a node's answer to a survey.
+type Report struct {
+	// Of its process.
+
+	Domain        raft.Domain
+	Self          raft.Member
+	WallMillis    int64              // its clock, Unix ms
+	InRaft        bool               // it takes part in the Raft of a domain that has opened
+	Configuration raft.Configuration // in force there
+	HearsLeader   bool               // of a domain that has opened
+	Founding      bool               // it is a first node of a successor that may still open
+	Automatic     bool               // it has TICKETING_AFTER_LOSS=refound
+	Busy          string             // why it cannot take a credential now; "": it can
+
+	// Of its marker.
+
+	Seat           raft.Seat
+	Homes          []raft.Home // that its state directory may be
+	Roster         raft.Roster
+	Changing       raft.NodeID
+	MaxLeaseMillis uint32
+	TokenMark      uint64
+}
+
+// errMalformed says that a report does not decode.
+var errMalformed = errors.New("its answer to the survey is malformed")
+
+// RosterOf returns the roster that the credential of a successor carries. It is zero for any other credential.
+func RosterOf(c *auth.BootstrapCredential) raft.Roster {
+	roster := raft.Roster{Generation: c.Generation}
+	for i, home := range c.Homes {
+		roster.Seats = append(roster.Seats, raft.RosterSeat{Home: home, PeerAddr: c.Seats[i].PeerAddr})
+	}
+	return roster
+}
+
+// Refusal says why the state directory of this report must not take part in a successor with that roster. It is "" if
+// it may. Safety rests on this check, which each node makes against its own marker.
+func (r *Report) Refusal(roster raft.Roster) string {
+	switch own := r.Roster.Generation; {
+	case r.Seat < 1 || int(r.Seat) > len(roster.Seats) || !slices.Contains(r.Homes, roster.Seats[r.Seat-1].Home):
+		return "has another state directory than the cluster had in this seat"
+	case own > roster.Generation || own == roster.Generation && !r.Roster.Equal(roster):
+		return "knows that a machine was replaced since"
+	case own == roster.Generation && r.Changing != 0:
+		return fmt.Sprintf("had begun to replace a machine by node %d, and does not know how that ended", r.Changing)
+	}
+	return ""
+}
+
+func (r *Report) flags() []*bool {
+	return []*bool{&r.InRaft, &r.HearsLeader, &r.Founding, &r.Automatic}
+}
+
+// Encode returns r as the data of a reply. docs/protocol-peer.md has the layout.
+func (r *Report) Encode() []byte {
+	var b cryptobyte.Builder
+	b.AddBytes(r.Domain[:])
+	addMember(&b, r.Self)
+	b.AddUint64(uint64(r.WallMillis))
+	var bits uint8
+	for i, set := range r.flags() {
+		if *set {
+			bits |= 1 << i
+		}
+	}
+	b.AddUint8(bits)
+	for _, half := range [][]raft.Member{r.Configuration.Voters, r.Configuration.Next} {
+		b.AddUint8(uint8(len(half)))
+		for _, m := range half {
+			addMember(&b, m)
+		}
+	}
+	b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(r.Busy)) })
+	b.AddUint8(uint8(r.Seat))
+	b.AddUint8(uint8(len(r.Homes)))
+	for _, home := range r.Homes {
+		b.AddBytes(home[:])
+	}
+	b.AddUint32(uint32(r.Changing))
+	b.AddUint32(r.MaxLeaseMillis)
+	b.AddUint64(r.TokenMark)
+	return raft.AppendRoster(b.BytesOrPanic(), &r.Roster)
+}
+
+func addMember(b *cryptobyte.Builder, m raft.Member) {
+	b.AddUint32(uint32(m.NodeID))
+	b.AddBytes(m.Incarnation[:])
+}
+
+// DecodeReport decodes all of data.
+func DecodeReport(data []byte) (*Report, error) {
+	r, s := new(Report), cryptobyte.String(data)
+	var wall uint64
+	var bits uint8
+	var busy cryptobyte.String
+	ok := s.CopyBytes(r.Domain[:]) && readMember(&s, &r.Self) && s.ReadUint64(&wall) && s.ReadUint8(&bits) &&
+		readList(&s, &r.Configuration.Voters, readMember) && readList(&s, &r.Configuration.Next, readMember) &&
+		s.ReadUint24LengthPrefixed(&busy) && s.ReadUint8((*uint8)(&r.Seat)) && readList(&s, &r.Homes, readHome) &&
+		s.ReadUint32((*uint32)(&r.Changing)) && s.ReadUint32(&r.MaxLeaseMillis) && s.ReadUint64(&r.TokenMark)
+	roster, err := raft.DecodeRoster(s)
+	if !ok || err != nil || bits>>len(r.flags()) != 0 {
+		return nil, errMalformed
+	}
+	for i, set := range r.flags() {
+		*set = bits&(1<<i) != 0
+	}
+	r.WallMillis = int64(wall)
+	r.Busy = string(busy)
+	r.Roster = *roster
+	return r, nil
+}
+
+func readMember(s *cryptobyte.String, m *raft.Member) bool {
+	return s.ReadUint32((*uint32)(&m.NodeID)) && s.CopyBytes(m.Incarnation[:])
+}
+
+func readHome(s *cryptobyte.String, home *raft.Home) bool { return s.CopyBytes(home[:]) }
+
+// readList reads a count of one byte, and so many elements.
+func readList[T any](s *cryptobyte.String, list *[]T, read func(*cryptobyte.String, *T) bool) bool {
+	var count uint8
+	ok := s.ReadUint8(&count)
+	for ; ok && count > 0; count-- {
+		var element T
+		ok = read(s, &element)
+		*list = append(*list, element)
+	}
+	return ok
+}

@@ -1,0 +1,228 @@
+package succession
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+	"ticketing.internal/wire"
+)
+
+const (
+	// Validity is how long the nodes have to start again and find each other.
+	Validity = 2 * time.Minute
+	// clockSlack is how far a node's clock may be behind the founder's.
+	clockSlack = time.Minute
+	// maxSkew is how far the clocks may differ at the survey. It leaves time for what follows.
+	maxSkew = 50 * time.Second
+	// maxAddresses bounds how many addresses one survey asks.
+	maxAddresses = 64
+)
+
+// afterLoss is the way out where a cluster cannot be refounded.
+const afterLoss = "make a new cluster with `ticketing cluster init --after-loss`"
+
+// Answer is what has come back from one address.
+type Answer struct {
+	Addr       string
+	Report     *Report // nil: there is none
+	Err        error   // why not
+	Older      bool    // the node there runs a version without surveys
+	skewMillis int64   // how far its clock is ahead of the asker's
+}
+
+// Survey is one round of questions to all seats. The zero value has asked nobody.
+type Survey struct {
+	Answers []Answer
+}
+
+// Obstacle is why a cluster cannot be refounded now.
+type Obstacle struct {
+	Alive bool      // the cluster is not lost
+	Seat  raft.Seat // that stands in the way; 0: none in particular
+	Why   string    // and what to do
+}
+
+// Unasked returns the addresses to be asked next: those of first and of the newest roster that have no answer yet. The
+// survey is complete when there are none.
+func (s *Survey) Unasked(first []string) (addrs []string) {
+	wanted := slices.Clone(first)
+	for _, seat := range s.Roster().Seats {
+		wanted = append(wanted, seat.PeerAddr)
+	}
+	for _, addr := range wanted {
+		if s.At(addr) == nil && !slices.Contains(addrs, addr) && len(s.Answers)+len(addrs) < maxAddresses {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// Add takes the reply from addr, or the error in its place. nowMillis is the asker's clock, in Unix ms.
+func (s *Survey) Add(addr string, reply *wire.ControlReply, err error, older bool, nowMillis int64) {
+	a := Answer{Addr: addr, Err: err, Older: older}
+	if err == nil {
+		a.Report, a.Err = DecodeReport(reply.Data)
+	}
+	if a.Report != nil {
+		a.skewMillis = a.Report.WallMillis - nowMillis
+	}
+	s.Answers = append(s.Answers, a)
+}
+
+// At returns the answer from addr, or nil if it was not asked.
+func (s *Survey) At(addr string) *Answer {
+	if i := slices.IndexFunc(s.Answers, func(a Answer) bool { return a.Addr == addr }); i >= 0 {
+		return &s.Answers[i]
+	}
+	return nil
+}
+
+// Roster returns the newest roster that a node has reported. It is zero if none has.
+func (s *Survey) Roster() raft.Roster { return s.newest().Roster }
+
+// newest returns the report with the newest roster, or an empty one.
+func (s *Survey) newest() *Report {
+	newest := new(Report)
+	for _, r := range s.reports() {
+		if r.Roster.Generation > newest.Roster.Generation {
+			newest = r
+		}
+	}
+	return newest
+}
+
+func (s *Survey) reports() (reports []*Report) {
+	for _, a := range s.Answers {
+		if a.Report != nil {
+			reports = append(reports, a.Report)
+		}
+	}
+	return reports
+}
+
+// Seats returns the reports of the newest roster's seats, in their order. One that did not answer is left out.
+func (s *Survey) Seats() (reports []*Report) {
+	for _, seat := range s.Roster().Seats {
+		if a := s.At(seat.PeerAddr); a != nil && a.Report != nil {
+			reports = append(reports, a.Report)
+		}
+	}
+	return reports
+}
+
+// Obstacle says why the cluster cannot be refounded by this complete survey. It is nil if it can.
+func (s *Survey) Obstacle() *Obstacle {
+	roster := s.Roster()
+	if o := s.signOfLife(); o != nil {
+		if roster.IsZero() {
+			o.Why += "; it could not be refounded either, until all of its nodes are upgraded"
+		}
+		return o
+	}
+	if roster.IsZero() {
+		return &Obstacle{Why: "no node that answers has a roster: the cluster never opened, or not all of its nodes " +
+			"were upgraded; if it is lost, " + afterLoss}
+	}
+	for i, seat := range roster.Seats {
+		if why := s.At(seat.PeerAddr).obstacle(raft.Seat(i+1), roster); why != "" {
+			return &Obstacle{Seat: raft.Seat(i + 1), Why: fmt.Sprintf("seat %d (%s) %s", i+1, seat.PeerAddr, why)}
+		}
+	}
+	seats := s.Seats()
+	if !slices.ContainsFunc(seats, func(r *Report) bool { return !r.Founding || r.Domain != seats[0].Domain }) {
+		return &Obstacle{Why: "the cluster is being refounded already: wait, and check that the nodes reach each other"}
+	}
+	return nil
+}
+
+// signOfLife returns the obstacle of a cluster that has a leader, or enough processes to elect one.
+func (s *Survey) signOfLife() *Obstacle {
+	for _, a := range s.Answers {
+		if a.Report != nil && a.Report.HearsLeader {
+			return &Obstacle{Alive: true, Seat: a.Report.Seat,
+				Why: fmt.Sprintf("the cluster is not lost: seat %d (%s) knows a leader", a.Report.Seat, a.Addr)}
+		}
+	}
+	reports := s.reports()
+	for _, r := range reports {
+		majority := func(voters []raft.Member) bool {
+			running := slices.DeleteFunc(slices.Clone(voters), func(m raft.Member) bool {
+				return !slices.ContainsFunc(reports, func(o *Report) bool { return o.InRaft && o.Self == m })
+			})
+			return 2*len(running) > len(voters)
+		}
+		if c := r.Configuration; majority(c.Voters) && (!c.Joint() || majority(c.Next)) {
+			return &Obstacle{Alive: true, Why: "the cluster is not lost: a majority of its processes still runs; " +
+				"repair the network between them, and restart none"}
+		}
+	}
+	return nil
+}
+
+// obstacle says why the answer keeps a seat of roster from taking part. It is "" if nothing does.
+func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster) string {
+	const unless = "; if the cluster runs nowhere else, "
+	switch {
+	case a != nil && a.Older:
+		return "runs an older version: upgrade it"
+	case a == nil || a.Report == nil:
+		return "does not answer: start it; if its machine or disk is gone for good, and the cluster runs nowhere " +
+			"else, " + afterLoss
+	case a.Report.Seat != seat:
+		return fmt.Sprintf("is answered by the node of seat %d: correct the address%s", a.Report.Seat, unless) + afterLoss
+	case a.Report.Refusal(roster) != "":
+		return a.Report.Refusal(roster) + unless + afterLoss
+	case a.Report.Busy != "":
+		return a.Report.Busy
+	case max(a.skewMillis, -a.skewMillis) > maxSkew.Milliseconds():
+		return fmt.Sprintf("has a clock that is more than %v away from this machine's: set the clocks", maxSkew)
+	}
+	return ""
+}
+
+// Confirms reports whether s and an earlier survey, neither of which has an obstacle, have found the same processes in
+// the same state. earlier may be nil.
+func (s *Survey) Confirms(earlier *Survey) bool {
+	same := func(a, b *Report) bool {
+		return a.Self == b.Self && a.InRaft == b.InRaft && a.Configuration.Equal(b.Configuration)
+	}
+	return earlier != nil && s.Roster().Equal(earlier.Roster()) && slices.EqualFunc(s.Seats(), earlier.Seats(), same)
+}
+
+// Handover is the request that gives one seat the credential of the successor.
+type Handover struct {
+	Seat    raft.Seat
+	Addr    string
+	Request *wire.ControlRequest
+}
+
+// Found makes the credential of the successor, by a survey without an obstacle. domain is 16 random bytes, and
+// nowMillis the clock in Unix ms. The requests are to be sent in order, until one fails. Of two founders, only one
+// then gets beyond the first, for a process takes one credential. Seat 1 comes last, for it founds by itself.
+func (s *Survey) Found(secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64) ([]Handover, error) {
+	newest, seats := s.newest(), s.Seats()
+	c := auth.BootstrapCredential{
+		Domain: domain, TokenBase: raft.ClockTokenBase(nowMillis), AfterLoss: true,
+		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + Validity.Milliseconds(),
+		MaxLeaseMillis: newest.MaxLeaseMillis, Generation: newest.Roster.Generation,
+	}
+	for i, seat := range newest.Roster.Seats {
+		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: seat.PeerAddr})
+		c.Homes = append(c.Homes, seat.Home)
+		c.TokenBase = max(c.TokenBase, seats[i].TokenMark)
+	}
+	credential, err := c.Mint(secrets)
+	if err != nil {
+		return nil, fmt.Errorf("making the credential of the new cluster: %w", err)
+	}
+	var handovers []Handover
+	for i, r := range slices.Backward(seats) {
+		self := wire.PeerPair{NodeID: uint32(r.Self.NodeID), Incarnation: r.Self.Incarnation}
+		request := &wire.ControlRequest{Kind: wire.ControlFound, Self: self, Credential: credential}
+		handovers = append(handovers, Handover{Seat: r.Seat, Addr: c.Seats[i].PeerAddr, Request: request})
+	}
+	return handovers, nil
+}

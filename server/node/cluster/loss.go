@@ -1,0 +1,208 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"ticketing.internal/lock"
+	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/peer"
+	"ticketing.internal/wire"
+)
+
+// loss is what a node without a leader finds out about its cluster: whether it is lost, and can be refounded. All times
+// are mono ns.
+type loss struct {
+	lookAt  int64              // when to look again; never while a survey or a founding is under way
+	heardAt int64              // when a leader was last known to be heard, or the process began
+	earlier *succession.Survey // the last survey, if it had no obstacle
+	verdict *engine.StatusRefound
+	advice  string // the verdict, as it follows the reason why the node is not ready
+
+	leaving bool  // it has taken the credential of a successor
+	leaveAt int64 // when it ends for that; never until the credential is on the disk
+}
+
+const (
+	// confirmPause is the time between the two surveys that must agree, in ns.
+	confirmPause = int64(5 * time.Second)
+	// surveyPause is the time after a survey that has found an obstacle, in ns.
+	surveyPause = int64(2 * time.Second)
+	// surveyPatience is how long a handshake of a survey may take.
+	surveyPatience = 2 * time.Second
+)
+
+// What a node with a roster advises without a majority.
+const (
+	waitAdvice = "wait, if the other processes still run (they start, elect, or the network is cut); " +
+		"if a majority of them has ended, starting them again does not help: run `ticketing cluster refound`"
+	refoundAdvice = waitAdvice + ", or `ticketing cluster init --after-loss` if a machine is gone for good"
+)
+
+// watchLoss surveys the seats while this node has had no leader for longer than an election takes.
+func (m *Node) watchLoss(now lock.Time) {
+	l := &m.loss
+	if now.Mono >= l.leaveAt {
+		l.leaveAt = engine.Never
+		m.endWith(errRefounding)
+	}
+	if now.Mono < l.lookAt {
+		return
+	}
+	l.lookAt = now.Mono + chorePause
+	if m.hearsLeader() {
+		l.heardAt, l.earlier = now.Mono, nil
+		l.verdict, l.advice = nil, ""
+	}
+	mayRefound := m.hasRoster() || m.marker != nil && m.cfg.Refound
+	if mayRefound && m.running && !l.leaving && now.Mono-l.heardAt >= m.replica.electionPatience {
+		l.lookAt = engine.Never
+		m.continueSurvey(now, new(succession.Survey))
+	}
+}
+
+// continueSurvey asks all addresses that the survey still lacks at once, or judges it.
+func (m *Node) continueSurvey(now lock.Time, survey *succession.Survey) {
+	if survey.At(m.Plan.PeerAddr) == nil {
+		survey.Add(m.Plan.PeerAddr, m.surveyReply(now), nil, false, now.Wall)
+	}
+	var first []string // beside the seats of the newest roster
+	if !m.hasRoster() {
+		first = m.Plan.LookAt
+	}
+	addrs := survey.Unasked(first)
+	if len(addrs) == 0 {
+		m.judgeSurvey(now, survey)
+		return
+	}
+	request, whole := &wire.ControlRequest{Kind: wire.ControlSurvey}, len(survey.Answers)+len(addrs)
+	for _, addr := range addrs {
+		m.Link.Query(now, addr, request, surveyPatience, func(now lock.Time, reply *wire.ControlReply, err error) {
+			survey.Add(addr, reply, err, errors.Is(err, peer.ErrOlderNode), now.Wall)
+			if len(survey.Answers) == whole && m.running && !m.loss.leaving {
+				m.continueSurvey(now, survey)
+			}
+		})
+	}
+}
+
+// judgeSurvey says what a complete survey has found. In the automatic mode, seat 1 founds the successor when two
+// surveys agree.
+func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
+	l := &m.loss
+	earlier := l.earlier
+	l.earlier, l.lookAt = nil, now.Mono+surveyPause
+	if obstacle := survey.Obstacle(); obstacle != nil {
+		m.noteObstacle(obstacle)
+		return
+	}
+	l.earlier, l.lookAt = survey, now.Mono+confirmPause
+	seats := survey.Seats()
+	automatic := !slices.ContainsFunc(seats, func(r *succession.Report) bool { return !r.Automatic })
+	why := "the cluster is lost, and can be refounded: run `ticketing cluster refound`"
+	switch {
+	case automatic:
+		why = "the cluster is lost, and its nodes are about to refound it, as `ticketing cluster refound` would"
+	case m.cfg.Refound:
+		why += " (not all nodes have TICKETING_AFTER_LOSS=refound)"
+	}
+	m.noteVerdict(engine.StatusRefound{Possible: true, Why: why}, why)
+	if automatic && seats[0].Self == m.Self && survey.Confirms(earlier) {
+		m.foundSuccessor(now, survey)
+	}
+}
+
+// noteObstacle says why the cluster cannot be refounded.
+func (m *Node) noteObstacle(obstacle *succession.Obstacle) {
+	if obstacle.Alive {
+		m.loss.verdict, m.loss.advice = &engine.StatusRefound{Why: obstacle.Why}, obstacle.Why
+		return
+	}
+	why := "the cluster cannot be refounded now: " + obstacle.Why
+	m.noteVerdict(engine.StatusRefound{Why: why}, waitAdvice+"; "+why)
+}
+
+// noteVerdict keeps what a survey has found, and makes an event of it if it is news.
+func (m *Node) noteVerdict(verdict engine.StatusRefound, advice string) {
+	l := &m.loss
+	if advice != l.advice && !m.hearsLeader() {
+		m.engine.Note(engine.EventReadiness, slog.LevelWarn, "this node has no leader, and has asked all seats",
+			"found", advice)
+	}
+	l.verdict, l.advice = &verdict, advice
+}
+
+// lossAdvice is what an operator should do about a node that is not ready for that reason; "": the usual.
+func (m *Node) lossAdvice(code engine.NotReadyCode) string {
+	switch {
+	case code == "" || m.hearsLeader():
+	case m.loss.advice != "":
+		return m.loss.advice
+	case code.LacksMajority() && m.hasRoster():
+		return refoundAdvice
+	}
+	return ""
+}
+
+// majorityAdvice is what to do without a majority.
+func (m *Node) majorityAdvice() string {
+	if m.hasRoster() {
+		return refoundAdvice
+	}
+	return engine.MajorityAdvice
+}
+
+// foundSuccessor hands the credential of a successor to all seats.
+func (m *Node) foundSuccessor(now lock.Time, survey *succession.Survey) {
+	handovers, err := survey.Found(m.Transport.Secrets, raft.Domain(m.freshIncarnation()), now.Wall)
+	if err != nil {
+		m.foundingFailed(now, err)
+		return
+	}
+	m.loss.earlier, m.loss.lookAt = nil, engine.Never
+	m.handOverSuccessor(now, handovers)
+}
+
+// handOverSuccessor sends the first request, and the others after it has succeeded. The last one is for this node.
+func (m *Node) handOverSuccessor(now lock.Time, handovers []succession.Handover) {
+	next := handovers[0]
+	answered := func(now lock.Time, reply *wire.ControlReply, err error) {
+		if err == nil && reply.Code != wire.ControlDone {
+			err = errors.New(reply.Text)
+		}
+		switch {
+		case err != nil:
+			m.foundingFailed(now, fmt.Errorf("seat %d (%s): %w", next.Seat, next.Addr, err))
+		case len(handovers) > 1 && m.running:
+			m.handOverSuccessor(now, handovers[1:])
+		}
+	}
+	if len(handovers) == 1 {
+		m.found(now, next.Request, func(reply *wire.ControlReply) { answered(now, reply, nil) })
+		return
+	}
+	m.Link.Query(now, next.Addr, next.Request, surveyPatience, answered)
+}
+
+func (m *Node) foundingFailed(now lock.Time, err error) {
+	m.engine.Log.Warn("an attempt to refound the cluster has failed: trying again", "why", err)
+	m.loss.lookAt = now.Mono + surveyPause
+}
+
+// describeRefound fills in what /status says of refounding.
+func (m *Node) describeRefound(s *engine.Status) {
+	if m.hasRoster() {
+		s.RosterGeneration = new(m.marker.Roster.Generation)
+	}
+	if m.loss.verdict != nil && !m.hearsLeader() {
+		s.Refound = new(*m.loss.verdict)
+	}
+	if at := m.registry().RefoundedMillis; at != 0 {
+		s.RefoundedAt = new(time.UnixMilli(at).UTC())
+	}
+}

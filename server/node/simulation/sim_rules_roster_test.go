@@ -1,0 +1,142 @@
+//go:build linux
+
+package simulation
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/restart"
+	"ticketing.internal/server/system"
+)
+
+// simRoster is what the rules know of the roster of one domain.
+type simRoster struct {
+	recorded  bool                  // the entry with the first roster is committed
+	refounded bool                  // the domain has opened as a successor
+	granting  map[*simProcess]bool  // that have been ready to grant
+	steps     map[simFoundStep]bool // that were taken
+}
+
+// simFoundStep is a step of one process towards a successor.
+type simFoundStep struct {
+	p    *simProcess
+	step string
+}
+
+func newSimRoster() simRoster {
+	return simRoster{granting: map[*simProcess]bool{}, steps: map[simFoundStep]bool{}}
+}
+
+// checkOnlyDomain checks a domain that opens: no other one has the processes to commit anything.
+func (c *simRules) checkOnlyDomain() {
+	for _, other := range c.w.check.rules {
+		if other == c || other.members.open == 0 {
+			continue
+		}
+		runs := func(m raft.Member) bool {
+			r := other.records[m]
+			return r != nil && r.p.alive && r.p.Member.Raft() != nil
+		}
+		latest := other.configAt(uint64(len(other.committed))).config
+		if majorities(raft.Configuration{Voters: latest.Target()}, runs) {
+			c.w.fail("one domain", "domain %x opens, and %x still has a majority of %v", c.domain[:4], other.domain[:4], latest)
+		}
+	}
+}
+
+// checkChanging checks a leader that appends a joint entry. If that lets another machine in, both slots of its state
+// file say so.
+func (c *simRules) checkChanging(r *simRecord) {
+	under := c.members.replacement
+	if !c.roster.recorded || c.hosts[under.newcomer.Incarnation] == c.records[under.predecessor].p.h {
+		return
+	}
+	file, whole := r.p.h.disk.files[system.StateName], 0
+	for at := 0; at < len(file); at += restart.SlotSize {
+		slot, err := restart.Open(file[at : at+restart.SlotSize])
+		if err != nil {
+			continue // torn by a write that has failed
+		}
+		if m, err := restart.DecodeMarker(slot); err != nil || m.Changing != under.newcomer.NodeID || m.Roster.IsZero() {
+			c.w.fail("changing", "%v lets %v in, and a slot of its marker says %+v", r.p, under.newcomer, m)
+		}
+		whole++
+	}
+	if whole == 0 {
+		c.w.fail("changing", "%v lets %v in, and has no marker", r.p, under.newcomer)
+	}
+}
+
+// lookAtRoster checks what shows of rosters between the steps of a process.
+func (c *simRules) lookAtRoster(p *simProcess) {
+	if c.w.losses != nil {
+		c.noteFoundStep(p)
+	}
+	node := p.Member.Raft()
+	if node == nil {
+		return
+	}
+	registry := node.Registry()
+	if p.older && !registry.Roster.IsZero() {
+		c.w.fail("versions", "%v speaks peer protocol 2, and has applied a roster", p)
+	}
+	if registry.AfterLoss && p.serves() && !c.roster.granting[p] && p.Member.Unready(p.local()).Code == "" {
+		c.roster.granting[p] = true
+		c.checkLeasesEnded(p, registry.TokenBase)
+	}
+	if registry.Open && registry.RefoundedMillis != 0 && !c.roster.refounded {
+		c.roster.refounded = true
+		c.w.cover["a cluster is refounded"]++
+		if registry.Roster.Generation > 1 {
+			c.w.cover["a cluster is refounded after a replacement"]++
+		}
+	}
+}
+
+// checkLeasesEnded checks a leader that begins to grant: no client relies on a lease of an earlier domain, whose tokens
+// are at most base.
+func (c *simRules) checkLeasesEnded(p *simProcess, base uint64) {
+	for _, key := range slices.Sorted(maps.Keys(c.w.check.holders)) {
+		if h := c.w.check.holders[key]; h.token <= base && h.until > c.w.now {
+			c.w.fail("leases of a lost domain", "%v grants, and owner %d has %q for %d ms more", p, h.owner, key,
+				(h.until-c.w.now)/ms)
+		}
+	}
+}
+
+// noteFoundStep tells the aims how far a process has come with a successor.
+func (c *simRules) noteFoundStep(p *simProcess) {
+	step := ""
+	switch m := p.Member; {
+	case m.Plan.Bootstrap == nil || m.Plan.Bootstrap.Generation == 0:
+		if k := p.h.disk.marker; k != nil && k.Successor != "" {
+			step = "successor taken"
+		}
+	case m.Raft() == nil && p.accepted == nil:
+		step = "successor started"
+	case m.Raft() == nil:
+		step = "successor accepted"
+	case !m.Raft().Registry().Bootstrapped:
+		step = "successor in Raft"
+	case !m.Raft().Registry().Open:
+		step = "successor bootstrapped"
+	default:
+		step = "successor open"
+	}
+	if at := (simFoundStep{p, step}); step != "" && !c.roster.steps[at] {
+		c.roster.steps[at] = true
+		c.w.stepped(p, step)
+	}
+}
+
+// format returns the highest format among the slots of the state file; 0 if there is none.
+func (d *simDisk) format() (format uint16) {
+	file := d.files[system.StateName]
+	for at := 0; at < len(file); at += restart.SlotSize {
+		format = max(format, binary.BigEndian.Uint16(file[at+len(restart.Magic):]))
+	}
+	return format
+}
