@@ -67,6 +67,7 @@ func (d *dialer) reached(now lock.Time, c *conn, err error) {
 		return
 	}
 	d.open = c
+	t.name(d.target.Addr).reached = c.intro().remote
 	if d.lost {
 		d.lost = false
 		t.log.Info("another node can be reached again", peerAttrs(c.intro())...)

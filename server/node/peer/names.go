@@ -2,6 +2,7 @@ package peer
 
 import (
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -27,6 +28,7 @@ type name struct {
 	addr    string           // host:port
 	host    string           // as a certificate must name it
 	where   []netip.AddrPort // nil until a lookup has succeeded
+	reached netip.AddrPort   // where a member was found last; zero: none was
 	failing bool             // the last lookup failed, and the log has said so
 
 	running bool
@@ -83,7 +85,7 @@ func (t *Transport) resolved(now lock.Time, n *name, host string, where []netip.
 	n.release(now, lock.Never, err)
 }
 
-// release lets the calls go on whose wait ends by the time due, in mono ns. Without an address they fail with err.
+// release lets the calls go on whose wait ends by the time due, in mono ns. err is why there is no fresh answer.
 func (n *name) release(now lock.Time, due int64, err error) {
 	var ready []*call
 	n.waiting = slices.DeleteFunc(n.waiting, func(c *call) bool {
@@ -95,10 +97,23 @@ func (n *name) release(now lock.Time, due int64, err error) {
 	for _, c := range ready {
 		switch {
 		case c.done == nil:
+		case err == nil:
+			c.connect(now, n.host, n.where)
 		case n.where == nil:
 			c.end(now, nil, err)
 		default:
-			c.connect(now, n.host, n.where)
+			c.connect(now, n.host, n.fallback(c.t.random))
 		}
 	}
+}
+
+// fallback returns the addresses to try without a fresh answer. The last answer may have been wrong, and the member may
+// have moved. So they include where it was found last. The order is random: a call ends at the first node that answers.
+func (n *name) fallback(random *rand.Rand) []netip.AddrPort {
+	where := slices.Clone(n.where)
+	if n.reached.IsValid() && !slices.Contains(where, n.reached) {
+		where = append(where, n.reached)
+	}
+	random.Shuffle(len(where), func(i, j int) { where[i], where[j] = where[j], where[i] })
+	return where
 }

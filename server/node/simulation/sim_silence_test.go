@@ -199,3 +199,18 @@ func TestScheduleStatusShowsRoundTrips(t *testing.T) {
 		}
 	})
 }
+
+// The last answer of a resolver that has stopped was wrong. The node still finds the member where it was.
+func TestScheduleLastLookupLedAstray(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		leader := s.leading()
+		back := s.others(leader)[0]
+		back.crashes()
+		leader.astray = s.now + 60*sec
+		s.until("a name leads astray", func() bool { return leader.says("another node refuses this one") })
+		leader.resolver = resolverStopped
+		back.start()
+		s.whole()
+	})
+}
