@@ -16,7 +16,7 @@ import (
 	"ticketing.internal/server/node/restart"
 )
 
-// Config is what the node needs of c. There is room for so many connections.
+// NodeConfig is what the node needs of c. places is how many connections there is room for.
 func (c *Config) NodeConfig(places int) node.Config {
 	k := &c.Cluster
 	return node.Config{

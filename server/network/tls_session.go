@@ -26,15 +26,15 @@ type Session struct {
 	Kernel   ciphertext
 	Below    ports.Socket
 
-	// Owned by read.
-	in     []byte             // ciphertext that has been taken from below
+	// Owned by Take.
+	in     []byte             // ciphertext that has been taken from Below
 	inEnd  error              // what comes behind it
 	header [RecordHeader]byte // of the present record
 	headed int                // how much of header there is
-	body   int                // how much of the record's body records has not got
+	body   int                // how much of the record's body Records has not got
 	empty  int                // records of this read that had no data
 
-	// Owned by write.
+	// Owned by Give.
 	covered   int   // how much plaintext is in the last record, if that has not left yet
 	recordEnd int64 // how much ciphertext there is up to its end
 
@@ -86,7 +86,7 @@ func shakeHands(ctx context.Context, tcp *net.TCPConn, start startTLS, config *t
 	return s, binding, err
 }
 
-// Read hands ciphertext to records, and never goes beyond the present one. So behind the handshake nothing has been read that no event would
+// Read hands ciphertext to Records, and never goes beyond the present one. So behind the handshake nothing has been read that no event would
 // tell of.
 func (s *Session) Read(b []byte) (n int, err error) {
 	inHeader := s.body == 0
@@ -117,7 +117,7 @@ func (s *Session) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Write takes ciphertext from records.
+// Write takes ciphertext from Records.
 func (s *Session) Write(b []byte) (int, error) {
 	if s.Conn != nil {
 		return s.Conn.Write(b)
@@ -148,8 +148,8 @@ func (s *Session) push(b []byte) error {
 	return err
 }
 
-// Take implements secrecy. Ciphertext goes to the back of b, and plaintext, which is never longer, to the front. So nothing stays in
-// records but the beginning of a record, and no event is missed.
+// Take implements ports.Secrecy. Ciphertext goes to the back of b, and plaintext, which is never longer, to the front. So nothing stays in
+// Records but the beginning of a record, and no event is missed.
 func (s *Session) Take(b []byte) (n int, err error) {
 	back := b[maxRecord:]
 	n, err = s.Kernel.Read(&s.Below, back)
@@ -173,7 +173,7 @@ func (s *Session) Take(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Give implements secrecy. It encrypts one record at a time, until the kernel does not take all of one: only then is the plaintext in it
+// Give implements ports.Secrecy. It encrypts one record at a time, until the kernel does not take all of one: only then is the plaintext in it
 // with the other side.
 func (s *Session) Give(b []byte) (n int, err error) {
 	for err = s.push(nil); err == nil && s.taken.Load() >= s.recordEnd; {
@@ -191,5 +191,5 @@ func (s *Session) Give(b []byte) (n int, err error) {
 	return n, err
 }
 
-// EndSending implements secrecy.
+// EndSending implements ports.Secrecy.
 func (s *Session) EndSending() { s.Records.CloseWrite() }

@@ -12,8 +12,8 @@ import (
 	"ticketing.internal/server/node/restart"
 )
 
-// Node is one server, whole: an engine, and the authority behind it. It has no goroutine and waits for nothing. Whoever owns it gives it event
-// loops, a disk to write to and, in a cluster, a world of other nodes.
+// Node is one server, whole: an engine, and the authority behind it. It has no goroutine and waits for no I/O. Its
+// owner gives it event loops, a disk to write to and, in a cluster, a world of other nodes.
 type Node struct {
 	*engine.Engine
 	cfg    cluster.Config

@@ -13,7 +13,7 @@ import (
 	"ticketing.internal/wire"
 )
 
-// Transport decides about the connections between nodes: whom to dial and when, who gets in, what goes where. It waits for nothing and
+// Transport decides about the connections between nodes: whom to dial and when, who gets in, what goes where. It waits for no I/O and
 // has no goroutine: its methods are called inside a batch of the engine, but for Flush, and its world does what takes time.
 //
 // Each node sends its requests over connections that it has dialled itself. Replies go back over the connection that brought the

@@ -24,7 +24,8 @@ type Socket struct {
 	Tls Secrecy // nil on plaintext
 }
 
-// Secrecy stands between a socket and its loop: what the loop reads and writes is plaintext. Its methods are read, write and endSending of sockets.
+// Secrecy stands between a socket and its loop: what the loop reads and writes is plaintext. Take, Give and
+// EndSending behave as Read, Write and EndSending of Sockets do.
 type Secrecy interface {
 	Take(b []byte) (int, error)
 	Give(b []byte) (int, error)

@@ -28,7 +28,7 @@ func (e *lastingError) Error() string { return e.text }
 func (e *lastingError) Is(target error) bool { return target == ErrLasting }
 
 // Writes is the pace at which the state file is written while the server runs: one write at a time, and again a second after one has
-// failed. Nothing ever waits for it but what needs the disk. Guarded by the engine's lock, under which each batch ends with begin.
+// failed. Nothing ever waits for it but what needs the disk. Guarded by the engine's lock, under which each batch ends with Begin.
 type Writes struct {
 	Wanted   bool // there is something that is not on the disk yet
 	InFlight bool
@@ -41,7 +41,7 @@ type Writes struct {
 const (
 	// Retry is how long after a write that failed the next one begins, in ns.
 	Retry = int64(time.Second)
-	// Stall is how long a write may take before it counts as failed: nobody waits for a disk that hangs. In ns.
+	// stall is how long a write may take before it counts as failed: nobody waits for a disk that hangs. In ns.
 	stall = int64(5 * time.Second)
 )
 
