@@ -42,6 +42,8 @@ func memoryAtWorst(c *config.Config) []memoryItem {
 		{c.Legacy, "grants remembered for v0", engine.LegacyGrantsPerKey * keys, engine.LegacyGrantBytes},
 		{c.Legacy, "waiters, remembered for v0", waiters, engine.LegacyWaiterBytes},
 		{c.Legacy, "answers to v0 that wait behind others", waiters, engine.LegacyLateBytes},
+		{c.Compat.Listen != "", "waiters of the second port", waiters, engine.CompatWaiterBytes},
+		{c.Compat.Listen != "", "connections of the second port", connections, engine.CompatConnectionBytes},
 		{true, "connections", connections, connectionBytes},
 		{c.TLS.Cert != "", "TLS of connections", connections, tlsConnectionBytes - connectionBytes},
 		{true, "bytes of unsent replies", int64(c.MaxBuffered), engine.UnsentBytes},

@@ -86,7 +86,7 @@ func TestLegacyOff(t *testing.T) {
 	ts.session(t)
 }
 
-// A release that comes right behind its acquire waits for the acquire's fate, also where a majority has to record the grant first (D7).
+// A release that comes right behind its acquire waits for the acquire's fate, also where a majority has to record the grant first.
 func TestLegacyPipelinedPairsOnACluster(t *testing.T) {
 	leader := newCluster(t, 3).startAll().leader()
 	c, other := leader.legacy(t), leader.legacy(t)
@@ -123,7 +123,7 @@ func TestLegacyReleaseMeansNoLaterAcquire(t *testing.T) {
 	c.expectLine("Rk\n")
 }
 
-// Answers that wait behind an older one cost memory: all connections together may have so many, and one that adds more is closed (B1).
+// Answers that wait behind an older one cost memory: all connections together may have so many, and one that adds more is closed.
 func TestLegacyAnswersThatWaitAreBounded(t *testing.T) {
 	ts := startServer(t, func(c *config.Config) { c.MaxWaiters = 100 })
 	holder := ts.session(t)

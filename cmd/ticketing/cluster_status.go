@@ -45,6 +45,9 @@ func clusterStatusCommand() *command {
 func printCluster(w io.Writer, s admin.Status, width int) error {
 	t := newTable(w)
 	fmt.Fprintf(t, "domain\t%s\n", plain(s.Domain))
+	if s.CompatFingerprint != "" {
+		fmt.Fprintf(t, "fingerprint\t%s\n", plain(s.CompatFingerprint))
+	}
 	fmt.Fprintf(t, "leader\t%s, term %v\n", leaderOf(s), known(s.Term))
 	fmt.Fprintf(t, "serving\t%s\n", readiness(s))
 	fmt.Fprintf(t, "failures\t%s\n", tolerance(s))

@@ -121,9 +121,11 @@ var serverMetrics = []metric{
 		x.count(s.RefusedWhenFull, "full")
 		x.count(s.RefusedInHandshake, "handshakes")
 	}},
-	{"ticketing_connections", "protocol", "gauge", "client connections that have proved a secret", func(x *exposition, s *scrape) {
+	{"ticketing_connections", "protocol", "gauge", "client connections that have proved a secret: v1, v0, wire3 or owner", func(x *exposition, s *scrape) {
 		x.put(float64(s.SessionsV1), "v1")
 		x.put(float64(s.SessionsV0), "v0")
+		x.put(float64(s.SessionsWire3), "wire3")
+		x.put(float64(s.SessionsOwnerProtocol), "owner")
 	}},
 	{"ticketing_handshakes", "", "gauge", "client connections that have not proved a secret yet", func(x *exposition, s *scrape) { x.put(float64(s.Handshakes)) }},
 	{"ticketing_sessions", "secret", "gauge", "client connections by the place in TICKETING_TOKEN of the secret that they have proved: 1 is the newest; revoked: it is not there any more", func(x *exposition, s *scrape) {

@@ -17,6 +17,7 @@ func (c *Config) ports() []port {
 	const files, peerFiles = "TICKETING_TLS_CERT and TICKETING_TLS_KEY", "TICKETING_PEER_TLS_CERT, TICKETING_PEER_TLS_KEY and TICKETING_PEER_TLS_CA"
 	return []port{
 		{"TICKETING_LISTEN", c.Listen, c.TLS.Cert != "", files},
+		{"TICKETING_COMPAT_LISTEN", c.Compat.Listen, c.TLS.Cert != "", files},
 		{"TICKETING_ADMIN_LISTEN", c.AdminListen, c.TLS.Cert != "", files},
 		{"TICKETING_PEER_LISTEN", c.Cluster.PeerListen, c.Cluster.TLS.Cert != "", peerFiles},
 	}
@@ -47,15 +48,15 @@ func (c *Config) check(problems *Error) {
 }
 
 func (c *Config) checkSecrets(problems *Error) {
-	if exposed(c.Listen) {
+	if name, address := c.exposedClientPort(); name != "" {
 		if len(c.Tokens) == 0 && !c.AllowEmptyToken {
-			problems.add("TICKETING_TOKEN: required, for TICKETING_LISTEN=%q is reached from outside: a secret of at least %d bytes "+
-				"(ticketing gen-token makes one), or TICKETING_ALLOW_EMPTY_TOKEN=yes, is required", c.Listen, minSecret)
+			problems.add("TICKETING_TOKEN: required, for %s=%q is reached from outside: a secret of at least %d bytes "+
+				"(ticketing gen-token makes one), or TICKETING_ALLOW_EMPTY_TOKEN=yes, is required", name, address, minSecret)
 		}
 		for i, t := range c.Tokens {
 			if len(t) < minSecret {
-				problems.add("TICKETING_TOKEN: secret %d of %d is too short for TICKETING_LISTEN=%q, which is reached from outside: "+
-					"use at least %d bytes (ticketing gen-token makes one)", i+1, len(c.Tokens), c.Listen, minSecret)
+				problems.add("TICKETING_TOKEN: secret %d of %d is too short for %s=%q, which is reached from outside: "+
+					"use at least %d bytes (ticketing gen-token makes one)", i+1, len(c.Tokens), name, address, minSecret)
 			}
 		}
 	}
@@ -123,9 +124,10 @@ func (c *Config) Warnings() (lines []string) {
 		warn("v0, the line protocol, is reached from outside: its clients cannot tell this server from another, and even " +
 			"through TLS a login can be relayed; set TICKETING_LEGACY=off unless published clients need it")
 	}
-	if exposed(c.Listen) && len(c.Tokens) == 0 {
-		warn("there is no TICKETING_TOKEN: whoever reaches %s can take and release locks", c.Listen)
+	if _, address := c.exposedClientPort(); address != "" && len(c.Tokens) == 0 {
+		warn("there is no TICKETING_TOKEN: whoever reaches %s can take and release locks", address)
 	}
+	lines = append(lines, c.compatWarnings()...)
 	for i, t := range c.Tokens {
 		if len(t) < minSecret {
 			warn("TICKETING_TOKEN: secret %d of %d is shorter than %d bytes and can be guessed from one recorded login", i+1, len(c.Tokens), minSecret)

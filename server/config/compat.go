@@ -4,11 +4,19 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"net"
+
+	"ticketing.internal/auth"
 )
 
 // Compat is the second client port, for the clients that were published for the original server.
 type Compat struct {
+	Listen      string // TICKETING_COMPAT_LISTEN: host:port; empty: off
+	Advertise   string // TICKETING_COMPAT_ADVERTISE: host:port as its clients write it; empty: derived from Listen
 	Fingerprint string // TICKETING_COMPAT_FINGERPRINT: 64 hex digits; empty: the SHA-256 of the domain
+
+	originalWarnings []string // about variables of the original server that the environment had
 }
 
 func checkFingerprint(text string) error {
@@ -16,4 +24,79 @@ func checkFingerprint(text string) error {
 		return errors.New("use 64 hex digits")
 	}
 	return nil
+}
+
+// fingerprint returns the 32 bytes of Fingerprint, or nil.
+func (k *Compat) fingerprint() []byte {
+	if checkFingerprint(k.Fingerprint) != nil {
+		return nil
+	}
+	b, _ := hex.DecodeString(k.Fingerprint) // checked above
+	return b
+}
+
+// compatAddr returns the address by which a leader names its second port, or "" if that port is off. Clients reach
+// both ports under one host, unless the second port listens on a host of its own.
+func (c *Config) compatAddr() string {
+	k := &c.Compat
+	if k.Listen != "" && k.Advertise != "" {
+		return k.Advertise
+	}
+	host, port, err := net.SplitHostPort(k.Listen)
+	firstHost, _, _ := net.SplitHostPort(c.Listen)
+	if err != nil || !isWildcard(host) && host != firstHost {
+		return k.Listen
+	}
+	advertised, _, _ := net.SplitHostPort(c.advertisedAddr())
+	return net.JoinHostPort(advertised, port)
+}
+
+// exposedClientPort returns the variable and the address of a client port that is reached from other machines. Both
+// are empty if there is none.
+func (c *Config) exposedClientPort() (name, address string) {
+	switch {
+	case exposed(c.Listen):
+		return "TICKETING_LISTEN", c.Listen
+	case exposed(c.Compat.Listen):
+		return "TICKETING_COMPAT_LISTEN", c.Compat.Listen
+	}
+	return "", ""
+}
+
+// compatWarnings returns what an operator should know about the second port, and about the original server's variables.
+func (c *Config) compatWarnings() (lines []string) {
+	k := &c.Compat
+	if exposed(k.Listen) {
+		lines = append(lines, "TICKETING_COMPAT_LISTEN is reached from outside: its clients cannot tell this server "+
+			"from another, and even through TLS a login can be relayed")
+	}
+	if k.Listen != "" && c.TLS.ClientCA != "" {
+		lines = append(lines, "TICKETING_TLS_CLIENT_CA also applies to TICKETING_COMPAT_LISTEN: "+
+			"the published clients send no certificate, and will be refused")
+	}
+	if k.Listen == "" && k.Advertise != "" {
+		lines = append(lines, "TICKETING_COMPAT_ADVERTISE has no effect without TICKETING_COMPAT_LISTEN")
+	}
+	if k.Fingerprint != "" && len(c.NodeVariables()) == 0 {
+		lines = append(lines, "TICKETING_COMPAT_FINGERPRINT has no effect on a single server")
+	}
+	return append(lines, k.originalWarnings...)
+}
+
+// originalVariableWarnings returns a warning for each variable of the original server that env has. Without them, three
+// former nodes would silently start as three independent servers. Values are not shown: one is a secret.
+func originalVariableWarnings(env auth.Environment) (lines []string) {
+	const noCluster = "it makes no cluster here, and servers that are no cluster grant the same key at the same time"
+	for _, v := range []struct{ name, advice string }{
+		{"cluster_peers", noCluster + "; run `ticketing cluster init`, and set TICKETING_BOOTSTRAP and TICKETING_PEER_LISTEN"},
+		{"cluster_self", noCluster + "; set TICKETING_SEAT and TICKETING_ADVERTISE"},
+		{"server_port", "set TICKETING_COMPAT_LISTEN for clients from version 0.3.0 on, and TICKETING_LISTEN for others"},
+		{"client_tokens", "set TICKETING_TOKEN"},
+	} {
+		if env[v.name] != "" {
+			lines = append(lines, fmt.Sprintf("%s is a variable of the original server, and is ignored: %s "+
+				"(docs/published-clients.md)", v.name, v.advice))
+		}
+	}
+	return lines
 }

@@ -29,6 +29,7 @@ func Read(environ []string, files auth.FileReader) (Config, error) {
 	problems := &Error{}
 	env := auth.NewEnvironment(environ)
 	c.serviceLinks = env.TakeServiceLinks()
+	c.Compat.originalWarnings = originalVariableWarnings(env)
 	known := clientVariables()
 	for _, v := range c.variables() {
 		given, err := v.value.read(v.name, env, files)

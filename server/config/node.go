@@ -25,6 +25,8 @@ func (c *Config) NodeConfig(places int) node.Config {
 			ClientAddr: c.advertisedAddr(), Tokens: c.ClientTokens(), Legacy: c.Legacy, ExporterOnly: c.TLSExporterOnly, DrainFor: c.DrainTimeout,
 			Limits: lock.Limits{Keys: c.MaxKeys, Waiters: c.MaxWaiters, WaitersPerKey: c.MaxWaitersPerKey, InFlight: c.MaxInFlight},
 			Seed:   maphash.MakeSeed(),
+
+			CompatAddr: c.compatAddr(), CompatFingerprint: c.Compat.fingerprint(),
 		},
 		Member: cluster.Config{
 			Heartbeat: k.Heartbeat, ElectionTimeout: k.ElectionTimeout, LogBytes: int(k.LogMemory), RetainBytes: c.MostLogBytes(), StopPatience: k.StopPatience,
@@ -102,6 +104,7 @@ func (c *Config) List(w io.Writer, peerAddr string) {
 		variables = variables[:len(variables)-len(c.Cluster.variables())]
 	}
 	follows := map[string]string{"TICKETING_ADVERTISE": c.Listen, "TICKETING_PEER_ADVERTISE": peerAddr}
+	follows["TICKETING_COMPAT_ADVERTISE"] = c.compatAddr()
 	for _, v := range variables {
 		text, note := v.value.String(), ""
 		if text == v.usual {

@@ -31,6 +31,8 @@ func (c *Config) variables() []variable {
 		{"TICKETING_TLS_CLIENT_CA", "", path(&c.TLS.ClientCA)},
 		{"TICKETING_TLS_BINDING", "any", either(&c.TLSExporterOnly, "exporter", "any")},
 		{"TICKETING_LEGACY", "on", either(&c.Legacy, "on", "off")},
+		{"TICKETING_COMPAT_LISTEN", "off", orOff(&c.Compat.Listen, listenAddress(&c.Compat.Listen))},
+		{"TICKETING_COMPAT_ADVERTISE", "", text(&c.Compat.Advertise, CheckDialAddress)},
 		{"TICKETING_COMPAT_FINGERPRINT", "", text(&c.Compat.Fingerprint, checkFingerprint)},
 		{"TICKETING_ADMIN_LISTEN", "127.0.0.1:5425", orOff(&c.AdminListen, listenAddress(&c.AdminListen))},
 		{"TICKETING_ADMIN_TOKEN", "", secretValue{one: &c.AdminToken, file: &c.adminTokenFile}},
@@ -113,6 +115,9 @@ func SecretVariables() (names []string) {
 func hint(unknown string, known []string) string {
 	if name, ok := strings.CutSuffix(unknown, "_FILE"); ok && slices.Contains(known, name) {
 		return name + " is no secret, and only secrets are read from files"
+	}
+	if strings.HasPrefix(unknown, variablePrefix+"CLIENT_TOKEN") { // as the original server's examples have it
+		return "the secret of clients is TICKETING_TOKEN, or TICKETING_TOKEN_FILE"
 	}
 	best := slices.MinFunc(known, func(a, b string) int { return Distance(unknown, a) - Distance(unknown, b) })
 	if 2*Distance(unknown, best) >= max(len(unknown), len(best))-len(variablePrefix) {

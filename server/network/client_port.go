@@ -24,12 +24,20 @@ type ClientPort struct {
 	node  *node.Node
 	loops Loops
 	next  int // the loop that the next connection goes to
+
+	compat bool // it is the second port
 }
 
 // OpenClientPort listens at address. Nothing is accepted before Run.
 func OpenClientPort(address string, n *node.Node, loops Loops, secured *tlsconf.Reloader) (*ClientPort, error) {
 	p, err := openPort("clients", "TICKETING_LISTEN", address, secured, n.Engine.Log)
 	return &ClientPort{port: p, node: n, loops: loops}, err
+}
+
+// OpenCompatPort is OpenClientPort for the second port, which speaks wire 3 and the owner protocol.
+func OpenCompatPort(address string, n *node.Node, loops Loops, secured *tlsconf.Reloader) (*ClientPort, error) {
+	p, err := openPort("published clients", "TICKETING_COMPAT_LISTEN", address, secured, n.Engine.Log)
+	return &ClientPort{port: p, node: n, loops: loops, compat: true}, err
 }
 
 // Run accepts until StopAccepting.
@@ -41,7 +49,9 @@ func (p *ClientPort) place(tcp *net.TCPConn, from netip.AddrPort) {
 	c := p.loops[p.next].Admit(from, p.node.IsNear(from.Addr()), tcp)
 	switch {
 	case c == nil:
-		if p.secured == nil { // else there is no room for the handshake that a refusal takes
+		// With TLS there is no room for the handshake that a refusal takes. A client of wire 3 that reads anything but
+		// its greeting never comes back.
+		if p.secured == nil && !p.compat {
 			tcp.Write(wire.AppendLegacyError(nil, wire.TooManyConnections.String()))
 		}
 		tcp.Close()
@@ -63,6 +73,10 @@ func (p *ClientPort) open(c *engine.Conn, tcp *net.TCPConn) {
 	boundKernel(tcp, clientUnackedMillis, 0)
 	s, exporter, err := openSocket(p.ctx, tcp, tls.Server, config)
 	if s != nil && (err == nil || errors.Is(err, tlsconf.ErrNoBinding)) {
+		if p.compat {
+			c.OpenCompat(*s)
+			return
+		}
 		binding.Exporter = exporter
 		c.Open(*s, binding)
 		return

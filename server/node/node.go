@@ -45,6 +45,7 @@ func (n *Node) ServeAlone(last *restart.Record, boot restart.BootID, floor uint6
 func (n *Node) ServeAsMember(plan cluster.Plan, secrets *auth.ClusterSecrets) {
 	n.Member = cluster.New(n.cfg, plan, secrets, n.Engine, rand.New(rand.NewPCG(n.Random.Uint64(), n.Random.Uint64())))
 	n.Authority, n.Domain = n.Member, plan.Domain
+	n.Seat = int(plan.Seat)
 }
 
 // IsNear reports whether a client's address is this machine, or that of another node.

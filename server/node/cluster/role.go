@@ -66,6 +66,7 @@ func (r *replica) leadership() engine.Leadership {
 	if !l.Serving && r.state.Role == raft.RoleFollower {
 		if info := r.raft.Registry().Member(r.state.Leader); info != nil {
 			l.Leader = info.ClientAddr
+			l.LeaderSeat = int(info.Seat)
 		}
 	}
 	return l

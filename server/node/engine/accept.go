@@ -32,8 +32,10 @@ func (l *Loop) Admit(from netip.AddrPort, near bool, raw io.Closer) *Conn {
 }
 
 // Open gives c to its loop, now that bytes can pass.
-func (c *Conn) Open(s ports.Socket, b Binding) {
-	c.socket, c.handshake = s, &handshake{binding: b}
+func (c *Conn) Open(s ports.Socket, b Binding) { c.open(s, &handshake{binding: b}) }
+
+func (c *Conn) open(s ports.Socket, h *handshake) {
+	c.socket, c.handshake = s, h
 	c.loop.Engine.Batch(func(lock.Time) {
 		c.loop.post(mail{do: func() { c.loop.adopt(c) }})
 	})

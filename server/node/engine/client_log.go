@@ -13,19 +13,27 @@ const shownBytes = 16
 // logStranger logs a connection whose first bytes belong to no version of the protocol.
 func (e *Engine) logStranger(c *Conn, data []byte) {
 	switch {
-	case len(data) > 1 && data[0] == 0x16 && data[1] == 0x03:
+	case isTLS(data):
 		e.Log.Warn("a client speaks TLS to this port, which is plaintext: set TICKETING_TLS_CERT and TICKETING_TLS_KEY here, or turn TLS off in the client", "from", c.Remote)
-	case bytes.HasPrefix(data, []byte("GET ")) || bytes.HasPrefix(data, []byte("POST ")) || bytes.HasPrefix(data, []byte("HEAD ")):
+	case isHTTP(data):
 		e.Log.Warn("a client speaks HTTP to the lock port: the admin endpoint is another port (TICKETING_ADMIN_LISTEN)", "from", c.Remote)
 	default:
 		e.Log.Warn("a connection does not speak the lock protocol: closed", "from", c.Remote, "starts_with", fmt.Sprintf("%q", data[:min(len(data), shownBytes)]))
 	}
 }
 
+func isTLS(data []byte) bool { return len(data) > 1 && data[0] == 0x16 && data[1] == 0x03 }
+
+func isHTTP(data []byte) bool {
+	method, _, found := bytes.Cut(data, []byte(" "))
+	return found && (string(method) == "GET" || string(method) == "POST" || string(method) == "HEAD")
+}
+
 // refuseLegacyKey answers a v0 key that no client can mean. Some clients that were published later greet like v0 and then speak another
 // protocol, which looks like this.
 func (e *Engine) refuseLegacyKey(c *Conn) {
-	e.Log.Warn("a v0 client sent an invalid key: use version 0.1.0 of the published clients", "from", c.Remote)
+	e.Log.Warn("a v0 client sent an invalid key: use version 0.1.0 of the published clients, "+
+		"or give later versions the address of TICKETING_COMPAT_LISTEN", "from", c.Remote)
 	c.failLegacy(wire.InvalidKey.String())
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"ticketing.internal/lock"
+	"ticketing.internal/server/node/internal/compat"
 	"ticketing.internal/server/node/ports"
 	"ticketing.internal/wire"
 )
@@ -18,15 +19,17 @@ type Conn struct {
 	// Owned by the loop. Until that has the connection, whoever makes the handshake of TLS sets socket and handshake.
 	state      connState
 	protocol   wire.Protocol // of the first byte that has come
+	translated bool          // it speaks no v1: legacy or compat is set. The path of v1 tests only this
 	socket     ports.Socket
 	connecting io.Closer  // ends the handshake of TLS; nil once the loop has the connection
 	handshake  *handshake // until the client has proved the token
 	token      []byte     // that the client has proved
 	session    lock.Session
-	legacy     *legacySession // v0 only
-	partial    []byte         // the beginning of a frame whose rest has not arrived
-	out        *outbox        // nil while there is nothing to send
-	doomed     bool           // no further byte may be written: the connection will be reset
+	legacy     *legacySession  // v0 only
+	compat     *compat.Session // on the second port only
+	partial    []byte          // the beginning of a frame whose rest has not arrived
+	out        *outbox         // nil while there is nothing to send
+	doomed     bool            // no further byte may be written: the connection will be reset
 
 	waitRead  ports.Wait[*Conn] // for something from its client
 	waitWrite ports.Wait[*Conn] // to get rid of something
@@ -40,18 +43,22 @@ type connState uint8
 const (
 	stateHandshake connState = iota // the client has not proved the token yet
 	stateDenied                     // it proved a wrong one; the answer is held back
-	stateOpen                       // a session, v1 or v0
+	stateOpen                       // a session, of any protocol
 	stateClosing                    // the last bytes are on their way out; what still arrives is thrown away
 	stateClosed                     // gone; only late mail still knows of it
 )
 
 // answer encodes the manager's reply for this connection.
 func (c *Conn) answer(e *Engine, r *lock.Reply) {
-	if c.legacy != nil {
+	if c.translated {
 		if r.Op == wire.OpBusy {
 			e.noteBusy(c, r)
 		}
-		c.legacy.answer(e, c, r)
+		if c.compat != nil {
+			c.answerCompat(e, r)
+		} else {
+			c.legacy.answer(e, c, r)
+		}
 		return
 	}
 	if r.Op == wire.OpError {

@@ -10,6 +10,7 @@
 //
 //	loop.go, engine.go        a batch: start here
 //	session.go, legacy.go     requests of v1 and of v0
+//	compat.go                 connections of the second port, whose requests package compat decodes
 //	outbox.go, loop_write.go  replies; mail.go takes them to another loop
 //	stopping.go               the drain
 //	events.go, journal.go     what has happened, kept in memory

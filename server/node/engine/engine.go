@@ -11,6 +11,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
+	"ticketing.internal/server/node/internal/compat"
 	"ticketing.internal/server/node/ports"
 	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
@@ -30,6 +31,7 @@ type Engine struct {
 	Disk       restart.Writer
 	Authority  Authority
 	Domain     [16]byte        // that clients are told
+	Seat       int             // in its cluster; 0: a standalone server
 	Alive      func(now int64) // told by the clock of each batch of chores that the engine moves (mono ns); nil: nobody asks
 	timekeeper *Loop           // the loop to wake when somebody else sets a timer nearer than nextTick
 
@@ -41,6 +43,7 @@ type Engine struct {
 	sessions   []*Conn      // by lock.Session
 	tokens     *auth.Tokens // that clients may prove
 	legacy     legacyLoad   // of all sessions
+	compat     *compat.Port // nil while the second port is off
 	late       lateness
 	wrong      wrongReleases
 	refused    [len(limitTexts)]refusals
@@ -87,6 +90,10 @@ type Config struct {
 	MayDrain, MayEnd func()
 	// StateFree, if set, says at once how many bytes are free where the state lies; -1: unknown.
 	StateFree func() int64
+	// CompatAddr is where clients reach the second port; "": it is off.
+	CompatAddr string
+	// CompatFingerprint, 32 bytes, names the cluster to clients of wire 3; nil: the SHA-256 of the domain does.
+	CompatFingerprint []byte
 }
 
 // Clock reads the clocks of the machine.
@@ -121,6 +128,7 @@ func (e *Engine) Start(disk restart.Writer) {
 	e.Manager = lock.NewManager(lock.Config{
 		Limits: e.cfg.Limits, Seed: e.cfg.Seed, TokenBase: e.Authority.TokenBase(), Log: e.Authority, Sink: e,
 	})
+	e.startCompat()
 	e.Now = e.Clock.Now()
 	e.NoteReadiness(e.Now.Mono)
 	e.left.Store(e.Now.Mono)
@@ -230,6 +238,7 @@ func (e *Engine) tick(now lock.Time) {
 
 // open makes a session of c, which has just proved token. What its handshake took is given back.
 func (e *Engine) open(c *Conn, token []byte, name string) {
+	second := c.handshake.compat != nil
 	c.state, c.token, c.handshake, c.partial = stateOpen, token, nil, nil
 	c.session = e.Manager.OpenSession(lock.Client{Name: name, Addr: c.Remote.String()})
 	for int(c.session) >= len(e.sessions) {
@@ -238,12 +247,17 @@ func (e *Engine) open(c *Conn, token []byte, name string) {
 	e.sessions[c.session] = c
 	e.count(c, 1)
 	e.handshakes.Leave(c)
-	if c.legacy == nil {
+	if e.compat != nil {
+		e.compat.NoteSession(c.session, second)
+	}
+	if !c.translated {
 		c.loop.arm(c.loop.idle, c, c.loop.now)
 		return
 	}
 	c.waitRead.End() // it is never closed for silence
-	c.loop.arm(c.loop.quiet, c, c.loop.now)
+	if !second {
+		c.loop.arm(c.loop.quiet, c, c.loop.now)
+	}
 }
 
 // Accept has clients prove one of tokens from now on. Sessions that have proved another one end when their clients have had time for it.
@@ -281,6 +295,10 @@ func (e *Engine) closeSession(now lock.Time, c *Conn) {
 	e.count(c, -1)
 	e.sessions[c.session] = nil
 	e.Manager.CloseSession(now, c.session)
+	if c.compat != nil {
+		e.countCompat(c, -1)
+		c.compat.Close(now)
+	}
 	c.session = 0
 }
 

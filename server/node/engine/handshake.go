@@ -2,6 +2,7 @@ package engine
 
 import (
 	"ticketing.internal/auth"
+	"ticketing.internal/server/node/ports"
 	"ticketing.internal/wire"
 )
 
@@ -9,6 +10,7 @@ import (
 type handshake struct {
 	nonce   [auth.EncodedNonceSize]byte
 	binding Binding
+	compat  *compatHandshake // nil on the first port
 }
 
 // Binding is what can tie the proofs of v1 to a session of TLS. On plaintext it is the zero value.
@@ -21,6 +23,10 @@ type Binding struct {
 func (e *Engine) greet(c *Conn) {
 	var raw [auth.NonceSize]byte
 	e.Random.Read(raw[:])
+	if c.handshake.compat != nil {
+		e.greetCompat(c, &raw)
+		return
+	}
 	auth.EncodeNonce(c.handshake.nonce[:0], &raw)
 	o := c.box()
 	o.bytes = wire.AppendGreeting(o.bytes, c.handshake.nonce[:])
@@ -31,6 +37,9 @@ func (e *Engine) greet(c *Conn) {
 func (e *Engine) hello(c *Conn, data []byte) (used int) {
 	if len(data) == 0 {
 		return 0
+	}
+	if c.handshake.compat != nil {
+		return e.helloCompat(c, data)
 	}
 	if c.protocol = wire.Version(data[0]); c.protocol == wire.V0 {
 		return e.helloV0(c, data)
@@ -99,6 +108,7 @@ func (e *Engine) helloV0(c *Conn, data []byte) (used int) {
 			e.deny(c)
 			break
 		}
+		c.translated = true
 		c.legacy = newLegacySession(&e.legacy)
 		e.open(c, token, "")
 	}
@@ -107,11 +117,16 @@ func (e *Engine) helloV0(c *Conn, data []byte) (used int) {
 
 // deny notes that the client does not know the token. To make guessing slow, the answer is held back for denialDelay, and nothing more is read.
 func (e *Engine) deny(c *Conn) {
+	e.holdBackDenial(c, c.loop.denied)
+	e.Log.Warn("a client does not know the token: compare its TICKETING_TOKEN with the server's; if they are the same, something between the two ends TLS", "from", c.Remote)
+}
+
+// holdBackDenial counts a wrong proof, and reads nothing more from c until its time in delay is over.
+func (e *Engine) holdBackDenial(c *Conn, delay *ports.Timeouts[*Conn]) {
 	c.state = stateDenied
-	c.loop.arm(c.loop.denied, c, c.loop.now)
+	c.loop.arm(delay, c, c.loop.now)
 	c.loop.setInterest(c, 0)
 	e.counters.AuthFailures++
-	e.Log.Warn("a client does not know the token: compare its TICKETING_TOKEN with the server's; if they are the same, something between the two ends TLS", "from", c.Remote)
 }
 
 // refuse ends a connection with the reason, in the words of its protocol.

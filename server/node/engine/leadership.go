@@ -11,6 +11,8 @@ type Leadership struct {
 	Serving bool   // this node: alone, or the leader of an open domain
 	Leader  string // the client address of another node that leads, as far as this one knows; "" for none
 	Term    uint64
+
+	LeaderSeat int // of that other node; 0 for none
 }
 
 // SetLeadership notes who leads. If that has changed, every session is told before it is told anything else: the hint where to go
@@ -19,8 +21,10 @@ func (e *Engine) SetLeadership(l Leadership) {
 	if e.Leadership == l {
 		return
 	}
-	moved := e.Leadership.Leader != l.Leader || e.Leadership.Serving != l.Serving
+	moved := e.Leadership.Leader != l.Leader || e.Leadership.Serving != l.Serving ||
+		e.Leadership.LeaderSeat != l.LeaderSeat
 	e.Leadership = l
+	e.noteLeaderSeat()
 	if !moved {
 		return
 	}
@@ -45,6 +49,8 @@ func (c *Conn) moved(e *Engine) {
 	}
 	switch {
 	case c.state != stateOpen:
+	case c.compat != nil:
+		c.compat.Hint(e.Now)
 	case c.legacy == nil:
 		c.reply(&wire.Reply{Op: wire.OpMoved, Token: l.Term, Text: []byte(leader)})
 	case !l.Serving:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ticketing.internal/lock"
+	"ticketing.internal/server/node/internal/compat"
 	"ticketing.internal/wire"
 )
 
@@ -206,6 +207,9 @@ func (l *legacySession) conclude(e *Engine, c *Conn, call *legacyCall, outcome w
 // tellLegacy appends the answer to one call.
 func (c *Conn) tellLegacy(k *legacyKey, call *legacyCall) {
 	o := c.box()
+	if call.outcome == wire.OpGranted && c.loop.Engine.compat != nil {
+		o.bytes = append(o.bytes, compat.LegacyGuard...)
+	}
 	switch call.outcome {
 	case wire.OpBusy: // of a release: the client tries again elsewhere
 		o.bytes = wire.AppendLegacyError(o.bytes, wire.LegacyNotActive)

@@ -7,7 +7,6 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/ports"
-	"ticketing.internal/wire"
 )
 
 const (
@@ -57,6 +56,7 @@ type Loop struct {
 
 	// The time limits of its connections.
 	handshakes, denied, idle, lingering *ports.Timeouts[*Conn] // of waitRead
+	ownerDenied                         *ports.Timeouts[*Conn] // of waitRead too
 	quiet, slow                         *ports.Timeouts[*Conn] // of waitWrite
 	due                                 int64                  // mono ns before which none of them has anything to do
 	idleTimeout                         int64                  // ns after which a v1 connection has been silent for too long
@@ -79,6 +79,7 @@ func NewLoop(s ports.Sockets, e *Engine, idleTimeout time.Duration) *Loop {
 		handshakes: ports.NewTimeouts(waitRead, HandshakeLimit), denied: ports.NewTimeouts(waitRead, denialDelay),
 		idle: ports.NewTimeouts(waitRead, idleTimeout/idleChecks), lingering: ports.NewTimeouts(waitRead, lingerLimit),
 		quiet: ports.NewTimeouts(waitWrite, legacyKeepAlive), slow: ports.NewTimeouts(waitWrite, slowReaderLimit),
+		ownerDenied: ports.NewTimeouts(waitRead, ownerDenialDelay),
 	}
 	l.Peers = peer.Loop{Sockets: s, Do: l.do}
 	if e.timekeeper == nil {
@@ -221,7 +222,7 @@ func (l *Loop) judgeLimits(now lock.Time) {
 		return
 	}
 	l.due = Never
-	for _, f := range [...]*ports.Timeouts[*Conn]{l.handshakes, l.denied, l.idle, l.lingering, l.quiet, l.slow} {
+	for _, f := range [...]*ports.Timeouts[*Conn]{l.handshakes, l.denied, l.ownerDenied, l.idle, l.lingering, l.quiet, l.slow} {
 		for f.Deadline() <= now.Mono {
 			c := f.Pop()
 			l.judge(now, f, c)
@@ -233,8 +234,8 @@ func (l *Loop) judgeLimits(now lock.Time) {
 // judge deals with c, whose time in f is over.
 func (l *Loop) judge(now lock.Time, f *ports.Timeouts[*Conn], c *Conn) {
 	switch {
-	case f == l.denied:
-		c.refuse(wire.AuthFailed)
+	case f == l.denied || f == l.ownerDenied:
+		c.tellDenial()
 	case f == l.quiet:
 		o := c.box()
 		o.bytes = append(o.bytes, '\n')

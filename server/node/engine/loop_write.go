@@ -65,7 +65,7 @@ func (l *Loop) sentAll(c *Conn) {
 		if c.state != stateDenied {
 			l.setInterest(c, ports.Readable)
 		}
-		if c.state == stateOpen && c.legacy == nil {
+		if c.state == stateOpen && !c.translated {
 			// While it was not read, its silence did not count.
 			c.heard = l.now
 			l.arm(l.idle, c, l.now)
@@ -139,6 +139,7 @@ func (l *Loop) discard(c *Conn) {
 	c.waitWrite.End()
 	l.takeOutbox(c)
 	c.partial, c.legacy, c.handshake = nil, nil, nil
+	c.compat = nil
 	l.Engine.Look(c.giveWay)
 }
 

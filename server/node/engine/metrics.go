@@ -63,6 +63,7 @@ type Counters struct {
 	Accepted, RefusedInHandshake, RefusedWhenFull uint64 // connections
 	Pings, AuthFailures, WrongReleases            uint64
 	SessionsV0                                    int // that are open
+	SessionsWire3, SessionsOwnerProtocol          int // on the second port
 }
 
 // Traffic is what a loop counts outside of its batches.
@@ -108,7 +109,7 @@ func (e *Engine) Metrics() (m Metrics) {
 		m.Locks, m.Counters = *e.Manager.Stats(), e.counters
 		m.Handshakes, m.HandshakePlaces = e.handshakes.Taken(), e.handshakes.InAll
 		m.Unsent = e.unsentBytes
-		m.SessionsV1 = -m.SessionsV0
+		m.SessionsV1 = -m.SessionsV0 - m.SessionsWire3 - m.SessionsOwnerProtocol
 		m.SessionsOf = make([]int, 1+e.tokens.Len())
 		for _, p := range e.proofs {
 			m.SessionsOf[e.tokens.Place(p.token)] += p.sessions

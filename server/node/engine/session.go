@@ -20,10 +20,13 @@ func (e *Engine) consume(now lock.Time, c *Conn, data []byte) (rest []byte) {
 	if c.state != stateOpen || c.session == 0 { // it may have been closed in this very batch, to make room for others
 		return nil
 	}
-	if c.legacy != nil {
-		return e.consumeLegacy(now, c, data)
+	switch {
+	case !c.translated:
+		return e.consumeFrames(now, c, data)
+	case c.compat != nil:
+		return e.consumeCompat(now, c, data)
 	}
-	return e.consumeFrames(now, c, data)
+	return e.consumeLegacy(now, c, data)
 }
 
 // consumeFrames is the request path of v1.

@@ -42,6 +42,9 @@ type Status struct {
 	Replacement  *StatusReplacement `json:"replacement"`
 	// AllMayStopUntil is until when this node stops without waiting for its turn, after `ticketing cluster can-stop --all`.
 	AllMayStopUntil *time.Time `json:"all_may_stop_until"`
+	// CompatFingerprint names the cluster to clients of wire 3, in hex. Only a node with a second port, or with
+	// TICKETING_COMPAT_FINGERPRINT, has it.
+	CompatFingerprint string `json:"compat_fingerprint,omitempty"`
 	// RosterGeneration is null while the node's marker has no roster. Without one a cluster cannot be refounded.
 	RosterGeneration *uint64 `json:"roster_generation"`
 	// Refound is what a node without a leader has found out by asking all seats; null on any other.
@@ -157,7 +160,7 @@ func (e *Engine) Describe() Status {
 		Domain: hex.EncodeToString(e.Domain[:]), StateHash: new(hex.EncodeToString(hash[:8])),
 		HeldKeys: stats.Held, Waiters: stats.Waiters, Connections: e.connections, Token: &stats.LastToken,
 		UptimeSeconds: (now.Mono - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
-		Limits: e.limits(), Refusing: e.refusing(),
+		Limits: e.limits(), Refusing: e.refusing(), CompatFingerprint: e.shownFingerprint(),
 	}
 	s.Advice = whyNot.Advice
 	s.Now, s.ReadySince, s.Totals = time.UnixMilli(now.Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
