@@ -98,14 +98,19 @@ func TestContendedCountersOfAllClients(t *testing.T) {
 func TestOneQueueForAllClients(t *testing.T) {
 	needsInstalled(t)
 	s := startServer(t, anyPort)
-	own := newGoClient(t, s)
-	lockers := []locker{own}
+	lockers := []locker{newGoClient(t, s)}
 	for _, p := range publishedClients() {
 		if p.isInstalled() {
 			lockers = append(lockers, p.startReady(t, s))
 		}
 	}
-	holder := mustAcquire(t, own, "seat", 60)
+	checkOrder(t, s, lockers)
+}
+
+// checkOrder has each locker queue three times at s, and checks that they are served in that order.
+func checkOrder(t *testing.T, s *server, lockers []locker) {
+	t.Helper()
+	holder := mustAcquire(t, lockers[0], "seat", 60)
 	var order []int // appended to under the lock "seat" alone, so that it needs no other
 	var want []int
 	var all sync.WaitGroup

@@ -32,6 +32,12 @@ type cluster []*node
 // startCluster starts three nodes and waits until they are ready.
 func startCluster(t *testing.T) cluster {
 	t.Helper()
+	return startClusterWith(t, func(int) []string { return nil })
+}
+
+// startClusterWith is startCluster with more variables for each seat.
+func startClusterWith(t *testing.T, environ func(seat int) []string) cluster {
+	t.Helper()
 	var c cluster
 	init := exec.Command(filepath.Join(os.Getenv(dirVariable), "ticketing"), "cluster", "init")
 	init.Env = []string{"TICKETING_CLUSTER_SECRET=" + clusterSecret}
@@ -48,7 +54,8 @@ func startCluster(t *testing.T) cluster {
 	if err != nil {
 		t.Fatalf("making the credential: %v", err)
 	}
-	for _, n := range c {
+	for i, n := range c {
+		n.environ = append(n.environ, environ(i+1)...)
 		n.environ = append(n.environ, "TICKETING_BOOTSTRAP="+strings.TrimSpace(string(credential)))
 		n.start(t)
 	}

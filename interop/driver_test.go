@@ -21,18 +21,30 @@ type published struct {
 	command   []string // what has the prefix "./" is in that folder too
 }
 
+// rustDriver has all versions of the crate. It takes long to build, so it is installed and run only with LONG=1.
+const rustDriver = "rust/debug/driver"
+
+// publishedClients are those that speak v0.
 func publishedClients() []published {
 	return []published{
 		{"npm", "npm/node_modules/saro-ticketing", []string{"node", "./npm/driver.mjs"}},
 		{"python", "python/saro_ticketing", []string{"python3", "./python/driver.py"}},
-		{"rust", "rust/debug/driver", []string{"./rust/debug/driver"}},
+		{"rust", rustDriver, []string{"./" + rustDriver, "0.1.0"}},
 	}
 }
 
 // forEachClient runs test once with each client, and skips those that are not installed.
 func forEachClient(t *testing.T, test func(t *testing.T, p published)) {
-	for _, p := range publishedClients() {
+	forEach(t, publishedClients(), test)
+}
+
+// forEach is forEachClient for some clients.
+func forEach(t *testing.T, clients []published, test func(t *testing.T, p published)) {
+	for _, p := range clients {
 		t.Run(p.name, func(t *testing.T) {
+			if p.installed == rustDriver && os.Getenv("LONG") == "" {
+				t.Skip("takes long: LONG=1 runs it")
+			}
 			if !p.isInstalled() {
 				t.Skipf("the published client for %s is not installed: run make interop, on a machine that has %s", p.name, p.name)
 			}
@@ -43,7 +55,7 @@ func forEachClient(t *testing.T, test func(t *testing.T, p published)) {
 
 func (p published) isInstalled() bool {
 	_, err := os.Stat(filepath.Join(os.Getenv(dirVariable), p.installed))
-	return os.Getenv(dirVariable) != "" && err == nil
+	return os.Getenv(dirVariable) != "" && err == nil && (p.installed != rustDriver || os.Getenv("LONG") != "")
 }
 
 // failed is the kind of error that a published client gave.
@@ -52,8 +64,9 @@ type failed string
 func (f failed) Error() string { return "the published client says: " + string(f) }
 
 const (
-	timedOut     = failed("timeout")
-	notConnected = failed("not_connected")
+	timedOut      = failed("timeout")
+	notConnected  = failed("not_connected")
+	indeterminate = failed("indeterminate")
 )
 
 // driver is a process that runs a published client.

@@ -115,6 +115,23 @@ func (s *server) awaitWaiters(t *testing.T, n int) {
 	})
 }
 
+// metric returns the value of a metric without labels.
+func (s *server) metric(t *testing.T, name string) (value float64) {
+	t.Helper()
+	resp, err := (&http.Client{Timeout: testTime}).Get("http://" + s.admin + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+		if _, err := fmt.Sscanf(lines.Text(), name+" %g", &value); err == nil {
+			return value
+		}
+	}
+	t.Fatalf("there is no metric %s", name)
+	return 0
+}
+
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	look := time.NewTicker(5 * time.Millisecond)
