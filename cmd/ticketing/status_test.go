@@ -45,7 +45,7 @@ func TestClusterStatusShowsRoundTrips(t *testing.T) {
 
 // An endpoint that does not answer, or is not ready, leaves the columns of the others where they are.
 func TestStatusKeepsItsColumns(t *testing.T) {
-	up := admin.Status{Role: "follower", Ready: true, Seat: new(1), Term: new(uint64(12)), HeldKeys: 100000}
+	up := admin.Status{Mode: "cluster", Role: "follower", Ready: true, Seat: new(1), Term: new(uint64(12)), HeldKeys: 100000}
 	waiting := up
 	waiting.Ready, waiting.WhyNotReady = false, "no leader is known: \x1b[2J"
 	waiting.LostMillis = 12_340
