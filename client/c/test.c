@@ -144,6 +144,60 @@ static void forked(ticketing *t) {
     CHECK(ticketing_release(asked) == TICKETING_CANCELLED);
 }
 
+/* The locks of a killed program end with it, though a process that it forked lives on. */
+static void fork_outlives_parent(ticketing *t) {
+    (void)t;
+    int report[2], linger[2];
+    CHECK(pipe(report) == 0 && pipe(linger) == 0);
+    pid_t parent = fork();
+    if (parent == 0) {
+        ticketing_lock *l = ticketing_ask(ticketing_open(), "token-1", 5, 30); /* The binary inherits `report`. */
+        CHECK(ticketing_wait(l) == TICKETING_GRANTED);
+        if (fork() != 0) raise(SIGKILL);
+        close(report[1]);
+        close(linger[1]);
+        char byte;
+        _exit((int)read(linger[0], &byte, 1));
+    }
+    close(report[1]);
+    char byte;
+    CHECK(read(report[0], &byte, 1) == 0); /* The binary has ended. */
+    int status;
+    CHECK(waitpid(parent, &status, 0) == parent && WIFSIGNALED(status));
+    close(report[0]);
+    close(linger[0]);
+    close(linger[1]);
+}
+
+/* The reader keeps nothing from a program that flushes all streams, or exits without ticketing_close. */
+static void exits_without_close(ticketing *t) {
+    (void)t;
+    pid_t pid = fork();
+    if (pid == 0) {
+        alarm(20);
+        CHECK(ticketing_wait(ticketing_ask(ticketing_open(), "token-1", 5, 30)) == TICKETING_GRANTED);
+        sleep_ms(50); /* until the reader waits for the next line */
+        fflush(NULL);
+        exit(0);
+    }
+    int status;
+    CHECK(waitpid(pid, &status, 0) == pid && status == 0);
+}
+
+static void keys_are_not_changed(ticketing *t) {
+    CHECK(ticketing_release(ticketing_ask(t, "token-1\r", 5, 30)) == TICKETING_INVALID);
+}
+
+static void misconfigured(ticketing *t) {
+    const struct { const char *key; int misconfigured; } cases[] = {{"refused", 1}, {"busy", 0}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        ticketing_lock *l = ticketing_ask(t, cases[i].key, 5, 30);
+        CHECK(ticketing_wait(l) == TICKETING_BUSY);
+        CHECK(ticketing_misconfigured(l) == cases[i].misconfigured);
+        ticketing_release(l);
+    }
+}
+
 static void no_child(const char *binary, const char *fake, const char *reason) {
     setenv("TICKETING_BINARY", binary, 1);
     setenv("FAKE", fake, 1);
@@ -152,6 +206,7 @@ static void no_child(const char *binary, const char *fake, const char *reason) {
         ticketing_lock *l = ticketing_ask(t, "k", 5, 30);
         CHECK(ticketing_wait(l) == TICKETING_BUSY);
         CHECK(strstr(ticketing_reason(l), reason));
+        CHECK(ticketing_misconfigured(l) == (strcmp(fake, "killed") != 0));
         ticketing_release(l);
     }
     ticketing_close(t);
@@ -180,7 +235,10 @@ static void two_threads(ticketing *t) {
 }
 
 int main(void) {
-    void (*tests[])(ticketing *) = {granted, refused, released_late, cancelled, child_dies, forked, two_threads};
+    void (*tests[])(ticketing *) = {
+        granted, refused, released_late, cancelled, child_dies, forked, two_threads,
+        fork_outlives_parent, exits_without_close, keys_are_not_changed, misconfigured,
+    };
     alarm(60);
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         setenv("TICKETING_BINARY", "../testdata/pipe", 1);
@@ -192,6 +250,8 @@ int main(void) {
     no_child("/", "", "install ticketing");
     no_child("../testdata/pipe", "mute", "exit code 78");
     no_child("../testdata/pipe", "stranger", "did not start");
-    puts("8 passed, 0 failed");
+    no_child("../testdata/pipe", "stubborn", "did not start");
+    no_child("../testdata/pipe", "killed", "signal 9");
+    printf("%zu passed, 0 failed\n", sizeof tests / sizeof *tests + 1);
     return 0;
 }

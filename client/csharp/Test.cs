@@ -31,19 +31,6 @@ static class Test
         Check(false, outcome + ", for nothing was thrown");
     }
 
-    static void Throws<E>(Action work) where E : Exception
-    {
-        try
-        {
-            work();
-        }
-        catch (E)
-        {
-            return;
-        }
-        Check(false, typeof(E).Name + ", for nothing was thrown");
-    }
-
     // Waits until the binary has read so many releases.
     static void ExpectReleases(Locks locks, ulong want)
     {
@@ -74,7 +61,7 @@ static class Test
         Fails(Outcome.Invalid, 0, () => locks.Acquire("invalid"));
         Fails(Outcome.Invalid, 0, () => locks.Acquire("a\nrelease 1"));
         Fails(Outcome.Invalid, 0, () => locks.Acquire(new string('k', 1 << 16)));
-        Throws<ArgumentNullException>(() => locks.Acquire(null));
+        Thrown<ArgumentNullException>(() => locks.Acquire(null));
     }
 
     static void ReleasedLate(Locks locks)
@@ -115,7 +102,7 @@ static class Test
         Check(held.Left == TimeSpan.Zero, "nothing is left");
         Check(held.Ended.WaitHandle.WaitOne(10000), "the lock is over");
         Fails(Outcome.Busy, 0, () => waits.GetAwaiter().GetResult());
-        Throws<ObjectDisposedException>(() => locks.Acquire("token-1"));
+        Thrown<ObjectDisposedException>(() => locks.Acquire("token-1"));
     }
 
     // A pool of threads that all wait for locks keeps nobody from taking, releasing and losing one.
@@ -198,6 +185,68 @@ static class Test
         }
     }
 
+    static Locks Faked(string fake)
+    {
+        return new Locks(new Dictionary<string, string> { { "TICKETING_BINARY", Fake }, { "FAKE", fake } });
+    }
+
+    static E Thrown<E>(Action work) where E : Exception
+    {
+        try
+        {
+            work();
+        }
+        catch (E e)
+        {
+            Check(e.GetType() == typeof(E), typeof(E).Name + ", but " + e);
+            return e;
+        }
+        throw new Exception("not so: " + typeof(E).Name + ", for nothing was thrown");
+    }
+
+    static void KeysAreNotChanged(Locks locks)
+    {
+        Fails(Outcome.Invalid, 0, () => locks.Acquire("token-1\r"));
+        Fails(Outcome.Invalid, 0, () => locks.Acquire("token-1" + (char)0xd83d)); // half of an emoji
+    }
+
+    static void WrongWords(Locks unused)
+    {
+        var words = new Dictionary<string, string>
+        {
+            { "addrs", "ADDRS" }, { "HOSTS", "ADDRS" }, { "TICKETING_ADDR", "ADDRS" }, { "adress", "ADDRS" },
+            { "Password", "TOKEN" }, { "TlsCa", "TLS_CA" },
+        };
+        foreach (var word in words)
+        {
+            var settings = new Dictionary<string, string> { { word.Key, "secret" } };
+            var text = Thrown<ArgumentException>(() => new Locks(settings)).Message;
+            Check(text.Contains("TICKETING_" + word.Value) && !text.Contains("secret"), word.Value + ", but " + text);
+        }
+        new Locks(new Dictionary<string, string> { { "https_proxy", "" }, { "TICKETING_TOKEN_FILE", "f" } }).Dispose();
+    }
+
+    static void Misconfigured(Locks locks)
+    {
+        Check(Thrown<MisconfiguredException>(() => locks.Acquire("refused")).Outcome == Outcome.Busy, "it is Busy");
+        Thrown<LockException>(() => locks.Acquire("busy"));
+        var nowhere = new Locks(new Dictionary<string, string> { { "TICKETING_BINARY", "/nowhere/ticketing" } });
+        Thrown<MisconfiguredException>(() => nowhere.Acquire("k"));
+        Thrown<MisconfiguredException>(() => Faked("mute").Acquire("k"));
+        Thrown<MisconfiguredException>(() => Faked("stubborn").Acquire("k"));
+        Thrown<LockException>(() => Faked("killed").Acquire("k"));
+    }
+
+    // The locks of a program end with it, though a process that it started lives on.
+    static void ProcessOutlivesLocks(Locks locks)
+    {
+        var binary = Process.GetProcessById((int)locks.Acquire("pid").Token);
+        var cat = Process.Start(new ProcessStartInfo("cat") { UseShellExecute = false, RedirectStandardInput = true });
+        locks.Dispose();
+        while (!binary.HasExited) Thread.Sleep(10);
+        cat.StandardInput.Close();
+    }
+
     static void TwoThreads(Locks locks)
     {
         Action<int> take = from =>
@@ -213,7 +262,11 @@ static class Test
     static int Main()
     {
         new Timer(_ => Environment.Exit(2), null, 60000, 0);
-        var tests = new Action<Locks>[] { Granted, Refused, ReleasedLate, Cancelled, Disposed, FullPool, ChildDies, Dropped, NoChild, TwoThreads };
+        var tests = new Action<Locks>[]
+        {
+            Granted, Refused, ReleasedLate, Cancelled, Disposed, FullPool, ChildDies, Dropped, NoChild, TwoThreads,
+            KeysAreNotChanged, WrongWords, Misconfigured, ProcessOutlivesLocks,
+        };
         var failed = 0;
         foreach (var test in tests)
         {

@@ -49,8 +49,9 @@ class LocksTest(unittest.TestCase):
             with self.subTest(key), self.assertRaises(error) as raised:
                 self.locks.lock(key).acquire()
             self.assertEqual(raised.exception.left, left)
-        with self.assertRaises(tl.Invalid):
-            self.locks.lock("a\nrelease 1").acquire()
+        for key in "a\nrelease 1", "token-1\r":
+            with self.assertRaises(tl.Invalid):
+                self.locks.lock(key).acquire()
         with self.assertRaisesRegex(TypeError, "a key is a str, not 1234"):
             self.locks.lock(1234)
 

@@ -100,7 +100,7 @@ class LocksTest < Minitest::Test
       assert_match(/install ticketing/, error.message)
     end
     %w[mute stranger].each do |fake|
-      error = assert_raises(Ticketing::Busy) { Ticketing::Locks.new("TICKETING_BINARY" => FAKE, "FAKE" => fake).lock("k") }
+      error = assert_raises(Ticketing::Busy) { faked(fake).lock("k") }
       assert_match(/did not start/, error.message)
     end
   end
@@ -136,6 +136,66 @@ class LocksTest < Minitest::Test
       expect_releases 0
     end
     expect_releases 1
+  end
+
+  # The locks of a killed program end with it, though a process that it forked lives on.
+  def test_fork_outlives_parent
+    ["fork { $stdin.read }", "Process.fork or ($stdin.read; exit!)", "spawn('cat')"].each do |start|
+      run_program("puts locks.lock('pid').token; #{start}; Process.kill(:KILL, $$)") do |output|
+        pid = output.gets.to_i
+        sleep 0.01 while running?(pid)
+      end
+    end
+  end
+
+  def test_daemon_keeps_its_locks
+    run_program("lock = locks.lock('token-1'); Process.daemon(true, true); lock.release; puts :released") do |output|
+      assert_equal "released\n", output.gets
+    end
+  end
+
+  # Yields the output of a program, whose input stays open until the block ends.
+  def run_program(text)
+    program = "$stdout.sync = true; locks = Ticketing::Locks.new; #{text}"
+    command = [Gem.ruby, "-I#{__dir__}/lib", "-rticketing_locks", "-e", program]
+    IO.popen({ "TICKETING_BINARY" => FAKE }, command, "r+") { |output| Timeout.timeout(30) { yield output } }
+  end
+
+  def running?(pid)
+    !File.read("/proc/#{pid}/stat").include?(") Z")
+  rescue SystemCallError
+    false
+  end
+
+  def test_keys_are_not_changed
+    [Object.new, nil, 1.5, [1], { id: 1 }, String].each { |key| assert_raises(TypeError) { @locks.lock(key) } }
+    ["token-1\r", "token-1".encode("UTF-16LE")].each { |key| assert_raises(Ticketing::Invalid) { @locks.lock(key) } }
+    assert_equal "token-1", @locks.lock(:"token-1", &:key)
+  end
+
+  def test_wrong_words
+    { addrs: "ADDRS", "ADDRS" => "ADDRS", "hosts" => "ADDRS", "TICKETING_ADDR" => "ADDRS", password: "TOKEN",
+      "ticketing_token" => "TOKEN", "tlsCa" => "TLS_CA", "adress" => "ADDRS" }.each do |wrong, right|
+      error = assert_raises(ArgumentError) { Ticketing::Locks.new(wrong => "secret") }
+      assert_match(/TICKETING_#{right}\b/, error.message)
+      refute_match(/secret/, error.message)
+    end
+    Ticketing::Locks.new(ENV.to_h.merge("PATH" => "/bin", "https_proxy" => "", "TICKETING_TOKEN_FILE" => "f"))
+    assert_match(/ttl.*lease:/, assert_raises(ArgumentError) { @locks.lock("token-1", ttl: 200) }.message)
+  end
+
+  def test_misconfigured
+    assert_raises(Ticketing::Misconfigured) { @locks.lock("refused") }
+    assert_raises(Ticketing::Misconfigured) { Ticketing::Locks.new(TICKETING_BINARY: "/nowhere").lock("k") }
+    %w[mute stranger stubborn].each do |fake|
+      Timeout.timeout(30) { assert_raises(Ticketing::Misconfigured) { faked(fake).lock("k") } }
+    end
+    assert_instance_of Ticketing::Busy, assert_raises(Ticketing::Busy) { @locks.lock("busy") }
+    assert_instance_of Ticketing::Busy, assert_raises(Ticketing::Busy) { faked("killed").lock("k") }
+  end
+
+  def faked(fake)
+    Ticketing::Locks.new("TICKETING_BINARY" => FAKE, "FAKE" => fake)
   end
 
   # Who makes a Locks for each request keeps no processes.

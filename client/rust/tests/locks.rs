@@ -157,6 +157,46 @@ fn no_child() {
 }
 
 #[test]
+fn keys_are_not_changed() {
+    assert!(matches!(acquire(&start(), "token-1\r"), Err(Error::Invalid(_))));
+}
+
+#[test]
+fn wrong_words() {
+    for (wrong, right) in [
+        ("addrs", "TICKETING_ADDRS"),
+        ("HOSTS", "TICKETING_ADDRS"),
+        ("TICKETING_ADDR", "TICKETING_ADDRS"),
+        ("adress", "TICKETING_ADDRS"),
+        ("password", "TICKETING_TOKEN"),
+        ("tlsCa", "TICKETING_TLS_CA"),
+    ] {
+        let locks = Locks::with_settings(&[("TICKETING_BINARY", FAKE), (wrong, "secret")]);
+        let error = acquire(&locks, "token-1").unwrap_err();
+        let text = error.to_string();
+        assert!(error.is_misconfigured() && text.contains(right) && !text.contains("secret"), "{text}");
+    }
+    let locks = Locks::with_settings(&[("TICKETING_BINARY", FAKE), ("https_proxy", ""), ("TICKETING_TOKEN_FILE", "f")]);
+    acquire(&locks, "token-1").unwrap().release().unwrap();
+}
+
+#[test]
+fn misconfigured() {
+    for (binary, fake, key, want) in [
+        (FAKE, "", "refused", true),
+        (FAKE, "", "busy", false),
+        ("/nowhere/ticketing", "", "k", true),
+        (FAKE, "mute", "k", true),
+        (FAKE, "stubborn", "k", true),
+        (FAKE, "killed", "k", false),
+    ] {
+        let error = acquire(&Locks::with_settings(&[("TICKETING_BINARY", binary), ("FAKE", fake)]), key).unwrap_err();
+        assert!(matches!(error, Error::Busy(_)), "{error:?}");
+        assert_eq!(error.is_misconfigured(), want, "{error:?}");
+    }
+}
+
+#[test]
 fn two_threads() {
     let locks = start();
     thread::scope(|scope| {
