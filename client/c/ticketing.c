@@ -39,6 +39,7 @@ struct ticketing_lock {
     pthread_cond_t changed;
     uint64_t id, token;
     int outcome; /* WAITING, or a ticketing_outcome */
+    bool misconfigured;
     double lease, began, end;
     void (*call)(void *);
     void *argument;
@@ -55,9 +56,61 @@ struct ticketing {
     int socket;    /* input and output of `ticketing pipe`; -1: it does not run */
     pid_t pid;
     char problem[160]; /* why the last `ticketing pipe` did not start */
+    bool misconfigured; /* The problem will not pass by itself. */
     uint64_t ids;
     ticketing_lock *locks[BUCKETS]; /* that an answer may come for, by ID */
+    ticketing *next;                /* in `connected` */
 };
+
+/* Those with a socket. A forked process closes the sockets, or the locks of a killed parent would outlive it. */
+static ticketing *connected;
+static pthread_mutex_t connected_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void lock_connected(void) { pthread_mutex_lock(&connected_mutex); }
+
+static void unlock_connected(void) { pthread_mutex_unlock(&connected_mutex); }
+
+static void after_fork(void) {
+    for (; connected; connected = connected->next) {
+        close(connected->socket);
+        connected->socket = -1;
+    }
+    unlock_connected();
+}
+
+static void watch_forks(void) { pthread_atfork(lock_connected, unlock_connected, after_fork); }
+
+/* Makes t->socket, and returns its other end, or -1 with errno. */
+static int open_socket(ticketing *t) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, watch_forks);
+    int ends[2] = {-1, -1};
+    lock_connected();
+    bool opened = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0;
+    if (opened) {
+        fcntl(ends[0], F_SETFD, FD_CLOEXEC);
+        fcntl(ends[1], F_SETFD, FD_CLOEXEC);
+#ifdef SO_NOSIGPIPE
+        int yes = 1;
+        setsockopt(ends[0], SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
+#endif
+        t->socket = ends[0];
+        t->next = connected;
+        connected = t;
+    }
+    unlock_connected();
+    return opened ? ends[1] : -1;
+}
+
+static void close_socket(ticketing *t) {
+    lock_connected();
+    ticketing **link = &connected;
+    while (*link != t) link = &(*link)->next;
+    *link = t->next;
+    close(t->socket);
+    t->socket = -1;
+    unlock_connected();
+}
 
 /* Seconds on a clock that also runs while the machine is suspended. */
 static double now(void) {
@@ -113,6 +166,12 @@ static void refuse(ticketing_lock *l, ticketing_outcome outcome, const char *det
     settle(l, outcome, l->detail);
 }
 
+/* Refuses a lock because `ticketing pipe` did not start. */
+static void refuse_unstarted(ticketing_lock *l) {
+    l->misconfigured = l->owner->misconfigured;
+    refuse(l, TICKETING_BUSY, l->owner->problem);
+}
+
 /* Takes an answer, and reports whether others may follow. The mutex is held. */
 static bool hear(ticketing_lock *l, const char *outcome, const char *detail) {
     if (strcmp(outcome, "granted") == 0) {
@@ -134,6 +193,7 @@ static bool hear(ticketing_lock *l, const char *outcome, const char *detail) {
         l->end = seconds(detail);
         settle(l, TICKETING_TIMEOUT, "somebody else holds the lock");
     } else if (strcmp(outcome, "busy") == 0) {
+        l->misconfigured = strstr(detail, "authentication failed") != NULL;
         refuse(l, TICKETING_BUSY, detail);
     } else if (strcmp(outcome, "invalid") == 0) {
         refuse(l, TICKETING_INVALID, detail);
@@ -146,50 +206,75 @@ static bool hear(ticketing_lock *l, const char *outcome, const char *detail) {
     return false;
 }
 
+/* Hands a line to the lock that it is about. The mutex is held. */
+static void dispatch(ticketing *t, char *line) {
+    char *outcome, *detail;
+    uint64_t id = strtoull(line, &outcome, 10);
+    outcome += *outcome == ' ';
+    detail = outcome + strcspn(outcome, " ");
+    if (*detail) *detail++ = '\0';
+    ticketing_lock **l = &t->locks[id % BUCKETS];
+    while (*l && (*l)->id != id) l = &(*l)->next;
+    if (*l && !hear(*l, outcome, detail)) *l = (*l)->next;
+}
+
+/* The output of `ticketing pipe`. It is not read with stdio: fflush(NULL) and exit would wait for the stream's lock. */
+struct input {
+    char bytes[4096];
+    size_t next, end; /* The bytes between them are unread. */
+    char line[1024];  /* A longer line is cut. */
+};
+
+/* Reads the next line into in->line, or returns false at the end. */
+static bool read_line(ticketing *t, struct input *in) {
+    for (size_t length = 0;;) {
+        while (in->next == in->end) {
+            ssize_t n = read(t->socket, in->bytes, sizeof in->bytes);
+            if (n < 0 && errno == EINTR) continue;
+            if (n <= 0) return false;
+            in->next = 0;
+            in->end = (size_t)n;
+        }
+        char byte = in->bytes[in->next++];
+        if (byte == '\n') {
+            in->line[length] = '\0';
+            return true;
+        }
+        if (length < sizeof in->line - 1) in->line[length++] = byte;
+    }
+}
+
 /* Takes answers until `ticketing pipe` ends. docs/languages.md describes the lines. */
 static void *read_answers(void *owner) {
     ticketing *t = (ticketing *)owner;
-    char *line = NULL;
-    size_t size = 0;
-    FILE *in = fdopen(t->socket, "r");
-    bool started = in && getline(&line, &size, in) > 0 && strcmp(line, "ticketing 1\n") == 0;
-    while (started && getline(&line, &size, in) > 0) {
-        line[strcspn(line, "\n")] = '\0';
-        char *outcome, *detail;
-        uint64_t id = strtoull(line, &outcome, 10);
-        outcome += *outcome == ' ';
-        detail = outcome + strcspn(outcome, " ");
-        if (*detail) *detail++ = '\0';
+    struct input in;
+    in.next = in.end = 0;
+    bool greeted = read_line(t, &in), started = greeted && strcmp(in.line, "ticketing 1") == 0;
+    while (started && read_line(t, &in)) {
         pthread_mutex_lock(&t->mutex);
-        ticketing_lock **l = &t->locks[id % BUCKETS];
-        while (*l && (*l)->id != id) l = &(*l)->next;
-        if (*l) {
-            ticketing_lock *next = (*l)->next;
-            if (!hear(*l, outcome, detail)) *l = next;
-        }
+        dispatch(t, in.line);
         pthread_mutex_unlock(&t->mutex);
     }
-    free(line);
 
     int status = 0;
+    if (greeted && !started) kill(t->pid, SIGKILL); /* It is another program, and may run on. */
     if (!started) shutdown(t->socket, SHUT_RDWR);
     while (waitpid(t->pid, &status, 0) < 0 && errno == EINTR) {}
     pthread_mutex_lock(&t->mutex);
     if (!started)
         snprintf(t->problem, sizeof t->problem, "`ticketing pipe` did not start (%s %d): see standard error",
                  WIFSIGNALED(status) ? "signal" : "exit code", WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    t->misconfigured = !started && (greeted || !WIFSIGNALED(status));
     for (int i = 0; i < BUCKETS; i++) {
-        for (ticketing_lock *l = t->locks[i], *next; l; l = next) {
-            next = l->next;
-            hear(l, started ? "lost" : "busy", t->problem);
+        for (ticketing_lock *l = t->locks[i]; l; l = l->next) {
+            if (started)
+                hear(l, "lost", "");
+            else
+                refuse_unstarted(l);
         }
         t->locks[i] = NULL;
     }
-    if (in)
-        fclose(in);
-    else
-        close(t->socket);
-    t->socket = -1;
+    close_socket(t);
     pthread_cond_broadcast(&t->ended);
     pthread_mutex_unlock(&t->mutex);
     return NULL;
@@ -197,34 +282,30 @@ static void *read_answers(void *owner) {
 
 /* Starts `ticketing pipe`, or notes why that is not possible. The mutex is held. */
 static bool start(ticketing *t) {
-    int ends[2];
     t->problem[0] = '\0';
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+    t->misconfigured = false;
+    int theirs = open_socket(t);
+    if (theirs < 0) {
         snprintf(t->problem, sizeof t->problem, "no socket for `ticketing pipe`: %s", strerror(errno));
         return false;
     }
-    fcntl(ends[0], F_SETFD, FD_CLOEXEC);
-    fcntl(ends[1], F_SETFD, FD_CLOEXEC);
-#ifdef SO_NOSIGPIPE
-    int yes = 1;
-    setsockopt(ends[0], SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
-#endif
     const char *program = getenv("TICKETING_BINARY");
     if (!program || !*program) program = "ticketing";
     char name[] = "ticketing", command[] = "pipe", *arguments[] = {name, command, NULL};
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, ends[1], STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&files, ends[1], STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, theirs, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&files, theirs, STDOUT_FILENO);
     int failed = posix_spawnp(&t->pid, program, &files, NULL, arguments, environ);
     posix_spawn_file_actions_destroy(&files);
-    close(ends[1]);
+    close(theirs);
     if (failed) {
-        close(ends[0]);
-        snprintf(t->problem, sizeof t->problem, "%s: %.60s: install ticketing, or set TICKETING_BINARY", strerror(failed), program);
+        close_socket(t);
+        t->misconfigured = failed != EAGAIN && failed != ENOMEM && failed != EMFILE && failed != ENFILE;
+        snprintf(t->problem, sizeof t->problem, "%s: %.60s%s", strerror(failed), program,
+                 t->misconfigured ? ": install ticketing, or set TICKETING_BINARY" : "");
         return false;
     }
-    t->socket = ends[0];
     if (t->joinable) pthread_join(t->reader, NULL);
     sigset_t all, before; /* Signals are for the program's own threads. */
     sigfillset(&all);
@@ -232,8 +313,7 @@ static bool start(ticketing *t) {
     t->joinable = pthread_create(&t->reader, NULL, read_answers, t) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (t->joinable) return true;
-    close(t->socket);
-    t->socket = -1;
+    close_socket(t);
     waitpid(t->pid, NULL, 0);
     snprintf(t->problem, sizeof t->problem, "no thread for `ticketing pipe`");
     return false;
@@ -252,7 +332,7 @@ ticketing *ticketing_open(void) {
 void ticketing_close(ticketing *t) {
     if (!t) return;
     if (inherited(t)) {
-        if (t->socket >= 0) close(t->socket);
+        if (t->socket >= 0) close_socket(t); /* after a fork that ran no handlers */
         free(t);
         return;
     }
@@ -274,11 +354,12 @@ ticketing_lock *ticketing_ask(ticketing *t, const char *key, double wait, double
     l->reason = "not answered yet";
     l->lease = lease;
     l->began = now(); /* The lease counts from the moment before the line is written. */
-    if (!key || strlen(key) > 128 || strchr(key, '\n') || !(wait >= 0 && wait <= 3600 && lease >= 1 && lease <= 250)) {
+    if (!key || strlen(key) > 128 || strpbrk(key, "\r\n") || !(wait >= 0 && wait <= 3600 && lease >= 1 && lease <= 250)) {
         settle(l, TICKETING_INVALID, "want a key of 1 to 128 bytes, a wait of 0 to 3600 s, and a lease of 1 to 250 s");
         return l;
     }
     if (inherited(t)) {
+        l->misconfigured = true;
         settle(l, TICKETING_BUSY, "a forked process needs a ticketing_open of its own");
         return l;
     }
@@ -295,7 +376,7 @@ ticketing_lock *ticketing_ask(ticketing *t, const char *key, double wait, double
         if (*t->problem) break;
     }
     if (!asked) {
-        refuse(l, TICKETING_BUSY, t->problem);
+        refuse_unstarted(l);
     } else {
         l->next = t->locks[l->id % BUCKETS];
         t->locks[l->id % BUCKETS] = l;
@@ -358,6 +439,14 @@ const char *ticketing_reason(const ticketing_lock *l) {
     const char *reason = l->reason;
     leave(l->owner);
     return reason;
+}
+
+int ticketing_misconfigured(const ticketing_lock *l) {
+    if (!l) return 0;
+    enter(l->owner);
+    bool misconfigured = l->misconfigured;
+    leave(l->owner);
+    return misconfigured;
 }
 
 ticketing_outcome ticketing_release(ticketing_lock *l) {

@@ -36,10 +36,10 @@ typedef struct ticketing ticketing;
 typedef struct ticketing_lock ticketing_lock;
 
 /* Returns what takes locks, or NULL without memory. A forked process closes what it has inherited and opens its own: it can
- * neither take locks with that of its parent, nor release any. */
+ * neither take locks with that of its parent, nor release any. They end with the parent, also after daemon(3). */
 ticketing *ticketing_open(void);
 
-/* Ends the child process. Release every lock before. */
+/* Ends the child process. Release every lock before. The end of the program does both. */
 void ticketing_close(ticketing *);
 
 /* Asks for a lock, and returns at once. It is waited for `wait` seconds at most (0 to 3600), and ends by itself after
@@ -66,6 +66,10 @@ void ticketing_on_end(ticketing_lock *, void (*call)(void *), void *argument);
 
 /* The latest outcome, in words. Valid until ticketing_release. */
 const char *ticketing_reason(const ticketing_lock *);
+
+/* Returns 1 if the outcome is TICKETING_BUSY and trying again will not help, else 0. The binary is missing, or a
+ * setting, the secret or a certificate is wrong. */
+int ticketing_misconfigured(const ticketing_lock *);
 
 /* Gives back a lock in any state, and frees it. Returns one of the last three outcomes if it was granted, and else why it
  * was not. */

@@ -7,6 +7,7 @@ using System.Globalization;
 using System.IO;
 using System.Runtime.CompilerServices;
 using System.Text;
+using System.Text.RegularExpressions;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -30,7 +31,7 @@ namespace Ticketing
     }
 
     /// <summary>The lock was not taken, or it was not held until its release.</summary>
-    public sealed class LockException : Exception
+    public class LockException : Exception
     {
         internal LockException(Outcome outcome, string message, TimeSpan left = default(TimeSpan), Exception cause = null) : base(message, cause)
         {
@@ -43,6 +44,16 @@ namespace Ticketing
 
         /// <summary>For how long the key may still be held by somebody; zero: unknown.</summary>
         public TimeSpan Left { get; }
+    }
+
+    /// <summary>
+    /// The outcome is Busy, and trying again will not help: the binary is missing, or a setting, the secret or a
+    /// certificate is wrong.
+    /// </summary>
+    public sealed class MisconfiguredException : LockException
+    {
+        internal MisconfiguredException(string message, Exception cause = null)
+            : base(Outcome.Busy, message, cause: cause) { }
     }
 
     /// <summary>
@@ -62,9 +73,27 @@ namespace Ticketing
 
         /// <param name="settings">They go before environment variables of the same names, such as TICKETING_ADDRS and
         /// TICKETING_TOKEN.</param>
+        /// <exception cref="ArgumentException">A setting has a wrong name, such as "addrs".</exception>
         public Locks(IDictionary<string, string> settings = null)
         {
             if (settings != null) this.settings = new Dictionary<string, string>(settings);
+            foreach (var setting in this.settings) CheckSetting(setting.Key, setting.Value);
+        }
+
+        // The child would ignore a name that was meant to be one of ours. Other variables, such as PATH, pass.
+        private static void CheckSetting(string name, string value)
+        {
+            if (Environment.GetEnvironmentVariable(name) == value) return;
+            var upper = name.ToUpperInvariant();
+            var word = Regex.Replace(upper, "^TICKETING|[^A-Z]", "");
+            if (Regex.IsMatch(word, "^(ADDR(ESS)?|HOST|SERVER|ENDPOINT|URL)E?S?$")) word = "ADDRS";
+            if (word == "SECRET" || word == "PASSWORD") word = "TOKEN";
+            var names = "ADDRS TOKEN TOKEN_FILE NAME BINARY TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY";
+            var right = Array.Find(names.Split(' '), known => known.Replace("_", "") == word);
+            var foreign = name == upper || name.EndsWith("_proxy", StringComparison.Ordinal);
+            if (right == null ? foreign : name == "TICKETING_" + right) return;
+            var advice = right == null ? "a variable such as TICKETING_ADDRS or TICKETING_TOKEN" : "TICKETING_" + right;
+            throw new ArgumentException("unknown setting \"" + name + "\": use " + advice, nameof(settings));
         }
 
         /// <summary>Waits for the lock, as <see cref="AcquireAsync"/> does.</summary>
@@ -95,9 +124,7 @@ namespace Ticketing
         private Lock Ask(string key, TimeSpan wait, TimeSpan lease, CancellationToken cancellation)
         {
             cancellation.ThrowIfCancellationRequested();
-            if (key == null) throw new ArgumentNullException(nameof(key));
-            // The answer to such a line names no lock.
-            if (key.Length > 128 || key.Contains("\n")) throw new LockException(Outcome.Invalid, "a key has at most 128 bytes, and no line break");
+            CheckKey(key);
             var asked = new Lock(this, key, lease);
             lock (mutex)
             {
@@ -112,6 +139,16 @@ namespace Ticketing
                 child.Locks.Add(asked.Id, asked);
             }
             return asked;
+        }
+
+        // Refuses the keys that would not arrive as they are.
+        private static void CheckKey(string key)
+        {
+            if (key == null) throw new ArgumentNullException(nameof(key));
+            if (key.Length > 128 || key.Contains("\n") || key.Contains("\r"))
+                throw new LockException(Outcome.Invalid, "a key has at most 128 bytes, and no line break");
+            if (Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(key)) != key)
+                throw new LockException(Outcome.Invalid, "the key has half of a surrogate pair, which UTF-8 lacks");
         }
 
         /// <summary>Releases every lock, and ends every wait. The end of the program does that too.</summary>
@@ -253,7 +290,10 @@ namespace Ticketing
                 switch (outcome)
                 {
                     case "timeout": return new LockException(Outcome.Timeout, Key + ": somebody else holds the lock", Seconds(detail));
-                    case "busy": return new LockException(Outcome.Busy, Key + ": " + detail);
+                    case "misconfigured": return new MisconfiguredException(Key + ": " + detail);
+                    case "busy":
+                        if (detail.Contains("authentication failed")) goto case "misconfigured";
+                        return new LockException(Outcome.Busy, Key + ": " + detail);
                     case "invalid": return new LockException(Outcome.Invalid, Key + ": " + detail);
                 }
                 return new LockException(Outcome.Unknown, Key + ": perhaps granted, and the answer was lost", detail == "" ? lasts : Seconds(detail));
@@ -288,7 +328,11 @@ namespace Ticketing
                 }
                 catch (Win32Exception e)
                 {
-                    throw new LockException(Outcome.Busy, "cannot run " + program + ": install ticketing, or set TICKETING_BINARY", cause: e);
+                    var problem = "cannot run " + program + ": ";
+                    var shortages = new[] { 11, 12, 23, 24, 35 }; // EAGAIN, ENOMEM, ENFILE, EMFILE, EAGAIN of macOS
+                    if (Array.IndexOf(shortages, e.NativeErrorCode) >= 0)
+                        throw new LockException(Outcome.Busy, problem + e.Message, cause: e);
+                    throw new MisconfiguredException(problem + "install ticketing, or set TICKETING_BINARY", e);
                 }
                 input = process.StandardInput.BaseStream;
                 new Thread(Read) { IsBackground = true, Name = "ticketing" }.Start();
@@ -335,8 +379,9 @@ namespace Ticketing
                 while (started && (line = output.ReadLine()) != null) Hear(line.Split(new[] { ' ' }, 3));
                 Stop();
                 process.WaitForExit();
-                var reason = "`ticketing pipe` did not start (exit code " + process.ExitCode + ")";
-                lock (mutex) End(started ? "lost" : "busy", started ? "" : reason);
+                var reason = "`ticketing pipe` did not start (exit code " + process.ExitCode + "): see standard error";
+                var refusal = line == null && process.ExitCode > 128 ? "busy" : "misconfigured"; // above 128: a signal
+                lock (mutex) End(started ? "lost" : refusal, started ? "" : reason);
                 process.Dispose();
             }
 

@@ -190,7 +190,7 @@ class Lock:
             if self._end:
                 raise RuntimeError("a Lock is taken once: call Locks.lock for the next one")
             self._end = _now()  # The lease counts from the moment before the line is written.
-        if "\n" in self.key:
+        if "\n" in self.key or "\r" in self.key:
             raise Invalid(f"the key {self.key!r} has a line break")
         try:
             self._locks._ask(self)

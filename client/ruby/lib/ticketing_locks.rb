@@ -29,6 +29,9 @@ module Ticketing
   # Not granted: no server, no leader, or a limit. The message says why.
   class Busy < Error; end
 
+  # Not granted, and trying again will not help: the binary is missing, or a setting, secret or certificate is wrong.
+  class Misconfigured < Busy; end
+
   # Perhaps granted, and the answer was lost. Stay out, and ask again after +left+ seconds.
   class Unknown < Error; end
 
@@ -47,6 +50,7 @@ module Ticketing
     # <tt>Locks.new("TICKETING_ADDRS" => "10.0.0.1,10.0.0.2,10.0.0.3", "TICKETING_TOKEN" => secret)</tt>.
     def initialize(settings = {})
       @settings = settings.transform_keys(&:to_s)
+      @settings.each { |name, value| Settings.check(name, value) }
       @monitor = Monitor.new
       @ids = 0
     end
@@ -54,10 +58,11 @@ module Ticketing
     # Waits for the lock, at most +wait+ seconds (0 to 3600), and holds +key+ for at most +lease+ seconds (1 to 250).
     # With a block it yields the Lock, releases it, and returns what the block returned. Without one it returns the Lock.
     # An exception that ends the wait, such as that of <tt>::Timeout.timeout</tt>, leaves no lock behind.
-    def lock(key, wait: 10, lease: 60)
-      key = key.to_s
-      raise Invalid, "#{key.inspect}: a key has no line break" if key.include?("\n")
+    # +key+ is a String, a Symbol or an Integer.
+    def lock(key, wait: 10, lease: 60, **unknown)
+      raise ArgumentError, "unknown keyword #{unknown.keys.first}: use wait: and lease:, in seconds" if unknown.any?
 
+      key = text_of(key)
       lock = Lock.new(self, key, lease, @monitor)
       Thread.handle_interrupt(Object => :never) do
         ask(lock, "#{Float(wait)} #{Float(lease)} #{key}")
@@ -74,6 +79,19 @@ module Ticketing
     end
 
     private
+
+    # The to_s of other objects may differ between processes, and would then exclude nobody.
+    def text_of(key)
+      unless [String, Symbol, Integer].any? { |type| key.is_a?(type) }
+        raise TypeError, "a key is a String, a Symbol or an Integer, not #{key.class}: make one of its ID"
+      end
+
+      key = key.to_s
+      raise Invalid, "#{key.inspect}: a key is UTF-8, not #{key.encoding}" unless key.encoding.ascii_compatible?
+      raise Invalid, "#{key.inspect}: a key has no line break" if key.b.match?(/[\r\n]/)
+
+      key
+    end
 
     def ask(lock, request)
       @monitor.synchronize do
@@ -181,7 +199,8 @@ module Ticketing
     def refusal(outcome, detail)
       case outcome
       when "timeout" then Timeout.new("#{key}: somebody else holds the lock", detail)
-      when "busy" then Busy.new("#{key}: #{detail}")
+      when "busy" then (detail.include?("authentication failed") ? Misconfigured : Busy).new("#{key}: #{detail}")
+      when "misconfigured" then Misconfigured.new("#{key}: #{detail}")
       when "invalid" then Invalid.new(detail)
       else Unknown.new("#{key}: perhaps granted, and the answer was lost", detail || @lease)
       end
@@ -190,6 +209,8 @@ module Ticketing
 
   # `ticketing pipe`, and the locks that wait for its answers. docs/languages.md describes its lines.
   class Child # :nodoc:
+    ALL = ObjectSpace::WeakMap.new
+
     def initialize(settings, monitor)
       program = settings["TICKETING_BINARY"] || ENV["TICKETING_BINARY"] || ""
       program = "ticketing" if program.empty?
@@ -198,16 +219,31 @@ module Ticketing
       @process = Process.pid
       @io = IO.popen(settings, [program, "pipe"], "r+b")
       @io.sync = true # A fork copies no half-written line.
-      # The thread ends with the program, whoever started it.
-      Thread.new { Thread.handle_interrupt(Object => :immediate) { read } }
+      ALL[self] = self
+      start_reader
+    rescue Errno::EAGAIN, Errno::ENOMEM, Errno::EMFILE, Errno::ENFILE => e
+      raise Busy, "cannot start #{program}: #{e.message}"
     rescue SystemCallError => e
-      raise Busy, "#{e.message}: install ticketing, or set TICKETING_BINARY"
+      raise Misconfigured, "#{e.message}: install ticketing, or set TICKETING_BINARY"
     end
 
-    # A forked process needs a child of its own, and does not keep that of its parent.
+    # A forked process needs a child of its own.
     def usable?
-      @io.close if forked? && !@io.closed?
+      close_if_forked
       !@over && !@io.closed?
+    end
+
+    # The child must see the end of its input when the process that started it ends.
+    def close_if_forked
+      @io.close if forked? && !@io.closed?
+    end
+
+    # Goes on in a daemon, which has replaced the process +before+ and has none of its threads.
+    def adopt(before)
+      return if @process != before || @io.closed?
+
+      @process = Process.pid
+      start_reader
     end
 
     # Writes an acquire. Returns false if the child has ended without reading it.
@@ -242,8 +278,21 @@ module Ticketing
       @process != Process.pid
     end
 
+    # The thread ends with the program, whoever started it.
+    def start_reader
+      Thread.new { Thread.handle_interrupt(Object => :immediate) { read } }
+    end
+
+    def read_greeting
+      @greeting = @io.gets(chomp: true)
+      @started = @greeting == "ticketing 1"
+      Process.kill(:KILL, @io.pid) if @greeting && !@started # It is another program, and may run on.
+    rescue Errno::ESRCH
+      nil
+    end
+
     def read
-      @started = @io.gets(chomp: true) == "ticketing 1"
+      read_greeting unless @started
       while @started && (line = @io.gets(chomp: true))
         id, outcome, detail = line.split(" ", 3)
         detail&.force_encoding(Encoding::UTF_8)
@@ -256,8 +305,65 @@ module Ticketing
       @over = true
       @io.close
       reason = "`ticketing pipe` did not start (#{$?}): see standard error"
-      @locks.each_value { |lock| @started ? lock.hear("lost", nil) : lock.hear("busy", reason) }
+      refusal = $?&.signaled? && !@greeting ? "busy" : "misconfigured"
+      @locks.each_value { |lock| @started ? lock.hear("lost", nil) : lock.hear(refusal, reason) }
       @locks.clear
+    end
+  end
+
+  # Tells each Child when the program forks.
+  module Forks # :nodoc:
+    def self.entered
+      Child::ALL.keys.each(&:close_if_forked)
+    end
+
+    def _fork
+      super.tap { |pid| Forks.entered if pid.zero? }
+    end
+
+    def daemon(*)
+      before = Process.pid
+      super.tap { Child::ALL.keys.each { |child| child.adopt(before) } }
+    end
+
+    # Ruby 3.0 has no Process._fork.
+    module Ruby30
+      def fork(&block)
+        return super.tap { |pid| Forks.entered unless pid } unless block
+
+        super do
+          Forks.entered
+          block.call
+        end
+      end
+    end
+
+    unless Process.respond_to?(:_fork)
+      [Process, Kernel].each { |owner| owner.singleton_class.prepend(Ruby30) }
+      Object.prepend(Ruby30.dup.tap { |hook| hook.send(:private, :fork) })
+      remove_method :_fork # Libraries take it for a sign of Ruby 3.1.
+    end
+    Process.singleton_class.prepend(self)
+  end
+
+  # Settings are environment variables of the child, which would ignore one with a wrong name.
+  module Settings # :nodoc:
+    NAMES = {
+      "ADDRS" => /\A(ADDR(ESS)?|HOST|SERVER|ENDPOINT|URL)E?S?\z/, "TOKEN" => /\A(TOKEN|SECRET|PASSWORD)\z/,
+      **%w[TOKEN_FILE NAME BINARY TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY]
+        .to_h { |name| [name, /\A#{name.delete("_")}\z/] }
+    }.freeze
+
+    # Raises for a name that was meant to be one of ours. Other variables, such as PATH, pass.
+    def self.check(name, value)
+      return if ENV[name] == value
+
+      word = name.upcase.delete("^A-Z").delete_prefix("TICKETING")
+      right, = NAMES.find { |_, pattern| pattern.match?(word) }
+      return if right ? name == "TICKETING_#{right}" : name == name.upcase || name.end_with?("_proxy")
+
+      advice = right ? "TICKETING_#{right}" : "a variable such as TICKETING_ADDRS or TICKETING_TOKEN"
+      raise ArgumentError, "unknown setting #{name.inspect}: use #{advice}"
     end
   end
 

@@ -14,7 +14,9 @@
 //!
 //! The program `ticketing` does the work, as one child process.
 
+mod input;
 mod pipe;
+mod settings;
 
 use pipe::{locked, parse_seconds, Entry, Shared};
 use std::fmt;
@@ -40,6 +42,21 @@ pub enum Error {
     NotHeld,
     /// No server has confirmed the release. The lock ends with its lease at the latest.
     Unconfirmed,
+}
+
+/// Ends the reason of a `Busy` that is misconfigured. A variant of its own would break exhaustive matches.
+const MISCONFIGURED: &str = "; trying again will not help";
+
+fn misconfigured(reason: String) -> String {
+    reason + MISCONFIGURED
+}
+
+impl Error {
+    /// Returns whether this is a [`Error::Busy`] that trying again will not mend: the binary is missing, or a setting,
+    /// the secret or a certificate is wrong.
+    pub fn is_misconfigured(&self) -> bool {
+        matches!(self, Error::Busy(reason) if reason.ends_with(MISCONFIGURED))
+    }
 }
 
 impl std::error::Error for Error {}
@@ -69,6 +86,7 @@ impl Locks {
     }
 
     /// These settings go before environment variables of the same names, such as TICKETING_ADDRS and TICKETING_TOKEN.
+    /// A wrong name, such as "addrs", makes each request fail with an error that names the right one.
     pub fn with_settings(settings: &[(&str, &str)]) -> Locks {
         let settings = settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
         Locks { shared: Arc::new(Shared::new(settings)) }
@@ -83,7 +101,7 @@ impl Locks {
     /// [`Request::wait`]. Drop it to end the wait.
     pub fn request(&self, key: &str, wait: Duration, lease: Duration) -> Request {
         let mut lock = Lock {
-            shared: self.shared.clone(),
+            shared: self.shared.own().clone(),
             entry: Arc::new(Entry::default()),
             id: 0,
             key: key.into(),
@@ -91,11 +109,11 @@ impl Locks {
             began: (Instant::now(), SystemTime::now()), // The lease counts from the moment before the request is written.
             lasts: lease,
         };
-        if key.len() > 128 || key.contains('\n') {
-            // The answer to such a line names no lock.
+        if key.len() > 128 || key.contains(['\r', '\n']) {
+            // Such a key would not arrive as it is.
             lock.entry.hear("invalid", "a key has at most 128 bytes, and no line break");
         } else {
-            lock.id = self.shared.ask(&lock.entry, key, wait, lease);
+            lock.id = lock.shared.ask(&lock.entry, key, wait, lease);
         }
         Request(Some(lock))
     }
@@ -115,14 +133,22 @@ pub struct Request(Option<Lock>); // None once it has returned its answer
 impl Request {
     /// Waits until the lock is granted, or will not be.
     pub fn wait(mut self) -> Result<Lock, Error> {
-        if let Some(lock) = &self.0 {
+        if let Some(lock) = self.own_lock() {
             drop(lock.entry.wait_while(|state| state.acquired.is_none()));
         }
         self.answer()
     }
 
+    /// Returns the lock, unless its answer goes to the parent of this process.
+    fn own_lock(&self) -> Option<&Lock> {
+        self.0.as_ref().filter(|lock| !lock.shared.inherited())
+    }
+
     fn answer(&mut self) -> Result<Lock, Error> {
         let mut lock = self.0.take().expect("a request has one answer");
+        if lock.shared.inherited() {
+            return Err(Error::Unknown(lock.lasts));
+        }
         let (outcome, detail) = locked(&lock.entry.state).acquired.clone().unwrap_or_default();
         match outcome.as_str() {
             "granted" => {
@@ -132,6 +158,7 @@ impl Request {
                 Ok(lock)
             }
             "timeout" => Err(Error::Timeout(parse_seconds(&detail))),
+            "busy" if detail.contains("authentication failed") => Err(Error::Busy(misconfigured(detail))),
             "busy" => Err(Error::Busy(detail)),
             "invalid" => Err(Error::Invalid(detail)),
             "unknown" => Err(Error::Unknown(parse_seconds(&detail))),
@@ -145,7 +172,7 @@ impl Future for Request {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let request = self.get_mut();
-        if request.0.as_ref().is_some_and(|lock| lock.entry.pending(context, |state| state.acquired.is_none())) {
+        if request.own_lock().is_some_and(|lock| lock.entry.pending(context, |state| state.acquired.is_none())) {
             return Poll::Pending;
         }
         Poll::Ready(request.answer())
@@ -183,8 +210,11 @@ impl Lock {
         self.token
     }
 
-    /// For how long the lock is still held.
+    /// For how long the lock is still held. In a forked process that is zero: the lock stays with the parent.
     pub fn left(&self) -> Duration {
+        if self.shared.inherited() {
+            return Duration::ZERO;
+        }
         match locked(&self.entry.state).released {
             Some(_) => Duration::ZERO,
             None => self.until_end(),
@@ -199,17 +229,19 @@ impl Lock {
 
     /// Has `call` called, in a thread of its own, if the lease ends before the release.
     pub fn on_end(&self, call: impl FnOnce() + Send + 'static) {
-        let mut state = locked(&self.entry.state);
-        if state.released.is_none() {
-            state.on_end.push(Box::new(call));
-        } else {
-            thread::spawn(call);
+        let state = (!self.shared.inherited()).then(|| locked(&self.entry.state));
+        match state {
+            Some(mut state) if state.released.is_none() => state.on_end.push(Box::new(call)),
+            _ => drop(thread::spawn(call)),
         }
     }
 
     /// Gives the lock back, and waits for the answer: [`Error::NotHeld`] if it had ended before, [`Error::Unconfirmed`] if no
     /// server answers for 5 s.
     pub fn release(self) -> Result<(), Error> {
+        if self.shared.inherited() {
+            return Err(Error::Unconfirmed);
+        }
         let late = self.until_end().is_zero();
         self.give_back();
         self.entry.wait_while(|state| state.released.is_none()).how_released(late)
@@ -217,6 +249,9 @@ impl Lock {
 
     /// Does what [`Lock::release`] does, for async code.
     pub async fn release_async(self) -> Result<(), Error> {
+        if self.shared.inherited() {
+            return Err(Error::Unconfirmed);
+        }
         let late = self.until_end().is_zero();
         self.give_back();
         poll_fn(|context| match self.entry.pending(context, |state| state.released.is_none()) {
@@ -228,6 +263,9 @@ impl Lock {
 
     /// Ends what was asked for, or is held.
     fn give_back(&self) {
+        if self.shared.inherited() {
+            return;
+        }
         let mut state = locked(&self.entry.state);
         if state.unwanted || state.released.is_some() {
             return;

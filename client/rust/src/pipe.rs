@@ -1,10 +1,11 @@
 //! The child process, and what is known of each acquire.
 
-use crate::Error;
+use crate::input::Input;
+use crate::{misconfigured, settings, Error};
 use std::collections::HashMap;
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::io::{BufRead, BufReader, ErrorKind};
+use std::process::{self, Child, Command, Stdio};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::{Context, Waker};
 use std::thread;
 use std::time::Duration;
@@ -71,16 +72,31 @@ impl Entry {
 }
 
 /// What a `Locks` shares with its locks. The last of them ends the child.
-#[derive(Default)]
 pub struct Shared {
     settings: Vec<(String, String)>,
     pipe: Mutex<Pipe>,
+    process: u32,                     // that made this
+    successor: OnceLock<Arc<Shared>>, // what a forked process uses instead
+}
+
+impl Default for Shared {
+    fn default() -> Shared {
+        Shared::new(Vec::new())
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        if self.inherited() {
+            std::mem::forget(std::mem::take(&mut self.pipe)); // Its input was closed at the fork.
+        }
+    }
 }
 
 /// `ticketing pipe`. docs/languages.md describes its lines.
 #[derive(Default)]
 struct Pipe {
-    input: Option<ChildStdin>, // None: it does not run
+    input: Option<Input>, // None: it does not run
     starts: u64,
     ids: u64,
     entries: HashMap<u64, (u64, Arc<Entry>)>, // that an answer may come for, by ID, with the start that it belongs to
@@ -89,7 +105,7 @@ struct Pipe {
 impl Pipe {
     /// Writes a line. Returns false if the process has ended without reading it.
     fn say(&mut self, line: &str) -> bool {
-        let written = self.input.as_mut().is_some_and(|input| input.write_all(line.as_bytes()).is_ok());
+        let written = self.input.as_mut().is_some_and(|input| input.write(line).is_ok());
         if !written {
             self.input = None;
         }
@@ -99,7 +115,20 @@ impl Pipe {
 
 impl Shared {
     pub fn new(settings: Vec<(String, String)>) -> Shared {
-        Shared { settings, ..Shared::default() }
+        Shared { settings, pipe: Mutex::default(), process: process::id(), successor: OnceLock::new() }
+    }
+
+    /// Returns whether this is a forked process. It has no reader, and any mutex may be locked for ever.
+    pub fn inherited(&self) -> bool {
+        self.process != process::id()
+    }
+
+    /// Returns the one that belongs to this process.
+    pub fn own(self: &Arc<Self>) -> &Arc<Self> {
+        match self.inherited() {
+            true => self.successor.get_or_init(|| Arc::new(Shared::new(self.settings.clone()))).own(),
+            false => self,
+        }
     }
 
     /// Writes an acquire, and returns its ID.
@@ -129,6 +158,9 @@ impl Shared {
     }
 
     fn start(self: &Arc<Self>, pipe: &mut Pipe) -> Result<(), String> {
+        for (name, value) in &self.settings {
+            settings::check(name, value).map_err(misconfigured)?;
+        }
         let setting = self.settings.iter().find(|(name, _)| name == "TICKETING_BINARY").map(|(_, value)| value.clone());
         let named = setting.or_else(|| std::env::var("TICKETING_BINARY").ok()).filter(|name| !name.is_empty());
         let program = named.unwrap_or_else(|| "ticketing".into());
@@ -139,8 +171,8 @@ impl Shared {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .map_err(|error| format!("{program}: {error}: install ticketing, or set TICKETING_BINARY"))?;
-        pipe.input = child.stdin.take();
+            .map_err(|error| spawn_failure(&program, &error))?;
+        pipe.input = child.stdin.take().map(Input::new);
         pipe.starts += 1;
         let (shared, start) = (Arc::downgrade(self), pipe.starts);
         thread::spawn(move || read(&shared, start, child));
@@ -161,6 +193,15 @@ impl Shared {
             locked(&self.pipe).say(&format!("release {id}\n"));
         }
     }
+}
+
+/// Returns the reason for a program that cannot be run.
+fn spawn_failure(program: &str, error: &std::io::Error) -> String {
+    let no_descriptors = matches!(error.raw_os_error(), Some(23 | 24)); // ENFILE, EMFILE
+    if no_descriptors || matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::OutOfMemory) {
+        return format!("{program}: {error}");
+    }
+    misconfigured(format!("{program}: {error}: install ticketing, or set TICKETING_BINARY"))
 }
 
 /// Takes the answers of one child until it ends. Without anybody who holds or takes locks, its input is closed, and it ends.
@@ -197,11 +238,14 @@ fn read(shared: &Weak<Shared>, start: u64, mut child: Child) {
         *of != start
     });
     drop(pipe);
-    let reason = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+    let killed = greeting.is_none() && status.as_ref().is_ok_and(|status| status.code().is_none());
+    let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+    let reason = format!("`ticketing pipe` did not start ({status}): see standard error");
+    let reason = if killed { reason } else { misconfigured(reason) };
     for entry in lost {
         match started {
             true => entry.hear("lost", ""),
-            false => entry.hear("busy", &format!("`ticketing pipe` did not start ({reason})")),
+            false => entry.hear("busy", &reason),
         };
     }
 }
