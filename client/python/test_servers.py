@@ -124,7 +124,7 @@ class GreenThreadsTest(unittest.TestCase):
 class WebServersTest(unittest.TestCase):
     """Each serves testdata/app.py, which takes a lock at import and one for each request."""
 
-    def serves(self, command, **settings):
+    def serves(self, command, seconds=0, **settings):
         """Sends requests side by side. LISTENER in the command stands for the descriptor of the server's socket."""
         listener = socket.create_server(("127.0.0.1", 0))
         self.addCleanup(listener.close)
@@ -145,10 +145,10 @@ class WebServersTest(unittest.TestCase):
                 self.assertEqual(response.status, 200)
                 return response.read().split()
 
-        visits, limit = [], time.monotonic() + PATIENCE
+        visits, began = [], time.monotonic()
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            while len({pid for *_, pid in visits}) < 2:  # until both workers have served
-                self.assertLess(time.monotonic(), limit)
+            while len({pid for *_, pid in visits}) < 2 or time.monotonic() < began + seconds:
+                self.assertLess(time.monotonic(), began + PATIENCE, "only one worker serves")
                 visits += pool.map(request, range(16))
         times = [int(at) for _, *span, _ in sorted(visits, key=lambda visit: int(visit[0])) for at in span]
         self.assertEqual(times, sorted(times), "the holders did not follow each other in the order of their tokens")
@@ -177,6 +177,9 @@ class WebServersTest(unittest.TestCase):
 
     def test_uwsgi(self):
         self.uwsgi()
+
+    def test_uwsgi_replaces_workers(self):
+        self.uwsgi("--max-requests", "8", "--min-worker-lifetime", "0", seconds=4, KEEP="yes")
 
     def test_uwsgi_threads(self):
         self.uwsgi("--threads", "4")

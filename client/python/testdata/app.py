@@ -15,6 +15,9 @@ locks = ticketing_locks.Locks()
 with locks.lock(KEY):  # as a migration at start-up would
     pass
 
+if os.environ.get("KEEP"):  # Its end is announced to the process that forks the workers.
+    kept = locks.lock(f"{KEY}-kept", lease=1).acquire()
+
 
 def application(_environ: object, start_response: Callable[[str, list[tuple[str, str]]], object]) -> list[bytes]:
     with locks.lock(KEY, wait=30) as lock:
