@@ -198,6 +198,67 @@ static void misconfigured(ticketing *t) {
     }
 }
 
+static void leads(ticketing *t) {
+    ticketing_lock *l = ticketing_lead(t, "echo", TICKETING_FOREVER, 15);
+    CHECK(ticketing_wait(l) == TICKETING_INVALID && strcmp(ticketing_reason(l), "lead forever 15.000") == 0);
+    ticketing_release(l);
+    CHECK(ticketing_release(ticketing_lead(t, "token-1", 5, 2)) == TICKETING_INVALID);
+    CHECK(ticketing_release(ticketing_ask(t, "token-1", TICKETING_FOREVER, 30)) == TICKETING_INVALID);
+    CHECK(ticketing_release(ticketing_lead(t, "waits", TICKETING_FOREVER, 30)) == TICKETING_CANCELLED);
+    l = ticketing_lead(t, "extended", 5, 30);
+    while (ticketing_left(l) <= 30) sleep_ms(1);
+    CHECK(ticketing_release(l) == TICKETING_RELEASED);
+}
+
+static void expect_loss(ticketing_lock *l) {
+    int ended = 0;
+    ticketing_on_end(l, note, &ended);
+    while (!__atomic_load_n(&ended, __ATOMIC_SEQ_CST)) sleep_ms(1);
+    CHECK(ticketing_left(l) == 0);
+    CHECK(ticketing_release(l) == TICKETING_NOT_HELD);
+}
+
+/* A lead ends at its deadline though the binary says nothing, stays lost, and is given back. */
+static void lead_is_lost(ticketing *t) {
+    const char *names[] = {"silent", "overdue", "ends"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) expect_loss(ticketing_lead(t, names[i], 5, 30));
+    expect_releases(t, 2);
+}
+
+/* Leads with a variable set, and expects that to fail for good. */
+static void expect_misconfigured(const char *variable, const char *value, const char *reason) {
+    ticketing *t = ticketing_open();
+    setenv(variable, value, 1);
+    ticketing_lock *l = ticketing_lead(t, "token-1", 5, 30);
+    unsetenv(variable);
+    CHECK(ticketing_wait(l) == TICKETING_BUSY && ticketing_misconfigured(l) && strstr(ticketing_reason(l), reason));
+    ticketing_release(l);
+    ticketing_close(t);
+}
+
+static void real_server(void) {
+    char name[32];
+    snprintf(name, sizeof name, "c-%d", (int)getpid());
+    ticketing *t = ticketing_open();
+    ticketing_lock *lock = ticketing_ask(t, name, 0.001, 1);
+    CHECK(ticketing_wait(lock) == TICKETING_GRANTED);
+    expect_loss(lock);
+
+    ticketing_lock *first = ticketing_lead(t, name, 5, 3);
+    CHECK(ticketing_wait(first) == TICKETING_GRANTED);
+    uint64_t token = ticketing_token(first);
+    ticketing_lock *second = ticketing_lead(t, name, TICKETING_FOREVER, 30), *third = ticketing_lead(t, name, 4, 30);
+    CHECK(ticketing_wait(third) == TICKETING_TIMEOUT && ticketing_left(first) > 0 && ticketing_left(second) == 0);
+    ticketing_release(third);
+    CHECK(ticketing_release(first) == TICKETING_RELEASED);
+    CHECK(ticketing_wait(second) == TICKETING_GRANTED && ticketing_token(second) > token);
+    CHECK(ticketing_release(second) == TICKETING_RELEASED);
+    ticketing_close(t);
+
+    expect_misconfigured("TICKETING_TOKEN", "wrong", "authentication failed");
+    expect_misconfigured("TICKETING_TLS_INSECURE", "perhaps", "exit code 78");
+}
+
 static void no_child(const char *binary, const char *fake, const char *reason) {
     setenv("TICKETING_BINARY", binary, 1);
     setenv("FAKE", fake, 1);
@@ -237,15 +298,20 @@ static void two_threads(ticketing *t) {
 int main(void) {
     void (*tests[])(ticketing *) = {
         granted, refused, released_late, cancelled, child_dies, forked, two_threads,
-        fork_outlives_parent, exits_without_close, keys_are_not_changed, misconfigured,
+        fork_outlives_parent, exits_without_close, keys_are_not_changed, misconfigured, leads, lead_is_lost,
     };
     alarm(60);
+    if (getenv("TICKETING_ADDRS"))
+        real_server();
+    else
+        puts("no server: client/test c runs the tests that need one");
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         setenv("TICKETING_BINARY", "../testdata/pipe", 1);
         ticketing *t = ticketing_open();
         tests[i](t);
         ticketing_close(t);
     }
+    expect_misconfigured("FAKE", "old", "too old");
     no_child("/nowhere/ticketing", "", "install ticketing");
     no_child("/", "", "install ticketing");
     no_child("../testdata/pipe", "mute", "exit code 78");

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
@@ -39,6 +40,8 @@ struct ticketing_lock {
     pthread_cond_t changed;
     uint64_t id, token;
     int outcome; /* WAITING, or a ticketing_outcome */
+    bool leads;    /* It is a lead, and not a lock. */
+    bool leaving;  /* Its release was asked for. */
     bool misconfigured;
     double lease, began, end;
     void (*call)(void *);
@@ -58,6 +61,7 @@ struct ticketing {
     char problem[160]; /* why the last `ticketing pipe` did not start */
     bool misconfigured; /* The problem will not pass by itself. */
     uint64_t ids;
+    double next_deadline;           /* No lead ends before; 0: none is held. Only the reader uses it. */
     ticketing_lock *locks[BUCKETS]; /* that an answer may come for, by ID */
     ticketing *next;                /* in `connected` */
 };
@@ -172,6 +176,14 @@ static void refuse_unstarted(ticketing_lock *l) {
     refuse(l, TICKETING_BUSY, l->owner->problem);
 }
 
+static bool is_leading(const ticketing_lock *l) { return l->leads && l->outcome == TICKETING_GRANTED && !l->leaving; }
+
+/* Has the reader wake up by the deadline of a lead. */
+static void watch(ticketing_lock *l) {
+    double *next = &l->owner->next_deadline;
+    if (is_leading(l) && (*next == 0 || l->end < *next)) *next = l->end;
+}
+
 /* Takes an answer, and reports whether others may follow. The mutex is held. */
 static bool hear(ticketing_lock *l, const char *outcome, const char *detail) {
     if (strcmp(outcome, "granted") == 0) {
@@ -179,6 +191,11 @@ static bool hear(ticketing_lock *l, const char *outcome, const char *detail) {
         l->token = strtoull(detail, &rest, 10);
         l->end = l->began + seconds(rest);
         settle(l, TICKETING_GRANTED, "granted");
+        watch(l);
+        return true;
+    }
+    if (strcmp(outcome, "until") == 0) {
+        if (now() < l->end) l->end = l->began + seconds(detail); /* A lead that has ended stays so. */
         return true;
     }
     if (strcmp(outcome, "released") == 0) {
@@ -208,14 +225,53 @@ static bool hear(ticketing_lock *l, const char *outcome, const char *detail) {
 
 /* Hands a line to the lock that it is about. The mutex is held. */
 static void dispatch(ticketing *t, char *line) {
+    const char unknown_request[] = "- invalid \"lead ";
+    bool too_old = strncmp(line, unknown_request, strlen(unknown_request)) == 0;
     char *outcome, *detail;
-    uint64_t id = strtoull(line, &outcome, 10);
+    uint64_t id = strtoull(too_old ? line + strlen(unknown_request) : line, &outcome, 10);
     outcome += *outcome == ' ';
     detail = outcome + strcspn(outcome, " ");
     if (*detail) *detail++ = '\0';
     ticketing_lock **l = &t->locks[id % BUCKETS];
     while (*l && (*l)->id != id) l = &(*l)->next;
-    if (*l && !hear(*l, outcome, detail)) *l = (*l)->next;
+    if (!*l) return;
+    if (too_old) {
+        (*l)->misconfigured = true;
+        settle(*l, TICKETING_BUSY, "this `ticketing` is too old to lead: install a newer one");
+    }
+    if (too_old || !hear(*l, outcome, detail)) *l = (*l)->next;
+}
+
+/* Ends each lead whose deadline has passed, even if `ticketing pipe` says nothing. */
+static void expire_leads(ticketing *t) {
+    pthread_mutex_lock(&t->mutex);
+    t->next_deadline = 0;
+    for (int i = 0; i < BUCKETS; i++) {
+        for (ticketing_lock **l = &t->locks[i]; *l;) {
+            if (is_leading(*l) && now() >= (*l)->end) {
+                say_id(t, "release", (*l)->id);
+                hear(*l, "ended", "");
+                *l = (*l)->next;
+            } else {
+                watch(*l);
+                l = &(*l)->next;
+            }
+        }
+    }
+    pthread_mutex_unlock(&t->mutex);
+}
+
+/* While a lead is held, waits until there is something to read. The time of poll stands still while the machine is
+ * suspended, so each waits a second at most. */
+static void watch_leads(ticketing *t) {
+    while (t->next_deadline != 0) {
+        double left = t->next_deadline - now();
+        struct pollfd input = {t->socket, POLLIN, 0};
+        if (left <= 0)
+            expire_leads(t);
+        else if (poll(&input, 1, left < 1 ? (int)(left * 1000) + 1 : 1000) > 0)
+            return;
+    }
 }
 
 /* The output of `ticketing pipe`. It is not read with stdio: fflush(NULL) and exit would wait for the stream's lock. */
@@ -229,6 +285,7 @@ struct input {
 static bool read_line(ticketing *t, struct input *in) {
     for (size_t length = 0;;) {
         while (in->next == in->end) {
+            watch_leads(t);
             ssize_t n = read(t->socket, in->bytes, sizeof in->bytes);
             if (n < 0 && errno == EINTR) continue;
             if (n <= 0) return false;
@@ -345,17 +402,30 @@ void ticketing_close(ticketing *t) {
     free(t);
 }
 
-ticketing_lock *ticketing_ask(ticketing *t, const char *key, double wait, double lease) {
+/* Writes a time as seconds, without a look at the locale. */
+static void format_seconds(char *text, size_t size, double time) {
+    int millis = (int)(time * 1000);
+    snprintf(text, size, "%d.%03d", millis / 1000, millis % 1000);
+}
+
+/* Asks for a lock or for a lead. */
+static ticketing_lock *request(ticketing *t, bool leads, const char *key, double wait, double lease) {
     ticketing_lock *l = t ? (ticketing_lock *)calloc(1, sizeof *l) : NULL;
     if (!l) return NULL;
     pthread_cond_init(&l->changed, NULL);
     l->owner = t;
     l->outcome = WAITING;
     l->reason = "not answered yet";
+    l->leads = leads;
     l->lease = lease;
     l->began = now(); /* The lease counts from the moment before the line is written. */
-    if (!key || strlen(key) > 128 || strpbrk(key, "\r\n") || !(wait >= 0 && wait <= 3600 && lease >= 1 && lease <= 250)) {
-        settle(l, TICKETING_INVALID, "want a key of 1 to 128 bytes, a wait of 0 to 3600 s, and a lease of 1 to 250 s");
+    bool forever = leads && wait >= TICKETING_FOREVER;
+    bool key_fits = key && strlen(key) <= (leads ? 121U : 128U) && !strpbrk(key, "\r\n");
+    bool wait_fits = forever || (wait >= 0 && wait <= 3600), lease_fits = lease >= (leads ? 3 : 1) && lease <= 250;
+    if (!key_fits || !wait_fits || !lease_fits) {
+        settle(l, TICKETING_INVALID,
+               leads ? "want a name of 1 to 121 bytes, a wait of 0 to 3600 s or forever, and a lease of 3 to 250 s"
+                     : "want a key of 1 to 128 bytes, a wait of 0 to 3600 s, and a lease of 1 to 250 s");
         return l;
     }
     if (inherited(t)) {
@@ -363,12 +433,12 @@ ticketing_lock *ticketing_ask(ticketing *t, const char *key, double wait, double
         settle(l, TICKETING_BUSY, "a forked process needs a ticketing_open of its own");
         return l;
     }
-    long long waits = (long long)(wait * 1000), lasts = (long long)(lease * 1000);
-    char line[256];
+    char waits[16] = "forever", lasts[16], line[256];
+    if (!forever) format_seconds(waits, sizeof waits, wait);
+    format_seconds(lasts, sizeof lasts, lease);
     pthread_mutex_lock(&t->mutex);
     l->id = ++t->ids;
-    snprintf(line, sizeof line, "acquire %" PRIu64 " %lld.%03lld %lld.%03lld %s\n", l->id, waits / 1000, waits % 1000,
-             lasts / 1000, lasts % 1000, key);
+    snprintf(line, sizeof line, "%s %" PRIu64 " %s %s %s\n", leads ? "lead" : "acquire", l->id, waits, lasts, key);
     bool asked = false;
     while (!asked && (t->socket >= 0 || start(t))) {
         asked = say(t, line);
@@ -383,6 +453,14 @@ ticketing_lock *ticketing_ask(ticketing *t, const char *key, double wait, double
     }
     pthread_mutex_unlock(&t->mutex);
     return l;
+}
+
+ticketing_lock *ticketing_ask(ticketing *t, const char *key, double wait, double lease) {
+    return request(t, false, key, wait, lease);
+}
+
+ticketing_lock *ticketing_lead(ticketing *t, const char *name, double wait, double lease) {
+    return request(t, true, name, wait, lease);
 }
 
 /* Waits for another outcome than `old`. The mutex is held. */
@@ -456,10 +534,11 @@ ticketing_outcome ticketing_release(ticketing_lock *l) {
     l->call = NULL;
     if (l->outcome == WAITING) say_id(t, "cancel", l->id);
     if (await(l, WAITING) == TICKETING_GRANTED) say_id(t, "release", l->id);
-    bool late = now() >= l->end; /* Without an answer this decides. */
+    l->leaving = true;
+    bool late = l->token && now() >= l->end; /* This decides without an answer, and for a lead. */
     ticketing_outcome outcome = await(l, TICKETING_GRANTED);
     leave(t);
-    if (outcome == TICKETING_UNCONFIRMED && late) outcome = TICKETING_NOT_HELD;
+    if ((outcome == TICKETING_UNCONFIRMED || l->leads) && late) outcome = TICKETING_NOT_HELD;
     if (!inherited(t)) pthread_cond_destroy(&l->changed);
     free(l);
     return outcome;

@@ -47,6 +47,15 @@ void ticketing_close(ticketing *);
  * functions below take for TICKETING_BUSY. */
 ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double lease);
 
+/* A wait without a limit, for ticketing_lead. */
+#define TICKETING_FOREVER 1e30
+
+/* Asks to be the one leader of `name` (1 to 121 bytes), for work of any length, and is otherwise like ticketing_ask.
+ * If this program dies, another leads within `lease` seconds (3 to 250). The deadline moves on until
+ * ticketing_release. The work must stop when ticketing_left is 0, or when ticketing_on_end tells that the lead is
+ * lost. */
+ticketing_lock *ticketing_lead(ticketing *, const char *name, double wait, double lease);
+
 /* Returns when the lock is granted, or will not be. */
 ticketing_outcome ticketing_wait(ticketing_lock *);
 

@@ -99,11 +99,7 @@ namespace Ticketing
         /// <summary>Waits for the lock, as <see cref="AcquireAsync"/> does.</summary>
         public Lock Acquire(string key, TimeSpan wait, TimeSpan lease, CancellationToken cancellation = default(CancellationToken))
         {
-            var asked = Ask(key, wait, lease, cancellation);
-            using (cancellation.Register(() => asked.Abandon(cancellation)))
-            {
-                return asked.Acquired.Task.GetAwaiter().GetResult(); // It needs no other thread of the pool: all may wait here.
-            }
+            return Block(Ask(false, key, wait, lease, cancellation), cancellation);
         }
 
         /// <summary>Waits for the lock.</summary>
@@ -114,23 +110,64 @@ namespace Ticketing
         /// <exception cref="LockException">It is not granted: Timeout, Busy, Unknown or Invalid.</exception>
         public async Task<Lock> AcquireAsync(string key, TimeSpan wait, TimeSpan lease, CancellationToken cancellation = default(CancellationToken))
         {
-            var asked = Ask(key, wait, lease, cancellation);
+            return await Await(Ask(false, key, wait, lease, cancellation), cancellation).ConfigureAwait(false);
+        }
+
+        /// <summary>Waits for the lead, as <see cref="LeadAsync"/> does.</summary>
+        public Lock Lead(string name, TimeSpan wait, TimeSpan lease,
+            CancellationToken cancellation = default(CancellationToken))
+        {
+            return Block(Ask(true, name, wait, lease, cancellation), cancellation);
+        }
+
+        /// <summary>
+        /// Becomes the one leader of a name, for work of any length. The deadline of the lock moves on until it is
+        /// released. The work must stop when <see cref="Lock.Ended"/> is cancelled.
+        /// </summary>
+        /// <param name="name">What to lead: 1 to 121 bytes without spaces.</param>
+        /// <param name="wait">How long to wait at most: zero to an hour, or Timeout.InfiniteTimeSpan.</param>
+        /// <param name="lease">If this program dies, another leads within this time: 3 s to 250 s.</param>
+        /// <param name="cancellation">Ends the wait, but not the lead.</param>
+        /// <exception cref="LockException">It is not granted: Timeout, Busy, Unknown or Invalid.</exception>
+        public async Task<Lock> LeadAsync(string name, TimeSpan wait, TimeSpan lease,
+            CancellationToken cancellation = default(CancellationToken))
+        {
+            return await Await(Ask(true, name, wait, lease, cancellation), cancellation).ConfigureAwait(false);
+        }
+
+        private static Lock Block(Lock asked, CancellationToken cancellation)
+        {
+            using (cancellation.Register(() => asked.Abandon(cancellation)))
+            {
+                // It needs no other thread of the pool: all may wait here.
+                return asked.Acquired.Task.GetAwaiter().GetResult();
+            }
+        }
+
+        private static async Task<Lock> Await(Lock asked, CancellationToken cancellation)
+        {
             using (cancellation.Register(() => asked.Abandon(cancellation)))
             {
                 return await asked.Acquired.Task.ConfigureAwait(false);
             }
         }
 
-        private Lock Ask(string key, TimeSpan wait, TimeSpan lease, CancellationToken cancellation)
+        private static string Format(TimeSpan time)
+        {
+            return time.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture);
+        }
+
+        private Lock Ask(bool leads, string key, TimeSpan wait, TimeSpan lease, CancellationToken cancellation)
         {
             cancellation.ThrowIfCancellationRequested();
             CheckKey(key);
-            var asked = new Lock(this, key, lease);
+            var asked = new Lock(this, key, lease, leads);
             lock (mutex)
             {
                 if (disposed) throw new ObjectDisposedException(nameof(Locks));
                 asked.Id = (++ids).ToString(CultureInfo.InvariantCulture);
-                var line = string.Format(CultureInfo.InvariantCulture, "acquire {0} {1:0.###} {2:0.###} {3}", asked.Id, wait.TotalSeconds, lease.TotalSeconds, key);
+                var waits = leads && wait == Timeout.InfiniteTimeSpan ? "forever" : Format(wait);
+                var line = string.Join(" ", leads ? "lead" : "acquire", asked.Id, waits, Format(lease), key);
                 do
                 {
                     if (child == null || child.Over) child = new Child(mutex, settings);
@@ -163,7 +200,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>A lock that is held.</summary>
+        /// <summary>A lock or a lead that is held.</summary>
         public sealed class Lock : IDisposable
         {
             internal readonly TaskCompletionSource<Lock> Acquired = new TaskCompletionSource<Lock>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -171,7 +208,9 @@ namespace Ticketing
             internal string Id;
             private readonly TaskCompletionSource<string> released = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
             private readonly CancellationTokenSource ended = new CancellationTokenSource();
-            private readonly Locks owner;
+            private readonly object mutex;
+            private Locks owner; // keeps the child running, until the lock is over
+            private readonly bool leads;
             // The lease counts from the moment before the request is written. One clock stands still while the machine is
             // suspended, the other may be set back.
             private readonly Stopwatch passed = Stopwatch.StartNew();
@@ -179,9 +218,11 @@ namespace Ticketing
             private TimeSpan lasts;
             private bool granted, unwanted;
 
-            internal Lock(Locks owner, string key, TimeSpan lease)
+            internal Lock(Locks owner, string key, TimeSpan lease, bool leads)
             {
+                this.leads = leads;
                 this.owner = owner;
+                mutex = this.owner.mutex;
                 Key = key;
                 lasts = lease;
             }
@@ -201,7 +242,7 @@ namespace Ticketing
                 get
                 {
                     var left = UntilEnd;
-                    lock (owner.mutex) return unwanted || released.Task.IsCompleted || left < TimeSpan.Zero ? TimeSpan.Zero : left;
+                    lock (mutex) return unwanted || released.Task.IsCompleted || left < TimeSpan.Zero ? TimeSpan.Zero : left;
                 }
             }
 
@@ -210,7 +251,7 @@ namespace Ticketing
                 get
                 {
                     var wall = DateTime.UtcNow - began;
-                    return lasts - (wall > passed.Elapsed ? wall : passed.Elapsed);
+                    lock (mutex) return lasts - (wall > passed.Elapsed ? wall : passed.Elapsed);
                 }
             }
 
@@ -242,17 +283,38 @@ namespace Ticketing
             /// <summary>Gives the lock back, and does not wait for the answer.</summary>
             public void Dispose()
             {
-                lock (owner.mutex)
+                lock (mutex)
                 {
+                    if (leads) StillLeads();
                     if (!unwanted && !released.Task.IsCompleted) Child.Say("release " + Id);
                     unwanted = true;
+                }
+            }
+
+            /// <summary>Ends a lead that is past its deadline. Returns whether it lasts. The mutex is held.</summary>
+            private bool StillLeads()
+            {
+                if (unwanted || released.Task.IsCompleted) return false;
+                if (UntilEnd > TimeSpan.Zero) return true;
+                Child.Say("release " + Id);
+                return Hear("ended", "");
+            }
+
+            /// <summary>Ends a lead at its deadline, even if the child says nothing.</summary>
+            private void Watch()
+            {
+                while (true)
+                {
+                    // A second at most, because this time stands still while the machine is suspended.
+                    released.Task.Wait((int)Math.Max(0, Math.Min(1000, UntilEnd.TotalMilliseconds + 1)));
+                    lock (mutex) if (!StillLeads()) return;
                 }
             }
 
             /// <summary>Ends the wait. A grant that crosses that is given back.</summary>
             internal void Abandon(CancellationToken cancellation)
             {
-                lock (owner.mutex)
+                lock (mutex)
                 {
                     if (!Acquired.TrySetCanceled(cancellation)) return;
                     unwanted = true;
@@ -270,11 +332,18 @@ namespace Ticketing
                     Token = ulong.Parse(words[0], CultureInfo.InvariantCulture);
                     lasts = Seconds(words[1]);
                     if (!Acquired.TrySetResult(this)) Child.Say("release " + Id);
+                    else if (leads) new Thread(Watch) { IsBackground = true, Name = "ticketing lead" }.Start();
                     return true;
                 }
+                if (outcome == "until")
+                {
+                    if (StillLeads()) lasts = Seconds(detail);
+                    return true;
+                }
+                owner = null;
                 if (granted)
                 {
-                    released.TrySetResult(outcome);
+                    if (!released.TrySetResult(outcome)) return false;
                     // In a thread of its own, for all of the pool may wait for locks.
                     if (!unwanted) Task.Factory.StartNew(ended.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
                 }
@@ -389,6 +458,9 @@ namespace Ticketing
             [MethodImpl(MethodImplOptions.NoInlining)]
             private void Hear(string[] words)
             {
+                var unknown = words[0] == "-" ? Regex.Match(words[2], "^\"lead ([0-9]+) ") : Match.Empty;
+                const string TooOld = "this `ticketing` is too old to lead: install a newer one";
+                if (unknown.Success) words = new[] { unknown.Groups[1].Value, "misconfigured", TooOld };
                 lock (mutex)
                 {
                     Lock asked;

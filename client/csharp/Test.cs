@@ -247,6 +247,57 @@ static class Test
         cat.StandardInput.Close();
     }
 
+    static void Leads(Locks locks)
+    {
+        var sent = Thrown<LockException>(() => locks.Lead("echo", Timeout.InfiniteTimeSpan, Lease)).Message;
+        Check(sent == "echo: lead forever 30", sent);
+        var waits = locks.LeadAsync("waits", Wait, Lease, new CancellationTokenSource(50).Token);
+        Check(Task.WaitAny(waits) == 0 && waits.IsCanceled, "the wait ends");
+        var lead = locks.Lead("extended", Wait, Lease);
+        while (lead.Left <= Lease) Thread.Sleep(1);
+        lead.Release();
+        var old = Thrown<MisconfiguredException>(() => Faked("old").Lead("token-1", Wait, Lease)).Message;
+        Check(old.Contains("too old"), old);
+    }
+
+    static void ExpectLoss(Locks.Lock held)
+    {
+        Check(held.Ended.WaitHandle.WaitOne(30000) && held.Left == TimeSpan.Zero, held.Key + " is over");
+        Fails(Outcome.NotHeld, 0, held.Release);
+    }
+
+    // A lead ends at its deadline though the binary says nothing, stays lost, and is given back.
+    static void LeadIsLost(Locks locks)
+    {
+        foreach (var name in new[] { "silent", "overdue", "ends" }) ExpectLoss(locks.Lead(name, Wait, Lease));
+        ExpectReleases(locks, 2);
+    }
+
+    static void RealServer(Locks unused)
+    {
+        if (Environment.GetEnvironmentVariable("TICKETING_ADDRS") == null)
+        {
+            Console.WriteLine("no server: client/test csharp runs the tests that need one");
+            return;
+        }
+        var name = "csharp-" + Guid.NewGuid();
+        using (var locks = new Locks())
+        {
+            ExpectLoss(locks.Acquire(name, TimeSpan.FromMilliseconds(1), TimeSpan.FromSeconds(1)));
+            var first = locks.Lead(name, Wait, TimeSpan.FromSeconds(3));
+            var second = locks.LeadAsync(name, Timeout.InfiniteTimeSpan, Lease);
+            var third = Thrown<LockException>(() => locks.Lead(name, TimeSpan.FromSeconds(4), Lease));
+            Check(third.Outcome == Outcome.Timeout && first.Left > TimeSpan.Zero && !second.IsCompleted, "one leads");
+            first.Release();
+            Check(second.Result.Token > first.Token, "tokens grow");
+        }
+        foreach (var variable in new[] { "TICKETING_TOKEN", "TICKETING_TLS_INSECURE" })
+        {
+            using (var locks = new Locks(new Dictionary<string, string> { { variable, "wrong" } }))
+                Thrown<MisconfiguredException>(() => locks.Acquire(name));
+        }
+    }
+
     static void TwoThreads(Locks locks)
     {
         Action<int> take = from =>
@@ -265,7 +316,7 @@ static class Test
         var tests = new Action<Locks>[]
         {
             Granted, Refused, ReleasedLate, Cancelled, Disposed, FullPool, ChildDies, Dropped, NoChild, TwoThreads,
-            KeysAreNotChanged, WrongWords, Misconfigured, ProcessOutlivesLocks,
+            KeysAreNotChanged, WrongWords, Misconfigured, ProcessOutlivesLocks, Leads, LeadIsLost, RealServer,
         };
         var failed = 0;
         foreach (var test in tests)

@@ -55,6 +55,12 @@ class LocksTest(unittest.TestCase):
         with self.assertRaisesRegex(TypeError, "a key is a str, not 1234"):
             self.locks.lock(1234)
 
+    def test_default_lease_may_be_shortened(self):
+        with self.assertRaisesRegex(tl.Invalid, r"acquire 10.0 \+60"):
+            self.locks.lock("echo").acquire()
+        with self.assertRaisesRegex(tl.Invalid, "acquire 10.0 60.0"):
+            self.locks.lock("echo", lease=60).acquire()
+
     def test_releases(self):
         with self.assertRaises(tl.Unconfirmed):
             self.locks.lock("unconfirmed").acquire().release()

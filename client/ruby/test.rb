@@ -194,6 +194,76 @@ class LocksTest < Minitest::Test
     assert_instance_of Ticketing::Busy, assert_raises(Ticketing::Busy) { faked("killed").lock("k") }
   end
 
+  def test_default_leases_may_be_shortened
+    assert_equal "acquire 10.0 +60", assert_raises(Ticketing::Invalid) { @locks.lock("echo") }.message
+    assert_equal "lead 10.0 +30", assert_raises(Ticketing::Invalid) { @locks.lead("echo") }.message
+  end
+
+  def test_lead
+    { 5 => "5.0", :forever => "forever", Float::INFINITY => "forever" }.each do |wait, sent|
+      error = assert_raises(Ticketing::Invalid) { @locks.lead("echo", wait: wait, lease: 15) }
+      assert_equal "lead #{sent} 15.0", error.message
+    end
+    assert_raises(Timeout::Error) { Timeout.timeout(0.1) { @locks.lead("waits", wait: :forever) } }
+    @locks.lead("extended") { |lead| Timeout.timeout(10) { sleep 0.005 until lead.left > 30 } }
+    assert_match(/too old/, assert_raises(Ticketing::Misconfigured) { faked("old").lead("token-1") }.message)
+  end
+
+  # A lead ends at its deadline though the binary says nothing, stays lost, and is given back.
+  def test_lead_is_lost
+    %w[silent overdue ends].each { |name| expect_loss @locks.lead(name) }
+    expect_releases 2
+  end
+
+  def expect_loss(lock)
+    ended = Queue.new
+    lock.on_end { ended << true }
+    Timeout.timeout(30) { ended.pop }
+    assert_equal 0, lock.left
+    assert_raises(Ticketing::NotHeld) { lock.release }
+  end
+
+  def real(settings = {})
+    skip "no server: run client/test ruby" unless ENV["TICKETING_ADDRS"]
+    Ticketing::Locks.new(settings)
+  end
+
+  def test_real_server
+    real.lock("ruby-#{$$}", wait: 0.001) { nil }
+    expect_loss real.lock("ruby-#{$$}", lease: 1)
+    assert_raises(Ticketing::Misconfigured) { real(TICKETING_TOKEN: "wrong").lock("k") }
+    assert_raises(Ticketing::Misconfigured) { real(TICKETING_TLS_INSECURE: "perhaps").lock("k") }
+  end
+
+  def test_real_lead
+    first = real.lead("ruby-#{$$}", lease: 3)
+    second = Thread.new { real.lead("ruby-#{$$}", wait: :forever, &:token) }
+    assert_raises(Ticketing::Timeout) { real.lead("ruby-#{$$}", wait: 4) }
+    assert second.alive? && first.left.positive?
+    first.release
+    assert_operator second.value, :>, first.token
+  end
+
+  # Fibers of one thread take turns, and one that is stopped leaves its queue.
+  def test_real_fibers
+    locks = real
+    begin
+      require "async"
+    rescue LoadError
+      skip "no gem async"
+    end
+    tokens = []
+    Async do |task|
+      turns = Array.new(10) do
+        task.async { locks.lock("fibers-#{$$}") { |lock| tokens << lock.token if sleep 0.005 } }
+      end
+      turns.pop.stop
+      turns.each(&:wait)
+    end.wait
+    assert_equal [9, tokens.sort], [tokens.size, tokens]
+    locks.lock("fibers-#{$$}") { nil }
+  end
+
   def faked(fake)
     Ticketing::Locks.new("TICKETING_BINARY" => FAKE, "FAKE" => fake)
   end

@@ -76,9 +76,10 @@ class Locks:
         self._ids = itertools.count(1)
         _everyone.add(self)
 
-    def lock(self, key: str, *, wait: float = 10, lease: float = 60) -> Lock:
+    def lock(self, key: str, *, wait: float = 10, lease: float | None = None) -> Lock:
         """Returns a lock for one `with` or acquire(): it waits for its turn, at most `wait` seconds (0 to 3600), and
-        holds `key` for at most `lease` seconds (1 to 250)."""
+        holds `key` for at most `lease` seconds (1 to 250). The default lease is 60 s, or the cluster's longest if that
+        is shorter."""
         return Lock(self, key, wait, lease)
 
     def close(self) -> None:
@@ -131,11 +132,12 @@ class Lock:
     """A lock on `key`. While it is held, `token` is its fencing token: larger than that of any lock before. `over` is a
     threading.Event that is set when the lease ends, or at the release: work must stop then."""
 
-    def __init__(self, locks: Locks, key: str, wait: float, lease: float) -> None:
+    def __init__(self, locks: Locks, key: str, wait: float, lease: float | None) -> None:
         if not isinstance(key, str):
             raise TypeError(f"a key is a str, not {key!r}")
         self.key, self.token, self.over = key, 0, threading.Event()
-        self._wait, self._lease, self._end = float(wait), float(lease), 0.0
+        self._wait, self._end = float(wait), 0.0
+        self._lease = "+60" if lease is None else str(float(lease))  # The plus lets the child shorten it.
         self._locks, self._id = locks, str(next(locks._ids))
         self._child: _Child | None = None
         self._acquired: Future[Lock] = Future()
@@ -243,7 +245,7 @@ class Lock:
     def _lost(self) -> None:
         """Takes the end of the child, with the mutex held."""
         if not self.token:
-            self._hear("unknown", str(self._lease))
+            self._hear("unknown", self._lease)
         elif self.over.is_set():
             self._unanswered()
         else:  # The release will tell how long the work went on.

@@ -58,14 +58,28 @@ module Ticketing
     # Waits for the lock, at most +wait+ seconds (0 to 3600), and holds +key+ for at most +lease+ seconds (1 to 250).
     # With a block it yields the Lock, releases it, and returns what the block returned. Without one it returns the Lock.
     # An exception that ends the wait, such as that of <tt>::Timeout.timeout</tt>, leaves no lock behind.
-    # +key+ is a String, a Symbol or an Integer.
-    def lock(key, wait: 10, lease: 60, **unknown)
-      raise ArgumentError, "unknown keyword #{unknown.keys.first}: use wait: and lease:, in seconds" if unknown.any?
+    # +key+ is a String, a Symbol or an Integer. The default lease is 60 s, or the cluster's longest if that is shorter.
+    def lock(key, wait: 10, lease: nil, **unknown, &work)
+      refuse_keywords(unknown)
+      lease = lease.nil? ? "+60" : Float(lease) # The plus lets the child shorten it.
+      hold(Lock.new(self, text_of(key), lease, @monitor), "acquire", Float(wait), lease, &work)
+    end
 
-      key = text_of(key)
-      lock = Lock.new(self, key, lease, @monitor)
+    # Becomes the one leader of +name+, for work of any length, and otherwise behaves as #lock. +wait+ may be :forever.
+    # If this program dies, another leads within +lease+ seconds (3 to 250, by default 30). The work must stop when
+    # Lock#left is 0, or when Lock#on_end tells that the lead is lost.
+    def lead(name, wait: 10, lease: nil, **unknown, &work)
+      refuse_keywords(unknown)
+      wait = [:forever, Float::INFINITY].include?(wait) ? "forever" : Float(wait)
+      lease = lease.nil? ? "+30" : Float(lease)
+      hold(Lead.new(self, text_of(name), lease, @monitor), "lead", wait, lease, &work)
+    end
+
+    private
+
+    def hold(lock, request, wait, lease)
       Thread.handle_interrupt(Object => :never) do
-        ask(lock, "#{Float(wait)} #{Float(lease)} #{key}")
+        ask(lock, request, "#{wait} #{lease} #{lock.key}")
         lock.await
       end
       return lock unless block_given?
@@ -78,7 +92,9 @@ module Ticketing
       end
     end
 
-    private
+    def refuse_keywords(unknown)
+      raise ArgumentError, "unknown keyword #{unknown.keys.first}: use wait: and lease:, in seconds" if unknown.any?
+    end
 
     # The to_s of other objects may differ between processes, and would then exclude nobody.
     def text_of(key)
@@ -93,12 +109,12 @@ module Ticketing
       key
     end
 
-    def ask(lock, request)
+    def ask(lock, request, arguments)
       @monitor.synchronize do
         @ids += 1
         loop do
           start unless @child&.usable?
-          break if @child.ask(lock, @ids.to_s, request)
+          break if @child.ask(lock, @ids.to_s, request, arguments)
         end
       end
     end
@@ -207,15 +223,46 @@ module Ticketing
     end
   end
 
+  # A lock whose deadline moves on for as long as this program leads.
+  class Lead < Lock
+    def release
+      @monitor.synchronize { expire }
+      super
+    end
+
+    # Ends the lead at its deadline, even if the child says nothing. Returns the seconds until then, if it still lasts.
+    # The monitor is held.
+    def expire # :nodoc:
+      return if @over || !@token
+
+      seconds = left
+      return seconds if seconds.positive?
+
+      @child.say("release #{@id}")
+      hear("ended", nil)
+      nil
+    end
+
+    def hear(outcome, detail) # :nodoc:
+      return false if @ended
+      return super unless outcome == "until"
+
+      @ends = @began + detail.to_f if expire
+      true
+    end
+  end
+
   # `ticketing pipe`, and the locks that wait for its answers. docs/languages.md describes its lines.
   class Child # :nodoc:
     ALL = ObjectSpace::WeakMap.new
+    TOO_OLD = "this `ticketing` is too old to lead: install a newer one"
 
     def initialize(settings, monitor)
       program = settings["TICKETING_BINARY"] || ENV["TICKETING_BINARY"] || ""
       program = "ticketing" if program.empty?
       @monitor = monitor
       @locks = {}
+      @leads = {} # those of @locks that are leads
       @process = Process.pid
       @io = IO.popen(settings, [program, "pipe"], "r+b")
       @io.sync = true # A fork copies no half-written line.
@@ -246,13 +293,15 @@ module Ticketing
       start_reader
     end
 
-    # Writes an acquire. Returns false if the child has ended without reading it.
-    def ask(lock, id, request)
+    # Writes an acquire or a lead. Returns false if the child has ended without reading it.
+    def ask(lock, id, request, arguments)
       lock.asked(self, id)
       @locks[id] = lock
-      return true if say("acquire #{id} #{request}") || !@started # `lose` tells the lock that the child did not start.
+      @leads[id] = lock if lock.is_a?(Lead)
+      # If the child did not start, `lose` tells the lock.
+      return true if say("#{request} #{id} #{arguments}") || !@started
 
-      @locks.delete(id)
+      forget(id)
       false
     end
 
@@ -293,12 +342,26 @@ module Ticketing
 
     def read
       read_greeting unless @started
-      while @started && (line = @io.gets(chomp: true))
-        id, outcome, detail = line.split(" ", 3)
+      while @started && (line = next_line)
+        id, outcome, detail = line.sub(/\A- invalid "lead (\d+) .*/, "\\1 misconfigured #{TOO_OLD}").split(" ", 3)
         detail&.force_encoding(Encoding::UTF_8)
-        @monitor.synchronize { @locks.delete(id) unless @locks[id]&.hear(outcome, detail) }
+        @monitor.synchronize { forget(id) unless @locks[id]&.hear(outcome, detail) }
       end
       @monitor.synchronize { lose }
+    end
+
+    # Waits for a line, and meanwhile ends each lead at its deadline. The time of select stands still while the machine
+    # is suspended, so it waits a second at most.
+    def next_line
+      while (left = @monitor.synchronize { @leads.values.filter_map(&:expire).min })
+        break if IO.select([@io], nil, nil, [left, 1].min)
+      end
+      @io.gets(chomp: true)
+    end
+
+    def forget(id)
+      @locks.delete(id)
+      @leads.delete(id)
     end
 
     def lose
@@ -308,6 +371,7 @@ module Ticketing
       refusal = $?&.signaled? && !@greeting ? "busy" : "misconfigured"
       @locks.each_value { |lock| @started ? lock.hear("lost", nil) : lock.hear(refusal, reason) }
       @locks.clear
+      @leads.clear
     end
   end
 

@@ -25,7 +25,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::Duration;
+
+/// A wait without a limit, for [`Locks::lead`].
+pub const FOREVER: Duration = Duration::MAX;
 
 /// Why a lock was not taken, or was not held until its release.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,15 +103,26 @@ impl Locks {
     /// Asks for the lock, as [`Locks::acquire`] does, and returns at once. Await what it returns, or call
     /// [`Request::wait`]. Drop it to end the wait.
     pub fn request(&self, key: &str, wait: Duration, lease: Duration) -> Request {
-        let mut lock = Lock {
-            shared: self.shared.own().clone(),
-            entry: Arc::new(Entry::default()),
-            id: 0,
-            key: key.into(),
-            token: 0,
-            began: (Instant::now(), SystemTime::now()), // The lease counts from the moment before the request is written.
-            lasts: lease,
-        };
+        self.ask(Entry::new(false), key, wait, lease)
+    }
+
+    /// Becomes the one leader of `name` (1 to 121 bytes), for work of any length. It waits at most for `wait` (zero to
+    /// an hour, or [`FOREVER`]). If this program dies, another leads within `lease` (3 s to 250 s).
+    ///
+    /// The deadline of the lock moves on until it is released or dropped. The work must stop when [`Lock::left`] is
+    /// zero, or when [`Lock::on_end`] tells that the lead is lost.
+    pub fn lead(&self, name: &str, wait: Duration, lease: Duration) -> Result<Lock, Error> {
+        self.request_lead(name, wait, lease).wait()
+    }
+
+    /// Asks for the lead, as [`Locks::lead`] does, and returns at once, as [`Locks::request`] does.
+    pub fn request_lead(&self, name: &str, wait: Duration, lease: Duration) -> Request {
+        self.ask(Entry::new(true), name, wait, lease)
+    }
+
+    fn ask(&self, entry: Entry, key: &str, wait: Duration, lease: Duration) -> Request {
+        let mut lock =
+            Lock { shared: self.shared.own().clone(), entry: Arc::new(entry), id: 0, key: key.into(), token: 0, lease };
         if key.len() > 128 || key.contains(['\r', '\n']) {
             // Such a key would not arrive as it is.
             lock.entry.hear("invalid", "a key has at most 128 bytes, and no line break");
@@ -147,14 +161,13 @@ impl Request {
     fn answer(&mut self) -> Result<Lock, Error> {
         let mut lock = self.0.take().expect("a request has one answer");
         if lock.shared.inherited() {
-            return Err(Error::Unknown(lock.lasts));
+            return Err(Error::Unknown(lock.lease));
         }
         let (outcome, detail) = locked(&lock.entry.state).acquired.clone().unwrap_or_default();
         match outcome.as_str() {
             "granted" => {
-                let (token, seconds) = detail.split_once(' ').unwrap_or_default();
+                let (token, _) = detail.split_once(' ').unwrap_or_default();
                 lock.token = token.parse().unwrap_or_default();
-                lock.lasts = parse_seconds(seconds);
                 Ok(lock)
             }
             "timeout" => Err(Error::Timeout(parse_seconds(&detail))),
@@ -162,7 +175,7 @@ impl Request {
             "busy" => Err(Error::Busy(detail)),
             "invalid" => Err(Error::Invalid(detail)),
             "unknown" => Err(Error::Unknown(parse_seconds(&detail))),
-            _ => Err(Error::Unknown(lock.lasts)), // The child has ended.
+            _ => Err(Error::Unknown(lock.lease)), // The child has ended.
         }
     }
 }
@@ -179,7 +192,7 @@ impl Future for Request {
     }
 }
 
-/// A lock that is held. It is given back when it is dropped, so keep it in a variable until the work is done.
+/// A lock or a lead that is held. It is given back when it is dropped, so keep it in a variable until the work is done.
 ///
 /// ```compile_fail
 /// #![deny(unused_must_use)]
@@ -195,8 +208,7 @@ pub struct Lock {
     id: u64,
     key: String,
     token: u64,
-    began: (Instant, SystemTime),
-    lasts: Duration,
+    lease: Duration,
 }
 
 impl Lock {
@@ -210,29 +222,33 @@ impl Lock {
         self.token
     }
 
-    /// For how long the lock is still held. In a forked process that is zero: the lock stays with the parent.
+    /// For how long the lock is still held. A forked process sees the deadline as it was at the fork.
     pub fn left(&self) -> Duration {
-        if self.shared.inherited() {
-            return Duration::ZERO;
-        }
-        match locked(&self.entry.state).released {
+        let state = match self.shared.inherited() {
+            true => self.entry.state.try_lock().ok(),
+            false => Some(locked(&self.entry.state)),
+        };
+        let Some(state) = state else { return Duration::ZERO };
+        match state.released {
             Some(_) => Duration::ZERO,
-            None => self.until_end(),
+            None => self.entry.until_end(&state),
         }
     }
 
-    fn until_end(&self) -> Duration {
-        // One clock stands still while the machine is suspended, the other may be set back.
-        let passed = self.began.0.elapsed().max(self.began.1.elapsed().unwrap_or_default());
-        self.lasts.saturating_sub(passed)
+    fn is_late(&self) -> bool {
+        self.entry.until_end(&locked(&self.entry.state)).is_zero()
     }
 
     /// Has `call` called, in a thread of its own, if the lease ends before the release.
     pub fn on_end(&self, call: impl FnOnce() + Send + 'static) {
-        let state = (!self.shared.inherited()).then(|| locked(&self.entry.state));
-        match state {
-            Some(mut state) if state.released.is_none() => state.on_end.push(Box::new(call)),
-            _ => drop(thread::spawn(call)),
+        if self.shared.inherited() {
+            return;
+        }
+        let mut state = locked(&self.entry.state);
+        if state.released.is_none() {
+            state.on_end.push(Box::new(call));
+        } else {
+            thread::spawn(call);
         }
     }
 
@@ -242,9 +258,9 @@ impl Lock {
         if self.shared.inherited() {
             return Err(Error::Unconfirmed);
         }
-        let late = self.until_end().is_zero();
+        let late = self.is_late();
         self.give_back();
-        self.entry.wait_while(|state| state.released.is_none()).how_released(late)
+        self.entry.wait_while(|state| state.released.is_none()).how_released(late, self.entry.leads)
     }
 
     /// Does what [`Lock::release`] does, for async code.
@@ -252,11 +268,11 @@ impl Lock {
         if self.shared.inherited() {
             return Err(Error::Unconfirmed);
         }
-        let late = self.until_end().is_zero();
+        let late = self.is_late();
         self.give_back();
         poll_fn(|context| match self.entry.pending(context, |state| state.released.is_none()) {
             true => Poll::Pending,
-            false => Poll::Ready(locked(&self.entry.state).how_released(late)),
+            false => Poll::Ready(locked(&self.entry.state).how_released(late, self.entry.leads)),
         })
         .await
     }

@@ -1,20 +1,21 @@
 //! The child process, and what is known of each acquire.
 
 use crate::input::Input;
-use crate::{misconfigured, settings, Error};
+use crate::{misconfigured, settings, Error, FOREVER};
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::process::{self, Child, Command, Stdio};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::{Context, Waker};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant, SystemTime};
 
 /// What is known of one acquire.
-#[derive(Default)]
 pub struct Entry {
     pub state: Mutex<State>,
     changed: Condvar,
+    pub leads: bool,              // It is a lead, and not a lock.
+    began: (Instant, SystemTime), // The lease counts from the moment before the request is written.
 }
 
 #[derive(Default)]
@@ -22,14 +23,16 @@ pub struct State {
     pub acquired: Option<(String, String)>, // its outcome, and the rest of the line
     pub released: Option<String>,           // how the lock ended
     pub unwanted: bool,                     // it was cancelled or released
+    lasts: Duration,                        // from `began` to the deadline, once it is granted
     waker: Option<Waker>,
     pub on_end: Vec<Box<dyn FnOnce() + Send>>,
 }
 
 impl State {
     /// What a release returns. `late`: it came after the end of the lease, by the clock. The child may have died before.
-    pub fn how_released(&self, late: bool) -> Result<(), Error> {
+    pub fn how_released(&self, late: bool, leads: bool) -> Result<(), Error> {
         match self.released.as_deref() {
+            _ if late && leads => Err(Error::NotHeld),
             Some("released") => Ok(()),
             Some("not-held" | "ended") => Err(Error::NotHeld),
             _ if late => Err(Error::NotHeld),
@@ -39,6 +42,31 @@ impl State {
 }
 
 impl Entry {
+    pub fn new(leads: bool) -> Entry {
+        Entry { state: Mutex::default(), changed: Condvar::new(), leads, began: (Instant::now(), SystemTime::now()) }
+    }
+
+    /// Returns the time until the deadline.
+    pub fn until_end(&self, state: &State) -> Duration {
+        // One clock stands still while the machine is suspended, the other may be set back.
+        let passed = self.began.0.elapsed().max(self.began.1.elapsed().unwrap_or_default());
+        state.lasts.saturating_sub(passed)
+    }
+
+    /// Waits while a lead lasts. Returns true if its deadline has passed, and false if it has ended in another way.
+    fn outlives_deadline(&self) -> bool {
+        let mut state = locked(&self.state);
+        while state.released.is_none() && !state.unwanted {
+            let left = self.until_end(&state);
+            if left.is_zero() {
+                return true;
+            }
+            let pause = left.min(Duration::from_secs(1)); // This time stands still while the machine is suspended.
+            state = self.changed.wait_timeout(state, pause).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        false
+    }
+
     pub fn wait_while(&self, condition: impl Fn(&State) -> bool) -> MutexGuard<'_, State> {
         self.changed.wait_while(locked(&self.state), |state| condition(state)).unwrap_or_else(PoisonError::into_inner)
     }
@@ -55,7 +83,15 @@ impl Entry {
         let mut state = locked(&self.state);
         if state.acquired.is_none() {
             state.acquired = Some((outcome.into(), detail.into()));
-        } else {
+            if outcome == "granted" {
+                state.lasts = parse_seconds(detail.split_once(' ').unwrap_or_default().1);
+            }
+        } else if outcome == "until" {
+            // A lead that has ended stays so.
+            if !self.until_end(&state).is_zero() {
+                state.lasts = parse_seconds(detail);
+            }
+        } else if state.released.is_none() {
             state.released = Some(outcome.into());
             let calls = std::mem::take(&mut state.on_end);
             if !state.unwanted {
@@ -131,12 +167,14 @@ impl Shared {
         }
     }
 
-    /// Writes an acquire, and returns its ID.
+    /// Writes an acquire or a lead, and returns its ID.
     pub fn ask(self: &Arc<Self>, entry: &Arc<Entry>, key: &str, wait: Duration, lease: Duration) -> u64 {
         let mut pipe = locked(&self.pipe);
         pipe.ids += 1;
         let id = pipe.ids;
-        let line = format!("acquire {id} {} {} {key}\n", wait.as_secs_f64(), lease.as_secs_f64());
+        let request = if entry.leads { "lead" } else { "acquire" };
+        let wait = if entry.leads && wait == FOREVER { "forever".into() } else { wait.as_secs_f64().to_string() };
+        let line = format!("{request} {id} {wait} {} {key}\n", lease.as_secs_f64());
         while !pipe.say(&line) {
             if let Err(reason) = self.start(&mut pipe) {
                 drop(pipe);
@@ -179,18 +217,37 @@ impl Shared {
         Ok(())
     }
 
-    fn hear(&self, line: &str) {
+    fn hear(self: &Arc<Self>, line: &str) {
+        if let Some((id, _)) = line.strip_prefix("- invalid \"lead ").and_then(|rest| rest.split_once(' ')) {
+            let reason = misconfigured("this `ticketing` is too old to lead: install a newer one".into());
+            return self.hear(&format!("{id} busy {reason}"));
+        }
         let mut words = line.splitn(3, ' ');
         let id = words.next().and_then(|id| id.parse().ok()).unwrap_or(0);
         let (outcome, detail) = (words.next().unwrap_or(""), words.next().unwrap_or(""));
         let mut pipe = locked(&self.pipe);
         let entry = match outcome {
-            "granted" => pipe.entries.get(&id).cloned(),
+            "granted" | "until" => pipe.entries.get(&id).cloned(),
             _ => pipe.entries.remove(&id),
         };
         drop(pipe);
-        if entry.is_some_and(|(_, entry)| entry.hear(outcome, detail)) {
-            locked(&self.pipe).say(&format!("release {id}\n"));
+        let Some((_, entry)) = entry else { return };
+        if entry.hear(outcome, detail) {
+            self.tell("release", id);
+        } else if entry.leads && outcome == "granted" {
+            let shared = Arc::downgrade(self);
+            thread::spawn(move || watch(&shared, &entry, id));
+        }
+    }
+}
+
+/// Ends a lead at its deadline, even if the child says nothing.
+fn watch(shared: &Weak<Shared>, entry: &Entry, id: u64) {
+    if entry.outlives_deadline() {
+        let shared = shared.upgrade(); // first, for the work may drop its lock when it hears of the end
+        entry.hear("ended", "");
+        if let Some(shared) = shared {
+            shared.tell("release", id);
         }
     }
 }

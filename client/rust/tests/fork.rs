@@ -45,6 +45,7 @@ fn takes_its_own_locks() {
     let mut held = vec![acquire(&locks, "pid"), acquire(&locks, "token-1")];
     expect_success(forked(|| {
         assert_ne!(acquire(&locks, "pid").token(), held[0].token());
+        assert!(!held[0].left().is_zero());
         assert_eq!(held.pop().unwrap().release(), Err(Error::Unconfirmed));
         held.clear();
     }));

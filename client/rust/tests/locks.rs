@@ -7,7 +7,7 @@ use std::sync::{mpsc, Arc};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
-use ticketing_locks::{Error, Lock, Locks};
+use ticketing_locks::{Error, Lock, Locks, FOREVER};
 
 const FAKE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../testdata/pipe");
 const WAIT: Duration = Duration::from_secs(5);
@@ -157,6 +157,12 @@ fn no_child() {
 }
 
 #[test]
+fn auto_traits() {
+    fn shareable<T: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}
+    shareable::<(Locks, Lock, ticketing_locks::Request, Error)>();
+}
+
+#[test]
 fn keys_are_not_changed() {
     assert!(matches!(acquire(&start(), "token-1\r"), Err(Error::Invalid(_))));
 }
@@ -193,6 +199,59 @@ fn misconfigured() {
         let error = acquire(&Locks::with_settings(&[("TICKETING_BINARY", binary), ("FAKE", fake)]), key).unwrap_err();
         assert!(matches!(error, Error::Busy(_)), "{error:?}");
         assert_eq!(error.is_misconfigured(), want, "{error:?}");
+    }
+}
+
+#[test]
+fn leads() {
+    let locks = start();
+    assert_eq!(locks.lead("echo", FOREVER, LEASE).err(), Some(Error::Invalid("lead forever 30".into())));
+    assert!(run(locks.request_lead("late", FOREVER, LEASE), Duration::from_millis(50)).is_none());
+    expect_releases(&locks, 1);
+    let lead = locks.lead("extended", WAIT, LEASE).unwrap();
+    while lead.left() <= LEASE {
+        assert!(!lead.left().is_zero());
+        thread::sleep(Duration::from_millis(1));
+    }
+    lead.release().unwrap();
+    let old = Locks::with_settings(&[("TICKETING_BINARY", FAKE), ("FAKE", "old")]);
+    let error = old.lead("token-1", WAIT, LEASE).unwrap_err();
+    assert!(error.is_misconfigured() && error.to_string().contains("too old"), "{error}");
+}
+
+fn expect_loss(lock: Lock) {
+    let (tell, ended) = mpsc::channel();
+    lock.on_end(move || tell.send(()).unwrap());
+    ended.recv_timeout(Duration::from_secs(30)).unwrap();
+    assert_eq!(lock.left(), Duration::ZERO);
+    assert_eq!(lock.release(), Err(Error::NotHeld));
+}
+
+/// A lead ends at its deadline though the binary says nothing, stays lost, and is given back.
+#[test]
+fn lead_is_lost() {
+    let locks = start();
+    for name in ["ends", "silent", "overdue"] {
+        expect_loss(locks.lead(name, WAIT, LEASE).unwrap());
+    }
+    expect_releases(&locks, 2);
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn real_server() {
+    let (locks, name) = (Locks::new(), format!("rust-{}", std::process::id()));
+    expect_loss(locks.acquire(&name, Duration::from_millis(1), Duration::from_secs(1)).unwrap());
+
+    let first = locks.lead(&name, WAIT, Duration::from_secs(3)).unwrap();
+    let second = locks.request_lead(&name, FOREVER, LEASE);
+    assert!(matches!(locks.lead(&name, Duration::from_secs(4), LEASE), Err(Error::Timeout(_))));
+    let token = first.token();
+    first.release().unwrap();
+    assert!(second.wait().unwrap().token() > token);
+
+    for variable in ["TICKETING_TOKEN", "TICKETING_TLS_INSECURE"] {
+        assert!(acquire(&Locks::with_settings(&[(variable, "wrong")]), &name).unwrap_err().is_misconfigured());
     }
 }
 
