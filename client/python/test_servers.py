@@ -160,7 +160,7 @@ class WebServersTest(unittest.TestCase):
     def uwsgi(self, *flags, **settings):
         if not shutil.which("uwsgi_python3"):
             self.skipTest("no uwsgi_python3")
-        common = ["--master", "--processes", "2", "--http-socket", "fd://LISTENER", "--module", "app", "--need-app"]
+        common = ["--processes", "2", "--http-socket", "fd://LISTENER", "--module", "app", "--need-app"]
         self.serves(["uwsgi_python3", "--log-drain", ".", *flags, *common], **settings)
 
     @needs("gunicorn", "gevent")
@@ -176,16 +176,19 @@ class WebServersTest(unittest.TestCase):
         self.gunicorn("-k", "gevent", "--preload", PATCH="yes")
 
     def test_uwsgi(self):
-        self.uwsgi()
+        self.uwsgi("--master")
 
     def test_uwsgi_replaces_workers(self):
-        self.uwsgi("--max-requests", "8", "--min-worker-lifetime", "0", seconds=4, KEEP="yes")
+        self.uwsgi("--master", "--max-requests", "8", "--min-worker-lifetime", "0", seconds=4, KEEP="yes")
+
+    def test_uwsgi_without_master(self):
+        self.uwsgi()
 
     def test_uwsgi_threads(self):
-        self.uwsgi("--threads", "4")
+        self.uwsgi("--master", "--threads", "4")
 
     def test_uwsgi_gevent(self):
-        self.uwsgi("--plugin", "gevent_python3", "--gevent", "16", "--gevent-early-monkey-patch")
+        self.uwsgi("--master", "--plugin", "gevent_python3", "--gevent", "16", "--gevent-early-monkey-patch")
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@ import itertools
 import os
 import selectors
 import subprocess
+import sys
 import threading
 import time
 import weakref
@@ -89,7 +90,7 @@ class Locks:
         for child in children:
             with child.mutex:
                 child.stdin.close()
-            child.poll_if_patched(child.finished.is_set)
+            child.attend(child.finished.is_set)
             child.finished.wait()
 
     def __del__(self) -> None:  # Nobody has a lock of it either: a Lock refers to its Locks.
@@ -135,7 +136,7 @@ class Lock:
     def __init__(self, locks: Locks, key: str, wait: float, lease: float | None) -> None:
         if not isinstance(key, str):
             raise TypeError(f"a key is a str, not {key!r}")
-        self.key, self.token, self.over = key, 0, threading.Event()
+        self.key, self.token, self._over = key, 0, threading.Event()
         self._wait, self._end = float(wait), 0.0
         self._lease = "+60" if lease is None else str(float(lease))  # The plus lets the child shorten it.
         self._locks, self._id = locks, str(next(locks._ids))
@@ -146,13 +147,21 @@ class Lock:
             answer.set_running_or_notify_cancel()  # so that asyncio does not cancel it: it still comes
 
     @property
+    def over(self) -> threading.Event:
+        """Is set when the lease ends, or at the release."""
+        self._need_reader()
+        return self._over
+
+    @property
     def left(self) -> float:
         """For how many seconds the lock is still held."""
-        return 0.0 if self.over.is_set() else max(0.0, self._end - _now())
+        return 0.0 if self._over.is_set() else max(0.0, self._end - _now())
 
     def acquire(self) -> Lock:
         """Waits for the lock. Raises Timeout, Busy, Unknown, Invalid or Cancelled if it is not granted."""
         with self._asked():
+            assert self._child
+            self._child.attend(self._acquired.done)
             return self._acquired.result()
 
     def release(self) -> None:
@@ -173,9 +182,11 @@ class Lock:
 
     async def __aenter__(self) -> Lock:
         with self._asked():
+            self._need_reader()
             return await asyncio.wrap_future(self._acquired)
 
     async def __aexit__(self, error: type[BaseException] | None, *_: object) -> None:
+        self._need_reader()
         released = asyncio.wrap_future(self._give_back())
         _leave(error, *await asyncio.gather(released, return_exceptions=True))
 
@@ -183,6 +194,10 @@ class Lock:
         """Returns the mutex that guards the state of the lock: the one that the reader of its answers takes."""
         current = self._locks._mutex()
         return self._child.mutex if self._child and not self._child.inherited() else current
+
+    def _need_reader(self) -> None:
+        if self._child and not self._child.inherited():
+            self._child.start_reader()
 
     @contextlib.contextmanager
     def _asked(self) -> Iterator[None]:
@@ -206,15 +221,15 @@ class Lock:
         """Gives the lock back, for a caller who will block on the answer."""
         released = self._give_back()
         if self._child:
-            self._child.poll_if_patched(released.done)
+            self._child.attend(released.done)
         return released
 
     def _give_back(self) -> Future[None]:
         with self._mutex():
             if not self._child or not self.token:
                 raise RuntimeError("the lock was not acquired")
-            if not self.over.is_set():
-                self.over.set()
+            if not self._over.is_set():
+                self._over.set()
                 self._child.say(f"release {self._id}")
             if self._child.ended and not self._released.done():
                 self._unanswered()
@@ -227,7 +242,7 @@ class Lock:
             self.token, self._end = int(token), self._end + float(seconds)
             self._acquired.set_result(self)
             return True
-        self.over.set()
+        self._over.set()
         if outcome == "released":
             self._released.set_result(None)
         elif outcome == "unconfirmed":
@@ -246,10 +261,10 @@ class Lock:
         """Takes the end of the child, with the mutex held."""
         if not self.token:
             self._hear("unknown", self._lease)
-        elif self.over.is_set():
+        elif self._over.is_set():
             self._unanswered()
         else:  # The release will tell how long the work went on.
-            self.over.set()
+            self._over.set()
 
 
 class _Child:
@@ -274,12 +289,15 @@ class _Child:
             for descriptor in their_input, their_output:
                 io.FileIO(descriptor).close()  # at once: gevent's os.close may put it off
         self.parent = os.getpid()
-        self.lock_type: object = threading.Lock  # gevent replaces it
+        self.lock_type: object = None  # threading.Lock as it was when the reader began; gevent replaces it
         self.mutex = mutex
         self.locks: dict[str, Lock] = {}  # by the ID of their acquire
         self.started = self.ended = False
         self.finished = threading.Event()  # The reader has told each lock of the end.
-        _thread.start_new_thread(self._read, ())  # Under gevent a threading.Thread fails when it ends after a fork.
+        self.unread = b""  # the beginning of the next answer
+        self.threaded = False  # A thread reads the answers. Until then, callers do.
+        if not _in_uwsgi_master():
+            self.start_reader()
 
     def ask(self, lock: Lock) -> bool:
         """Writes an acquire. False: the process has ended without reading it."""
@@ -299,37 +317,64 @@ class _Child:
         except (BrokenPipeError, ValueError):  # ValueError: it is closed
             return False
 
-    def _lines(self) -> Iterator[str]:
-        """Yields the answers until the process ends. Under gevent, the selector lets other greenlets run meanwhile."""
-        rest = b""
-        with selectors.DefaultSelector() as selector:
-            selector.register(self.answers, selectors.EVENT_READ)
-            while True:
-                ready = selector.select()
-                if self.inherited():  # A greenlet outlives a fork, but the answers are for the parent.
-                    return
-                if ready:
-                    chunk = os.read(self.answers, 65536)
-                    if not chunk:
-                        return
-                    *lines, rest = (rest + chunk).split(b"\n")
-                    yield from (line.decode(errors="replace") for line in lines)
+    def start_reader(self) -> None:
+        """Has a thread read the answers from now on."""
+        if self.threaded:
+            return
+        with self.mutex:
+            if not self.threaded and not self.ended:
+                self.lock_type = threading.Lock
+                _thread.start_new_thread(self._read_all, ())  # Under gevent, a Thread fails if it ends after a fork.
+                self.threaded = True
 
-    def _read(self) -> None:
-        for line in self._lines():
+    def attend(self, done: Callable[[], bool]) -> None:
+        """Waits for `done`, unless the reader is sure to wake a caller who blocks."""
+        while self.lock_type is not threading.Lock and not done():
+            if self.threaded:  # gevent came after it, and a real thread may not wake a greenlet.
+                time.sleep(0.001)
+            elif _in_uwsgi_master():
+                with self.mutex, self._selector() as selector:
+                    if not self.threaded and not self.ended:
+                        self._read(selector, 0.01)
+            else:
+                self.start_reader()
+
+    def _selector(self) -> selectors.BaseSelector:
+        """Returns what waits for answers. Under gevent, it lets other greenlets run meanwhile."""
+        selector = selectors.DefaultSelector()
+        if not self.ended:
+            selector.register(self.answers, selectors.EVENT_READ)
+        return selector
+
+    def _read_all(self) -> None:
+        with self._selector() as selector:
+            while not self.ended and not self.inherited():
+                self._read(selector, None)
+
+    def _read(self, selector: selectors.BaseSelector, timeout: float | None) -> None:
+        """Takes the answers that have come, or the end of the process."""
+        if not selector.select(timeout) or self.inherited():  # A greenlet outlives a fork; the answers are not its own.
+            return
+        chunk = os.read(self.answers, 65536)
+        *lines, self.unread = (self.unread + chunk).split(b"\n")
+        for line in lines:
             if self.started:
-                name, outcome, detail = (line.strip() + "  ").split(" ", 2)
+                name, outcome, detail = (line.decode(errors="replace").strip() + "  ").split(" ", 2)
                 with self.mutex:
                     if name in self.locks and not self.locks[name]._hear(outcome, detail.strip()):
                         del self.locks[name]
-            elif line == "ticketing 1":
+            elif line == b"ticketing 1":
                 self.started = True
             else:
                 self.process.kill()
+                chunk = b""
                 break
+        if not chunk:
+            selector.unregister(self.answers)
+            self._finish()
+
+    def _finish(self) -> None:
         os.close(self.answers)
-        if self.inherited():
-            return
         limit = _now() + 1  # gevent's wait() may never return outside of the main thread.
         while self.process.poll() is None and _now() < limit:
             time.sleep(0.001)
@@ -345,11 +390,6 @@ class _Child:
             self.locks.clear()
         self.finished.set()
 
-    def poll_if_patched(self, done: Callable[[], bool]) -> None:
-        """Waits for `done` if gevent was patched in after the reader began. A real thread may not wake a greenlet."""
-        while self.lock_type is not threading.Lock and not done():
-            time.sleep(0.001)
-
     def inherited(self) -> bool:
         """Reports whether this is a forked process, and the child that of its parent."""
         return self.parent != os.getpid()
@@ -359,7 +399,7 @@ class _Child:
         self.ended = True
         self.stdin.close()
         for lock in self.locks.values():  # What is left can be read; a release does nothing.
-            lock.over, lock._released = threading.Event(), Future()
+            lock._over, lock._released = threading.Event(), Future()
 
 
 def _refusal(key: str, outcome: str, detail: str) -> Error:
@@ -379,6 +419,12 @@ def _leave(error: type[BaseException] | None, lost: BaseException | None) -> Non
     """Ends a `with`. An error of the work goes before one of its lock, and an unconfirmed release does no harm."""
     if isinstance(lost, NotHeld) and not error:
         raise lost
+
+
+def _in_uwsgi_master() -> bool:
+    """Reports whether uWSGI may fork this process. If a thread runs or awaits the GIL then, the new worker hangs."""
+    uwsgi = sys.modules.get("uwsgi")
+    return uwsgi is not None and hasattr(uwsgi, "mule_id") and uwsgi.worker_id() == uwsgi.mule_id() == 0
 
 
 def _now() -> float:
