@@ -16,6 +16,7 @@ func (h *history) problems() map[string][]string {
 	for name, check := range map[string]func(report){
 		"tokens": h.checkTokens, "leases": h.checkLeases, "order": h.checkOrder,
 		"answers": h.checkAnswers, "refusals": h.checkRefusals, "porcupine": h.checkLinearizable,
+		"recalls": h.checkRecalls,
 	} {
 		check(func(format string, args ...any) { found[name] = append(found[name], fmt.Sprintf(format, args...)) })
 	}
@@ -103,7 +104,9 @@ func (h *history) checkAnswers(report report) {
 		acquire:  {granted, timedOut, refused, unknown},
 		release:  {released, notHeld, gone, refused, unknown},
 		withdraw: {released, notHeld, unknown},
+		recall:   {notHeld, refused, unknown},
 	}
+	recalls := h.recalls()
 	withdrawals, releases := map[uint64]answer{}, map[grantID]*op{}
 	for _, o := range h.Ops {
 		switch {
@@ -128,11 +131,31 @@ func (h *history) checkAnswers(report report) {
 				if w == released {
 					report("%v was withdrawn, the server says", o)
 				}
+			case recalls[o.Owner] != nil: // it times out at once
 			case w != released && w != unknown && o.Ended < h.earliest(o.Sent, o.Sent+o.Wait):
 				report("%v has not waited for %v", o, o.Wait)
 			case !slices.ContainsFunc(acquires, hinders):
 				report("%v, and nobody can have held the key", o)
 			}
+		}
+	}
+}
+
+// recalls are by the owner that they name.
+func (h *history) recalls() map[uint64]*op {
+	owners := map[uint64]*op{}
+	for _, o := range h.where(func(o *op) bool { return o.Kind == recall }) {
+		owners[o.Owner] = o
+	}
+	return owners
+}
+
+// checkRecalls: an acquire is not granted within 20 s after its recall has found nothing.
+func (h *history) checkRecalls(report report) {
+	recalls := h.recalls()
+	for _, g := range h.grants() {
+		if r := recalls[g.Owner]; r != nil && r.Answer == notHeld && g.Ended < h.earliest(r.Sent, r.Sent+20*time.Second) {
+			report("%v was granted behind %v", g, r)
 		}
 	}
 }

@@ -77,6 +77,10 @@ func TestChecks(t *testing.T) {
 		{"a release without effect", "answers", plain, []*op{first, freed(released).on(1, 1), late(timedOut).on(1, 2)}},
 		{"a deposed leader missed it", "", plain, []*op{first, freed(released).on(1, 1), late(timedOut).on(2, 1)}},
 
+		{"granted behind its recall", "recalls", plain, []*op{did(recall, 1, 5, notHeld, 0), first}},
+		{"behind a refused one", "", plain, []*op{did(recall, 1, 5, refused, 0), first}},
+		{"timed out behind it", "", plain, []*op{did(recall, 1, 5, notHeld, 0), late(timedOut).waiting(20)}},
+
 		{"a refused acquire takes a token", "refusals", plain, []*op{first, late(refused), got(70, 80, 3).of("j")}},
 		{"an unanswered one does", "", plain, []*op{first, late(unknown), got(70, 80, 3).of("j")}},
 		{"one of the round before does", "", history{Stragglers: 1}, []*op{first, got(70, 80, 3).of("j")}},

@@ -200,7 +200,7 @@ func (k *link) moveV1(r *rand.Rand, own string) *op {
 		grants = append(grants, g)
 	}
 	o := k.anyAcquire(r)
-	switch r.IntN(8) {
+	switch r.IntN(9) {
 	case 0: // two wait, and the answer to the third shows that they do
 		o = k.acquire(busyKey, time.Second)
 		k.ask(hold, o, k.acquire(busyKey, time.Second), k.acquire(busyKey, 0))
@@ -210,6 +210,11 @@ func (k *link) moveV1(r *rand.Rand, own string) *op {
 		o = k.acquire(own, 0)
 		k.ask(hold, o)
 		k.ask(hold, k.acquire(own, 0))
+	case 4:
+		if *other == "" {
+			k.overtake(o)
+		}
+		k.ask(hold, o)
 	default:
 		k.ask(hold, o)
 	}
@@ -217,6 +222,14 @@ func (k *link) moveV1(r *rand.Rand, own string) *op {
 		k.ask(nil, releaseOf(grants[0]))
 	}
 	return o
+}
+
+// overtake recalls an acquire before k sends it, over another connection to the same node.
+func (k *link) overtake(o *op) {
+	if second := k.dial(k.from, k.conn.RemoteAddr().String(), "v1"); second != nil {
+		second.ask(nil, &op{Kind: recall, Key: o.Key, Owner: o.Owner, Token: wire.RecallToken})
+		second.close()
+	}
 }
 
 // askLeader asks a node that serves, once. The answer stays empty if there is none.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -33,9 +32,10 @@ const patience = 6 * time.Minute
 // node is a machine, and the server on it.
 type node struct {
 	*fault.Host
-	disk  string
-	clock *fault.Clock
-	log   *os.File
+	disk     string
+	clock    *fault.Clock
+	log      *os.File
+	resolver *resolver
 
 	credential []string
 	process    *rig.Running
@@ -54,6 +54,15 @@ func (t *torture) addrs(port string) (list []string) {
 	return list
 }
 
+// peers is the variable that names the peer ports of all machines.
+func (t *torture) peers() string {
+	var names []string
+	for _, n := range t.machines {
+		names = append(names, peerAddr(n.Host))
+	}
+	return "TICKETING_PEERS=" + strings.Join(names, ",")
+}
+
 func (t *torture) alone() bool { return len(t.seats) == 1 }
 
 func (t *torture) seat(n *node) int { return slices.Index(t.seats, n) + 1 }
@@ -63,7 +72,7 @@ func (t *torture) start(n *node) {
 	if *other != "" && t.seat(n) == 1 {
 		binary = *other
 	}
-	cmd := exec.Command(binary, "server")
+	cmd := t.command(binary, "server")
 	cmd.Env = append([]string{
 		"TICKETING_LISTEN=" + n.Addr() + clientPort, "TICKETING_TOKEN=" + clientToken,
 		"TICKETING_ADMIN_LISTEN=" + n.Addr() + adminPort, "TICKETING_ADMIN_TOKEN=" + adminToken,
@@ -71,8 +80,7 @@ func (t *torture) start(n *node) {
 		"TICKETING_DRAIN_TIMEOUT=1s", n.clock.Variable,
 	}, n.credential...)
 	if !t.alone() {
-		cmd.Env = append(cmd.Env, clusterSecret, "TICKETING_PEER_LISTEN="+n.Addr()+peerPort,
-			"TICKETING_PEERS="+strings.Join(t.addrs(peerPort), ","))
+		cmd.Env = append(cmd.Env, clusterSecret, "TICKETING_PEER_LISTEN="+n.Addr()+peerPort, t.peers())
 	}
 	cmd.Stderr = struct{ io.Writer }{n.log} // through a pipe, which no fault of the disk touches
 	cmd.Stdout = cmd.Stderr
@@ -102,11 +110,12 @@ func (t *torture) supervise() {
 		}
 		n.ended = nil
 		t.note("%s has ended: %v", n.Addr(), n.process.ProcessState)
-		said, _ := io.ReadAll(io.NewSectionReader(n.log, n.logStart, 1<<40))
+		said := n.said()
 		switch code := n.process.ProcessState.ExitCode(); {
+		case bytes.Contains(said, []byte("stops without permission")): // no round gives a reason for that
+			t.Fatalf("%s has stopped without permission:\n%s", n.Addr(), said[max(0, len(said)-2000):])
 		case code == exitRetired && t.seat(n) == 0:
 		case code == 0 && n.stopping, code == exitAgain && (n.mayFail || n.stopping && n.refused):
-			t.unasked = t.unasked || bytes.Contains(said, []byte("stops without permission"))
 			t.start(n)
 		default:
 			t.Fatalf("%s has ended by itself (%v):\n%s", n.Addr(), n.process.ProcessState, said[max(0, len(said)-2000):])
@@ -189,8 +198,8 @@ func (t *torture) settled() bool {
 
 // control runs `ticketing cluster`.
 func (t *torture) control(args ...string) (out string, err error) {
-	cmd := exec.Command(t.binary, append([]string{"cluster"}, args...)...)
-	cmd.Env = []string{clusterSecret, "TICKETING_PEERS=" + strings.Join(t.addrs(peerPort), ",")}
+	cmd := t.command(t.binary, append([]string{"cluster"}, args...)...)
+	cmd.Env = []string{clusterSecret, t.peers()}
 	var stdout, stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	t.clients.Do(func() { err = rig.Tie(cmd).Run() })
@@ -206,7 +215,7 @@ func (t *torture) bootstrap() {
 	}
 	args := []string{"init", "--valid", "1h"}
 	for _, n := range t.seats {
-		args = append(args, "--seat", fmt.Sprintf("%d=%s", t.seat(n), n.Addr()+peerPort))
+		args = append(args, "--seat", fmt.Sprintf("%d=%s", t.seat(n), peerAddr(n.Host)))
 	}
 	credential, err := t.control(args...)
 	t.must(err)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -24,18 +25,24 @@ type harm struct {
 type need byte
 
 const (
-	cluster need = 1 << iota
-	calm         // it talks to the leader, and comes before the other harms of its round
-	clocks       // every node has a fault.Clock
+	cluster  need = 1 << iota
+	calm          // it talks to the leader, and comes before the other harms of its round
+	ownBuild      // every node runs this build, which has a fault.Clock
+	manyKeys      // a snapshot takes a while
 )
 
 // blows end processes. A round has one at most, so that a majority is lost only on purpose.
 var blows = []harm{
 	{"kill -9", 0, func(t *torture, n *node) func() { return t.crash(n) }},
 	{"kill -9 of a minority", cluster, func(t *torture, n *node) func() { return t.crash(t.minority(n)...) }},
-	{"kill -9 of all", cluster | clocks, func(t *torture, _ *node) func() { return t.crash(t.seats...) }},
+	{"kill -9 of all", cluster | ownBuild, func(t *torture, _ *node) func() { return t.crash(t.seats...) }},
 	{"SIGTERM", 0, func(t *torture, n *node) func() { return t.terminate(n) }},
 	{"SIGTERM to all", cluster, func(t *torture, _ *node) func() { return t.terminate(t.seats...) }},
+	{"SIGTERM to all, and a pause", cluster | calm | ownBuild, (*torture).stallInReboot},
+	{"SIGTERM to all, without resolvers", cluster | ownBuild, (*torture).rebootWithoutResolvers},
+	{"kill -9, and a pause in the snapshot", cluster | calm | manyKeys, (*torture).stallInSnapshot},
+	{"kill -9, with slow resolvers", cluster | calm | ownBuild, (*torture).returnWithSlowResolvers},
+	{"kill -9, and a damaged slot", ownBuild, (*torture).damageSlot},
 	{"replace the living", cluster | calm, func(t *torture, n *node) func() { t.replace(n); return nil }},
 	{"replace the dead", cluster | calm, func(t *torture, n *node) func() { t.kill(n); t.replace(n); return nil }},
 	{"kill -9 of a newcomer", cluster | calm, func(t *torture, n *node) func() {
@@ -73,6 +80,9 @@ var troubles = []harm{
 	{"loss", 0, func(t *torture, _ *node) func() {
 		return t.network.Degrade(t.network.Hosts, t.network.Hosts, 0, 0.02+0.3*t.random.Float64())
 	}},
+	{"names stop resolving", cluster | ownBuild, func(t *torture, n *node) func() {
+		return n.resolver.set(pick(t.random, failing, silent, firstSilent))
+	}},
 	{"full disk", 0, func(t *torture, n *node) func() { return fault.Fill(t, n.disk) }},
 	{"failing disk", 0, func(_ *torture, n *node) func() {
 		n.refused = true
@@ -88,12 +98,15 @@ var troubles = []harm{
 	{"transfer", cluster, func(t *torture, _ *node) func() { t.control("transfer", "--timeout", "1s"); return nil }},
 }
 
+// allows reports whether the harm can be done to these servers.
+func (t *torture) allows(h harm) bool {
+	return (h.needs&cluster == 0 || !t.alone()) && (h.needs&ownBuild == 0 || *other == "")
+}
+
 // deal returns card i of a deck that is shuffled anew whenever it is used up. So each harm has its
 // turn, and a round depends on nothing but the seed and its number.
 func (t *torture) deal(deck []harm, i int) harm {
-	deck = slices.DeleteFunc(slices.Clone(deck), func(h harm) bool {
-		return h.needs&cluster != 0 && t.alone() || h.needs&clocks != 0 && *other != ""
-	})
+	deck = slices.DeleteFunc(slices.Clone(deck), func(h harm) bool { return !t.allows(h) })
 	return deck[t.draw(-i / len(deck)).Perm(len(deck))[i%len(deck)]]
 }
 
@@ -101,8 +114,13 @@ func (t *torture) deal(deck []harm, i int) harm {
 func (t *torture) plan() []harm {
 	i := t.round - 1
 	plan := []harm{t.deal(troubles, 2*i), t.deal(troubles, 2*i+1)}
-	if i%2 == 0 {
-		blow, at := t.deal(blows, i/2), t.random.IntN(3)
+	deck, every := blows, 2
+	if *only != "" {
+		deck = slices.DeleteFunc(slices.Clone(blows), func(h harm) bool { return !strings.Contains(h.name, *only) })
+		every = 1
+	}
+	if i%every == 0 && slices.ContainsFunc(deck, t.allows) {
+		blow, at := t.deal(deck, i/every), t.random.IntN(3)
 		if blow.needs&calm != 0 {
 			at = 0
 		}
@@ -112,12 +130,12 @@ func (t *torture) plan() []harm {
 }
 
 // strike begins the harms of the round, half of them at the leader, and ends them in any order.
-func (t *torture) strike() {
+func (t *torture) strike(plan []harm) {
 	var leader *node
 	t.await("a leader", func() bool { leader = t.leader(); return leader != nil })
 	leading := t.seat(leader) - 1
 	var ends []func()
-	for _, h := range t.plan() {
+	for _, h := range plan {
 		n := t.seats[pick(t.random, leading, t.random.IntN(len(t.seats)))]
 		t.note("begin: %s, at %s; %s led", h.name, n.Addr(), leader.Addr())
 		t.done[h.name]++
@@ -183,7 +201,7 @@ func (t *torture) terminate(nodes ...*node) func() {
 func (t *torture) prepare(old *node) (credential string) {
 	t.await("a leader that prepares a replacement", func() bool {
 		var err error
-		credential, err = t.control("replace", "--seat", fmt.Sprint(t.seat(old)), "--peer-addr", t.spare.Addr()+peerPort, "--valid", "24h")
+		credential, err = t.control("replace", "--seat", fmt.Sprint(t.seat(old)), "--peer-addr", peerAddr(t.spare.Host), "--valid", "24h")
 		if err != nil {
 			t.control("abort") // if it was prepared, nobody has its credential
 		}
@@ -211,11 +229,13 @@ const longestLease = wire.MaxLeaseMillis * time.Millisecond
 
 // recover waits until the servers are whole again. They get help only if their majority is gone.
 func (t *torture) recover() {
-	lost := func() bool { return !t.alone() && (t.history.Lost != 0 || t.unasked) }
-	t.await("all nodes to be ready", func() bool { return lost() || t.whole() })
-	if lost() {
+	if !t.alone() && t.history.Lost != 0 {
 		t.makeAnew()
 	}
+	if t.paused {
+		t.skipPause()
+	}
+	t.await("all nodes to be ready", t.whole)
 	for _, n := range t.seats {
 		n.credential, n.mayFail, n.refused = nil, false, false
 	}
@@ -223,15 +243,17 @@ func (t *torture) recover() {
 
 // makeAnew does what an operator does after the loss of a cluster.
 func (t *torture) makeAnew() {
-	if t.unasked {
-		t.done["(a stop that found no leader to ask)"]++
-	} else if t.pause(time.Second); t.leader() != nil {
+	if t.pause(time.Second); t.leader() != nil {
 		t.Fatal("a cluster serves though all its processes have ended")
 	}
-	t.unasked = false
-	t.loseLocks()
 	t.kill(t.machines...)
 	t.bootstrap()
+	t.paused = true
+}
+
+// skipPause lets the pause for old leases begin, and has the clocks leap over the rest of it.
+func (t *torture) skipPause() {
+	t.paused = false
 	t.await("the pause after a loss", func() bool {
 		return t.all(func(s status) bool { return s.Ready || s.NotReadyCode == "recovering" })
 	})
@@ -239,7 +261,6 @@ func (t *torture) makeAnew() {
 	for _, n := range t.seats {
 		t.leap(n, longestLease) // over the rest of it
 	}
-	t.await("the new cluster to be ready", t.whole)
 }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }

@@ -22,6 +22,7 @@ import (
 // link is a connection that speaks raw frames. Once it is closed it sends nothing more.
 type link struct {
 	*load
+	from     *fault.Host
 	conn     net.Conn
 	in       *bufio.Reader
 	protocol string
@@ -39,7 +40,9 @@ func (l *load) dial(from *fault.Host, addr, protocol string) *link {
 	if err != nil {
 		return nil
 	}
-	k := &link{load: l, conn: conn, in: bufio.NewReader(conn), protocol: protocol, id: int(l.serial.Add(1))}
+	k := &link{
+		load: l, from: from, conn: conn, in: bufio.NewReader(conn), protocol: protocol, id: int(l.serial.Add(1)),
+	}
 	conn.SetDeadline(time.Now().Add(2 * time.Second))
 	if !k.shakeHands() {
 		conn.Close()

@@ -12,6 +12,7 @@ const (
 	acquire  kind = "acquire"
 	release  kind = "release"
 	withdraw kind = "withdraw"
+	recall   kind = "recall" // of an acquire that has not been sent yet
 )
 
 // answer is what came of it. Any other text is a reply that no server may give.

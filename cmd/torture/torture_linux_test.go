@@ -21,6 +21,7 @@ var (
 	seed  = flag.Uint64("seed", 0, "decides what is done; 0: a new one")
 	first = flag.Int("round", 1, "begin with this round")
 	other = flag.String("other", "", "run this binary on seat 1")
+	only  = flag.String("only", "", "end processes only by the faults whose names contain this, and in each round")
 )
 
 const root = "../.."
@@ -29,16 +30,18 @@ const root = "../.."
 type torture struct {
 	*testing.T
 	binary, evidence  string
+	resolvConf        string
 	began             time.Time
 	journal           *os.File
 	network           *fault.Network
 	clients, stranger *fault.Host
 	machines          []*node
+	operator          *resolver // of the clients' host, where commands run
 
 	// Owned by the goroutine of the test.
 	seats   []*node
 	spare   *node // the machine without a seat
-	unasked bool  // a node found no leader for 10 s, and stopped all the same: the cluster may be over
+	paused  bool  // the servers grant nothing for the longest lease there is
 	round   int
 	random  *rand.Rand
 	history history
@@ -81,10 +84,15 @@ func newTorture(test *testing.T, binary string, size int) *torture {
 	t.must(err)
 	t.journal = t.create("faults.log")
 	for _, h := range t.network.Hosts[:size+1] {
-		t.machines = append(t.machines, &node{Host: h, disk: fault.NewDisk(t), clock: fault.NewClock(t), log: t.create(h.Addr() + ".log")})
+		t.machines = append(t.machines, &node{
+			Host: h, disk: fault.NewDisk(t), clock: fault.NewClock(t), log: t.create(h.Addr() + ".log"),
+			resolver: t.startResolver(h),
+		})
 	}
 	t.seats, t.spare = slices.Clone(t.machines[:size]), t.machines[size]
 	t.clients, t.stranger = t.network.Hosts[size+1], t.network.Hosts[size+2]
+	t.operator = t.startResolver(t.clients)
+	t.resolvConf = t.writeResolvConf()
 	return t
 }
 
@@ -105,7 +113,11 @@ func (t *torture) run() {
 func (t *torture) play() {
 	t.note("round %d", t.round)
 	t.random = t.draw(t.round)
-	whole := t.suffer()
+	plan := t.plan()
+	if slices.ContainsFunc(plan, func(h harm) bool { return h.needs&manyKeys != 0 }) {
+		t.fillTable()
+	}
+	whole := t.suffer(plan)
 	t.await("all nodes to have the same state", t.settled)
 	if t.Failed() {
 		t.FailNow()
@@ -113,7 +125,9 @@ func (t *torture) play() {
 	var next history
 	for _, o := range t.history.Ops {
 		t.heard[o.Answer]++
-		next.Floor = max(next.Floor, o.Token)
+		if o.Kind != recall {
+			next.Floor = max(next.Floor, o.Token)
+		}
 		if o.Answer == unknown && o.Ended > whole {
 			next.Stragglers++
 		}
@@ -122,7 +136,7 @@ func (t *torture) play() {
 }
 
 // suffer lets clients work through the harms of a round. It returns when the servers were whole again.
-func (t *torture) suffer() (whole time.Duration) {
+func (t *torture) suffer(plan []harm) (whole time.Duration) {
 	l := t.startLoad()
 	defer func() { // also when something did not come: the history may say why
 		l.stop()
@@ -137,7 +151,7 @@ func (t *torture) suffer() (whole time.Duration) {
 	}
 	l.awaitService()
 	giveBack := l.keep(lease)
-	t.strike()
+	t.strike(plan)
 	healed := t.now()
 	t.recover()
 	whole = t.now()
