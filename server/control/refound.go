@@ -33,7 +33,7 @@ type Loss struct {
 type LossNode struct {
 	Seat     int    `json:"seat"` // 0: unknown
 	PeerAddr string `json:"peer_addr"`
-	// State is no_answer, older_version, restarted, founding, no_leader or has_leader.
+	// State is no_answer, older_version, restarted, founding, no_leader, has_leader or not_in_roster.
 	State            string `json:"state"`
 	Error            string `json:"error,omitempty"`  // why there is no answer
 	Domain           string `json:"domain,omitempty"` // hex
@@ -124,6 +124,9 @@ func lossNodes(survey *succession.Survey) (nodes []LossNode) {
 		case seat == 0 && slices.ContainsFunc(seated, func(s *succession.Report) bool { return s.Self == r.Self }):
 			continue
 		default:
+			if seat == 0 && len(seats) > 0 {
+				node.State = "not_in_roster"
+			}
 			node.Seat = int(r.Seat)
 			node.Domain = hex.EncodeToString(r.Domain[:])
 			node.RosterGeneration = r.Roster.Generation

@@ -51,7 +51,7 @@ func RosterOf(c *auth.BootstrapCredential) raft.Roster {
 // it may. Safety rests on this check, which each node makes against its own marker.
 func (r *Report) Refusal(roster raft.Roster) string {
 	switch own := r.Roster.Generation; {
-	case r.Seat < 1 || int(r.Seat) > len(roster.Seats) || !slices.Contains(r.Homes, roster.Seats[r.Seat-1].Home):
+	case !r.isIn(roster):
 		return "has another state directory than the cluster had in this seat"
 	case own > roster.Generation || own == roster.Generation && !r.Roster.Equal(roster):
 		return "knows that a machine was replaced since"
@@ -59,6 +59,11 @@ func (r *Report) Refusal(roster raft.Roster) string {
 		return fmt.Sprintf("had begun to replace a machine by node %d, and does not know how that ended", r.Changing)
 	}
 	return ""
+}
+
+// isIn reports whether the state directory of this report is the home that roster names for its seat.
+func (r *Report) isIn(roster raft.Roster) bool {
+	return r.Seat >= 1 && int(r.Seat) <= len(roster.Seats) && slices.Contains(r.Homes, roster.Seats[r.Seat-1].Home)
 }
 
 func (r *Report) flags() []*bool {

@@ -183,6 +183,13 @@ func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster) string {
 	return ""
 }
 
+// Replaced reports whether a node that has stayed from own's roster knows that another home has taken own's seat.
+func (s *Survey) Replaced(own *Report) bool {
+	return own.isIn(own.Roster) && slices.ContainsFunc(s.reports(), func(r *Report) bool {
+		return r.isIn(own.Roster) && r.Roster.Generation > own.Roster.Generation && !own.isIn(r.Roster)
+	})
+}
+
 // Confirms reports whether s and an earlier survey, neither of which has an obstacle, have found the same processes in
 // the same state. earlier may be nil.
 func (s *Survey) Confirms(earlier *Survey) bool {

@@ -12,6 +12,7 @@ import (
 	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
 
@@ -97,6 +98,11 @@ func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 	l := &m.loss
 	earlier := l.earlier
 	l.earlier, l.lookAt = nil, now.Mono+surveyPause
+	if survey.Replaced(m.report(now)) { // the others may be in a successor, and then refuse it without saying so
+		m.endWith(restart.Lastingf("this node is retired: another machine has taken over seat %d; switch it off, or "+
+			"give it the seat back with `ticketing cluster replace --seat %[1]d`", m.Plan.Seat))
+		return
+	}
 	if obstacle := survey.Obstacle(); obstacle != nil {
 		m.noteObstacle(obstacle)
 		return

@@ -3,16 +3,12 @@
 package simulation
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
 	"testing"
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
-	"ticketing.internal/server/node/engine"
-	"ticketing.internal/server/node/restart"
-	"ticketing.internal/server/system"
 	"ticketing.internal/wire"
 )
 
@@ -283,157 +279,50 @@ func TestScheduleRefoundAfterAReplacement(t *testing.T) {
 		leader := s.opensAnew(s.domain)
 		s.whole()
 		s.check(*leader.running.Status().RosterGeneration == 2, "the generation is not inherited")
-		s.check(old.running.Domain == s.domain, "the replaced machine is in the successor")
+		s.check(strings.Contains(old.gone, "this node is retired"), "the replaced machine ends with %q", old.gone)
 	})
 }
 
-// outdates replaces two machines, the second of which has led the first replacement. The disks of the first three
-// machines hang meanwhile: that of the leader from its joint entry on, unless it is to catch up. Then these three are
-// switched off, while the newcomers go on. It returns them, the leader second.
-func (s *schedule) outdates(leaderCatchesUp bool) []*simHost {
-	s.addSpare()
-	s.opens()
-	s.pass(sec)
-	b := s.leading()
-	a, c, d, e := s.others(b)[0], s.others(b)[1], s.hosts[3], s.hosts[4]
-	a.disk.hangs, c.disk.hangs = true, true
-	b.changes(func(m *raft.Message) *raft.Message {
-		b.disk.hangs = b.disk.hangs || !leaderCatchesUp && b.running.Member.Raft().Status().Configuration.Joint()
-		return m
-	})
-	s.replaces(a, d)
-	s.pass(sec)
-	s.handsOver(d)
-	b.disk.hangs = true
-	s.replaces(b, e)
-	s.pass(sec)
-	outdated := []*simHost{a, b, c}
-	for _, h := range outdated {
-		if h.running != nil {
-			h.vanishes()
-		}
-		for _, newcomer := range []*simHost{d, e} {
-			s.setCut(h.index, newcomer.index, true, true)
-		}
-	}
-	return outdated
-}
-
-// foundsNothing starts machines whose roster is outdated, and has them refound in every way. The cluster that has left
-// them behind must stay the only one.
-func (s *schedule) foundsNothing(outdated []*simHost) {
-	for _, h := range outdated {
-		h.gone = ""
-		h.start()
-		h.disk.hangs = false
-	}
-	s.pass(sec)
-	s.check(s.refounds(outdated...) != "", "the command does not refuse")
-	s.foundRecklessly(outdated[0], outdated)
-	s.pass(15 * sec)
-	for _, h := range outdated {
-		s.check(h.running.Member.Raft() == nil, "machine %d is in the Raft of a successor", h.index+1)
-	}
-}
-
-// No marker has caught up with two replacements. The leader of the first had noted that it was about to make one.
-func TestScheduleOutdatedRosterWasChanging(t *testing.T) {
-	play(t, 3, func(s *schedule) { s.foundsNothing(s.outdates(false)) })
-}
-
-// One of the three knows a later roster.
-func TestScheduleOutdatedRosterIsKnownToBe(t *testing.T) {
-	play(t, 3, func(s *schedule) { s.foundsNothing(s.outdates(true)) })
-}
-
-// The newer slot of the only marker that knows is damaged.
-func TestScheduleOutdatedRosterAndADamagedSlot(t *testing.T) {
+// A machine that has joined has no credential that names the limit. It learns it from the others.
+func TestScheduleLongestLeaseOnANewcomer(t *testing.T) {
 	play(t, 3, func(s *schedule) {
-		outdated := s.outdates(false)
-		file := outdated[1].disk.files[system.StateName]
-		newest, err := restart.Open(file)
-		s.check(err == nil, "%v", err)
-		binary.BigEndian.PutUint64(file[newest.Index*restart.SlotSize+restart.HeaderSize:], 0xdead)
-		s.foundsNothing(outdated)
-	})
-}
-
-// A directory that has come back by `cluster replace` is another home. It no longer stands for the one that it was.
-func TestScheduleOutdatedRosterAndADirectoryThatJoinsAgain(t *testing.T) {
-	play(t, 3, func(s *schedule) {
-		outdated := s.outdates(false)
-		b := outdated[1]
-		b.gone = ""
-		b.joins(s.prepares(b.seat, b, 3000))
-		b.disk.hangs = false
-		s.pass(4 * sec)
-		b.crashes()
-		s.foundsNothing(outdated)
-	})
-}
-
-// A newcomer restarts as a learner, and so gets in by a rejoin. It still is another machine.
-func TestScheduleRosterChangesForALearnerThatRestarts(t *testing.T) {
-	play(t, 3, func(s *schedule) {
+		s.limitLeases(5000)
 		s.opens()
-		leader, spare := s.leading(), s.hosts[3]
-		old := s.others(leader)[0]
-		old.retiring = true
-		spare.joins(s.prepares(old.seat, spare, 60_000))
-		for spare.running.Member.Raft() == nil {
-			s.pass(ms / 10)
-		}
-		s.losesPower(spare)
-		s.until("the newcomer has the seat", func() bool { return spare.unready() == "" })
-		s.check(*leader.running.Status().RosterGeneration == 2, "the generation has not risen")
+		spare := s.hosts[3]
+		s.replaces(s.others(s.leading())[0], spare)
+		s.handsOver(spare)
+		s.check(s.answer(s.client(spare).asks("job", 0, 5001)).Op == wire.OpError, "it grants a lease above the limit")
 	})
 }
 
-// A leader whose disk fails cannot note a replacement, and lets another node make it.
-func TestScheduleLeaderThatCannotNoteAReplacement(t *testing.T) {
+// A successor grants at once, and is lost before any disk has noted that. The clocks then go back.
+func TestScheduleRefoundTwiceWithClocksSetBack(t *testing.T) {
 	play(t, 3, func(s *schedule) {
+		s.limitLeases(1000)
+		s.refoundAutomatically()
 		s.opens()
-		leader := s.leading()
-		leader.disk.broken = true
-		s.replaces(s.others(leader)[0], s.hosts[3])
-		s.check(s.leading() != leader, "it still leads")
-	})
-}
-
-// A cluster of the version before is upgraded node by node, with a lock held. There is a way back until the last node.
-func TestScheduleUpgradeNodeByNode(t *testing.T) {
-	play(t, 3, func(s *schedule) {
-		for _, h := range s.hosts {
-			h.older = true
+		hosts := s.others()
+		for _, h := range hosts {
+			h.skew += 86_400_000
 		}
-		s.opens()
-		lock := s.gets(s.client(s.leading()), "job", 200_000)
-		runs := func(h *simHost, older bool) {
-			before := h.starts
-			h.older = older
-			h.stops(true)
-			s.until("it has started", func() bool { return h.starts > before })
-			s.whole()
-			s.pass(2 * sec)
-			s.check(h.running.older == older, "machine %d cannot run that version", h.index+1)
+		s.losesPower(hosts...)
+		for hung := 0; hung < len(hosts); s.pass(ms / 10) {
+			hung = 0
+			for _, h := range hosts {
+				if h.disk.hangs = h.disk.marker.Domain != s.domain; h.disk.hangs {
+					hung++
+				}
+			}
 		}
-		runs(s.hosts[0], false)
-		runs(s.hosts[1], false)
-		s.handsOver(s.hosts[1])
-		runs(s.hosts[0], true)
-		runs(s.hosts[0], false)
-		s.check(s.hosts[1].disk.format() == 2, "a marker has format 3 beside an older node")
-		s.check(strings.Contains(s.refounds(s.others()...), "upgraded"), "the command does not tell of the older node")
-
-		runs(s.hosts[2], false)
-		for _, h := range s.others() {
-			s.check(h.disk.format() == 3 && h.disk.marker.Roster.Generation == 1, "machine %d has no roster", h.index+1)
+		lock := s.gets(s.client(s.opensAnew(s.domain)), "job", 1000)
+		second := s.leader().Domain
+		s.losesPower(hosts...)
+		for _, h := range hosts {
+			h.skew -= 86_400_000
+			h.disk.hangs = false
 		}
-		s.check(s.gives(s.client(s.leading()), lock) == wire.OpReleased, "the lock is lost")
-
-		old, spare := s.others(s.leading())[0], s.hosts[3]
-		spare.joins(s.prepares(old.seat, spare, 60_000))
-		s.pass(5 * sec)
-		s.check(spare.unready() == engine.NotReadyJoining && spare.says("needs peer protocol 3"), "an older node gets in")
+		s.opensAnew(second)
+		s.whole()
+		s.check(s.gets(s.client(s.leading()), "job", 1000).token > lock.token, "the token does not grow")
 	})
 }

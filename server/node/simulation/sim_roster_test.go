@@ -1,0 +1,166 @@
+//go:build linux
+
+package simulation
+
+import (
+	"encoding/binary"
+	"strings"
+	"testing"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/restart"
+	"ticketing.internal/server/system"
+	"ticketing.internal/wire"
+)
+
+// outdates replaces two machines, the second of which has led the first replacement. The disks of the first three
+// machines hang meanwhile: that of the leader from its joint entry on, unless it is to catch up. Then these three are
+// switched off, while the newcomers go on. It returns them, the leader second.
+func (s *schedule) outdates(leaderCatchesUp bool) []*simHost {
+	s.addSpare()
+	s.opens()
+	s.pass(sec)
+	b := s.leading()
+	a, c, d, e := s.others(b)[0], s.others(b)[1], s.hosts[3], s.hosts[4]
+	a.disk.hangs, c.disk.hangs = true, true
+	b.changes(func(m *raft.Message) *raft.Message {
+		b.disk.hangs = b.disk.hangs || !leaderCatchesUp && b.running.Member.Raft().Status().Configuration.Joint()
+		return m
+	})
+	s.replaces(a, d)
+	s.pass(sec)
+	s.handsOver(d)
+	b.disk.hangs = true
+	s.replaces(b, e)
+	s.pass(sec)
+	outdated := []*simHost{a, b, c}
+	for _, h := range outdated {
+		if h.running != nil {
+			h.vanishes()
+		}
+		for _, newcomer := range []*simHost{d, e} {
+			s.setCut(h.index, newcomer.index, true, true)
+		}
+	}
+	return outdated
+}
+
+// foundsNothing starts machines whose roster is outdated, and has them refound in every way. The cluster that has left
+// them behind must stay the only one.
+func (s *schedule) foundsNothing(outdated []*simHost) {
+	for _, h := range outdated {
+		h.gone = ""
+		h.start()
+		h.disk.hangs = false
+	}
+	s.pass(sec)
+	s.check(s.refounds(outdated...) != "", "the command does not refuse")
+	s.foundRecklessly(outdated[0], outdated)
+	s.pass(15 * sec)
+	for _, h := range outdated {
+		s.check(h.gone != "" || h.running.Member.Raft() == nil, "machine %d is in the Raft of a successor", h.index+1)
+	}
+}
+
+// No marker has caught up with two replacements. The leader of the first had noted that it was about to make one.
+func TestScheduleOutdatedRosterWasChanging(t *testing.T) {
+	play(t, 3, func(s *schedule) { s.foundsNothing(s.outdates(false)) })
+}
+
+// One of the three knows a later roster.
+func TestScheduleOutdatedRosterIsKnownToBe(t *testing.T) {
+	play(t, 3, func(s *schedule) { s.foundsNothing(s.outdates(true)) })
+}
+
+// The newer slot of the only marker that knows is damaged.
+func TestScheduleOutdatedRosterAndADamagedSlot(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		outdated := s.outdates(false)
+		file := outdated[1].disk.files[system.StateName]
+		newest, err := restart.Open(file)
+		s.check(err == nil, "%v", err)
+		binary.BigEndian.PutUint64(file[newest.Index*restart.SlotSize+restart.HeaderSize:], 0xdead)
+		s.foundsNothing(outdated)
+	})
+}
+
+// A directory that has come back by `cluster replace` is another home. It no longer stands for the one that it was.
+func TestScheduleOutdatedRosterAndADirectoryThatJoinsAgain(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		outdated := s.outdates(false)
+		b := outdated[1]
+		b.gone = ""
+		b.joins(s.prepares(b.seat, b, 3000))
+		b.disk.hangs = false
+		s.pass(4 * sec)
+		b.crashes()
+		s.foundsNothing(outdated)
+	})
+}
+
+// A newcomer restarts as a learner, and so gets in by a rejoin. It still is another machine.
+func TestScheduleRosterChangesForALearnerThatRestarts(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		leader, spare := s.leading(), s.hosts[3]
+		old := s.others(leader)[0]
+		old.retiring = true
+		spare.joins(s.prepares(old.seat, spare, 60_000))
+		for spare.running.Member.Raft() == nil {
+			s.pass(ms / 10)
+		}
+		s.losesPower(spare)
+		s.until("the newcomer has the seat", func() bool { return spare.unready() == "" })
+		s.check(*leader.running.Status().RosterGeneration == 2, "the generation has not risen")
+	})
+}
+
+// A leader whose disk fails cannot note a replacement, and lets another node make it.
+func TestScheduleLeaderThatCannotNoteAReplacement(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		leader := s.leading()
+		leader.disk.broken = true
+		s.replaces(s.others(leader)[0], s.hosts[3])
+		s.check(s.leading() != leader, "it still leads")
+	})
+}
+
+// A cluster of the version before is upgraded node by node, with a lock held. There is a way back until the last node.
+func TestScheduleUpgradeNodeByNode(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		for _, h := range s.hosts {
+			h.older = true
+		}
+		s.opens()
+		lock := s.gets(s.client(s.leading()), "job", 200_000)
+		runs := func(h *simHost, older bool) {
+			before := h.starts
+			h.older = older
+			h.stops(true)
+			s.until("it has started", func() bool { return h.starts > before })
+			s.whole()
+			s.pass(2 * sec)
+			s.check(h.running.older == older, "machine %d cannot run that version", h.index+1)
+		}
+		runs(s.hosts[0], false)
+		runs(s.hosts[1], false)
+		s.handsOver(s.hosts[1])
+		runs(s.hosts[0], true)
+		runs(s.hosts[0], false)
+		s.check(s.hosts[1].disk.format() == 2, "a marker has format 3 beside an older node")
+		s.check(strings.Contains(s.refounds(s.others()...), "upgraded"), "the command does not tell of the older node")
+
+		runs(s.hosts[2], false)
+		for _, h := range s.others() {
+			s.check(h.disk.format() == 3 && h.disk.marker.Roster.Generation == 1, "machine %d has no roster", h.index+1)
+		}
+		s.check(s.gives(s.client(s.leading()), lock) == wire.OpReleased, "the lock is lost")
+
+		old, spare := s.others(s.leading())[0], s.hosts[3]
+		spare.joins(s.prepares(old.seat, spare, 60_000))
+		s.pass(5 * sec)
+		s.check(spare.unready() == engine.NotReadyJoining && spare.says("needs peer protocol 3"), "an older node gets in")
+	})
+}
