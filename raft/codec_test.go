@@ -45,6 +45,7 @@ func sampleControls() []Control {
 		{Kind: ControlAbort, WallMillis: testWall, Newcomer: testMember(4), Cause: AbortSilent},
 		{Kind: ControlAbort, WallMillis: testWall, Newcomer: Member{NodeID: 4}, Cause: AbortReturn, Seat: 1},
 		{Kind: ControlBurn, WallMillis: testWall},
+		*rosterEntry(),
 	}
 }
 
@@ -89,6 +90,7 @@ func sampleBodies() []body {
 		body{"initial config", AppendInitialConfig(nil, testInitial(3)), againInitial},
 		body{"accepted", AppendAccepted(nil, &accepted), againAccepted},
 		body{"snapshot state", AppendSnapshotState(nil, sampleState()), againState},
+		body{"snapshot state with a roster", AppendSnapshotState(nil, sampleStateWithRoster()), againState},
 	)
 }
 

@@ -62,7 +62,7 @@ func samplePeerBodies() []peerBody {
 			ExpiresMillis: 1_900_000_000_000, Data: []byte(`{}`),
 		}), againReply},
 	}
-	for kind := ControlStatus; kind <= ControlStop; kind++ {
+	for kind := ControlStatus; kind <= ControlFound; kind++ {
 		list = append(list, peerBody{kind.String(), AppendControlRequest(nil, &ControlRequest{
 			Kind: kind, Seat: 2, ValidMillis: 900_000, Self: pair(4), PeerAddr: "a:1", ClientAddr: "b:2", Credential: "tkj1.x.y",
 			Marker: []PeerPair{pair(1), pair(2)}, TakeTurn: true,

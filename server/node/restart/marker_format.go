@@ -83,7 +83,7 @@ func DecodeMarker(s Slot) (*Marker, error) {
 		return nil, errStateAlone
 	}
 	m := &Marker{}
-	if !m.decode(cryptobyte.String(s.Body), s.Number == 0) {
+	if s.Number != 0 && len(s.Body) > maxBody || !m.decode(cryptobyte.String(s.Body), s.Number == 0) {
 		return nil, fmt.Errorf("%w: a field is out of range", ErrDamaged)
 	}
 	return m, nil

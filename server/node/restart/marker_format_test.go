@@ -164,6 +164,7 @@ func TestMarkerOfOthers(t *testing.T) {
 
 func FuzzDecodeMarker(f *testing.F) {
 	f.Add(EncodeMarker(exampleMarker())[HeaderSize:])
+	f.Add(EncodeMarker(markerWithSuccession())[HeaderSize:])
 	f.Add(EncodeMarker(&Marker{Seat: 1, PeerAddr: "a", Incarnations: []raft.Member{{Incarnation: raft.Incarnation{1}}}})[HeaderSize:])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, version := range []uint64{0, 1} { // a slot without a number is of version 1

@@ -47,6 +47,7 @@ const (
 	// markerVersion is the format of a slot whose marker has a Succession.
 	markerVersion = 3
 	markerEarlier = 16
+	maxBody       = SlotSize - HeaderSize - crc32.Size
 	// MaxSuccessor is the longest credential that a marker holds, in bytes. Five of the longest addresses fit.
 	MaxSuccessor = 2048
 )
@@ -109,7 +110,7 @@ func appendSuccession(slot []byte, m *Marker) []byte {
 	}
 	b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(m.Successor)) })
 	b.AddUint32(m.AbsentMillis)
-	if slot = b.BytesOrPanic(); len(slot)+crc32.Size <= SlotSize {
+	if slot = b.BytesOrPanic(); len(slot)-HeaderSize <= maxBody {
 		return slot
 	}
 	fewer := *m

@@ -1,0 +1,136 @@
+package succession
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+	"ticketing.internal/wire"
+)
+
+const testWall = 1_800_000_000_000
+
+func addrOf(seat int) string { return fmt.Sprintf("n%d:5325", seat) }
+
+// restarted returns the reports of three nodes after a power cut, by address.
+func restarted() map[string]*Report {
+	roster := raft.Roster{Generation: 2}
+	for seat := 1; seat <= 3; seat++ {
+		roster.Seats = append(roster.Seats, raft.RosterSeat{Home: raft.Home{byte(seat)}, PeerAddr: addrOf(seat)})
+	}
+	reports := map[string]*Report{}
+	for seat := 1; seat <= 3; seat++ {
+		reports[addrOf(seat)] = &Report{
+			Self: raft.Member{Incarnation: raft.Incarnation{0xa0, byte(seat)}}, WallMillis: testWall, Seat: raft.Seat(seat),
+			Homes: []raft.Home{{byte(seat)}}, Roster: roster, MaxLeaseMillis: 30_000, TokenMark: 1<<60 + uint64(seat%3),
+		}
+	}
+	return reports
+}
+
+// surveyOf asks the node of seat 1, and whomever that leads to.
+func surveyOf(reports map[string]*Report) *Survey {
+	s, first := new(Survey), []string{addrOf(1)}
+	for addrs := s.Unasked(first); len(addrs) > 0; addrs = s.Unasked(first) {
+		for _, addr := range addrs {
+			if r := reports[addr]; r != nil {
+				s.Add(addr, &wire.ControlReply{Data: r.Encode()}, nil, false, testWall)
+			} else {
+				s.Add(addr, nil, errors.New("no answer"), false, testWall)
+			}
+		}
+	}
+	return s
+}
+
+// runIn has the first two nodes run in Raft, with the third voter and the newcomers of a joint half gone.
+func runIn(reports map[string]*Report, joint bool) {
+	a, b := reports[addrOf(1)], reports[addrOf(2)]
+	a.InRaft, b.InRaft = true, true
+	a.Configuration.Voters = []raft.Member{a.Self, b.Self, {NodeID: 3}}
+	if joint {
+		a.Configuration.Next = []raft.Member{a.Self, {NodeID: 3}, {NodeID: 4}}
+	}
+}
+
+func TestObstacles(t *testing.T) {
+	type all = map[string]*Report
+	for name, test := range map[string]struct {
+		change func(reports all, second *Report)
+		want   string // "": none
+	}{
+		"none":                {func(all, *Report) {}, ""},
+		"a leader":            {func(_ all, r *Report) { r.HearsLeader = true }, "seat 2 (n2:5325) knows a leader"},
+		"a majority":          {func(a all, _ *Report) { runIn(a, false) }, "repair the network"},
+		"of one half only":    {func(a all, _ *Report) { runIn(a, true) }, ""},
+		"silence":             {func(a all, _ *Report) { delete(a, addrOf(2)) }, "seat 2 (n2:5325) does not answer"},
+		"another directory":   {func(_ all, r *Report) { r.Homes[0][5]++ }, "another state directory"},
+		"another seat":        {func(_ all, r *Report) { r.Seat = 3 }, "answered by the node of seat 3"},
+		"changing":            {func(_ all, r *Report) { r.Changing = 7 }, "by node 7"},
+		"changing, but older": {func(_ all, r *Report) { r.Changing, r.Roster.Generation = 7, 1 }, ""},
+		"no roster yet":       {func(_ all, r *Report) { r.Roster = raft.Roster{} }, ""},
+		"no roster at all":    {func(a all, _ *Report) { a[addrOf(1)].Roster = raft.Roster{} }, "has a roster"},
+		"busy":                {func(_ all, r *Report) { r.Busy = "is busy" }, "seat 2 (n2:5325) is busy"},
+		"a clock behind":      {func(_ all, r *Report) { r.WallMillis -= 51_000 }, "set the clocks"},
+		"half founded":        {func(_ all, r *Report) { r.Founding = true }, ""},
+		"being founded": {func(a all, _ *Report) {
+			for _, r := range a {
+				r.Founding = true
+			}
+		}, "being refounded already"},
+	} {
+		reports := restarted()
+		test.change(reports, reports[addrOf(2)])
+		o := surveyOf(reports).Obstacle()
+		if (o == nil) != (test.want == "") || o != nil && !strings.Contains(o.Why, test.want) {
+			t.Errorf("%s: the obstacle is %+v, want %q", name, o, test.want)
+		}
+	}
+}
+
+func TestSurveysAgreeOnlyOnTheSameProcesses(t *testing.T) {
+	reports := restarted()
+	first := surveyOf(reports)
+	if first.Confirms(nil) || !surveyOf(reports).Confirms(first) {
+		t.Error("one survey is enough, or two equal ones are not")
+	}
+	reports[addrOf(3)].Self.Incarnation[5]++
+	if surveyOf(reports).Confirms(first) {
+		t.Error("two surveys agree, though a node has restarted in between")
+	}
+}
+
+func TestCredentialOfTheSuccessor(t *testing.T) {
+	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
+	survey := surveyOf(restarted())
+	handovers, err := survey.Found(secrets, raft.Domain{7}, testWall)
+	if err != nil || len(handovers) != 3 || handovers[0].Addr != addrOf(3) || handovers[2].Seat != 1 {
+		t.Fatalf("%+v, %v", handovers, err)
+	}
+	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Request.Credential)
+	if err != nil || !RosterOf(c).Equal(survey.Roster()) || c.MaxLeaseMillis != 30_000 || c.TokenBase != 1<<60+2 ||
+		!c.AfterLoss || c.NotAfterMillis != testWall+120_000 {
+		t.Errorf("the credential is %+v, %v", c, err)
+	}
+}
+
+func FuzzDecodeReport(f *testing.F) {
+	reports := restarted()
+	runIn(reports, true)
+	whole := reports[addrOf(1)].Encode()
+	for end := range whole {
+		if _, err := DecodeReport(whole[:end]); err == nil {
+			f.Errorf("the first %d bytes of a report decode", end)
+		}
+	}
+	f.Add(whole)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if r, err := DecodeReport(data); err == nil && !bytes.Equal(r.Encode(), data) {
+			t.Errorf("%x is encoded again as %x", data, r.Encode())
+		}
+	})
+}
