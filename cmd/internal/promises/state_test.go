@@ -15,12 +15,13 @@ import (
 	"ticketing.internal/server/system"
 )
 
-// The folders in testdata/state are state directories as real processes left them: format 1 by commit 26a69c2, and
-// format 2 by c9f844d. Never write them anew. All tokens began above 2^61, far above those that a clock gives.
+// The folders in testdata/state are state directories as real processes left them: format 1 by commit 26a69c2,
+// format 2 by c9f844d, and format 3, which only nodes write, by the first version that had it. Never write them anew.
+// All tokens began above 2^61, far above those that a clock gives.
 //
 //	single-stopped  a single server, stopped by SIGTERM while no lock was held
 //	single-killed   a single server, killed while a lease of 200 s ran
-//	node            seat 2 of three, killed, restarted, and killed again
+//	node            seat 2 of three, killed, restarted, and killed again; in format 3 after a refounding
 
 const (
 	fixtureBoot     = "725e9919701d4ded8afac3b54a17d436"
@@ -85,6 +86,36 @@ func TestStateDirectoriesAreReadWhole(t *testing.T) {
 		if got := describeState(t, copyOf(t, fixture)); got != want {
 			t.Errorf("%s is read as\n%s, want\n%s", fixture, got, want)
 		}
+	}
+}
+
+func TestFormat3IsReadWhole(t *testing.T) {
+	t.Parallel()
+	dir := copyOf(t, "format-3/node")
+	want := "domain 53719f41d71084a5716fd16135a34dfe seat 2 opened true mark 2305843009280802816 end 1798231576927 " +
+		"at 127.0.0.1:15322 peers [127.0.0.1:15321 127.0.0.1:15323] voter 8b1082f15f02e7535278ca0e9f6488c2 " +
+		"2=a345fdf7030c1b7b7b505feee6b9d7d9 4=8b1082f15f02e7535278ca0e9f6488c2"
+	if got := describeState(t, dir); got != want {
+		t.Errorf("it is read as\n%s, want\n%s", got, want)
+	}
+	file, err := system.OpenStateReadOnly(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	kept, _, _ := file.Inspect() // describeState has seen it succeed
+	m := kept.Marker
+	got := fmt.Sprintf("home %x generation %d changing %d leases %d %d earlier %x successor %q age %d", m.Home,
+		m.Roster.Generation, m.Changing, m.MaxLeaseMillis, m.LongestLeaseMillis, m.Earlier, m.Successor, m.AbsentMillis)
+	for _, seat := range m.Roster.Seats {
+		got += fmt.Sprintf(" %x=%s", seat.Home, seat.PeerAddr)
+	}
+	want = "home a383a8e6c92e15cbe22b69f79ec8db99 generation 1 changing 0 leases 30000 30000 " +
+		`earlier [3b0dc078322d751bae8adbd7a0b12eb6] successor "" age 0 ` +
+		"0adc5ea79b73ed0bdb6cbbdf92170f9e=127.0.0.1:15321 a383a8e6c92e15cbe22b69f79ec8db99=127.0.0.1:15322 " +
+		"10d00d794356b1192533ee1250a3c731=127.0.0.1:15323"
+	if got != want {
+		t.Errorf("what format 3 adds is read as\n%s, want\n%s", got, want)
 	}
 }
 
