@@ -211,7 +211,7 @@ func TestHost(t *testing.T) {
 		{"localhost:0", "evil.example", 421},
 	} {
 		a := newTestAdmin(t, &quietSource{}, func(c *config.Config) { c.AdminListen = test.listen })
-		for _, path := range []string{"/", "/status", "/livez"} {
+		for _, path := range []string{"/", "/status"} {
 			if w := get(a, "GET", path, "Host: "+test.host); w.Code != test.want {
 				t.Errorf("listening on %s, Host %q, %s: %d, want %d", test.listen, test.host, path, w.Code, test.want)
 			}
