@@ -31,7 +31,7 @@ type admission struct {
 // handshake that is to be closed, which may be c itself.
 func (e *Engine) admit(c *Conn, near bool) (victim *Conn) {
 	full := e.connections >= e.cfg.Connections
-	victim = e.handshakes.Enter(c, c.Remote.Addr(), near, full)
+	victim = e.handshakes.EnterAt(c.heard, c, c.Remote.Addr(), near, full)
 	switch {
 	case victim == nil:
 	case full:

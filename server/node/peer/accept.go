@@ -19,7 +19,8 @@ func (t *Transport) Accept(now lock.Time, remote netip.AddrPort, cancel func()) 
 	c := t.newConn(now, HandshakeLimit)
 	c.cancel, c.intro().remote = cancel, remote
 	source := remote.Addr()
-	if victim := t.places.Enter(c, source, source.IsLoopback() || t.IsMemberAddr(source), false); victim != nil {
+	near := source.IsLoopback() || t.IsMemberAddr(source)
+	if victim := t.places.EnterAt(now.Mono, c, source, near, false); victim != nil {
 		t.log.Warn("a connection to the peer port was closed: too many are in their handshake", "from", victim.intro().remote)
 		victim.end(now, nil)
 		if victim == c {
