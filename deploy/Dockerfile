@@ -26,6 +26,7 @@ ENV TICKETING_LISTEN=0.0.0.0:5225 \
 VOLUME /state
 EXPOSE 5225
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=3s --start-period=5s CMD ["/ticketing", "status"]
+# A server that recovers, or waits for other nodes, is healthy: a restart would not help it.
+HEALTHCHECK --interval=10s --timeout=3s --start-period=5s CMD ["/ticketing", "status", "--live"]
 ENTRYPOINT ["/ticketing"]
 CMD ["server"]

@@ -31,12 +31,19 @@ func statusCommand() *command {
 	f.register(&c.flags)
 	asJSON := c.flags.Bool("json", false, "print JSON: what /status says, for several endpoints a list")
 	watch := c.flags.Bool("watch", false, "again each second, with rates and the last events; on a pipe and with --json once")
+	live := c.flags.Bool("live", false, "only ask whether the process lives, ready or not: for a health check")
 	c.run = func(p *process, args []string) error {
 		endpoints, err := f.endpoints(p)
 		if err != nil {
 			return err
 		}
 		ctx := interruptible()
+		switch {
+		case *live && (*watch || *asJSON):
+			return usageError("--live goes with neither --watch nor --json")
+		case *live:
+			return printLiveness(ctx, p, endpoints)
+		}
 		width, _ := terminalSize(p.stdout)
 		if *watch && width > 0 && !*asJSON {
 			return watchStatus(ctx, p.stdout, endpoints)

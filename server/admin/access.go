@@ -54,6 +54,16 @@ func (a *access) proved(r *http.Request) bool {
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }
 
+// misdirected reports whether r is refused for its Host. Any name is fine for the probes, which tell nothing, and with
+// the admin token, which a page of another site lacks. A wrong token and a browser are asked for the right one.
+func (a *access) misdirected(r *http.Request) bool {
+	canProve := r.Header.Get("Authorization") != "" || strings.Contains(r.Header.Get("Accept"), "text/html")
+	if r.URL.Path == "/livez" || r.URL.Path == "/readyz" || canProve && a.token.Load() != nil {
+		return false
+	}
+	return !a.hostAllowed(r.Host)
+}
+
 // hostAllowed reports whether a request for host is meant for this endpoint. Another site whose owner points its name here (DNS
 // rebinding) can make a browser send requests, but only under that name. A request without a host is HTTP/1.0, which no browser speaks.
 func (a *access) hostAllowed(host string) bool {

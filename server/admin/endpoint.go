@@ -134,8 +134,9 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Frame-Options", "DENY")
 	switch {
-	case !e.access.hostAllowed(r.Host):
-		answer(w, http.StatusMisdirectedRequest, "the Host of the request is not this endpoint's: use an IP address or the name that it listens on")
+	case e.access.misdirected(r):
+		answer(w, http.StatusMisdirectedRequest, "the Host of the request is not this endpoint's: "+
+			"send the admin token, or use an IP address or the name that it listens on")
 	case foreignOrigin(r):
 		answer(w, http.StatusForbidden, "the request comes from a page of another site: open this endpoint's own address")
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:

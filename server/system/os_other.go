@@ -3,7 +3,6 @@
 package system
 
 import (
-	"context"
 	"os"
 
 	"ticketing.internal/server/node/restart"
@@ -17,6 +16,3 @@ func ReadBootID() (restart.BootID, error) { return restart.BootID{}, nil }
 
 // readMemoryAndFiles knows nothing here.
 func readMemoryAndFiles() (resident, virtual int64, files int) { return 0, 0, 0 }
-
-// KeepFootprintSmall does nothing: the executable's pages stay mapped.
-func KeepFootprintSmall(context.Context) {}

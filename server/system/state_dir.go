@@ -6,12 +6,23 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"ticketing.internal/server/node/restart"
 )
+
+// stateLockName is an empty file beside the state file, on a network disk alone.
+const stateLockName = "ticketing.lock"
+
+// maxStateFile is more than a state file of any format has, in bytes.
+const maxStateFile = 1 << 20
+
+var errStateTooLarge = fmt.Errorf("%w: it is longer than %d KiB", restart.ErrForeign, maxStateFile>>10)
 
 // stateDir is stateDisk on a real directory. Everything goes through the directory that was opened and locked. If another one is put
 // in its place, Follow opens and locks that.
@@ -19,6 +30,7 @@ type stateDir struct {
 	path string
 	root *os.Root
 	self *os.File    // the directory itself; holds the lock
+	lock *os.File    // holds the lock for other machines; nil on a local disk
 	file fs.FileInfo // of the state file as it was read or made here; nil: there was none
 }
 
@@ -35,14 +47,34 @@ func lockStateDir(dir string) (*stateDir, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(d.self.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	err = lockExclusively(d.self)
+	if err == nil && onNetworkDisk(d.self) {
+		err = d.lockFile()
+	}
+	if err != nil {
 		d.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, errStateLocked
-		}
-		return nil, fmt.Errorf("lock the directory: %w", err)
+		return nil, err
 	}
 	return d, nil
+}
+
+// lockFile locks a file in the directory. NFS keeps the lock of a directory on the machine that took it, and tells its
+// server only of that of a file which is open for writing.
+func (d *stateDir) lockFile() (err error) {
+	if d.lock, err = d.root.OpenFile(stateLockName, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+		return err
+	}
+	return lockExclusively(d.lock)
+}
+
+func lockExclusively(f *os.File) error {
+	switch err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
+	case errors.Is(err, unix.EWOULDBLOCK):
+		return errStateLocked
+	case err != nil:
+		return fmt.Errorf("lock the directory: %w; use a local disk, or one that supports flock(2)", err)
+	}
+	return nil
 }
 
 // openRoot opens dir without the lock.
@@ -110,7 +142,15 @@ func (d *stateDir) Read(name string) (content []byte, err error) {
 	if d.file, err = d.stateInfo(); err != nil {
 		return nil, err
 	}
-	return d.root.ReadFile(name)
+	f, err := d.root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if content, err = io.ReadAll(io.LimitReader(f, maxStateFile+1)); len(content) > maxStateFile {
+		return nil, errStateTooLarge
+	}
+	return content, err
 }
 
 func (d *stateDir) Write(name string, content []byte) error {
@@ -142,4 +182,9 @@ func (d *stateDir) Rename(oldName, newName string) (err error) {
 
 func (d *stateDir) RAMDisk() (string, error) { return ramDisk(d.self) }
 
-func (d *stateDir) Close() error { return errors.Join(d.self.Close(), d.root.Close()) }
+func (d *stateDir) Close() (err error) {
+	if d.lock != nil {
+		err = d.lock.Close()
+	}
+	return errors.Join(err, d.self.Close(), d.root.Close())
+}

@@ -1,7 +1,6 @@
 // Package intest marks the context of a server that package servertest runs inside a test.
 //
-// Such a server differs in two ways. The end of its context stands for a crash: it tells no client or node, and writes
-// no last record. And it leaves the pages of the executable mapped, because they hold a debugger's breakpoints.
+// For such a server the end of its context stands for a crash: it tells no client or node, and writes no last record.
 package intest
 
 import "context"

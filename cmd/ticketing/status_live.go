@@ -1,0 +1,33 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+// printLiveness asks /livez of each endpoint, as a health check must. A server that recovers, or has no leader, lives:
+// a restart would only make it worse.
+func printLiveness(ctx context.Context, p *process, endpoints []*adminEndpoint) error {
+	answers := make([]error, len(endpoints))
+	var asking sync.WaitGroup
+	for i, e := range endpoints {
+		asking.Go(func() { _, answers[i] = e.get(ctx, "/livez") })
+	}
+	asking.Wait()
+	var problems []error
+	for i, err := range answers {
+		if err != nil {
+			problems = append(problems, err)
+		} else if _, err := fmt.Fprintf(p.stdout, "%s lives\n", endpoints[i].url); err != nil {
+			return err
+		}
+	}
+	switch len(problems) {
+	case 0:
+		return nil
+	case len(endpoints):
+		return joinUnreachable(problems, lookAtAdmin)
+	}
+	return withExit(exitNegative, joinUnreachable(problems, lookAtAdmin))
+}
