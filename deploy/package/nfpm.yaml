@@ -13,6 +13,8 @@ contents:
   - {src: "linux_${ARCH}/ticketing", dst: /usr/bin/ticketing, expand: true}
   - {src: ticketing.service, dst: /usr/lib/systemd/system/ticketing.service}
   - {src: common/deploy/ticketing.env, dst: /etc/ticketing/ticketing.env, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: common/deploy/ticketing-check, dst: /usr/sbin/ticketing-check, file_info: {mode: 0755}}
+  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/ticketing.conf, type: config|noreplace}
   - {src: ticketing.1.gz, dst: /usr/share/man/man1/ticketing.1.gz}
   - {src: common/completions/ticketing.bash, dst: /usr/share/bash-completion/completions/ticketing}
   - {src: common/completions/ticketing.fish, dst: /usr/share/fish/vendor_completions.d/ticketing.fish}
@@ -25,9 +27,11 @@ scripts:
   preremove: before-remove
   postremove: after-remove
 
-# For useradd, and for the kill of the unit's reload.
+# For useradd, and for the kill of the unit's reload. A client needs no systemd; the unit needs 247, for LoadCredential.
+deb:
+  breaks: [systemd (<< 247)]
 overrides:
-  deb: {depends: [passwd, procps]}
-  rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill]}
+  deb: {depends: [passwd, procps], suggests: [systemd (>= 247)]}
+  rpm: {depends: [/usr/sbin/useradd, /usr/sbin/groupadd, /usr/bin/kill], conflicts: [systemd < 247]}
 rpm:
   buildhost: localhost

@@ -30,6 +30,7 @@ func Read(environ []string, files auth.FileReader) (Config, error) {
 	env := auth.NewEnvironment(environ)
 	c.serviceLinks = env.TakeServiceLinks()
 	c.Compat.originalWarnings = originalVariableWarnings(env)
+	useSystemdCopies(env, files)
 	known := clientVariables()
 	for _, v := range c.variables() {
 		given, err := v.value.read(v.name, env, files)
