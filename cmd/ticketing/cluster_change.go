@@ -22,16 +22,19 @@ const (
 func clusterReplaceCommand() *command {
 	c := &command{
 		name:    "cluster replace",
-		args:    "--seat SEAT --peer-addr HOST:PORT",
-		summary: "prepare the replacement of a node, and print the join credential of the new one",
-		details: "Start the new process with the credential as TICKETING_JOIN. It joins, catches up, and takes the seat over;\n" +
-			"then the old process, if it still runs, ends.",
+		args:    "--seat SEAT --peer-addr HOST:PORT [--out FOLDER]",
+		summary: "prepare the replacement of a node, and write the files of the new one or print its credential",
+		details: "With --out, copy the folder's files to /etc/ticketing on the new machine, and start the service. They are made\n" +
+			"from the variables of operator.env, which `cluster init --out` wrote. Without --out, start the new process with\n" +
+			"the credential as TICKETING_JOIN.\n\n" +
+			"It joins, catches up, and takes the seat over; then the old process, if it still runs, ends.",
 		exits:   []string{"0 done", rejected, usageOrSeat, unknownOutcome},
 		example: "ticketing cluster replace --seat 2 --peer-addr 10.0.0.9:5325",
 	}
 	seat := c.seatFlag("seat", "the `seat` whose node is replaced")
 	addr := c.flags.String("peer-addr", "", "`HOST:PORT` at which the other nodes reach the new one")
 	valid := c.flags.Duration("valid", 15*time.Minute, "how long the credential holds")
+	out := c.outFlag("write all that the new machine needs into this `folder`")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	return asksCluster(c, func(ctx context.Context, p *process, client *control.Client) error {
 		if *seat == 0 || *addr == "" {
@@ -42,6 +45,10 @@ func clusterReplaceCommand() *command {
 		}
 		if *valid < time.Second || *valid > 24*time.Hour {
 			return usageError("--valid %v: allowed: 1s to 24h", *valid)
+		}
+		if *out != "" {
+			folder := replacementFolder{dir: *out, peer: *addr, seat: *seat, valid: *valid, asJSON: *asJSON}
+			return folder.run(ctx, p, client, c.flags.Lookup("peer").Value.String())
 		}
 		prepared, err := client.Prepare(ctx, *seat, *addr, *valid)
 		if err != nil {

@@ -14,14 +14,19 @@ import (
 func clusterInitCommand() *command {
 	c := &command{
 		name:    "cluster init",
-		args:    "--seat 1=HOST:PORT --seat 2=HOST:PORT --seat 3=HOST:PORT",
-		summary: "print the bootstrap credential of a new cluster",
-		details: "Give all nodes this credential as TICKETING_BOOTSTRAP, and each its own TICKETING_SEAT. All of\n" +
-			"them must start before it expires. Keep it secret. It works once: after a failure, make another.\n" +
+		args:    "[--out FOLDER [--tls]] --seat 1=HOST:PORT --seat 2=HOST:PORT --seat 3=HOST:PORT",
+		summary: "write the files of a new cluster, or print its bootstrap credential",
+		details: "With --out it writes a folder for each seat, one for clients and one for the operator. Copy a seat's files to\n" +
+			"/etc/ticketing on its machine, and start the service. The client port is 100 below the peer port, and the admin\n" +
+			"port 100 above. Secrets, CAs and the server's settings come from the environment, if it has them. Nothing is\n" +
+			"overwritten.\n\n" +
+			"Without --out it prints the credential. Give it to all nodes as TICKETING_BOOTSTRAP, and each its own\n" +
+			"TICKETING_SEAT. Keep it secret.\n\n" +
+			"All nodes must start before the credential expires. It works once: after a failure, make another.\n" +
 			"This command contacts no node.",
-		environ: []string{"TICKETING_CLUSTER_SECRET the cluster secret (or TICKETING_CLUSTER_SECRET_FILE)"},
-		exits:   []string{"0 done", "64 usage", "78 configuration, or a wrong clock"},
-		example: "ticketing cluster init --seat 1=10.0.0.1:5325 --seat 2=10.0.0.2:5325 --seat 3=10.0.0.3:5325",
+		environ: []string{"TICKETING_CLUSTER_SECRET the cluster secret (or TICKETING_CLUSTER_SECRET_FILE); --out can make one"},
+		exits:   []string{"0 done", "1 a file cannot be written", "64 usage, or a file exists", "78 configuration, or a wrong clock"},
+		example: "ticketing cluster init --out my-cluster --tls --seat 1=10.0.0.1:5325 --seat 2=10.0.0.2:5325 --seat 3=10.0.0.3:5325",
 	}
 	d := control.NewDomain{Seats: map[int]string{}}
 	c.flags.Func("seat", "`N=HOST:PORT`: the peer address of the node in seat N; three or five times",
@@ -46,16 +51,19 @@ func clusterInitCommand() *command {
 	c.flags.DurationVar(&d.MaxLease, "max-lease", 0,
 		"the longest lease, 1s to 250s (default 250s); it is also the longest pause after a loss")
 	asJSON := c.flags.Bool("json", false, "print JSON")
+	var folders initFolders
+	folders.register(c)
 	c.run = func(p *process, args []string) (err error) {
+		if folders.wanted() {
+			return folders.run(p, &d, *asJSON)
+		}
 		if d.Secrets, err = p.clusterSecrets(); err != nil {
 			return err
 		}
-		credential, ends, err := d.Mint(time.Now())
+		credential, ends, err := mintBootstrap(&d, time.Now())
 		switch {
-		case err != nil && config.ExitCode(err) == exitConfig:
-			return withExit(exitConfig, err)
 		case err != nil:
-			return withExit(exitUsage, err)
+			return err
 		case *asJSON:
 			return writeJSON(p.stdout, struct {
 				Expires    time.Time `json:"expires"`
@@ -67,4 +75,13 @@ func clusterInitCommand() *command {
 		return err
 	}
 	return c
+}
+
+// mintBootstrap is NewDomain.Mint, with exit codes.
+func mintBootstrap(d *control.NewDomain, now time.Time) (credential string, ends time.Time, err error) {
+	credential, ends, err = d.Mint(now)
+	if config.ExitCode(err) == exitConfig {
+		return "", ends, withExit(exitConfig, err)
+	}
+	return credential, ends, withExit(exitUsage, err)
 }

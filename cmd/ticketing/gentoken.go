@@ -15,10 +15,15 @@ func genTokenCommand() *command {
 		example: "(umask 077; ticketing gen-token > new-token)",
 	}
 	c.run = func(p *process, args []string) error {
-		var secret [32]byte
-		rand.Read(secret[:]) // never fails: it ends the program instead
-		_, err := fmt.Fprintln(p.stdout, base64.RawURLEncoding.EncodeToString(secret[:]))
+		_, err := fmt.Fprintln(p.stdout, newSecret())
 		return err
 	}
 	return c
+}
+
+// newSecret returns 256 random bits in base64url.
+func newSecret() string {
+	var secret [32]byte
+	rand.Read(secret[:]) // never fails: it ends the program instead
+	return base64.RawURLEncoding.EncodeToString(secret[:])
 }

@@ -36,6 +36,7 @@ func commands() []*command {
 	return []*command{
 		serverCommand(), lockCommand(), onceCommand(), acquireCommand(), releaseCommand(), statusCommand(), keysCommand(), eventsCommand(),
 		clusterInitCommand(), clusterStatusCommand(), clusterReplaceCommand(), clusterAbortCommand(), clusterTransferCommand(), clusterCanStopCommand(),
+		clusterRenewCommand(),
 		clusterRefoundCommand(),
 		pipeCommand(), benchCommand(), demoCommand(), completionCommand(), manCommand(), genTokenCommand(), versionCommand(), helpCommand(),
 	}

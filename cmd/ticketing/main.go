@@ -58,7 +58,7 @@ func (p *process) run(args []string) int {
 		describe(p.stdout, found)
 		return exitOK
 	case c.name != name:
-		err = usageError("what of the cluster? init, status, replace, abort, transfer or can-stop: ticketing help cluster")
+		err = usageError("what of the cluster? init, status, replace, renew, abort, transfer or can-stop: ticketing help cluster")
 	case err != nil:
 	case c.takes >= 0 && len(parsed) != c.takes:
 		err = usageError("arguments beside flags: want %d, got %q. Usage: %s", c.takes, parsed, c.usage())

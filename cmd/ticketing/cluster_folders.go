@@ -1,0 +1,217 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/server/config"
+	"ticketing.internal/tlsconf"
+)
+
+// Files of variables. Their names differ, so that a machine can be a node and a client.
+const (
+	seatVariables     = "ticketing.env"
+	clientVariables   = "client.env"
+	operatorVariables = "operator.env"
+)
+
+// folder is the content of a folder for a seat, the clients or the operator, before it is written.
+type folder struct {
+	home      string            // where it will be used; the paths in its variables begin with that
+	files     map[string][]byte // by name
+	variables []string          // NAME=value
+	text      strings.Builder   // of the file of variables, which shells, systemd and docker --env-file can read
+	err       error             // the first
+}
+
+func newFolder(home, heading string) *folder {
+	f := &folder{home: home, files: map[string][]byte{}}
+	f.text.WriteString("# " + strings.ReplaceAll(heading, "\n", "\n# ") + "\n")
+	return f
+}
+
+var needsNoQuotes = regexp.MustCompile(`^[\w.,:/%+\[\]-]*$`)
+
+func (f *folder) set(name, value string) {
+	f.variables = append(f.variables, name+"="+value)
+	if strings.ContainsAny(value, "'\r\n") {
+		f.fail(usageError("%s=%q cannot be written to a file: leave out apostrophes and line breaks", name, value))
+	}
+	if !needsNoQuotes.MatchString(value) {
+		value = "'" + value + "'"
+	}
+	fmt.Fprintf(&f.text, "%s=%s\n", name, value)
+}
+
+// addFile adds a file, and the variable that names it.
+func (f *folder) addFile(variable, name string, content []byte) {
+	f.files[name] = content
+	f.set(variable, path.Join(f.home, name))
+}
+
+// addSecret adds the file of a secret, if reading it gives the same secrets again.
+func (f *folder) addSecret(secret secretFile, list []string) {
+	content := []byte(strings.Join(list, "\n") + "\n")
+	again, _, _ := auth.Environment{"X_FILE": "/"}.Secrets("X", func(string) ([]byte, error) { return content, nil })
+	if !slices.Equal(again, list) {
+		f.fail(withExit(exitConfig, fmt.Errorf("%s cannot be written to a file: a secret has a line break, "+
+			"or begins with # beside another; change it first", secret.variable)))
+	}
+	f.addFile(secret.variable+"_FILE", secret.file, content)
+}
+
+// addCertificate adds name.crt and name.key, and their variables, which have prefix before _CERT and _KEY.
+func (f *folder) addCertificate(prefix, name string, ca *tlsconf.Authority, subject tlsconf.Subject, now time.Time) {
+	pair, err := issue(ca, subject, now, certificateLifetime)
+	f.fail(withExit(exitUsage, err))
+	f.addFile("TICKETING_"+prefix+"_CERT", name+".crt", pair.Cert)
+	f.addFile("TICKETING_"+prefix+"_KEY", name+".key", pair.Key)
+}
+
+func (f *folder) fail(err error) {
+	if f.err == nil {
+		f.err = err
+	}
+}
+
+// write writes the folder to dir, with its variables in the file of that name. The public files have no secret.
+func (f *folder) write(out *newFiles, dir, variables string, public ...string) {
+	f.files[variables] = []byte(f.text.String())
+	for _, name := range slices.Sorted(maps.Keys(f.files)) {
+		mode := fs.FileMode(privateFile)
+		if slices.Contains(public, name) {
+			mode = publicFile
+		}
+		out.write(filepath.Join(dir, name), f.files[name], mode)
+	}
+}
+
+// seatFolder returns the folder of a node without its credential. seat goes into a first node's variables alone.
+func (s *clusterSetup) seatFolder(seat int, first bool, at seatAddresses, now time.Time) *folder {
+	f := newFolder(config.Folder, fmt.Sprintf("The node in seat %d, at %s. This folder belongs in %s on that machine.\n"+
+		"After a change, run ticketing-check and restart the service.", seat, at.host, config.Folder))
+	if first {
+		f.set("TICKETING_SEAT", strconv.Itoa(seat))
+	}
+	f.set("TICKETING_LISTEN", listenAddress(at.client))
+	f.set("TICKETING_ADVERTISE", at.client)
+	f.set("TICKETING_PEER_LISTEN", listenAddress(at.peer))
+	f.set("TICKETING_PEER_ADVERTISE", at.peer)
+	f.set("TICKETING_PEERS", strings.Join(s.peers, ","))
+	f.set("TICKETING_ADMIN_LISTEN", listenAddress(at.admin))
+	f.set("TICKETING_STATE_DIR", "/var/lib/ticketing")
+	s.addShared(f)
+	name := fmt.Sprintf("seat %d", seat)
+	if s.nodeCA != nil {
+		subject := tlsconf.Subject{Name: name, Hosts: []string{at.host}, Usage: tlsconf.ForNode}
+		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
+		f.addFile("TICKETING_PEER_TLS_CA", "node-ca.crt", s.nodeCA.KeyPair().Cert)
+	}
+	if s.serverCA != nil {
+		subject := tlsconf.Subject{Name: name, Hosts: []string{at.host}, Usage: tlsconf.ForServer}
+		if listenAddress(at.client) != at.client {
+			subject.Hosts = append(subject.Hosts, "localhost", "127.0.0.1", "::1")
+		}
+		f.addCertificate("TLS", "server", s.serverCA, subject, now)
+		if s.clientCertificates {
+			f.set("TICKETING_TLS_CLIENT_CA", path.Join(f.home, "ca.crt"))
+		}
+	}
+	f.text.WriteString("\n# For `ticketing status` on this machine.\n")
+	f.set("TICKETING_ADMIN_ADDRS", s.adminURL(at))
+	s.addClientTLS(f, name, now)
+	f.fail(f.checkAsServer())
+	return f
+}
+
+// credentialLines returns the end of a seat's variables.
+func credentialLines(variable, credential string, ends time.Time) string {
+	return fmt.Sprintf("\n# A secret for the first start, which must come before %s.\n"+
+		"# Later starts ignore it, and then you may delete this line.\n%s=%s\n",
+		ends.UTC().Format(time.RFC3339), variable, credential)
+}
+
+// checkAsServer returns what a server would refuse in the folder of a seat.
+func (f *folder) checkAsServer() error {
+	_, err := config.Read(f.variables, func(name string) ([]byte, error) { return f.files[path.Base(name)], nil })
+	if err != nil {
+		return withExit(exitConfig, errors.New("a node would not start with this "+err.Error()))
+	}
+	return nil
+}
+
+func (s *clusterSetup) clientFolder(seats []seatAddresses, now time.Time) *folder {
+	f := newFolder(config.Folder, "For clients. This folder belongs in "+config.Folder+" on their machines.\n"+
+		"Load it with: set -a; . "+path.Join(config.Folder, clientVariables)+"; set +a")
+	f.set("TICKETING_ADDRS", joinSeats(seats, func(at seatAddresses) string { return at.client }))
+	secret := secretFiles()[0]
+	f.addSecret(secret, s.secrets[secret.file])
+	s.addClientTLS(f, "client", now)
+	return f
+}
+
+// operatorFolder returns the folder that stays at home. It alone has the keys of the CAs.
+func (s *clusterSetup) operatorFolder(home string, seats []seatAddresses, now time.Time) *folder {
+	f := newFolder(filepath.ToSlash(home), "For the operator. If you move this folder, change the paths below.\n"+
+		"Load it with: set -a; . ./"+operatorVariables+"; set +a")
+	f.set("TICKETING_ADDRS", joinSeats(seats, func(at seatAddresses) string { return at.client }))
+	f.set("TICKETING_ADMIN_ADDRS", joinSeats(seats, s.adminURL))
+	f.set("TICKETING_PEERS", strings.Join(s.peers, ","))
+	s.addClientTLS(f, "operator", now)
+	if s.nodeCA != nil {
+		subject := tlsconf.Subject{Name: "operator", Usage: tlsconf.ForClient}
+		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
+		f.addFile("TICKETING_PEER_TLS_CA", "node-ca.crt", s.nodeCA.KeyPair().Cert)
+		f.files["node-ca.key"], f.files["ca.key"] = s.nodeCA.KeyPair().Key, s.serverCA.KeyPair().Key
+	}
+	f.text.WriteString("\n# `ticketing cluster replace --out` gives these to a new machine: keep them as the nodes have them.\n")
+	s.addShared(f)
+	return f
+}
+
+// addShared adds the secrets and settings that every seat has.
+func (s *clusterSetup) addShared(f *folder) {
+	for _, secret := range secretFiles() {
+		f.addSecret(secret, s.secrets[secret.file])
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.settings)) {
+		f.set(name, s.settings[name])
+	}
+}
+
+// addClientTLS adds what a client of the client and admin ports needs.
+func (s *clusterSetup) addClientTLS(f *folder, name string, now time.Time) {
+	if s.serverCA == nil {
+		return
+	}
+	f.addFile("TICKETING_TLS_CA", "ca.crt", s.serverCA.KeyPair().Cert)
+	if s.clientCertificates {
+		subject := tlsconf.Subject{Name: name, Usage: tlsconf.ForClient}
+		f.addCertificate("TLS_CLIENT", "client", s.serverCA, subject, now)
+	}
+}
+
+func (s *clusterSetup) adminURL(at seatAddresses) string {
+	if s.serverCA != nil {
+		return "https://" + at.admin
+	}
+	return "http://" + at.admin
+}
+
+func joinSeats(seats []seatAddresses, address func(seatAddresses) string) string {
+	var list []string
+	for _, at := range seats {
+		list = append(list, address(at))
+	}
+	return strings.Join(list, ",")
+}

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/server/config"
+	"ticketing.internal/server/control"
+)
+
+// outFlag defines --out. "": it is not given.
+func (c *command) outFlag(usage string) *string {
+	dir := new(string)
+	c.flags.Func("out", usage, func(text string) error {
+		if *dir = auth.CleanPath(text); *dir == "" {
+			return errors.New("want the name of a folder")
+		}
+		return nil
+	})
+	return dir
+}
+
+// initFolders are the flags of `cluster init` that make it write folders.
+type initFolders struct {
+	dir                     *string
+	tls, clientCertificates bool
+}
+
+func (f *initFolders) register(c *command) {
+	f.dir = c.outFlag("write all that the cluster needs into this `folder`")
+	c.flags.BoolVar(&f.tls, "tls", false, "with --out: also make CAs, and certificates for all ports")
+	c.flags.BoolVar(&f.clientCertificates, "client-certificates", false,
+		"with --tls: the client and admin ports also demand a certificate")
+}
+
+// wanted reports whether any of the flags is given.
+func (f *initFolders) wanted() bool { return *f.dir != "" || f.tls || f.clientCertificates }
+
+// writtenFolders is what --json prints with --out.
+type writtenFolders struct {
+	Expires time.Time `json:"expires"`
+	Folders []string  `json:"folders"`
+}
+
+// run writes a folder for each seat of d, one for clients and one for the operator.
+func (f *initFolders) run(p *process, d *control.NewDomain, asJSON bool) error {
+	if *f.dir == "" || f.clientCertificates && !f.tls {
+		return usageError("--tls goes with --out, and --client-certificates with both")
+	}
+	now := time.Now()
+	s, err := newSetup(p.env(), f.tls, now)
+	if err != nil {
+		return err
+	}
+	s.clientCertificates = f.clientCertificates
+	if d.Secrets, err = auth.NewClusterSecrets([]byte(s.secrets["cluster-secret"][0])); err != nil {
+		return withExit(exitConfig, fmt.Errorf("TICKETING_CLUSTER_SECRET: %w", err))
+	}
+	credential, ends, err := mintBootstrap(d, now)
+	if err != nil {
+		return err
+	}
+	seats, err := addressesOfSeats(d.Seats)
+	if err != nil {
+		return err
+	}
+	folders, err := s.writeCluster(*f.dir, seats, credentialLines("TICKETING_BOOTSTRAP", credential, ends), now)
+	if err != nil {
+		return err
+	}
+	if len(s.reused) > 0 {
+		fmt.Fprintf(p.stderr, "taken from the environment: %s\n", strings.Join(s.reused, ", "))
+	}
+	if asJSON {
+		return writeJSON(p.stdout, writtenFolders{ends.UTC().Truncate(time.Millisecond), folders})
+	}
+	var text strings.Builder
+	for i, at := range seats {
+		fmt.Fprintf(&text, "%s: copy its files to %s on %s\n", folders[i], config.Folder, at.host)
+	}
+	fmt.Fprintf(&text, "%s: copy its files to %s on the machines of clients\n", folders[len(seats)], config.Folder)
+	fmt.Fprintf(&text, "%s: keep it, and load %s for commands\n", folders[len(seats)+1], operatorVariables)
+	fmt.Fprintf(&text, "Start all nodes before %s: systemctl enable --now ticketing\n", ends.UTC().Format(time.RFC3339))
+	return p.print(text.String())
+}
+
+// addressesOfSeats returns the addresses of the seats from 1 on, which must all differ.
+func addressesOfSeats(peers map[int]string) (seats []seatAddresses, err error) {
+	taken := map[string]bool{}
+	for seat := 1; seat <= len(peers); seat++ {
+		at, err := addressesOfSeat(peers[seat])
+		if err != nil {
+			return nil, err
+		}
+		for _, addr := range []string{at.client, at.peer, at.admin} {
+			if taken[addr] {
+				return nil, usageError("two seats would listen on %s: each also takes the ports %d below and above "+
+					"its peer port", addr, portDistance)
+			}
+			taken[addr] = true
+		}
+		seats = append(seats, at)
+	}
+	return seats, nil
+}
+
+// writeCluster writes all folders, or none. It returns those of the seats, of the clients and of the operator.
+func (s *clusterSetup) writeCluster(
+	dir string, seats []seatAddresses, credential string, now time.Time,
+) (folders []string, err error) {
+	home, err := filepath.Abs(filepath.Join(dir, "operator"))
+	if err != nil {
+		return nil, err
+	}
+	for _, at := range seats {
+		s.peers = append(s.peers, at.peer)
+	}
+	var out newFiles
+	write := func(f *folder, name, variables string, public ...string) {
+		folders = append(folders, filepath.Join(dir, name))
+		if out.err == nil {
+			out.err = f.err
+		}
+		f.write(&out, folders[len(folders)-1], variables, public...)
+	}
+	for i, at := range seats {
+		f := s.seatFolder(i+1, true, at, now)
+		f.text.WriteString(credential)
+		write(f, fmt.Sprint("seat-", i+1), seatVariables)
+	}
+	write(s.clientFolder(seats, now), "client", clientVariables, clientVariables, "ca.crt", "client.crt")
+	write(s.operatorFolder(home, seats, now), "operator", operatorVariables)
+	if out.err != nil {
+		return nil, out.undo(out.err)
+	}
+	return folders, nil
+}
+
+// replacementFolder is `cluster replace --out`.
+type replacementFolder struct {
+	dir, peer string
+	seat      int
+	valid     time.Duration
+	asJSON    bool
+}
+
+// run writes the folder first, and adds the credential last: a folder that cannot be written leaves the cluster alone.
+func (r *replacementFolder) run(ctx context.Context, p *process, client *control.Client, peerFlag string) error {
+	s, err := existingSetup(p.env())
+	if err != nil {
+		return err
+	}
+	at, err := addressesOfSeat(r.peer)
+	if err != nil {
+		return err
+	}
+	if s.peers, err = peerAddresses(p.env(), auth.SplitList(peerFlag)); err != nil {
+		return err
+	}
+	f := s.seatFolder(r.seat, false, at, time.Now())
+	out := newFiles{err: f.err}
+	if f.write(&out, r.dir, seatVariables); out.err != nil {
+		return out.undo(out.err)
+	}
+	prepared, err := client.Prepare(ctx, r.seat, r.peer, r.valid)
+	if err != nil {
+		return out.undo(err)
+	}
+	variables, err := os.OpenFile(filepath.Join(r.dir, seatVariables), os.O_WRONLY|os.O_APPEND, 0)
+	if err == nil {
+		err = writeAndClose(variables, []byte(credentialLines("TICKETING_JOIN", prepared.Credential, prepared.Expires)))
+	}
+	if err != nil {
+		err = fmt.Errorf("%w; the replacement is prepared: run `ticketing cluster abort`, and try again", err)
+		return out.undo(withExit(exitNegative, err))
+	}
+	if r.asJSON {
+		return writeJSON(p.stdout, writtenFolders{prepared.Expires.UTC(), []string{r.dir}})
+	}
+	return p.print(fmt.Sprintf("%s: copy its files to %s on %s\nStart the node before %s: systemctl enable --now "+
+		"ticketing\nThen put its address into %s and %s.\n", r.dir, config.Folder, at.host,
+		prepared.Expires.UTC().Format(time.RFC3339), operatorVariables, clientVariables))
+}
