@@ -130,6 +130,7 @@ func (b *Broker) prepare(ctx context.Context, key string, t *terms, now time.Dur
 // send puts an acquire on its way. Those that follow it do not overtake it on the same connection. t are the caller's
 // terms, which c was made from.
 func (b *Broker) send(c *call, t *terms, now time.Duration) {
+	w := waiter{wake: c.wake} // Once b.mu is free, the goroutine of c.resume may own c.
 	b.mu.Lock()
 	b.stats.Acquires++
 	t.number = cmp.Or(t.number, b.stats.Acquires)
@@ -139,7 +140,7 @@ func (b *Broker) send(c *call, t *terms, now time.Duration) {
 	b.rejoin(t.group, now)
 	t.group = 0
 	b.unlock()
-	turn.takeTurn(&c.waiter)
+	turn.takeTurn(&w)
 }
 
 // await returns what becomes of the call of an ask. err: there is none.

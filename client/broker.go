@@ -194,7 +194,8 @@ func (b *Broker) announce() {
 
 // WaitReady returns nil once a serving node is connected. It returns an error that wraps ErrAuth as soon as every
 // address has refused the token or failed to prove itself, ErrClosed after Close, and at the end of ctx one that wraps
-// ctx.Err() and says of each address what stands in the way.
+// ctx.Err() and says of each address what stands in the way. That is syscall.EINPROGRESS to errors.Is
+// while the lookup of a name is slow.
 func (b *Broker) WaitReady(ctx context.Context) error {
 	began := b.sys.clock.Now()
 	for {

@@ -9,16 +9,17 @@ import (
 )
 
 // LongestLease returns the longest lease that the servers grant: 250 s, unless their cluster was made with a shorter
-// one. A longer lease is refused with ErrInvalid. It waits for a serving node, and has the errors of WaitReady.
+// one. A longer lease is refused with ErrInvalid. It waits until a serving node has told it, and has
+// the errors of WaitReady.
 func (b *Broker) LongestLease(ctx context.Context) (time.Duration, error) {
 	began := b.sys.clock.Now()
 	for {
-		if err := b.WaitReady(ctx); err != nil {
-			return 0, err
-		}
 		longest, changed := b.askLongestLease()
 		if longest != 0 {
 			return longest, nil
+		}
+		if err := b.WaitReady(ctx); err != nil {
+			return 0, err
 		}
 		select {
 		case <-changed:
@@ -41,9 +42,6 @@ func (b *Broker) askLongestLease() (time.Duration, <-chan struct{}) {
 		if !s.featuresAsked {
 			s.askFeatures()
 		}
-	}
-	if b.closed {
-		return 0, b.dialing.Done()
 	}
 	return 0, b.changed
 }

@@ -2,9 +2,10 @@ package client
 
 import (
 	"context"
-	"errors"
 	randv2 "math/rand/v2"
+	"net"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -16,7 +17,13 @@ const (
 	lookupPatience = 300 * time.Millisecond
 )
 
-var errSlowLookup = errors.New("the lookup of the name has no answer yet (is a name server down?)")
+// slowLookup is what stands in the way of addr while its first lookup runs.
+func slowLookup(addr string) error {
+	host, _, _ := net.SplitHostPort(addr)
+	return &net.DNSError{
+		Name: host, Err: "no answer yet (is a name server down?)", UnwrapErr: syscall.EINPROGRESS, IsTemporary: true,
+	}
+}
 
 // lookups is what a peer knows of its name. The peer's goroutine owns it.
 type lookups struct {

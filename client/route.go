@@ -160,7 +160,7 @@ func (b *Broker) obstacles() error {
 		case p.session != nil:
 			err = fmt.Errorf("%s: connected, and does not serve", p.addr)
 		case p.err == nil && p.resolving:
-			err = fmt.Errorf("connect to %s: %w", p.addr, errSlowLookup)
+			err = fmt.Errorf("connect to %s: %w", p.addr, slowLookup(p.addr))
 		case p.err != nil:
 			err = p.err
 		case b.set.TLS == nil:

@@ -25,7 +25,7 @@ export class Locks {
 export interface LockOptions {
   /** Seconds to wait for the lock, 0 to 3600; 0: one attempt. Default: 10. */
   wait?: number | undefined
-  /** Seconds after which the lock ends by itself, 1 to 250. Default: 60. */
+  /** Seconds after which the lock ends by itself, 1 to 250. Default: 60, or the cluster's longest if less. */
   lease?: number | undefined
   /** Ends the wait. It has no effect on a lock that has been granted. */
   signal?: AbortSignal | undefined

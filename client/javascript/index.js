@@ -45,6 +45,7 @@ export class Locks {
   acquire(key, options) {
     return new Promise((resolve, reject) => {
       const { wait = 10, lease = 60, signal } = options ?? {}
+      const sign = options?.lease === undefined ? '+' : '' // The default is cut to the cluster's longest lease.
       signal?.throwIfAborted()
       if (typeof key !== 'string') throw new TypeError(`a key is a string, not ${key}`)
       if (/[\n\p{Surrogate}]/u.test(key)) throw new Invalid(`${JSON.stringify(key)}: a key has no line break or lone surrogate`)
@@ -76,7 +77,7 @@ export class Locks {
         }
         child = this.#child
         child.hear(id, hear)
-        child.request(id, `acquire ${id} ${+wait} ${+lease} ${key}`, ask)
+        child.request(id, `acquire ${id} ${+wait} ${sign}${+lease} ${key}`, ask)
       }
       ask()
     })

@@ -49,6 +49,8 @@ ID is a word of at most 32 characters, a new one for each acquire or lead. WAIT 
 0.5. Lines end in LF or CRLF. The first answer is "ticketing 1". A line that makes no sense is answered
 "- invalid REASON". After a wrong secret or certificate, the REASON of busy contains "authentication failed".
 
+A LEASE with a plus sign, such as +60, is a client's default: it is cut to the longest lease that the cluster grants.
+
 When the input ends, also because the program was killed, what waits is withdrawn and what is held is released.
 Signals do not end this command, so that a program which gets them too can finish its work.`,
 		environ: clientEnviron(),

@@ -7,10 +7,30 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/wire"
 )
 
 // lostLeadGrace is how long the key of a lost lead is kept, so that the program reads "ended" before another leads.
 const lostLeadGrace = time.Second
+
+// queue is Broker.Queue for a request. It does not wait to learn the longest lease: if a default lease turns out to be
+// too long, it asks again.
+func (s *pipe) queue(waiting context.Context, r pipeRequest) func() (*client.Ticket, error) {
+	if !r.isDefault {
+		return s.broker.Queue(waiting, r.key, r.wait, r.lease)
+	}
+	atOnce, cancel := context.WithCancel(waiting)
+	cancel()
+	outcome := s.broker.Queue(waiting, r.key, r.wait, cutLease(atOnce, s.broker, r.lease, 0))
+	return func() (*client.Ticket, error) {
+		ticket, err := outcome()
+		if !errors.Is(err, wire.InvalidLease) {
+			return ticket, err
+		}
+		lease := cutLease(waiting, s.broker, r.lease, waitLeft(r.wait, suspendClock()-r.read))
+		return s.broker.Lock(waiting, r.key, waitLeft(r.wait, suspendClock()-r.read), lease)
+	}
+}
 
 // lock sees an acquire through, until its lock is over.
 func (s *pipe) lock(waiting context.Context, r pipeRequest, l *pipedLock, outcome func() (*client.Ticket, error)) {
@@ -40,6 +60,10 @@ func (s *pipe) lead(waiting context.Context, r pipeRequest, l *pipedLock) {
 	campaign, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	ignoreCancel := context.AfterFunc(waiting, cancel)
+	if r.isDefault {
+		r.lease = cutLeadLease(campaign, s.broker, r.lease, r.wait)
+		r.wait = waitLeft(r.wait, suspendClock()-r.read)
+	}
 	var granted, released bool
 	err := s.broker.Lead(campaign, r.key, r.wait, r.lease, func(tenure context.Context, lead *client.Leadership) error {
 		if granted = ignoreCancel(); !granted {

@@ -19,6 +19,7 @@ import (
 type pipeRequest struct {
 	id, key     string
 	wait, lease time.Duration
+	isDefault   bool          // the lease is the client library's, and may be cut to the longest that is granted
 	read        time.Duration // when it was read, on suspendClock
 }
 
@@ -101,12 +102,13 @@ func (s *pipe) start(op string, args []string) {
 		s.tasks.Go(func() { s.lead(waiting, r, l) })
 		return
 	}
-	outcome := s.broker.Queue(waiting, r.key, r.wait, r.lease) // not in the goroutine: the order of the lines counts
+	outcome := s.queue(waiting, r) // not in the goroutine: the order of the lines counts
 	s.tasks.Go(func() { s.lock(waiting, r, l, outcome) })
 }
 
 func parsePipeRequest(op string, args []string) (pipeRequest, error) {
 	r := pipeRequest{id: args[0], key: args[3], read: suspendClock()}
+	r.isDefault = strings.HasPrefix(args[2], "+") // Older versions of this command read that as a plain number.
 	minLease, orForever := wire.MinLeaseMillis*time.Millisecond, ""
 	if op == "lead" {
 		minLease, orForever = minLeadLease, ", or forever"

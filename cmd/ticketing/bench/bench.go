@@ -63,9 +63,12 @@ func (l *Load) Run(ctx context.Context, addrs []string, token string, progress i
 	var problems []error
 	for _, addr := range addrs {
 		t := target{addr: addr, token: []byte(token)}
-		conn, _, _, err := t.dial()
+		conn, _, rest, err := t.dial()
 		if err == nil {
+			err = t.askLongestLease(conn, rest)
 			conn.Close()
+		}
+		if err == nil {
 			return l.run(ctx, t, phases{progress: progress})
 		}
 		problems = append(problems, err)
@@ -78,17 +81,22 @@ type target struct {
 	addr  string
 	token []byte
 	bare  bool // another kind of server: no handshake, and tokens mean nothing
+
+	longestLease time.Duration // that it grants; 0: not asked
 }
 
 func (l *Load) run(ctx context.Context, t target, p phases) (r *Result, err error) {
 	if l.Held > 0 {
+		if err := t.checkHeldDuration(l.Duration); err != nil {
+			return nil, err
+		}
 		held := newHolding(t, l.Held, l.KeySize)
 		defer func() { err = cmp.Or(err, held.release()) }()
-		if err := held.acquire(ctx, heldLease); err != nil {
+		if err := held.acquire(ctx, t.cut(heldLease)); err != nil {
 			return nil, err
 		}
 	}
-	shared := newLoad(runPrefix(), l.keyCount(), l.KeySize, acquireWait, acquireLease)
+	shared := newLoad(runPrefix(), l.keyCount(), l.KeySize, acquireWait, t.cut(acquireLease))
 	if l.Keys > 1 {
 		shared.choose = keyChoice(l.Keys, l.Skewed, rand.New(rand.NewPCG(rand.Uint64(), 0)))
 		clear(shared.lastToken) // its page faults come now, and not as latency
