@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What the page does in a browser is tested in pagetest.
+// What the page does in a browser is tested in cmd/internal/pagetest.
 func TestPageIsOneDocumentThatAllowsOnlyItself(t *testing.T) {
 	w := get(newTestAdmin(t, &quietSource{}, nil), "GET", "/")
 	page, want := w.Body.String(), "default-src 'none'; connect-src 'self';"

@@ -1,4 +1,4 @@
-module ticketing.internal/server/admin/pagetest
+module ticketing.internal/cmd/internal/pagetest
 
 go 1.26.0
 

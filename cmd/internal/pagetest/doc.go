@@ -7,5 +7,5 @@
 //
 // The tests take minutes, and skip without PAGE=1 or chromium. In the root of the repository, run:
 //
-//	PAGE=1 go test -C server/admin/pagetest -count=1 -v -timeout 20m
+//	PAGE=1 go test -C cmd/internal/pagetest -count=1 -v -timeout 20m
 package pagetest
