@@ -3,7 +3,6 @@ package pagetest
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,10 +12,9 @@ import (
 	"github.com/go-rod/rod/lib/proto"
 )
 
-// lab is a test with the program and a browser.
+// lab is a test with a browser.
 type lab struct {
 	*testing.T
-	program string
 	browser *rod.Browser
 }
 
@@ -28,20 +26,16 @@ func newLab(t *testing.T) *lab {
 	if err != nil {
 		t.Skip("needs chromium")
 	}
-	program := filepath.Join(t.TempDir(), "ticketing")
-	if out, err := exec.Command("go", "build", "-C", "../../..", "-o", program, "./cmd/ticketing").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
 	process := launcher.New().Bin(chromium).Leakless(false).NoSandbox(os.Geteuid() == 0).Set("disable-gpu").Set("disable-quic").Set("disable-component-update")
 	url, err := process.Launch()
 	check(t, err)
 	t.Cleanup(process.Cleanup)
 	t.Cleanup(process.Kill)
-	return &lab{t, program, rod.New().ControlURL(url).MustConnect()}
+	return &lab{t, rod.New().ControlURL(url).MustConnect()}
 }
 
 func (l *lab) run(name string, test func(*lab)) {
-	l.Run(name, func(t *testing.T) { test(&lab{t, l.program, l.browser}) })
+	l.Run(name, func(t *testing.T) { test(&lab{t, l.browser}) })
 }
 
 // tab shows the page. An exception or a breach of the page's policy fails the test.

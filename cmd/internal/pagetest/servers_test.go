@@ -9,13 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/server/admin"
 )
 
@@ -47,28 +46,20 @@ func await(t *testing.T, what string, look func() (saw any, ok bool)) {
 type server struct {
 	t                  *testing.T
 	addr, admin, state string
-	process            *exec.Cmd
+	process            *rig.Running
 }
 
 func (l *lab) newServer() *server {
-	return &server{t: l.T, addr: l.freeAddr(), admin: l.freeAddr(), state: l.TempDir()}
-}
-
-func (l *lab) freeAddr() string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(l.T, err)
-	defer listener.Close()
-	return listener.Addr().String()
+	return &server{t: l.T, addr: rig.FreeAddr(l), admin: rig.FreeAddr(l), state: l.TempDir()}
 }
 
 // start takes variables without their TICKETING_.
 func (l *lab) start(s *server, variables ...string) *server {
-	s.process = exec.Command(l.program)
+	var environ []string
 	for _, v := range append(variables, "LISTEN="+s.addr, "ADMIN_LISTEN="+s.admin, "STATE_DIR="+s.state) {
-		s.process.Env = append(s.process.Env, "TICKETING_"+v)
+		environ = append(environ, "TICKETING_"+v)
 	}
-	check(l.T, s.process.Start())
-	l.Cleanup(s.kill)
+	s.process = rig.Start(l, environ)
 	await(l.T, "the admin port", func() (any, bool) {
 		c, err := net.Dial("tcp", s.admin)
 		return err, err == nil && c.Close() == nil
@@ -78,32 +69,22 @@ func (l *lab) start(s *server, variables ...string) *server {
 
 // startCluster returns three nodes, the leader first. Each has a disk of 4 MiB, if the test may mount one.
 func (l *lab) startCluster() (nodes []*server, smallDisks bool) {
-	const secret = "CLUSTER_SECRET=a secret for the tests of the page"
-	peers := []string{l.freeAddr(), l.freeAddr(), l.freeAddr()}
-	create := exec.Command(l.program, "cluster", "init", "--seat", "1="+peers[0], "--seat", "2="+peers[1], "--seat", "3="+peers[2])
-	create.Env = []string{"TICKETING_" + secret}
-	credential, err := create.Output()
-	check(l.T, err)
-	for i, peer := range peers {
-		s := l.newServer()
-		if smallDisks = exec.Command("mount", "-t", "tmpfs", "-o", "size=4m,mode=700", "tmpfs", s.state).Run() == nil; smallDisks {
-			l.Cleanup(func() { check(l.T, exec.Command("umount", s.state).Run()) })
+	c := rig.NewCluster(l, 3)
+	c.Env = append(c.Env, "TICKETING_ELECTION_TIMEOUT=3s") // so that the leader stays on a busy machine
+	for _, n := range c.Nodes {
+		mount := exec.Command("mount", "-t", "tmpfs", "-o", "size=4m,mode=700", "tmpfs", n.Dir)
+		if smallDisks = mount.Run() == nil; smallDisks {
+			l.Cleanup(func() { check(l.T, exec.Command("umount", n.Dir).Run()) })
 		}
-		nodes = append(nodes, l.start(s, secret, fmt.Sprint("SEAT=", i+1), "PEER_LISTEN="+peer, "BOOTSTRAP="+strings.TrimSpace(string(credential)),
-			"ALLOW_VOLATILE_STATE_DIR=yes", "ELECTION_TIMEOUT=3s")) // so that the leader stays on a busy machine
+		nodes = append(nodes, &server{t: l.T, addr: n.Client, admin: n.Admin, state: n.Dir, process: c.Start(n)})
 	}
-	await(l.T, "ready nodes", func() (any, bool) {
-		return nodes[0].status(), !slices.ContainsFunc(nodes, func(s *server) bool { return !s.status().Ready })
-	})
+	c.AwaitReady(c.Nodes...)
 	leader := nodes[0].status().Leader.Seat - 1
 	nodes[0], nodes[leader] = nodes[leader], nodes[0]
 	return nodes, smallDisks
 }
 
-func (s *server) kill() {
-	s.process.Process.Kill()
-	s.process.Wait()
-}
+func (s *server) kill() { s.process.Kill() }
 
 func (s *server) fillDisk() {
 	if os.WriteFile(filepath.Join(s.state, "ballast"), make([]byte, 5<<20), 0o600) == nil {
