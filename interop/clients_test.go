@@ -77,7 +77,7 @@ func increment(t *testing.T, c *counter, l locker, key string) bool {
 func TestContendedCounters(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort)
+		s := startServer(t)
 		contend(t, []string{"seat-1", "열쇠-🔑", strings.Repeat("k", 128)}, 4, 50, p.startReady(t, s))
 	})
 }
@@ -85,7 +85,7 @@ func TestContendedCounters(t *testing.T) {
 // Several processes in different languages, and this project's own client, on the same keys.
 func TestContendedCountersOfAllClients(t *testing.T) {
 	needsInstalled(t)
-	s := startServer(t, anyPort)
+	s := startServer(t)
 	lockers := []locker{newGoClient(t, s)}
 	for _, p := range publishedClients() {
 		if p.isInstalled() {
@@ -97,7 +97,7 @@ func TestContendedCountersOfAllClients(t *testing.T) {
 
 func TestOneQueueForAllClients(t *testing.T) {
 	needsInstalled(t)
-	s := startServer(t, anyPort)
+	s := startServer(t)
 	lockers := []locker{newGoClient(t, s)}
 	for _, p := range publishedClients() {
 		if p.isInstalled() {
@@ -125,7 +125,7 @@ func checkOrder(t *testing.T, s *server, lockers []locker) {
 			order = append(order, i)
 			mustRelease(t, g, true)
 		})
-		s.awaitWaiters(t, i+1)
+		s.domain.AwaitWaiters(i + 1)
 	}
 	mustRelease(t, holder, true)
 	all.Wait()
@@ -137,7 +137,7 @@ func checkOrder(t *testing.T, s *server, lockers []locker) {
 func TestTimeout(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort)
+		s := startServer(t)
 		d := p.startReady(t, s)
 		holder := mustAcquire(t, newGoClient(t, s), "seat", 60)
 		began := time.Now()
@@ -147,7 +147,7 @@ func TestTimeout(t *testing.T) {
 		if took := time.Since(began); took < time.Second {
 			t.Errorf("gave up after %v; want 1s", took)
 		}
-		s.awaitWaiters(t, 0)
+		s.domain.AwaitWaiters(0)
 		mustRelease(t, holder, true)
 		mustRelease(t, mustAcquire(t, d, "seat", 60), true)
 	})
@@ -156,7 +156,7 @@ func TestTimeout(t *testing.T) {
 func TestReleaseOfALeaseThatEnded(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort)
+		s := startServer(t)
 		d := p.startReady(t, s)
 		late := mustAcquire(t, d, "seat", 1)
 		next := mustAcquire(t, newGoClient(t, s), "seat", 60)
@@ -174,7 +174,7 @@ func TestReleaseOfALeaseThatEnded(t *testing.T) {
 func TestWhatTheServerRefuses(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		d := p.startReady(t, startServer(t, anyPort))
+		d := p.startReady(t, startServer(t))
 		for _, tt := range []struct {
 			name  string
 			key   string
@@ -195,11 +195,11 @@ func TestWhatTheServerRefuses(t *testing.T) {
 func TestReconnect(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort)
+		s := startServer(t)
 		d := p.startReady(t, s)
 		before := mustAcquire(t, d, "seat", 60)
-		s.kill()
-		startServer(t, s.addr)
+		s.Kill()
+		s.Start()
 		var after grant
 		eventually(t, "the client is connected again", func() (ok bool) {
 			var err error
@@ -220,15 +220,15 @@ func TestReconnect(t *testing.T) {
 func TestKilledClient(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort)
+		s := startServer(t)
 		own := newGoClient(t, s)
 		victim := p.startReady(t, s)
 		mustAcquire(t, victim, "held", 3)
 		taken := mustAcquire(t, own, "taken", 60)
 		go victim.acquire("taken", 60, 60)
-		s.awaitWaiters(t, 1)
+		s.domain.AwaitWaiters(1)
 		victim.cmd.Process.Kill()
-		s.awaitWaiters(t, 0) // a waiter dies with its connection
+		s.domain.AwaitWaiters(0) // a waiter dies with its connection
 		if _, err := p.startReady(t, s).acquire("held", 1, 60); err != timedOut {
 			t.Errorf("a holder died with its connection: %v", err)
 		}
@@ -240,9 +240,9 @@ func TestKilledClient(t *testing.T) {
 func TestWrongToken(t *testing.T) {
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort)
+		s := startServer(t)
 		right := p.startReady(t, s)
-		wrong := p.start(t, s.addr, testToken+"x", "")
+		wrong := p.start(t, s.Addr(), testToken+"x", "")
 		wrong.ready(1)
 		if g, err := wrong.acquire("seat", 2, 60); err != timedOut && err != notConnected {
 			t.Errorf("acquire with a wrong token: %+v, %v", g, err)
@@ -255,15 +255,15 @@ func TestTLS(t *testing.T) {
 	needsInstalled(t)
 	files := newCertificates(t)
 	forEachClient(t, func(t *testing.T, p published) {
-		s := startServer(t, anyPort, "TICKETING_TLS_CERT="+files.cert, "TICKETING_TLS_KEY="+files.key)
-		_, port, err := net.SplitHostPort(s.addr)
+		s := startServer(t, "TICKETING_TLS_CERT="+files.cert, "TICKETING_TLS_KEY="+files.key)
+		_, port, err := net.SplitHostPort(s.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
 		addr := net.JoinHostPort("localhost", port)
 		d := p.start(t, addr, testToken, files.ca)
 		if !d.ready(int(testTime.Seconds())) {
-			t.Fatalf("does not connect by TLS\n%s", s.log())
+			t.Fatalf("does not connect by TLS\n%s", s.Log())
 		}
 		mustRelease(t, mustAcquire(t, d, "seat", 60), true)
 		if p.start(t, addr, testToken, files.otherCA).ready(1) {

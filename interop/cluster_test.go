@@ -1,131 +1,28 @@
 package interop
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/server/servertest"
 )
 
-const clusterSecret = "a cluster secret of the tests"
-
-// node is a seat of a cluster, and the process that runs for it.
-type node struct {
-	listen  string
-	environ []string
-	*server
-}
-
-type cluster []*node
+type cluster struct{ *servertest.Server }
 
 // startCluster starts three nodes and waits until they are ready.
-func startCluster(t *testing.T) cluster {
+func startCluster(t *testing.T, options ...servertest.Option) cluster {
 	t.Helper()
-	return startClusterWith(t, func(int) []string { return nil })
+	return cluster{servertest.Start(t, append(options, servertest.Nodes(3), settings())...)}
 }
 
-// startClusterWith is startCluster with more variables for each seat.
-func startClusterWith(t *testing.T, environ func(seat int) []string) cluster {
-	t.Helper()
-	var c cluster
-	init := exec.Command(filepath.Join(os.Getenv(dirVariable), "ticketing"), "cluster", "init")
-	init.Env = []string{"TICKETING_CLUSTER_SECRET=" + clusterSecret}
-	addrs := localAddrs(t, 6)
-	for seat := 1; seat <= 3; seat++ {
-		listen, peer := addrs[2*seat-2], addrs[2*seat-1]
-		init.Args = append(init.Args, "--seat", fmt.Sprintf("%d=%s", seat, peer))
-		c = append(c, &node{listen: listen, environ: []string{
-			init.Env[0], fmt.Sprintf("TICKETING_SEAT=%d", seat), "TICKETING_PEER_LISTEN=" + peer,
-			"TICKETING_STATE_DIR=" + filepath.Join(t.TempDir(), "state"), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
-		}})
-	}
-	credential, err := init.Output()
-	if err != nil {
-		t.Fatalf("making the credential: %v", err)
-	}
-	for i, n := range c {
-		n.environ = append(n.environ, environ(i+1)...)
-		n.environ = append(n.environ, "TICKETING_BOOTSTRAP="+strings.TrimSpace(string(credential)))
-		n.start(t)
-	}
-	for _, n := range c {
-		n.awaitReady(t)
-	}
-	return c
-}
+func (c cluster) leader() *server { return &server{c.Leader(), c.Server} }
 
-// localAddrs is n loopback addresses with free ports, all different.
-func localAddrs(t *testing.T, n int) (addrs []string) {
-	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", anyPort)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close() // not earlier, or the port may come twice
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs
-}
-
-// start starts a process for n.
-func (n *node) start(t *testing.T) {
-	t.Helper()
-	n.server = startServer(t, n.listen, n.environ...)
-}
-
-// status is what the node says of itself; the zero value while it does not answer.
-func (n *node) status() (s struct {
-	Ready bool
-	Role  string
-}) {
-	resp, err := (&http.Client{Timeout: testTime}).Get("http://" + n.admin + "/status")
-	if err != nil {
-		return s
-	}
-	defer resp.Body.Close()
-	if json.NewDecoder(resp.Body).Decode(&s) != nil {
-		s.Ready, s.Role = false, ""
-	}
-	return s
-}
-
-func (n *node) awaitReady(t *testing.T) {
-	t.Helper()
-	eventually(t, "the node at "+n.listen+" is ready", func() bool { return n.status().Ready })
-}
-
-// leader waits until a node leads and serves.
-func (c cluster) leader(t *testing.T) (leader *node) {
-	t.Helper()
-	eventually(t, "a node leads", func() bool {
-		for _, n := range c {
-			if s := n.status(); s.Ready && s.Role == "leader" {
-				leader = n
-			}
-		}
-		return leader != nil
-	})
-	return leader
-}
-
-func (c cluster) addrs() (list []string) {
-	for _, n := range c {
-		list = append(list, n.listen)
-	}
-	return list
-}
+func (c cluster) addrs() []string { return c.Config().Addrs }
 
 // contest is a counter that clients increment in turns until they are told to stop, and what went wrong meanwhile.
 type contest struct {
@@ -221,11 +118,11 @@ func TestLeaderKilled(t *testing.T) {
 		const kills = 2
 		for range kills {
 			run.progress(t, 50)
-			leader := c.leader(t)
-			leader.kill()
+			leader := c.leader()
+			leader.Kill()
 			run.progress(t, 50)
-			leader.start(t)
-			leader.awaitReady(t)
+			leader.Start()
+			leader.AwaitReady()
 		}
 		run.stopped.Store(true)
 		run.all.Wait()

@@ -120,9 +120,9 @@ func (p published) start(t *testing.T, addrs, token, ca string) *driver {
 // startReady starts the driver and waits until it is connected.
 func (p published) startReady(t *testing.T, s *server) *driver {
 	t.Helper()
-	d := p.start(t, s.addr, testToken, "")
+	d := p.start(t, s.Addr(), testToken, "")
 	if !d.ready(int(testTime.Seconds())) {
-		t.Fatalf("%s does not connect\n%s", p.name, s.log())
+		t.Fatalf("%s does not connect\n%s", p.name, s.Log())
 	}
 	return d
 }

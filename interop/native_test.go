@@ -147,9 +147,9 @@ func TestPythonOverTLS(t *testing.T) {
 		{"any", `^ticketing 1\n1 granted \d+ 29\.\d+\n1 released\n$`},
 		{"exporter", `^ticketing 1\n1 busy .*TICKETING_TLS_BINDING.*\n$`},
 	} {
-		s := startServer(t, anyPort, "TICKETING_TLS_CERT="+files.cert, "TICKETING_TLS_KEY="+files.key, "TICKETING_TLS_BINDING="+test.binding)
+		s := startServer(t, "TICKETING_TLS_CERT="+files.cert, "TICKETING_TLS_KEY="+files.key, "TICKETING_TLS_BINDING="+test.binding)
 		client := exec.Command(python, filepath.Join("native", "client.py"))
-		client.Env = append(os.Environ(), "TICKETING_ADDRS="+strings.Replace(s.addr, "127.0.0.1", "localhost", 1), "TICKETING_TOKEN="+testToken, "TICKETING_TLS_CA="+files.ca)
+		client.Env = append(os.Environ(), "TICKETING_ADDRS="+strings.Replace(s.Addr(), "127.0.0.1", "localhost", 1), "TICKETING_TOKEN="+testToken, "TICKETING_TLS_CA="+files.ca)
 		client.Stdin, client.Stderr = strings.NewReader("acquire 1 3 30 k\n"), os.Stderr
 		if out, err := client.Output(); err != nil || !regexp.MustCompile(test.says).Match(out) {
 			t.Errorf("with TICKETING_TLS_BINDING=%s the client says %q, %v", test.binding, out, err)

@@ -2,6 +2,7 @@ package interop
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/server/servertest"
+	"ticketing.internal/server/servertest/freeport"
 	"ticketing.internal/tlsconf/tlstest"
 )
 
@@ -31,8 +34,8 @@ func laterClients() []published { return []published{python3, rust3, rust4} }
 // startBothPorts starts a single server, and returns it with the address of its second port.
 func startBothPorts(t *testing.T, environ ...string) (s *server, second string) {
 	t.Helper()
-	second = localAddrs(t, 1)[0]
-	return startServer(t, anyPort, append(environ, "TICKETING_COMPAT_LISTEN="+second)...), second
+	second = freeLocalhost(t)
+	return startServer(t, append(environ, "TICKETING_COMPAT_LISTEN="+second)...), second
 }
 
 // everyClient returns our own client, and each of these that is installed.
@@ -54,7 +57,7 @@ func everyClient(t *testing.T, clients []published, first, second []string) []lo
 func TestBothPortsHaveOneQueue(t *testing.T) {
 	needsInstalled(t)
 	s, second := startBothPorts(t)
-	lockers := everyClient(t, laterClients(), []string{s.addr}, []string{second})
+	lockers := everyClient(t, laterClients(), []string{s.Addr()}, []string{second})
 	for _, p := range publishedClients() {
 		if p.isInstalled() {
 			lockers = append(lockers, p.startReady(t, s))
@@ -86,7 +89,7 @@ func TestSecondPortRefuses(t *testing.T) {
 		if _, err := d.acquire("seat", 1, 60); err != timedOut && err != indeterminate {
 			t.Errorf("acquire of a held key: %v", err)
 		}
-		s.awaitWaiters(t, 0)
+		s.domain.AwaitWaiters(0)
 		mustRelease(t, next, true)
 	})
 }
@@ -101,7 +104,7 @@ func TestSecondPortWithAWrongSecret(t *testing.T) {
 		if _, err := d.acquire("seat", 2, 60); err != timedOut && err != notConnected && err != failed("auth") {
 			t.Errorf("acquire with a wrong secret: %v", err)
 		}
-		eventually(t, "the log says why", func() bool { return strings.Contains(s.log(), "has the wrong secret") })
+		eventually(t, "the log says why", func() bool { return strings.Contains(s.Log(), "has the wrong secret") })
 		// Each of the client's two connections may come back once a second.
 		failures := s.metric(t, "ticketing_auth_failures_total")
 		if took := time.Since(began); failures < 1 || failures > 2*(took.Seconds()+1) {
@@ -167,9 +170,9 @@ func TestClientOnTheWrongPortGetsNoLock(t *testing.T) {
 		addr := second
 		switch p.name {
 		case rust4.name:
-			addr = s.addr
+			addr = s.Addr()
 		case python3.name, rust3.name:
-			addr = withReadableOwners(t, s.addr)
+			addr = withReadableOwners(t, s.Addr())
 		}
 		d := p.start(t, addr, testToken, "")
 		d.ready(1)
@@ -177,7 +180,7 @@ func TestClientOnTheWrongPortGetsNoLock(t *testing.T) {
 			t.Errorf("acquire: %+v, %v", g, err)
 		}
 		if grants := s.metric(t, "ticketing_grants_total"); grants == 0 && p.name != rust4.name {
-			t.Errorf("the server has granted nothing, so no guard was tried\n%s", s.log())
+			t.Errorf("the server has granted nothing, so no guard was tried\n%s", s.Log())
 		}
 	})
 }
@@ -185,32 +188,35 @@ func TestClientOnTheWrongPortGetsNoLock(t *testing.T) {
 // All clients hold a key of their own and compete for another one, while two leaders are killed.
 func TestSecondPortThroughTwoKilledLeaders(t *testing.T) {
 	needsInstalled(t)
-	second := localAddrs(t, 3)
-	c := startClusterWith(t, func(seat int) []string {
-		return []string{"TICKETING_COMPAT_LISTEN=" + second[seat-1], "TICKETING_COMPAT_FINGERPRINT=" + testFingerprint}
-	})
+	var second []string
+	options := []servertest.Option{servertest.Env("TICKETING_COMPAT_FINGERPRINT=" + testFingerprint)}
+	for seat := 1; seat <= 3; seat++ {
+		second = append(second, freeport.Addr(t))
+		options = append(options, servertest.SeatEnv(seat, "TICKETING_COMPAT_LISTEN="+second[seat-1]))
+	}
+	c := startCluster(t, options...)
 	lockers := everyClient(t, laterClients(), c.addrs(), second)
 	var seat section
 	for range 2 {
-		leader := c.leader(t)
-		checkOrder(t, leader.server, lockers)
+		leader := c.leader()
+		checkOrder(t, leader, lockers)
 		var kept []grant
 		for i, l := range lockers {
 			kept = append(kept, mustAcquire(t, l, strings.Repeat("k", i+1), 200))
 		}
 		stop := seat.compete(t, lockers)
 		seat.awaitTurns(t)
-		leader.kill()
-		c.leader(t)
+		leader.Kill()
+		c.leader()
 		seat.awaitTurns(t)
 		for _, g := range kept {
 			mustRelease(t, g, true)
 		}
 		stop()
-		leader.start(t)
-		leader.awaitReady(t)
+		leader.Start()
+		leader.AwaitReady()
 	}
-	checkOrder(t, c.leader(t).server, lockers)
+	checkOrder(t, c.leader(), lockers)
 	t.Logf("%d clients, the last token is %d", len(lockers), seat.lastToken.Load())
 }
 
@@ -274,4 +280,14 @@ func (s *section) awaitTurns(t *testing.T) {
 		before := s.turns[i].Load()
 		eventually(t, "each client gets its turns", func() bool { return s.turns[i].Load() >= before+10 })
 	}
+}
+
+// freeLocalhost returns a free address that the name localhost leads to.
+func freeLocalhost(t *testing.T) string {
+	t.Helper()
+	port, err := freeport.Port("127.0.0.1", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint("127.0.0.1:", port)
 }

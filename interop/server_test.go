@@ -2,9 +2,7 @@ package interop
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,11 +10,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/server/servertest"
 )
 
 const (
@@ -26,99 +24,41 @@ const (
 	testTime    = 20 * time.Second // after which what is waited for does not come true any more
 )
 
-// TestMain builds the server that the tests run as a separate process.
+// TestMain builds the program, whose command pipe is one of the clients that are judged.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(dirVariable); dir != "" {
 		build := exec.Command("go", "build", "-o", filepath.Join(dir, "ticketing"), "ticketing.internal/cmd/ticketing")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "building the server: %v\n%s", err, out)
+			fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)
 			os.Exit(1)
 		}
 	}
 	os.Exit(m.Run())
 }
 
-// server is a server process.
+// server is a single server, or a node of a cluster.
 type server struct {
-	cmd         *exec.Cmd
-	addr, admin string
-	ended       chan struct{}
-
-	mu    sync.Mutex
-	lines bytes.Buffer
+	*servertest.Node
+	domain *servertest.Server
 }
 
-// startServer starts a server that listens on listen and waits until it serves. It is killed when the test ends.
-func startServer(t *testing.T, listen string, environ ...string) *server {
+// settings let the tests' clients in, and open the admin endpoint.
+func settings() servertest.Option {
+	return servertest.Env("TICKETING_TOKEN="+testToken, "TICKETING_ADMIN_TOKEN=")
+}
+
+// startServer starts a single server with further variables. It ends with the test.
+func startServer(t *testing.T, environ ...string) *server {
 	t.Helper()
-	s := &server{cmd: exec.Command(filepath.Join(os.Getenv(dirVariable), "ticketing")), ended: make(chan struct{})}
-	s.cmd.Env = append([]string{"TICKETING_LISTEN=" + listen, "TICKETING_ADMIN_LISTEN=127.0.0.1:0", "TICKETING_TOKEN=" + testToken,
-		"TICKETING_LOG_FORMAT=json"}, environ...)
-	stderr, err := s.cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.kill)
-	serving := make(chan struct{})
-	go func() {
-		defer close(s.ended)
-		lines := bufio.NewScanner(stderr)
-		for lines.Scan() {
-			s.mu.Lock()
-			fmt.Fprintln(&s.lines, lines.Text())
-			s.mu.Unlock()
-			var e struct{ Msg, Clients, Admin string }
-			if json.Unmarshal(lines.Bytes(), &e) == nil && e.Msg == "serving" {
-				s.addr, s.admin = e.Clients, e.Admin
-				close(serving)
-			}
-		}
-		s.cmd.Wait()
-	}()
-	select {
-	case <-serving:
-	case <-s.ended:
-		t.Fatalf("the server ended\n%s", s.log())
-	case <-time.After(testTime):
-		t.Fatalf("the server does not serve\n%s", s.log())
-	}
-	return s
-}
-
-// kill ends the server as kill -9 does.
-func (s *server) kill() {
-	s.cmd.Process.Kill()
-	<-s.ended
-}
-
-func (s *server) log() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.lines.String()
-}
-
-// awaitWaiters waits until n acquires wait in queues.
-func (s *server) awaitWaiters(t *testing.T, n int) {
-	t.Helper()
-	var status struct{ Waiters int }
-	eventually(t, fmt.Sprintf("%d acquires wait", n), func() bool {
-		resp, err := (&http.Client{Timeout: testTime}).Get("http://" + s.admin + "/status")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer resp.Body.Close()
-		return json.NewDecoder(resp.Body).Decode(&status) == nil && status.Waiters == n
-	})
+	s := servertest.Start(t, settings(), servertest.Env(environ...))
+	return &server{s.Nodes[0], s}
 }
 
 // metric returns the value of a metric without labels.
 func (s *server) metric(t *testing.T, name string) (value float64) {
 	t.Helper()
-	resp, err := (&http.Client{Timeout: testTime}).Get("http://" + s.admin + "/metrics")
+	resp, err := (&http.Client{Timeout: testTime}).Get(s.AdminURL() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +102,7 @@ type goClient struct{ broker *client.Broker }
 
 func newGoClient(t *testing.T, s *server) goClient {
 	t.Helper()
-	return newGoClientOf(t, s.addr)
+	return newGoClientOf(t, s.Addr())
 }
 
 func newGoClientOf(t *testing.T, addrs ...string) goClient {

@@ -16,8 +16,8 @@ import (
 func TestResentRelease(t *testing.T) {
 	needsInstalled(t)
 	forEachSharing(t, func(t *testing.T, p published, shared bool) {
-		s := startServer(t, anyPort)
-		r := startRelay(t, s.addr)
+		s := startServer(t)
+		r := startRelay(t, s.Addr())
 		one := p.startReadyAt(t, r.addr, "127.0.0.1:1") // a lone address would get two connections
 		other := one
 		if !shared {
@@ -46,11 +46,11 @@ func TestLateReleaseAfterFailover(t *testing.T) {
 			other = p.startReadyAt(t, c.addrs()...)
 		}
 		first := mustAcquire(t, one, "seat", 1)
-		c.leader(t).kill()
-		leader := c.leader(t)
+		c.StopLeader()
+		leader := c.leader()
 		second := mustAcquire(t, other, "seat", 60)
 		mustRelease(t, first, shared)
-		checkLost(t, second, newGoClient(t, leader.server), shared)
+		checkLost(t, second, newGoClient(t, leader), shared)
 	})
 }
 

@@ -44,7 +44,7 @@ func (n *Node) Addr() string { return n.config.Listen }
 
 // AdminURL returns the URL of the admin endpoint. [Server.Environ] has its secret.
 func (n *Node) AdminURL() string {
-	if n.server.certificates != nil {
+	if n.config.TLS.Cert != "" {
 		return "https://" + n.config.AdminListen
 	}
 	return "http://" + n.config.AdminListen

@@ -43,6 +43,7 @@ type options struct {
 	nodes   int
 	tls     bool
 	environ []string
+	ofSeat  map[int][]string
 }
 
 // Nodes starts a cluster of 3 or 5 nodes. 1 is a single server, as without this option.
@@ -56,12 +57,17 @@ func Env(variables ...string) Option {
 	return func(o *options) { o.environ = append(o.environ, variables...) }
 }
 
+// SeatEnv is Env for one node of a cluster. Seats count from 1.
+func SeatEnv(seat int, variables ...string) Option {
+	return func(o *options) { o.ofSeat[seat] = append(o.ofSeat[seat], variables...) }
+}
+
 // Start starts a single server or a cluster, and waits until it serves. It ends the test if that fails.
 //
 // Unless Env says otherwise, the servers have random secrets, and a single server has no state directory.
 func Start(t testing.TB, with ...Option) *Server {
 	t.Helper()
-	o := options{nodes: 1}
+	o := options{nodes: 1, ofSeat: map[int][]string{}}
 	for _, option := range with {
 		option(&o)
 	}
@@ -82,9 +88,15 @@ func Start(t testing.TB, with ...Option) *Server {
 		s.planTLS(hosts)
 	}
 	s.set(o.environ...)
+	for seat, variables := range o.ofSeat {
+		if seat < 1 || seat > o.nodes {
+			t.Fatalf("servertest: there is no seat %d: use 1 to %d", seat, o.nodes)
+		}
+		s.Nodes[seat-1].set(variables...)
+	}
+	s.startNodes()
 	s.admin = &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: s.clientTLS()}}
 	t.Cleanup(s.admin.CloseIdleConnections)
-	s.startNodes()
 	for _, n := range s.Nodes {
 		n.AwaitReady()
 	}
@@ -173,8 +185,11 @@ func (s *Server) Config() client.Config {
 
 func (s *Server) clientTLS() *tls.Config {
 	s.t.Helper()
-	if s.certificates == nil {
+	switch cert := s.Nodes[0].config.TLS.Cert; {
+	case cert == "":
 		return nil
+	case s.certificates == nil || cert != s.certificates.Cert:
+		return &tls.Config{InsecureSkipVerify: true} // Env has named a certificate, and its authority is not known
 	}
 	return &tls.Config{RootCAs: s.certificates.Pool(s.t)}
 }

@@ -153,6 +153,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		"use 1, 3 or 5":      func(t testing.TB) { servertest.Start(t, servertest.Nodes(2)) },
 		"TICKETING_MAX_KEYS": func(t testing.TB) { servertest.Start(t, servertest.Env("TICKETING_MAX_KEYS=many")) },
 		"the admin endpoint": func(t testing.TB) { servertest.Start(t, servertest.Env("TICKETING_ADMIN_LISTEN=off")) },
+		"no seat 2":          func(t testing.TB) { servertest.Start(t, servertest.SeatEnv(2)) },
 		"is not held":        func(t testing.TB) { servertest.Start(t).EndLease("free") },
 		"already running":    func(t testing.TB) { servertest.Start(t).Nodes[0].Start() },
 	} {
