@@ -17,8 +17,12 @@ LDFLAGS   := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-test: ## every test that needs only Go; what else a test needs, it names when it skips (-v)
-	$(GO) test ./...
+# Most tests of real processes wait, so more of them run at once than there are cores. The slow packages start first.
+RUNTESTS := $(GO) run ./cmd/internal/runtests -count=1 -timeout 30m
+PACKAGES := ./cmd/... ./server ./server/node/simulation ./...
+
+test: ## every quick test; it ends by naming what it skipped, and why. LONG=1 adds the long ones
+	$(RUNTESTS) -p 4 -parallel 8 $(TESTFLAGS) $(PACKAGES)
 
 build: ## bin/ticketing, static and stamped with version and commit
 	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/ticketing
@@ -41,9 +45,12 @@ cross: ## compile for the other systems: linux/arm64, darwin, and the client and
 lint: ## gofmt, go vet, staticcheck and govulncheck, at pinned versions
 	.ci/lint
 
-# The mutants are thousands of simulations, each in one goroutine: slow under the detector, with nothing to race.
-race: ## the tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -skip 'Mutants$$' $(TESTFLAGS) ./...
+# The tests of these packages run in one goroutine, or only drive other programs. They are slow under the detector.
+UNTHREADED := /(lock|raft|alone|simulation|repository|promises)$$
+
+race: ## the tests of concurrent code under the race detector (needs a C compiler). LONG=1: of all packages
+	CGO_ENABLED=1 $(RUNTESTS) -race -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
+		$$($(GO) list $(PACKAGES) $(if $(LONG),,| grep -vE '$(UNTHREADED)'))
 
 fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time
 	FUZZTIME=$(FUZZTIME) FUZZJOBS=$(FUZZJOBS) .ci/fuzz
@@ -51,9 +58,10 @@ fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time
 sim: ## SEEDS (10000) clusters of the server that ships, each from a seed, and as many single servers
 	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run '^TestSim(Alone)?$$'
 
-chaos: build ## real processes killed, stopped and partitioned
-	CHAOS=1 $(GO) test ./cmd/internal/chaos -count=1 -v -timeout 30m -run '^TestChaos'
-	CHAOS=1 BENCH_BINARY=$(CURDIR)/bin/ticketing $(GO) test ./cmd/ticketing/bench -count=1 -v -run '^TestBudgets'
+chaos: build ## real processes killed, stopped and partitioned. LONG=1: more often, and a trial of every budget
+	CHAOS=1 $(RUNTESTS) -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/chaos
+	CHAOS=1 BENCH_BINARY=$(CURDIR)/bin/ticketing $(RUNTESTS) ./cmd/ticketing/bench \
+		-run '^TestBudgets$(if $(LONG),,$$/^(deep|cluster-workers|killed)$$)'
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }

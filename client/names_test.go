@@ -55,6 +55,7 @@ var host23 = host{domain: domainOne, role: wire.RoleServing, limit: 65536, token
 
 // A name may stand for all nodes, as a headless service of Kubernetes does, and one of them is stopped.
 func TestOneNameForAllNodes(t *testing.T) {
+	t.Parallel()
 	port, addrs := nodesOf(t)
 	open := func(t *testing.T, cfg Config, addrs []netip.Addr) *Broker {
 		cfg.Addrs, cfg.Token = []string{"nodes.test:" + port}, testToken

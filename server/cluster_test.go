@@ -127,6 +127,7 @@ func (ts *testServer) serves() (serving bool) {
 }
 
 func TestClusterBootstrapsAndServes(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := newCluster(t, n).startAll()
@@ -154,6 +155,7 @@ func (ts *testServer) ready() bool { return ts.Ready().Code == "" }
 
 // A leader that stops hands over first; a node that comes back becomes a voter again, under another identity.
 func TestClusterRollingReboot(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	token := uint64(0)
 	for round := range c.nodes {
@@ -188,6 +190,7 @@ func TestClusterRollingReboot(t *testing.T) {
 
 // A grant whose answer was lost with the leader is given back through the next one, by its owner alone.
 func TestRecallAfterTheLeaderIsGone(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	leader := c.leader()
 	a := leader.session(t)
@@ -207,6 +210,7 @@ func TestRecallAfterTheLeaderIsGone(t *testing.T) {
 
 // A secret is rotated without a stop: all nodes learn the new one first, then each may forget the old.
 func TestClusterSecretRotation(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	const fresh = "the next secret of the test cluster"
 	for _, ts := range c.nodes {
@@ -229,6 +233,7 @@ func TestClusterSecretRotation(t *testing.T) {
 // What a node does not know of the others is null: how far they have come, if it does not lead. Without a majority it says what to
 // do, and so does one that has come back in vain.
 func TestClusterLosesItsMajority(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	leader := c.leader()
 	await(t, "a follower that knows the others", func() bool {

@@ -11,6 +11,7 @@ import (
 // What follows the hello may arrive with it, in part or whole: a client that does not wait for the welcome, v0 with any client. Two
 // writes are cut at every byte.
 func TestHandshakeAndWhatFollowsCutAtEveryByte(t *testing.T) {
+	t.Parallel()
 	eachSocket(t, testHandshakeAndWhatFollowsCutAtEveryByte)
 }
 

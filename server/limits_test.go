@@ -51,15 +51,17 @@ func TestLimitsAnswerWithTheirCode(t *testing.T) {
 }
 
 func TestSilentConnectionIsClosedAndItsWaitersLeave(t *testing.T) {
+	t.Parallel()
 	eachSocket(t, testSilentConnectionIsClosedAndItsWaitersLeave)
 }
 
 func testSilentConnectionIsClosedAndItsWaitersLeave(t *testing.T, start starter) {
-	ts := start(func(c *config.Config) { c.IdleTimeout = 300 * time.Millisecond }, nil)
-	a, b := ts.session(t), ts.session(t)
+	ts := start(func(c *config.Config) { c.IdleTimeout = 2 * time.Second }, nil)
 	old := ts.legacy(t)
+	a := ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
 	a.expect(wire.OpGranted, 0, 1)
+	b := ts.session(t)
 	b.send(acquire(2, "k", 60_000, 30_000))
 	old.send(acquireV0("k", 60, 60))
 	a.expectEnd()
@@ -102,6 +104,7 @@ func testUnsentRepliesOfAllTogetherAreBounded(t *testing.T, start starter) {
 
 // Rule 12: what the kernel did not accept to the last byte is taken back, and nothing else.
 func TestUndeliveredGrantsAreTakenBack(t *testing.T) {
+	t.Parallel()
 	eachSocket(t, testUndeliveredGrantsAreTakenBack)
 }
 
@@ -126,6 +129,7 @@ func testUndeliveredGrantsAreTakenBack(t *testing.T, start starter) {
 // A grant that is taken back goes to the next waiter at once, whose loop may have nothing else to do. A loop that leaves the
 // reply lying sends it when it comes round again, half a second later, each time; a loaded machine is late now and then.
 func TestTakenBackGrantIsHandedOffAtOnce(t *testing.T) {
+	t.Parallel()
 	eachSocket(t, testTakenBackGrantIsHandedOffAtOnce)
 }
 

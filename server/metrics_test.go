@@ -51,6 +51,7 @@ func TestMetricsOfAServer(t *testing.T) {
 
 // A leader knows how many more nodes may end, and who is silent.
 func TestMetricsOfACluster(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	leader := c.leader()
 	a := leader.session(t)

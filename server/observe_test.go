@@ -11,6 +11,7 @@ import (
 
 // Waiters are the leader's alone, and so is the client that was granted: a follower says of neither that there is none.
 func TestKeysAsTheirNodeKnowsThem(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	leader := c.leader()
 	a := leader.session(t)

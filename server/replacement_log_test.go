@@ -31,6 +31,7 @@ func logged(t *testing.T, nodes []*testServer, parts ...string) {
 
 // Who watches the log of any node learns of each step of a replacement, and a seat that is taken over again too soon of how long it waits.
 func TestReplacementsAreLogged(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	var peers []string
 	for _, s := range c.seats {
@@ -65,6 +66,7 @@ func TestReplacementsAreLogged(t *testing.T) {
 
 // Nobody has come for a replacement when another node returns: the node is let in, and the newcomer that comes late is told why it is not.
 func TestForgottenReplacementGivesWay(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3).startAll()
 	var peers []string
 	for _, s := range c.seats {

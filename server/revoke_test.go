@@ -14,6 +14,7 @@ import (
 // Who has stolen a token may be connected already when it is taken out of the list. His connections end, with some time for honest clients
 // to come back with the new one; those that have proved the new one stay.
 func TestSessionsOfAnOldTokenEnd(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "tokens")
 	write := func(lines string) {
 		t.Helper()

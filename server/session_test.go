@@ -87,6 +87,7 @@ func TestWaitEndsWithT(t *testing.T) {
 }
 
 func TestLeaseEndHandsOff(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	asked := time.Now()

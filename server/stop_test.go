@@ -62,6 +62,7 @@ func TestKillDoesNotWait(t *testing.T) {
 
 // Nothing of the former life is granted again while a lease of it may run, and tokens only grow.
 func TestRestartWithStateDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	start := func() *testServer { return startServer(t, func(c *config.Config) { c.StateDir = dir }) }
 	ts := start()

@@ -93,7 +93,7 @@ func TestExitCodesOfClientCommands(t *testing.T) {
 		{"password in --admin", nil, []string{"status", "--admin", "http://me:hush@127.0.0.1:1"}, exitUsage, "TICKETING_ADMIN_TOKEN"},
 		{"password in a peer's address", []string{"TICKETING_CLUSTER_SECRET=0123456789abcdef", "TICKETING_PEERS=hush@a"}, []string{"cluster", "status"}, exitConfig, `"***@a"`},
 		{"password as a flag", nil, []string{"acquire", "--token=hush", "k"}, exitUsage, `unknown flag "--token"`},
-		{"insecure, perhaps", []string{"TICKETING_TLS_INSECURE=true"}, []string{"status"}, exitConfig, "TICKETING_TLS_INSECURE"},
+		{"insecure, perhaps", []string{"TICKETING_TLS_INSECURE=perhaps"}, []string{"status"}, exitConfig, "TICKETING_TLS_INSECURE"},
 		{"CA file that is not there", nil, []string{"acquire", "--tls-ca", "/nowhere/ca", "k"}, exitConfig, "/nowhere/ca"},
 		{"TLS to a plaintext port", nil, []string{"acquire", "--tls-insecure", "--wait", "100ms", "k"}, exitUnreachable, "TLS"},
 		{"admin URL", nil, []string{"status", "--admin", "ftp://x"}, exitUsage, "ftp://x"},

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,7 +20,7 @@ func TestChaosLeaderKilledUnderTheGoClient(t *testing.T) {
 	c := rig.NewCluster(t, 3)
 	c.StartAll()
 	addrs := c.ClientAddrs()
-	b := connect(t, client.Config{Addrs: addrs})
+	b := connect(t, client.Config{Addrs: addrs, TryFor: rig.Patience})
 	leader := func() int {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(10 * time.Millisecond) {
@@ -97,7 +96,7 @@ func TestChaosLeaderKilledUnderTheGoClient(t *testing.T) {
 	defer stop()
 	progress()
 	kills := 1
-	if os.Getenv("CHAOS") != "" {
+	if long() {
 		kills = 5 // each after the node killed before has come back
 	}
 	for kill := range kills {
@@ -130,7 +129,7 @@ func TestChaosLeaderKilledUnderTheGoClient(t *testing.T) {
 	for key, how := range free {
 		room <- struct{}{}
 		checks.Go(func() {
-			if _, err := b.TryAcquire(t.Context(), key, time.Second); err != nil {
+			if _, err := b.Lock(t.Context(), key, 0, lease); err != nil {
 				t.Errorf("%s (%s) is not free: %v", key, how, err)
 			}
 			<-room

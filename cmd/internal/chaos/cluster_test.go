@@ -45,7 +45,10 @@ func requireChaos(t *testing.T) {
 	}
 }
 
-// parallelChaos is requireChaos for a test that waits for most of its time, and may do so beside others.
+// long reports whether the tests repeat their faults as often as `make chaos LONG=1` asks for.
+func long() bool { return os.Getenv("LONG") != "" }
+
+// parallelChaos is requireChaos for a test that runs beside others.
 func parallelChaos(t *testing.T) {
 	t.Helper()
 	requireChaos(t)

@@ -15,6 +15,7 @@ import (
 )
 
 func TestChaosLeaderKilled(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	for range 3 {
@@ -30,6 +31,7 @@ func TestChaosLeaderKilled(t *testing.T) {
 
 // A leader that stood still for 5 s, for itself no time at all, is the leader no more when it goes on, and says nothing untrue.
 func TestChaosLeaderStopped(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	leader := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(leader)
@@ -47,6 +49,7 @@ func TestChaosLeaderStopped(t *testing.T) {
 // What a leader had proposed before it stood still is committed by the next one. When it goes on it learns so, and tells its clients:
 // a lock whose lease is over by then, which becomes no Ticket, and a release that took effect.
 func TestChaosLateReplies(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	h, leader := c.history, c.Leader()
 	conn, err := dialFrames(nil, leader.Client, h.now)
@@ -118,6 +121,7 @@ func TestChaosLateReplies(t *testing.T) {
 }
 
 func TestChaosFollowerKilled(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	follower := c.Others(c.Leader())[0]
@@ -131,6 +135,7 @@ func TestChaosFollowerKilled(t *testing.T) {
 }
 
 func TestChaosRollingReboot(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	for _, n := range c.Nodes {

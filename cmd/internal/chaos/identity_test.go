@@ -35,6 +35,7 @@ func (c *chaosCluster) mayJoin(n *rig.Node, credential string) {
 
 // A node that was only believed dead finds its seat taken when it comes to itself, also one that led.
 func TestChaosPredecessorComesBack(t *testing.T) {
+	parallelChaos(t)
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			c := startChaosCluster(t, 3)
@@ -62,6 +63,7 @@ func TestChaosPredecessorComesBack(t *testing.T) {
 
 // A leader that lives is replaced like any other: it hands over, and ends when its seat is taken.
 func TestChaosLeaderReplaced(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	l.progress()
@@ -136,6 +138,7 @@ func TestChaosReplaceAndReboot(t *testing.T) {
 
 // A second process on the same state directory, and a second use of a bootstrap credential, are refused.
 func TestChaosSecondUse(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	n := c.Nodes[0]

@@ -66,6 +66,7 @@ func knowing(t *testing.T, hosts string) rig.Place {
 // One name stands for all nodes, as a headless service of Kubernetes does, and the first of them is stopped. Whoever asks for the name
 // gets through to the others all the same, and a newcomer that is behind the name itself is admitted.
 func TestChaosOneNameForAllNodes(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	stopped := c.Others(c.Leader())[0]
 	next := rig.NewNode(t, stopped.Seat)

@@ -103,10 +103,11 @@ func (g *answerGate) answers(client io.Writer, node *bufio.Reader) {
 // A job that three machines start runs on one of them, or one of them says that it may not have run: also when the leader is
 // killed after it has committed the grant and before it has answered. ONCE_ROUNDS sets how often that is tried.
 func TestChaosOnce(t *testing.T) {
+	t.Parallel()
 	rounds := 2
 	if n, err := strconv.Atoi(os.Getenv("ONCE_ROUNDS")); err == nil {
 		rounds = n
-	} else if os.Getenv("CHAOS") != "" {
+	} else if long() {
 		rounds = 10
 	}
 	const perCluster = 2 // killed nodes start again, but not often in a short time

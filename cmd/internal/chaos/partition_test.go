@@ -108,7 +108,7 @@ func (c *networkedCluster) expectDeposed(n *rig.Node) {
 }
 
 func TestChaosPartition(t *testing.T) {
-	requireChaos(t)
+	parallelChaos(t)
 	unplugged := func(n *fault.Network, leader *fault.Host, _ []*fault.Host) func() {
 		return n.Unplug(leader)
 	}
@@ -161,6 +161,7 @@ func TestChaosPartition(t *testing.T) {
 // A leader and a follower that do not reach each other, while the third reaches both: the majority that there was goes on, and
 // the follower, who hears of nobody, deposes nobody.
 func TestChaosPartialPartition(t *testing.T) {
+	parallelChaos(t)
 	c := startNetworkedCluster(t, 3, 0, false)
 	leader := c.Leader()
 	before, _ := c.View(leader)
@@ -185,6 +186,7 @@ func TestChaosPartialPartition(t *testing.T) {
 
 // A leader that is cut off, alive and taken for dead is replaced. When it is back it finds its seat taken, and ends.
 func TestChaosReplacedBehindPartition(t *testing.T) {
+	parallelChaos(t)
 	c := startNetworkedCluster(t, 3, 1, false)
 	old := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(old)

@@ -13,6 +13,7 @@ import (
 // A new leader may not know yet that an entry in its log was committed, and its client told so, in the reign before. It serves nobody
 // before it knows: T for a lock that was given back would be untrue.
 func TestChaosLeaderBeforeItsNoop(t *testing.T) {
+	parallelChaos(t)
 	c := startGatedCluster(t, 3)
 	l, leader := c.load(), c.Leader()
 	heir, third := c.Others(leader)[0], c.Others(leader)[1]
@@ -90,6 +91,7 @@ func (a *auditor) mustRound(t *testing.T, conn *frameConn, m move) {
 
 // A leader that stood still does not know of the locks that others granted meanwhile, and must not deny them.
 func TestChaosUnknownToken(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	leader := c.Leader()
 	var old []*frameConn

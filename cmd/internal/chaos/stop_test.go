@@ -15,12 +15,16 @@ import (
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
-// restartRounds is how often each test of planned stops restarts all nodes: twice, or CHAOS_RESTARTS times.
+// restartRounds is how often each test of planned stops restarts all nodes: once, with LONG twice, or CHAOS_RESTARTS
+// times.
 func restartRounds() int {
 	if n, err := strconv.Atoi(os.Getenv("CHAOS_RESTARTS")); err == nil {
 		return n
 	}
-	return 2
+	if long() {
+		return 2
+	}
+	return 1
 }
 
 // restarted is what a supervisor does with nodes that end after SIGTERM: it starts them again. Those that were killed are back a few seconds
@@ -100,9 +104,10 @@ func (c *chaosCluster) steadyCalls() (end func()) {
 
 // A tool restarts the service on all machines at the same moment, under load.
 func TestChaosAllToldToStop(t *testing.T) {
-	requireChaos(t)
+	parallelChaos(t)
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			t.Parallel()
 			c := newChaosCluster(t, n)
 			c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
 			c.startAll()
@@ -130,9 +135,10 @@ func TestChaosAllToldToStop(t *testing.T) {
 // Two operators go from machine to machine with the documented loop, side by side. The machines go down two seconds after the yes: every other
 // one hard, so that its node cannot ask again.
 func TestChaosTwoOperators(t *testing.T) {
-	requireChaos(t)
+	parallelChaos(t)
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			t.Parallel()
 			c := newChaosCluster(t, n)
 			c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
 			c.startAll()

@@ -130,6 +130,7 @@ func TestChaosForgedRefusal(t *testing.T) {
 
 // Strangers are kept out, and the cluster does not notice.
 func TestChaosStrangers(t *testing.T) {
+	parallelChaos(t)
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	l.progress()
@@ -178,7 +179,7 @@ func TestChaosStrangers(t *testing.T) {
 
 // A node without TLS is none for those that have it, and the other way round, until somebody repairs its configuration.
 func TestChaosPlaintextToTLS(t *testing.T) {
-	requireChaos(t)
+	parallelChaos(t)
 	for name, usual := range map[string]bool{"plaintext to TLS": true, "TLS to plaintext": false} {
 		t.Run(name, func(t *testing.T) {
 			c := newChaosCluster(t, 3)

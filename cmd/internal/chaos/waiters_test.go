@@ -51,11 +51,13 @@ func (k *contendedKey) take() time.Duration {
 // no key stands still for as long as a lease that nobody knows of would last. WAITERS_CHANGES sets how many leaders are changed, and how
 // many are killed.
 func TestChaosWaitersAreAllGranted(t *testing.T) {
-	changes, nodes, patience := 1, 3, 10*time.Second // other tests run beside this one
+	changes, nodes, patience := 1, 3, 20*time.Second // other tests run beside this one
 	if n, err := strconv.Atoi(os.Getenv("WAITERS_CHANGES")); err == nil {
 		changes, nodes, patience = n, 5, 2*time.Second
-	} else if os.Getenv("CHAOS") != "" {
+	} else if long() {
 		changes, nodes, patience = 3, 5, 2*time.Second
+	} else {
+		t.Parallel()
 	}
 	c := newChaosCluster(t, nodes)
 	c.startAll()

@@ -32,8 +32,9 @@ func parsePackage(t *testing.T, fset *token.FileSet, imports types.Importer, dir
 
 // TestArchitectureFindsBreaches proves that each rule can fail: every source breaks exactly one.
 func TestArchitectureFindsBreaches(t *testing.T) {
+	t.Parallel()
 	fset := token.NewFileSet()
-	imports := importer.ForCompiler(fset, "source", nil)
+	imports := importer.ForCompiler(fset, "gc", nil)
 	for _, c := range []struct {
 		name  string
 		check func(*goPackage) []string

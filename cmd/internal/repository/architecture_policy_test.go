@@ -52,6 +52,7 @@ var mayImport = map[string][]string{
 	"server/servertest":          {"wire", "auth", "tlsconf/...", "client", "server/..."},
 	"cmd/internal/rig":           {"tlsconf/...", "server/servertest/freeport", "server/admin", "cmd/ticketing/fault"},
 	"cmd/internal/chaos":         {},
+	"cmd/internal/runtests":      {},
 	"cmd/internal/promises":      {},
 	"cmd/internal/repository":    {},
 }
@@ -149,6 +150,9 @@ type ban struct {
 	except    []string // package folders
 }
 
+// programs are the packages with a function main.
+var programs = []string{"cmd/ticketing", "cmd/internal/runtests"}
+
 // readsEnvironment are the packages that may read the environment.
 var readsEnvironment = []string{"client", "cmd/ticketing", "cmd/internal/rig"}
 
@@ -165,7 +169,7 @@ var bans = []ban{
 	{pkg: "fmt", name: "Printf", instead: "fmt.Fprintf on the writer that was handed in"},
 	{pkg: "fmt", name: "Println", instead: "fmt.Fprintln on the writer that was handed in"},
 	{pkg: "log/slog", name: "SetDefault", instead: "the logger that was handed in", tests: true},
-	{pkg: "os", name: "Exit", instead: "an error; main alone exits", except: []string{"cmd/ticketing"}},
+	{pkg: "os", name: "Exit", instead: "an error; main alone exits", except: programs},
 	{pkg: "os", name: "Getenv", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
 	{pkg: "os", name: "LookupEnv", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
 	{pkg: "os", name: "Environ", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},

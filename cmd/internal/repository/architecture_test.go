@@ -10,6 +10,7 @@ import (
 // TestArchitecture holds the rules of docs/architecture.md against the whole module. It is policy: a finding
 // is answered by changing the code, not the tables in architecture_policy_test.go.
 func TestArchitecture(t *testing.T) {
+	t.Parallel()
 	tree, err := loadTree(root)
 	if err != nil {
 		t.Fatal(err)

@@ -172,6 +172,8 @@ func TestExamplesOfReadme(t *testing.T) {
 		t.Skipf("needs the driver for PostgreSQL: %v\n%s", err, out)
 	}
 
+	// With these settings of `make build`, the build cache serves a clone at any path.
+	environ := append(withoutNetwork(t), "GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0")
 	var c *terminal
 	var wrote []string
 	terminals, serving := map[string]*terminal{}, map[*terminal]bool{}
@@ -181,7 +183,7 @@ func TestExamplesOfReadme(t *testing.T) {
 		}
 		if b.terminal != "" {
 			if terminals[b.terminal] == nil {
-				machine.Do(func() { terminals[b.terminal] = openTerminal(t, clone, withoutNetwork(t)...) })
+				machine.Do(func() { terminals[b.terminal] = openTerminal(t, clone, environ...) })
 			}
 			c = terminals[b.terminal]
 		}

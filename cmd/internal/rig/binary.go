@@ -37,7 +37,7 @@ func Binary(t testing.TB) string {
 		return path
 	}
 	path := filepath.Join(folder, "ticketing")
-	build := exec.Command("go", "build", "-C", root, "-buildvcs=false", "-o", path,
+	build := exec.Command("go", "build", "-C", root, "-buildvcs=false", "-trimpath", "-o", path,
 		"-ldflags", "-X main.version="+Version, "./cmd/ticketing")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

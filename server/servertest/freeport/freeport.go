@@ -14,13 +14,19 @@ import (
 // connection takes a port between the end of a server and its next start.
 const firstPort, portCount = 10_000, 20_000
 
-// Addr returns a loopback address on which nothing listens. On Linux it has a random host in 127.0.0.0/8, so
-// that parallel tests do not choose the same address.
+// sharedPort is the port that Addr prefers on Linux.
+const sharedPort = 25225
+
+// Addr returns a loopback address on which nothing listens. On Linux the addresses differ in their hosts, as those of
+// a cluster's machines do. Each is drawn from 127.0.0.0/8, so that parallel tests do not choose the same.
 func Addr(t testing.TB) string {
 	t.Helper()
 	host := "127.0.0.1"
 	if runtime.GOOS == "linux" {
 		host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
+		if checkFree(host, sharedPort, []int{0}) == nil {
+			return fmt.Sprintf("%s:%d", host, sharedPort)
+		}
 	}
 	port, err := Port(host, 0)
 	if err != nil {

@@ -1,0 +1,96 @@
+//go:build unix
+
+// Runtests runs `go test` with the arguments that it is given, for `make test` and its like.
+//
+// It prints a line for each package and the output of what failed. At the end it names the tests that were skipped,
+// with their reasons. On Linux it fails if the tests leave a process behind, and kills that process.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// grace is how long a process may take to end after the tests have ended.
+const grace = 10 * time.Second
+
+func main() {
+	cmd := exec.Command("go", append([]string{"test", "-json"}, os.Args[1:]...)...)
+	if err := run(cmd, os.Stdout, grace); err != nil {
+		fmt.Fprintln(os.Stdout, "FAILED:", err)
+		os.Exit(1)
+	}
+}
+
+// run runs cmd, which prints the events of `go test -json`, and writes the report.
+func run(cmd *exec.Cmd, out io.Writer, grace time.Duration) error {
+	if err := adoptOrphans(); err != nil {
+		return err
+	}
+	events, input, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer events.Close()
+	cmd.Stdout, cmd.Stderr = input, input
+	// In a session of their own, the tests see the same job control with a terminal and without one.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	err = cmd.Start()
+	input.Close()
+	if err != nil {
+		return err
+	}
+	forwardSignals(cmd.Process.Pid)
+
+	r := newReport(out)
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		r.read(events)
+	}()
+	status, err := reapUntil(cmd.Process.Pid)
+	left := killLeftovers(grace)
+	<-read
+	r.summarize()
+	for _, process := range left {
+		fmt.Fprintln(out, "left behind:", process)
+	}
+	switch {
+	case err != nil:
+		return err
+	case status != 0:
+		return fmt.Errorf("go test: %s", r.failures())
+	case len(left) > 0:
+		return fmt.Errorf("the tests left %d processes behind", len(left))
+	case r.passed == 0:
+		return errors.New("no test has run")
+	}
+	return nil
+}
+
+// forwardSignals passes Control-C and its like on to a process group.
+func forwardSignals(group int) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	go func() {
+		for s := range signals {
+			syscall.Kill(-group, s.(syscall.Signal))
+		}
+	}()
+}
+
+// reapUntil reaps children until pid ends. Orphans are reaped at once, because tests check that processes are gone.
+func reapUntil(pid int) (status syscall.WaitStatus, err error) {
+	for {
+		ended, err := syscall.Wait4(-1, &status, 0, nil)
+		if ended == pid || err != nil && err != syscall.EINTR {
+			return status, err
+		}
+	}
+}
