@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
+	"strings"
 	"time"
 
 	"ticketing.internal/server/admin"
 	"ticketing.internal/server/control"
-	"ticketing.internal/server/node/engine"
 )
 
 func clusterStatusCommand() *command {
@@ -52,6 +51,9 @@ func printCluster(w io.Writer, s admin.Status, width int) error {
 	fmt.Fprintf(t, "serving\t%s\n", readiness(s))
 	fmt.Fprintf(t, "failures\t%s\n", tolerance(s))
 	fmt.Fprintf(t, "held keys\t%d\n", s.HeldKeys)
+	if text := roundTrips(s); text != "" {
+		fmt.Fprintf(t, "round trip\t%s\n", text)
+	}
 	for _, n := range notices(s) {
 		fmt.Fprintf(t, "%s\t%s\n", n.title, n.text)
 	}
@@ -60,16 +62,20 @@ func printCluster(w io.Writer, s admin.Status, width int) error {
 	return err
 }
 
+// roundTrips lists how far each member is from the node that answers. It is empty for a node that does not measure.
+func roundTrips(s admin.Status) string {
+	var parts []string
+	for _, m := range s.Members {
+		if m.RoundTripMs != nil {
+			parts = append(parts, fmt.Sprintf("seat %d: %.1f ms", m.Seat, *m.RoundTripMs))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
 func membersGrid(s admin.Status) grid {
 	g := grid{spare: []string{"PEERS", "NODE", "CLIENTS"}}
-	measured := slices.ContainsFunc(s.Members, func(m engine.StatusMember) bool { return m.RoundTripMs != nil })
-	add := func(cells ...any) {
-		if !measured { // an older node does not measure
-			cells = cells[:len(cells)-1]
-		}
-		g.add(cells...)
-	}
-	add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD", "ROUND TRIP")
+	g.add("SEAT", "NODE", "ROLE", "VERSION", "CLIENTS", "PEERS", "BEHIND", "HEARD")
 	for _, m := range s.Members {
 		heard := "-"
 		switch {
@@ -81,12 +87,7 @@ func membersGrid(s admin.Status) grid {
 		default:
 			heard = "silent for " + roughly(time.Duration(*m.LastHeardMs)*time.Millisecond)
 		}
-		roundTrip := "-"
-		if m.RoundTripMs != nil {
-			roundTrip = fmt.Sprintf("%.1f ms", *m.RoundTripMs)
-		}
-		add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))),
-			plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard, roundTrip)
+		g.add(m.Seat, m.NodeID, plain(m.Role), plain(fmt.Sprint(known(m.Version))), plain(m.ClientAddr), plain(m.PeerAddr), known(m.Lag), heard)
 	}
 	return g
 }
