@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"ticketing.internal/server/node/restart"
-	"ticketing.internal/wire"
 )
 
 // Whatever happens to one slot, what the next process starts from covers the last record.
@@ -24,7 +23,7 @@ func TestRecoverFromADamagedSlot(t *testing.T) {
 			t.Helper()
 			next, _ := diskWith(t, file)
 			_, r, warning, err := next.Recover()
-			worst := r.Boot == restart.BootID{} && r.LongestMillis == wire.MaxLeaseMillis && r.Reserved >= last.Reserved
+			worst := r.Boot == restart.BootID{} && r.LongestMillis == 250_000 && r.Reserved >= last.Reserved
 			if err != nil || (warning != "") != damaged || damaged && !worst || !damaged && r != last {
 				t.Fatalf("damaged: %v; recovered %+v, %q, %v", damaged, r, warning, err)
 			}

@@ -49,7 +49,7 @@ type Engine struct {
 	refused    [len(limitTexts)]refusals
 	endings    [len(endingLines)]int // since the last chores, by cause
 	StopStep   StopStep
-	insist     bool  // permission to stop is waited for no longer
+	stop       stopWaits
 	readySince int64 // unix ms at which acquires last began or ceased to be served
 	counters   Counters
 	proofs     []proof // with open sessions
@@ -62,11 +62,10 @@ type Engine struct {
 	request wire.Request // scratch of the request path
 
 	// Deadlines, in mono ns.
-	nextChore  int64
-	drainUntil int64 // holders are waited for no longer; Never: the server does not drain
-	nextTick   int64 // a loop will come round then for the manager's timers
-	due        int64 // before it the manager has nothing to do of its own accord
-	holdTick   int64 // before it no timer is judged: after a stall, what has arrived is read first
+	nextChore int64
+	nextTick  int64 // a loop will come round then for the manager's timers
+	due       int64 // before it the manager has nothing to do of its own accord
+	holdTick  int64 // before it no timer is judged: after a stall, what has arrived is read first
 
 	// For readers without the lock.
 	journal journal
@@ -118,7 +117,7 @@ func New(cfg Config, c Clock, log *slog.Logger, random *rand.ChaCha8) *Engine {
 	return &Engine{
 		cfg: cfg, startedAt: c.Mono(), Clock: c, Log: log, Random: random,
 		admission: admission{handshakes: ports.Places[*Conn]{InAll: clientPlaces}, unsent: map[*Conn]int{}},
-		sessions:  make([]*Conn, 1), tokens: auth.NewTokens(cfg.Tokens...), drainUntil: Never,
+		sessions:  make([]*Conn, 1), tokens: auth.NewTokens(cfg.Tokens...), stop: stopWaits{drainUntil: Never},
 	}
 }
 
@@ -171,7 +170,7 @@ func (e *Engine) leave() (deadline, now int64) {
 		e.withhold(after)
 	}
 	e.due = e.Manager.NextDeadline()
-	deadline = max(min(e.due, e.Authority.Deadline(), e.drainUntil), e.holdTick)
+	deadline = max(min(e.due, e.Authority.Deadline(), e.stop.drainUntil), e.holdTick)
 	if e.current != nil {
 		e.nextTick = deadline
 	} else if deadline < e.nextTick {

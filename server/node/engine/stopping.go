@@ -15,6 +15,12 @@ const (
 	stopOver
 )
 
+// stopWaits says how long the steps of a stop may wait.
+type stopWaits struct {
+	forced     bool  // a further signal has come: permission is not waited for
+	drainUntil int64 // mono ns until which holders are waited for; Never: the server does not drain
+}
+
 // TellToStop begins to stop the server. Each further call skips one wait. It reports whether there was anything left to skip.
 func (e *Engine) TellToStop() (more bool) {
 	e.Batch(func(lock.Time) {
@@ -23,9 +29,9 @@ func (e *Engine) TellToStop() (more bool) {
 		case StopNotTold:
 			e.StopStep = StopAsking
 		case StopAsking, StopAskingAgain:
-			more, e.insist = !e.insist, true
+			more, e.stop.forced = !e.stop.forced, true
 		case StopDraining:
-			e.drainUntil = 0
+			e.stop.drainUntil = 0
 		}
 	})
 	return more
@@ -33,7 +39,7 @@ func (e *Engine) TellToStop() (more bool) {
 
 // Drain begins to wait for those who hold something. No connection is accepted any more. Called inside a batch.
 func (e *Engine) Drain(now lock.Time) {
-	e.StopStep, e.drainUntil = StopDraining, now.Mono+int64(e.cfg.DrainFor)
+	e.StopStep, e.stop.drainUntil = StopDraining, now.Mono+int64(e.cfg.DrainFor)
 	e.Manager.Drain(now)
 }
 
@@ -43,19 +49,19 @@ func (e *Engine) StopNow(now lock.Time) {
 	if !e.Draining() {
 		e.Drain(now)
 	}
-	e.StopStep, e.drainUntil = stopOver, Never
+	e.StopStep, e.stop.drainUntil = stopOver, Never
 }
 
 // goOnStopping takes the steps that are due.
 func (e *Engine) goOnStopping(now lock.Time) {
-	if e.StopStep == StopAsking && e.Authority.MayStop(now, false, e.insist) {
+	if e.StopStep == StopAsking && e.Authority.MayStop(now, false, e.stop.forced) {
 		e.StopStep = StopClosing
 		e.cfg.MayDrain()
 	}
-	if e.StopStep == StopDraining && (e.Manager.HeldByOpenSessions() == 0 || now.Mono >= e.drainUntil) {
-		e.StopStep, e.drainUntil = StopAskingAgain, Never
+	if e.StopStep == StopDraining && (e.Manager.HeldByOpenSessions() == 0 || now.Mono >= e.stop.drainUntil) {
+		e.StopStep, e.stop.drainUntil = StopAskingAgain, Never
 	}
-	if e.StopStep == StopAskingAgain && e.Authority.MayStop(now, true, e.insist) {
+	if e.StopStep == StopAskingAgain && e.Authority.MayStop(now, true, e.stop.forced) {
 		e.StopStep = stopOver
 		e.cfg.MayEnd()
 	}
