@@ -43,7 +43,10 @@ func loadSettingCases(t testing.TB) (cases settingCases) {
 
 func (c settingCase) check(t *testing.T, got any, right bool, err error) {
 	t.Helper()
-	if c.Error == "" && (err != nil || !right) || c.Error != "" && (err == nil || !strings.Contains(err.Error(), c.Error)) {
+	if c.Error != "" {
+		right = err != nil && strings.Contains(err.Error(), c.Error)
+	}
+	if !right || c.Error == "" && err != nil {
 		t.Errorf("got %#v, %v; want %+v", got, err, c)
 	}
 }
@@ -58,7 +61,8 @@ func (c settingCase) checkSecrets(t *testing.T, secrets []SecretText, err error)
 }
 
 func secretsIn(content []byte) ([]SecretText, error) {
-	secrets, _, err := Environment{"X_FILE": "/x"}.SecretTexts("X", func(string) ([]byte, error) { return content, nil })
+	read := func(string) ([]byte, error) { return content, nil }
+	secrets, _, err := Environment{"X_FILE": "/x"}.SecretTexts("X", read)
 	return secrets, err
 }
 

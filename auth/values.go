@@ -73,7 +73,8 @@ func ParseDuration(text string) (time.Duration, error) {
 
 // SplitList returns the cleaned entries of a list with commas or line breaks between them. Empty ones are left out.
 func SplitList(text string) (entries []string) {
-	for entry := range strings.FieldsFuncSeq(CleanValue(text), func(c rune) bool { return c == ',' || isLineBreak(c) }) {
+	separates := func(c rune) bool { return c == ',' || isLineBreak(c) }
+	for entry := range strings.FieldsFuncSeq(CleanValue(text), separates) {
 		if entry = CleanValue(entry); entry != "" {
 			entries = append(entries, entry)
 		}

@@ -33,7 +33,7 @@ func (e Environment) UnknownVariables() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("unknown variables are ignored: %q; `ticketing help` and docs/reference.md list the known", names)
+	return fmt.Sprintf("unknown variables are ignored: %q; docs/reference.md lists all variables", names)
 }
 
 // CheckMisspelled returns an error if name, which ends in ADDRS, is not set, but a variable is that was meant to be

@@ -24,7 +24,8 @@ func adminEndpointsOf(t *testing.T, environ ...string) (endpoints []*adminEndpoi
 func TestWhichAdminEndpointIsAsked(t *testing.T) {
 	for _, c := range []struct{ variable, urls, says string }{
 		{"TICKETING_ADMIN_ADDRS=a, b:1,\r", "http://a:5425 http://b:1", ""},
-		{"TICKETING_ADMIN_ADDRS=::1, a/locks, https://proxy/", "http://[::1]:5425 http://a:5425/locks https://proxy", ""},
+		{"TICKETING_ADMIN_ADDRS=::1, a/locks", "http://[::1]:5425 http://a:5425/locks", ""},
+		{"TICKETING_ADMIN_ADDRS=https://proxy/", "https://proxy", ""},
 		{"TICKETING_ADDRS=localhost", "http://127.0.0.1:5425", ""},
 		{"TICKETING_ADDRS=other", "http://127.0.0.1:5425", "on this machine, at 127.0.0.1:5425"},
 		{"TICKETING_ADMIN_ADDR=other", "", "TICKETING_ADMIN_ADDRS is not"},

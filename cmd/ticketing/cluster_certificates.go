@@ -69,10 +69,11 @@ func clusterRenewCommand() *command {
 		args:    "FOLDER",
 		takes:   1,
 		summary: "renew the certificates in the folder that `cluster init --tls --out` wrote",
-		details: "Each certificate in the folders of FOLDER gets a new key and new dates, from the CAs in FOLDER/operator.\n" +
-			"The CAs, secrets and variables stay, so old and new certificates work together. Then copy the .crt and .key\n" +
-			"files to their machines, and restart the nodes one after another. This command contacts no node.",
-		exits:   []string{"0 done", "1 a file cannot be written", "64 usage", "78 a CA or a certificate cannot be used"},
+		details: "Each certificate in the folders of FOLDER gets a new key and new dates, from the CAs in\n" +
+			"FOLDER/operator. The CAs, secrets and variables stay, so old and new certificates work together.\n" +
+			"Then copy the .crt and .key files to their machines, and restart the nodes one after another.\n" +
+			"This command contacts no node.",
+		exits:   []string{"0 done", "1 a file cannot be written", "64 usage", "78 a CA or certificate is unusable"},
 		example: "ticketing cluster renew my-cluster",
 	}
 	valid := c.flags.Duration("valid", certificateLifetime, "how long the new certificates hold")

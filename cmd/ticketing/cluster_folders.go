@@ -98,7 +98,7 @@ func (f *folder) write(out *newFiles, dir, variables string, public ...string) {
 
 // seatFolder returns the folder of a node without its credential. seat goes into a first node's variables alone.
 func (s *clusterSetup) seatFolder(seat int, first bool, at seatAddresses, now time.Time) *folder {
-	f := newFolder(config.Folder, fmt.Sprintf("The node in seat %d, at %s. This folder belongs in %s on that machine.\n"+
+	f := newFolder(config.Folder, fmt.Sprintf("The node in seat %d, at %s. These files belong in %s there.\n"+
 		"After a change, run ticketing-check and restart the service.", seat, at.host, config.Folder))
 	if first {
 		f.set("TICKETING_SEAT", strconv.Itoa(seat))
@@ -151,7 +151,7 @@ func (f *folder) checkAsServer() error {
 }
 
 func (s *clusterSetup) clientFolder(seats []seatAddresses, now time.Time) *folder {
-	f := newFolder(config.Folder, "For clients. This folder belongs in "+config.Folder+" on their machines.\n"+
+	f := newFolder(config.Folder, "For clients. These files belong in "+config.Folder+" on their machines.\n"+
 		"Load it with: set -a; . "+path.Join(config.Folder, clientVariables)+"; set +a")
 	f.set("TICKETING_ADDRS", joinSeats(seats, func(at seatAddresses) string { return at.client }))
 	secret := secretFiles()[0]
@@ -174,7 +174,7 @@ func (s *clusterSetup) operatorFolder(home string, seats []seatAddresses, now ti
 		f.addFile("TICKETING_PEER_TLS_CA", "node-ca.crt", s.nodeCA.KeyPair().Cert)
 		f.files["node-ca.key"], f.files["ca.key"] = s.nodeCA.KeyPair().Key, s.serverCA.KeyPair().Key
 	}
-	f.text.WriteString("\n# `ticketing cluster replace --out` gives these to a new machine: keep them as the nodes have them.\n")
+	f.text.WriteString("\n# `cluster replace --out` gives these to a new machine: keep them as the nodes have them.\n")
 	s.addShared(f)
 	return f
 }

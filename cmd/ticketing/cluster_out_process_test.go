@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -66,7 +67,8 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 func TestAClusterFromItsFolders(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "my cluster")
-	args := append(initArguments(dir, freePeerAddr(t), freePeerAddr(t), freePeerAddr(t)), "--tls", "--client-certificates")
+	args := initArguments(dir, freePeerAddr(t), freePeerAddr(t), freePeerAddr(t))
+	args = append(args, "--tls", "--client-certificates")
 	rig.Run(t, []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_MAX_KEYS=77"}, args...).Expect(t, 0)
 	var nodes []*rig.Running
 	var seats [][]string
@@ -91,8 +93,7 @@ func TestAClusterFromItsFolders(t *testing.T) {
 	before := filesBelow(t, dir)
 	rig.Run(t, nil, "cluster", "renew", dir).Expect(t, 0)
 	for name, now := range filesBelow(t, dir) {
-		leaf := strings.Contains(" node server client ", " "+strings.TrimSuffix(filepath.Base(name), filepath.Ext(name))+" ")
-		leaf = leaf && (filepath.Ext(name) == ".crt" || filepath.Ext(name) == ".key")
+		leaf := regexp.MustCompile(`/(node|server|client)\.(crt|key)$`).MatchString(name)
 		if (now != before[name]) != leaf || !strings.HasPrefix(before[name], now[:4]) {
 			t.Errorf("%s after the renewal: changed is %v, and the mode %s", name, now != before[name], now[:3])
 		}
@@ -211,7 +212,8 @@ func TestTheUnitHandsOverTheFilesOfASeat(t *testing.T) {
 			t.Errorf("the unit does not load %s", name)
 		}
 	}
-	if dropIn := loadSetting(t, filepath.Join(rig.Root(t), "deploy/ticketing-node.conf")); strings.Contains(unit+dropIn, "%d") {
+	dropIn := loadSetting(t, filepath.Join(rig.Root(t), "deploy/ticketing-node.conf"))
+	if strings.Contains(unit+dropIn, "%d") {
 		t.Error("systemd before 251 drops a line with the specifier d")
 	}
 }

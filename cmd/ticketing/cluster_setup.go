@@ -128,7 +128,7 @@ func (s *clusterSetup) loadAuthorities(env auth.Environment) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if path := auth.CleanPath(env[name]); path != "" {
 			if *fields[name], err = loadAuthority(path); err != nil {
-				return withExit(exitConfig, fmt.Errorf("%s: %w", name, err))
+				return withExit(exitConfig, fmt.Errorf("%s names the CA to issue from: %w", name, err))
 			}
 			s.reused = append(s.reused, name)
 		}

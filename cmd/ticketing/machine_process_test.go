@@ -35,8 +35,8 @@ func TestTheImageIsHealthyWhileItRecovers(t *testing.T) {
 	t.Parallel()
 	dockerfile := loadSetting(t, filepath.Join(rig.Root(t), "deploy/Dockerfile"))
 	var check []string
-	if err := json.Unmarshal([]byte(regexp.MustCompile(`(?m)^HEALTHCHECK .* CMD (.*)`).FindStringSubmatch(dockerfile)[1]),
-		&check); err != nil {
+	command := regexp.MustCompile(`(?m)^HEALTHCHECK .* CMD (.*)`).FindStringSubmatch(dockerfile)[1]
+	if err := json.Unmarshal([]byte(command), &check); err != nil {
 		t.Fatal(err)
 	}
 	state := "TICKETING_STATE_DIR=" + t.TempDir()

@@ -59,7 +59,8 @@ func TestSecretsAsPeopleSaveThem(t *testing.T) {
 		s := rig.StartServer(t, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+file+"\r",
 			"TICKETING_ADMIN_TOKEN=", "TICKETING_ADMIN_TOKEN_FILE="+file)
 		run := func(variable string, args ...string) rig.Outcome {
-			return rig.Run(t, []string{"TICKETING_ADDRS=" + s.Addr, "TICKETING_ADMIN_ADDRS=" + s.AdminURL, variable}, args...)
+			environ := []string{"TICKETING_ADDRS=" + s.Addr, "TICKETING_ADMIN_ADDRS=" + s.AdminURL, variable}
+			return rig.Run(t, environ, args...)
 		}
 		run("TICKETING_TOKEN="+secret+"\n", "acquire", "a").Said(t, name+", a variable", 0)
 		run("TICKETING_TOKEN_FILE="+file, "acquire", "b").Said(t, name+", the file", 0)
@@ -131,15 +132,18 @@ func TestValuesAsPeopleWriteThem(t *testing.T) {
 	t.Parallel()
 	checked := rig.Run(t, []string{
 		"TICKETING_ALLOW_EMPTY_TOKEN=true\r", "TICKETING_LOG_LEVEL=WARN ", `TICKETING_IDLE_TIMEOUT="30s"` + "\r",
-		"TICKETING_ADMIN_LISTEN=False", "\ufeffTICKETING_MAX_BUFFERED=8 MiB", "TICKETING_LISTEN=\r", "TICKETING_TOKEN='a'",
+		"TICKETING_ADMIN_LISTEN=False", "\ufeffTICKETING_MAX_BUFFERED=8 MiB", "TICKETING_LISTEN=\r",
+		"TICKETING_TOKEN='a'",
 	}, "server", "--check").Expect(t, 0)
-	for _, want := range []string{"EMPTY_TOKEN yes", "LEVEL warn", "TIMEOUT 30s", "LISTEN off", "BUFFERED 8MiB", "quotes"} {
+	for _, want := range []string{"TOKEN yes", "LEVEL warn", "TIMEOUT 30s", "LISTEN off", "BUFFERED 8MiB", "quotes"} {
 		if !strings.Contains(strings.Join(strings.Fields(checked.Stdout), " "), want) {
 			t.Errorf("%q is missing in\n%s", want, checked.Stdout)
 		}
 	}
 	s := rig.StartServer(t)
-	environ := []string{"TICKETING_ADDRS=" + s.Addr + " ,\r", "TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_NAME=me\r"}
+	environ := []string{
+		"TICKETING_ADDRS=" + s.Addr + " ,\r", "TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_NAME=me\r",
+	}
 	rig.Run(t, environ, "acquire", "--lease", "30s\r", "--json=yes", "k").Said(t, "flags", 0, `"token"`)
 }
 
@@ -160,7 +164,8 @@ func TestARunningClientFollowsItsFiles(t *testing.T) {
 	s := rig.StartServer(t, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+secret, "TICKETING_DRAIN_TIMEOUT=0s",
 		"TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, "TICKETING_TLS_CLIENT_CA="+cert)
 	for name, value := range map[string]string{
-		"ADDRS": s.Addr, "TOKEN": "", "TOKEN_FILE": secret, "TLS_CA": cert, "TLS_CLIENT_CERT": cert, "TLS_CLIENT_KEY": key,
+		"ADDRS": s.Addr, "TOKEN": "", "TOKEN_FILE": secret,
+		"TLS_CA": cert, "TLS_CLIENT_CERT": cert, "TLS_CLIENT_KEY": key,
 	} {
 		t.Setenv("TICKETING_"+name, value)
 	}

@@ -41,7 +41,8 @@ func TestWhichFormsOfASecretAreAccepted(t *testing.T) {
 		if err != nil || !slices.EqualFunc(got, test.want, func(a []byte, b string) bool { return string(a) == b }) {
 			t.Errorf("%q on %s: %q, %v", test.secrets, test.listen, got, err)
 		}
-		if shown := fmt.Sprintf("%+v %#v", c, c); strings.Contains(shown, " old") || strings.Contains(shown, longSecret) {
+		shown := fmt.Sprintf("%+v %#v", c, c)
+		if strings.Contains(shown, " old") || strings.Contains(shown, longSecret) {
 			t.Errorf("a secret shows: %s", shown)
 		}
 		c.Tokens = []Secret{"of the program"}
@@ -57,7 +58,8 @@ func TestClusterValuesAsPeopleWriteThem(t *testing.T) {
 		"TICKETING_PEERS=a:1, b,\r", "TICKETING_BOOTSTRAP_FILE=\"/f\"", "TICKETING_JOIN=\r", "TICKETING_REJOIN=False",
 	}, nodeEnv()...)
 	c, err := Read(environ, files)
-	if k := c.Cluster; err != nil || !slices.Equal(k.Peers, []string{"a:1", "b:5325"}) || k.Bootstrap != "tkb1.p.m" || k.Rejoin {
+	k := c.Cluster
+	if err != nil || !slices.Equal(k.Peers, []string{"a:1", "b:5325"}) || k.Bootstrap != "tkb1.p.m" || k.Rejoin {
 		t.Errorf("%+v, %v", k, err)
 	}
 }
