@@ -48,6 +48,7 @@ func atoi(t *testing.T, s string) uint64 {
 }
 
 func TestExitCodesOfClientCommands(t *testing.T) {
+	t.Parallel()
 	s := startTestServer(t)
 	unreachable := "TICKETING_ADDRS=127.0.0.1:1"
 	cases := []struct {

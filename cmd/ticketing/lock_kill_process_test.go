@@ -29,8 +29,11 @@ func processes(t *testing.T, matches func(parent int, cmdline, environ []byte) b
 	}
 	for _, dir := range all {
 		pid, _ := strconv.Atoi(filepath.Base(dir))
-		stat, _ := os.ReadFile(dir + "/stat")
 		cmdline, _ := os.ReadFile(dir + "/cmdline")
+		if len(cmdline) == 0 { // most are threads of the kernel
+			continue
+		}
+		stat, _ := os.ReadFile(dir + "/stat")
 		environ, _ := os.ReadFile(dir + "/environ")
 		_, state, _ := bytes.Cut(stat, []byte(") "))
 		var letter string

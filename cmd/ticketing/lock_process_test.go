@@ -50,6 +50,7 @@ func TestLockKeepsSecretsFromItsCommand(t *testing.T) {
 }
 
 func TestLockExitCodes(t *testing.T) {
+	t.Parallel()
 	s := startTestServer(t)
 	noProgram := t.TempDir() + "/empty"
 	if err := os.WriteFile(noProgram, nil, 0o700); err != nil {
@@ -87,6 +88,7 @@ func TestLockExitCodes(t *testing.T) {
 }
 
 func TestLockEndsACommandThatOutlivesItsLease(t *testing.T) {
+	t.Parallel()
 	s := startTestServer(t)
 	t.Run("it heeds SIGTERM", func(t *testing.T) {
 		t.Parallel()

@@ -26,6 +26,8 @@ type pipeProgram struct {
 	out    io.ReadCloser
 	lines  *bufio.Reader
 	stderr rig.Buffer
+
+	pattern *regexp.Regexp // the last one that was expected
 }
 
 // startPipe starts ticketing pipe and reads its first line.
@@ -66,7 +68,10 @@ func (p *pipeProgram) say(lines ...string) {
 func (p *pipeProgram) expect(pattern string) []string {
 	p.t.Helper()
 	line, err := p.lines.ReadString('\n')
-	match := regexp.MustCompile("^" + pattern + "\n$").FindStringSubmatch(line)
+	if whole := "^" + pattern + "\n$"; p.pattern == nil || p.pattern.String() != whole {
+		p.pattern = regexp.MustCompile(whole)
+	}
+	match := p.pattern.FindStringSubmatch(line)
 	if err != nil || match == nil {
 		p.t.Fatalf("the answer is %q (%v), want %s\nstderr: %s", line, err, pattern, p.stderr.String())
 	}

@@ -12,6 +12,7 @@ import (
 )
 
 func TestServerStopsOnSignals(t *testing.T) {
+	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
@@ -41,6 +42,7 @@ func TestServerWaitsForHoldersAndNotAfterASecondSignal(t *testing.T) {
 }
 
 func TestServerRefusesToStart(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
