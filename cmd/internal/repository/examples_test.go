@@ -414,7 +414,13 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 	c := openTerminal(t, t.TempDir(), commandPath(t))
 	c.paste(". " + folder + "/env")
 	for _, command := range commandNames(t) {
-		if strings.HasPrefix(command, "cluster ") {
+		switch {
+		case command == "cluster refound": // it refuses a cluster that serves
+			wrote, _ := c.paste(strings.TrimSpace(helpExample(t, command)) + "; test $? = 1")
+			if !strings.Contains(strings.Join(wrote, "\n"), "the cluster is not lost") {
+				t.Errorf("the example of %s says %q", command, wrote)
+			}
+		case strings.HasPrefix(command, "cluster "):
 			c.paste(helpExample(t, command))
 		}
 	}
