@@ -52,8 +52,8 @@ func TestLockKeepsSecretsFromItsCommand(t *testing.T) {
 func TestLockExitCodes(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	noProgram := t.TempDir() + "/empty"
-	if err := os.WriteFile(noProgram, nil, 0o700); err != nil {
+	noProgram := t.TempDir() + "/binary"
+	if err := os.WriteFile(noProgram, []byte{0, 1, 2}, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -150,7 +150,10 @@ func gone(pid int) bool {
 // startTree starts a lock whose command has a child, and returns it with the pids of both.
 func startTree(t *testing.T, s *testServer, args ...string) (r *rig.Running, child, grandchild int) {
 	t.Helper()
-	r = s.Start(append(append([]string{"lock"}, args...), "--", "sh", "-c", "trap '' TERM; sleep 100 & echo $$; echo $!; wait; wait")...)
+	const tree = "trap '' TERM; sleep 100 & echo $$; echo $!; wait; wait"
+	cmd := rig.Command(t, s.ClientEnv, append(append([]string{"lock"}, args...), "--", "sh", "-c", tree)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without the terminal of the tests
+	r = rig.StartCommand(t, cmd)
 	child, _ = strconv.Atoi(r.Line())
 	grandchild, _ = strconv.Atoi(r.Line())
 	if child == 0 || grandchild == 0 {
