@@ -35,6 +35,8 @@ func (m *Manager) tellEnding(now Time, id uint32, by Session) {
 	switch {
 	case by == 0 && k.flags&takenBack != 0:
 		e.Cause = TakenBack
+	case by == 0 && isRound(m.keyOf(k)):
+		return
 	case by == 0:
 		e.Cause = Expired
 	case strings.HasPrefix(e.By.Name, wire.ForcePrefix):

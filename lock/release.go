@@ -233,7 +233,7 @@ func (m *Manager) end(now Time, id uint32, kind Kind) {
 	k := m.records.at(id)
 	if kind == KindRelease {
 		m.stats.Released++
-	} else {
+	} else if !isRound(m.keyOf(k)) {
 		m.stats.Expirations++
 	}
 	m.stats.Holds.Add(m.heldFor(now, id, k))

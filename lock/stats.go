@@ -18,7 +18,7 @@ type Stats struct {
 	Grants      uint64 // applied, own or not
 	Handoffs    uint64 // grants to a waiter
 	Released    uint64 // applied releases that found their grant
-	Expirations uint64 // applied expiries that found their grant
+	Expirations uint64 // applied expiries that found their grant, but for those of rounds
 
 	Replies ReplyCounts
 
