@@ -151,7 +151,9 @@ func (l *Leadership) end() error {
 	l.step(l.state.end)
 	<-l.done
 	switch s := l.state; {
-	case l.obstacle != nil:
+	case l.obstacle == errOtherDomain:
+		return fmt.Errorf("%w: %w", ErrLeadLost, errOtherDomain)
+	case s.loss == errNoNextKey:
 		return fmt.Errorf("%w: %w: %s", ErrLeadLost, s.loss, l.obstacle.Error())
 	case s.loss != nil:
 		return fmt.Errorf("%w: %w", ErrLeadLost, s.loss)
@@ -182,9 +184,7 @@ func (l *Leadership) step(input func(now time.Duration)) {
 	}
 	if s.loss != nil && !wasLost {
 		l.cancelWork(ErrLeadLost)
-		if s.loss == errNoNextKey {
-			l.obstacle = l.broker.leadObstacle(&s.held.release.grant)
-		}
+		l.obstacle = l.broker.leadObstacle(&s.held.release.grant)
 	}
 	if next := s.nextTick(); next != never {
 		l.timer.Reset(min(next-now, recheck)) // Timers stand still while the machine is suspended.

@@ -173,6 +173,8 @@ func (s *leadState) released(now time.Duration, a leadAction, err error) {
 	s.releasing--
 	s.checkDeadline(now)
 	switch {
+	case errors.Is(err, ErrNotHeld) && a.op == opReleaseCheck && now >= a.ticket.release.deadline:
+		s.lose(now, fmt.Errorf("the server did not answer until the lease had ended: %w", err))
 	case errors.Is(err, ErrNotHeld) && a.op == opReleaseCheck:
 		s.lose(now, fmt.Errorf("its key was released by force, or the server has lost it: %w", err))
 	case !errors.Is(err, ErrUnconfirmed):
