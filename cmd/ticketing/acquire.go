@@ -24,10 +24,11 @@ that the lock protects, which refuses a smaller one than it has seen.`,
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(p *process, args []string) error {
 		key := args[0]
+		exit := p.watchControlC("acquire")
 		ctx := interruptible(syscall.SIGHUP)
 		ticket, err := f.acquire(ctx, p, key)
 		if err != nil {
-			return err
+			return exit(err)
 		}
 		if *asJSON {
 			err = writeJSON(p.stdout, grant{key, fmt.Sprint(ticket.Token()), fmt.Sprint(ticket.Owner()), ticket.Deadline().UTC()})

@@ -111,34 +111,42 @@ func (f *clientFlags) config(p *process) (client.Config, error) {
 // connect returns a broker that is connected to a serving node. It waits for one as long as it would wait for the lock, but at
 // least 1 s. That long an attempt with wait 0 goes on, too. The broker is closed with the process, which does nothing else.
 func (f *clientFlags) connect(ctx context.Context, p *process, wait time.Duration) (*client.Broker, error) {
-	config, err := f.config(p)
+	broker, config, err := f.open(p, max(wait, time.Second))
 	if err != nil {
 		return nil, err
 	}
-	config.TryFor = max(wait, time.Second)
-	broker, err := client.New(config)
+	return broker, awaitServer(ctx, broker, config, config.TryFor)
+}
+
+// open returns a broker, whose attempts with wait 0 go on for tryFor.
+func (f *clientFlags) open(p *process, tryFor time.Duration) (*client.Broker, client.Config, error) {
+	config, err := f.config(p)
 	if err != nil {
-		return nil, withExit(exitConfig, err)
+		return nil, config, err
 	}
-	limited, cancel := context.WithTimeout(ctx, config.TryFor)
+	config.TryFor = tryFor
+	broker, err := client.New(config)
+	return broker, config, withExit(exitConfig, err)
+}
+
+// awaitServer waits until broker is connected to a serving node, at most for limit.
+func awaitServer(ctx context.Context, broker *client.Broker, config client.Config, limit time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := broker.WaitReady(limited); err != nil {
-		if errors.Is(err, client.ErrAuth) {
-			if config.Token == "" && errors.Is(err, wire.AuthFailed) {
-				err = fmt.Errorf("no token is set: set TICKETING_TOKEN_FILE or TICKETING_TOKEN: %w", err)
-			}
-			return nil, err
-		}
-		return nil, withExit(exitUnreachable, err)
+	err := broker.WaitReady(limited)
+	switch {
+	case !errors.Is(err, client.ErrAuth):
+		return withExit(exitUnreachable, err)
+	case config.Token == "" && errors.Is(err, wire.AuthFailed):
+		return fmt.Errorf("no token is set: set TICKETING_TOKEN_FILE or TICKETING_TOKEN: %w", err)
 	}
-	return broker, nil
+	return err
 }
 
 // lockFlags are those of a command that acquires.
 type lockFlags struct {
 	clientFlags
 	wait, lease time.Duration
-	limit       time.Duration // of connecting and asking together; 0: as wait says
 }
 
 func (f *lockFlags) register(fs *flag.FlagSet) {
@@ -157,8 +165,8 @@ func (f *lockFlags) check(key string) error {
 	case f.lease < wire.MinLeaseMillis*time.Millisecond:
 		return usageError("--lease %v: allowed: 1s to 250s", f.lease)
 	case f.lease > wire.MaxLeaseMillis*time.Millisecond:
-		return usageError("--lease %v: allowed: 1s to 250s. Cut longer work into steps and lock each (docs/recipes.md#long-jobs). "+
-			"To start a long job on one machine only, use `ticketing once`", f.lease)
+		return usageError("--lease %v: allowed: 1s to 250s. For longer work, use `ticketing lead`, or cut it "+
+			"into steps. To start a long job on one machine only, use `ticketing once`", f.lease)
 	}
 	return nil
 }
@@ -168,13 +176,8 @@ func (f *lockFlags) acquire(ctx context.Context, p *process, key string) (*clien
 	if err := f.check(key); err != nil {
 		return nil, err
 	}
-	if f.limit > 0 {
-		limited, cancel := context.WithTimeout(ctx, f.limit)
-		defer cancel()
-		ctx = limited
-	}
 	begin := time.Now()
-	broker, err := f.connect(ctx, p, max(f.wait, f.limit))
+	broker, err := f.connect(ctx, p, f.wait)
 	if err != nil {
 		return nil, err
 	}
@@ -186,18 +189,21 @@ func (f *lockFlags) acquire(ctx context.Context, p *process, key string) (*clien
 	if err == nil {
 		return ticket, nil
 	}
-	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok {
-		err = heldByAnother{timeout}
-	}
 	if ctx.Err() != nil && settled(broker) {
-		switch {
-		case !errors.Is(ctx.Err(), context.DeadlineExceeded):
-			err = withExit(exitNotGranted, errors.New("interrupted before the lock was granted"))
-		case errors.Is(err, client.ErrIndeterminate):
-			err = withExit(exitUnreachable, fmt.Errorf("no answer within %v, and nothing was granted", f.limit))
-		}
+		return nil, errInterrupted
+	}
+	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok && onlyTimeout(err) {
+		return nil, heldByAnother{timeout}
 	}
 	return nil, err
+}
+
+var errInterrupted = withExit(exitNotGranted, errors.New("interrupted before the lock was granted"))
+
+// onlyTimeout reports whether err says that another client holds the key. Beside an unknown outcome it does not: the
+// holder may be the caller's own lost grant.
+func onlyTimeout(err error) bool {
+	return errors.Is(err, client.ErrTimeout) && !errors.Is(err, client.ErrIndeterminate)
 }
 
 // heldByAnother words a time-out for somebody at a shell.

@@ -5,7 +5,8 @@
 // code (exit.go) go out. Start with main.go; most commands are in the file of their name.
 //
 //	server                        runs package server
-//	lock, once, acquire, release  take and release locks, with package client
+//	acquire, release              take and release locks, with package client
+//	lock, lead, once              do so around a command: lock_run.go, and lock_family.go for its processes
 //	pipe                          does so for the clients in other languages
 //	status, keys, events          read the admin endpoint: admin.go
 //	cluster                       asks the peer ports, with package control

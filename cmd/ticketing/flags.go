@@ -12,6 +12,8 @@ import (
 
 var errHelp = errors.New("help was asked for")
 
+var errNoDashes = usageError("want KEY -- CMD ARGS..., with -- in between")
+
 // parse sets the flags in args, wherever they stand ahead of a "--", and returns the rest, with the "--" for keyAndCommand. Package flag
 // stops at the first positional argument, so that `release KEY --force` would ignore the flag.
 func (c *command) parse(args []string) (rest []string, err error) {
@@ -25,6 +27,9 @@ func (c *command) parse(args []string) (rest []string, err error) {
 			return append(rest, args...), nil
 		}
 		if len(arg) < 2 || arg[0] != '-' {
+			if c.takes == keyAndCommand && len(rest) > 0 { // The flags that follow are meant for CMD.
+				return rest, errNoDashes
+			}
 			rest = append(rest, arg)
 			continue
 		}
@@ -32,6 +37,9 @@ func (c *command) parse(args []string) (rest []string, err error) {
 		f := c.flags.Lookup(name)
 		if f == nil {
 			if name == "h" || name == "help" {
+				if c.takes == keyAndCommand && len(rest) > 0 && len(args) > 0 { // as in: lock psql -h db
+					return rest, errNoDashes
+				}
 				return rest, errHelp
 			}
 			return rest, usageError("unknown flag %q%s: ticketing help %s lists them", "--"+name, hint(name, flagNames(&c.flags), "--"), c.name)

@@ -31,10 +31,17 @@ const (
 // usage is how the command is called.
 func (c *command) usage() string { return strings.TrimSpace("ticketing " + c.name + " " + c.args) }
 
+// given reports whether the user has set the flag.
+func (c *command) given(name string) (given bool) {
+	c.flags.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	return given
+}
+
 // commands returns new commands, with their flags at the defaults, in the order in which help lists them.
 func commands() []*command {
 	return []*command{
-		serverCommand(), lockCommand(), onceCommand(), acquireCommand(), releaseCommand(), statusCommand(), keysCommand(), eventsCommand(),
+		serverCommand(), lockCommand(), leadCommand(), onceCommand(),
+		acquireCommand(), releaseCommand(), statusCommand(), keysCommand(), eventsCommand(),
 		clusterInitCommand(), clusterStatusCommand(), clusterReplaceCommand(), clusterAbortCommand(), clusterTransferCommand(), clusterCanStopCommand(),
 		clusterRenewCommand(),
 		clusterRefoundCommand(),

@@ -17,6 +17,7 @@ func keysCommand() *command {
 		details: "The list is read page by page while locks come and go. Owners and tokens are shown with the admin token alone.\n" +
 			"Of several admin endpoints the leader's is asked, or without a leader another one. A line on standard error says when\n" +
 			"the list may be incomplete: without a leader, or while a server recovers from a restart.\n" +
+			"The two keys of a lead are shown as one row, with its leader and its candidates. --json has both keys.\n" +
 			"On a narrow terminal columns are left out and long keys shortened; a pipe and --json get everything.",
 		environ: adminEnviron(),
 		exits:   append([]string{"0 done, also where the list may be incomplete"}, adminExits()...),
@@ -74,11 +75,16 @@ func keysGrid(title string, keys []heldKey) *grid {
 		titles, g.spare = append(titles, "OWNER", "TOKEN"), []string{"OWNER", "TOKEN", "ADDRESS"}
 	}
 	g.add(titles...)
+	leads := leadsOf(keys)
 	for _, k := range keys {
-		name, addr := "-", "-"
-		if k.Name != nil && k.Addr != nil {
-			name, addr = strconv.Quote(*k.Name), plain(*k.Addr)
+		if name, ok := leadName(k.Key); ok {
+			if lead := leads[name]; lead != nil {
+				lead.addTo(g, len(titles))
+			}
+			delete(leads, name)
+			continue
 		}
+		name, addr := holderColumns(k)
 		held := fmt.Sprintf("held %s, %s left", roughly(k.now.Sub(k.GrantedAt)), roughly(k.LeaseEnd.Sub(k.now)))
 		g.add([]any{strconv.Quote(k.Key), name, addr, held, known(k.Waiters), known(k.Owner), known(k.Token)}[:len(titles)]...)
 		for i, w := range k.Waiting {
@@ -86,4 +92,12 @@ func keysGrid(title string, keys []heldKey) *grid {
 		}
 	}
 	return g
+}
+
+// holderColumns returns the name and the address of the holder of k, as far as they are known.
+func holderColumns(k heldKey) (name, addr string) {
+	if k.Name == nil || k.Addr == nil {
+		return "-", "-"
+	}
+	return strconv.Quote(*k.Name), plain(*k.Addr)
 }

@@ -3,10 +3,10 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -19,18 +19,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// helper is a process of this very program that lock starts, at the other end of a pipe. There are two kinds.
+// helper is a process of this very program that lock starts, at the other end of a pipe. There are three kinds.
 //
 // The launch leads the command's process group, and executes the command when it is told to, once the guard knows the group. So
 // whenever the lock command is killed, either nothing of the command has run or the guard ends all of it.
 //
-// The guard kills that group when the lock command cannot, because it has been killed (its end of the pipe closes) or stopped (the
+// The keeper takes the place of the launch on a terminal: see family.
+//
+// The guard kills the family when the lock command cannot, because it has been killed (its end of the pipe closes) or stopped (the
 // deadline passes). The signal that the kernel sends at a parent's death reaches only the command, and none of its children.
 type helper struct {
-	cmd  *exec.Cmd
-	pipe *os.File
-	left chan struct{} // closed when the process has closed its end of the pipe: it has ended, or executes the command
+	cmd    *exec.Cmd
+	pipe   *os.File
+	left   chan struct{} // closed when the process has closed its end of the pipe: it has ended, or executes the command
+	failed bool          // it could not execute the command; valid once left is closed
 }
+
+var errHelperOnly = usageError("lock alone starts it")
 
 // startHelper starts `ticketing NAME NUMBER ARGS...`. NUMBER is that of its end of the pipe. cmd says how it runs.
 func startHelper(cmd *exec.Cmd, name string, args ...string) (*helper, error) {
@@ -44,11 +49,14 @@ func startHelper(cmd *exec.Cmd, name string, args ...string) (*helper, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("socketpair", err)
 	}
-	h := &helper{cmd, pipeEnd(pair[0]), make(chan struct{})}
+	h := &helper{cmd: cmd, pipe: pipeEnd(pair[0]), left: make(chan struct{})}
 	// The other end is inherited under its own number. As one of ExtraFiles it could take the number of a file that our
 	// parent has opened for the command.
 	defer unix.Close(pair[1])
-	cmd.Args = slices.Concat([]string{"ticketing", name, strconv.Itoa(pair[1])}, args)
+	if cmd.Args == nil {
+		cmd.Args = []string{"ticketing"}
+	}
+	cmd.Args = slices.Concat(cmd.Args, []string{name, strconv.Itoa(pair[1])}, args)
 	return h, cmd.Start()
 }
 
@@ -67,7 +75,8 @@ func (h *helper) ready() error {
 	}
 	go func() {
 		defer close(h.left)
-		io.Copy(io.Discard, h.pipe)
+		said, _ := io.Copy(io.Discard, h.pipe)
+		h.failed = said > 0
 	}()
 	return nil
 }
@@ -87,11 +96,18 @@ func startGuard() (*helper, error) {
 	}, "lock-guard")
 }
 
-// watch tells a guard which group to kill when so much time has passed. The pipe keeps that until the guard has started, also if the lock
-// command is killed meanwhile.
-func (h *helper) watch(group int, left time.Duration) error {
-	fmt.Fprintln(h.pipe, group, int64(suspendClock()+left)) // an error means that it has ended, which ready notices
+// watch tells a new guard which family to kill at until, on suspendClock. The pipe keeps that until the guard has
+// started, also if the lock command is killed meanwhile.
+func (h *helper) watch(f family, until time.Duration) error {
+	h.tell(f, until) // an error means that it has ended, which ready notices
 	return h.ready()
+}
+
+// tell gives a guard its deadline. It does not wait for one that is stopped.
+func (h *helper) tell(f family, until time.Duration) error {
+	h.pipe.SetWriteDeadline(time.Now().Add(time.Second))
+	_, err := fmt.Fprintln(h.pipe, f.pid, f.kept, int64(until))
+	return err
 }
 
 // helperPipe is a helper's end of the pipe, over which it says that it is ready.
@@ -103,7 +119,7 @@ func helperPipe(args []string) (*os.File, error) {
 			return pipe, err
 		}
 	}
-	return nil, usageError("lock alone starts it")
+	return nil, errHelperOnly
 }
 
 // runGuard is the guard's process.
@@ -114,31 +130,49 @@ func runGuard(p *process, args []string) error {
 	if err != nil {
 		return err
 	}
-	var group int
+	var f family
 	var until time.Duration
-	if _, err := fmt.Fscanln(pipe, &group, &until); err != nil || group <= 1 {
+	orders := bufio.NewReader(pipe)
+	if _, err := fmt.Fscanln(orders, &f.pid, &f.kept, &until); err != nil || f.pid <= 1 {
 		return exitWith(exitNegative) // the lock command has ended, and started nothing
 	}
-	for err = os.ErrDeadlineExceeded; errors.Is(err, os.ErrDeadlineExceeded) && suspendClock() < until; {
-		// Timers stand still while the machine is suspended, and the lease does not.
-		pipe.SetReadDeadline(time.Now().Add(min(until-suspendClock(), 250*time.Millisecond)))
-		_, err = pipe.Read(make([]byte, 1))
+	defer f.kill()
+	for {
+		// Timers stand still while the machine is suspended, and the lease does not. After a pause of this process a
+		// later deadline may wait in the pipe, so that is read once more.
+		left := until - suspendClock()
+		pipe.SetReadDeadline(time.Now().Add(min(max(left, time.Millisecond), 250*time.Millisecond)))
+		line, err := orders.ReadString('\n')
+		if err == nil {
+			fmt.Sscan(line, new(int), new(bool), &until)
+		} else if left <= 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil
+		}
 	}
-	return syscall.Kill(-group, syscall.SIGKILL)
 }
 
-// runLaunch is the launch's process. Behind the number are the command's file and arguments.
+// runLaunch is the launch's process. Behind the number are the name of our command, and CMD's file and arguments.
 func runLaunch(p *process, args []string) error {
 	runtime.LockOSThread()
 	keepDyingWithParent()
 	pipe, err := helperPipe(args)
-	if err != nil || len(args) < 3 {
-		return usageError("lock alone starts it")
+	if err != nil || len(args) < 4 {
+		return errHelperOnly
 	}
+	return launchOnRequest(p, pipe, args[1:], func(path string, argv []string) error {
+		return syscall.Exec(path, argv, p.environ)
+	})
+}
+
+// launchOnRequest waits for the word of the lock command, and has execute start the program. It reports a failure.
+func launchOnRequest(p *process, pipe *os.File, program []string, execute func(string, []string) error) error {
 	if n, _ := pipe.Read(make([]byte, 1)); n == 0 {
 		return exitWith(exitNegative) // the lock command has ended
 	}
-	err = syscall.Exec(args[1], args[2:], p.environ)
-	writeError(p.stderr, "lock", (&fs.PathError{Op: "fork/exec", Path: args[1], Err: err}).Error())
-	return exitWith(exitNotExecutable)
+	if err := executeProgram(program[1], program[2:], execute); err != nil {
+		pipe.Write([]byte{1})
+		writeError(p.stderr, program[0], err.Error())
+		return exitWith(exitNotExecutable)
+	}
+	return nil
 }

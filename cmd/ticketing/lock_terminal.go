@@ -4,6 +4,9 @@ package main
 
 import (
 	"os"
+	"os/signal"
+	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,4 +26,46 @@ func handTerminal(file *os.File, from, to int) {
 	if foreground(file) == from {
 		unix.IoctlSetPointerInt(int(file.Fd()), unix.TIOCSPGRP, to)
 	}
+}
+
+// reclaimTerminal takes the terminal back from a command that has ended. wasOurs: this job had it at the start.
+func (r *lockedRun) reclaimTerminal(wasOurs bool) {
+	holder := foreground(r.terminal)
+	if holder == r.family.pid || wasOurs && holder > 0 && syscall.Kill(-holder, 0) == syscall.ESRCH {
+		signal.Ignore(syscall.SIGTTOU)
+		handTerminal(r.terminal, holder, r.own)
+	}
+}
+
+// followStop does job control for a command in a group of its own, which the signal has stopped.
+func (r *lockedRun) followStop(stop syscall.Signal) {
+	wantsTerminal := stop == syscall.SIGTTIN || stop == syscall.SIGTTOU
+	switch {
+	case r.family.kept:
+	case wantsTerminal && foreground(r.terminal) == r.own:
+		// A shell that brings a running job to the foreground sends no signal.
+		handTerminal(r.terminal, r.own, r.family.pid)
+		r.resume()
+	case wantsTerminal || stop == syscall.SIGTSTP:
+		r.suspend()
+	}
+}
+
+// suspend stops this process's own group, as job control stopped the command's, until the shell continues it. The
+// guard goes on: at the deadline it kills the command, stopped or not.
+func (r *lockedRun) suspend() {
+	handTerminal(r.terminal, r.family.pid, r.own)
+	// Not SIGTSTP: once it has been caught, package signal does not restore its default action.
+	syscall.Kill(0, syscall.SIGTTIN)
+	// If no shell could continue the group, the kernel has dropped the signal. If one can, this timer stops too.
+	time.AfterFunc(100*time.Millisecond, func() { r.signals <- syscall.SIGCONT })
+}
+
+// resume continues the command, in the foreground if this process is there now, unless the lock has ended meanwhile.
+func (r *lockedRun) resume() {
+	if r.left() <= 0 {
+		return
+	}
+	handTerminal(r.stdin, r.own, r.family.pid)
+	r.signal(syscall.SIGCONT)
 }

@@ -3,89 +3,117 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"time"
 
-	"ticketing.internal/client"
 	"ticketing.internal/wire"
 )
 
+// onceFlags are those of ticketing once.
+type onceFlags struct {
+	clientFlags
+	window, round    time.Duration
+	leadLease        time.Duration // of --no-overlap
+	noOverlap        bool
+	releaseOnFailure bool
+	verbose          bool
+	taken            int
+}
+
 func onceCommand() *command {
-	var f lockFlags
+	f := onceFlags{leadLease: defaultLeadLease}
 	c := &command{
 		name:    "once",
-		args:    "[--window 50s] KEY -- CMD ARGS...",
+		args:    "[--round 1m] [--no-overlap] [--window 50s] KEY -- CMD ARGS...",
 		takes:   keyAndCommand,
 		summary: "run CMD on one machine of all that start it at the same time",
-		details: `For jobs that every machine starts, as cron does, and one shall run. Choose a window that is longer than the clocks of
-the machines differ, and shorter than the time between two runs: 50s fits every line of cron. In the crontab of each machine
-(cron finds few programs by their name, and has none of your shell's variables):
+		details: `For jobs that every machine starts, as cron does, and one shall run. In the crontab of each machine (cron finds few
+programs by their name, and has none of your shell's variables):
 
   TICKETING_ADDRS=10.0.0.1:5225
   TICKETING_TOKEN_FILE=/etc/ticketing/token
   PATH=/usr/local/bin:/usr/bin:/bin
-  0 3 * * *  ticketing once nightly-report -- /usr/local/bin/report --all
+  0 3 * * *  ticketing once --round 15m --no-overlap nightly-report -- /usr/local/bin/report --all
 
-The first machine takes KEY and runs CMD. The others find KEY taken, and end in silence with 0. KEY is not released: it
-is free again when the window is over, so a machine whose clock is late finds it taken too.
+The first machine takes the key and runs CMD. The others find it taken, and end in silence with 0. The key is not
+released: it is free again when the window is over, so a machine whose clock is late finds it taken too. Clocks may
+differ by three quarters of the window, 37 s by default, because once retries for the other quarter. CMD may run
+longer than the window.
 
-CMD may run longer than the window. once does not keep the next run away: if two runs must not overlap, let CMD take a
-lock of its own (ticketing help lock).
+--round gives each run a key of its own: KEY, and the start time rounded down in UTC, as in
+nightly-report@2026-12-25T03:00:00Z. KEY then has at most 107 bytes. All machines must start within one round, so
+take the longest that divides the schedule: 1m for every minute, 15m for a job at a full quarter of an hour. systemd
+timers need AccuracySec=1s. Add or change --round on all machines between two runs. Without it all runs share KEY, the
+window must be shorter than the time between them, and an outage that prolongs one lease can cost the next run.
 
-While no server leads, or a single server recovers from a crash, once asks again for a quarter of the window. Then it ends
-with 69 or 75: perhaps no machine has run CMD. A single server recovers until the leases from before its restart have ended,
-which can take longer than that: jobs that must not be left out need a cluster, or a longer window. When an answer is lost, it takes back what it may have
-been granted, and asks again. If that is not possible, it ends with 76: perhaps no machine has run CMD.
+--no-overlap also leads KEY while CMD runs, as ticketing lead does, with a lease of 30 s. If an earlier run still
+leads, this one is skipped as taken.
 
-CMD runs without a shell, in a process group of its own. Signals are passed on. It gets SIGKILL when ticketing once is
-killed. Its environment has TICKETING_LOCK_KEY, TICKETING_LOCK_TOKEN and, for the end of the window, TICKETING_LOCK_DEADLINE.`,
+While no server leads, or a single server recovers from a crash, once asks again for a quarter of the window. Then it
+ends with 69 or 75: perhaps no machine has run CMD. A single server recovers until the leases from before its restart
+have ended, which can take longer than that: jobs that must not be left out need a cluster, or a longer window. When
+an answer is lost, it takes back what it may have been granted, and asks again. If that is not possible, it ends with
+76. If CMD cannot be started, the key is given back.
+
+CMD runs as under ticketing lock, with the differences from flock(1) that its help lists. But without --no-overlap it
+has no time limit, and what it leaves in the background stays. Its environment has TICKETING_LOCK_KEY (with the
+round), TICKETING_LOCK_TOKEN and, for the end of the window, TICKETING_LOCK_DEADLINE.`,
 		environ: clientEnviron(),
 		exits: append([]string{"0 CMD has succeeded, or KEY was taken already (--taken changes that)",
 			"... CMD's own, or 128 + n if signal n ended it"},
 			"64 usage", "69 no server reachable, or none that leads, for a quarter of the window: perhaps no machine has run CMD",
+			"70 with --no-overlap: the lead was lost, and CMD was ended",
 			"75 the server refused for that long, or a signal came first: the same",
 			"76 the outcome is unknown: perhaps no machine has run CMD", "77 authentication or certificate", "78 configuration",
 			"126 CMD cannot be executed", "127 there is no CMD"),
-		example: "ticketing once --verbose nightly-report -- echo 'this machine runs it'\nticketing once --verbose nightly-report -- echo 'this one finds it taken'",
+		example: "ticketing once --round 15m --verbose nightly-report -- echo 'this machine runs it'\n" +
+			"ticketing once --round 15m --verbose nightly-report -- echo 'this one finds it taken'",
 	}
-	c.flags.DurationVar(&f.lease, "window", 50*time.Second, "`duration` for which KEY stays taken, 1s to 250s")
-	verbose := c.flags.Bool("verbose", false, "say so when KEY is taken already")
-	taken := c.flags.Int("taken", exitOK, "exit `code` when KEY is taken already")
-	again := c.flags.Bool("release-on-failure", false, "release KEY when CMD fails, so that the next machine that asks runs it")
-	f.clientFlags.register(&c.flags)
+	c.flags.DurationVar(&f.window, "window", 50*time.Second, "`duration` for which the key stays taken, 1s to 250s")
+	c.flags.DurationVar(&f.round, "round", 0, "`duration` to which the start time is rounded down, to name this run")
+	c.flags.BoolVar(&f.noOverlap, "no-overlap", false, "skip this run if an earlier one has not ended")
+	c.flags.BoolVar(&f.verbose, "verbose", false, "say why CMD is not run here")
+	c.flags.IntVar(&f.taken, "taken", exitOK, "exit `code` when KEY is taken already")
+	c.flags.BoolVar(&f.releaseOnFailure, "release-on-failure", false,
+		"release KEY when CMD fails, so that the next machine that asks runs it")
+	f.register(&c.flags)
 	c.run = func(p *process, args []string) error {
-		if f.lease < wire.MinLeaseMillis*time.Millisecond || f.lease > wire.MaxLeaseMillis*time.Millisecond {
-			return usageError("--window %v: allowed: 1s to 250s", f.lease)
-		}
-		if *taken < 0 || *taken > 255 {
-			return usageError("--taken %d: an exit code is 0 to 255", *taken)
-		}
-		f.limit = f.lease / 4
-		r, err := takeForCommand(p, &f, args)
-		switch code := exitCode(err); {
-		case err == nil:
-		case errors.Is(err, client.ErrIndeterminate):
-			return fmt.Errorf("perhaps no machine has run the command: %w", err)
-		case errors.Is(err, client.ErrTimeout):
-			if *verbose {
-				writeError(p.stderr, "once", fmt.Sprintf("not run here: %v", err))
-			}
-			return exitWith(*taken)
-		case code == exitUnreachable || code == exitNotGranted:
-			return withExit(code, fmt.Errorf("the command was not run here, and perhaps on no machine: %w", err))
-		default:
+		started := time.Now()
+		name, r, err := newLockedRun(p, "once", args)
+		if err != nil {
 			return err
 		}
-		r.free = true
-		err = r.run()
-		if err != nil && *again && time.Until(r.ticket.Deadline()) > 0 {
-			if failed := r.ticket.Release(context.Background()); failed != nil {
-				writeError(p.stderr, "once", failed.Error())
-			}
+		if err := f.check(name, c.given("round")); err != nil {
+			return err
 		}
-		return err
+		return r.exit(f.once(r, name, roundKey(name, started, f.round)))
 	}
 	return c
+}
+
+// roundKey returns the key of the round in which started lies. Without a round that is name.
+func roundKey(name string, started time.Time, round time.Duration) string {
+	if round == 0 {
+		return name
+	}
+	seconds := started.Unix()
+	return name + "@" + time.Unix(seconds-seconds%int64(round/time.Second), 0).UTC().Format(time.RFC3339)
+}
+
+func (f *onceFlags) check(name string, hasRound bool) error {
+	const longestWithRound = wire.MaxKey - len("@2026-12-25T03:00:00Z")
+	switch {
+	case f.window < wire.MinLeaseMillis*time.Millisecond || f.window > wire.MaxLeaseMillis*time.Millisecond:
+		return usageError("--window %v: allowed: 1s to 250s", f.window)
+	case f.taken < 0 || f.taken > 255:
+		return usageError("--taken %d: an exit code is 0 to 255", f.taken)
+	case hasRound && (f.round < time.Second || f.round%time.Second != 0):
+		return usageError("--round %v: want whole seconds, at least 1s, such as 1m or 15m", f.round)
+	case hasRound && len(name) > longestWithRound:
+		return usageError("KEY has %d bytes, and --round allows %d: shorten it", len(name), longestWithRound)
+	case f.noOverlap:
+		return checkLeadName("KEY", name)
+	case !wire.ValidKey([]byte(name)):
+		return usageError("KEY %q: %s", name, wire.InvalidKey.Error())
+	}
+	return nil
 }

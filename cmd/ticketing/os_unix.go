@@ -5,13 +5,17 @@ package main
 import (
 	"os"
 	"os/signal"
+	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // hiddenCommands are started by other commands, as processes of their own. Help does not list them.
 func hiddenCommands() map[string]func(*process, []string) error {
-	return map[string]func(*process, []string) error{"lock-guard": runGuard, "lock-launch": runLaunch}
+	return map[string]func(*process, []string) error{
+		"lock-guard": runGuard, "lock-launch": runLaunch, "lock-keeper": runKeeper,
+	}
 }
 
 // terminalSize returns the columns and lines of a terminal; 0, 0 if file is none.
@@ -28,3 +32,35 @@ func terminalSize(file *os.File) (width, height int) {
 
 // notifyResize has a signal sent to resized when the terminal changes its size.
 func notifyResize(resized chan<- os.Signal) { signal.Notify(resized, unix.SIGWINCH) }
+
+// dieBy ends this process by a signal that it has caught. It returns if the signal is ignored or blocked.
+func dieBy(sig syscall.Signal) {
+	signal.Reset(sig)
+	unix.Kill(os.Getpid(), sig)
+	<-time.After(time.Second)
+}
+
+// dieAfter reports err, and ends this process by sig. If that fails, it returns the exit code of err.
+func (p *process) dieAfter(command string, err error, sig syscall.Signal) error {
+	code := p.report(command, err)
+	dieBy(sig)
+	return exitWith(code)
+}
+
+// watchControlC returns a function that passes an error through, unless the terminal's Control-C was pressed since
+// this call. Then the process dies by SIGINT, so that a shell ends its script too.
+func (p *process) watchControlC(command string) func(error) error {
+	interrupts := make(chan os.Signal, 1)
+	catch(interrupts, syscall.SIGINT)
+	return func(err error) error {
+		if err == nil || len(interrupts) == 0 {
+			return err
+		}
+		terminal, _ := os.Open("/dev/tty")
+		defer terminal.Close()
+		if foreground(terminal) != syscall.Getpgrp() {
+			return err
+		}
+		return p.dieAfter(command, err, syscall.SIGINT)
+	}
+}

@@ -10,6 +10,7 @@ import (
 func serverCommand() *command { return unixOnly("server", "run it on Linux") }
 func benchCommand() *command  { return unixOnly("bench", "run it on Linux") }
 func lockCommand() *command   { return unixOnly("lock", "use acquire and release, or pipe") }
+func leadCommand() *command   { return unixOnly("lead", "use pipe") }
 func onceCommand() *command   { return unixOnly("once", "use acquire --wait 0s, and do not release") }
 
 func unixOnly(name, instead string) *command {
@@ -22,6 +23,7 @@ func unixOnly(name, instead string) *command {
 func hiddenCommands() map[string]func(*process, []string) error {
 	return map[string]func(*process, []string) error{
 		"server": serverCommand().run, "bench": benchCommand().run, "lock": lockCommand().run, "once": onceCommand().run,
+		"lead": leadCommand().run,
 	}
 }
 
@@ -39,3 +41,8 @@ func terminalSize(file *os.File) (width, height int) {
 
 // notifyResize does nothing: there is no such signal, and the next picture fits again.
 func notifyResize(chan<- os.Signal) {}
+
+// watchControlC has nothing to do: no shell here asks how a process has died.
+func (p *process) watchControlC(string) func(error) error {
+	return func(err error) error { return err }
+}

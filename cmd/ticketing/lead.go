@@ -1,0 +1,192 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/client"
+	"ticketing.internal/wire"
+)
+
+const (
+	defaultLeadLease = 30 * time.Second
+	// quietConnect is how long a candidate that waits for ever says nothing about servers that it cannot reach.
+	quietConnect = 10 * time.Second
+)
+
+// leadFlags are those of ticketing lead.
+type leadFlags struct {
+	clientFlags
+	wait       leadWait
+	lease, max time.Duration
+}
+
+func leadCommand() *command {
+	f := leadFlags{wait: leadWait(10 * time.Second)}
+	c := &command{
+		name:    "lead",
+		args:    "[--wait 10s|forever] [--lease 30s] [--max 2h] NAME -- CMD ARGS...",
+		takes:   keyAndCommand,
+		summary: "run CMD as the only leader of NAME, for as long as it takes",
+		details: `For a migration of unknown length, or one active worker of several. Other candidates for NAME wait,
+in no particular order. A lead and a lock of the same name are unrelated. NAME has at most 121 bytes.
+
+The leader holds the keys NAME#lead.0 and NAME#lead.1 hand over hand, each for the lease. A leader that dies is
+followed within its lease. A leader rides out an outage of two thirds of its lease. Each restart of a single server
+ends the lead, so use a cluster.
+
+CMD runs as under ticketing lock: see its help for signals and terminals. If the next key has not come when 10 % of
+the lease is left (at least 1 s), CMD gets SIGTERM, and at the deadline SIGKILL. After a forced release and after
+--max it gets SIGTERM, and SIGKILL that much later. If ticketing lead is killed, CMD gets SIGKILL at once. If it is
+stopped, as by Control-Z, CMD gets SIGKILL at the deadline.
+
+CMD finds in its environment:
+  TICKETING_LOCK_KEY     NAME
+  TICKETING_LOCK_TOKEN   the fencing token; it does not change, and each later leader has a larger one`,
+		environ: clientEnviron(),
+		exits: append([]string{
+			"... CMD's own, or 128 + n if signal n ended it",
+			"70 the lead was lost or --max was over, and CMD was ended",
+		}, append(clientExits(), "126 CMD cannot be executed", "127 there is no CMD")...),
+		example: "ticketing lead --wait forever scheduler -- sh -c 'echo \"my token is $TICKETING_LOCK_TOKEN\"'",
+	}
+	c.flags.Var(&f.wait, "wait", "`duration` to wait for the lead, 0s to 1h, or forever; 0s: one attempt")
+	c.flags.DurationVar(&f.lease, "lease", defaultLeadLease, "`duration` of each lease, 3s to 250s")
+	c.flags.DurationVar(&f.max, "max", 0, "`duration` after which CMD is ended; without it there is no limit")
+	f.register(&c.flags)
+	c.run = func(p *process, args []string) error {
+		name, r, err := newLockedRun(p, "lead", args)
+		if err != nil {
+			return err
+		}
+		return r.exit(f.lead(r, name))
+	}
+	return c
+}
+
+// lead waits for the lead, and runs the command.
+func (f *leadFlags) lead(r *lockedRun, name string) error {
+	switch err := checkLeadName("NAME", name); {
+	case err != nil:
+		return err
+	case f.lease < minLeadLease || f.lease > wire.MaxLeaseMillis*time.Millisecond:
+		return usageError("--lease %v: allowed: 3s to 250s. CMD may run for longer than that", f.lease)
+	case f.max < 0:
+		return usageError("--max %v: want a positive duration", f.max)
+	}
+	ctx, stop := r.untilSignalled()
+	defer stop()
+	begin, wait := time.Now(), time.Duration(f.wait)
+	broker, err := f.connectCandidate(ctx, r, wait)
+	if err != nil {
+		return err
+	}
+	if wait > 0 && wait != client.Forever {
+		wait = max(time.Millisecond, wait-time.Since(begin))
+	}
+	led, err := r.runAsLeader(ctx, stop, broker, name, wait, f.lease, permit{key: name, max: f.max})
+	if !led && onlyTimeout(err) {
+		return withExit(exitNotGranted,
+			fmt.Errorf("another client leads %q, or is about to: `ticketing keys` shows who", name))
+	}
+	return err
+}
+
+// connectCandidate is connect for a wait that may be endless.
+func (f *leadFlags) connectCandidate(ctx context.Context, r *lockedRun, wait time.Duration) (*client.Broker, error) {
+	broker, config, err := f.open(r.process, time.Second)
+	if err != nil {
+		return nil, err
+	}
+	if wait == client.Forever {
+		err := awaitServer(ctx, broker, config, quietConnect)
+		if exitCode(err) != exitUnreachable || ctx.Err() != nil {
+			return broker, err
+		}
+		writeError(r.stderr, r.name, "still waiting: "+err.Error())
+	}
+	return broker, awaitServer(ctx, broker, config, max(wait, time.Second))
+}
+
+// runAsLeader runs the command under p while this process leads name. ctx and stop are those of untilSignalled. led
+// reports whether the lead was won.
+func (r *lockedRun) runAsLeader(
+	ctx context.Context, stop func() bool, broker *client.Broker, name string, wait, lease time.Duration, p permit,
+) (led bool, err error) {
+	var result error
+	err = broker.Lead(ctx, name, wait, lease, func(tenure context.Context, l *client.Leadership) error {
+		if led = !stop(); !led {
+			return context.Canceled
+		}
+		p.token, p.deadline, p.tenure, p.grace = l.Token(), l.Deadline, tenure, max(lease/10, time.Second)
+		p.warning = func() string {
+			switch {
+			case r.overMax():
+				return fmt.Sprintf("--max %v is over", p.max)
+			case tenure.Err() != nil:
+				return fmt.Sprintf("the lead of %q is lost", name)
+			}
+			return fmt.Sprintf("the lease of %q ends soon, and the next one has not been granted", name)
+		}
+		result = r.run(p)
+		return nil
+	})
+	settled(broker) // A key that was asked for may still be on its way, and would keep the successor waiting.
+	switch {
+	case !led && errors.Is(err, context.Canceled):
+		return false, errInterrupted
+	case !led:
+		return false, err
+	case result == errOverdue && r.overMax():
+		return true, withExit(exitLeaseOver, fmt.Errorf("--max %v was over, and the command was ended", p.max))
+	case result == errOverdue && errors.Is(err, client.ErrLeadLost):
+		return true, withExit(exitLeaseOver, fmt.Errorf("the command was ended: %w", err))
+	case result == errOverdue:
+		return true, withExit(exitLeaseOver, fmt.Errorf("the command was ended: the lead of %q was lost: %s",
+			name, lateKeyCause(broker)))
+	case err != nil:
+		writeError(r.stderr, r.name, err.Error())
+	}
+	return true, result
+}
+
+// lateKeyCause says why the next key of a lead has not come in time.
+func lateKeyCause(broker *client.Broker) string {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	if err := broker.WaitReady(now); err != nil {
+		_, obstacles, _ := strings.Cut(err.Error(), context.Canceled.Error()+": ")
+		return "its next lease did not come in time, because the server is out of reach or has restarted: " + obstacles
+	}
+	return "its next lease did not come in time: this process was paused, the server did not answer or has " +
+		"restarted, or a key was released by force"
+}
+
+// leadWait is a duration, or "forever".
+type leadWait time.Duration
+
+func (w *leadWait) String() string {
+	if time.Duration(*w) == client.Forever {
+		return "forever"
+	}
+	return time.Duration(*w).String()
+}
+
+func (w *leadWait) Set(text string) error {
+	if strings.EqualFold(auth.CleanValue(text), "forever") {
+		*w = leadWait(client.Forever)
+		return nil
+	}
+	d, err := auth.ParseDuration(text)
+	if err != nil || d < 0 || d > wire.MaxWaitMillis*time.Millisecond {
+		return errors.New("want 0s to 1h with its unit, such as 30s, or forever")
+	}
+	*w = leadWait(d)
+	return nil
+}

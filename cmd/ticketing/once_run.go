@@ -1,0 +1,134 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ticketing.internal/client"
+)
+
+// oncePause is how long once waits before it asks again, after a refusal that shows nothing.
+const oncePause = 25 * time.Millisecond
+
+// errTaken says that once has seen another client hold the key or the lead.
+var errTaken = errors.New("not run here")
+
+// once takes key and runs the command, unless another machine has taken it. name is KEY without the round.
+func (f *onceFlags) once(r *lockedRun, name, key string) error {
+	ctx, stop := r.untilSignalled()
+	defer stop()
+	broker, ticket, err := f.takeKey(ctx, r.process, key)
+	if err != nil {
+		return f.notRun(r, err)
+	}
+	p := permit{key: key, token: ticket.Token(), shown: ticket.Deadline()}
+	switch {
+	case f.noOverlap:
+		var led bool
+		if led, err = f.runAlone(ctx, stop, r, broker, name, p); errors.Is(err, errTaken) {
+			return f.notRun(r, err) // The key stays taken: this run is skipped on all machines.
+		} else if !led {
+			err = f.notRun(r, err)
+		}
+	case stop():
+		return giveBack(ticket)
+	default:
+		err = r.run(p)
+	}
+	if err != nil && (f.releaseOnFailure || !r.began) && time.Until(ticket.Deadline()) > 0 {
+		if failed := ticket.Release(context.Background()); failed != nil {
+			writeError(r.stderr, "once", failed.Error())
+		}
+	}
+	return err
+}
+
+// patience is how long once asks for a key.
+func (f *onceFlags) patience() time.Duration { return f.window / 4 }
+
+// takeKey connects and acquires key for the window.
+func (f *onceFlags) takeKey(ctx context.Context, p *process, key string) (*client.Broker, *client.Ticket, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.patience())
+	defer cancel()
+	broker, err := f.connect(ctx, p, f.patience())
+	if err != nil {
+		return nil, nil, err
+	}
+	for {
+		ticket, err := broker.Lock(ctx, key, 0, f.window)
+		timeout, _ := errors.AsType[*client.TimeoutError](err)
+		switch {
+		case err == nil:
+			return broker, ticket, nil
+		case onlyTimeout(err) && timeout.HolderLeft > 0:
+			return nil, nil, fmt.Errorf("%w: %w", errTaken, heldByAnother{timeout})
+		case onlyTimeout(err):
+			// The lease of an earlier run is over and not yet expired, or a grant is not yet decided and may fail.
+			if pause(ctx, oncePause) {
+				continue
+			}
+			err = withExit(exitNotGranted, fmt.Errorf("%q was neither free nor held, for %v", key, f.patience()))
+		}
+		switch {
+		case ctx.Err() == nil || !settled(broker):
+		case errors.Is(ctx.Err(), context.Canceled):
+			err = errInterrupted
+		case errors.Is(err, client.ErrIndeterminate):
+			err = withExit(exitUnreachable, fmt.Errorf("no answer within %v, and nothing was granted", f.patience()))
+		}
+		return nil, nil, err
+	}
+}
+
+// runAlone runs the command as the leader of name. Its results are those of runAsLeader, or errTaken.
+func (f *onceFlags) runAlone(
+	ctx context.Context, stop func() bool, r *lockedRun, broker *client.Broker, name string, p permit,
+) (led bool, err error) {
+	asking, cancel := context.WithTimeout(ctx, f.patience())
+	defer cancel()
+	for {
+		led, err := r.runAsLeader(ctx, stop, broker, name, 0, f.leadLease, p)
+		if led || errors.Is(err, client.ErrIndeterminate) || !isAny(err, client.ErrTimeout, client.ErrBusy) {
+			return led, err
+		}
+		if timeout, ok := errors.AsType[*client.TimeoutError](err); ok && timeout.HolderLeft > candidateLease {
+			if !settled(broker) { // The holder may be an earlier attempt of this process.
+				return false, fmt.Errorf("the lead of %q: %w", name, client.ErrIndeterminate)
+			}
+			return false, fmt.Errorf("%w: an earlier run of %q is still running: `ticketing keys` shows where",
+				errTaken, name)
+		}
+		if !pause(asking, oncePause) {
+			return false, withExit(exitNotGranted, fmt.Errorf("whether an earlier run has ended is not known: %w", err))
+		}
+	}
+}
+
+// notRun returns the error to exit with, when err has kept the command from running.
+func (f *onceFlags) notRun(r *lockedRun, err error) error {
+	switch code := exitCode(err); {
+	case errors.Is(err, errTaken):
+		if f.verbose {
+			writeError(r.stderr, "once", err.Error())
+		}
+		return exitWith(f.taken)
+	case code == exitIndeterminate:
+		return fmt.Errorf("perhaps no machine has run the command: %w", err)
+	case code == exitUnreachable || code == exitNotGranted:
+		return withExit(code, fmt.Errorf("the command was not run here, and perhaps on no machine: %w", err))
+	}
+	return err
+}
+
+// pause waits for d, and reports whether ctx has lasted that long.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

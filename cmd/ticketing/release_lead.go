@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+
+	"ticketing.internal/client"
+)
+
+// releaseLead releases the key of the leader of name by force.
+func releaseLead(ctx context.Context, p *process, f *clientFlags, admin *adminFlags, name string) error {
+	if err := checkLeadName("NAME", name); err != nil {
+		return err
+	}
+	endpoint, doubt, err := forceEndpoint(ctx, p, admin)
+	if err != nil {
+		return err
+	}
+	broker, err := f.connect(ctx, p, releaseTime)
+	if err != nil {
+		return err
+	}
+	for range 3 { // The leader may change its key at any moment.
+		lead := heldLead{name: name}
+		for _, key := range leadKeys(name) {
+			held, err := endpoint.keys(ctx, url.Values{"key": {key}}, 1)
+			if err != nil {
+				return err
+			}
+			lead.keys = append(lead.keys, held...)
+		}
+		leader := lead.leader()
+		if leader == nil {
+			continue
+		}
+		if err := checkGrantShown(endpoint, leader); err != nil {
+			return err
+		}
+		err := broker.Release(ctx, leader.Key, *leader.Owner, *leader.Token)
+		if errors.Is(err, client.ErrNotHeld) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		table := keysGrid("KEY", lead.keys).text(0)
+		return p.print(fmt.Sprintf("%sreleased %q: the leader stops within its lease\n", table, leader.Key))
+	}
+	if doubt != "" {
+		return withExit(exitUnreachable, fmt.Errorf("whether %q has a leader is not known: %s", name, doubt))
+	}
+	return withExit(exitNegative, fmt.Errorf("%q has no leader", name))
+}
