@@ -18,6 +18,8 @@ var (
 	pageWords string
 	//go:embed page/verdict.js
 	pageVerdict string
+	//go:embed page/lead.js
+	pageLead string
 	//go:embed page/view.js
 	pageView string
 	//go:embed page/refresh.js
@@ -27,7 +29,7 @@ var (
 // servePage joins the parts of the page into one document. The browser may use its script and its style, and no others.
 func servePage(w http.ResponseWriter) {
 	// Browsers hash text with LF, also where git has checked it out with CRLF.
-	script := strings.ReplaceAll(pageWords+pageVerdict+pageView+pageRefresh, "\r", "")
+	script := strings.ReplaceAll(pageWords+pageVerdict+pageLead+pageView+pageRefresh, "\r", "")
 	style := strings.ReplaceAll(pageStyle, "\r", "")
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; connect-src 'self'; script-src "+hashSource(script)+"; style-src "+hashSource(style)+

@@ -23,6 +23,7 @@ func TestPage(t *testing.T) {
 	l := newLab(t)
 	l.run("numbers", testNumbers)
 	l.run("hostile names on a phone", testHostileNames)
+	l.run("lead", testLead)
 	l.run("keyboard", testKeyboard)
 	l.run("screen reader", testScreenReader)
 	l.run("contrast", testContrast)

@@ -39,15 +39,22 @@ async function askAll(prefix, key) {
     if (failure.code !== 400) throw failure
     return { longest_queues: [], longest_held: [], clients: [], keys: [], events: [] }
   })
+  // The answers for the two keys of a lead become one.
+  const searchKey = async (path, query) => {
+    const keys = leadName(key) ? leadKeys(leadName(key)) : [key]
+    const answers = await Promise.all(keys.map(key => search(path, { key, ...query })))
+    return { now: answers[0].now, [path]: answers.flatMap(answer => answer[path]) }
+  }
   const status = await ask('status')
   const [top, events, found, held, keyEvents] = await Promise.all([
     ask('top'),
     ask('events', { limit: 10 }),
     prefix && search('top', { prefix }),
-    key && search('keys', { key, waiters: 100 }),
-    key && search('events', { key, limit: 10 }),
+    key && searchKey('keys', { waiters: 100 }),
+    key && searchKey('events', { limit: 10 }),
   ])
-  return { status, top, events, prefix, found, held, keyEvents }
+  keyEvents?.events?.sort((a, b) => b.id - a.id)
+  return { status, top, events, prefix, found, key, held, keyEvents }
 }
 
 async function ask(path, query) {
@@ -64,7 +71,7 @@ async function ask(path, query) {
   }
 }
 
-function show({ status, top, events, prefix, found, held, keyEvents }) {
+function show({ status, top, events, prefix, found, key, held, keyEvents }) {
   lastAnswer = status.now
   addSample({ ...status.totals, time: Date.parse(status.now) / 1000, uptime: status.uptime_s })
   showVerdict(judge(status, top))
@@ -74,7 +81,7 @@ function show({ status, top, events, prefix, found, held, keyEvents }) {
   $('details').classList.toggle('stale', paused)
   $('cluster').hidden = status.mode !== 'cluster'
   const sections = {
-    key: held ? keyView(status, held, keyEvents) : [],
+    key: held ? (leadName(key) ? leadView : keyView)(status, held, keyEvents) : [],
     ...topViews(status, found || top, prefix),
     charts: chartsView(status, samples),
     members: membersView(status),
@@ -152,7 +159,8 @@ function draw(node, content) {
 function openKey() {
   const key = chosenKey()
   $('key-view').hidden = !key
-  draw($('key-title'), key ? `Key “${visible(key)}”` : '')
+  const lead = key && leadName(key)
+  draw($('key-title'), key ? `${lead ? 'Lead' : 'Key'} “${visible(lead || key)}”` : '')
   draw($('key'), [])
   selected = null
   $(key ? 'key-title' : 'prefix').focus()

@@ -18,10 +18,14 @@ function table(label, rows, ifEmpty, columns) {
   ], { 'aria-label': label })
 }
 
-const keyLink = ({ key }) => [el('a', visible(key), { href: `#key=${encodeURIComponent(key)}` })]
+const keyLink = ({ key, lead }) => [
+  el('a', visible(lead ?? key), { href: `#key=${encodeURIComponent(key)}` }),
+  ...lead ? [el('small', ' lead')] : [],
+]
+const holder = cell => key => key.hasLeader === false ? 'no leader' : cell(key)
 const clientCell = client => [el('span', clientName(client)), el('small', client.name ? ` ${client.addr}` : '')]
 const leaseColumns = now => [
-  numbers('Held for', key => between(key.granted_at, now)),
+  numbers('Held for', key => key.lead ? '–' : between(key.granted_at, now)),
   numbers('Time left', key => between(now, key.lease_end)),
 ]
 
@@ -54,11 +58,12 @@ function topViews(status, top, prefix) {
   const key = prefix ? `key that begins with “${visible(prefix)}”` : 'key'
   const ofLeader = view => grants(status) ? view : note(onlyLeader)
   return {
-    queues: [ofLeader(table('Longest queues', top.longest_queues, `Nobody waits for a ${key}.`, [
-      column('Key', keyLink), numbers('Waiting', key => count(key.waiters)), column('Holder', clientCell), ...leaseColumns(top.now),
+    queues: [ofLeader(table('Longest queues', withLeads(top.longest_queues), `Nobody waits for a ${key}.`, [
+      column('Key', keyLink), numbers('Waiting', key => count(key.waiters)), column('Holder', holder(clientCell)),
+      ...leaseColumns(top.now),
     ]))],
-    holders: [table('Held longest', top.longest_held, `No ${key} is held.`, [
-      column('Key', keyLink), column('Holder', clientName), ...leaseColumns(top.now),
+    holders: [table('Held longest', withLeads(top.longest_held), `No ${key} is held.`, [
+      column('Key', keyLink), column('Holder', holder(clientName)), ...leaseColumns(top.now),
     ])],
     clients: [ofLeader(table('Clients', clientsOf(top), 'None.', [
       column('Client', clientCell), numbers('Holds', c => count(c.held)), numbers('Waits for', c => count(c.waiting)),
@@ -75,6 +80,22 @@ function keyView(status, { now, keys }, events) {
     table('Waiting', waiting, grants(status) ? 'Nobody waits.' : onlyLeader, [
       numbers('Place', (_, i) => `${i + 1}.`), column('Client', clientCell), numbers('Has waited', w => between(w.since, now)),
     ]),
+    note(more > 0 ? `And ${count(more)} more.` : ''),
+    el('h3', 'Its last events'),
+    ...eventsView(status, events),
+  ]
+}
+
+function leadView(status, { now, keys }, events) {
+  const [lead] = withLeads(keys)
+  const candidates = lead?.waiting ?? []
+  const more = lead?.waiters - candidates.length
+  return [
+    table('Leader', lead?.hasLeader ? [lead] : [], 'It has no leader.', [
+      column('Leader', clientCell), numbers('Lease left', key => between(now, key.lease_end)),
+    ]),
+    el('h3', 'Candidates, in no order'),
+    table('Candidates', candidates, grants(status) ? 'None.' : onlyLeader, [column('Candidate', clientCell)]),
     note(more > 0 ? `And ${count(more)} more.` : ''),
     el('h3', 'Its last events'),
     ...eventsView(status, events),

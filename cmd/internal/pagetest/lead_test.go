@@ -1,0 +1,28 @@
+package pagetest
+
+import (
+	"context"
+	"time"
+
+	"ticketing.internal/client"
+)
+
+func testLead(l *lab) {
+	s := l.start(l.newServer())
+	stand := func(name string) {
+		work := func(ctx context.Context, _ *client.Leadership) error {
+			<-ctx.Done()
+			return nil
+		}
+		go s.connect(name).Lead(l.Context(), "scheduler", client.Forever, 9*time.Second, work)
+	}
+	stand("anna")
+	p := l.open(s.admin)
+	p.shows("holders", `scheduler lead anna – [\d.]+ s$`)
+	stand("ben")
+	stand("cleo")
+	p.shows("queues", `scheduler lead 2 anna 127\S+ – [\d.]+ s$`)
+	p.value(`document.querySelector('#queues a').click()`)
+	p.shows("key-title", `^Lead “scheduler”$`)
+	p.shows("key", `anna 127\S+ [\d.]+ s Candidates, in no order Candidate (ben|cleo) \S+ (ben|cleo) \S+ Its last`)
+}
