@@ -21,7 +21,7 @@
 //	ErrBusy           not granted, and never will be: no leader, a limit, a restart
 //	ErrIndeterminate  nobody knows whether it was granted: stay out of the critical section
 //
-// Waiters are served first come, first served. There is no renewal, and a caller that asks for the
-// same key again waits for itself. [Ticket] says what to do about a lease that ends during the
-// work.
+// Waiters are served first come, first served. A caller that asks for the same key again waits for
+// itself. [Ticket] says what to do about a lease that ends during the work. There is no renewal: for
+// work of any length, or a standing leader, use [Broker.Lead].
 package client

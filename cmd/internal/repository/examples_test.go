@@ -235,8 +235,7 @@ func expectLines(t *testing.T, wrote []string, want string) {
 func runElsewhere(t *testing.T, page string, b block) bool {
 	switch page + " " + b.language {
 	case "docs/install.md sh", // deploy/package/test
-		"docs/cluster.md sh", "README.md crontab", // deploy/package/test-cluster
-		"docs/recipes.md sql": // client/fence/fencetest
+		"docs/cluster.md sh", "README.md crontab": // deploy/package/test-cluster
 		return true
 	case "docs/client.md go": // if it is a test that runs
 		return strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
