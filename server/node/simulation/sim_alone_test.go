@@ -114,6 +114,7 @@ func (w *world) liveAlone() {
 		c.legacy, c.quiet = i > 0 && w.chance(500), !w.takes("client", i)
 		w.after(int64(i), c.act)
 	}
+	w.addCompatClients()
 	end := w.now + 2*w.opt.chaos
 	w.often("fault", 1, 0, 2*w.opt.faultEvery, end, w.fault)
 	w.run(end)
@@ -156,6 +157,7 @@ func runAloneSeed(seed uint64, only []string, log io.Writer) (w *world, failure 
 		return o
 	})
 	w.only = only
+	w.opt.secondPort = hasSecondPort(seed)
 	w.alone()
 	return w, w.tell(w.liveAlone)
 }

@@ -22,12 +22,13 @@ type simClient struct {
 	holds  []*simHold
 	quiet  bool // asks for nothing new
 	probes int
-	maybe  []simHold // what an ended connection may have granted, to be recalled
-	bulk   int       // keys that it has asked for to keep
-	legacy bool      // it speaks v0
-	mute   bool      // it says nothing, not even its hello
-	stays  bool      // where it is, also when it speaks v0 and is sent elsewhere
-	said   []string  // answers of v0, in a schedule
+	maybe  []simHold  // what an ended connection may have granted, to be recalled
+	bulk   int        // keys that it has asked for to keep
+	legacy bool       // it speaks no v1, but v0 unless compat is set
+	compat *simCompat // of a client of the second port
+	mute   bool       // it says nothing, not even its hello
+	stays  bool       // where it is, also when it speaks v0 and is sent elsewhere
+	said   []string   // answers of v0, in a schedule
 }
 
 // simHold is a grant as its client sees it.
@@ -43,6 +44,7 @@ type simHold struct {
 	overtakes    bool        // its acquire is held up on that connection, for a few seconds
 	final        bool        // once the recall is answered, its acquire must never be granted
 	answer       *wire.Reply
+	secondPort   bool // it was granted there
 }
 
 // simAsk is an acquire in flight.
@@ -345,6 +347,8 @@ func (k *simConn) read() {
 		switch {
 		case k.c.mute:
 			n = len(k.in)
+		case k.c.compat != nil:
+			n = k.c.compat.read(k)
 		case k.nonce == [32]byte{}:
 			nonce, used, err := wire.ParseGreeting(k.in)
 			if err != nil {

@@ -20,6 +20,10 @@ type simLegacy struct {
 
 // actLegacy does what act does for v1.
 func (c *simClient) actLegacy() {
+	if c.compat != nil {
+		c.compat.act()
+		return
+	}
 	w, k := c.w, c.conn
 	if !c.quiet && w.chance(8) {
 		w.cover["a client hangs up"]++
@@ -104,13 +108,18 @@ func (k *simConn) helloLegacy(nonce []byte) {
 func (k *simConn) takeLegacy(b []byte) int {
 	c, w := k.c, k.c.w
 	var r wire.LegacyReply
-	n, err := decodeLegacyReply(b, &r)
+	guard, more := k.skipLegacyGuard(b)
+	if more {
+		return 0
+	}
+	n, err := decodeLegacyReply(b[guard:], &r)
 	if err != nil {
 		w.fail("protocol", "v0 reply: %v: %q", err, b)
 	}
 	if n == 0 || r.Op == wire.OpKeepAlive {
 		return n
 	}
+	n += guard
 	w.cover["v0 reply "+r.Op.String()]++
 	if w.log != nil {
 		w.logf("client %d: v0 %v %q token %d", c.index, r.Op, r.Text, r.Token)

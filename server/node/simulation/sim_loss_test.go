@@ -51,6 +51,7 @@ func runLosses(seed uint64, only []string, log io.Writer) (*world, *simFailure) 
 		return o
 	})
 	w.only = only
+	w.opt.secondPort = hasSecondPort(seed)
 	w.addSpare()
 	w.losses = &simLosses{w: w, maxLease: simPick[uint32](w.rng, 3000, 8000, 20_000), automatic: w.chance(400)}
 	return w, w.tell(w.losses.live)
@@ -96,6 +97,7 @@ func (l *simLosses) live() {
 		c.quiet = !w.takes("client", i)
 		w.after(int64(i), c.act)
 	}
+	w.addCompatClients()
 	end := w.now + w.opt.chaos
 	l.plan(end, mixed)
 	w.run(end)
@@ -186,7 +188,7 @@ func (l *simLosses) cutPower(h *simHost) {
 // takeLongLease has a client take a key for as long as the domain allows.
 func (l *simLosses) takeLongLease() {
 	w := l.w
-	if c := simPick(w.rng, w.clients...); !c.quiet && c.conn != nil && c.conn.open && !c.conn.moving {
+	if c := simPick(w.rng, w.clients[:w.opt.clients]...); !c.quiet && c.conn != nil && c.conn.open && !c.conn.moving {
 		c.asks(fmt.Sprint(simOwnKey, "-long-", w.check.owners), 0, l.maxLease)
 	}
 }

@@ -217,6 +217,7 @@ func (h *simHost) start() {
 	if h.patience != 0 {
 		cfg.Cluster.StopPatience = h.patience
 	}
+	h.openSecondPort(&cfg)
 	if h.sets != nil {
 		h.sets(&cfg)
 	}
@@ -601,6 +602,10 @@ func (p *simProcess) accept(client *simConn) {
 	if c == nil {
 		s.closed = true
 		client.fromServer(nil, true)
+		return
+	}
+	if client.c.compat != nil {
+		c.OpenCompat(p.socket(s.fd))
 		return
 	}
 	c.Open(p.socket(s.fd), engine.Binding{})

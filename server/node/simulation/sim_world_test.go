@@ -76,6 +76,7 @@ type simOptions struct {
 	voters          int
 	drifts          bool // each monotonic clock runs up to 0.5 % fast or slow
 	single          bool // no cluster
+	secondPort      bool // servers have one, and there are clients of it
 	burns           bool // one node never comes, and the domain does not open
 	stops           bool // nodes are told to stop at any time
 }
@@ -266,6 +267,7 @@ func (w *world) switchOn() {
 // runSeed runs one simulation and returns what is wrong, nil if nothing is.
 func runSeed(seed uint64, only []string, log io.Writer) (w *world, failure *simFailure) {
 	w = newWorld(seed, log, drawSimOptions)
+	w.opt.secondPort = hasSecondPort(seed)
 	w.only = only
 	return w, w.tell(w.live)
 }
@@ -303,6 +305,7 @@ func (w *world) live() {
 		w.after(int64(i), c.act)
 	}
 	w.stalling = w.takes("stalls", 1)
+	w.addCompatClients()
 	end := w.now + w.opt.chaos
 	w.often("fault", 1, 0, 2*w.opt.faultEvery, end, w.fault)
 	if w.chance(250) {
