@@ -16,6 +16,7 @@ func (h *history) problems() map[string][]string {
 	for name, check := range map[string]func(report){
 		"tokens": h.checkTokens, "leases": h.checkLeases, "order": h.checkOrder,
 		"answers": h.checkAnswers, "refusals": h.checkRefusals, "porcupine": h.checkLinearizable,
+		"tenures": h.checkTenures,
 		"recalls": h.checkRecalls,
 	} {
 		check(func(format string, args ...any) { found[name] = append(found[name], fmt.Sprintf(format, args...)) })
@@ -161,11 +162,15 @@ func (h *history) checkRecalls(report report) {
 }
 
 // checkRefusals: who was told no was not granted the key. Each grant takes the next token. So each
-// token that never arrived needs an acquire of unknown fate, sent before the next token arrived.
+// token that never arrived needs an acquire of unknown fate, sent before the next token arrived,
+// or one of a lead.
 func (h *history) checkRefusals(report report) {
 	sent := make([]time.Duration, h.Stragglers)
 	for _, o := range h.unanswered() {
 		sent = append(sent, o.Sent)
+	}
+	for _, a := range h.LeadAcquires {
+		sent = append(sent, a.Sent)
 	}
 	slices.Sort(sent)
 	grants, missing, mayJump := h.grants(), uint64(0), h.Lost != 0

@@ -4,6 +4,7 @@
 //
 //	history.go              what clients asked and heard
 //	check.go                tokens, leases, order and definite answers
+//	tenures.go              leaders among the clients: one at a time
 //	model.go                a lock, for porcupine
 //	torture_linux_test.go   the rounds, and the evidence of a failure
 //	faults_linux_test.go    what is done in a round
@@ -11,5 +12,6 @@
 //	names_linux_test.go     name servers that fail
 //	cluster_linux_test.go   the processes and their supervisor
 //	clients_linux_test.go   what clients do
+//	leaders_linux_test.go   clients that want to lead
 //	frames_linux_test.go    raw frames of both protocols
 package torture

@@ -63,6 +63,9 @@ type history struct {
 	Lost       time.Duration // when all locks began to be lost with their servers; 0: they were not
 	Leaps      []leap        // in order
 	Ops        []*op         `json:"-"`
+
+	Tenures      []tenure
+	LeadAcquires []leadAcquire
 }
 
 // earliest is when a span that a server measures may end. Only a leap makes that earlier than to.

@@ -132,6 +132,11 @@ func (t *torture) play() {
 			next.Stragglers++
 		}
 	}
+	for _, a := range t.history.LeadAcquires {
+		if a.Unknown && a.Ended > whole {
+			next.Stragglers++
+		}
+	}
 	t.history = next
 }
 
@@ -150,6 +155,9 @@ func (t *torture) suffer(plan []harm) (whole time.Duration) {
 		lease = 6 * time.Second // after a crash it waits that long
 	}
 	l.awaitService()
+	candidates := l.startElection()
+	defer candidates.finish()
+	candidates.awaitLeader()
 	giveBack := l.keep(lease)
 	t.strike(plan)
 	healed := t.now()
@@ -159,6 +167,8 @@ func (t *torture) suffer(plan []harm) (whole time.Duration) {
 	t.note("all is well after %v", t.now()-healed)
 	t.slowest = max(t.slowest, t.now()-healed)
 	giveBack()
+	candidates.awaitLeader()
+	candidates.finish()
 	l.awaitKeys()
 	return whole
 }

@@ -1,0 +1,108 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"ticketing.internal/client"
+	"ticketing.internal/cmd/ticketing/fault"
+	"ticketing.internal/wire"
+)
+
+// election is the candidates of one round, who all want to lead one name.
+type election struct {
+	*load
+	resigning context.Context // ends when the candidates are to finish
+	resign    context.CancelFunc
+	running   sync.WaitGroup
+
+	// Guarded by load.mu.
+	tenures   []tenure
+	acquires  []leadAcquire
+	lost      int
+	lastBegan time.Duration
+}
+
+// startElection starts two candidates on the clients' host, and one that a cut leaves on the side of a node.
+func (l *load) startElection() *election {
+	e := &election{load: l}
+	e.resigning, e.resign = context.WithCancel(l.ctx)
+	for _, host := range []*fault.Host{l.clients, l.clients, l.seats[0].Host} {
+		broker, err := client.New(client.Config{
+			Addrs: l.addrs(clientPort), Token: clientToken, Dialer: host.Dial,
+			Hooks: client.Hooks{Reply: e.noteAcquire},
+		})
+		l.must(err)
+		random := rand.New(rand.NewPCG(l.random.Uint64(), 0))
+		e.running.Go(func() {
+			defer broker.Close()
+			for e.resigning.Err() == nil {
+				e.stand(broker, upTo(random, leadLease*2/3))
+			}
+		})
+	}
+	return e
+}
+
+// stand waits for the lead, and works for so long. The wait is never cancelled: that would leave acquires of unknown
+// fate, which weaken the check of refusals.
+func (e *election) stand(broker *client.Broker, work time.Duration) {
+	err := broker.Lead(context.Background(), e.key("lead"), leadLease, leadLease,
+		func(ctx context.Context, l *client.Leadership) error {
+			began := e.now()
+			e.mu.Lock()
+			e.lastBegan = began
+			e.mu.Unlock()
+			select {
+			case <-time.After(work):
+			case <-ctx.Done():
+			case <-e.resigning.Done():
+			}
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			if ended := min(e.now(), l.Deadline().Sub(e.began)); ended > began {
+				e.tenures = append(e.tenures, tenure{l.Token(), began, ended})
+			}
+			return nil
+		})
+	if errors.Is(err, client.ErrLeadLost) {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.lost++
+	}
+}
+
+// noteAcquire records each acquire that has taken a token, or may have.
+func (e *election) noteAcquire(_ context.Context, asked wire.Op, err error, took time.Duration) {
+	if asked != wire.OpAcquire || err != nil && answerOf(err) != unknown {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := e.now()
+	e.acquires = append(e.acquires, leadAcquire{Sent: now - took, Ended: now, Unknown: err != nil})
+}
+
+// awaitLeader waits until a tenure begins.
+func (e *election) awaitLeader() {
+	since := e.now()
+	e.await("a new leader among the clients", func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return e.lastBegan > since
+	})
+}
+
+// finish lets the candidates end, and adds what they saw to the history. It may be called again.
+func (e *election) finish() {
+	e.resign()
+	e.running.Wait()
+	e.history.Tenures = append(e.history.Tenures, e.tenures...)
+	e.history.LeadAcquires = append(e.history.LeadAcquires, e.acquires...)
+	e.heard["tenures"] += len(e.tenures)
+	e.heard["tenures lost"] += e.lost
+	e.tenures, e.acquires, e.lost = nil, nil, 0
+}

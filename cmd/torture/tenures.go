@@ -1,0 +1,43 @@
+package torture
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// leadLease is the lease of the leaders among the clients.
+const leadLease = 6 * time.Second
+
+// tenure is the time for which a client may rely on its lead.
+type tenure struct {
+	Token        uint64
+	Began, Ended time.Duration // when its work began; when that returned, or the deadline if that was earlier
+}
+
+func (t tenure) String() string {
+	return fmt.Sprintf("[the tenure with token %d, %v to %v]", t.Token, t.Began, t.Ended)
+}
+
+// checkTenures: each leader has a larger token than the last, and begins when that one has ended.
+func (h *history) checkTenures(report report) {
+	last := tenure{Token: h.Floor}
+	for _, next := range slices.SortedFunc(slices.Values(h.Tenures), func(a, b tenure) int {
+		return cmp.Compare(a.Began, b.Began)
+	}) {
+		if next.Token <= last.Token {
+			report("%v follows %v, and has no larger token", next, last)
+		}
+		if next.Began < h.earliest(last.Ended-leadLease, last.Ended) {
+			report("%v began during %v", next, last)
+		}
+		last = next
+	}
+}
+
+// leadAcquire is an acquire of a leader or candidate that has taken a token, or may have. Lead does not show which.
+type leadAcquire struct {
+	Sent, Ended time.Duration
+	Unknown     bool
+}
