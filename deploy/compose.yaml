@@ -1,6 +1,6 @@
 # A cluster of three nodes in containers on one machine: for trying it, and as a pattern. For nodes that are to survive the loss
 # of a machine, run each on a machine of its own (docs/cluster.md). If all three containers stop at once, as at a reboot of
-# this machine, the cluster is over.
+# this machine, the cluster is lost: `ticketing cluster refound` makes the next one.
 #
 # From this folder, once:
 #

@@ -1,4 +1,4 @@
-# Ten alerts for Ticketing. Each has a heading in docs/runbook.md: what it means, what to look at, what to do,
+# The alerts for Ticketing. Each has a heading in docs/runbook.md: what it means, what to look at, what to do,
 # and how to know that it is over.
 #
 # Give each cluster, and each single server, a job of its own in Prometheus. Its name begins with `ticketing`,

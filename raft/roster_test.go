@@ -26,8 +26,8 @@ func withRoster(entries ...*Control) *Registry {
 }
 
 func sampleStateWithRoster() *SnapshotState {
-	configuration := testInitial(3).configuration()
-	return &SnapshotState{Index: 40, Term: 6, Configuration: configuration, Registry: *withRoster(prepareSeat2(), admit4())}
+	registry := withRoster(prepareSeat2(), admit4())
+	return &SnapshotState{Index: 40, Term: 6, Configuration: testInitial(3).configuration(), Registry: *registry}
 }
 
 func TestRosterEntryIsVoid(t *testing.T) {
@@ -40,7 +40,7 @@ func TestRosterEntryIsVoid(t *testing.T) {
 		"with other members":   {finished(), func(*Control) {}, ReasonConfiguration},
 		"a second time":        {withRoster(), func(*Control) {}, ReasonConfiguration},
 		"without a roster":     {openRegistry(), func(c *Control) { c.Roster = Roster{} }, ReasonMalformed},
-		"with a seat too few":  {openRegistry(), func(c *Control) { c.Roster.Seats = c.Roster.Seats[:2] }, ReasonMalformed},
+		"without seats":        {openRegistry(), func(c *Control) { c.Roster.Seats = nil }, ReasonMalformed},
 	} {
 		entry, before := rosterEntry(), test.registry.Roster
 		test.change(entry)

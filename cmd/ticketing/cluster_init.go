@@ -9,6 +9,7 @@ import (
 
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
+	"ticketing.internal/wire"
 )
 
 func clusterInitCommand() *command {
@@ -48,12 +49,15 @@ func clusterInitCommand() *command {
 	c.flags.Uint64Var(&d.TokenFloor, "token-floor", 0, "the first fencing token is above this `number`")
 	c.flags.BoolVar(&d.AfterLoss, "after-loss", false,
 		"a cluster was lost: its leases may still run, so nothing is granted for up to 250 s")
-	c.flags.DurationVar(&d.MaxLease, "max-lease", 0,
-		"the longest lease, 1s to 250s (default 250s); it is also the longest pause after a loss")
+	c.flags.DurationVar(&d.MaxLease, "max-lease", wire.MaxLeaseMillis*time.Millisecond,
+		"the longest lease, 1s to 250s; it is also the longest pause after a loss")
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	var folders initFolders
 	folders.register(c)
 	c.run = func(p *process, args []string) (err error) {
+		if d.MaxLease == 0 {
+			return usageError("--max-lease 0s: allowed: 1s to 250s")
+		}
 		if folders.wanted() {
 			return folders.run(p, &d, *asJSON)
 		}

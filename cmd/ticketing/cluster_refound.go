@@ -61,7 +61,8 @@ func refound(ctx context.Context, client *control.Client, onlyAsk bool, w io.Wri
 	if result.Domain, err = client.Refound(ctx, result.Loss); err != nil {
 		return result, err
 	}
-	fmt.Fprintf(w, "all seats have taken the new cluster, domain %s; the locks of the old one are lost\n", result.Domain)
+	fmt.Fprintf(w, "all seats have taken the new cluster, domain %s; the locks of the old one are lost\n",
+		result.Domain)
 	status, open := client.AwaitDomain(ctx, result.Loss, result.Domain)
 	switch result.Open = open; {
 	case !open:

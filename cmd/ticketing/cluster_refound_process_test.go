@@ -74,7 +74,8 @@ func TestClusterRefound(t *testing.T) {
 	c.Start(c.Nodes[1])
 	rig.Eventually(t, "the status says what to do", func() bool {
 		v, _ := c.View(c.Nodes[0])
-		return v.Refound != nil && v.Refound.Possible && strings.Contains(v.WhyNotReady, "run `ticketing cluster refound`")
+		return v.Refound != nil && v.Refound.Possible &&
+			strings.Contains(v.WhyNotReady, "run `ticketing cluster refound`")
 	})
 	c.Control("refound", "--ask", "--timeout", "1m").Said(t, "--ask", exitOK, "yes: the cluster is lost")
 	c.ExpectAlive(c.Nodes...)
@@ -99,7 +100,7 @@ func TestClusterRefound(t *testing.T) {
 	if token, _ := strconv.ParseUint(pipe.expect(`2 granted (\d+) .*`)[1], 10, 64); token <= after.Token() {
 		t.Errorf("the pipe gets the token %d after %d", token, after.Token())
 	}
-	c.Control("status").Said(t, "the status", exitOK, result.Domain, "the locks from before are gone")
+	c.Control("status").Said(t, "the status", exitOK, result.Domain, "at most 2s", "the locks from before are gone")
 	c.Run("events", "--admin", c.Leader().Admin).Said(t, "the events", exitOK, "refounded")
 }
 
@@ -125,8 +126,8 @@ func TestClusterRefoundsItself(t *testing.T) {
 func TestClusterInitBoundsTheLongestLease(t *testing.T) {
 	t.Parallel()
 	environ := []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}
-	for _, lease := range []string{"999ms", "251s", "-1s"} {
-		args := []string{"cluster", "init", "--seat", "1=a:1", "--seat", "2=b:1", "--seat", "3=c:1", "--max-lease", lease}
+	for _, lease := range []string{"999ms", "251s", "-1s", "0s"} {
+		args := strings.Fields("cluster init --seat 1=a:1 --seat 2=b:1 --seat 3=c:1 --max-lease " + lease)
 		rig.Run(t, environ, args...).Said(t, lease, exitUsage, "1s to 250s")
 	}
 }

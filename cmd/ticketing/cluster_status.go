@@ -10,6 +10,7 @@ import (
 
 	"ticketing.internal/server/admin"
 	"ticketing.internal/server/control"
+	"ticketing.internal/wire"
 )
 
 func clusterStatusCommand() *command {
@@ -53,6 +54,9 @@ func printCluster(w io.Writer, s admin.Status, width int) error {
 	fmt.Fprintf(t, "held keys\t%d\n", s.HeldKeys)
 	if text := roundTrips(s); text != "" {
 		fmt.Fprintf(t, "round trip\t%s\n", text)
+	}
+	if millis := s.LongestLeaseMillis; millis != 0 && millis < wire.MaxLeaseMillis {
+		fmt.Fprintf(t, "leases\tat most %v\n", time.Duration(millis)*time.Millisecond)
 	}
 	for _, n := range notices(s) {
 		fmt.Fprintf(t, "%s\t%s\n", n.title, n.text)

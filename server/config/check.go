@@ -97,6 +97,10 @@ func (c *Config) checkNode(problems *Error) {
 	if len(names) > 0 && !far && !slices.Contains(names, "TICKETING_BOOTSTRAP") && !slices.Contains(names, "TICKETING_JOIN") {
 		problems.add("%s; only with the marker of an earlier life in TICKETING_STATE_DIR it needs none", startChoices(names))
 	}
+	if k.Refound && !k.Rejoin {
+		problems.add("TICKETING_AFTER_LOSS=refound and TICKETING_REJOIN=off: a node that does not start again " +
+			"cannot refound its cluster; take one of them away")
+	}
 	if slices.ContainsFunc(k.Secrets, func(s Secret) bool { return slices.Contains(c.Tokens, s) }) {
 		problems.add("TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: use two different secrets, or every client could control the cluster")
 	}

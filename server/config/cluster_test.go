@@ -59,6 +59,7 @@ func TestBadClusterValues(t *testing.T) {
 		"TICKETING_TOKEN=x," + clusterSecret:                     "TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: use two different secrets",
 		"TICKETING_BOOTSTRAP=tkj1.p.m":                           "TICKETING_BOOTSTRAP: use a credential tkb1.<payload>.<mac>",
 		"TICKETING_JOIN=tkj1.payload":                            "TICKETING_JOIN: use a credential tkj1.",
+		"TICKETING_AFTER_LOSS=now":                               `TICKETING_AFTER_LOSS="now": use refound or wait`,
 		"TICKETING_REJOIN=never":                                 `TICKETING_REJOIN="never": use auto or off`,
 		"TICKETING_HEARTBEAT=84ms":                               `TICKETING_HEARTBEAT="84ms" and TICKETING_ELECTION_TIMEOUT="250ms": use a heartbeat of at most a third`,
 		"TICKETING_HEARTBEAT=9ms":                                `="9ms": use a duration from 10ms`,
@@ -100,6 +101,8 @@ func TestWhatANodeNeeds(t *testing.T) {
 		"a wildcard for clients, and where": {nodeEnv("TICKETING_LISTEN=:5225", "TICKETING_TOKEN="+longSecret, "TICKETING_ADVERTISE=n1:5225"), nil},
 		"a wildcard for peers":              {nodeEnv("TICKETING_PEER_LISTEN=:5326"), nil},
 		"all":                               {nodeEnv(), nil},
+		"refounding without rejoins": {nodeEnv("TICKETING_AFTER_LOSS=refound", "TICKETING_REJOIN=off"),
+			[]string{"TICKETING_AFTER_LOSS=refound and TICKETING_REJOIN=off"}},
 		// Whether the directory holds a marker is not known yet.
 		"no credential": {nodeEnv("TICKETING_SEAT=1"), nil},
 	} {

@@ -50,10 +50,10 @@ func (c *Config) Start(kept cluster.Kept, ram string, nowMillis int64) *cluster.
 	if c.TokenFloor != 0 {
 		notes = append(notes, fmt.Sprintf("TICKETING_TOKEN_FLOOR=%d has no effect on a node: that of a cluster is given to ticketing cluster init --token-floor", c.TokenFloor))
 	}
+	given := withSuccessor(readCredentials(k), k, kept.Marker)
 	return &cluster.Start{
-		Variables: names, Lacks: c.nodeLacks(kept.Marker, ram), Choices: startChoices(names), StateDir: c.StateDir, Kept: kept,
-		Given: withSuccessor(readCredentials(k), k, kept.Marker),
-		Seat:  raft.Seat(k.Seat), PeerListen: k.PeerListen, PeerAdvertise: k.PeerAdvertise, Peers: k.Peers, Rejoin: k.Rejoin,
+		Variables: names, Lacks: c.nodeLacks(kept.Marker, ram), Choices: startChoices(names), StateDir: c.StateDir, Kept: kept, Given: given,
+		Seat: raft.Seat(k.Seat), PeerListen: k.PeerListen, PeerAdvertise: k.PeerAdvertise, Peers: k.Peers, Rejoin: k.Rejoin,
 		Notes: notes, NowMillis: nowMillis,
 	}
 }

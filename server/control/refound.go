@@ -55,6 +55,10 @@ func (c *Client) SurveyLoss(ctx context.Context) (*Loss, error) {
 	var earlier *succession.Survey
 	for {
 		survey, err := c.surveySeats(ctx)
+		if earlier != nil && ctx.Err() != nil { // this round was cut short, and knows less
+			const why = "no two rounds of answers agreed in time: wait until all nodes run, or give a longer --timeout"
+			return &Loss{Why: why, Nodes: lossNodes(earlier)}, nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -67,10 +71,7 @@ func (c *Client) SurveyLoss(ctx context.Context) (*Loss, error) {
 			return loss, nil
 		}
 		earlier = survey
-		if !pause(ctx, confirmPause) {
-			loss.Why = "no two rounds of answers agreed in time: wait until all nodes run, or give a longer --timeout"
-			return loss, nil
-		}
+		pause(ctx, confirmPause)
 	}
 }
 
@@ -195,9 +196,10 @@ func (c *Client) handOver(ctx context.Context, h succession.Handover) error {
 // AwaitDomain waits until a seat of loss leads that domain (hex) and has opened it, and returns its status. It reports
 // false if ctx ends before.
 func (c *Client) AwaitDomain(ctx context.Context, loss *Loss, domain string) (status engine.Status, open bool) {
-	for pause(ctx, retryPause) {
-		for i, node := range loss.Nodes {
-			status = c.statusOf(ctx, node.PeerAddr, len(loss.Nodes)-i)
+	for loss.survey != nil && pause(ctx, retryPause) {
+		seats := loss.survey.Roster().Seats
+		for i, seat := range seats {
+			status = c.statusOf(ctx, seat.PeerAddr, len(seats)-i)
 			serves := status.Ready || status.NotReadyCode == engine.NotReadyRecovering
 			if status.Domain == domain && status.Role == raft.RoleLeader.String() && serves {
 				return status, true

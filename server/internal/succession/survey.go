@@ -172,7 +172,7 @@ func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster) string {
 		return "does not answer: start it; if its machine or disk is gone for good, and the cluster runs nowhere " +
 			"else, " + afterLoss
 	case a.Report.Seat != seat:
-		return fmt.Sprintf("is answered by the node of seat %d: correct the address%s", a.Report.Seat, unless) + afterLoss
+		return fmt.Sprintf("leads to the node of seat %d: correct the address", a.Report.Seat) + unless + afterLoss
 	case a.Report.Refusal(roster) != "":
 		return a.Report.Refusal(roster) + unless + afterLoss
 	case a.Report.Busy != "":

@@ -25,8 +25,9 @@ func restarted() map[string]*Report {
 	reports := map[string]*Report{}
 	for seat := 1; seat <= 3; seat++ {
 		reports[addrOf(seat)] = &Report{
-			Self: raft.Member{Incarnation: raft.Incarnation{0xa0, byte(seat)}}, WallMillis: testWall, Seat: raft.Seat(seat),
-			Homes: []raft.Home{{byte(seat)}}, Roster: roster, MaxLeaseMillis: 30_000, TokenMark: 1<<60 + uint64(seat%3),
+			Self: raft.Member{Incarnation: raft.Incarnation{0xa0, byte(seat)}}, WallMillis: testWall,
+			Seat: raft.Seat(seat), Homes: []raft.Home{{byte(seat)}}, Roster: roster,
+			MaxLeaseMillis: 30_000, TokenMark: 1<<60 + uint64(seat%3),
 		}
 	}
 	return reports
@@ -69,7 +70,7 @@ func TestObstacles(t *testing.T) {
 		"of one half only":    {func(a all, _ *Report) { runIn(a, true) }, ""},
 		"silence":             {func(a all, _ *Report) { delete(a, addrOf(2)) }, "seat 2 (n2:5325) does not answer"},
 		"another directory":   {func(_ all, r *Report) { r.Homes[0][5]++ }, "another state directory"},
-		"another seat":        {func(_ all, r *Report) { r.Seat = 3 }, "answered by the node of seat 3"},
+		"another seat":        {func(_ all, r *Report) { r.Seat = 3 }, "leads to the node of seat 3"},
 		"changing":            {func(_ all, r *Report) { r.Changing = 7 }, "by node 7"},
 		"changing, but older": {func(_ all, r *Report) { r.Changing, r.Roster.Generation = 7, 1 }, ""},
 		"no roster yet":       {func(_ all, r *Report) { r.Roster = raft.Roster{} }, ""},

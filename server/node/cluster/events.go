@@ -45,8 +45,8 @@ func (m *Node) noteRoster(c *raft.Control) {
 	case c.Kind == raft.ControlRoster:
 		m.engine.Log.Info("all nodes speak peer protocol 3: the cluster can be refounded, and refuses older versions")
 	case c.Kind == raft.ControlServiceOpen && registry.RefoundedMillis != 0:
-		m.engine.Note(engine.EventRefounded, slog.LevelWarn, "the cluster was lost, and is refounded: its locks are gone",
-			"pause", time.Duration(pauseOf(registry)))
+		m.engine.Note(engine.EventRefounded, slog.LevelWarn,
+			"the cluster was lost, and is refounded: its locks are gone", "pause", time.Duration(pauseOf(registry)))
 	}
 }
 

@@ -29,8 +29,8 @@ func (m *Node) newMarker() *restart.Marker {
 	if m.Plan.Mode != Bootstrap {
 		self.NodeID = 0 // until it is admitted
 	}
-	fresh := &restart.Marker{Domain: m.Plan.Domain, Seat: m.Plan.Seat, Incarnations: []raft.Member{self}, PeerAddr: m.Plan.PeerAddr,
-		Peers: restart.MergeAddresses(m.Plan.LookAt), CredentialEnd: m.Plan.CredentialEnd}
+	fresh := &restart.Marker{Domain: m.Plan.Domain, Seat: m.Plan.Seat, Incarnations: []raft.Member{self},
+		PeerAddr: m.Plan.PeerAddr, Peers: restart.MergeAddresses(m.Plan.LookAt), CredentialEnd: m.Plan.CredentialEnd}
 	if m.Plan.Mode == Bootstrap {
 		m.inherit(fresh)
 	}

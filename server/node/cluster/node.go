@@ -279,7 +279,8 @@ func (m *Node) unready(now int64) engine.NotReady {
 	voter := registry.Voter(m.Plan.Seat)
 	switch {
 	case m.restarted != 0 && !registry.Open:
-		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: fmt.Sprintf("seat %d: %s", m.restarted, m.restartedText())}
+		text := fmt.Sprintf("seat %d: %s", m.restarted, m.restartedText())
+		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: text}
 	case m.replica.raft == nil:
 	case (m.Plan.Mode != Bootstrap || registry.Open) && (voter == nil || voter.Member != m.Self):
 		return engine.NotReady{Code: engine.NotReadyCatchingUp, Why: "this node is catching up to take over its seat"}

@@ -140,7 +140,7 @@ func (m *Node) newestOther() (newest raft.NodeID) {
 func (m *Node) stopUnasked(why string) {
 	m.stop.own.gaveUp = true
 	m.engine.Log.Warn("this node stops without permission: if that leaves no majority, the cluster is over until the others are back, and for good "+
-		"if they have ended; then make a new one with `ticketing cluster init --after-loss`", "why", why)
+		"if they have ended; then run `ticketing cluster refound`, or `ticketing cluster init --after-loss`", "why", why)
 }
 
 // handOverToStop lets somebody else lead who stays, for a leader cannot let itself go. If all others stop too, it goes last. Once it has

@@ -13,7 +13,8 @@ import (
 func successorStart() *Start {
 	marker := markerOf(otherDomain)
 	c := &auth.BootstrapCredential{
-		Domain: ownDomain, Generation: 4, AfterLoss: true, NotBeforeMillis: simulatedWall, NotAfterMillis: credentialEnd,
+		Domain: ownDomain, Generation: 4, AfterLoss: true,
+		NotBeforeMillis: simulatedWall, NotAfterMillis: credentialEnd,
 	}
 	marker.Home, marker.Roster.Generation = raft.Home{3}, c.Generation
 	for seat := 1; seat <= 3; seat++ {
@@ -48,8 +49,10 @@ func TestPlanOfASuccessor(t *testing.T) {
 		"another home": {func(_ *Start, k *restart.Marker) {
 			k.Home = raft.Home{9}
 		}, Rejoin, otherDomain, "another state directory"},
-		"expired": {func(s *Start, _ *restart.Marker) { s.NowMillis = credentialEnd }, Rejoin, otherDomain, "its clock"},
-		"early":   {func(s *Start, _ *restart.Marker) { s.NowMillis-- }, Rejoin, otherDomain, "its clock"},
+		"expired": {func(s *Start, _ *restart.Marker) {
+			s.NowMillis = credentialEnd
+		}, Rejoin, otherDomain, "its clock"},
+		"early": {func(s *Start, _ *restart.Marker) { s.NowMillis-- }, Rejoin, otherDomain, "its clock"},
 		"an operator's credential": {func(s *Start, _ *restart.Marker) {
 			s.Seat = 3
 			s.Given.Bootstrap = &auth.BootstrapCredential{

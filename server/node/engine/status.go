@@ -17,7 +17,7 @@ type Status struct {
 	Role        string `json:"role"` // standalone, leader, follower, candidate, learner, joining, retired
 	Ready       bool   `json:"ready"`
 	WhyNotReady string `json:"why_not_ready"` // for people; empty if ready
-	Advice      string `json:"advice"`        // the end of WhyNotReady, if that says how to refound the cluster; else empty
+	Advice      string `json:"advice"`        // the end of WhyNotReady, if that is about refounding
 	// NotReadyCode says the same to programs.
 	NotReadyCode NotReadyCode `json:"not_ready_code"`
 	Domain       string       `json:"domain"` // hex
@@ -45,6 +45,8 @@ type Status struct {
 	// CompatFingerprint names the cluster to clients of wire 3, in hex. Only a node with a second port, or with
 	// TICKETING_COMPAT_FINGERPRINT, has it.
 	CompatFingerprint string `json:"compat_fingerprint,omitempty"`
+	// LongestLeaseMillis is the longest lease that is granted: 250,000, or what `ticketing cluster init` has fixed.
+	LongestLeaseMillis uint32 `json:"longest_lease_ms"`
 	// RosterGeneration is null while the node's marker has no roster. Without one a cluster cannot be refounded.
 	RosterGeneration *uint64 `json:"roster_generation"`
 	// Refound is what a node without a leader has found out by asking all seats; null on any other.
@@ -162,7 +164,7 @@ func (e *Engine) Describe() Status {
 		UptimeSeconds: (now.Mono - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
 		Limits: e.limits(), Refusing: e.refusing(), CompatFingerprint: e.shownFingerprint(),
 	}
-	s.Advice = whyNot.Advice
+	s.Advice, s.LongestLeaseMillis = whyNot.Advice, e.Manager.LongestLease()
 	s.Now, s.ReadySince, s.Totals = time.UnixMilli(now.Wall).UTC(), time.UnixMilli(e.readySince).UTC(), totalsOf(stats)
 	if e.cfg.StateFree != nil {
 		if free := e.cfg.StateFree(); free >= 0 {

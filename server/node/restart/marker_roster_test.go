@@ -91,7 +91,8 @@ func TestMarkerRemembersItsFirstDomainAndTheLatest(t *testing.T) {
 		m.Succession = m.Succeed(exampleRoster(1))
 		m.Domain = raft.Domain{0xff, byte(i)}
 	}
-	if len(m.Earlier) != markerEarlier || m.Earlier[0] != first || m.Earlier[markerEarlier-1] != (raft.Domain{0xff, 38}) {
+	last := raft.Domain{0xff, 38}
+	if len(m.Earlier) != markerEarlier || m.Earlier[0] != first || m.Earlier[markerEarlier-1] != last {
 		t.Errorf("the earlier domains are %x", m.Earlier)
 	}
 }

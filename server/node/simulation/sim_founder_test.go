@@ -139,7 +139,8 @@ func (w *world) foundRecklessly(of *simHost, to []*simHost) {
 	f := &simFounder{w: w, reaches: to}
 	for _, h := range to {
 		if h.running != nil {
-			request := &wire.ControlRequest{Kind: wire.ControlFound, Self: peer.PairOf(h.running.Member.Self), Credential: text}
+			self := peer.PairOf(h.running.Member.Self)
+			request := &wire.ControlRequest{Kind: wire.ControlFound, Self: self, Credential: text}
 			f.ask(h.peerAddr, request, func(*wire.ControlReply, error) {})
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,9 @@ var simLossSteps = []string{
 
 // TestSimLosses is TestSim with power cuts, after which the clusters are refounded.
 func TestSimLosses(t *testing.T) {
+	if os.Getenv("SIM_SEEDS") == "" {
+		t.Setenv("SIM_SEEDS", "4") // each takes as long as two of TestSim
+	}
 	must := []string{
 		"a majority is killed", "a cluster is refounded", "a cluster is refounded after a replacement",
 		"a retired machine comes back", "two operators refound at once", "a founder is killed", "a founder asks nobody",

@@ -56,7 +56,8 @@ func TestScheduleRefoundAfterAPowerCut(t *testing.T) {
 			s.opens()
 			c, hosts := s.client(s.leading()), s.others()
 			tooLong := s.answer(c.asks("job", 0, 10_001))
-			s.check(tooLong.Op == wire.OpError && tooLong.Code == uint16(wire.InvalidLease), "a lease above the limit: %v", tooLong)
+			s.check(tooLong.Op == wire.OpError && tooLong.Code == uint16(wire.InvalidLease),
+				"a lease above the limit: %v", tooLong)
 			lock := s.gets(c, "job", 10_000)
 			s.check(strings.Contains(s.refounds(hosts...), "not lost"), "a cluster that serves is refounded")
 
@@ -64,13 +65,15 @@ func TestScheduleRefoundAfterAPowerCut(t *testing.T) {
 			s.pass(4 * sec)
 			status := hosts[1].running.Status()
 			s.check(status.Refound != nil && status.Refound.Possible, "the status says %+v", status.Refound)
-			s.check(strings.Contains(status.WhyNotReady, "run `ticketing cluster refound`"), "it says %q", status.WhyNotReady)
+			s.check(strings.Contains(status.WhyNotReady, "run `ticketing cluster refound`"),
+				"it says %q", status.WhyNotReady)
 			s.check(s.refounds(hosts...) == "", "the command refuses")
 			leader := s.opensAnew(s.domain)
 			s.check(leader.says("the cluster was lost, and is refounded"), "nothing is said of it")
 			s.whole()
 			s.check(s.gets(s.client(s.leading()), "job", 10_000).token > lock.token, "the token does not grow")
-			s.check(s.answer(s.client(s.leading()).asks("next", 0, 10_001)).Op == wire.OpError, "the limit is not inherited")
+			s.check(s.answer(s.client(s.leading()).asks("next", 0, 10_001)).Op == wire.OpError,
+				"the limit is not inherited")
 		})
 	}
 }
@@ -113,7 +116,8 @@ func TestScheduleRefoundWaitsUnlessAllNodesAreSetToIt(t *testing.T) {
 		s.opens()
 		s.losesPower(s.others()...)
 		s.pass(30 * sec)
-		s.check(s.hosts[0].starts == 2 && s.hosts[0].says("not all nodes have TICKETING_AFTER_LOSS"), "%s", s.describe())
+		s.check(s.hosts[0].starts == 2 && s.hosts[0].says("not all nodes have TICKETING_AFTER_LOSS"),
+			"%s", s.describe())
 	})
 }
 

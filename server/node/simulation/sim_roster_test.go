@@ -21,7 +21,8 @@ func (s *schedule) outdates(leaderCatchesUp bool) []*simHost {
 	s.addSpare()
 	s.opens()
 	s.pass(sec)
-	b := s.leading()
+	b := s.hosts[1] // seat 1 proposes a bootstrap, and is not to be the one that refuses
+	s.handsOver(b)
 	a, c, d, e := s.others(b)[0], s.others(b)[1], s.hosts[3], s.hosts[4]
 	a.disk.hangs, c.disk.hangs = true, true
 	b.changes(func(m *raft.Message) *raft.Message {
@@ -161,6 +162,7 @@ func TestScheduleUpgradeNodeByNode(t *testing.T) {
 		old, spare := s.others(s.leading())[0], s.hosts[3]
 		spare.joins(s.prepares(old.seat, spare, 60_000))
 		s.pass(5 * sec)
-		s.check(spare.unready() == engine.NotReadyJoining && spare.says("needs peer protocol 3"), "an older node gets in")
+		s.check(spare.unready() == engine.NotReadyJoining && spare.says("needs peer protocol 3"),
+			"an older node gets in")
 	})
 }

@@ -42,7 +42,8 @@ func (c *simRules) checkOnlyDomain() {
 		}
 		latest := other.configAt(uint64(len(other.committed))).config
 		if majorities(raft.Configuration{Voters: latest.Target()}, runs) {
-			c.w.fail("one domain", "domain %x opens, and %x still has a majority of %v", c.domain[:4], other.domain[:4], latest)
+			c.w.fail("one domain", "domain %x opens, and %x still has a majority of %v",
+				c.domain[:4], other.domain[:4], latest)
 		}
 	}
 }
@@ -60,7 +61,8 @@ func (c *simRules) checkChanging(r *simRecord) {
 		if err != nil {
 			continue // torn by a write that has failed
 		}
-		if m, err := restart.DecodeMarker(slot); err != nil || m.Changing != under.newcomer.NodeID || m.Roster.IsZero() {
+		m, err := restart.DecodeMarker(slot)
+		if err != nil || m.Changing != under.newcomer.NodeID || m.Roster.IsZero() {
 			c.w.fail("changing", "%v lets %v in, and a slot of its marker says %+v", r.p, under.newcomer, m)
 		}
 		whole++
