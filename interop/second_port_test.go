@@ -26,7 +26,9 @@ const testFingerprint = "000102030405060708090a0b0c0d0e0f101112131415161718191a1
 var (
 	python3 = published{"python 0.3.0", "python-0.3.0/saro_ticketing", []string{"python3", "./python-0.3.0/driver.py"}}
 	rust3   = published{"rust 0.3.0", rustDriver, []string{"./" + rustDriver, "0.3.0"}}
-	rust4   = published{"rust 0.4.0", rustDriver, []string{"env", "FINGERPRINT=" + testFingerprint, "./" + rustDriver, "0.4.0"}}
+	rust4   = published{"rust 0.4.0", rustDriver, []string{
+		"env", "FINGERPRINT=" + testFingerprint, "./" + rustDriver, "0.4.0",
+	}}
 )
 
 func laterClients() []published { return []published{python3, rust3, rust4} }
@@ -161,7 +163,8 @@ func TestForkedWorkerDoesNotGetItsParentsLock(t *testing.T) {
 	})
 }
 
-// Each client asks for a key that is valid on the other port too, and the server grants it. The client must not see that.
+// Each client asks for a key that is valid on the other port too, and the server grants it.
+// The client must not see that.
 func TestClientOnTheWrongPortGetsNoLock(t *testing.T) {
 	needsInstalled(t)
 	forEach(t, slices.Concat(publishedClients(), laterClients()), func(t *testing.T, p published) {

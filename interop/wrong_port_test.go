@@ -10,7 +10,8 @@ import (
 )
 
 // withReadableOwners returns the address of a relay to the first port. It makes a client of the owner protocol the one
-// process in 700 whose owner is valid as a part of a key: it replaces the owner in requests, and puts it back in replies.
+// process in 700 whose owner is valid as a part of a key: it replaces the owner in requests, and puts it back
+// in replies.
 func withReadableOwners(t *testing.T, to string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", anyPort)

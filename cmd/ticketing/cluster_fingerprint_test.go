@@ -13,7 +13,8 @@ func TestClusterStatusShowsTheFingerprint(t *testing.T) {
 	for _, fingerprint := range []string{"", strings.Repeat("a0", 32)} {
 		var out strings.Builder
 		printCluster(&out, admin.Status{CompatFingerprint: fingerprint}, 80)
-		if m := line.FindStringSubmatch(out.String()); (m == nil) != (fingerprint == "") || m != nil && m[1] != fingerprint {
+		m := line.FindStringSubmatch(out.String())
+		if (m == nil) != (fingerprint == "") || m != nil && m[1] != fingerprint {
 			t.Errorf("with the fingerprint %q:\n%s", fingerprint, &out)
 		}
 	}

@@ -88,9 +88,11 @@ func (c *Config) compatWarnings() (lines []string) {
 func originalVariableWarnings(env auth.Environment) (lines []string) {
 	const noCluster = "it makes no cluster here, and servers that are no cluster grant the same key at the same time"
 	for _, v := range []struct{ name, advice string }{
-		{"cluster_peers", noCluster + "; run `ticketing cluster init`, and set TICKETING_BOOTSTRAP and TICKETING_PEER_LISTEN"},
+		{"cluster_peers", noCluster + "; run `ticketing cluster init`, " +
+			"and set TICKETING_BOOTSTRAP and TICKETING_PEER_LISTEN"},
 		{"cluster_self", noCluster + "; set TICKETING_SEAT and TICKETING_ADVERTISE"},
-		{"server_port", "set TICKETING_COMPAT_LISTEN for clients from version 0.3.0 on, and TICKETING_LISTEN for others"},
+		{"server_port", "set TICKETING_COMPAT_LISTEN for clients from version 0.3.0 on, " +
+			"and TICKETING_LISTEN for others"},
 		{"client_tokens", "set TICKETING_TOKEN"},
 	} {
 		if env[v.name] != "" {

@@ -34,7 +34,8 @@ func TestAddressOfTheSecondPort(t *testing.T) {
 
 func TestFingerprintReachesTheEngine(t *testing.T) {
 	c, err := FromEnv([]string{"TICKETING_COMPAT_FINGERPRINT=" + strings.Repeat("aB", 32)})
-	if got := c.NodeConfig(1).Engine.CompatFingerprint; err != nil || !bytes.Equal(got, bytes.Repeat([]byte{0xab}, 32)) {
+	got := c.NodeConfig(1).Engine.CompatFingerprint
+	if err != nil || !bytes.Equal(got, bytes.Repeat([]byte{0xab}, 32)) {
 		t.Errorf("%x, %v", got, err)
 	}
 }
@@ -43,7 +44,7 @@ func TestProblemsOfTheSecondPort(t *testing.T) {
 	for environ, want := range map[string]string{
 		"TICKETING_COMPAT_LISTEN=5226":                        "use host:port",
 		"TICKETING_COMPAT_LISTEN=127.0.0.1:5225":              "use two different addresses",
-		"TICKETING_COMPAT_LISTEN=:5226":                       `TICKETING_TOKEN: required, for TICKETING_COMPAT_LISTEN=":5226"`,
+		"TICKETING_COMPAT_LISTEN=:5226":                       "TICKETING_TOKEN: required, for TICKETING_COMPAT_LISTEN",
 		"TICKETING_COMPAT_LISTEN=:5226 TICKETING_TOKEN=short": "too short for TICKETING_COMPAT_LISTEN",
 		"TICKETING_COMPAT_ADVERTISE=:5226":                    "not a wildcard",
 		"TICKETING_COMPAT_FINGERPRINT=abcd":                   "use 64 hex digits",

@@ -15,7 +15,7 @@ import (
 // What the second port costs at worst, in bytes.
 const (
 	CompatWaiterBytes     = compat.WaiterBytes
-	CompatConnectionBytes = 2*compat.MaxRequestBytes + 512 // the beginning of a frame, with room to grow, and the session
+	CompatConnectionBytes = 2*compat.MaxRequestBytes + 512 // an unfinished frame with room to grow, and the session
 )
 
 // ownerDenialDelay is denialDelay for the owner protocol, whose clients connect again at once when they are denied.
@@ -103,8 +103,9 @@ func (e *Engine) denyCompat(c *Conn, data []byte) {
 	case isTLS(data) || isHTTP(data):
 		e.logStranger(c, data)
 	case protocol == compat.Wire3 && e.Seat != 0:
-		e.Log.Warn("a client of wire 3 has the wrong secret or the wrong fingerprint: compare them with TICKETING_TOKEN "+
-			"and `ticketing cluster status`, and restart the client", "from", c.Remote)
+		e.Log.Warn("a client of wire 3 has the wrong secret or the wrong fingerprint: "+
+			"compare them with TICKETING_TOKEN and `ticketing cluster status`, and restart the client",
+			"from", c.Remote)
 	default:
 		e.Log.Warn("a client of the second port has the wrong secret: compare it with TICKETING_TOKEN",
 			"from", c.Remote, "protocol", protocol.String())

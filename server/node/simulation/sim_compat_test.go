@@ -174,7 +174,8 @@ func (call *simCompatCall) op() byte {
 // find returns the place of a pending call of the owner protocol, or -1.
 func (c *simCompat) find(release bool, number uint64, key string) int {
 	return slices.IndexFunc(c.pending, func(call *simCompatCall) bool {
-		return call.release == release && call.keys[0] == key && (release && call.token == number || !release && call.id == number)
+		return call.release == release && call.keys[0] == key &&
+			(release && call.token == number || !release && call.id == number)
 	})
 }
 
@@ -331,7 +332,8 @@ func (c *simCompat) answered(i int, reply []byte) *simCompatCall {
 func (c *simCompat) granted(call *simCompatCall, token uint64) {
 	w := c.w
 	if token <= call.floor {
-		w.fail("token order", "client %d asked the second port when token %d was known and gets %d", c.index, call.floor, token)
+		w.fail("token order", "client %d asked the second port when token %d was known and gets %d",
+			c.index, call.floor, token)
 	}
 	w.check.mostToken = max(w.check.mostToken, token)
 	call.token, call.until, call.by = token, call.sentAt+w.atLeast(call.lease), c.conn.sock.p
@@ -357,20 +359,21 @@ func (c *simCompat) released(call *simCompatCall, found bool) {
 	w, p := c.w, c.conn.sock.p
 	switch {
 	case call.guessed && found:
-		w.fail("guessed token", "client %d frees %q, token %d, which the first port has granted", c.index, call.keys, call.token)
+		w.fail("guessed token", "client %d frees %q, token %d, which the first port has granted",
+			c.index, call.keys, call.token)
 	case call.guessed:
 		w.cover["a guessed token frees nothing"]++
 	case found && call.by != p:
 		w.cover["the second port releases what another process has granted"]++
 	case found || call.again || call.by.Domain != p.Domain: // a single server has a new domain at each start
 	case call.until > w.now+w.opt.latency+w.opt.jitter:
-		w.fail("lease", "client %d releases %q (token %d), whose lease runs for %d ms more, and is told that it is not held",
+		w.fail("lease", "client %d is told N for %q (token %d), whose lease runs for %d ms more",
 			c.index, call.keys, call.token, (call.until-w.now)/ms)
 	}
 }
 
-// skipLegacyGuard returns the length of what a client of v0 drops at the start of b, and whether more must come to tell.
-// In a run with a second port, a grant without the guard is a failure.
+// skipLegacyGuard returns the length of what a client of v0 drops at the start of b, and whether more must come to
+// tell. In a run with a second port, a grant without the guard is a failure.
 func (k *simConn) skipLegacyGuard(b []byte) (n int, more bool) {
 	w := k.c.w
 	size := min(len(b), len(simLegacyGuard))

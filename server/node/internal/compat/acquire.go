@@ -92,7 +92,9 @@ func (s *Session) giveBack(now lock.Time, c *call) {
 // none of these keys goes to another acquire of this connection.
 func (s *Session) Close(now lock.Time) {
 	for _, owner := range slices.Sorted(maps.Keys(s.calls)) {
-		s.giveBack(now, s.calls[owner])
+		c := s.calls[owner]
+		s.port.repeats -= len(c.repeats)
+		s.giveBack(now, c)
 	}
 	s.calls = nil
 	s.due = nil

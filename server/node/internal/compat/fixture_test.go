@@ -212,8 +212,8 @@ func (c *conn) took() []byte {
 	return out
 }
 
-// expect fails unless the replies of wire 3 since the last call are want. Each is its letter and id, and then its token,
-// slot or code: "A1:7 N2".
+// expect fails unless the replies of wire 3 since the last call are want. Each is its letter and id, and then its
+// token, slot or code: "A1:7 N2".
 func (c *conn) expect(want string) {
 	c.n.t.Helper()
 	var got []string

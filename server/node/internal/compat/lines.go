@@ -55,8 +55,8 @@ func decodeLine(b []byte, r *request) (n int, err error) {
 
 // appendLineReply appends the answer to r. token is that of a grant.
 //
-// The client waits for ever for an answer that matches its request, and an E line matches none. So each E line is either
-// one on which the client hangs up and asks again, or it comes with a T.
+// The client waits for ever for an answer that matches its request, and an E line matches none. So each E line is
+// either one on which the client hangs up and asks again, or it comes with a T.
 func appendLineReply(dst []byte, r *request, o outcome, token uint64) []byte {
 	switch o {
 	case notLeader: // never M: see Session.Hint

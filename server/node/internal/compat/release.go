@@ -5,9 +5,8 @@ import (
 	"ticketing.internal/wire"
 )
 
-// maxRepeats is how many releases of one connection may wait for an equal one. A published client has at most so many
-// releases unanswered.
-const maxRepeats = 128
+// maxRepeats is how many releases may wait for an equal one, over all connections. More are told to try again.
+const maxRepeats = 1024
 
 // release carries out a release: the holder of its last key says under which owner.
 func (s *Session) release(now lock.Time, c *call) {
@@ -27,9 +26,9 @@ func (s *Session) release(now lock.Time, c *call) {
 		s.begin(c, holder.Owner)
 		s.releaseKeys(now, c, mark)
 		s.settle(c)
-	case first.op == wire.OpRelease && s.repeats < maxRepeats: // the manager's replies would not tell the two apart
+	case first.op == wire.OpRelease && p.repeats < maxRepeats: // the manager's replies would not tell the two apart
 		first.repeats = append(first.repeats, c)
-		s.repeats++
+		p.repeats++
 	default:
 		s.finish(c, full)
 	}
@@ -79,7 +78,7 @@ func (s *Session) settle(c *call) {
 		return
 	}
 	for _, repeat := range c.repeats {
-		s.repeats--
+		s.port.repeats--
 		s.schedule(repeat)
 	}
 	if c.freed && c.outcome != released && c.outcome != notHeld {

@@ -129,8 +129,12 @@ func TestEqualReleasesAreAnsweredInTurn(t *testing.T) {
 	c.expect("A1:1 E4:3")
 	n.commit()
 	c.expect("R2" + strings.Repeat(" N3", maxRepeats))
-	if len(c.session.calls) > 0 || c.session.repeats > 0 {
-		t.Errorf("%d calls and %d repeats are left", len(c.session.calls), c.session.repeats)
+	c.send(acquire(5, 5, 30, "k"))
+	n.commit()
+	c.send(release(6, 2, "k"), release(7, 2, "k"))
+	c.close()
+	if n.port.repeats != 0 {
+		t.Errorf("%d repeats are still counted", n.port.repeats)
 	}
 }
 

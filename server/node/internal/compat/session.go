@@ -18,6 +18,7 @@ type Port struct {
 	addr     string                // at which clients reach this port
 	serial   uint64                // of the last owner
 	sessions map[lock.Session]bool // those of this port, also if closed: they may still hold keys
+	repeats  int                   // releases that wait for an equal one
 	spare    []*call               // to be used again
 
 	// Scratch of the request path.
@@ -48,7 +49,6 @@ type Session struct {
 	calls    map[uint64]*call // those that the lock manager knows of, by owner
 	due      []*call          // those whose next step waits for Resume
 	busy     bool             // Consume or Resume runs, and will take those steps
-	repeats  int              // releases that wait for an equal one
 	hintedAt int64            // mono ns of the last hint of the leader
 }
 

@@ -189,7 +189,9 @@ func TestRequestsAllocateNothing(t *testing.T) {
 		Wire3: func(token uint64) []byte {
 			return append(acquireSet(1, 5, 30, "a", "b"), releaseSet(2, token+2, "a", "b")...)
 		},
-		OwnerProtocol: func(token uint64) []byte { return append(acquireLine(1, 5, 30, "a"), releaseLine(token+1, "a")...) },
+		OwnerProtocol: func(token uint64) []byte {
+			return append(acquireLine(1, 5, 30, "a"), releaseLine(token+1, "a")...)
+		},
 	} {
 		n := newNode(t)
 		c := n.connect(protocol)
@@ -204,7 +206,7 @@ func TestRequestsAllocateNothing(t *testing.T) {
 			inputs, c.out, c.grants = inputs[1:], c.out[:0], c.grants[:0]
 		})
 		if s := n.manager.Stats(); allocations > 0 || s.Held > 0 || s.Released < runs {
-			t.Errorf("%v: %v allocations for an acquire and its release; %d releases", protocol, allocations, s.Released)
+			t.Errorf("%v: %v allocations for each pair; %d releases", protocol, allocations, s.Released)
 		}
 	}
 }

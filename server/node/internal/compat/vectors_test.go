@@ -196,7 +196,8 @@ func TestRefusalsHaveTheWantedReaction(t *testing.T) {
 			}
 			got := "a reply that no client was seen with"
 			for _, seen := range reactions {
-				if seen.Client == client && seen.Request == kind && fill.Replace(seen.Reply) == hex.EncodeToString(reply) {
+				same := fill.Replace(seen.Reply) == hex.EncodeToString(reply)
+				if same && seen.Client == client && seen.Request == kind {
 					got = seen.Result
 				}
 			}
