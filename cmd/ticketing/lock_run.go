@@ -209,6 +209,7 @@ func (r *lockedRun) startLaunch() (err error) {
 // outcome turns the end of the child into the error of run.
 func (r *lockedRun) outcome(status syscall.WaitStatus) error {
 	killed := status.Signaled() && status.Signal() == syscall.SIGKILL
+	interrupted := status.Signaled() && status.Signal() == syscall.SIGINT
 	switch {
 	case r.overdue, shellCode(status) == 128+int(syscall.SIGKILL) && r.left() <= 0:
 		return errOverdue // While this process was stopped, the guard may have been first.
@@ -216,7 +217,9 @@ func (r *lockedRun) outcome(status syscall.WaitStatus) error {
 		killDescendants(os.Getpid())
 	case r.family.kept && status.Signaled():
 		r.dieBy = status.Signal()
-	case status.Signaled() && status.Signal() == syscall.SIGINT && foreground(r.terminal) == r.family.pid:
+	case interrupted && foreground(r.terminal) == r.own:
+		r.dieBy = syscall.SIGINT
+	case interrupted && foreground(r.terminal) == r.family.pid:
 		r.dieBy = syscall.SIGINT
 		syscall.Kill(0, syscall.SIGINT) // The command had the terminal, so the rest of the job has missed Control-C.
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,6 +43,9 @@ func OpenConsole(t testing.TB, environ []string) *Console {
 	terminal, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip("needs /dev/pts: ", err)
+	}
+	if signal.Ignored(syscall.SIGINT) { // as in the background of a script; the shell would inherit that
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	}
 	shell := exec.Command(bash, "--norc", "--noprofile", "-i")
 	shell.Env = append(Environ(environ...), "PS1=", "TERM=dumb")
