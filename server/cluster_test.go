@@ -248,28 +248,38 @@ func TestClusterLosesItsMajority(t *testing.T) {
 		members := leader.Node.Status().Members
 		return len(members) == 3 && !slices.ContainsFunc(members, func(m engine.StatusMember) bool { return m.Lag == nil || m.MatchIndex == nil || m.LastHeardMs == nil })
 	})
+	for _, ts := range c.nodes {
+		await(t, "a marker with the roster", func() bool {
+			plan, _ := checkStart(&ts.cfg, time.Now())
+			return plan.Marker != nil && !plan.Marker.Roster.IsZero()
+		})
+	}
 	for i, ts := range c.nodes {
 		if ts != leader {
 			ts.end()
 			c.nodes[i] = nil
 		}
 	}
+	const advice = "`ticketing cluster refound`"
 	await(t, "a node without a majority that says what to do", func() bool {
-		return strings.HasPrefix(leader.Node.Ready().String(), "no leader is known") && strings.HasSuffix(leader.Node.Ready().String(), engine.MajorityAdvice)
+		why := leader.Node.Ready().String()
+		return strings.HasPrefix(why, "no leader is known") && strings.Contains(why, advice)
 	})
 	again := c.start(slices.Index(c.nodes, nil), nil)
 	await(t, "a node that has come back in vain, and says what to do", func() bool {
-		return strings.HasSuffix(again.Node.Ready().String(), "to be admitted: it knows no leader; "+engine.MajorityAdvice)
+		why := again.Node.Ready().String()
+		return strings.Contains(why, "to be admitted: it knows no leader; ") && strings.Contains(why, advice)
 	})
 
 	leader.end()
 	c.start(slices.Index(c.nodes, leader), nil)
 	c.start(slices.Index(c.nodes, nil), nil)
 	operator := operator(t, c.seats[0].PeerAddr, c.seats[1].PeerAddr, c.seats[2].PeerAddr)
-	await(t, "an operator who is told that all have forgotten", func() bool {
+	await(t, "an operator who is told to refound, and not to wait", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := operator.Status(ctx)
-		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), "; all have restarted, ") && !strings.Contains(err.Error(), engine.MajorityAdvice)
+		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), advice) &&
+			!strings.Contains(err.Error(), "wait, if the other processes still run")
 	})
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -54,7 +55,7 @@ func TestReplacementsAreLogged(t *testing.T) {
 	}
 	c.nodes[i].end()
 	again := c.start(i, nil)
-	logged(t, others, "level=INFO", `"the newcomer of a replacement is admitted"`, "node_id=5 peer="+peers[i], `cause="a rejoin after a restart"`)
+	logged(t, others, "level=INFO", fmt.Sprintf("seat %d restarted, and catches up", i+1), "node_id=5 peer="+peers[i])
 	await(t, "the node that has come back", again.ready)
 	again.end()
 	again = c.start(i, nil)
