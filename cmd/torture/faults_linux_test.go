@@ -36,6 +36,9 @@ var blows = []harm{
 	{"kill -9", 0, func(t *torture, n *node) func() { return t.crash(n) }},
 	{"kill -9 of a minority", cluster, func(t *torture, n *node) func() { return t.crash(t.minority(n)...) }},
 	{"kill -9 of all", cluster | ownBuild, func(t *torture, _ *node) func() { return t.crash(t.seats...) }},
+	{"kill -9 of a majority", cluster | ownBuild, (*torture).killMajority},
+	{"kill -9 of all, which refound by themselves", cluster | ownBuild, (*torture).killAllToRefound},
+	{"kill -9 of all during a replacement", cluster | calm | ownBuild, (*torture).killAllInReplacement},
 	{"SIGTERM", 0, func(t *torture, n *node) func() { return t.terminate(n) }},
 	{"SIGTERM to all", cluster, func(t *torture, _ *node) func() { return t.terminate(t.seats...) }},
 	{"SIGTERM to all, and a pause", cluster | calm | ownBuild, (*torture).stallInReboot},
@@ -241,14 +244,17 @@ func (t *torture) recover() {
 	}
 }
 
-// makeAnew does what an operator does after the loss of a cluster.
+// makeAnew does what an operator does after the loss of a cluster: most refound it, and some give it a new credential.
 func (t *torture) makeAnew() {
 	if t.pause(time.Second); t.leader() != nil {
-		t.Fatal("a cluster serves though all its processes have ended")
+		t.Fatal("a cluster serves though a majority of its processes has ended")
+	}
+	t.paused = true
+	if t.random.IntN(5) > 0 && t.refound() {
+		return
 	}
 	t.kill(t.machines...)
 	t.bootstrap()
-	t.paused = true
 }
 
 // skipPause lets the pause for old leases begin, and has the clocks leap over the rest of it.

@@ -31,6 +31,7 @@ func TestPage(t *testing.T) {
 	l.run("stalled, gone, stuck, back", testOutages)
 	l.run("token", testToken)
 	l.run("cluster", testCluster)
+	l.run("refounding", testRefounding)
 	l.run("50000 refreshes", testNoGrowth)
 }
 
