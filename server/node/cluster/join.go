@@ -74,6 +74,7 @@ func (m *Node) rejoin() {
 	k := m.marker
 	k.DropSuccessor()
 	m.Plan.Mode, m.Plan.Seat, m.Plan.PeerAddr, m.Plan.CredentialEnd = Rejoin, k.Seat, k.PeerAddr, k.CredentialEnd
+	m.engine.SetSeat(int(k.Seat))
 	m.keep(k.With(m.Self), func() {
 		request := &wire.ControlRequest{Kind: wire.ControlRejoin, Seat: uint8(k.Seat), Self: peer.PairOf(m.Self), PeerAddr: k.PeerAddr, ClientAddr: m.cfg.ClientAddr}
 		for _, i := range k.Incarnations {
@@ -105,6 +106,7 @@ func (m *Node) admitted(reply *wire.ControlReply) {
 	m.keep(m.marker.With(self), func() {
 		m.engine.Log.Info("admitted: catching up as a learner", "member", self.String(), "seat", reply.Seat)
 		m.Self, m.Plan.Seat, m.Plan.PeerAddr = self, raft.Seat(reply.Seat), reply.PeerAddr
+		m.engine.SetSeat(int(reply.Seat))
 		m.startRaft(nil, 0, false)
 	})
 }

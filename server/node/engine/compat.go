@@ -38,6 +38,17 @@ func (e *Engine) startCompat() {
 	}
 }
 
+// SeatUnknown is the Seat of a node that may yet take one of two seats.
+const SeatUnknown = -1
+
+// SetSeat says which seat this node has taken. Called inside a batch.
+func (e *Engine) SetSeat(seat int) {
+	e.Seat = seat
+	if e.compat != nil {
+		e.compat.Seat = seat
+	}
+}
+
 // noteLeaderSeat tells the second port which node serves.
 func (e *Engine) noteLeaderSeat() {
 	switch {
@@ -70,6 +81,10 @@ func (e *Engine) shownFingerprint() string {
 
 // greetCompat queues the greeting of the second port.
 func (e *Engine) greetCompat(c *Conn, random *[auth.NonceSize]byte) {
+	if e.Seat == SeatUnknown { // a client of wire 3 comes back after silence, but never after a wrong slot
+		c.loop.end(c, false)
+		return
+	}
 	h := c.handshake.compat
 	h.greeting = compat.NewGreeting(e.Seat, random)
 	compatConn{c}.Send(h.greeting[:])

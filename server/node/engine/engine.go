@@ -31,7 +31,6 @@ type Engine struct {
 	Disk       restart.Writer
 	Authority  Authority
 	Domain     [16]byte        // that clients are told
-	Seat       int             // in its cluster; 0: a standalone server
 	Alive      func(now int64) // told by the clock of each batch of chores that the engine moves (mono ns); nil: nobody asks
 	timekeeper *Loop           // the loop to wake when somebody else sets a timer nearer than nextTick
 
@@ -40,6 +39,7 @@ type Engine struct {
 	Manager    *lock.Manager
 	Random     *rand.ChaCha8 // of domains, nonces, and owners of v0 acquires
 	Leadership Leadership
+	Seat       int          // in its cluster, or SeatUnknown; 0: a standalone server
 	sessions   []*Conn      // by lock.Session
 	tokens     *auth.Tokens // that clients may prove
 	legacy     legacyLoad   // of all sessions
