@@ -51,8 +51,9 @@ func (c *simRules) checkOnlyDomain() {
 // checkChanging checks a leader that appends a joint entry. If that lets another machine in, both slots of its state
 // file say so.
 func (c *simRules) checkChanging(r *simRecord) {
-	under := c.members.replacement
-	if !c.roster.recorded || c.hosts[under.newcomer.Incarnation] == c.records[under.predecessor].p.h {
+	registry := r.p.Member.Raft().Registry() // its own: a leader that is deposed may be far behind what is committed
+	under := registry.Replacement
+	if registry.Roster.IsZero() || c.hosts[under.Newcomer.Incarnation] == c.records[under.Predecessor].p.h {
 		return
 	}
 	file, whole := r.p.h.disk.files[system.StateName], 0
@@ -62,13 +63,13 @@ func (c *simRules) checkChanging(r *simRecord) {
 			continue // torn by a write that has failed
 		}
 		m, err := restart.DecodeMarker(slot)
-		if err != nil || m.Changing != under.newcomer.NodeID || m.Roster.IsZero() {
-			c.w.fail("changing", "%v lets %v in, and a slot of its marker says %+v", r.p, under.newcomer, m)
+		if err != nil || m.Changing != under.Newcomer.NodeID || m.Roster.IsZero() {
+			c.w.fail("changing", "%v lets %v in, and a slot of its marker says %+v", r.p, under.Newcomer, m)
 		}
 		whole++
 	}
 	if whole == 0 {
-		c.w.fail("changing", "%v lets %v in, and has no marker", r.p, under.newcomer)
+		c.w.fail("changing", "%v lets %v in, and has no marker", r.p, under.Newcomer)
 	}
 }
 
