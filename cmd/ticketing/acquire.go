@@ -24,6 +24,7 @@ that the lock protects, which refuses a smaller one than it has seen.`,
 	asJSON := c.flags.Bool("json", false, "print JSON")
 	c.run = func(p *process, args []string) error {
 		key := args[0]
+		f.leaseGiven = c.given("lease")
 		exit := p.watchControlC("acquire")
 		ctx := interruptible(syscall.SIGHUP)
 		ticket, err := f.acquire(ctx, p, key)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ticketing.internal/auth"
 	"ticketing.internal/cmd/ticketing/bench"
 )
 
@@ -74,6 +75,9 @@ of the same run only.`,
 		ctx := interruptible(syscall.SIGHUP)
 		var addrs []string
 		for _, addr := range config.Addrs {
+			if addr, err = auth.ParseAddress(addr, "5225"); err != nil {
+				return withExit(exitConfig, err)
+			}
 			addrs = append(addrs, addressesOf(ctx, addr)...)
 		}
 		var progress io.Writer

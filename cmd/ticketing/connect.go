@@ -81,6 +81,8 @@ type clientFlags struct {
 	tlsFlags
 	addrs  listFlag
 	forces bool // the server is to record releases as forced
+
+	strictWait bool // the time for connecting is a wait of the user, and a slow lookup counts towards it
 }
 
 func (f *clientFlags) register(fs *flag.FlagSet) {
@@ -115,7 +117,10 @@ func (f *clientFlags) connect(ctx context.Context, p *process, wait time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	return broker, awaitServer(ctx, broker, config, config.TryFor)
+	if f.strictWait {
+		return broker, awaitServer(ctx, broker, config, config.TryFor)
+	}
+	return broker, awaitServerBehindLookup(ctx, broker, config, config.TryFor)
 }
 
 // open returns a broker, whose attempts with wait 0 go on for tryFor.
@@ -147,11 +152,12 @@ func awaitServer(ctx context.Context, broker *client.Broker, config client.Confi
 type lockFlags struct {
 	clientFlags
 	wait, lease time.Duration
+	leaseGiven  bool
 }
 
 func (f *lockFlags) register(fs *flag.FlagSet) {
 	fs.DurationVar(&f.wait, "wait", 10*time.Second, "`duration` to wait for KEY, 0s to 1h; 0s: one attempt")
-	fs.DurationVar(&f.lease, "lease", time.Minute, "`duration` of the lease, 1s to 250s")
+	fs.DurationVar(&f.lease, "lease", time.Minute, "`duration` of the lease, 1s to 250s"+defaultIsCut)
 	f.clientFlags.register(fs)
 }
 
@@ -177,15 +183,15 @@ func (f *lockFlags) acquire(ctx context.Context, p *process, key string) (*clien
 		return nil, err
 	}
 	begin := time.Now()
+	f.strictWait = f.wait > 0
 	broker, err := f.connect(ctx, p, f.wait)
 	if err != nil {
 		return nil, err
 	}
-	wait := f.wait
-	if wait > 0 {
-		wait = max(time.Millisecond, wait-time.Since(begin))
+	if !f.leaseGiven {
+		f.lease = cutLease(ctx, broker, f.lease, waitLeft(f.wait, time.Since(begin)))
 	}
-	ticket, err := broker.Lock(ctx, key, wait, f.lease)
+	ticket, err := broker.Lock(ctx, key, waitLeft(f.wait, time.Since(begin)), f.lease)
 	if err == nil {
 		return ticket, nil
 	}

@@ -7,6 +7,9 @@ import (
 	"ticketing.internal/client"
 )
 
+// defaultIsCut ends the help of a flag whose default goes through cutLease.
+const defaultIsCut = "; the default is cut to a cluster's --max-lease"
+
 // cutLease returns a lease that the user did not give, cut to the longest that the servers grant. It asks for that
 // during the wait, or for 1 s. Without an answer the lease stays as it is, and the acquire finds out what is wrong.
 func cutLease(ctx context.Context, broker *client.Broker, lease, wait time.Duration) time.Duration {

@@ -25,6 +25,7 @@ type leadFlags struct {
 	clientFlags
 	wait       leadWait
 	lease, max time.Duration
+	leaseGiven bool
 }
 
 func leadCommand() *command {
@@ -57,7 +58,7 @@ CMD finds in its environment:
 		example: "ticketing lead --wait forever scheduler -- sh -c 'echo \"my token is $TICKETING_LOCK_TOKEN\"'",
 	}
 	c.flags.Var(&f.wait, "wait", "`duration` to wait for the lead, 0s to 1h, or forever; 0s: one attempt")
-	c.flags.DurationVar(&f.lease, "lease", defaultLeadLease, "`duration` of each lease, 3s to 250s")
+	c.flags.DurationVar(&f.lease, "lease", defaultLeadLease, "`duration` of each lease, 3s to 250s"+defaultIsCut)
 	c.flags.DurationVar(&f.max, "max", 0, "`duration` after which CMD is ended; without it there is no limit")
 	f.register(&c.flags)
 	c.run = func(p *process, args []string) error {
@@ -65,6 +66,7 @@ CMD finds in its environment:
 		if err != nil {
 			return err
 		}
+		f.leaseGiven = c.given("lease")
 		return r.exit(f.lead(r, name))
 	}
 	return c
@@ -87,9 +89,10 @@ func (f *leadFlags) lead(r *lockedRun, name string) error {
 	if err != nil {
 		return err
 	}
-	if wait > 0 && wait != client.Forever {
-		wait = max(time.Millisecond, wait-time.Since(begin))
+	if !f.leaseGiven {
+		f.lease = cutLeadLease(ctx, broker, f.lease, waitLeft(wait, time.Since(begin)))
 	}
+	wait = waitLeft(wait, time.Since(begin))
 	led, err := r.runAsLeader(ctx, stop, broker, name, wait, f.lease, permit{key: name, max: f.max})
 	if !led && onlyTimeout(err) {
 		return withExit(exitNotGranted,
@@ -103,6 +106,9 @@ func (f *leadFlags) connectCandidate(ctx context.Context, r *lockedRun, wait tim
 	broker, config, err := f.open(r.process, time.Second)
 	if err != nil {
 		return nil, err
+	}
+	if wait == 0 {
+		return broker, awaitServerBehindLookup(ctx, broker, config, time.Second)
 	}
 	if wait == client.Forever {
 		err := awaitServer(ctx, broker, config, quietConnect)

@@ -56,6 +56,7 @@ It does not find TICKETING_TOKEN and other secrets there. A CMD that talks to th
 		if err != nil {
 			return err
 		}
+		f.leaseGiven = c.given("lease")
 		return r.exit(r.runLocked(&f, key))
 	}
 	return c

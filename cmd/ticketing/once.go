@@ -13,6 +13,7 @@ type onceFlags struct {
 	clientFlags
 	window, round    time.Duration
 	leadLease        time.Duration // of --no-overlap
+	windowGiven      bool
 	noOverlap        bool
 	releaseOnFailure bool
 	verbose          bool
@@ -68,7 +69,8 @@ round), TICKETING_LOCK_TOKEN and, for the end of the window, TICKETING_LOCK_DEAD
 		example: "ticketing once --round 15m --verbose nightly-report -- echo 'this machine runs it'\n" +
 			"ticketing once --round 15m --verbose nightly-report -- echo 'this one finds it taken'",
 	}
-	c.flags.DurationVar(&f.window, "window", 50*time.Second, "`duration` for which the key stays taken, 1s to 250s")
+	c.flags.DurationVar(&f.window, "window", 50*time.Second,
+		"`duration` for which the key stays taken, 1s to 250s"+defaultIsCut)
 	c.flags.DurationVar(&f.round, "round", 0, "`duration` to which the start time is rounded down, to name this run")
 	c.flags.BoolVar(&f.noOverlap, "no-overlap", false, "skip this run if an earlier one has not ended")
 	c.flags.BoolVar(&f.verbose, "verbose", false, "say why CMD is not run here")
@@ -85,6 +87,7 @@ round), TICKETING_LOCK_TOKEN and, for the end of the window, TICKETING_LOCK_DEAD
 		if err := f.check(name, c.given("round")); err != nil {
 			return err
 		}
+		f.windowGiven = c.given("window")
 		return r.exit(f.once(r, name, roundKey(name, started, f.round)))
 	}
 	return c

@@ -52,11 +52,21 @@ func (f *onceFlags) patience() time.Duration { return f.window / 4 }
 
 // takeKey connects and acquires key for the window.
 func (f *onceFlags) takeKey(ctx context.Context, p *process, key string) (*client.Broker, *client.Ticket, error) {
+	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, f.patience())
 	defer cancel()
 	broker, err := f.connect(ctx, p, f.patience())
 	if err != nil {
 		return nil, nil, err
+	}
+	if !f.windowGiven {
+		f.window = cutLease(ctx, broker, f.window, f.patience())
+		// A shorter window has less patience. Later than that, another machine may have run this round unnoticed.
+		ctx, cancel = context.WithDeadline(ctx, begin.Add(f.patience()))
+		defer cancel()
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return nil, nil, withExit(exitUnreachable, fmt.Errorf("no answer within %v", f.patience()))
+		}
 	}
 	for {
 		ticket, err := broker.Lock(ctx, key, 0, f.window)
@@ -90,6 +100,7 @@ func (f *onceFlags) runAlone(
 ) (led bool, err error) {
 	asking, cancel := context.WithTimeout(ctx, f.patience())
 	defer cancel()
+	f.leadLease = cutLeadLease(asking, broker, f.leadLease, f.patience())
 	for {
 		led, err := r.runAsLeader(ctx, stop, broker, name, 0, f.leadLease, p)
 		if led || errors.Is(err, client.ErrIndeterminate) || !isAny(err, client.ErrTimeout, client.ErrBusy) {

@@ -1,0 +1,26 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"ticketing.internal/client"
+)
+
+// awaitServerBehindLookup is awaitServer for a limit that the user did not give. The time of a slow lookup does not
+// count towards it: with one silent name server, each lookup takes 5 s, and the command could never succeed.
+func awaitServerBehindLookup(
+	ctx context.Context, broker *client.Broker, config client.Config, limit time.Duration,
+) error {
+	const step = 100 * time.Millisecond
+	err := awaitServer(ctx, broker, config, limit)
+	if !errors.Is(err, syscall.EINPROGRESS) {
+		return err
+	}
+	for errors.Is(err, syscall.EINPROGRESS) && ctx.Err() == nil { // The client ends a lookup after 30 s.
+		err = awaitServer(ctx, broker, config, step)
+	}
+	return awaitServer(ctx, broker, config, limit)
+}
