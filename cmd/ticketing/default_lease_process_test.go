@@ -33,7 +33,8 @@ func TestDefaultLeasesAreCut(t *testing.T) {
 		run(line).Said(t, line, exitOK)
 	}
 	for _, line := range []string{
-		"lock --lease 60s g -- true", "acquire --lease 21s h", "lead --lease 30s i -- true", "once --window 50s j -- true",
+		"lock --lease 60s g -- true", "acquire --lease 21s h",
+		"lead --lease 30s i -- true", "once --window 50s j -- true",
 	} {
 		run(line).Said(t, line, exitUsage, "--max-lease 20s")
 	}

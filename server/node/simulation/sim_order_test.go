@@ -113,7 +113,8 @@ func TestScheduleWaitersKeepTheirPlace(t *testing.T) {
 		s.gives(s.client(leader), lock)
 		for i, a := range asks {
 			want := lock.token + 1 + uint64(i)
-			s.check(s.answer(a).Token == want, "waiter %d gets %v with token %d, want %d", i, a.answer.Op, a.answer.Token, want)
+			r := s.answer(a)
+			s.check(r.Token == want, "waiter %d gets %v with token %d, want %d", i, r.Op, r.Token, want)
 		}
 	})
 }
