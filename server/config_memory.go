@@ -17,7 +17,7 @@ import (
 const (
 	processBytes       = 12 << 20
 	keyBytes           = 240 // with the longest key
-	waiterBytes        = 88
+	waiterBytes        = 96
 	connectionBytes    = 1 << 10
 	tlsConnectionBytes = 50 << 10
 )

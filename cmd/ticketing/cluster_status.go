@@ -53,7 +53,7 @@ func printCluster(w io.Writer, s admin.Status, width int) error {
 	fmt.Fprintf(t, "failures\t%s\n", tolerance(s))
 	fmt.Fprintf(t, "held keys\t%d\n", s.HeldKeys)
 	if text := roundTrips(s); text != "" {
-		fmt.Fprintf(t, "round trip\t%s\n", text)
+		fmt.Fprintf(t, "latency\t%s\n", text)
 	}
 	if millis := s.LongestLeaseMillis; millis != 0 && millis < wire.MaxLeaseMillis {
 		fmt.Fprintf(t, "leases\tat most %v\n", time.Duration(millis)*time.Millisecond)

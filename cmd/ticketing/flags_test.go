@@ -30,7 +30,7 @@ func TestParseFlags(t *testing.T) {
 		{name: "repeated", args: "--addr a:1 --addr b:2,c:3", want: values{addrs: "a:1,b:2,c:3"}},
 		{name: "behind the dashes nothing is a flag", args: "k -- cmd --force -x", rest: "k -- cmd --force -x"},
 		{name: "second dashes", args: "k -- cmd -- x", rest: "k -- cmd -- x"},
-		{name: "a dash alone", args: "- k", rest: "- k"},
+		{name: "a dash alone", args: "- -- cmd", rest: "- -- cmd"},
 		{name: "unknown", args: "k --forse", err: `unknown flag "--forse" (did you mean --force?)`},
 		{name: "unknown and far", args: "--zzzzzz", err: `unknown flag "--zzzzzz": ticketing help x lists them`},
 		{name: "no value", args: "--wait", err: "--wait needs a value"},

@@ -38,7 +38,7 @@ func TestClusterStatusShowsRoundTrips(t *testing.T) {
 	}
 	var out bytes.Buffer
 	printCluster(&out, s, 0)
-	if !regexp.MustCompile(`\nround trip +seat 2: 80\.4 ms\n`).Match(out.Bytes()) {
+	if !regexp.MustCompile(`\nlatency +seat 2: 80\.4 ms\n`).Match(out.Bytes()) {
 		t.Errorf("it shows\n%s", &out)
 	}
 }
