@@ -225,6 +225,7 @@ func muteServer(tr *trial) {
 			tr.fault("the client does not ping a server that is silent")
 		}
 	})
+	h.drop() // Other connections have lost requests too, such as the ping for features. No server skips one.
 	tr.expect("1", testTime, "granted", "unknown")
 }
 

@@ -41,6 +41,12 @@ type sent struct {
 	waited, lease float64   // in seconds
 }
 
+// safeSeconds returns until how long after it asked a client may believe in the grant, which it had by heard.
+func (s sent) safeSeconds(asked, heard time.Time) float64 {
+	waited := min(s.waited, heard.Sub(s.at).Seconds())
+	return s.at.Sub(asked).Seconds() + waited + s.lease - 0.05 - s.lease/100 - waited/1000
+}
+
 // said is a line of the client.
 type said struct {
 	words []string
@@ -123,12 +129,15 @@ func (tr *trial) write(format string, args ...any) {
 	}
 }
 
-// hear returns the client's next line, without words if there is none within the limit. It checks a grant.
+// hear returns the client's next line, without words if there is none within the limit. It checks a deadline.
 func (tr *trial) hear(limit time.Duration) said {
 	select {
 	case s := <-tr.said:
 		if len(s.words) == 4 && s.words[1] == "granted" {
 			tr.checkGrant(s)
+		}
+		if len(s.words) == 3 && s.words[1] == "until" {
+			tr.checkUntil(s)
 		}
 		return s
 	case <-time.After(limit):
@@ -179,9 +188,7 @@ func (tr *trial) checkGrant(s said) {
 	}
 	asked := tr.asked[s.words[0]]
 	tr.end = asked.Add(time.Duration(seconds * float64(time.Second)))
-	waited := min(grant.waited, s.at.Sub(grant.at).Seconds())
-	most := grant.at.Sub(asked).Seconds() + waited + grant.lease - 0.05 - grant.lease/100 - waited/1000
-	if seconds > most+0.002 {
+	if most := grant.safeSeconds(asked, s.at); seconds > most+0.002 {
 		tr.fault("the client believes in its lock until %.3f s after it asked; that is safe for %.3f s (counted from before the request, less the margin)", seconds, most)
 	}
 }

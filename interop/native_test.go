@@ -13,6 +13,9 @@ import (
 	"testing"
 )
 
+// noLead stands in for the cases of lead.
+const noLead = "the client refuses the line `lead`, so those cases are left out"
+
 // judgeAll takes a client through all cases at the same time, for most of that is waiting. It returns what was wrong in each. A client
 // that does not get the simplest lock would fail in all of them.
 func judgeAll(t *testing.T, command ...string) map[string][]string {
@@ -21,8 +24,16 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 	}
 	var mu sync.Mutex
 	faults := map[string][]string{}
+	cases := trialCases()
+	judge(t, func(tr *trial) {
+		if refusesLead(tr) {
+			faults[noLead] = nil
+		} else {
+			cases = append(cases, leadCases()...)
+		}
+	}, command...)
 	var all sync.WaitGroup
-	for _, c := range trialCases() {
+	for _, c := range cases {
 		all.Go(func() {
 			found, _ := judge(t, c.play, command...)
 			mu.Lock()
@@ -48,6 +59,12 @@ func TestNativeClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			faults := judgeAll(t, command...)
+			if _, left := faults[noLead]; left && name == "Go" {
+				t.Error(noLead)
+			} else if left {
+				t.Log(noLead)
+			}
+			delete(faults, noLead)
 			for _, c := range slices.Sorted(maps.Keys(faults)) {
 				if len(faults[c]) == 0 {
 					t.Logf("right: %s", c)

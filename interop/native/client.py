@@ -330,6 +330,8 @@ async def main():
             locks[ident][1].set()
         elif op == "cancel":
             locks[ident][0].cancel()
+        else:
+            say("- invalid unknown request")
     for task, done in locks.values():
         done.set()
     if locks:
