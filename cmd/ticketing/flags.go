@@ -42,7 +42,8 @@ func (c *command) parse(args []string) (rest []string, err error) {
 				}
 				return rest, errHelp
 			}
-			return rest, usageError("unknown flag %q%s: ticketing help %s lists them", "--"+name, hint(name, flagNames(&c.flags), "--"), c.name)
+			typed, _, _ := strings.Cut(arg, "=")
+			return rest, usageError("unknown flag %q%s: ticketing help %s lists them", typed, hint(name, flagNames(&c.flags), "--"), c.name)
 		}
 		switch b, ok := f.Value.(interface{ IsBoolFlag() bool }); {
 		case given:

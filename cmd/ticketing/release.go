@@ -112,7 +112,7 @@ func holderOf(ctx context.Context, p *process, admin *adminFlags, key string) (*
 	case len(keys) == 0 && doubt != "":
 		return nil, withExit(exitUnreachable, fmt.Errorf("whether somebody holds %q is not known: %s", key, doubt))
 	case len(keys) == 0:
-		return nil, withExit(exitNegative, fmt.Errorf("nobody holds %q", key))
+		return nil, withExit(exitNegative, fmt.Errorf("nobody holds %q; if that is a lead, add --lead", key))
 	}
 	if err := checkGrantShown(endpoint, &keys[0]); err != nil {
 		return nil, err

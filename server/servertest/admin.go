@@ -19,28 +19,44 @@ import (
 //
 // The holder is not told, like a process that was paused for longer than its lease. Its context goes on, and its
 // release returns client.ErrNotHeld. To see the context end, take a short lease.
+//
+// If no such key is held, key may be the name of a lead. Its leader learns of the loss at its next change of keys.
 func (s *Server) EndLease(key string) {
 	s.t.Helper()
-	var page struct {
-		Keys []struct {
-			Owner uint64 `json:"owner,string"`
-			Token uint64 `json:"token,string"`
-		}
+	grants := s.grants("key", key)
+	if len(grants) == 0 {
+		grants = s.grants("prefix", key+"#lead.")
 	}
-	await(s.t, "the leader to name the holder", func() bool {
-		return s.Leader().get("/keys?key="+url.QueryEscape(key), &page) == nil
-	})
-	if len(page.Keys) == 0 {
+	if len(grants) == 0 {
 		s.t.Fatalf("servertest: cannot end the lease on %q: the key is not held", key)
 	}
 	config := s.Config()
 	config.Name = wire.ForcePrefix + "servertest"
 	broker := s.connect(config)
 	defer broker.Close()
-	await(s.t, "the end of the lease", func() bool {
-		err := broker.Release(context.Background(), key, page.Keys[0].Owner, page.Keys[0].Token)
-		return err == nil || errors.Is(err, client.ErrNotHeld)
+	for _, g := range grants {
+		await(s.t, "the end of the lease", func() bool {
+			err := broker.Release(context.Background(), g.Key, g.Owner, g.Token)
+			return err == nil || errors.Is(err, client.ErrNotHeld)
+		})
+	}
+}
+
+// grant is a held key, as /keys shows it.
+type grant struct {
+	Key   string
+	Owner uint64 `json:"owner,string"`
+	Token uint64 `json:"token,string"`
+}
+
+// grants returns the held keys that a parameter of /keys selects.
+func (s *Server) grants(parameter, value string) []grant {
+	s.t.Helper()
+	var page struct{ Keys []grant }
+	await(s.t, "the leader to name the holder", func() bool {
+		return s.Leader().get("/keys?"+parameter+"="+url.QueryEscape(value), &page) == nil
 	})
+	return page.Keys
 }
 
 // AwaitWaiters waits until exactly n acquires wait in the servers' queues, over all keys.
