@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -159,6 +160,10 @@ func readGreeting(in *bufio.Reader, overTLS bool) (nonce [auth.EncodedNonceSize]
 	}
 	err = readFrame(in, ended, func(b []byte) (int, error) {
 		text, n, err := wire.ParseGreeting(b)
+		if err == wire.Malformed && bytes.HasPrefix(b, []byte("TCKCLI3")) {
+			return 0, errors.New("this port is for the clients of the original server (TICKETING_COMPAT_LISTEN): " +
+				"use the port of TICKETING_LISTEN")
+		}
 		if err == wire.Malformed {
 			return 0, fmt.Errorf("this is no Ticketing server: it says %q", b[:min(len(b), 40)])
 		}

@@ -105,6 +105,7 @@ func TestHandshakeMessages(t *testing.T) {
 		want  string
 	}{
 		{name: "an HTTP server", says: []byte("HTTP/1.1 400 Bad Request\r\n\r\n"), want: `no Ticketing server: it says "HTTP/1.1 400 Bad Request`},
+		{name: "the second port", says: []byte("TCKCLI3\x00\x00\x03\x00\xff 0123456789abcd\n"), want: "TICKETING_LISTEN"},
 		{name: "too many connections", says: []byte("Etoo_many_connections\n"), want: "too_many_connections"},
 		{name: "a server that hangs up", want: "if the server speaks TLS, set TLS"},
 		{name: "a greeting without an end", says: make([]byte, 300), want: "no Ticketing server"},

@@ -23,12 +23,22 @@ func (c *Config) ports() []port {
 	}
 }
 
+// collide reports whether one process cannot listen on both addresses. A wildcard takes its port on every address.
+func collide(a, b string) bool {
+	hostA, portA, errA := SplitAddress(a)
+	hostB, portB, errB := SplitAddress(b)
+	if errA != nil || errB != nil || portA == 0 || portA != portB {
+		return false
+	}
+	return hostA == hostB || isWildcard(hostA) || isWildcard(hostB)
+}
+
 // check adds what is wrong with values that are good by themselves.
 func (c *Config) check(problems *Error) {
 	ports := c.ports()
 	for i, p := range ports {
 		for _, other := range ports[:i] {
-			if _, number, err := SplitAddress(p.address); err == nil && number != 0 && p.address == other.address {
+			if collide(p.address, other.address) {
 				problems.add("%s=%q and %s=%q: use two different addresses", p.name, p.address, other.name, other.address)
 			}
 		}

@@ -43,6 +43,7 @@ func TestFingerprintReachesTheEngine(t *testing.T) {
 func TestProblemsOfTheSecondPort(t *testing.T) {
 	for environ, want := range map[string]string{
 		"TICKETING_COMPAT_LISTEN=5226":                        "use host:port",
+		"TICKETING_COMPAT_LISTEN=:5225":                       "use two different addresses",
 		"TICKETING_COMPAT_LISTEN=127.0.0.1:5225":              "use two different addresses",
 		"TICKETING_COMPAT_LISTEN=:5226":                       "TICKETING_TOKEN: required, for TICKETING_COMPAT_LISTEN",
 		"TICKETING_COMPAT_LISTEN=:5226 TICKETING_TOKEN=short": "too short for TICKETING_COMPAT_LISTEN",

@@ -95,7 +95,8 @@ func (m *Node) rejoined(reply *wire.ControlReply) {
 	case raft.Reason(reply.Reason) == raft.ReasonBurned:
 		m.neverOpened(nil)
 	default:
-		m.endWith(restart.Lastingf("seat %d cannot be taken again: %s; use `ticketing cluster replace --seat %d`", m.Plan.Seat, reply.Text, m.Plan.Seat))
+		m.endWith(restart.Lastingf("seat %d cannot be taken again: %s; if this machine was replaced, switch it off; "+
+			"to give it the seat back, use `ticketing cluster replace --seat %d`", m.Plan.Seat, reply.Text, m.Plan.Seat))
 	}
 }
 

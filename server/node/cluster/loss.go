@@ -130,7 +130,8 @@ func (m *Node) noteObstacle(obstacle *succession.Obstacle) {
 		return
 	}
 	why := "the cluster cannot be refounded now: " + obstacle.Why
-	m.noteVerdict(engine.StatusRefound{Why: why}, waitAdvice+"; "+why)
+	m.noteVerdict(engine.StatusRefound{Why: why}, why+"; if the other processes still run, wait. "+
+		"`ticketing cluster refound --ask` shows each seat")
 }
 
 // noteVerdict keeps what a survey has found, and makes an event of it if it is news.

@@ -123,7 +123,7 @@ func (s *Start) Plan() (d Plan, err error) {
 		err = restart.Lastingf("%s; TICKETING_STATE_DIR=%q holds no marker of an earlier life%s", s.Choices, s.StateDir, inBrackets(d.Notes))
 	default:
 		if bootstrap != nil {
-			d.note("TICKETING_BOOTSTRAP is of the domain in which this node had a life already: it counts as not given")
+			d.note("TICKETING_BOOTSTRAP was for the first start, and is ignored: this node had a life already, and rejoins")
 		}
 		if !s.planSuccessor(&d) {
 			err = s.rejoins(&d)
