@@ -1,6 +1,7 @@
 """Locks under gevent, eventlet, gunicorn and uWSGI, against the real server that client/test starts.
 
 Run with an interpreter that has them, such as Debian's: /usr/bin/python3 -m unittest test_servers
+TICKETING_TRANSPORT chooses the transport. tests/requirements.txt has Celery and FastAPI.
 """
 
 import concurrent.futures
@@ -41,7 +42,7 @@ def work():
         time.sleep(0.005)
         assert inside == [lock]
         tokens.append(inside.pop().token)
-        processes.add(lock._child.process.pid)
+        processes.add(locks._child and locks._child.process.pid)
 threads = [threading.Thread(target=work) for _ in range(20)]
 for thread in threads: thread.start()
 for thread in threads: thread.join()
@@ -57,7 +58,7 @@ except ticketing_locks.Timeout:
     pass
 assert held.over.wait(30)
 try:
-    ticketing_locks.Locks({"TICKETING_BINARY": "false"}).lock(key).acquire()
+    ticketing_locks.Locks({"TICKETING_TRANSPORT": "pipe", "TICKETING_BINARY": "false"}).lock(key).acquire()
     sys.exit("a lock without a program")
 except ticketing_locks.Busy:
     pass

@@ -1,0 +1,149 @@
+"""Variables, files and settings. Nothing in here makes a connection."""
+
+import os
+import re
+from unittest import mock
+
+import ticketing_locks as tl
+from ticketing_locks import _names, _values
+from ticketing_locks._native import secrets, tls
+from ticketing_locks._native.settings import Settings
+from ticketing_locks._native.transport import NativeTransport
+from ticketing_locks._pipe import PipeTransport
+
+from .rig import REPOSITORY, Case, clean_environment, vectors
+
+CASES = vectors("auth/testdata/settings.json")
+
+
+class SharedCasesTest(Case):
+    def check(self, cases, read, expect):
+        for case in cases:
+            with self.subTest(case):
+                if "error" in case:
+                    self.assertRaisesRegex(ValueError, case["error"], read, case)
+                else:
+                    self.assertEqual(read(case), expect(case))
+
+    def test_constants(self):
+        own = (_values.BLANKS, secrets.MAX_FILE_BYTES, tls.MAX_FILE_BYTES)
+        self.assertEqual(own, (CASES["blanks"], CASES["secret_file_limit_bytes"], CASES["pem_file_limit_bytes"]))
+
+    def test_secrets(self):
+        path = self.folder() / "token"
+
+        def read_file(case):
+            path.write_bytes(bytes.fromhex(case["hex"]))
+            return Settings({"TICKETING_TOKEN_FILE": str(path)}).secret()
+
+        def first(case):
+            return (case["clean"] or [""])[0], (case["written"] or [""])[0]
+
+        self.check(CASES["secret_files"], read_file, first)
+        self.check(CASES["secret_variables"], lambda case: Settings({"TICKETING_TOKEN": case["text"]}).secret(), first)
+
+    def test_values(self):
+        self.check(CASES["values"], lambda case: _values.clean_value(case["text"]), lambda case: case["value"])
+        self.check(CASES["booleans"], lambda case: _values.parse_bool(case["text"]), lambda case: case["value"])
+
+    def test_addresses(self):
+        def read(case):
+            return Settings({"TICKETING_ADDRS": case["text"]}).addresses
+
+        self.check(CASES["addresses"], read, lambda case: case["addresses"])
+
+    def test_names(self):
+        for case in CASES["names"]:
+            environ = {case["name"]: "x"}
+            kind = "unknown" if _names.unknown_variables(environ) else "ignored"
+            self.assertEqual("misspelled" if _names.misspelled_addrs(environ) else kind, case["is"], case["name"])
+
+    def test_known_variables_are_those_of_the_server(self):
+        listed = re.search("knownVariables = `(.*?)`", (REPOSITORY / "auth/variables.go").read_text(), re.DOTALL)[1]
+        self.assertCountEqual(_names.CLIENT_VARIABLES + _names.OTHER_VARIABLES, listed.split())
+
+
+class VariablesTest(Case):
+    def test_mistakes_name_the_variable_and_no_secret(self):
+        for environ, reason in (
+            ({"TICKETING_ADDR": "other"}, "TICKETING_ADDR is set.*rename it to TICKETING_ADDRS"),
+            ({"TICKETING_ADDRS": "me:s3cret@a:1"}, "TICKETING_ADDRS"),
+            ({"TICKETING_TOKEN": "s3cret", "TICKETING_TOKEN_FILE": "f"}, "both are set"),
+            ({"TICKETING_TOKEN_FILE": "s3cret"}, "TICKETING_TOKEN_FILE: cannot read"),
+            ({"TICKETING_TOKEN_FILE": "/dev/zero"}, "longer than 64 KiB"),
+            ({"TICKETING_TLS_CA": "/dev/zero"}, "TICKETING_TLS_CA: .*longer than 4096 KiB"),
+            ({"TICKETING_TLS_CA": "/dev/null"}, "TICKETING_TLS_CA: .*PEM"),
+            ({"TICKETING_TLS_CLIENT_CERT": "c"}, "needed together"),
+            ({"TICKETING_TLS_INSECURE": "perhaps"}, "TICKETING_TLS_INSECURE: use yes or no"),
+            ({"TICKETING_NAME": "n" * 65}, "TICKETING_NAME"),
+        ):
+            with self.subTest(environ), self.assertRaisesRegex(ValueError, reason) as raised:
+                Settings(environ)
+            self.assertNotIn("s3cret", str(raised.exception))
+
+    def test_unknown_variable_warns_but_not_those_of_kubernetes(self):
+        links = {"SERVICE_HOST": "10.0.0.1", "SERVICE_PORT": "1", "PORT": "tcp://10.0.0.1:1", "PORT_1_TCP_ADDR": "a"}
+        with self.assertLogs("ticketing_locks") as logs:
+            Settings({f"TICKETING_{name}": value for name, value in {**links, "TOKN": "x"}.items()})
+        self.assertEqual(logs.output, ["WARNING:ticketing_locks:unknown variables are ignored: TICKETING_TOKN"])
+
+    def test_secret_file_is_followed(self):
+        path = self.folder() / "token"
+        path.write_text("old")
+        settings = Settings({"TICKETING_TOKEN_FILE": str(path)})
+        for content, secret in ("new", "new"), ("", "new"), ("newer", "newer"):
+            path.write_text(content)
+            self.assertEqual(settings.secret().clean, secret)
+
+    def test_pipe_is_read_once(self):
+        reader, writer = os.pipe()
+        self.addCleanup(os.close, reader)
+        os.write(writer, b"piped\n")
+        os.close(writer)
+        for _ in range(2):
+            self.assertEqual(Settings({"TICKETING_TOKEN_FILE": f"/dev/fd/{reader}"}).secret().clean, "piped")
+
+
+class LocksSettingsTest(Case):
+    def test_unknown_settings_name_the_right_word(self):
+        for name, meant in (
+            ("addrs", "ADDRS"),
+            ("ADDRS", "ADDRS"),
+            ("host", "ADDRS"),
+            ("TICKETING_ADDR", "ADDRS"),
+            ("TICKETING_TOKN", "TOKEN"),
+            ("password", "TOKEN"),
+            ("tls_ca", "TLS_CA"),
+        ):
+            with self.assertRaisesRegex(tl.Invalid, f"{name}.*use TICKETING_{meant}$"):
+                tl.Locks({name: "x"})
+        with self.assertRaisesRegex(TypeError, "use TICKETING_ADDRS"):
+            tl.Locks(host="a")
+        with self.assertRaisesRegex(TypeError, "TICKETING_TOKEN is a str, not NoneType"):
+            tl.Locks({"TICKETING_TOKEN": None})
+        with self.assertRaisesRegex(TypeError, "addresses in one str"):
+            tl.Locks(["a:5225"])
+
+    def test_whole_environment_may_be_given(self):
+        with mock.patch.dict(os.environ, http_proxy="x", TOKEN="x"):
+            tl.Locks({**os.environ, "GOMAXPROCS": "1"})
+
+    def test_choice_of_transport(self):
+        with_binary, empty = self.folder(), self.folder()
+        (with_binary / "ticketing").touch(0o755)
+        with mock.patch.dict(os.environ, clean_environment(), clear=True):
+            for settings, transport in (
+                ({"PATH": empty}, NativeTransport),
+                ({"PATH": with_binary}, PipeTransport),
+                ({"PATH": empty, "TICKETING_BINARY": "/nowhere"}, PipeTransport),
+                ({"PATH": with_binary, "TICKETING_TRANSPORT": ' "Native"\r'}, NativeTransport),
+                ({"PATH": empty, "TICKETING_TRANSPORT": "pipe"}, PipeTransport),
+            ):
+                self.assertIsInstance(tl.Locks(settings)._transport(), transport, settings)
+            for settings, reason in (
+                ({"TICKETING_TRANSPORT": "tcp"}, "use native, pipe or auto"),
+                ({"TICKETING_TRANSPORT": "pipe", "PATH": empty}, "install ticketing"),
+                ({"TICKETING_TRANSPORT": "native", "TICKETING_ADDRS": "tcp://127.0.0.1:1"}, "scheme"),
+            ):
+                with self.assertRaisesRegex(tl.Misconfigured, reason):
+                    tl.Locks(settings).lock(self.key).acquire()

@@ -1,0 +1,103 @@
+"""What a Lock and its transport share: the request, the grant, and the calls between them."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable
+from typing import Protocol
+
+from ._errors import Error, Invalid
+
+FOREVER = math.inf
+
+MAX_KEY_BYTES = 128
+MAX_NAME_BYTES = MAX_KEY_BYTES - len("#lead.0")
+MAX_WAIT = 3600
+MIN_LEASE = 1
+MIN_LEAD_LEASE = 3
+MAX_LEASE = 250
+
+_NOT_IN_KEYS = re.compile(r"[\x00-\x20\x7f\ud800-\udfff]")
+
+
+class Claim:
+    """One request for a lock or a lead. Times are seconds. The transport fills in the grant."""
+
+    token = 0  # 0 until the grant
+    deadline = FOREVER  # of the grant; set before the token
+    ended = False  # The claim was refused, released or lost. That is final.
+
+    def __init__(self, key: str, wait: float, lease: float, default_lease: bool, leads: bool) -> None:
+        self.key = key
+        self.wait = wait
+        self.lease = lease
+        self.default_lease = default_lease  # It may be cut to the longest lease of the cluster.
+        self.leads = leads
+        self.watchers: list[Callable[[], None]] = []  # are called at the end, by any thread
+
+    def left(self, now: float) -> float:
+        """Returns for how long the claim is still held. Once a caller has seen 0, no later deadline counts."""
+        if not self.token or self.ended:
+            return 0.0
+        left = self.deadline - now
+        if left > 0:
+            return left
+        self.end()
+        return 0.0
+
+    def end(self) -> None:
+        self.ended = True
+        for watcher in self.watchers[:]:
+            watcher()
+
+    def check(self) -> None:
+        """Raises Invalid if a server would refuse the claim."""
+        longest, shortest = (MAX_NAME_BYTES, MIN_LEAD_LEASE) if self.leads else (MAX_KEY_BYTES, MIN_LEASE)
+        if _NOT_IN_KEYS.search(self.key) or not 0 < len(self.key.encode()) <= longest:
+            raise Invalid(
+                f"the key {self.key[:40]!r}: want 1 to {longest} bytes of UTF-8, without spaces or control characters"
+            )
+        if not (0 <= self.wait <= MAX_WAIT or self.leads and self.wait == FOREVER):
+            raise Invalid(f"a wait of {self.wait:g}: want 0 to {MAX_WAIT} seconds{', or FOREVER' * self.leads}")
+        if not shortest <= self.lease <= MAX_LEASE:
+            raise Invalid(f"a lease of {self.lease:g}: want {shortest} to {MAX_LEASE} seconds")
+
+
+class Handle(Protocol):
+    """A claim at its transport."""
+
+    def acquire(self) -> None:
+        """Asks, and waits for the grant. Raises the refusal."""
+
+    async def acquire_async(self) -> None: ...
+
+    def release(self) -> Error | None:
+        """Gives the grant back, and returns what went wrong. A second call returns the same."""
+
+    async def release_async(self) -> Error | None: ...
+
+    def cancel(self) -> None:
+        """Ends the wait. It has no effect on a grant."""
+
+    def abandon(self) -> None:
+        """Ends the wait of a caller who has gone, and gives back a grant that has come or still comes."""
+
+    def watch(self) -> None:
+        """Says that the program waits for the end of the claim, so the transport must notice it unasked."""
+
+
+class Transport(Protocol):
+    """A way to the servers. It belongs to one process, and to one kind of threads."""
+
+    def handle(self, claim: Claim, in_loop: bool) -> Handle:
+        """Returns the handle of a claim. Nothing is sent yet. in_loop says that the caller is an asyncio task."""
+
+    def close(self) -> None:
+        """Gives everything back, and waits for that. A later claim begins anew."""
+
+    def close_soon(self) -> None:
+        """Is close() for the garbage collector: it does not wait."""
+
+    def disown(self) -> None:
+        """Leaves everything to the parent. A forked process calls it."""

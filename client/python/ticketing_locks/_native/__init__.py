@@ -1,0 +1,23 @@
+"""The transport that speaks the client protocol itself. docs/protocol.md says what it must do.
+
+These modules decide. They have no socket, clock or thread: the time and the bytes are parameters.
+
+    wire        what the bytes mean
+    handshake   the proofs of the secret
+    connection  a node's address, and one connection to it
+    dial        one attempt to reach a node, over all addresses of its name
+    router      which node gets the requests
+    requests    an acquire and a release
+    broker      the retries and withdrawals of acquires
+    releases    the retries of releases and recalls
+    hold, lead  one claim, from its acquire to its release
+
+These read settings and wait.
+
+    settings, secrets, files, tls   what the variables say
+    network     the sockets; it never blocks
+    threads     the means of waiting
+    engine      waits in threads
+    loop        waits in an event loop
+    transport   an engine for the threads, and one for each loop
+"""

@@ -1,0 +1,323 @@
+"""Sees each acquire through: it parks, sends, retries, withdraws and recalls it."""
+
+from __future__ import annotations
+
+import collections
+import math
+import random
+from collections.abc import Iterable
+from typing import Protocol
+
+from .. import _errors
+from .._errors import Busy, Error, Invalid, Misconfigured
+from . import wire
+from .connection import NEVER, Connection
+from .handshake import ConnectError
+from .releases import RELEASE_TIME, RESEND_AFTER, Releases
+from .requests import MIN_PAUSE, REPLY_PATIENCE, TRY_FOR, Acquire, Listener, Release
+from .router import Router
+
+MAX_PAUSE = 1.0
+WITHDRAWAL_PATIENCE = 1.0  # before the acquire is recalled on another connection
+STALL = 1.0  # A sweep that is so late shows that the process stood still. The servers get as long to be heard.
+MAX_CLAIMS = 65536  # that wait or are held
+
+
+class Ticker(Listener, Protocol):
+    """A listener that has times of its own."""
+
+    def tick(self, now: float) -> float:
+        """Does what is due, and returns when to call it again."""
+
+
+class Broker:
+    """The client without its sockets. After any input, and at `wake_at`, the caller calls advance().
+
+    Then it runs the commands of `router`, and writes the output of its connections.
+    """
+
+    def __init__(self, addresses: Iterable[str], randomness: random.Random) -> None:
+        self.router = Router(addresses, randomness, self._holds)
+        self.wake_at = 0.0
+        self.tickers: dict[Ticker, None] = {}
+        self._randomness = randomness  # Owners come from it, so outside of tests it must not be predictable.
+        self._releases = Releases(self.router, self._release_settled)
+        self._unsettled: dict[Acquire, None] = {}  # in the order in which they were made
+        self._held: dict[int, Acquire] = {}  # by owner, until their release or deadline
+        self._any_parked = False
+        self._news: collections.deque[Acquire | Release] = collections.deque()  # for the listeners
+
+    def acquire(self, acquire: Acquire, now: float) -> None:
+        if len(self._unsettled) + len(self._held) >= MAX_CLAIMS:
+            self._settle(acquire, Busy(f"{acquire.key}: this program waits for or holds {MAX_CLAIMS} locks already"))
+            return
+        self._unsettled[acquire] = None
+        if self._any_parked or not (route := self._route(acquire, now)):
+            self._park(now)
+        else:
+            self._send(acquire, route, now)
+
+    def cancel(self, acquire: Acquire, now: float) -> None:
+        """Settles an acquire as cancelled, unless it is settled. A grant that still comes is given back."""
+        if not acquire.settled:
+            self._abandon(acquire, _errors.cancelled(acquire.key), now)
+
+    def release(self, grant: Acquire, listener: Listener | None, now: float) -> Release:
+        self._held.pop(grant.owner, None)
+        release = Release(listener, grant, grant.token, now + RELEASE_TIME)
+        self._releases.start(release, now)
+        self.wake_by(now + RESEND_AFTER)
+        return release
+
+    def close(self, now: float) -> None:
+        """Has all listeners give back what they have asked for."""
+        listeners = [*self.tickers, *(acquire.listener for acquire in [*self._unsettled, *self._held.values()])]
+        for listener in listeners:
+            listener.close(now)
+
+    def has_requests(self) -> bool:
+        """Reports whether any request is waiting to be sent or answered."""
+        in_flight = any(connection.acquires for connection in self.router.connections)
+        return in_flight or bool(self._unsettled or self._releases.by_owner or self._news)
+
+    def is_idle(self, now: float) -> bool:
+        return not (self.has_requests() or self.tickers or self._holds(now))
+
+    def open_requests(self) -> int:
+        return len(self._unsettled) + len(self._releases.by_owner)
+
+    def wake_by(self, at: float) -> None:
+        if at < self.wake_at:
+            self.wake_at = at
+
+    def received(self, connection: Connection, data: bytes, now: float) -> None:
+        """Takes bytes that came behind the welcome."""
+        connection.read_at = now
+        connection.unread += data
+        if not connection.open or connection.closed:
+            return
+        try:
+            replies, connection.unread = wire.decode_replies(connection.unread)
+            for reply in replies:
+                self._handle_reply(connection, reply, now)
+        except wire.Malformed as error:
+            self.router.failed(connection, ConnectError(str(error)), now, try_written_secret=False)
+            self.wake_by(now)
+
+    def reset(self, now: float) -> None:
+        """Starts again after an exception has interrupted a step. The caller closes all sockets."""
+        self.router.reset(now)
+        for acquire in list(self._unsettled):
+            if acquire.settled:
+                self._settle(acquire, acquire.error)
+            elif acquire.connection:
+                acquire.connection.acquires.pop(acquire.owner, None)
+                self._lose(acquire, "the client was interrupted", now)
+        self.wake_at = now
+
+    def advance(self, now: float) -> None:
+        """Tells the listeners what has been settled, and does what is due."""
+        news = self._news
+        while news or now >= self.wake_at:
+            if not news:
+                self._sweep(now)
+                continue
+            request = news[0]
+            if isinstance(request, Acquire):
+                request.listener.acquire_settled(request, now)
+            elif request.listener:
+                request.listener.release_settled(request, now)
+            else:  # An acquire may be waiting for this recall.
+                self.wake_by(now)
+            news.popleft()  # afterwards, so that an interrupt loses nothing
+
+    def _sweep(self, now: float) -> None:
+        router = self.router
+        if now > self.wake_at + STALL:
+            router.reprieve_until = now + STALL
+        self.wake_at = NEVER
+        self.wake_by(router.advance(now))
+        while router.ended:
+            ended = router.ended[-1]
+            while ended.acquires:
+                self._lose(ended.acquires.pop(next(iter(ended.acquires))), str(ended.peer.error), now)
+            router.ended.pop()
+        for connection in router.connections:
+            for acquire in list(connection.acquires.values()):
+                self._watch_reply(acquire, now)
+        self.wake_by(self._releases.advance(now))
+        self._unpark(now)
+        for ticker in list(self.tickers):
+            self.wake_by(ticker.tick(now))
+        self._held = {owner: grant for owner, grant in self._held.items() if now < grant.deadline}
+
+    def _watch_reply(self, acquire: Acquire, now: float) -> None:
+        due = max(acquire.due_at, self.router.reprieve_until)
+        if now < due:
+            self.wake_by(due)
+        elif not acquire.settled:
+            self._abandon(acquire, _errors.unknown(acquire.key, acquire.may_stand(now)), now)
+        elif any(route is not acquire.connection for route in self.router.routes):
+            acquire.due_at = NEVER  # Its grant may be stuck on this connection.
+            self._releases.take_back(acquire, wire.RECALL_TOKEN, now)
+
+    def _park(self, now: float) -> None:
+        self._any_parked = True
+        self.wake_by(now if len(self._unsettled) < 100 else now + 0.01)  # A sweep looks at all of them.
+
+    def _unpark(self, now: float) -> None:
+        """Sends the parked acquires that may go. None overtakes an earlier one for its key."""
+        self._any_parked = False
+        blocked_keys = set()
+        connecting = self.router.is_connecting()
+        refused = self.router.refused_everywhere()
+        for acquire in [acquire for acquire in self._unsettled if not acquire.connection]:
+            route = None if acquire.wait and acquire.key in blocked_keys else self._route(acquire, now)
+            # A short wait must not fare worse than a wait of 0 because a connection is being made.
+            give_up_at = max(acquire.give_up_at, acquire.began + TRY_FOR)
+            if not connecting and not (route and not acquire.refuser):
+                give_up_at = acquire.give_up_at
+            if route and (now < give_up_at or not acquire.owner):
+                self._send(acquire, route, now)
+            elif now >= give_up_at or refused and not self.router.domain:
+                self._settle(acquire, self._failure(acquire, refused, now))
+            else:
+                self._any_parked = True
+                if acquire.wait:
+                    blocked_keys.add(acquire.key)
+                self.wake_by(min(at for at in (acquire.ask_at, acquire.hop_at, give_up_at) if at > now))
+
+    def _failure(self, acquire: Acquire, refused: bool, now: float) -> Error:
+        """Returns the error of a parked acquire whose time is over."""
+        if _is_recalling(acquire):
+            return _errors.unknown(acquire.key, acquire.may_stand(now))
+        reasons = [acquire.reason]
+        if not self.router.routes or self.router.two_domains or self.router.is_connecting():
+            reasons.append(self.router.obstacles())
+        reason = "; ".join(filter(None, reasons)) or "too many acquires are under way"
+        return (Misconfigured if refused else Busy)(f"{acquire.key}: not granted: {reason}")
+
+    def _route(self, acquire: Acquire, now: float) -> Connection | None:
+        """Returns the connection on which an acquire may be sent now."""
+        if self.router.two_domains or acquire.recall and _is_recalling(acquire):
+            return None
+        for route in self.router.routes:
+            due = acquire.ask_at if route.peer.address == acquire.refuser else acquire.hop_at
+            if now >= due and route.longest_lease_millis and len(route.acquires) < route.welcome.max_in_flight:
+                return route
+        return None
+
+    def _send(self, acquire: Acquire, route: Connection, now: float) -> None:
+        if acquire.shortest_lease_millis:
+            longest = max(route.longest_lease_millis, acquire.shortest_lease_millis)
+            acquire.lease_millis = min(acquire.lease_millis, longest)
+        wait_millis = age_millis = 0
+        if acquire.wait:
+            age = now - acquire.began
+            wait_millis = max(math.ceil((acquire.wait - age) * 1000), 1)
+            if route.reads_age and acquire.tells_age:
+                age_millis = min(int(age * 1000), wire.MAX_AGE_MILLIS)
+        if acquire.owner:
+            acquire.hop_at = now + MIN_PAUSE
+        owner = acquire.owner = self._randomness.getrandbits(64) or 1
+        acquire.sent_at = route.wrote_at = now
+        acquire.due_at = now + wait_millis / 1000 + REPLY_PATIENCE  # later than the next ping, which sweeps
+        acquire.connection = route
+        route.acquires[owner] = acquire
+        route.output += wire.encode_acquire(acquire.key_bytes, owner, wait_millis, acquire.lease_millis, age_millis)
+
+    def _handle_reply(self, connection: Connection, reply: wire.Reply, now: float) -> None:
+        op, code, millis, owner, token, text = reply
+        if op == wire.RELEASED or op == wire.NOT_HELD:
+            self._releases.answered(op == wire.RELEASED, owner, token, now)
+        elif op == wire.PONG:
+            if owner == wire.FEATURES_OWNER:
+                connection.take_features(token)
+                self.wake_by(now)
+        elif op == wire.MOVED:
+            self.router.moved(connection, text, token, now)
+            self.wake_by(now)
+        elif op == wire.GRANTED and not token:
+            raise wire.Malformed("the server sends a grant without a token")
+        elif acquire := connection.acquires.pop(owner, None):
+            if op == wire.GRANTED:
+                self._handle_grant(acquire, token, millis, now)
+            else:
+                self._handle_refusal(acquire, connection, reply, now)
+            if self._any_parked and len(connection.acquires) + 1 >= connection.welcome.max_in_flight:
+                self._park(now)
+        elif op == wire.ERROR and not owner:
+            raise wire.Malformed(f"the server says: {text or code}")
+        elif op == wire.BUSY or op == wire.ERROR:
+            self._releases.refused(connection, op == wire.BUSY, owner, millis, now)
+            self.wake_by(now + MIN_PAUSE)
+
+    def _handle_grant(self, acquire: Acquire, token: int, waited_millis: int, now: float) -> None:
+        deadline = acquire.deadline_of_grant(waited_millis, now)
+        if acquire.settled or now >= deadline:
+            self._lose(acquire, "the grant came too late to be used, and was given back", now, token)
+            return
+        acquire.token = token
+        acquire.deadline = deadline
+        acquire.domain = self.router.domain
+        self._held[acquire.owner] = acquire
+        self._settle(acquire, None)
+
+    def _handle_refusal(self, acquire: Acquire, connection: Connection, reply: wire.Reply, now: float) -> None:
+        op, code, millis, _, _, text = reply
+        address = connection.peer.address
+        if op == wire.ERROR and code not in wire.INVALID_CODES:  # Nothing is known after a code that is new.
+            self._lose(acquire, f"{address}: {text or code}", now)
+            self._pause(acquire, address, 0, now)
+        elif acquire.settled:
+            pass
+        elif op == wire.TIMEOUT:
+            self._settle(acquire, _errors.timeout(acquire.key, millis / 1000))
+        elif op == wire.ERROR:
+            self._settle(acquire, Invalid(f"{acquire.key}: the server says: {text or code}"))
+        else:
+            acquire.connection = None
+            acquire.reason = f"{address}: {wire.BUSY_REASONS.get(code, f'busy, code {code}')}"
+            self._pause(acquire, address, millis, now)
+            self._park(now)
+
+    def _pause(self, acquire: Acquire, refuser: str, millis: int, now: float) -> None:
+        """Sets when the same node may be asked again. Clients that were refused together do not return together."""
+        pause = max(millis / 1000, MIN_PAUSE)
+        if not millis:
+            pause, acquire.pause = acquire.pause, min(2 * acquire.pause, MAX_PAUSE)
+        room = max(0, min(pause, MAX_PAUSE, acquire.give_up_at - now - pause))
+        acquire.ask_at = now + pause + self._randomness.random() * room / 2
+        acquire.refuser = refuser
+
+    def _lose(self, acquire: Acquire, reason: str, now: float, token: int = wire.RECALL_TOKEN) -> None:
+        """Takes back what an attempt may have been granted. An unsettled acquire is sent again after that."""
+        acquire.recall = self._releases.take_back(acquire, token, now)
+        acquire.connection = None
+        acquire.reason, acquire.refuser = reason, ""
+        self._park(now)
+
+    def _abandon(self, acquire: Acquire, error: Error, now: float) -> None:
+        self._settle(acquire, error)
+        if connection := acquire.connection:
+            connection.output += wire.encode_release(acquire.key_bytes, acquire.owner, wire.WITHDRAWAL_TOKEN)
+            acquire.due_at = now + WITHDRAWAL_PATIENCE
+            self.wake_by(acquire.due_at)
+        else:  # Later ones for its key may have waited for it.
+            self._park(now)
+
+    def _settle(self, acquire: Acquire, error: Error | None) -> None:
+        acquire.error, acquire.settled = error, True
+        self._news.append(acquire)
+        self._unsettled.pop(acquire, None)
+
+    def _release_settled(self, release: Release) -> None:
+        self._news.append(release)
+
+    def _holds(self, now: float) -> bool:
+        return any(now < grant.deadline for grant in self._held.values())
+
+
+def _is_recalling(acquire: Acquire) -> bool:
+    """Reports whether the attempt before may still hold the key."""
+    return acquire.recall is not None and not acquire.recall.settled

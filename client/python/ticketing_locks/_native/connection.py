@@ -1,0 +1,95 @@
+"""A node's address, one connection to it, and what the sockets are asked to do."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, NamedTuple
+
+from .._values import is_ip, split_address
+from . import wire
+from .handshake import ConnectError, Welcome
+
+if TYPE_CHECKING:
+    from .dial import Dial
+    from .requests import Acquire
+
+NEVER = math.inf
+
+PING_AFTER = 5.0  # of sending nothing, or of reading nothing
+DEAD_AFTER = 15.0  # of reading nothing
+
+
+class Peer:
+    """An address that the client keeps dialling. It is dialling, connected, or pausing until `dial_at`."""
+
+    def __init__(self, address: str, hinted: bool) -> None:
+        self.address = address
+        self.hinted = hinted  # A node has named it as the leader. It is not in the settings.
+        self.is_name = not is_ip(split_address(address)[0])
+        self.targets = [] if self.is_name else [address]  # the newest result of a lookup
+        self.looking_up = False
+        self.dial: Dial | None = None
+        self.connection: Connection | None = None
+        self.dial_at = -NEVER
+        self.failures = 0  # in a row
+        self.error: ConnectError | None = None  # of the last dial or connection
+        self.unreachable = False  # The last dial has failed.
+        self.other_domain = False  # The last dial has met a serving node of another domain.
+
+
+class Connection:
+    """One TCP connection. It carries requests from `open` until `closed`."""
+
+    def __init__(self, peer: Peer, target: str, written_secret: bool) -> None:
+        self.peer = peer
+        self.target = target  # IP address and port
+        self.written_secret = written_secret  # It proves the secret as it was written, and not trimmed.
+        self.welcome = Welcome(False, 0, b"", "")
+        self.open = False
+        self.closed = False
+        self.serves = False  # as the node has said last
+        self.reads_age = False
+        self.longest_lease_millis = 0  # 0 until the node has told it while it served. Acquires wait for that.
+        self.acquires: dict[int, Acquire] = {}  # without an answer, by owner
+        self.output = bytearray()  # What is in here counts as sent.
+        self.unread = b""
+        self.opened_at = self.wrote_at = self.read_at = self.pinged_at = 0.0
+
+    def begin(self, now: float) -> None:
+        self.open = True
+        self.serves = self.welcome.serves
+        self.opened_at = self.wrote_at = self.read_at = self.pinged_at = now
+        self.ask_features()
+
+    def ask_features(self) -> None:
+        self.output += wire.encode_ping(wire.FEATURES_OWNER)
+
+    def take_features(self, features: int) -> None:
+        self.reads_age = bool(features & wire.FEATURE_AGE)
+        if self.serves:  # A node that is still joining may not know it.
+            self.longest_lease_millis = wire.longest_lease_millis(features)
+
+    def maybe_ping(self, now: float) -> float:
+        """Pings if that is due, and returns when the next ping is."""
+        quiet_since = min(self.wrote_at, max(self.read_at, self.pinged_at))
+        if now < quiet_since + PING_AFTER:
+            return quiet_since + PING_AFTER
+        self.output += wire.encode_ping(0)
+        self.wrote_at = self.pinged_at = now
+        return now + PING_AFTER
+
+
+class LookUp(NamedTuple):
+    peer: Peer
+
+
+class Connect(NamedTuple):
+    connection: Connection
+
+
+class Close(NamedTuple):
+    connection: Connection
+    discard_unsent: bool
+
+
+Command = LookUp | Connect | Close

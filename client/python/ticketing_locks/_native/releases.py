@@ -1,0 +1,93 @@
+"""Sends releases and recalls until a leader answers them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from .. import _errors
+from .._errors import Error
+from . import wire
+from .connection import NEVER, Connection
+from .requests import Acquire, Release
+from .router import Router
+
+RELEASE_TIME = 5.0  # until a holder's release is given up
+RESEND_AFTER = 1.0  # without an answer
+REFUSAL_PAUSE = 0.1
+MAX_UNATTENDED = 65536  # Beyond them, the lease ends a grant that nobody wants.
+
+
+class Releases:
+    def __init__(self, router: Router, on_settled: Callable[[Release], None]) -> None:
+        self.by_owner: dict[int, Release] = {}
+        self._router = router
+        self._on_settled = on_settled
+
+    def start(self, release: Release, now: float) -> None:
+        self.by_owner[release.owner] = release
+        self._send(release, now)
+
+    def take_back(self, acquire: Acquire, token: int, now: float) -> Release:
+        """Releases the current attempt of an acquire, until it is answered or the grant has ended by itself."""
+        release = self.by_owner.get(acquire.owner)
+        if release is None:
+            release = Release(None, acquire, token, now + max(RELEASE_TIME, acquire.may_stand(now)))
+            if len(self.by_owner) < MAX_UNATTENDED:
+                self.start(release, now)
+        elif token != wire.RECALL_TOKEN:  # The recall may have overtaken the acquire.
+            release.token = token
+            self._send(release, now)
+        return release
+
+    def answered(self, released: bool, owner: int, token: int, now: float) -> None:
+        """Takes an R or N, whichever attempt it answers."""
+        release = self.by_owner.get(owner)
+        if release is None or release.token != token:
+            return
+        grant = release.acquire
+        # Until its deadline, only an earlier attempt can have ended the grant.
+        if released or release.unanswered and now < grant.deadline and grant.domain == self._router.domain:
+            self._settle(release, None)
+        else:
+            self._settle(release, _errors.not_held(grant.key))
+
+    def refused(self, connection: Connection, had_no_effect: bool, owner: int, millis: int, now: float) -> None:
+        """Takes a B or E."""
+        release = self.by_owner.get(owner)
+        if release and release.connection is connection:
+            release.connection = None
+            release.unanswered |= not had_no_effect
+            release.retry_at = now + max(REFUSAL_PAUSE, millis / 1000)
+
+    def advance(self, now: float) -> float:
+        """Sends again and gives up what is due, and returns when to call it again."""
+        due = NEVER
+        routes = self._router.routes
+        for release in list(self.by_owner.values()):
+            if now >= release.give_up_at:
+                self._settle(release, _errors.unconfirmed(release.acquire.key))
+                continue
+            if now >= release.retry_at or routes and release.connection and release.connection not in routes:
+                self._send(release, now)
+            due = min(due, release.give_up_at, release.retry_at if release.retry_at > now else NEVER)
+        return due
+
+    def _send(self, release: Release, now: float) -> None:
+        last, release.connection = release.connection, None
+        release.unanswered |= last is not None
+        release.retry_at = now
+        for route in self._router.routes:
+            # While an acquire is in flight, its owner names nothing else on that connection.
+            if release.owner not in route.acquires:
+                release.connection = route
+                if route is not last:
+                    break
+        if chosen := release.connection:
+            release.retry_at = now + RESEND_AFTER
+            chosen.output += wire.encode_release(release.acquire.key_bytes, release.owner, release.token)
+            chosen.wrote_at = now
+
+    def _settle(self, release: Release, error: Error | None) -> None:
+        release.error, release.settled = error, True
+        self._on_settled(release)
+        del self.by_owner[release.owner]

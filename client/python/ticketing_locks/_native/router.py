@@ -1,0 +1,238 @@
+"""Keeps a connection to each node, and knows which of them gets the requests."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterable
+
+from .._values import parse_address
+from .connection import DEAD_AFTER, NEVER, Close, Command, Connection, Peer
+from .dial import Dial
+from .handshake import ConnectError, Refused, Welcome
+
+MIN_BACKOFF = 0.1
+MAX_BACKOFF = 3.0
+SHORT_LIVED = 1.0  # A connection that lived for less counts as a failure.
+MAX_HINTED = 8  # addresses outside the settings
+HINT_PATIENCE = 1.0  # for a node that others name as the leader to say so itself
+DEPOSED_PATIENCE = 0.25  # for a leader to say that its term is over, once a later leader is known
+LEADERLESS_PATIENCE = 5.0  # for a node that knows no leader, if its name has other addresses
+DOMAIN_QUIET = 250.0  # without a serving node, before another domain may replace one that is still connected
+
+
+class Router:
+    """After any input, the caller calls advance(), and takes `commands` and `ended`."""
+
+    def __init__(self, addresses: Iterable[str], randomness: random.Random, holds: Callable[[float], bool]) -> None:
+        self.commands: list[Command] = []
+        self.ended: list[Connection] = []  # whose requests the caller has not dealt with yet
+        self.connections: list[Connection] = []  # that are open
+        self.routes: list[Connection] = []  # to the leader; without a known one, to all nodes that say they serve
+        self.two_domains = False  # Nodes of two domains serve, so it cannot be known which to ask.
+        self.domain = b""  # empty until a node has been met
+        self.leader = ""
+        self.reprieve_until = 0.0  # Before it no connection is judged dead, because this process stood still.
+        self._peers = {address: Peer(address, hinted=False) for address in addresses}
+        self._randomness = randomness
+        self._holds = holds  # reports whether a lock is held at a time
+        self._term = 0
+        self._hinted_at = 0.0
+        self._served_at = 0.0  # when the last route went
+
+    def looked_up(self, peer: Peer, result: list[str] | ConnectError) -> None:
+        peer.looking_up = False
+        if isinstance(result, list):
+            peer.targets = result
+        elif peer.dial:
+            peer.dial.looked_up(result)
+
+    def welcomed(self, connection: Connection, welcome: Welcome) -> None:
+        connection.welcome = welcome
+        if connection.peer.dial and not connection.closed:
+            connection.peer.dial.welcomed(connection)
+
+    def failed(self, connection: Connection, error: ConnectError, now: float, try_written_secret: bool) -> None:
+        if connection.closed:
+            return
+        if connection.open:
+            self._end(connection, str(error), now)
+        elif connection.peer.dial:
+            connection.peer.dial.failed(connection, error, try_written_secret)
+
+    def moved(self, connection: Connection, leader: str, term: int, now: float) -> None:
+        """Takes a node's idea of the leader."""
+        if leader and not (leader := _address(leader)):
+            return
+        served = connection.serves
+        connection.serves = leader == connection.peer.address and term >= self._term
+        if connection.serves and not served and not connection.longest_lease_millis:
+            connection.ask_features()
+        if term >= self._term and (term, leader) != (self._term, self.leader):
+            self.leader, self._term = leader, term
+            self._hinted_at = now
+            self._seek(leader)
+        self._reroute(now)
+
+    def reset(self, now: float) -> None:
+        """Forgets all connections and dials. The caller closes their sockets."""
+        for connection in self.connections[:]:
+            self._end(connection, "the client was interrupted", now)
+        self.commands.clear()
+        for peer in self._peers.values():
+            peer.dial = peer.connection = None
+            peer.looking_up = False
+            peer.dial_at = now
+
+    def advance(self, now: float) -> float:
+        """Does what is due, and returns when to call it again."""
+        due = [self._watch(connection, now) for connection in self.connections[:]]
+        due.append(self._look_for_leader(now))
+        known = -1
+        while known != len(self._peers):  # A welcome may name a new one.
+            known = len(self._peers)
+            due += [self._advance_peer(peer, now) for peer in list(self._peers.values())]
+        return min(due)
+
+    def refused_everywhere(self) -> bool:
+        return all(not peer.connection and isinstance(peer.error, Refused) for peer in self._peers.values())
+
+    def is_connecting(self) -> bool:
+        """Reports whether a route may be moments away, because a dial or a pong is outstanding for the first time."""
+        if self.routes:
+            return not self.routes[0].longest_lease_millis
+        return any(not peer.connection and not peer.unreachable for peer in self._peers.values())
+
+    def obstacles(self) -> str:
+        """Says for each address why no lock is asked there."""
+        reasons = ["two domains serve: some addresses lead to another server or cluster"] if self.two_domains else []
+        for peer in self._peers.values():
+            if peer.connection:
+                if not peer.connection.serves:
+                    reasons.append(f"{peer.address}: connected, and does not serve")
+                elif not peer.connection.longest_lease_millis:
+                    reasons.append(f"{peer.address}: connected, and does not answer")
+            elif error := peer.error or peer.dial and peer.dial.error():
+                reasons.append(f"{peer.address}: {error}")
+        return "; ".join(reasons)
+
+    def _advance_peer(self, peer: Peer, now: float) -> float:
+        if not peer.connection and not peer.dial:
+            if peer.hinted and peer.error and peer.address != self.leader:
+                del self._peers[peer.address]
+                self._reroute(now)
+                return NEVER
+            if now < peer.dial_at:
+                return peer.dial_at
+            peer.dial = Dial(peer, self.commands, self._randomness, now)
+        if not (dial := peer.dial):
+            return NEVER
+        due = dial.advance(now)
+        if not dial.done:
+            return due
+        peer.dial, peer.other_domain = None, False
+        error = self._admit(dial.found, now) if dial.found else dial.error()
+        peer.unreachable = error is not None
+        if error:
+            self._back_off(peer, error, now)
+        self._reroute(now)
+        return now
+
+    def _admit(self, connection: Connection, now: float) -> ConnectError | None:
+        """Opens a connection whose node has proved itself, unless its domain is refused."""
+        peer, welcome = connection.peer, connection.welcome
+        if welcome.domain != self.domain:
+            if self._holds(now) or self.connections and (self.routes or now < self._served_at + DOMAIN_QUIET):
+                peer.other_domain = welcome.serves
+                connection.closed = True
+                self.commands.append(Close(connection, discard_unsent=False))
+                return ConnectError(
+                    f"its domain is {welcome.domain.hex()}, and this client still has a connection or a lock in "
+                    f"{self.domain.hex()}: the server has restarted, or it is another one"
+                )
+            self._enter_domain(welcome.domain, now)
+        connection.begin(now)
+        self.connections.append(connection)
+        peer.connection, peer.error = connection, None
+        if leader := _address(welcome.leader):
+            if not self._term:  # A welcome names no term, so any hint with one is worth more.
+                self.leader, self._hinted_at = leader, now
+            self._seek(leader)
+        return None
+
+    def _enter_domain(self, domain: bytes, now: float) -> None:
+        for connection in self.connections[:]:
+            self._end(connection, "its domain serves no more, and another has taken its place", now)
+        self.domain, self._served_at = domain, now
+        self.leader, self._term = "", 0
+        for peer in self._peers.values():
+            peer.other_domain = False
+
+    def _seek(self, leader: str) -> None:
+        """Makes sure that a named leader is dialled, and soon."""
+        if leader in self._peers:
+            self._peers[leader].dial_at = -NEVER
+        elif leader and sum(peer.hinted for peer in self._peers.values()) < MAX_HINTED:
+            self._peers[leader] = Peer(leader, hinted=True)
+
+    def _watch(self, connection: Connection, now: float) -> float:
+        """Pings a connection, or ends it if it is dead or its leader was deposed. Returns when to look again."""
+        end_at, reason = connection.read_at + DEAD_AFTER, f"nothing was heard from the server for {DEAD_AFTER:g} s"
+        passed_over = connection.serves and connection not in self.routes
+        if passed_over and self._term and connection.opened_at < self._hinted_at:
+            end_at, reason = self._hinted_at + DEPOSED_PATIENCE, f"{self.leader} leads in a later term"
+        end_at = max(end_at, self.reprieve_until)
+        if now < end_at:
+            return min(end_at, connection.maybe_ping(now))
+        self._end(connection, reason, now)
+        return now
+
+    def _look_for_leader(self, now: float) -> float:
+        """Ends connections while no node serves, if a new welcome could tell more. Returns when to look again."""
+        due = NEVER
+        for connection in [] if self.routes else self.connections[:]:
+            since = max(self._hinted_at, self._served_at)
+            if self.leader and connection.opened_at < self._hinted_at:
+                # It may lead under another address than the one that was dialled.
+                end_at, reason = since + HINT_PATIENCE, f"{self.leader} is said to lead, and no node serves"
+            elif not self.leader and len(connection.peer.targets) > 1 and not connection.acquires:
+                end_at = max(since, connection.opened_at) + LEADERLESS_PATIENCE
+                reason = "it knows no leader, and its name has other addresses"
+            else:
+                continue
+            if now >= end_at:
+                self._end(connection, reason, now)
+            due = min(due, end_at)
+        return due
+
+    def _end(self, connection: Connection, reason: str, now: float) -> None:
+        connection.closed = True
+        self.connections.remove(connection)
+        self.ended.append(connection)
+        self.commands.append(Close(connection, discard_unsent=bool(connection.acquires)))
+        peer = connection.peer
+        peer.connection = None
+        if now >= connection.opened_at + SHORT_LIVED:
+            peer.failures = 0
+        self._back_off(peer, ConnectError(f"the connection ended: {reason}"), now)
+        self._reroute(now)
+
+    def _back_off(self, peer: Peer, error: ConnectError, now: float) -> None:
+        pause = min(MIN_BACKOFF * 2 ** min(peer.failures, 9), MAX_BACKOFF)
+        peer.dial_at = now + pause * self._randomness.uniform(0.5, 1)
+        peer.failures += 1
+        peer.error = error
+
+    def _reroute(self, now: float) -> None:
+        serving = [connection for connection in self.connections if connection.serves]
+        if self.routes and not serving:
+            self._served_at = now
+        self.routes = [connection for connection in serving if connection.peer.address == self.leader] or serving
+        self.two_domains = bool(serving) and any(peer.other_domain for peer in self._peers.values())
+
+
+def _address(text: str) -> str:
+    """Returns an address that a node has named, or "" if it is none."""
+    try:
+        return parse_address(text)
+    except ValueError:
+        return ""

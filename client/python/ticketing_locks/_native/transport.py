@@ -1,0 +1,167 @@
+"""Gives each claim to an engine: one for all threads, and one for each event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import os
+import sys
+import threading
+from collections.abc import Callable, Mapping
+
+from .. import _errors
+from .._claim import Claim
+from .._errors import Busy, Error, Misconfigured
+from .._runtime import clock
+from .engine import Action, Engine
+from .hold import Hold
+from .lead import Lead
+from .loop import LoopEngine
+from .settings import Settings
+
+
+class NativeTransport:
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        self._overrides = settings
+        self._settings: Settings | None = None  # They are read for the first claim.
+        self._mutex = threading.RLock()  # guards the making of engines
+        self._engines: dict[asyncio.AbstractEventLoop | None, Engine] = {}
+        self._leftovers: list[Engine] = []  # whose loops have ended
+        if util := sys.modules.get("multiprocessing.util"):  # Its processes end without atexit.
+            util.Finalize(self, _close_engines, [self._engines, self._leftovers], exitpriority=-100)
+
+    def handle(self, claim: Claim, in_loop: bool) -> NativeHandle:
+        claim.check()
+        loop = asyncio.get_running_loop() if in_loop else None
+        return NativeHandle(self._engines.get(loop) or self._new_engine(loop), claim)
+
+    def close(self) -> None:
+        self._settings = None
+        _close_engines(self._engines, self._leftovers)
+
+    def close_soon(self) -> None:
+        for engine in [*self._engines.values(), *self._leftovers]:
+            engine.close_soon()
+
+    def disown(self) -> None:
+        for engine in [*self._engines.values(), *self._leftovers]:
+            engine.disown()
+
+    def _new_engine(self, loop: asyncio.AbstractEventLoop | None) -> Engine:
+        with self._mutex:
+            if engine := self._engines.get(loop):
+                return engine
+            self._retire_ended_loops()
+            try:
+                self._settings = self._settings or Settings({**os.environ, **self._overrides})
+                engine = LoopEngine(self._settings, loop) if loop else Engine(self._settings)
+            except ValueError as error:
+                raise Misconfigured(str(error)) from None
+            except OSError as error:
+                raise Busy(f"cannot make a socket: {error.strerror}") from None
+            self._engines[loop] = engine
+            return engine
+
+    def _retire_ended_loops(self) -> None:
+        for loop, engine in list(self._engines.items()):
+            if loop and loop.is_closed() and isinstance(engine, LoopEngine):
+                engine.detach()
+                self._leftovers.append(self._engines.pop(loop))
+        for engine in self._leftovers[:]:
+            if engine.is_idle():
+                self._leftovers.remove(engine)
+                engine.close()
+
+
+def _close_engines(engines: dict[asyncio.AbstractEventLoop | None, Engine], leftovers: list[Engine]) -> None:
+    closing = [engine for loop in list(engines) if (engine := engines.pop(loop, None))] + leftovers
+    leftovers.clear()
+    for engine in closing:
+        if engine.pid == os.getpid():
+            engine.close()
+
+
+class NativeHandle:
+    def __init__(self, engine: Engine, claim: Claim) -> None:
+        self._engine = engine
+        self._hold = (Lead if claim.leads else Hold)(engine.broker, claim)
+
+    def acquire(self) -> None:
+        engine, hold = self._engine, self._hold
+        engine.need_keeper(even_before_fork=hold.claim.leads)
+        if not engine.wait(self._start, hold.wakers, lambda: hold.answered):
+            raise Busy(f"{hold.claim.key}: not granted: a signal handler, a finalizer or a fork interrupted the client")
+        self._raise_refusal()
+
+    async def acquire_async(self) -> None:
+        hold = self._hold
+        await self._wait_async(self._start, lambda: hold.answered)
+        self._raise_refusal()
+
+    def release(self) -> Error | None:
+        hold = self._hold
+        if self._can_release():
+            self._engine.wait(hold.release, hold.wakers, lambda: hold.finished)
+        return self._failure()
+
+    async def release_async(self) -> Error | None:
+        hold = self._hold
+        if self._can_release():
+            await self._wait_async(hold.release, lambda: hold.finished)
+        return self._failure()
+
+    def cancel(self) -> None:
+        if self._engine.pid == os.getpid() and not self._hold.answered:
+            self._engine.run(self._hold.cancel)
+
+    def abandon(self) -> None:
+        if self._engine.pid == os.getpid() and not self._hold.refusal:
+            self._engine.run(self._hold.abandon)
+
+    def watch(self) -> None:
+        """Does nothing. A lock ends by the clock, and a lead is always attended."""
+
+    def _start(self, now: float) -> None:
+        if self._engine.closing:
+            self._hold.cancel(now)
+        else:
+            self._hold.start(now)
+
+    async def _wait_async(self, action: Action, done: Callable[[], bool]) -> None:
+        engine, loop = self._engine, asyncio.get_running_loop()
+        future = loop.create_future()
+        self._hold.wakers.append(functools.partial(_resolve, loop, future))
+        if isinstance(engine, LoopEngine) and engine.loop is loop:
+            engine.submit(action)
+        elif isinstance(engine, LoopEngine) and engine.loop and not engine.loop.is_running():
+            await asyncio.to_thread(engine.wait, action, self._hold.wakers, done)  # Nobody else polls.
+        else:
+            engine.need_keeper(even_before_fork=True)
+            engine.run(action)
+        if not done():
+            await future
+
+    def _raise_refusal(self) -> None:
+        if not self._hold.answered or self._hold.refusal:
+            raise self._hold.refusal or _errors.cancelled(self._hold.claim.key)
+
+    def _can_release(self) -> bool:
+        return self._engine.pid == os.getpid() and not self._hold.closed and not self._hold.finished
+
+    def _failure(self) -> Error | None:
+        hold, claim = self._hold, self._hold.claim
+        if hold.finished and not hold.closed:
+            return hold.failure
+        # The grant is the parent's, or Locks.close() has released it while the work went on.
+        if self._engine.pid != os.getpid():
+            claim.ended = True
+        return _errors.unconfirmed(claim.key) if clock() < claim.deadline else _errors.not_held(claim.key)
+
+
+def _resolve(loop: asyncio.AbstractEventLoop, future: asyncio.Future[None]) -> None:
+    if asyncio._get_running_loop() is not loop:
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(_resolve, loop, future)
+    elif not future.done():
+        future.set_result(None)

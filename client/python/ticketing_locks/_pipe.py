@@ -1,0 +1,296 @@
+"""The transport through `ticketing pipe`, a child process. docs/languages.md describes its lines."""
+
+from __future__ import annotations
+
+import _thread
+import io
+import itertools
+import os
+import selectors
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+
+from . import _errors
+from ._claim import FOREVER, Claim
+from ._errors import Busy, Error, Invalid, Misconfigured
+from ._exchange import Exchange
+from ._runtime import clock, in_uwsgi_master
+
+EXIT_CONFIGURATION = 78
+
+
+class PipeTransport:
+    """Keeps one child running."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        self.mutex = threading.RLock()  # guards the children and their exchanges
+        self.child: Child | None = None  # the one that takes new claims
+        self._settings = settings
+        self._ids = itertools.count(1)
+
+    def handle(self, claim: Claim, in_loop: bool) -> PipeExchange:
+        return PipeExchange(self, claim, str(next(self._ids)))
+
+    def close(self) -> None:
+        with self.mutex:
+            child, self.child = self.child, None
+            if not child:
+                return
+            child.stdin.close()
+        child.attend(child.finished.is_set)
+        child.finished.wait()
+
+    def close_soon(self) -> None:
+        if self.child:
+            self.child.stdin.close()
+
+    def disown(self) -> None:
+        self.close_soon()  # The child must see when the parent ends.
+
+    def ask(self, exchange: PipeExchange) -> None:
+        while True:
+            if not self.child or self.child.ended:
+                self.child = Child(self._settings, self.mutex)
+            if self.child.ask(exchange):
+                return
+            self.child = None
+
+
+class PipeExchange(Exchange):
+    """One claim at the child."""
+
+    def __init__(self, transport: PipeTransport, claim: Claim, name: str) -> None:
+        super().__init__(claim, transport.mutex)
+        self.name = name
+        self.child: Child | None = None
+        self._transport = transport
+        self._pid = os.getpid()
+        self._began = clock()  # The lease counts from before the line is written.
+
+    def line(self) -> str:
+        claim = self.claim
+        wait = "forever" if claim.leads and claim.wait == FOREVER else claim.wait
+        lease = f"+{claim.lease:g}" if claim.default_lease else claim.lease  # The plus lets the child shorten it.
+        return f"{'lead' if claim.leads else 'acquire'} {self.name} {wait} {lease} {claim.key}"
+
+    def send_acquire(self) -> None:
+        self._transport.ask(self)
+
+    def send_cancel(self) -> None:
+        if self.child:
+            self.child.say(f"cancel {self.name}")
+
+    def send_release(self) -> None:
+        assert self.child
+        self.child.say(f"release {self.name}")
+        if self.child.ended:
+            self.finish(self._unanswered())
+
+    def watch(self) -> None:
+        if self.child and not self._inherited():
+            self.child.start_reader()
+
+    def result(self, answer: Future[Error | None]) -> Error | None:
+        if self.child and not self._inherited():
+            self.child.attend(answer.done)
+        return answer.result()
+
+    def cancel(self) -> None:
+        if not self._inherited():
+            super().cancel()
+
+    def give_back(self) -> None:
+        if not self._inherited():
+            super().give_back()
+            return
+        self.released = Future()  # The grant is the parent's, and so may be the thread that has the mutex.
+        self.finish(self._unanswered())
+
+    def hear(self, outcome: str, detail: str) -> bool:
+        """Takes an answer, and returns whether others may follow."""
+        key = self.claim.key
+        if outcome == "granted":
+            token, seconds = detail.split()
+            self.grant(int(token), self._began + float(seconds))
+            return True
+        if outcome == "until":
+            if self.claim.left(clock()):
+                self.claim.deadline = self._began + float(detail)
+            return True
+        if not self.claim.token:
+            self.refuse(_refusal(key, outcome, detail))
+        elif outcome == "released":
+            self.finish(None)
+        else:
+            self.finish(_errors.unconfirmed(key) if outcome == "unconfirmed" else _errors.not_held(key))
+        return False
+
+    def lose(self) -> None:
+        """Takes the end of the child."""
+        if not self.claim.token:
+            self.refuse(_errors.unknown(self.claim.key, self.claim.lease))
+        elif self.releasing:
+            self.finish(self._unanswered())
+        else:  # The release will tell how long the work went on.
+            self.claim.end()
+
+    def _unanswered(self) -> Error:
+        key = self.claim.key
+        return _errors.unconfirmed(key) if clock() < self.claim.deadline else _errors.not_held(key)
+
+    def _inherited(self) -> bool:
+        return self._pid != os.getpid()
+
+
+class Child:
+    """`ticketing pipe`, and the claims that wait for its answers."""
+
+    def __init__(self, settings: Mapping[str, str], mutex: threading.RLock) -> None:
+        environ = {**os.environ, **settings}
+        program = environ.get("TICKETING_BINARY") or "ticketing"
+        environ.pop("TICKETING_TRANSPORT", None)  # An older binary would warn of it.
+        # Pipes of our own, because gevent changes how those of Popen behave.
+        their_input, requests = os.pipe()
+        self.answers, their_output = os.pipe()
+        self.stdin = io.FileIO(requests, "w")  # Without a buffer, which a fork would copy with a line in it, or locked.
+        try:
+            self.process = subprocess.Popen([program, "pipe"], env=environ, stdin=their_input, stdout=their_output)
+        except BaseException as error:
+            self.stdin.close()
+            os.close(self.answers)
+            if not isinstance(error, OSError):
+                raise
+            kind = Busy if isinstance(error, BlockingIOError) else Misconfigured  # A limit of processes passes.
+            advice = "install ticketing, set TICKETING_BINARY, or set TICKETING_TRANSPORT=native"
+            raise kind(f"cannot run {program!r}: {error.strerror}: {advice}") from None
+        finally:
+            for descriptor in their_input, their_output:
+                io.FileIO(descriptor).close()  # at once: gevent's os.close may put it off
+        self.parent = os.getpid()
+        self.lock_type: object = None  # threading.Lock as it was when the reader began; gevent replaces it
+        self.mutex = mutex
+        self.exchanges: dict[str, PipeExchange] = {}  # by the ID of their acquire
+        self.started = self.ended = False
+        self.finished = threading.Event()  # The reader has told each claim of the end.
+        self.unread = b""  # the beginning of the next answer
+        self.threaded = False  # A thread reads the answers. Until then, callers do.
+        if not in_uwsgi_master():
+            self.start_reader()
+
+    def ask(self, exchange: PipeExchange) -> bool:
+        """Writes an acquire. False: the process has ended without reading it."""
+        exchange.child = self
+        self.exchanges[exchange.name] = exchange
+        if exchange.claim.leads or exchange.claim.watchers:
+            self.start_reader()
+        if self.say(exchange.line()) or not self.started:
+            return True  # _finish tells the claim that the process did not start.
+        del self.exchanges[exchange.name]
+        return False
+
+    def say(self, line: str) -> bool:
+        """Writes a line. False: the process has ended."""
+        rest = f"{line}\n".encode("utf-8", "surrogatepass")  # which the process refuses
+        try:
+            while rest:
+                rest = rest[self.stdin.write(rest) :]
+            return True
+        except (BrokenPipeError, ValueError):  # ValueError: it is closed
+            return False
+
+    def start_reader(self) -> None:
+        """Has a thread read the answers from now on."""
+        if self.threaded:
+            return
+        with self.mutex:
+            if not self.threaded and not self.ended:
+                self.lock_type = threading.Lock
+                _thread.start_new_thread(self._read_all, ())  # Under gevent, a Thread fails if it ends after a fork.
+                self.threaded = True
+
+    def attend(self, done: Callable[[], bool]) -> None:
+        """Waits for `done`, unless the reader is sure to wake a caller who blocks."""
+        while self.lock_type is not threading.Lock and not done():
+            if self.threaded:  # gevent came after it, and a real thread may not wake a greenlet.
+                time.sleep(0.001)
+            elif in_uwsgi_master():
+                with self.mutex, self._selector() as selector:
+                    if not self.threaded and not self.ended:
+                        self._read(selector, 0.01)
+            else:
+                self.start_reader()
+
+    def _selector(self) -> selectors.BaseSelector:
+        """Returns what waits for answers. Under gevent, it lets other greenlets run meanwhile."""
+        selector = selectors.DefaultSelector()
+        if not self.ended:
+            selector.register(self.answers, selectors.EVENT_READ)
+        return selector
+
+    def _read_all(self) -> None:
+        with self._selector() as selector:
+            while not self.ended and self.parent == os.getpid():
+                self._read(selector, None)
+
+    def _read(self, selector: selectors.BaseSelector, timeout: float | None) -> None:
+        """Takes the answers that have come, or the end of the process."""
+        if not selector.select(timeout) or self.parent != os.getpid():  # A greenlet outlives a fork.
+            return
+        chunk = os.read(self.answers, 65536)
+        *lines, self.unread = (self.unread + chunk).split(b"\n")
+        for line in lines:
+            if self.started:
+                self._take(line.decode(errors="replace").strip())
+            elif line == b"ticketing 1":
+                self.started = True
+            else:
+                self.process.kill()
+                chunk = b""
+                break
+        if not chunk:
+            selector.unregister(self.answers)
+            self._finish()
+
+    def _take(self, line: str) -> None:
+        name, outcome, detail = f"{line}  ".split(" ", 2)
+        with self.mutex:
+            if name == "-" and detail.startswith('"lead ') and (old := self.exchanges.pop(detail.split()[1], None)):
+                advice = "upgrade it, or set TICKETING_TRANSPORT=native"
+                old.refuse(Misconfigured(f"{old.claim.key}: the binary `ticketing` is too old to lead: {advice}"))
+            elif name in self.exchanges and not self.exchanges[name].hear(outcome, detail.strip()):
+                del self.exchanges[name]
+
+    def _finish(self) -> None:
+        os.close(self.answers)
+        limit = clock() + 1  # gevent's wait() may never return outside of the main thread.
+        while self.process.poll() is None and clock() < limit:
+            time.sleep(0.001)
+        code = self.process.returncode
+        kind = Misconfigured if code == EXIT_CONFIGURATION else Busy
+        with self.mutex:
+            self.ended = True
+            self.stdin.close()
+            for exchange in self.exchanges.values():
+                if self.started:
+                    exchange.lose()
+                else:
+                    reason = f"`ticketing pipe` did not start (exit code {code}): see standard error"
+                    exchange.refuse(kind(f"{exchange.claim.key}: {reason}"))
+            self.exchanges.clear()
+        self.finished.set()
+
+
+def _refusal(key: str, outcome: str, detail: str) -> Error:
+    if outcome == "invalid":
+        return Invalid(detail)
+    if outcome == "timeout":
+        return _errors.timeout(key, float(detail))
+    if outcome == "unknown":
+        return _errors.unknown(key, float(detail))
+    if outcome == "cancelled":
+        return _errors.cancelled(key)
+    kind = Misconfigured if "authentication failed" in detail else Busy
+    return kind(f"{key}: {detail or outcome}")

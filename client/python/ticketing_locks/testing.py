@@ -1,0 +1,149 @@
+"""A stand-in for unit tests. It needs no server, binary or network.
+
+locks = MemoryLocks()
+with pytest.raises(NotHeld), locks.lock("order-1234"):
+    locks.end_lease("order-1234")
+"""
+
+from __future__ import annotations
+
+import itertools
+import threading
+from collections.abc import Callable
+
+from . import _errors
+from ._claim import FOREVER, Claim, Transport
+from ._errors import Error
+from ._exchange import Exchange
+from ._locks import Locks
+from ._runtime import clock
+
+__all__ = ["MemoryLocks"]
+
+
+class MemoryLocks(Locks):
+    """Is Locks with its queues in memory. Its locks exclude each other, and nothing else. Time is real."""
+
+    def end_lease(self, key: str) -> bool:
+        """Ends the lock on `key` as if its lease had run out, and a lead of that name too.
+
+        The holder's `over` is set, its release raises NotHeld, and the next waiter gets its turn. Returns whether
+        anything was held.
+        """
+        table = self._transport()
+        assert isinstance(table, _Table)
+        with table.mutex:
+            holders = [queue[0] for leads in (False, True) if (queue := table.queues.get((key, leads)))]
+            for holder in holders:
+                holder.expire()
+        return bool(holders)
+
+    def _new_transport(self) -> Transport:
+        return _Table()
+
+
+class _Table:
+    def __init__(self) -> None:
+        self.mutex = threading.RLock()
+        self.queues: dict[tuple[str, bool], list[_Entry]] = {}  # by key and kind; the holder stands first
+        self.tokens = itertools.count(1)
+
+    def handle(self, claim: Claim, in_loop: bool) -> _Entry:
+        claim.check()
+        return _Entry(self, claim)
+
+    def close(self) -> None:
+        with self.mutex:
+            for queue in list(self.queues.values()):
+                for entry in queue[::-1]:
+                    if entry.claim.token:
+                        entry.leave(_errors.unconfirmed(entry.claim.key))
+                    else:
+                        entry.send_cancel()
+
+    def close_soon(self) -> None:
+        self.close()
+
+    def disown(self) -> None:
+        pass
+
+
+class _Entry(Exchange):
+    """A holder or a waiter."""
+
+    def __init__(self, table: _Table, claim: Claim) -> None:
+        super().__init__(claim, table.mutex)
+        self._table = table
+        self._place = (claim.key, claim.leads)
+        self._timer: threading.Timer | None = None
+
+    def send_acquire(self) -> None:
+        queue = self._table.queues.setdefault(self._place, [])
+        queue.append(self)
+        if queue[0] is self:
+            self._take_turn()
+        elif self.claim.wait == 0:
+            self._time_out()
+        else:
+            self._set_timer(self.claim.wait, self._time_out)
+
+    def send_cancel(self) -> None:
+        self.leave(_errors.cancelled(self.claim.key))
+
+    def send_release(self) -> None:
+        self.leave(None)
+
+    def watch(self) -> None:
+        pass
+
+    def expire(self) -> None:
+        self.leave(_errors.not_held(self.claim.key))
+
+    def leave(self, error: Error | None) -> None:
+        self._stop_timer()
+        queue = self._table.queues[self._place]
+        queue.remove(self)
+        if self.claim.token:
+            self.finish(error)
+        elif error:
+            self.refuse(error)
+        if not queue:
+            del self._table.queues[self._place]
+        elif not queue[0].claim.token:
+            queue[0]._take_turn()
+
+    def _take_turn(self) -> None:
+        claim = self.claim
+        if claim.leads:
+            self._set_timer(claim.lease / 3, self._extend)
+        else:
+            self._set_timer(claim.lease, self.expire)
+        self.grant(next(self._table.tokens), clock() + claim.lease)
+
+    def _extend(self) -> None:
+        if not self.claim.left(clock()):
+            self.expire()
+            return
+        self.claim.deadline = clock() + self.claim.lease
+        self._set_timer(self.claim.lease / 3, self._extend)
+
+    def _time_out(self) -> None:
+        holder = self._table.queues[self._place][0]
+        self.leave(_errors.timeout(self.claim.key, holder.claim.left(clock())))
+
+    def _set_timer(self, seconds: float, action: Callable[[], None]) -> None:
+        def ring() -> None:
+            with self.mutex:
+                if self._timer is timer:
+                    action()
+
+        self._stop_timer()
+        if seconds != FOREVER:
+            self._timer = timer = threading.Timer(seconds, ring)
+            timer.daemon = True
+            timer.start()
+
+    def _stop_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer = None
