@@ -19,7 +19,7 @@ help: ## list the targets
 
 # Most tests of real processes wait, so more of them run at once than there are cores. The slow packages start first.
 RUNTESTS := $(GO) run ./cmd/internal/runtests -count=1 -timeout 30m
-PACKAGES := ./cmd/... ./server ./server/node/simulation ./...
+PACKAGES := ./server/node/simulation ./server ./cmd/... ./...
 
 test: ## every quick test; it ends by naming what it skipped, and why. LONG=1 adds the long ones
 	$(RUNTESTS) -p 4 -parallel 8 $(TESTFLAGS) $(PACKAGES)
