@@ -3,11 +3,11 @@ package main
 import (
 	"fmt"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
 	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // expectDeadline reads an answer that ends in SECONDS. They count from written, and must not promise more than a lease
@@ -38,7 +38,7 @@ func TestPipeSaysUnknownWhenAnAnswerIsLost(t *testing.T) {
 	p := startPipe(t, s.ClientEnv)
 	p.say("acquire a 60 30 other")
 	p.expect("a granted .*")
-	s.Signal(syscall.SIGSTOP)
+	fault.Freeze(s.Process)
 	p.say("acquire b 1 30 k", "release sync")
 	p.expect("sync not-held") // So the acquire is written.
 	s.Kill()

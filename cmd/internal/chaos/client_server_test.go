@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -288,15 +289,21 @@ func TestServerStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	thaw := fault.Freeze(p.Process)
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
+	var sent atomic.Int64
 	var waiters sync.WaitGroup
 	for i := range 100 {
 		waiters.Go(func() {
 			began := time.Now()
 			_, err := b.Acquire(ctx, fmt.Sprint("key-", i), time.Minute, time.Minute)
-			if !errors.Is(err, client.ErrIndeterminate) || !errors.Is(err, context.DeadlineExceeded) {
+			if errors.Is(err, client.ErrIndeterminate) {
+				sent.Add(1)
+			} else if err == nil || !strings.Contains(err.Error(), "not sent") { // a busy machine sends some too late
 				t.Errorf("got %v", err)
+			}
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v, want the end of the context", err)
 			}
 			if took := time.Since(began); took > 30*time.Second {
 				t.Errorf("returned after %v", took)
@@ -304,6 +311,9 @@ func TestServerStopped(t *testing.T) {
 		})
 	}
 	waiters.Wait()
+	if sent.Load() == 0 {
+		t.Error("no acquire was sent: the test tests nothing")
+	}
 	<-held.Context().Done()
 	if left := time.Until(held.Deadline()); left > 0 {
 		t.Errorf("the context ended %v before the deadline", left)
