@@ -16,6 +16,6 @@
 // then runs the tests, which skip what is not installed. The Rust clients need LONG=1.
 //
 // The package also judges native clients of version 1, ours and anybody's (the script `judge`). A trial takes a client through one case; its
-// hosts are servers whose answers are a script. The client speaks the lines of `ticketing pipe`. native/client.py is the second implementation,
-// written from docs/protocol.md alone.
+// hosts are servers whose answers are a script. The client speaks the lines of `ticketing pipe`.
+// Mutants of the Python client show that the judge finds mistakes.
 package interop

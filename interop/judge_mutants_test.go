@@ -1,0 +1,185 @@
+package interop
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// mutant is the Python client with one mistake.
+type mutant struct {
+	name               string
+	file, right, wrong string // in ticketing_locks/_native/FILE.py, the one text is replaced by the other
+	in, says           string // the case that finds it, and a part of the fault
+}
+
+var mutants = []mutant{
+	{"skips the server's proof",
+		"handshake", "if not hmac.compare_digest(proof, expected):", "if False:",
+		"a server without the token", "has not proved"},
+	{"uses a late grant",
+		"broker", "if acquire.settled or now >= deadline:", "if acquire.settled:",
+		"a late grant", "want 1 unknown"},
+	{"keeps a late grant",
+		"broker", `self._lose(acquire, "the grant came too late to be used, and was given back", now, token)`, "pass",
+		"no answer", "is not given back"},
+	{"counts its lease from the reply",
+		"requests", "return self.sent_at + waited", "return now + waited",
+		"a grant whose answer is slow", "believes in its lock"},
+	{"sends an acquire twice",
+		"broker", "self._randomness.getrandbits(64) or 1", "7",
+		"the connection ends before the A", "twice"},
+	{"does not recall",
+		"broker", "acquire.recall = self._releases.take_back(acquire, token, now)", "pass",
+		"the connection ends in the A", "has not recalled"},
+	{"believes the ms of an A",
+		"requests", "min(waited_millis / 1000, now - self.sent_at)", "waited_millis / 1000",
+		"a grant that says too long a wait", "believes in its lock"},
+	{"follows an old leader",
+		"router", "if term >= self._term and (term, leader)", "if (term, leader)",
+		"M of an older term", "a term that is over"},
+	{"asks another domain at once",
+		"router", "if self._holds(now) or self.connections and", "if self.connections and",
+		"another domain", "another domain"},
+	{"asks again at once",
+		"broker", "acquire.ask_at = now + pause +", "acquire.ask_at = now + 0 *",
+		"each B", "wants a pause"},
+	{"never withdraws",
+		"broker", "connection.output += wire.encode_release(", "wire.encode_release(",
+		"no answer", "not withdrawn"},
+	{"dials without a pause",
+		"router", "peer.dial_at = now + pause *", "peer.dial_at = now + 0 *",
+		"a server that refuses the token", "times in 3 s"},
+	{"asks again after T",
+		"broker", "elif op == wire.TIMEOUT:", "elif op == wire.TIMEOUT:\n            self._send(acquire, connection, now)" +
+			"\n        elif False:",
+		"T", "asks again after T"},
+	{"takes B for the end",
+		"broker", "elif op == wire.TIMEOUT:", "elif op in (wire.TIMEOUT, wire.BUSY):",
+		"each B", "does not ask again after B"},
+	{"takes B for a release",
+		"releases", "release.unanswered |= not had_no_effect", "self._settle(release, None)",
+		"a release that gets B", "has not confirmed"},
+	{"asks a follower",
+		"handshake", "Welcome(role == _SERVES,", "Welcome(True,",
+		"a node that does not lead, and knows nobody who does", "has said that it does not lead"},
+	{"keeps the term of another domain",
+		"router", `self.leader, self._term = "", 0`, `self.leader = ""`,
+		"M of another domain", "M has named"},
+	{"never pings",
+		"connection", "self.output += wire.encode_ping(0)", "pass",
+		"a silent server", "does not ping"},
+	{"tells an age to any server",
+		"broker", "if route.reads_age and acquire.tells_age:", "if acquire.tells_age:",
+		"a server that knows no age", "has not said"},
+	{"takes any feature for age",
+		"connection", "features & wire.FEATURE_AGE", "features",
+		"a server with other features", "has not said"},
+	{"tells its age in seconds",
+		"broker", "int(age * 1000)", "int(age)",
+		"the age of a waiter", "tells an age of"},
+	{"does not wait for features",
+		"broker", "if now >= due and route.longest_lease_millis and", "if now >= due and",
+		"the age of a waiter", "tells an age of"},
+	{"forgets what was cancelled",
+		"broker", "self._releases.take_back(acquire, token, now)", "None",
+		"a cancelled acquire whose answer is lost", "is not recalled"},
+
+	{"has other keys for a lead",
+		"lead", "#lead.{index}", "#leader.{index}",
+		"a lead", "uses the key"},
+	{"stands with the full lease",
+		"lead", "self._ask(self._index, wait, CANDIDATE_LEASE, now)", "self._ask(self._index, wait, 9, now)",
+		"a lead", "not of 1 s"},
+	{"leads with the token of its first key",
+		"lead", "self.claim.token = grant.token", "self.claim.token = last.token",
+		"a lead", "with the token of its first full lease"},
+	{"releases its key before it has the next",
+		"lead", "self._ask(1 - self._index, self.claim.deadline - now,",
+		"self.broker.release(self._held, None, now)\n                self._ask(1 - self._index, self.claim.deadline - now,",
+		"a lead", "before it has the next one"},
+	{"moves its deadline too far",
+		"lead", "self._checks.append(release)\n        else:", "self.claim.deadline += 1\n        else:",
+		"a lead", "believes in its lead"},
+	{"waits behind a candidate",
+		"lead", "elif timed_out and error.left > CANDIDATE_LEASE:", "elif timed_out:",
+		"a candidate that meets a candidate", "want " + leadKey0},
+	{"polls a leader",
+		"lead", "elif timed_out and error.left > CANDIDATE_LEASE:", "elif False:",
+		"a candidate that meets a leader", "want " + leadKey1},
+	{"waits for an hour in one acquire",
+		"lead", "MAX_CANDIDATE_WAIT = 120.0", "MAX_CANDIDATE_WAIT = 3600.0",
+		"a candidate that waits for ever", "allows 2 minutes"},
+	{"leads with a late second key",
+		"lead", "elif now < last.deadline and grant.domain", "elif grant.domain",
+		"a candidate whose second key is late", "came after the deadline"},
+	{"tells the age of a candidate",
+		"lead", "acquire.tells_age = self._phase is Phase.LEADING", "pass",
+		"a candidate after a failover", "tells an age"},
+	{"leads on after a gap",
+		"lead", "if self._phase is Phase.LEADING and not self.claim.left(now):", "if False:",
+		"a leader whose next key is late", "want 1 not-held"},
+	{"leads on after a forced release",
+		"lead", "if isinstance(error, NotHeld):", "if False:",
+		"a leader whose key is released by force", "goes on leading"},
+	{"takes the answer to a repeated release for a gap",
+		"releases", "if released or release.unanswered and", "if released or False and",
+		"a leader whose release gets no answer", "want 1 until"},
+}
+
+// mutate returns the text of the mutant's file, and its path in the folder of the client.
+func (m mutant) mutate(t *testing.T) (path, text string) {
+	path = filepath.Join("ticketing_locks", "_native", m.file+".py")
+	source, err := os.ReadFile(filepath.Join(clientFolder("python"), path))
+	if err != nil || strings.Count(string(source), m.right) != 1 {
+		t.Errorf("the mutant that %s: %s does not have %q once (%v)", m.name, path, m.right, err)
+	}
+	return path, strings.Replace(string(source), m.right, m.wrong, 1)
+}
+
+// write copies the Python client with the mistake, and returns its driver.
+func (m mutant) write(t *testing.T) string {
+	folder := t.TempDir()
+	for _, part := range []string{"ticketing_locks", "tools"} {
+		err := os.CopyFS(filepath.Join(folder, part), os.DirFS(filepath.Join(clientFolder("python"), part)))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	path, text := m.mutate(t)
+	if err := os.WriteFile(filepath.Join(folder, path), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(folder, "tools", "judge")
+}
+
+// A change of the Python client learns at once that it must carry a mutant along.
+func TestMutantsMatchThePythonClient(t *testing.T) {
+	for _, m := range mutants {
+		m.mutate(t)
+	}
+}
+
+// TestFaultsAreFound judges clients that are wrong on purpose.
+func TestFaultsAreFound(t *testing.T) {
+	needsInstalled(t)
+	needsRuntime(t, "python3")
+	cases := map[string]func(*trial){}
+	for _, c := range slices.Concat(trialCases(), leadCases()) {
+		cases[c.name] = c.play
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, m := range mutants {
+		driver := m.write(t)
+		all.Go(func() {
+			faults, _ := judge(t, cases[m.in], driver)
+			if !strings.Contains(strings.Join(faults, "\n"), m.says) {
+				t.Errorf("a client that %s: found %q", m.name, faults)
+			}
+		})
+	}
+}
