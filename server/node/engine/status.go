@@ -160,7 +160,7 @@ func (e *Engine) Describe() Status {
 	s := Status{
 		Version: e.cfg.Version, Ready: whyNot.Code == "", WhyNotReady: whyNot.String(), NotReadyCode: whyNot.Code,
 		Domain: hex.EncodeToString(e.Domain[:]), StateHash: new(hex.EncodeToString(hash[:8])),
-		HeldKeys: stats.Held, Waiters: stats.Waiters, Connections: e.connections, Token: &stats.LastToken,
+		HeldKeys: stats.Held, Waiters: stats.Waiters, Connections: e.connections, Token: new(stats.LastToken),
 		UptimeSeconds: (now.Mono - e.startedAt) / int64(time.Second), LostMillis: e.late.lastMinute() / int64(time.Millisecond),
 		Limits: e.limits(), Refusing: e.refusing(), CompatFingerprint: e.shownFingerprint(),
 	}
