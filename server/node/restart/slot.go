@@ -69,7 +69,10 @@ type Slot struct {
 // Open returns the slot of a file that counts.
 func Open(file []byte) (newest Slot, err error) {
 	if len(file) >= firstHeaderSize && string(file[:8]) == Magic && binary.BigEndian.Uint16(file[8:]) == firstVersion {
-		return openSlot(file, firstHeaderSize)
+		// In a file of two slots, one flipped bit can make this version too.
+		if slot, err := openSlot(file, firstHeaderSize); err == nil || len(file) != 2*SlotSize {
+			return slot, err
+		}
 	}
 	err = fmt.Errorf("%w: %d bytes", ErrDamaged, len(file))
 	whole := 0
