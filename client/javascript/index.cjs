@@ -1,0 +1,14 @@
+// The entry for `require`. The parts, from the caller down:
+//
+//   lib/locks.cjs, lock.cjs    the public classes, over any transport (lib/transport.d.cts)
+//   lib/pipe.cjs               the transport through the child process `ticketing pipe`
+//   lib/memory.cjs             the transport of the stand-in
+//   lib/native.cjs, dial.cjs   the native transport's sockets and timer: they wait, and decide nothing
+//   lib/core/                  what the native transport decides, without sockets or clocks
+//   lib/settings/              the TICKETING_ variables and their files
+'use strict'
+
+const { LockError, Timeout, Busy, Misconfigured, Unknown, Invalid, NotHeld, Unconfirmed } = require('./lib/errors.cjs')
+const { Locks, MemoryLocks } = require('./lib/locks.cjs')
+
+module.exports = { Locks, MemoryLocks, LockError, Timeout, Busy, Misconfigured, Unknown, Invalid, NotHeld, Unconfirmed }

@@ -1,0 +1,96 @@
+/// <reference lib="es2015.promise" />
+/// <reference lib="esnext.disposable" />
+
+declare global {
+  /** For programs that have neither the types of Node nor those of the DOM. */
+  interface AbortSignal { readonly aborted: boolean }
+}
+
+/** Takes locks. Make one for the process and share it. */
+export class Locks {
+  /**
+   * @param settings go before the environment variables of the same names:
+   * `{ TICKETING_ADDRS: '10.0.0.1,10.0.0.2,10.0.0.3', TICKETING_TOKEN: secret }`. A string or an array stands for
+   * TICKETING_ADDRS. A misspelled name throws a TypeError.
+   */
+  constructor(settings?: Record<string, string | undefined> | string | readonly string[])
+
+  /**
+   * Waits for the lock, calls `work` while it is held, releases it, and returns what `work` returned. Rejects as
+   * {@link acquire} does, and with {@link NotHeld} if the lease ended before `work` did.
+   */
+  request<T>(key: string, options: LockOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>
+  request<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>
+
+  /**
+   * Waits for the lock, for `await using` or {@link Lock.release}. Rejects with {@link Timeout}, {@link Busy},
+   * {@link Unknown} or {@link Invalid}, or with the reason of `options.signal`.
+   */
+  acquire(key: string, options?: LockOptions): Promise<Lock>
+
+  /**
+   * Waits to become the only leader of `name`, and calls `work` as {@link request} does. A lead lasts until `work`
+   * has ended, or until it is lost. Without `work` it returns the lead, as {@link acquire} does.
+   */
+  lead<T>(name: string, options: LeadOptions | undefined, work: (lead: Lock) => T | PromiseLike<T>): Promise<T>
+  lead<T>(name: string, work: (lead: Lock) => T | PromiseLike<T>): Promise<T>
+  lead(name: string, options?: LeadOptions): Promise<Lock>
+}
+
+/** A stand-in for unit tests. It needs no server, and its locks exclude only each other. */
+export class MemoryLocks extends Locks {
+  constructor()
+
+  /** Ends the lease of the lock and of the lead with this name. Returns whether either was held. */
+  expire(key: string): boolean
+}
+
+export interface LeadOptions {
+  /** Seconds to wait for the lead, 0 to 3600, or Infinity. Default: 10. */
+  wait?: number | undefined
+  /** Seconds within which a dead leader is replaced, 3 to 250. Default: 30, or the cluster's longest if less. */
+  lease?: number | undefined
+  /** Ends the wait. It has no effect on a lead that has begun. */
+  signal?: AbortSignal | undefined
+}
+
+export interface LockOptions {
+  /** Seconds to wait for the lock, 0 to 3600; 0: one attempt. Default: 10. */
+  wait?: number | undefined
+  /** Seconds after which the lock ends by itself, 1 to 250. Default: 60, or the cluster's longest if less. */
+  lease?: number | undefined
+  /** Ends the wait. It has no effect on a lock that has been granted. */
+  signal?: AbortSignal | undefined
+}
+
+export interface Lock extends AsyncDisposable {
+  readonly key: string
+  /** The fencing token: larger than that of any lock before. */
+  readonly token: bigint
+  /** For how many seconds the lock is still held. */
+  readonly left: number
+  /** Aborted when the lease ends before the release. Work must stop then. */
+  readonly signal: AbortSignal
+  /** Gives the lock back. Rejects with {@link NotHeld} or {@link Unconfirmed}. */
+  release(): Promise<void>
+}
+
+/** The lock was not taken, or it was not held until its release. */
+export class LockError extends Error {
+  /** For so many seconds the key may still be held by somebody; 0: unknown. */
+  left: number
+}
+/** Somebody else held the lock for all of the wait. */
+export class Timeout extends LockError {}
+/** Not granted: no server, no leader, or a limit. The message says why. */
+export class Busy extends LockError {}
+/** A wrong secret, certificate or setting, or a missing binary. Asking again does not help. */
+export class Misconfigured extends Busy {}
+/** Perhaps granted, and the answer was lost. Stay out, and ask again after `left` seconds. */
+export class Unknown extends LockError {}
+/** The key, the wait or the lease is not allowed. */
+export class Invalid extends LockError {}
+/** The lease ended before the release. Somebody else may have been at work at the same time. */
+export class NotHeld extends LockError {}
+/** No server has confirmed the release. The lock ends with its lease at the latest. */
+export class Unconfirmed extends LockError {}

@@ -1,0 +1,293 @@
+// Sees calls through: sends their acquires, asks again within the wait, and leaves no acquire behind.
+'use strict'
+
+const { Busy, Invalid, Misconfigured, answerLost, timedOut } = require('../errors.cjs')
+const { Attempt, Call } = require('./call.cjs')
+const { Op, RECALL_TOKEN, WITHDRAWAL_TOKEN } = require('./wire.cjs')
+
+/** @typedef {import('./session.cjs').Session} Session */
+
+/** The most calls that wait at a time. */
+const MAX_CALLS = 1 << 16
+/** How long a withdrawn acquire may stay unanswered before it is recalled on another connection. */
+const WITHDRAWAL_PATIENCE_MS = 1000
+
+class Acquires {
+  #broker
+  /** @type {Call[]} Some of them may have been cancelled. */
+  #unsent = []
+  /** Whether #unsent is in the order in which the calls were made. */
+  #isSorted = true
+  /** @type {Map<number, Attempt>} Those in flight, by the low half of the owner. */
+  #attempts = new Map()
+  #made = 0
+  #open = 0
+
+  /** @param {import('./broker.cjs').Broker} broker */
+  constructor(broker) {
+    this.#broker = broker
+  }
+
+  get isIdle() { return this.#open === 0 }
+
+  /**
+   * @param {import('./wire.cjs').Owner} owner
+   * @param {Session} session
+   */
+  isInFlight(owner, session) { return this.#attempts.get(owner.low)?.session === session }
+
+  /**
+   * @param {import('./call.cjs').Terms} terms
+   * @param {number} now
+   * @param {Call['done']} done
+   */
+  start(terms, now, done) {
+    const call = new Call(terms, ++this.#made, now, done)
+    if (++this.#open > MAX_CALLS) {
+      this.#finish(call, new Busy(`${terms.key}: this program waits for ${MAX_CALLS} locks already`))
+      return call
+    }
+    this.#unsent.push(call)
+    const { routing } = this.#broker
+    if (!routing.route) this.#broker.sweepBy(routing.isRefusedEverywhere ? now : call.waitUntil)
+    return call
+  }
+
+  /**
+   * Ends a call without a result, unless it has one already.
+   * @param {Call} call
+   * @param {number} now
+   */
+  cancel(call, now) {
+    if (call.isOver) return
+    if (call.attempt) this.#withdraw(call.attempt, now)
+    this.#finish(call, undefined)
+  }
+
+  /**
+   * Withdraws and recalls every acquire, because the program ends and reads no more answers.
+   * @param {number} now
+   */
+  abandonAll(now) {
+    this.#unsent = []
+    for (const attempt of this.#attempts.values()) {
+      if (attempt.call) this.cancel(attempt.call, now)
+      attempt.session.out.release(attempt, attempt.key, RECALL_TOKEN)
+    }
+  }
+
+  /**
+   * Encodes the acquires that are due. Waiters for one key leave in the order of their calls.
+   * @param {Session} route
+   * @param {number} now
+   */
+  dispatch(route, now) {
+    if (this.#unsent.length === 0) return
+    if (!this.#isSorted) this.#unsent.sort((a, b) => a.number - b.number)
+    this.#isSorted = true
+    const isOpen = route.featurePings === 0 && !this.#broker.routing.hasTwoDomains
+    const calls = this.#unsent
+    this.#unsent = []
+    /** @type {Set<string> | undefined} The keys of the waiters that stay behind. */
+    let stalledKeys
+    for (const call of calls) {
+      if (call.isOver) continue
+      const { key } = call.terms
+      const isBehind = call.keepsPlace && stalledKeys?.has(key)
+      if (isOpen && !isBehind && route.inFlight < route.maxInFlight && this.#maySend(call, route, now)) {
+        this.#send(call, route, now)
+        continue
+      }
+      this.#unsent.push(call)
+      this.#broker.judgeBy(call.expiresAt(this.#broker.routing.isStarting))
+      if (call.keepsPlace) (stalledKeys ??= new Set()).add(key)
+    }
+  }
+
+  /**
+   * Takes an A, T, B or E. Returns whether it answers an acquire.
+   * @param {Session} session
+   * @param {import('./wire.cjs').Reply} reply
+   * @param {number} now
+   */
+  answer(session, reply, now) {
+    const attempt = this.#attempts.get(reply.low)
+    if (attempt?.session !== session || attempt.high !== reply.high) return false
+    if (reply.op === Op.GRANTED && reply.token === 0n) throw new Error('the server sent a grant without a token')
+    const { call, key } = attempt
+    this.#forget(attempt)
+    if (reply.op === Op.GRANTED) {
+      this.#granted(attempt, attempt.grant(reply.token, reply.ms, this.#broker.routing.domain, now), now)
+    } else if (reply.op === Op.ERROR && !reply.codeName.startsWith('invalid_')) {
+      this.#lose(attempt, reply.reason, now)
+    } else if (call && reply.op === Op.BUSY) {
+      this.#retry(call, reply.reason, session.peer.address, reply.ms, now)
+    } else if (call) {
+      const isTimeout = reply.op === Op.TIMEOUT
+      this.#finish(call, isTimeout ? timedOut(key, reply.ms / 1000) : new Invalid(`${key}: ${reply.reason}`))
+    }
+    return true
+  }
+
+  /**
+   * @param {Session} session
+   * @param {string} reason
+   * @param {number} now
+   */
+  sessionEnded(session, reason, now) {
+    for (const attempt of this.#attempts.values()) {
+      if (attempt.session !== session) continue
+      this.#forget(attempt)
+      this.#lose(attempt, reason, now)
+    }
+  }
+
+  /**
+   * Ends the calls whose time is over.
+   * @param {number} now
+   */
+  sweep(now) {
+    const broker = this.#broker
+    const { route, isStarting, isRefusedEverywhere, hasServed } = broker.routing
+    const isHopeless = isRefusedEverywhere && !hasServed
+    for (const call of this.#unsent) {
+      if (call.isOver) continue
+      if (isHopeless || broker.isDue(call.expiresAt(isStarting), now)) this.#finish(call, this.#failureOf(call, now))
+    }
+    this.#unsent = this.#unsent.filter(call => !call.isOver)
+
+    for (const attempt of this.#attempts.values()) {
+      const { call } = attempt
+      if (call && broker.isDue(attempt.replyBy, now)) {
+        this.#withdraw(attempt, now)
+        this.#finish(call, answerLost(attempt.key, secondsUntil(attempt.mayStandUntil(now), now)))
+      } else if (route && route !== attempt.session && broker.isDue(attempt.recallAt, now)) {
+        attempt.recallAt = Infinity
+        broker.releases.startUnattended(attempt.possibleGrant(), attempt.mayStandUntil(now))
+      }
+    }
+  }
+
+  /**
+   * @param {Call} call
+   * @param {Session} route
+   * @param {number} now
+   */
+  #maySend(call, route, now) {
+    if (!call.refusal) return true
+    if (now >= call.waitUntil || (call.recall && !call.recall.outcome)) return false
+    return this.#broker.isDue(route.peer.address === call.refuser ? call.retryAt : call.hopAt, now)
+  }
+
+  /**
+   * @param {Call} call
+   * @param {Session} route
+   * @param {number} now
+   */
+  #send(call, route, now) {
+    const { random, releases } = this.#broker
+    let low = random.int32()
+    while (low === 0 || this.#attempts.has(low) || releases.usesOwner(low)) low = random.int32()
+    call.attempt = new Attempt(call, route, random.int32(), low, now)
+    call.recall = undefined
+    this.#attempts.set(low, call.attempt)
+    route.inFlight++
+  }
+
+  /**
+   * @param {Attempt} attempt
+   * @param {import('./releases.cjs').Grant} grant
+   * @param {number} now
+   */
+  #granted({ call }, grant, now) {
+    const { releases } = this.#broker
+    if (call && now < grant.deadline) {
+      releases.hold(grant)
+      return this.#finish(call, grant)
+    }
+    const release = releases.startUnattended(grant, now + grant.leaseMs)
+    if (!call) return
+    call.recall = release
+    this.#retry(call, 'the grant came too late to be used, and was given back', '', 0, now)
+  }
+
+  /**
+   * Recalls an acquire that will never be answered.
+   * @param {Attempt} attempt
+   * @param {string} reason
+   * @param {number} now
+   */
+  #lose(attempt, reason, now) {
+    const { call, session } = attempt
+    const recall = this.#broker.releases.startUnattended(attempt.possibleGrant(), attempt.mayStandUntil(now))
+    if (!call) return
+    call.recall = recall
+    this.#retry(call, reason, session.peer.address, 0, now)
+  }
+
+  /**
+   * @param {Call} call
+   * @param {string} refusal
+   * @param {string} refuser
+   * @param {number} hintMs
+   * @param {number} now
+   */
+  #retry(call, refusal, refuser, hintMs, now) {
+    call.pause(refusal, refuser, hintMs, this.#broker.random.fraction(), now)
+    this.#unsent.push(call)
+    this.#isSorted = false
+    this.#broker.judgeBy(call.waitUntil)
+  }
+
+  /**
+   * @param {Attempt} attempt
+   * @param {number} now
+   */
+  #withdraw(attempt, now) {
+    attempt.call = undefined
+    attempt.recallAt = now + WITHDRAWAL_PATIENCE_MS
+    attempt.session.out.release(attempt, attempt.key, WITHDRAWAL_TOKEN)
+    this.#broker.sweepBy(attempt.recallAt)
+  }
+
+  /** @param {Attempt} attempt */
+  #forget(attempt) {
+    this.#attempts.delete(attempt.low)
+    attempt.session.inFlight--
+    if (attempt.call) attempt.call.attempt = undefined
+  }
+
+  /**
+   * Returns the error of a call whose wait has ended while it was unsent.
+   * @param {Call} call
+   * @param {number} now
+   */
+  #failureOf(call, now) {
+    const { routing } = this.#broker
+    const { key } = call.terms
+    if (call.recall && call.mayHold) return answerLost(key, secondsUntil(call.recall.giveUpAt, now))
+    const reason = routing.obstacles() || call.refusal || 'earlier acquires of this program wait for the server'
+    return new (routing.isRefusedEverywhere ? Misconfigured : Busy)(`${key}: ${reason}`)
+  }
+
+  /**
+   * @param {Call} call
+   * @param {Call['result']} result
+   */
+  #finish(call, result) {
+    this.#open--
+    call.isOver = true
+    call.result = result
+    if (result) this.#broker.output.results.push(call)
+  }
+}
+
+/**
+ * @param {number} end
+ * @param {number} now
+ */
+function secondsUntil(end, now) {
+  return Math.max(0, Math.ceil(end - now)) / 1000
+}
+
+module.exports = { Acquires }

@@ -1,0 +1,216 @@
+// The rule of docs/protocol-lead.md: a leader holds two keys hand over hand.
+'use strict'
+
+const { Busy, Invalid, Misconfigured, Timeout } = require('../errors.cjs')
+
+/** @typedef {import('./releases.cjs').Grant} Grant */
+/** @typedef {import('../transport.cjs').ReleaseOutcome} ReleaseOutcome */
+
+const CANDIDATE_LEASE_MS = 1000
+const CANDIDATE_PAUSE_MS = 10
+/** A deadline is early by a thousandth of the wait, so a much longer one would use up the candidate's lease. */
+const MAX_CANDIDATE_WAIT_MS = 120_000
+
+/** Lead is one candidate and its tenure. At most one of its acquires is under way. */
+class Lead {
+  #broker
+  #terms
+  #listener
+  #waitUntil
+  /** @type {'campaigning' | 'leading' | 'lost' | 'ending'} It only moves forward. A lost lead keeps its key. */
+  #phase = 'campaigning'
+  /** 0 or 1: the key that is held, or else the one to wait for. */
+  #index = 0
+  /** @type {Grant | undefined} */
+  #held
+  /** @type {import('./call.cjs').Call | undefined} */
+  #call
+  /** When the next acquire is due. It is Infinity while one is under way. */
+  #askAt
+  /** Releases without an answer. */
+  #releasing = 0
+  /** @type {ReleaseOutcome} What the listener hears at the end. */
+  #outcome = 'released'
+
+  /**
+   * @param {import('./broker.cjs').Broker} broker
+   * @param {import('./call.cjs').Terms} terms whose key is the name of the lead, and whose wait may be Infinity
+   * @param {import('../transport.cjs').Listener} listener
+   * @param {number} now
+   */
+  constructor(broker, terms, listener, now) {
+    this.#broker = broker
+    this.#terms = terms
+    this.#listener = listener
+    this.#waitUntil = now + terms.waitMs
+    this.#askAt = now
+    broker.leads.add(this)
+    this.tick(now)
+  }
+
+  /**
+   * Does what is due.
+   * @param {number} now
+   */
+  tick(now) {
+    this.#checkDeadline(now)
+    if (!this.#broker.isDue(this.#askAt, now)) return
+    if (this.#held) return this.#askForOtherKey(Math.ceil(this.#held.deadline - now), now)
+    const waitMs = Math.min(Math.max(Math.ceil(this.#waitUntil - now), 1), MAX_CANDIDATE_WAIT_MS)
+    this.#ask({
+      key: this.#key(this.#index),
+      waitMs: this.#terms.waitMs === 0 ? 0 : waitMs,
+      leaseMs: CANDIDATE_LEASE_MS,
+      shortestLeaseMs: CANDIDATE_LEASE_MS,
+      tellsAge: false
+    }, now)
+  }
+
+  /**
+   * Gives everything back. The work has ended, or will never begin.
+   * @param {number} now
+   */
+  end(now) {
+    if (this.#phase === 'ending') return
+    this.#checkDeadline(now)
+    if (this.#held) this.#release(this.#held, this.#phase === 'leading', now)
+    this.#stop('ending', now)
+  }
+
+  /** @param {number} index */
+  #key(index) { return `${this.#terms.key}#lead.${index}` }
+
+  /**
+   * @param {number} waitMs
+   * @param {number} now
+   */
+  #askForOtherKey(waitMs, now) {
+    this.#ask({ ...this.#terms, key: this.#key(1 - this.#index), waitMs, tellsAge: this.#phase === 'leading' }, now)
+  }
+
+  /**
+   * @param {import('./call.cjs').Terms} terms
+   * @param {number} now
+   */
+  #ask(terms, now) {
+    this.#askAt = Infinity
+    this.#call = this.#broker.acquires.start(terms, now, (result, then) => {
+      this.#checkDeadline(then)
+      if ('token' in result) this.#granted(result, then)
+      else this.#refused(result, then)
+    })
+  }
+
+  /**
+   * @param {Grant} next
+   * @param {number} now
+   */
+  #granted(next, now) {
+    const last = this.#held
+    if (this.#phase === 'lost' || this.#phase === 'ending') return this.#release(next, false, now)
+    if (!last) {
+      this.#held = next
+      return this.#askForOtherKey(0, now)
+    }
+    if (now >= last.deadline || next.domain !== last.domain) {
+      this.#release(next, false, now)
+      if (this.#phase === 'leading') return this.#lose(now)
+      return this.#retry(new Busy(`${this.#terms.key}: the grant came too late to be used, and was given back`), now)
+    }
+    const wasLeading = this.#phase === 'leading'
+    this.#phase = 'leading'
+    this.#release(last, wasLeading, now)
+    this.#held = next
+    this.#index = 1 - this.#index
+    this.#askAt = next.deadline - next.leaseMs * 2 / 3
+    this.#broker.sweepBy(this.#askAt)
+    if (wasLeading) this.#listener.extended(next.deadline)
+    else this.#listener.granted(next.token, next.deadline)
+  }
+
+  /**
+   * @param {Error} error
+   * @param {number} now
+   */
+  #refused(error, now) {
+    if (this.#phase === 'campaigning') this.#retry(error, now)
+    else if (this.#phase === 'leading' && error instanceof Invalid) this.#lose(now)
+    else if (this.#phase === 'leading') this.#pause(now)
+  }
+
+  /**
+   * Chooses where a candidate waits next, or gives up.
+   * @param {Error} error
+   * @param {number} now
+   */
+  #retry(error, now) {
+    const refusedIndex = this.#held ? 1 - this.#index : this.#index
+    if (this.#held) this.#release(this.#held, false, now)
+    this.#held = undefined
+    if (now >= this.#waitUntil || error instanceof Invalid || error instanceof Misconfigured) {
+      this.end(now)
+      this.#listener.refused(error)
+    } else if (error instanceof Timeout && error.left * 1000 > CANDIDATE_LEASE_MS) { // Only a leader has so long a lease.
+      this.#index = refusedIndex
+      this.#askAt = now
+      this.tick(now)
+    } else { // Candidates in both queues would keep both keys held for ever.
+      this.#index = 0
+      this.#pause(now)
+    }
+  }
+
+  /** @param {number} now */
+  #pause(now) {
+    this.#askAt = now + CANDIDATE_PAUSE_MS
+    this.#broker.sweepBy(this.#askAt)
+  }
+
+  /**
+   * @param {Grant} grant
+   * @param {boolean} showsGap the answer "not held" means that the tenure had a gap
+   * @param {number} now
+   */
+  #release(grant, showsGap, now) {
+    this.#releasing++
+    this.#broker.releases.start(grant, now, (outcome, then) => {
+      this.#releasing--
+      this.#checkDeadline(then)
+      if (outcome === 'not-held' && showsGap) {
+        this.#lose(then)
+      } else if (outcome === 'unconfirmed' && this.#phase === 'leading' && then < grant.deadline) {
+        this.#release(grant, false, then) // The next change of keys needs this one.
+      } else if (outcome === 'unconfirmed' && grant === this.#held && this.#outcome === 'released') {
+        this.#outcome = outcome
+      }
+      if (this.#phase === 'ending' && this.#releasing === 0) this.#listener.ended(this.#outcome)
+    })
+  }
+
+  /** @param {number} now */
+  #checkDeadline(now) {
+    if (this.#phase === 'leading' && this.#held && this.#broker.isDue(this.#held.deadline, now)) this.#lose(now)
+  }
+
+  /** @param {number} now */
+  #lose(now) {
+    this.#outcome = 'not-held'
+    if (this.#phase !== 'leading') return
+    this.#stop('lost', now)
+    // The listener runs the program's code, which must not see the broker in the middle of a step.
+    this.#broker.output.results.push({ deliver: () => this.#listener.ended('not-held') })
+  }
+
+  /**
+   * @param {'lost' | 'ending'} phase
+   * @param {number} now
+   */
+  #stop(phase, now) {
+    this.#phase = phase
+    this.#askAt = Infinity
+    this.#broker.leads.delete(this)
+    if (this.#call) this.#broker.acquires.cancel(this.#call, now)
+  }
+}
+
+module.exports = { Lead }

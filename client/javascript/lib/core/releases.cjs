@@ -1,0 +1,217 @@
+// The grants that this client holds, and those that it is giving back.
+'use strict'
+
+const { Op, RECALL_TOKEN } = require('./wire.cjs')
+
+/** @typedef {import('./session.cjs').Session} Session */
+/** @typedef {import('../transport.cjs').ReleaseOutcome} ReleaseOutcome */
+/**
+ * @typedef {object} Grant With RECALL_TOKEN it stands for whatever its owner may have been granted.
+ * @property {string} key
+ * @property {number} high of the owner
+ * @property {number} low of the owner
+ * @property {bigint} token
+ * @property {string} domain
+ * @property {number} leaseMs
+ * @property {number} deadline the client's own, early end of the lease
+ * @property {object} [holder] is kept from the garbage collector for as long as the grant is held
+ */
+
+/** How long a holder waits for the answer to its release. */
+const RELEASE_PATIENCE_MS = 5000
+/** The shortest pause after a refusal. */
+const RETRY_PAUSE_MS = 100
+/** Beyond this many releases, one that no caller waits for is left to its lease. */
+const MAX_RELEASES = 1 << 16
+
+class Release {
+  /** @type {Session | undefined} The one on which it waits for an answer. */
+  session
+  /** It was sent before, and the outcome of that is not known. */
+  wasUnanswered = false
+  retryAt = -Infinity
+  /** @type {ReleaseOutcome | undefined} */
+  outcome
+
+  /**
+   * @param {Grant} grant
+   * @param {number} giveUpAt
+   * @param {((outcome: ReleaseOutcome, now: number) => void) | undefined} done
+   */
+  constructor(grant, giveUpAt, done) {
+    this.grant = grant
+    this.giveUpAt = giveUpAt
+    this.done = done
+  }
+
+  /** @param {number} now */
+  deliver(now) {
+    if (this.outcome) this.done?.(this.outcome, now)
+  }
+}
+
+class Releases {
+  #broker
+  /** @type {Map<number, Grant>} By the low half of the owner, like the next. */
+  #held = new Map()
+  /** @type {Map<number, Release>} */
+  #running = new Map()
+  /** @type {Release[]} Of those, the ones without a session. */
+  #unsent = []
+
+  /** @param {import('./broker.cjs').Broker} broker */
+  constructor(broker) {
+    this.#broker = broker
+  }
+
+  get isIdle() { return this.#running.size === 0 }
+
+  /** @param {number} low */
+  usesOwner(low) { return this.#held.has(low) || this.#running.has(low) }
+
+  /** @param {Grant} grant */
+  hold(grant) { this.#held.set(grant.low, grant) }
+
+  /** @param {number} now */
+  holdsAny(now) { return [...this.#held.values()].some(grant => now < grant.deadline) }
+
+  /**
+   * Gives back a grant for its holder.
+   * @param {Grant} grant
+   * @param {number} now
+   * @param {Release['done']} done
+   */
+  start(grant, now, done) {
+    if (this.#held.get(grant.low) === grant) this.#held.delete(grant.low)
+    const release = new Release(grant, now + RELEASE_PATIENCE_MS, done)
+    if (this.#running.has(grant.low)) return this.#report(release, 'not-held') // An old grant, whose owner was reused.
+    this.#enlist(release)
+  }
+
+  /**
+   * Gives back a grant that reached no caller, or recalls an acquire. It goes on until the lease would have ended.
+   * @param {Grant} grant
+   * @param {number} giveUpAt
+   */
+  startUnattended(grant, giveUpAt) {
+    const running = this.#running.get(grant.low)
+    if (running && grant.token === RECALL_TOKEN) return running
+    if (running) this.#settle(running, 'unconfirmed') // A recall may have overtaken the acquire. The token is exact.
+    const release = new Release(grant, giveUpAt, undefined)
+    if (this.#running.size < MAX_RELEASES) this.#enlist(release)
+    return release
+  }
+
+  /**
+   * Gives back every grant, because the program ends.
+   * @param {number} now
+   */
+  startAll(now) {
+    for (const grant of this.#held.values()) this.start(grant, now, undefined)
+    for (const release of this.#unsent) release.retryAt = now
+  }
+
+  /**
+   * Encodes the releases that are due.
+   * @param {Session} route
+   * @param {number} now
+   */
+  dispatch(route, now) {
+    if (this.#unsent.length === 0) return
+    const unsent = this.#unsent
+    this.#unsent = []
+    for (const release of unsent) {
+      const { grant } = release
+      if (release.outcome) continue
+      // While an acquire is in flight on a connection, its owner names nothing else there.
+      if (!this.#broker.isDue(release.retryAt, now) || this.#broker.acquires.isInFlight(grant, route)) {
+        this.#unsent.push(release)
+        continue
+      }
+      release.session = route
+      route.out.release(grant, grant.key, grant.token)
+    }
+  }
+
+  /**
+   * Has releases sent again whose session has ended or does not lead.
+   * @param {(session: Session) => boolean} isUseless
+   */
+  takeFrom(isUseless) {
+    for (const release of this.#running.values()) {
+      if (!release.session || !isUseless(release.session)) continue
+      release.wasUnanswered = true
+      this.#requeue(release)
+    }
+  }
+
+  /**
+   * Takes an R, N, B or E.
+   * @param {Session} session
+   * @param {import('./wire.cjs').Reply} reply
+   * @param {number} now
+   */
+  answer(session, reply, now) {
+    const release = this.#running.get(reply.low)
+    if (release?.grant.high !== reply.high) return
+    const { grant } = release
+    if (reply.op === Op.RELEASED || reply.op === Op.NOT_HELD) {
+      if (reply.token !== grant.token) return
+      // Before its deadline, nothing but an earlier attempt can have ended the grant.
+      const earlier = release.wasUnanswered && now < grant.deadline && grant.domain === this.#broker.routing.domain
+      this.#settle(release, reply.op === Op.RELEASED || earlier ? 'released' : 'not-held')
+    } else if (release.session === session) {
+      release.wasUnanswered ||= reply.op === Op.ERROR // B promises that this attempt had no effect.
+      release.retryAt = now + Math.max(RETRY_PAUSE_MS, reply.ms)
+      this.#requeue(release)
+    }
+  }
+
+  /**
+   * @param {number} now
+   * @param {boolean} mayJudge
+   */
+  sweep(now, mayJudge) {
+    for (const grant of this.#held.values()) {
+      if (now >= grant.deadline) this.#held.delete(grant.low)
+    }
+    if (!mayJudge) return
+    for (const release of this.#running.values()) {
+      if (this.#broker.isDue(release.giveUpAt, now)) this.#settle(release, 'unconfirmed')
+    }
+    this.#unsent = this.#unsent.filter(release => !release.outcome)
+  }
+
+  /** @param {Release} release */
+  #enlist(release) {
+    this.#running.set(release.grant.low, release)
+    this.#unsent.push(release)
+    this.#broker.sweepBy(release.giveUpAt)
+  }
+
+  /** @param {Release} release */
+  #requeue(release) {
+    release.session = undefined
+    this.#unsent.push(release)
+  }
+
+  /**
+   * @param {Release} release
+   * @param {ReleaseOutcome} outcome
+   */
+  #settle(release, outcome) {
+    this.#running.delete(release.grant.low)
+    this.#report(release, outcome)
+  }
+
+  /**
+   * @param {Release} release
+   * @param {ReleaseOutcome} outcome
+   */
+  #report(release, outcome) {
+    release.outcome = outcome
+    if (release.done) this.#broker.output.results.push(release)
+  }
+}
+
+module.exports = { Release, Releases }

@@ -1,0 +1,254 @@
+// Which addresses to dial, which domain to stay in, and where requests go.
+'use strict'
+
+const { parseAddress } = require('../settings/values.cjs')
+const { AuthError } = require('./handshake.cjs')
+const { Session } = require('./session.cjs')
+
+const MIN_BACKOFF_MS = 100
+const MAX_BACKOFF_MS = 3200
+/** A session that lived for less counts as a failure to connect. */
+const SHORT_LIVED_MS = 1000
+/** The most addresses that are dialled only because a node named them as the leader. */
+const MAX_HINTED_PEERS = 8
+/** How long a connected node that others name as the leader may take to say so itself. */
+const HINT_PATIENCE_MS = 1000
+/** How long a leader may take to say that its term is over, once a later one serves. */
+const DEPOSED_PATIENCE_MS = 250
+/** How long a node may know no leader before another address of its name is tried. */
+const LEADERLESS_PATIENCE_MS = 5000
+/** How long a connected domain must have had no serving node before another may take its place. */
+const DOMAIN_QUIET_MS = 250_000
+
+/** Peer is an address that is dialled again whenever it has no session. */
+class Peer {
+  /** @type {Session | undefined} */
+  session
+  /** @type {Error | undefined} Why the last dial or session ended. */
+  error
+  /** When to dial. It is Infinity during a dial or a session. */
+  dialAt = 0
+  failures = 0
+  /** The last dial met a serving node of another domain. */
+  isStranger = false
+
+  /**
+   * @param {string} address
+   * @param {boolean} isHinted a node named it, and the configuration does not
+   */
+  constructor(address, isHinted) {
+    this.address = address
+    this.isHinted = isHinted
+  }
+}
+
+class Routing {
+  /** @type {Session[]} Oldest first, all of one domain. */
+  sessions = []
+  /** @type {Session | undefined} Where requests go. One connection carries them all, which keeps their order. */
+  route
+  domain = ''
+  /** A serving node has been met at some time. */
+  hasServed = false
+
+  #broker
+  #peers
+  /** The address and the term of the newest hint, and when it came. */
+  #leader = ''
+  #term = 0n
+  #hintedAt = -Infinity
+  #servedAt = -Infinity
+
+  /**
+   * @param {import('./broker.cjs').Broker} broker
+   * @param {string[]} addresses
+   */
+  constructor(broker, addresses) {
+    this.#broker = broker
+    this.#peers = addresses.map(address => new Peer(address, false))
+  }
+
+  /** Nodes of two domains serve, so it cannot be known which to ask. */
+  get hasTwoDomains() { return this.route !== undefined && this.#peers.some(peer => peer.isStranger) }
+
+  get isRefusedEverywhere() { return this.#peers.every(peer => !peer.session && peer.error instanceof AuthError) }
+
+  /** The first dial of some address, or the first exchange with a serving node, is still under way. */
+  get isStarting() {
+    return this.route ? this.route.featurePings > 0 : this.#peers.some(peer => !peer.session && !peer.error)
+  }
+
+  /** Says why no acquire can be sent, or returns '' if one can. */
+  obstacles() {
+    if (this.hasTwoDomains) return 'two domains serve at once: some addresses lead to another server or cluster'
+    if (this.route) return this.route.featurePings > 0 ? `${this.route.peer.address}: a ping has no answer` : ''
+    return this.#peers.map(({ address, session, error }) => {
+      if (session) return `${address}: connected, and does not serve`
+      const silence = 'no answer yet (is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)'
+      return `connect to ${address}: ${error?.message ?? silence}`
+    }).join('; ')
+  }
+
+  /**
+   * Returns the session of a new connection, or undefined if its domain is refused.
+   * @param {Peer} peer
+   * @param {import('./handshake.cjs').Welcome} welcome
+   * @param {boolean} hasAlternatives
+   * @param {number} now
+   */
+  connected(peer, welcome, hasAlternatives, now) {
+    if (welcome.domain !== this.domain && !this.#maybeEnterDomain(welcome.domain, now)) {
+      const reason = `its domain is ${welcome.domain}, and this client still has a connection or a lock in ${this.domain}`
+      this.failed(peer, new Error(reason), now)
+      peer.isStranger = welcome.serves
+      return undefined
+    }
+    const session = new Session(peer, welcome, hasAlternatives, now)
+    Object.assign(peer, { session, error: undefined, isStranger: false })
+    this.sessions.push(session)
+    const leader = addressOrNothing(welcome.leader)
+    if (leader && this.#term === 0n) { // A welcome names no term, so any hint with one is worth more.
+      this.#leader = leader
+      this.#hintedAt = now
+    }
+    if (leader) this.#seek(leader, now)
+    this.#reroute(now)
+    return session
+  }
+
+  /**
+   * Takes the end of a dial or a session, and plans the next dial.
+   * @param {Peer} peer
+   * @param {Error} error
+   * @param {number} now
+   */
+  failed(peer, error, now) {
+    const { session } = peer
+    if (session && now - session.openedAt >= SHORT_LIVED_MS) peer.failures = 0
+    const backoff = Math.min(MIN_BACKOFF_MS * 2 ** peer.failures++, MAX_BACKOFF_MS)
+    const dialAt = now + backoff * (1 - this.#broker.random.fraction() / 2)
+    Object.assign(peer, { session: undefined, error, isStranger: false, dialAt })
+    if (peer.isHinted && peer.address !== this.#leader) this.#peers = this.#peers.filter(other => other !== peer)
+    this.sessions = this.sessions.filter(other => other !== session)
+    this.#reroute(now)
+  }
+
+  /**
+   * Takes an M: a node's idea of the leader.
+   * @param {Session} session
+   * @param {string} text
+   * @param {bigint} term
+   * @param {number} now
+   */
+  moved(session, text, term, now) {
+    const leader = addressOrNothing(text)
+    if (text && !leader) return
+    const served = session.serves
+    session.serves = leader === session.peer.address && term >= this.#term
+    if (session.serves && !served) session.askFeatures() // A node that was still joining did not know the longest lease.
+    if (term > this.#term || (term === this.#term && leader !== this.#leader)) {
+      this.#leader = leader
+      this.#term = term
+      this.#hintedAt = now
+      if (leader) this.#seek(leader, now)
+    }
+    this.#reroute(now)
+  }
+
+  /**
+   * Dials, pings, and ends the sessions that are of no more use.
+   * @param {number} now
+   * @param {boolean} mayJudge is false while replies may be waiting unread
+   */
+  sweep(now, mayJudge) {
+    const broker = this.#broker
+    for (const session of this.sessions) {
+      const { at, reason } = this.#endOf(session)
+      if (mayJudge && broker.isDue(at, now)) broker.endSession(session, new Error(reason), now)
+      else broker.sweepBy(session.maybePing(now))
+    }
+    for (const peer of this.#peers) {
+      if (!broker.isDue(peer.dialAt, now)) continue
+      peer.dialAt = Infinity
+      broker.output.dials.push(peer)
+    }
+  }
+
+  /**
+   * Says when and why a session is to be ended if nothing changes.
+   * @param {Session} session
+   */
+  #endOf(session) {
+    const predatesHint = session.openedAt < this.#hintedAt
+    const quietSince = Math.max(this.#hintedAt, this.#servedAt)
+    let end = { at: Infinity, reason: '' }
+    if (this.route?.peer.address === this.#leader) {
+      if (session.serves && session !== this.route && this.#term > 0n && predatesHint) {
+        end = { at: this.#hintedAt + DEPOSED_PATIENCE_MS, reason: `${this.#leader} leads in a later term` }
+      }
+    } else if (!this.route && this.#leader && predatesHint) {
+      // It may be the leader, under another address than it advertises. Its next welcome tells its role.
+      end = { at: quietSince + HINT_PATIENCE_MS, reason: `${this.#leader} is said to lead, and no node serves` }
+    } else if (!this.route && !this.#leader && session.hasAlternatives && session.inFlight === 0) {
+      const at = Math.max(quietSince, session.openedAt) + LEADERLESS_PATIENCE_MS
+      end = { at, reason: 'it knows no leader, and its name has other addresses' }
+    }
+    return end.at < session.deadAt ? end : { at: session.deadAt, reason: 'nothing was heard from the server for 15 s' }
+  }
+
+  /**
+   * @param {string} domain
+   * @param {number} now
+   */
+  #maybeEnterDomain(domain, now) {
+    const isAlive = this.sessions.length > 0 && (this.route !== undefined || now - this.#servedAt < DOMAIN_QUIET_MS)
+    if (isAlive || this.#broker.releases.holdsAny(now)) return false
+    for (const session of this.sessions) {
+      this.#broker.endSession(session, new Error('another domain has taken the place of its own'), now)
+    }
+    for (const peer of this.#peers) peer.isStranger = false
+    this.domain = domain
+    this.#servedAt = now
+    // Terms of another domain mean nothing in this one.
+    this.#leader = ''
+    this.#term = 0n
+    this.#hintedAt = -Infinity
+    return true
+  }
+
+  /**
+   * Has a named leader dialled soon.
+   * @param {string} address
+   * @param {number} now
+   */
+  #seek(address, now) {
+    const known = this.#peers.find(peer => peer.address === address)
+    if (known) {
+      if (known.dialAt < Infinity) known.dialAt = now
+    } else if (this.#peers.filter(peer => peer.isHinted).length < MAX_HINTED_PEERS) {
+      this.#peers.push(new Peer(address, true))
+    }
+  }
+
+  /** @param {number} now */
+  #reroute(now) {
+    const before = this.route
+    const serving = this.sessions.filter(session => session.serves)
+    this.route = serving.find(session => session.peer.address === this.#leader) ?? serving[0]
+    if (before && !this.route) this.#servedAt = now
+    if (this.route) this.hasServed = true
+    if (this.route && this.route !== before) this.#broker.releases.takeFrom(session => session !== this.route)
+    this.#broker.sweepBy(now)
+  }
+}
+
+/** @param {string} text */
+function addressOrNothing(text) {
+  try {
+    return text && parseAddress(text)
+  } catch {
+    return ''
+  }
+}
+
+module.exports = { Peer, Routing }

@@ -1,0 +1,169 @@
+// The frames of protocol v1, as docs/protocol.md lays them out.
+'use strict'
+
+/**
+ * An owner's 64 bits are two signed halves, because a BigInt would be slow as the key of a table.
+ * @typedef {{ high: number, low: number }} Owner
+ */
+
+const HEADER_BYTES = 24
+const MAX_FRAME_BYTES = HEADER_BYTES + 128
+const MAX_WAIT_MS = 3_600_000
+const MAX_LEASE_MS = 250_000
+
+const WITHDRAWAL_TOKEN = 0n
+const RECALL_TOKEN = 2n ** 64n - 1n
+/** @type {Owner} */
+const FEATURES_OWNER = { high: -1, low: -1 }
+/** @type {Owner} */
+const NO_OWNER = { high: 0, low: 0 }
+
+const Op = Object.freeze({
+  ACQUIRE: 0x41, RELEASE: 0x52, PING: 0x50,
+  GRANTED: 0x41, TIMEOUT: 0x54, RELEASED: 0x52, NOT_HELD: 0x4e, BUSY: 0x42, ERROR: 0x45, MOVED: 0x4d, PONG: 0x50
+})
+
+/** The names of the codes of B and E. */
+const BUSY_NAMES = ['', 'no_leader', 'not_leader', 'shutting_down', 'too_many_keys', 'too_many_waiters',
+  'too_many_in_flight', 'recovering', 'overloaded']
+const ERROR_NAMES = ['', 'malformed', 'invalid_key', 'invalid_wait', 'invalid_lease', 'invalid_owner', 'auth_failed',
+  'unsupported_version', 'indeterminate', 'too_many_connections']
+
+/** Encoder collects requests for one write. */
+class Encoder {
+  #buffer = Buffer.allocUnsafe(4096)
+  #start = 0
+  #end = 0
+
+  get isEmpty() { return this.#start === this.#end }
+
+  /**
+   * @param {Owner} owner
+   * @param {string} key
+   * @param {number} waitMs
+   * @param {number} leaseMs
+   * @param {number} ageMs
+   */
+  acquire(owner, key, waitMs, leaseMs, ageMs) {
+    const at = this.#begin(Op.ACQUIRE, owner, key, waitMs)
+    this.#buffer.writeUInt32BE(leaseMs, at + 16)
+    this.#buffer.writeUInt32BE(ageMs, at + 20)
+  }
+
+  /**
+   * @param {Owner} owner
+   * @param {string} key
+   * @param {bigint} token
+   */
+  release(owner, key, token) {
+    const at = this.#begin(Op.RELEASE, owner, key, 0)
+    this.#buffer.writeBigUInt64BE(token, at + 16)
+  }
+
+  /** @param {Owner} owner */
+  ping(owner) {
+    const at = this.#begin(Op.PING, owner, '', 0)
+    this.#buffer.writeBigUInt64BE(0n, at + 16)
+  }
+
+  /** Returns the collected bytes. They are never written to again, so a socket may keep them. */
+  take() {
+    const bytes = this.#buffer.subarray(this.#start, this.#end)
+    this.#start = this.#end
+    return bytes
+  }
+
+  /**
+   * Writes all of a frame but its bytes 16 to 23, and returns where it begins.
+   * @param {number} op
+   * @param {Owner} owner
+   * @param {string} key
+   * @param {number} waitMs
+   */
+  #begin(op, owner, key, waitMs) {
+    if (this.#end + MAX_FRAME_BYTES > this.#buffer.length) {
+      const fresh = Buffer.allocUnsafe(Math.max(32 << 10, 2 * (this.#end - this.#start)))
+      this.#end = this.#buffer.copy(fresh, 0, this.#start, this.#end)
+      this.#start = 0
+      this.#buffer = fresh
+    }
+    const buffer = this.#buffer
+    const at = this.#end
+    const keyBytes = buffer.write(key, at + HEADER_BYTES)
+    buffer.writeInt32BE(op << 24 | keyBytes << 16, at)
+    buffer.writeUInt32BE(waitMs, at + 4)
+    buffer.writeInt32BE(owner.high, at + 8)
+    buffer.writeInt32BE(owner.low, at + 12)
+    this.#end = at + HEADER_BYTES + keyBytes
+    return at
+  }
+}
+
+/** Reply holds the last frame that it has decoded. */
+class Reply {
+  op = 0
+  code = 0
+  ms = 0
+  high = 0
+  low = 0
+  token = 0n
+  text = ''
+
+  /**
+   * Returns the length of the frame that begins at start, or 0 if it is not whole. It throws if it is malformed.
+   * @param {Buffer} bytes
+   * @param {number} start
+   * @param {number} end
+   */
+  decode(bytes, start, end) {
+    if (end - start < HEADER_BYTES) return 0
+    const op = bytes[start]
+    const textBytes = bytes[start + 1]
+    const code = bytes.readUInt16BE(start + 2)
+    if (!isWellFormed(op, textBytes, code)) {
+      throw new Error(`the server sent a malformed reply: ${bytes.toString('hex', start, start + 4)}`)
+    }
+    const length = HEADER_BYTES + textBytes
+    if (end - start < length) return 0
+    this.op = op
+    this.code = code
+    this.ms = bytes.readUInt32BE(start + 4)
+    this.high = bytes.readInt32BE(start + 8)
+    this.low = bytes.readInt32BE(start + 12)
+    this.token = bytes.readBigUInt64BE(start + 16)
+    this.text = textBytes === 0 ? '' : bytes.toString('utf8', start + HEADER_BYTES, start + length)
+    return length
+  }
+
+  /** The name of the code of a B or E. */
+  get codeName() {
+    return (this.op === Op.BUSY ? BUSY_NAMES : ERROR_NAMES)[this.code] || `code ${this.code}`
+  }
+
+  /** The code of a B or E with its reason, for people. */
+  get reason() {
+    const name = this.codeName
+    return this.text.startsWith(name) ? this.text : [name, this.text].filter(Boolean).join(': ')
+  }
+}
+
+/**
+ * @param {number} op
+ * @param {number} textBytes
+ * @param {number} code
+ */
+function isWellFormed(op, textBytes, code) {
+  switch (op) {
+    case Op.GRANTED: case Op.RELEASED: case Op.TIMEOUT: case Op.NOT_HELD: case Op.PONG:
+      return textBytes === 0 && code === 0
+    case Op.BUSY:
+      return textBytes === 0
+    case Op.MOVED:
+      return code === 0
+  }
+  return op === Op.ERROR
+}
+
+module.exports = {
+  MAX_WAIT_MS, MAX_LEASE_MS, WITHDRAWAL_TOKEN, RECALL_TOKEN, FEATURES_OWNER, NO_OWNER, Op, Encoder, Reply
+}

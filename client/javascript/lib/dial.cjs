@@ -1,0 +1,149 @@
+// Looks a name up, and finds a node that proves itself at one of its addresses.
+'use strict'
+
+const dns = require('node:dns')
+const { isIP } = require('node:net')
+const clock = require('./clock.cjs')
+const { Connection } = require('./connection.cjs')
+const { AuthError, SecretRefused } = require('./core/handshake.cjs')
+const { adviceOnRefusal } = require('./settings/secrets.cjs')
+const { splitAddress } = require('./settings/values.cjs')
+
+/** @typedef {{ connection: Connection, welcome: import('./core/handshake.cjs').Welcome }} Greeted */
+
+/** A silent name server costs 5 s, and the system may ask three of them twice. */
+const LOOKUP_MS = 30_000
+/** How long a dial waits for a lookup if the name's last addresses are known. */
+const LOOKUP_PATIENCE_MS = 300
+/** How long an address may be silent before the next one of its name is tried beside it. */
+const STAGGER_MS = 300
+/** How often a dial without an answer from TCP asks whether it is still needed. */
+const NEED_CHECK_MS = 500
+
+/** Dialer dials one address of the configuration, again and again. */
+class Dialer {
+  #config
+  #host
+  #port
+  #isNeeded
+  /** @type {string[]} The newest addresses that were found. */
+  #known = []
+  /** @type {Promise<void> | undefined} */
+  #lookup
+
+  /**
+   * @param {string} address
+   * @param {import('./settings/config.cjs').Config} config
+   * @param {() => boolean} isNeeded reports whether a request waits for a connection
+   */
+  constructor(address, config, isNeeded) {
+    const { host, port } = splitAddress(address)
+    this.#config = config
+    this.#host = host
+    this.#port = Number(port)
+    this.#isNeeded = isNeeded
+  }
+
+  /** @returns {Promise<Greeted & { hasAlternatives: boolean }>} */
+  async dial() {
+    const ips = isIP(this.#host) ? [this.#host] : await this.#resolve()
+    return { ...await this.#race(ips), hasAlternatives: ips.length > 1 }
+  }
+
+  /** Returns the addresses in random order. If the lookup is slow or fails the last ones serve, and it runs on. */
+  async #resolve() {
+    this.#lookup ??= dns.promises.lookup(this.#host, { all: true })
+      .then(found => { this.#known = [...new Set(found.map(entry => entry.address))] })
+      .finally(() => { this.#lookup = undefined })
+    const failure = await within(this.#known.length > 0 ? LOOKUP_PATIENCE_MS : LOOKUP_MS,
+      this.#lookup.catch(error => error))
+    if (this.#known.length === 0) {
+      throw new Error(`the name cannot be looked up: ${failure?.code ?? 'no answer'} (is the address right?)`)
+    }
+    return this.#known.map(ip => ({ ip, rank: Math.random() })).sort((a, b) => a.rank - b.rank).map(({ ip }) => ip)
+  }
+
+  /**
+   * Takes the first node that serves or knows the leader. Without one it takes any that has proved itself.
+   * @param {string[]} ips
+   */
+  async #race(ips) {
+    /** @type {Connection[]} */
+    const connections = []
+    /** @type {Set<Promise<unknown>>} */
+    const running = new Set()
+    /** @type {Greeted[]} */
+    const found = []
+    /** @type {Error[]} */
+    const errors = []
+    const best = () => found.find(({ welcome }) => welcome.serves || welcome.leader !== '')
+    for (let next = 0; !best() && (next < ips.length || running.size > 0); next++) {
+      if (next < ips.length) {
+        const attempt = this.#connect(ips[next], connections)
+          .then(greeted => found.push(greeted), error => errors.push(error))
+          .finally(() => running.delete(attempt))
+        running.add(attempt)
+      } else if (found.length > 0) {
+        break
+      }
+      await within(STAGGER_MS, Promise.race(running))
+    }
+    const chosen = best() ?? found.at(0)
+    for (const connection of connections) {
+      if (connection !== chosen?.connection) connection.close()
+    }
+    if (!chosen) throw errors.find(error => error instanceof AuthError) ?? errors[0]
+    return chosen
+  }
+
+  /**
+   * A server that does not trim its secrets knows only the written form, so a refusal is followed by a try with that.
+   * @param {string} ip
+   * @param {Connection[]} connections gets those that are opened
+   * @returns {Promise<Greeted>}
+   */
+  async #connect(ip, connections) {
+    const secret = this.#config.secret()
+    const target = { host: this.#host, ip, port: this.#port, name: this.#config.name, tls: this.#config.tls() }
+    for (let form = secret.clean; ; form = secret.written) {
+      const connection = new Connection({ ...target, secret: form })
+      connections.push(connection)
+      this.#closeIfUnneeded(connection)
+      try {
+        return { connection, welcome: await connection.welcome }
+      } catch (error) {
+        if (!(error instanceof SecretRefused)) throw error
+        error.message += `; ${adviceOnRefusal(secret)}`
+        if (form.equals(secret.written)) throw error
+      }
+    }
+  }
+
+  /**
+   * Node cannot exit while a socket is connecting. A machine that is down must not hold up the end of the program.
+   * @param {Connection} connection
+   */
+  #closeIfUnneeded(connection) {
+    clock.after(NEED_CHECK_MS, () => {
+      if (!connection.isConnecting) return
+      if (this.#isNeeded()) this.#closeIfUnneeded(connection)
+      else connection.close(new Error('no answer (is the address right, and a server running there?)'))
+    })
+  }
+}
+
+/**
+ * Returns the value of a promise, or undefined if it takes longer than the limit.
+ * @template T
+ * @param {number} limitMs
+ * @param {Promise<T>} promise
+ * @returns {Promise<T | undefined>}
+ */
+function within(limitMs, promise) {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(limitMs, () => resolve(undefined))
+    promise.then(resolve, reject).finally(() => clock.clearTimeout(timer))
+  })
+}
+
+module.exports = { Dialer }

@@ -1,0 +1,142 @@
+// The public classes, and the choice of a transport.
+'use strict'
+
+const fs = require('node:fs')
+const path = require('node:path')
+const { Misconfigured } = require('./errors.cjs')
+const { Claim, Lock } = require('./lock.cjs')
+const { Memory } = require('./memory.cjs')
+const { Native } = require('./native.cjs')
+const { Pipe } = require('./pipe.cjs')
+const { makeRequest } = require('./request.cjs')
+const { cleanValue } = require('./settings/values.cjs')
+const { makeEnvironment } = require('./settings/variables.cjs')
+
+/** @typedef {import('./transport.cjs').Environment} Environment */
+/** @typedef {import('./transport.cjs').Transport} Transport */
+/** @typedef {import('./request.cjs').Options} Options */
+/** @typedef {(lock: Lock) => unknown} Work */
+
+/** @type {FinalizationRegistry<Transport>} Closes the transport of a Locks that is no longer used. */
+const dropped = new FinalizationRegistry(transport => transport.close())
+
+class Locks {
+  /** @type {Environment} */
+  #environment = {}
+  /** @type {Transport | undefined} Opened by the first request. */
+  #transport
+
+  /** @param {Environment | string | string[] | Memory} [settings] */
+  constructor(settings) {
+    if (settings instanceof Memory) this.#transport = settings
+    else this.#environment = makeEnvironment(settings ?? {}, process.env)
+  }
+
+  /**
+   * @param {string} key
+   * @param {Options | Work | undefined} options
+   * @param {Work} [work]
+   */
+  request(key, options, work) {
+    if (typeof options === 'function') return this.#run(key, undefined, false, options)
+    return this.#run(key, options, false, work)
+  }
+
+  /**
+   * @param {string} key
+   * @param {Options} [options]
+   */
+  acquire(key, options) {
+    return this.#claim(key, options, false)
+  }
+
+  /**
+   * @param {string} name
+   * @param {Options | Work} [options]
+   * @param {Work} [work]
+   */
+  lead(name, options, work) {
+    if (typeof options === 'function') return this.#run(name, undefined, true, options)
+    return work === undefined ? this.#claim(name, options, true) : this.#run(name, options, true, work)
+  }
+
+  /**
+   * @param {string} key
+   * @param {Options | undefined} options
+   * @param {boolean} isLead
+   * @param {Work | undefined} work
+   */
+  #run(key, options, isLead, work) {
+    if (typeof work !== 'function') return Promise.reject(new TypeError('the last argument is the work: a function'))
+    return this.#claim(key, options, isLead).then(lock => Lock.run(lock, work))
+  }
+
+  /**
+   * @param {string} key
+   * @param {Options | undefined} options
+   * @param {boolean} isLead
+   * @returns {Promise<Lock>}
+   */
+  #claim(key, options, isLead) {
+    return new Promise((resolve, reject) => {
+      const request = makeRequest(key, options, isLead)
+      const signal = options?.signal
+      signal?.throwIfAborted()
+      if (!this.#transport) {
+        this.#transport = openTransport(this.#environment)
+        dropped.register(this, this.#transport)
+      }
+      new Claim(this, this.#transport, request, signal, resolve, reject)
+    })
+  }
+}
+
+class MemoryLocks extends Locks {
+  #memory
+
+  constructor() {
+    const memory = new Memory()
+    super(memory)
+    this.#memory = memory
+  }
+
+  /** @param {string} key */
+  expire(key) { return this.#memory.expire(key) }
+}
+
+/**
+ * @param {Environment} environment
+ * @returns {Transport}
+ */
+function openTransport(environment) {
+  const choice = cleanValue(environment.TICKETING_TRANSPORT)
+  const named = cleanValue(environment.TICKETING_BINARY)
+  switch (choice.toLowerCase()) {
+    case 'native':
+      return new Native(environment)
+    case 'pipe':
+      return new Pipe(environment)
+    case 'auto':
+    case '':
+      return named || isInPath(environment) ? new Pipe(environment) : new Native(environment)
+  }
+  throw new Misconfigured(`TICKETING_TRANSPORT=${JSON.stringify(choice)}: use native, pipe or auto`)
+}
+
+/**
+ * Reports whether `ticketing` is in the PATH. There is no such binary for Windows.
+ * @param {Environment} environment
+ */
+function isInPath({ PATH = '/usr/bin:/bin' }) {
+  return process.platform !== 'win32' && PATH.split(path.delimiter).some(folder => {
+    const file = path.join(folder, 'ticketing')
+    try {
+      fs.accessSync(file, fs.constants.X_OK)
+      return fs.statSync(file).isFile()
+    } catch {
+      return false
+    }
+  })
+}
+
+module.exports = { Locks, MemoryLocks }

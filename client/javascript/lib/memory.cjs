@@ -1,0 +1,108 @@
+// The transport of the stand-in: queues and leases inside this thread.
+'use strict'
+
+const clock = require('./clock.cjs')
+const { timedOut } = require('./errors.cjs')
+const { checkTimes } = require('./request.cjs')
+
+/**
+ * @typedef {object} Entry A holder or a waiter.
+ * @property {import('./transport.cjs').Request} request
+ * @property {import('./transport.cjs').Listener} listener
+ * @property {string} slot the name of its queue
+ * @property {number} deadline of a holder
+ * @property {NodeJS.Timeout} [timer] ends the wait, and then the lease
+ */
+
+/**
+ * Leads have queues of their own: no key contains a space.
+ * @param {string} key
+ * @param {boolean} isLead
+ */
+const slotOf = (key, isLead) => isLead ? `lead ${key}` : key
+
+/** @param {() => void} action */
+const soon = action => void Promise.resolve().then(action)
+
+class Memory {
+  /** @type {Map<string, Entry[]>} The holder of each slot, and behind it the waiters. */
+  #queues = new Map()
+  /** Tokens are beyond the exact range of a Number, as those of a server may be. */
+  #lastToken = 2n ** 53n
+
+  /**
+   * @param {import('./transport.cjs').Request} request
+   * @param {import('./transport.cjs').Listener} listener
+   */
+  start(request, listener) {
+    checkTimes(request)
+    /** @type {Entry} */
+    const entry = { request, listener, slot: slotOf(request.key, request.isLead), deadline: 0 }
+    const queue = this.#queues.get(entry.slot) ?? []
+    this.#queues.set(entry.slot, queue)
+    queue.push(entry)
+    if (queue.length === 1) this.#grant(entry)
+    else if (request.wait === 0) this.#timeOut(entry, queue[0])
+    else if (request.wait < Infinity) entry.timer = clock.after(request.wait * 1000, () => this.#timeOut(entry, queue[0]))
+    return {
+      cancel: () => void this.#remove(entry),
+      release: () => {
+        const held = this.#remove(entry)
+        soon(() => listener.ended(held ? 'released' : 'not-held'))
+      }
+    }
+  }
+
+  /** @param {string} key */
+  expire(key) {
+    const holders = [false, true].flatMap(isLead => this.#queues.get(slotOf(key, isLead))?.slice(0, 1) ?? [])
+    for (const holder of holders) this.#endLease(holder)
+    return holders.length > 0
+  }
+
+  close() {}
+
+  /** @param {Entry} entry */
+  #grant(entry) {
+    const { isLead, lease } = entry.request
+    const token = ++this.#lastToken
+    clock.clearTimeout(entry.timer)
+    entry.deadline = isLead ? Infinity : clock.now() + lease * 1000
+    if (!isLead) entry.timer = clock.after(lease * 1000, () => this.#endLease(entry))
+    soon(() => entry.listener.granted(token, entry.deadline))
+  }
+
+  /**
+   * @param {Entry} entry
+   * @param {Entry} holder
+   */
+  #timeOut(entry, holder) {
+    const left = Math.min(Math.max(0, holder.deadline - clock.now()) / 1000, holder.request.lease)
+    this.#remove(entry)
+    soon(() => entry.listener.refused(timedOut(entry.request.key, left)))
+  }
+
+  /** @param {Entry} holder */
+  #endLease(holder) {
+    holder.deadline = 0 // Its caller may not have heard of the grant yet.
+    this.#remove(holder)
+    holder.listener.ended('not-held')
+  }
+
+  /**
+   * Takes an entry out of its queue, and reports whether it was there.
+   * @param {Entry} entry
+   */
+  #remove(entry) {
+    const queue = this.#queues.get(entry.slot) ?? []
+    const place = queue.indexOf(entry)
+    if (place < 0) return false
+    clock.clearTimeout(entry.timer)
+    queue.splice(place, 1)
+    if (queue.length === 0) this.#queues.delete(entry.slot)
+    else if (place === 0) this.#grant(queue[0])
+    return true
+  }
+}
+
+module.exports = { Memory }

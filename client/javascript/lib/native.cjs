@@ -1,0 +1,228 @@
+// The native transport: the sockets and the timer around core/broker.cjs.
+'use strict'
+
+const { randomFillSync } = require('node:crypto')
+const clock = require('./clock.cjs')
+const { Broker } = require('./core/broker.cjs')
+const { Lead } = require('./core/lead.cjs')
+const { Dialer } = require('./dial.cjs')
+const { atExit } = require('./exit.cjs')
+const { checkTimes } = require('./request.cjs')
+const { readConfig } = require('./settings/config.cjs')
+
+/** @typedef {import('./core/routing.cjs').Peer} Peer */
+/** @typedef {import('./core/session.cjs').Session} Session */
+/** @typedef {import('./transport.cjs').Listener} Listener */
+/** @typedef {import('./core/call.cjs').Terms} Terms */
+
+const MIN_LEASE_MS = 1000
+const MIN_LEAD_LEASE_MS = 3000
+
+const { nextTick } = process
+
+const entropy = new Int32Array(1024)
+let entropyLeft = 0
+
+/** @type {import('./core/broker.cjs').Random} */
+const random = {
+  int32() {
+    if (entropyLeft === 0) entropyLeft = randomFillSync(entropy).length
+    return entropy[--entropyLeft]
+  },
+  fraction: Math.random
+}
+
+let hasWarned = false
+
+class Native {
+  #config
+  #broker
+  /** @type {WeakMap<Peer, Dialer>} */
+  #dialers = new WeakMap()
+  /** @type {Map<Session, import('./connection.cjs').Connection>} */
+  #connections = new Map()
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer
+  #timerAt = Infinity
+  #isFlushDue = false
+  #isClosed = false
+  /** It closes as soon as its last releases and recalls are answered. */
+  #isClosing = false
+  #cancelAtExit
+
+  /** @param {import('./transport.cjs').Environment} environment */
+  constructor(environment) {
+    this.#config = readConfig(environment)
+    const { addresses, unknownVariables } = this.#config
+    if (unknownVariables.length > 0 && !hasWarned) {
+      hasWarned = true
+      process.emitWarning(`ticketing: unknown variables are ignored: ${unknownVariables.join(', ')}`)
+    }
+    this.#broker = new Broker(addresses, random, clock.now())
+    this.#cancelAtExit = atExit(() => {
+      this.#broker.abandonAll(clock.now())
+      this.#write(clock.now()) // Node hands the bytes to the kernel at once.
+    })
+  }
+
+  /**
+   * @param {import('./transport.cjs').Request} request
+   * @param {Listener} listener
+   * @returns {import('./transport.cjs').Handle}
+   */
+  start(request, listener) {
+    checkTimes(request)
+    const leaseMs = Math.floor(request.lease * 1000)
+    const shortest = request.isLead ? MIN_LEAD_LEASE_MS : MIN_LEASE_MS
+    const terms = {
+      key: request.key,
+      waitMs: Math.ceil(request.wait * 1000),
+      leaseMs,
+      shortestLeaseMs: request.isDefaultLease ? shortest : leaseMs,
+      tellsAge: true
+    }
+    this.#flushSoon()
+    return request.isLead ? this.#startLead(terms, listener) : this.#startLock(terms, listener)
+  }
+
+  close() {
+    this.#isClosing = true
+    this.#flushSoon()
+  }
+
+  /**
+   * @param {Terms} terms
+   * @param {Listener} listener
+   */
+  #startLock(terms, listener) {
+    const { acquires, releases } = this.#broker
+    /** @type {import('./core/releases.cjs').Grant} */
+    let grant
+    const call = acquires.start(terms, clock.now(), result => {
+      if (!('token' in result)) return listener.refused(result)
+      grant = result
+      grant.holder = listener
+      listener.granted(grant.token, grant.deadline)
+    })
+    return {
+      cancel: () => {
+        acquires.cancel(call, clock.now())
+        this.#flushSoon()
+      },
+      release: () => {
+        releases.start(grant, clock.now(), outcome => listener.ended(outcome))
+        this.#flushSoon()
+      }
+    }
+  }
+
+  /**
+   * @param {Terms} terms
+   * @param {Listener} listener
+   */
+  #startLead(terms, listener) {
+    const lead = new Lead(this.#broker, terms, listener, clock.now())
+    const end = () => {
+      lead.end(clock.now())
+      this.#flushSoon()
+    }
+    return { cancel: end, release: end }
+  }
+
+  /** Callers that run in one turn of the event loop share one write. */
+  #flushSoon() {
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    nextTick(this.#flushNow)
+  }
+
+  #flushNow = () => {
+    this.#isFlushDue = false
+    this.#flush()
+  }
+
+  /** Does everything that the broker wants done. It follows each input. */
+  #flush() {
+    if (this.#isClosed) return
+    const broker = this.#broker
+    const { output } = broker
+    let now = clock.now()
+    if (now >= broker.sweepAt) broker.sweep(now, now - this.#timerAt)
+    while (output.results.length > 0) {
+      const { results } = output
+      output.results = []
+      for (const result of results) result.deliver(now)
+      now = clock.now()
+    }
+    for (let close; (close = output.closes.pop());) {
+      this.#connections.get(close.session)?.close(undefined, close.discard)
+      this.#connections.delete(close.session)
+    }
+    for (let peer; (peer = output.dials.shift());) this.#dial(peer)
+    broker.dispatch(now)
+    this.#write(now)
+    if (this.#isClosing && broker.releases.isIdle) this.#shutDown()
+    else this.#setTimer(now)
+  }
+
+  /** @param {number} now */
+  #write(now) {
+    for (const session of this.#broker.routing.sessions) {
+      if (session.out.isEmpty) continue
+      session.wroteAt = now
+      this.#connections.get(session)?.write(session.out.take())
+    }
+  }
+
+  /** @param {number} now */
+  #setTimer(now) {
+    const { sweepAt, leads } = this.#broker
+    const at = leads.size > 0 ? Math.min(sweepAt, now + clock.RECHECK_MS) : sweepAt
+    if (this.#timer && at >= this.#timerAt) return
+    clock.clearTimeout(this.#timer)
+    this.#timerAt = Math.max(at, now)
+    this.#timer = clock.after(at - now, () => {
+      this.#timer = undefined
+      this.#flush()
+    })
+  }
+
+  /** @param {Peer} peer */
+  #dial(peer) {
+    const broker = this.#broker
+    const dialer = this.#dialers.get(peer) ??
+      new Dialer(peer.address, this.#config, () => broker.needsConnection || peer.isHinted && !broker.acquires.isIdle)
+    this.#dialers.set(peer, dialer)
+    dialer.dial().then(({ connection, welcome, hasAlternatives }) => {
+      const session = this.#isClosed ? undefined : broker.routing.connected(peer, welcome, hasAlternatives, clock.now())
+      if (session) this.#serve(session, connection)
+      else connection.close()
+    }, error => {
+      broker.routing.failed(peer, error, clock.now())
+    }).then(() => this.#flush())
+  }
+
+  /**
+   * @param {Session} session
+   * @param {import('./connection.cjs').Connection} connection
+   */
+  #serve(session, connection) {
+    this.#connections.set(session, connection)
+    connection.listen((buffer, length) => {
+      this.#broker.receive(session, buffer, length, clock.now())
+      this.#flush()
+    }, error => {
+      this.#broker.endSession(session, error, clock.now())
+      this.#flushSoon()
+    })
+  }
+
+  #shutDown() {
+    this.#isClosed = true
+    this.#cancelAtExit()
+    clock.clearTimeout(this.#timer)
+    for (const connection of this.#connections.values()) connection.close()
+  }
+}
+
+module.exports = { Native }

@@ -1,0 +1,72 @@
+// Checks what a caller asks for.
+'use strict'
+
+const { Invalid } = require('./errors.cjs')
+const { nearest } = require('./settings/spelling.cjs')
+
+/** @typedef {import('./transport.cjs').Request} Request */
+/** @typedef {{ wait?: number, lease?: number, signal?: AbortSignal }} Options */
+
+const MAX_KEY_BYTES = 128
+const MAX_LEAD_NAME_BYTES = MAX_KEY_BYTES - '#lead.0'.length
+const KEY_CHARACTERS = /^[!-~\u0080-\ud7ff\ue000-\u{10ffff}]+$/u
+
+/** What other libraries call each option. */
+const OTHER_WORDS = {
+  lease: /ttl|expir|duration|hold|life|lease|lockTimeout|^[ep]x$|stale/i,
+  signal: /signal|abort|cancel/i,
+  wait: /wait|timeout|block|retr|ifAvailable|deadline/i
+}
+
+/**
+ * @param {string} key
+ * @param {Options | undefined} options
+ * @param {boolean} isLead
+ * @returns {Request}
+ */
+function makeRequest(key, options, isLead) {
+  checkKey(key, isLead ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES)
+  checkOptions(options ?? {})
+  const { wait = 10, lease = isLead ? 30 : 60 } = options ?? {}
+  return { key, isLead, wait: Number(wait), lease: Number(lease), isDefaultLease: options?.lease === undefined }
+}
+
+/**
+ * @param {string} key
+ * @param {number} maxBytes
+ */
+function checkKey(key, maxBytes) {
+  if (typeof key !== 'string') throw new TypeError(`a key is a string, not ${String(key)}`)
+  if (Buffer.byteLength(key) <= maxBytes && KEY_CHARACTERS.test(key)) return
+  throw new Invalid(`${JSON.stringify(key.slice(0, 40))}: a key has 1 to ${maxBytes} bytes of UTF-8, and no space, ` +
+    'line break, control character or lone surrogate')
+}
+
+/** @param {Options} options */
+function checkOptions(options) {
+  if (typeof options !== 'object' || Array.isArray(options)) {
+    throw new TypeError(`options are an object such as { wait: 5, lease: 30 }, not of type ${typeof options}`)
+  }
+  if ('aborted' in options) throw new TypeError('give an AbortSignal as an option: { signal }')
+  for (const name in options) {
+    if (name === 'wait' || name === 'lease' || name === 'signal') continue
+    const meant = Object.entries(OTHER_WORDS).find(([, words]) => words.test(name))?.[0] ??
+      nearest(name, Object.keys(OTHER_WORDS))
+    const advice = meant ? `use "${meant}"` : 'the options are wait, lease and signal'
+    throw new TypeError(`unknown option ${JSON.stringify(name)}: ${advice}; times are seconds`)
+  }
+}
+
+/**
+ * Throws unless the wait and the lease are allowed. `ticketing pipe` does this for its own transport.
+ * @param {Request} request
+ */
+function checkTimes({ wait, lease, isLead }) {
+  if (!(wait >= 0 && wait <= 3600) && !(isLead && wait === Infinity)) {
+    throw new Invalid(`a wait of ${wait}: want 0 to 3600 seconds${isLead ? ', or Infinity' : ''}`)
+  }
+  const shortest = isLead ? 3 : 1
+  if (!(lease >= shortest && lease <= 250)) throw new Invalid(`a lease of ${lease}: want ${shortest} to 250 seconds`)
+}
+
+module.exports = { makeRequest, checkTimes }

@@ -1,0 +1,117 @@
+// Turns the environment into the configuration of the native transport.
+'use strict'
+
+const { X509Certificate } = require('node:crypto')
+const { hostname } = require('node:os')
+const { basename } = require('node:path')
+const tls = require('node:tls')
+const { Misconfigured, messageOf } = require('../errors.cjs')
+const { MAX_SECRET_FILE_BYTES, cleanPath, follow, readFile, readPem } = require('./files.cjs')
+const { secretsOfFile, secretsOfVariable } = require('./secrets.cjs')
+const { DEFAULT_PORT, cleanValue, parseAddresses, parseBoolean, trim } = require('./values.cjs')
+const { checkVariableNames } = require('./variables.cjs')
+
+/** @typedef {import('../transport.cjs').Environment} Environment */
+/**
+ * @typedef {object} Config
+ * @property {string[]} addresses distinct, each as host:port
+ * @property {Buffer} name as operators see this client
+ * @property {() => import('./secrets.cjs').Secret} secret reads its file again
+ * @property {() => tls.ConnectionOptions | undefined} tls reads its files again; undefined means plaintext
+ * @property {string[]} unknownVariables
+ */
+
+const MAX_NAME_BYTES = 64
+
+/**
+ * @param {Environment} environment
+ * @returns {Config}
+ */
+function readConfig(environment) {
+  try {
+    const list = cleanValue(environment.TICKETING_ADDRS) || `127.0.0.1:${DEFAULT_PORT}`
+    return {
+      unknownVariables: checkVariableNames(environment),
+      addresses: [...new Set(naming('TICKETING_ADDRS', () => parseAddresses(list)))],
+      name: readName(environment),
+      secret: readSecret(environment),
+      tls: readTls(environment)
+    }
+  } catch (error) {
+    throw new Misconfigured(messageOf(error))
+  }
+}
+
+/**
+ * Calls read, and puts the name of a variable before its error.
+ * @template T
+ * @param {string} variable
+ * @param {() => T} read
+ */
+function naming(variable, read) {
+  try {
+    return read()
+  } catch (error) {
+    throw new Error(`${variable}: ${messageOf(error)}`, { cause: error })
+  }
+}
+
+/** @param {Environment} environment */
+function readName({ TICKETING_NAME = '' }) {
+  const name = trim(TICKETING_NAME)
+  if (Buffer.byteLength(name) > MAX_NAME_BYTES || /\p{Cc}/u.test(name)) {
+    throw new Error(`TICKETING_NAME: use at most ${MAX_NAME_BYTES} bytes of UTF-8 without control characters`)
+  }
+  if (name) return Buffer.from(name)
+  const pid = `[${process.pid}]`
+  const place = `${basename(process.argv[1] ?? 'node')}@${hostname()}`.replace(/[^ -~]/g, '?')
+  return Buffer.from(place.slice(0, MAX_NAME_BYTES - pid.length) + pid)
+}
+
+/** @param {Environment} environment */
+function readSecret({ TICKETING_TOKEN = '', TICKETING_TOKEN_FILE = '' }) {
+  const file = cleanPath(TICKETING_TOKEN_FILE)
+  const inVariable = trim(TICKETING_TOKEN) !== ''
+  if (file && inVariable) throw new Error('TICKETING_TOKEN and TICKETING_TOKEN_FILE: both are set; unset one of them')
+  if (file) {
+    const load = (/** @type {string[]} */ [path]) => secretsOfFile(readFile(path, MAX_SECRET_FILE_BYTES))[0]
+    return naming('TICKETING_TOKEN_FILE', () => follow([file], load))
+  }
+  if (TICKETING_TOKEN_FILE && !inVariable) throw new Error('TICKETING_TOKEN_FILE: it is blank; fill it in, or unset it')
+  const none = { clean: Buffer.alloc(0), written: Buffer.alloc(0) }
+  const [secret = none] = naming('TICKETING_TOKEN', () => secretsOfVariable(TICKETING_TOKEN))
+  return () => secret
+}
+
+/**
+ * @param {Environment} environment
+ * @returns {Config['tls']}
+ */
+function readTls(environment) {
+  const insecureText = cleanValue(environment.TICKETING_TLS_INSECURE) || 'no'
+  const insecure = naming('TICKETING_TLS_INSECURE', () => parseBoolean(insecureText))
+  const files = ['CA', 'CLIENT_CERT', 'CLIENT_KEY'].map(name => cleanPath(environment[`TICKETING_TLS_${name}`]))
+  if (!insecure && !files.some(Boolean)) return () => undefined
+  return follow(files, ([caFile, certFile, keyFile]) => {
+    const pair = 'TICKETING_TLS_CLIENT_CERT and TICKETING_TLS_CLIENT_KEY'
+    if (!certFile !== !keyFile) throw new Error(`${pair}: give both or neither`)
+    const ca = caFile ? naming('TICKETING_TLS_CA', () => readCertificates(caFile)) : undefined
+    const cert = certFile ? naming('TICKETING_TLS_CLIENT_CERT', () => readCertificates(certFile)) : undefined
+    const key = keyFile ? naming('TICKETING_TLS_CLIENT_KEY', () => readPem(keyFile)) : undefined
+    const secureContext = naming(pair, () => tls.createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' }))
+    return { secureContext, rejectUnauthorized: !insecure }
+  })
+}
+
+/**
+ * Node takes a CA file without any certificate, and then trusts no server. So it is checked here.
+ * @param {string} file
+ */
+function readCertificates(file) {
+  const pem = readPem(file)
+  if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw new Error('the file has no certificate in PEM form')
+  new X509Certificate(pem)
+  return pem
+}
+
+module.exports = { readConfig }

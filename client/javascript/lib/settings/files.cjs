@@ -1,0 +1,105 @@
+// Reads the files of secrets and certificates, as people save them.
+'use strict'
+
+const { isUtf8 } = require('node:buffer')
+const fs = require('node:fs')
+const path = require('node:path')
+const { cleanValue, trim } = require('./values.cjs')
+
+const MAX_SECRET_FILE_BYTES = 64 << 10
+const MAX_PEM_FILE_BYTES = 4 << 20
+
+/** Cleans a path like any value, unless a file has the very name that is written. */
+function cleanPath(text = '') {
+  const clean = cleanValue(text)
+  return clean !== text && fs.existsSync(text) ? text : clean
+}
+
+/**
+ * Returns the content of a file or pipe. An error does not repeat the path, which may be a misplaced secret.
+ * @param {string} file
+ * @param {number} maxBytes
+ */
+function readFile(file, maxBytes) {
+  const content = Buffer.allocUnsafe(maxBytes + 1)
+  let length = 0
+  let descriptor
+  try {
+    descriptor = fs.openSync(file, 'r')
+    for (let more = 1; more > 0 && length <= maxBytes; length += more) {
+      more = fs.readSync(descriptor, content, length, content.length - length, null)
+    }
+  } catch (error) {
+    const { code } = /** @type {NodeJS.ErrnoException} */ (error)
+    // eslint-disable-next-line preserve-caught-error -- The cause would show the path.
+    throw new Error(`the file cannot be read (${code}): ${adviceOn(file)}`)
+  } finally {
+    if (descriptor !== undefined) fs.closeSync(descriptor)
+  }
+  if (length > maxBytes) throw new Error(`the file is longer than ${maxBytes >> 10} KiB`)
+  return Buffer.from(content.subarray(0, length))
+}
+
+/** @param {string} file */
+function adviceOn(file) {
+  if (file.startsWith('-----BEGIN')) return 'this is PEM text; give the path of a file that holds it'
+  return /^~|[$%]/.test(file) ? '~, $ and % are not expanded; write the whole path' : 'check the path and its rights'
+}
+
+/**
+ * Returns the text of well-formed UTF-16. Without a byte order mark it must have no character above U+00FF.
+ * @param {Buffer} content
+ */
+function decodeUtf16(content) {
+  if (content.length === 0 || content.length % 2 !== 0) return undefined
+  for (const bytes of [content, Buffer.from(content).swap16()]) {
+    const text = bytes.toString('utf16le')
+    if (text[0] === '\ufeff' || !/[\u0100-\uffff]/.test(text)) return /\p{Surrogate}/u.test(text) ? undefined : text
+  }
+  return undefined
+}
+
+/**
+ * Returns the text of a file, and the encoding that turns a part of it back into the bytes that were meant.
+ * @param {Buffer} content
+ * @returns {{ text: string, isUtf16: boolean, encoding: 'utf8' | 'latin1' }}
+ */
+function decodeText(content) {
+  const wide = decodeUtf16(content)
+  if (wide !== undefined) return { text: wide, isUtf16: true, encoding: 'utf8' }
+  const encoding = isUtf8(content) ? 'utf8' : 'latin1'
+  return { text: content.toString(encoding), isUtf16: false, encoding }
+}
+
+/**
+ * Returns a PEM file without byte order marks or indentation, and with each block on lines of its own.
+ * @param {string} file
+ */
+function readPem(file) {
+  const { text } = decodeText(readFile(file, MAX_PEM_FILE_BYTES))
+  const blocks = text.replaceAll('\ufeff', '').replaceAll('----------BEGIN ', '-----\n-----BEGIN ')
+  return `${blocks.split(/[\r\n]+/).map(trim).join('\n')}\n`
+}
+
+/**
+ * Loads files, and returns a function that loads them again. It gives the last good result if that fails, or if a path
+ * is not a regular file: a pipe can be read only once.
+ * @template T
+ * @param {string[]} files of which some may be ''
+ * @param {(files: string[]) => T} load
+ * @returns {() => T}
+ */
+function follow(files, load) {
+  const absolute = files.map(file => file && path.resolve(file)) // The program may change its directory.
+  let value = load(files)
+  return () => {
+    try {
+      if (absolute.every(file => file === '' || fs.statSync(file).isFile())) value = load(absolute)
+    } catch {
+      // The file is probably being replaced. The next connection tries again.
+    }
+    return value
+  }
+}
+
+module.exports = { MAX_SECRET_FILE_BYTES, MAX_PEM_FILE_BYTES, cleanPath, readFile, decodeText, readPem, follow }

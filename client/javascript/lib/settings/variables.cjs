@@ -1,0 +1,95 @@
+// Checks the names of variables and settings. A misspelled address would send a client to the wrong server.
+'use strict'
+
+const { nearest } = require('./spelling.cjs')
+const { cleanValue } = require('./values.cjs')
+
+/** @typedef {import('../transport.cjs').Environment} Environment */
+
+const PREFIX = 'TICKETING_'
+const ADDRS = 'TICKETING_ADDRS'
+
+/** @param {string} words */
+const prefixed = words => words.trim().split(/\s+/).map(word => PREFIX + word)
+
+const CLIENT_VARIABLES = prefixed(`
+  ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY`)
+
+/** One environment can serve clients, commands and a server. A test holds this list to auth/variables.go. */
+const KNOWN_VARIABLES = new Set([...CLIENT_VARIABLES, ...prefixed(`
+  ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
+  BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
+  LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY ALLOW_EMPTY_TOKEN
+  TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
+  MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
+  IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
+  SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+  REJOIN AFTER_LOSS HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE`)])
+
+const OTHER_WORDS_FOR_ADDRS = /^TICKETING_(ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?)$/i
+
+/**
+ * Returns the inherited environment with a program's settings over it. It throws if a setting is misspelled.
+ * @param {Environment | string | string[]} settings
+ * @param {Environment} inherited
+ * @returns {Environment}
+ */
+function makeEnvironment(settings, inherited) {
+  if (typeof settings === 'string' || Array.isArray(settings)) {
+    if (cleanValue(String(settings)) === '') throw new TypeError('the address is empty: use host:port')
+    return { ...inherited, [ADDRS]: String(settings) }
+  }
+  if (typeof settings !== 'object' || Symbol.iterator in settings || 'href' in settings) {
+    throw new TypeError(`settings are "host:port", or a plain object such as { ${ADDRS}: 'host:port' }`)
+  }
+  const environment = { ...inherited }
+  for (const [name, value] of Object.entries(settings)) {
+    if (value !== undefined && value !== inherited[name]) checkSettingName(name)
+    environment[name] = value === undefined || value === null ? undefined : String(value)
+  }
+  return environment
+}
+
+/**
+ * Names in the style of other programs' variables, such as PATH or https_proxy, pass: the child may need them.
+ * @param {string} name
+ */
+function checkSettingName(name) {
+  if (KNOWN_VARIABLES.has(name)) return
+  const words = name.replace(/([a-z])([A-Z])/g, '$1_$2').toUpperCase()
+  const full = words.startsWith(PREFIX) ? words : PREFIX + words
+  let meant = nearest(name, CLIENT_VARIABLES)
+  const isOurs = meant !== undefined || words.startsWith(PREFIX) || words === 'ADDRS'
+  if (OTHER_WORDS_FOR_ADDRS.test(full) || full === `${PREFIX}PORT`) meant ??= ADDRS
+  if (/^TICKETING_(SECRET|PASSWORD|AUTH)$/.test(full)) meant ??= `${PREFIX}TOKEN`
+  meant ??= nearest(full, CLIENT_VARIABLES)
+  if (!isOurs && (name === name.toUpperCase() || (name.includes('_') && !meant))) return
+  const advice = meant ? `use ${meant}` : `the settings are ${CLIENT_VARIABLES.join(', ')}`
+  throw new TypeError(`unknown setting ${JSON.stringify(name)}: ${advice}`)
+}
+
+/**
+ * Returns the TICKETING_ variables that nothing reads. It throws if one was meant to be the missing TICKETING_ADDRS.
+ * @param {Environment} environment
+ */
+function checkVariableNames(environment) {
+  const unknown = Object.keys(environment).sort().filter(name =>
+    !KNOWN_VARIABLES.has(name) && cleanValue(environment[name]) !== '' && !isServiceLink(name, environment))
+  const misspelled = unknown.find(name => OTHER_WORDS_FOR_ADDRS.test(name) || nearest(name, [ADDRS]))
+  if (misspelled && cleanValue(environment[ADDRS]) === '') {
+    throw new Error(`"${misspelled}" is set, and ${ADDRS} is not: rename it to ${ADDRS}, or set both`)
+  }
+  return unknown.filter(name => name.toUpperCase().startsWith(PREFIX))
+}
+
+/**
+ * Reports whether Kubernetes made the variable for a service whose name begins with "ticketing".
+ * @param {string} name
+ * @param {Environment} environment
+ */
+function isServiceLink(name, environment) {
+  const service = /^(TICKETING(?:_\w+?)??)_(?:SERVICE_HOST|(?:SERVICE_)?PORT(?:_\w+)?)$/.exec(name)?.[1]
+  return Boolean(service && environment[`${service}_SERVICE_HOST`] && environment[`${service}_PORT`]?.includes('://'))
+}
+
+module.exports = { KNOWN_VARIABLES, makeEnvironment, checkVariableNames }

@@ -1,0 +1,39 @@
+// What lies between the public classes and a transport. Deadlines are readings of clock.cjs.
+
+/** A caller's request for a lock or a lead. Its key is valid. The transport checks the times, which are seconds. */
+export interface Request {
+  key: string
+  isLead: boolean
+  wait: number
+  lease: number
+  /** The caller gave no lease, so it may be cut to the longest that the cluster grants. */
+  isDefaultLease: boolean
+}
+
+export type ReleaseOutcome = 'released' | 'not-held' | 'unconfirmed'
+
+/** Hears what becomes of a request. The transport calls it only after `start` has returned. */
+export interface Listener {
+  refused(error: Error): void
+  granted(token: bigint, deadline: number): void
+  /** The deadline of a lead has moved forward. */
+  extended(deadline: number): void
+  /** The answer to `release`. Without a release it says that the lock is lost. */
+  ended(outcome: ReleaseOutcome): void
+}
+
+export interface Handle {
+  /** Ends the wait. A grant may still cross it. */
+  cancel(): void
+  /** Gives the grant back. It is called at most once. */
+  release(): void
+}
+
+export interface Transport {
+  /** Begins a request, or throws if it cannot. */
+  start(request: Request, listener: Listener): Handle
+  /** Frees the transport's resources. No request is under way, and none follows. */
+  close(): void
+}
+
+export type Environment = Record<string, string | undefined>

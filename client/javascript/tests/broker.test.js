@@ -1,0 +1,151 @@
+// The state machine of the native transport, on a time that the test moves.
+import assert from 'node:assert/strict'
+import { randomInt } from 'node:crypto'
+import { test } from 'node:test'
+import { Busy, Unknown } from 'ticketing-locks'
+import { Broker } from '../lib/core/broker.cjs'
+import { RECALL_TOKEN } from '../lib/core/wire.cjs'
+
+/** World plays the sockets and the timer of a broker with the nodes a:1 and b:1, of which the first leads. */
+class World {
+  now = 0
+  broker = new Broker(['a:1', 'b:1'], { int32: () => randomInt(2 ** 31), fraction: Math.random }, 0)
+
+  constructor(features = 1n) {
+    this.features = features
+    this.pass(0)
+    const [a, b] = this.broker.output.dials.splice(0)
+    this.a = this.connect(a, true)
+    this.b = this.connect(b, false)
+  }
+
+  connect(peer, serves) {
+    const session = this.broker.routing.connected(peer, { serves, maxInFlight: 100, domain: 'd', leader: '' }, false, this.now)
+    this.read(session)
+    return session
+  }
+
+  pass(ms) {
+    for (const end = this.now + ms; ; this.now = Math.min(end, Math.max(this.now + 1, this.broker.sweepAt))) {
+      if (this.now >= this.broker.sweepAt) this.broker.sweep(this.now, 0)
+      for (const result of this.broker.output.results.splice(0)) result.deliver(this.now)
+      this.broker.dispatch(this.now)
+      if (this.now === end) return
+    }
+  }
+
+  ask(key, terms) {
+    const caller = {}
+    const whole = { key, waitMs: 60_000, leaseMs: 30_000, shortestLeaseMs: 30_000, tellsAge: true, ...terms }
+    caller.call = this.broker.acquires.start(whole, this.now, result => { caller.result = result })
+    return caller
+  }
+
+  /** Answers pings, and returns the other requests that a session has written. */
+  read(session) {
+    this.pass(0)
+    const requests = []
+    for (let bytes = session.out.take(); bytes.length > 0; bytes = bytes.subarray(24 + bytes[1])) {
+      const request = {
+        op: String.fromCharCode(bytes[0]), wait: bytes.readUInt32BE(4), owner: bytes.readBigUInt64BE(8),
+        lease: bytes.readUInt32BE(16), age: bytes.readUInt32BE(20), token: bytes.readBigUInt64BE(16)
+      }
+      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: this.features })
+      else requests.push(request)
+    }
+    return session.out.isEmpty ? requests : [...requests, ...this.read(session)]
+  }
+
+  /** Delivers a reply in two pieces. */
+  reply(session, op, { owner = 0n, token = 0n, code = 0, ms = 0, text = '' }) {
+    const bytes = Buffer.concat([Buffer.from([op.charCodeAt(0), text.length, 0, code]), Buffer.alloc(20), Buffer.from(text)])
+    bytes.writeUInt32BE(ms, 4)
+    bytes.writeBigUInt64BE(owner, 8)
+    bytes.writeBigUInt64BE(token, 16)
+    for (const piece of [bytes.subarray(0, 10), bytes.subarray(10)]) this.broker.receive(session, piece, piece.length, this.now)
+    this.pass(0)
+  }
+
+  electB() { this.reply(this.b, 'M', { text: 'b:1', token: 2n }) }
+}
+
+test('a deadline counts from before the request', () => {
+  const world = new World()
+  const caller = world.ask('k')
+  const [{ owner }] = world.read(world.a)
+  world.pass(3000)
+  world.reply(world.a, 'A', { owner, token: 7n, ms: 2000 })
+  assert.equal(caller.result.deadline, 2000 + 30_000 - (50 + 300 + 2))
+})
+
+test('only a default lease is cut to the longest', () => {
+  const world = new World(5000n << 32n)
+  world.ask('default', { shortestLeaseMs: 1000 })
+  world.ask('given')
+  assert.deepEqual(world.read(world.a).map(request => request.lease), [5000, 30_000])
+})
+
+test('lost waiters are recalled, and ask again in order with their ages', () => {
+  const world = new World()
+  const first = [0, 1, 2].map(() => {
+    world.ask('k')
+    world.pass(100)
+    return world.read(world.a)[0]
+  })
+  world.broker.endSession(world.a, new Error('reset'), world.now)
+  assert.equal(world.broker.output.closes[0].discard, true)
+  world.electB()
+  const recalls = world.read(world.b)
+  assert.deepEqual(recalls.map(({ owner, token }) => [owner, token]), first.map(({ owner }) => [owner, RECALL_TOKEN]))
+  for (const recall of recalls.reverse()) {
+    assert.deepEqual(world.read(world.b), [])
+    world.reply(world.b, 'N', recall)
+  }
+  const again = world.read(world.b)
+  assert.deepEqual(again.map(request => request.age), [300, 200, 100])
+  assert(!again.some(request => first.some(old => old.owner === request.owner)))
+})
+
+test('at the end of the wait an unanswered recall means Unknown, and an answered one Busy', () => {
+  for (const [answered, Kind] of [[false, Unknown], [true, Busy]]) {
+    const world = new World()
+    const caller = world.ask('k', { waitMs: 20 })
+    world.reply(world.a, 'E', { owner: world.read(world.a)[0].owner, code: 8 })
+    if (answered) world.reply(world.a, 'N', world.read(world.a)[0])
+    world.pass(20)
+    assert(caller.result instanceof Kind, caller.result)
+  }
+})
+
+test('a withdrawal without an answer is recalled at the next leader', () => {
+  const world = new World()
+  const { call } = world.ask('k')
+  const [{ owner }] = world.read(world.a)
+  world.broker.acquires.cancel(call, world.now)
+  assert.equal(world.read(world.a)[0].token, 0n)
+  world.reply(world.a, 'M', { text: 'b:1', token: 2n })
+  world.electB()
+  assert.deepEqual(world.read(world.b), [])
+  world.pass(1000)
+  assert.deepEqual(world.read(world.b).map(request => [request.owner, request.token]), [[owner, RECALL_TOKEN]])
+  world.reply(world.a, 'A', { owner, token: 7n })
+  assert.deepEqual(world.read(world.b).map(request => [request.owner, request.token]), [[owner, 7n]])
+})
+
+test('a silent leader is left once another serves in a later term', () => {
+  const world = new World()
+  world.pass(10)
+  world.electB()
+  world.pass(250)
+  assert.deepEqual(world.broker.routing.sessions, [world.b])
+})
+
+test('a pause of the program is not taken for the death of a server', () => {
+  const world = new World()
+  world.now += 16_000
+  world.broker.sweep(world.now, 11_000)
+  world.pass(500)
+  world.read(world.a)
+  world.pass(1000)
+  assert.deepEqual(world.broker.routing.sessions, [world.a]) // The other one has not answered its ping.
+})

@@ -1,0 +1,14 @@
+/* global expect, jest, test */
+const { Locks, MemoryLocks, Timeout } = require('ticketing-locks')
+
+jest.setTimeout(60_000)
+jest.useFakeTimers()
+
+test.each([
+  ['native', new Locks({ TICKETING_TRANSPORT: 'native' })],
+  ['pipe', new Locks({ TICKETING_TRANSPORT: 'pipe' })],
+  ['memory', new MemoryLocks()]
+])('%s', (name, locks) => locks.request(`jest-${name}`, { signal: new AbortController().signal }, async lock => {
+  expect(lock.signal.aborted).toBe(false)
+  await expect(locks.acquire(lock.key, { wait: 0.05 })).rejects.toThrow(Timeout)
+}))

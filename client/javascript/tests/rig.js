@@ -1,0 +1,105 @@
+// Real servers and real programs for the tests. TICKETING_BINARY names the binary, or it is in the PATH.
+import { execFile, spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import fs from 'node:fs'
+import net from 'node:net'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+
+export const binary = process.env.TICKETING_BINARY ?? 'ticketing'
+export const packageFolder = fileURLToPath(new URL('..', import.meta.url))
+export const long = { skip: !process.env.LONG && 'LONG=1 runs it' }
+
+// The tests say all that their clients and servers are to know.
+for (const name of Object.keys(process.env)) {
+  if (name.startsWith('TICKETING_')) delete process.env[name]
+}
+
+export const scratch = fs.mkdtempSync(path.join(tmpdir(), 'ticketing-js-'))
+const servers = new Set()
+process.on('exit', () => {
+  for (const server of servers) server.kill('SIGKILL')
+  fs.rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
+})
+
+export const aborted = signal => signal.aborted || once(signal, 'abort')
+
+export const readJson = file => JSON.parse(fs.readFileSync(path.join(packageFolder, '../..', file), 'utf8'))
+
+export function run(program, args, env = {}, cwd = packageFolder) {
+  return promisify(execFile)(program, args, { cwd, env: { ...process.env, ...env }, timeout: 120_000 })
+}
+
+/** Runs the text of an ES module, which has `locks`, and returns its output. */
+export async function runModule(text, env) {
+  const program = `import { Locks } from 'ticketing-locks'; const locks = new Locks(); ${text}`
+  return (await run(process.execPath, ['--expose-gc', '--input-type=module', '-e', program], env)).stdout.trim()
+}
+
+export async function eventually(check) {
+  for (const limit = Date.now() + 60_000; ; await sleep(50)) {
+    try {
+      return await check()
+    } catch (error) {
+      if (Date.now() > limit) throw error
+    }
+  }
+}
+
+export async function startServer(env = {}) {
+  const child = spawn(binary, ['server'], {
+    env: { ...process.env, TICKETING_LISTEN: '127.0.0.1:0', TICKETING_ADMIN_LISTEN: 'off', ...env },
+    stdio: ['ignore', 'ignore', 'pipe']
+  })
+  servers.add(child)
+  const server = { log: '', child }
+  server.address = await new Promise((resolve, reject) => {
+    child.on('error', reject).on('close', () => reject(new Error(`the server has ended: ${server.log}`)))
+    createInterface({ input: child.stderr }).on('line', line => {
+      server.log += `${line}\n`
+      const address = / clients=([\d.:]+)/.exec(line)?.[1]
+      if (address) resolve(address)
+    })
+  })
+  child.unref()
+  child.stderr.unref()
+  server.kill = async () => {
+    child.ref()
+    child.kill('SIGKILL')
+    await once(child, 'exit')
+  }
+  return server
+}
+
+/** Makes and starts three nodes as an operator would. Returns them, and the variables of clients and operators. */
+export async function startCluster(...flags) {
+  const out = path.join(fs.mkdtempSync(path.join(scratch, 'cluster-')), 'files')
+  const port = await freePorts()
+  const seats = [0, 1, 2].flatMap(index => ['--seat', `${index + 1}=127.0.0.1:${port + 100 + index}`])
+  await run(binary, ['cluster', 'init', '--out', out, ...flags, ...seats])
+  const variables = (folder, file) => Object.fromEntries(fs.readFileSync(path.join(out, folder, file), 'utf8')
+    .replaceAll('/etc/ticketing', path.join(out, folder)).replaceAll('/var/lib/ticketing', path.join(out, folder, 'state'))
+    .split('\n').filter(line => line.startsWith('TICKETING_')).map(line => line.split(/=(.*)/).slice(0, 2)))
+  const nodes = await Promise.all([1, 2, 3].map(seat => startServer({
+    ...variables(`seat-${seat}`, 'ticketing.env'),
+    TICKETING_ALLOW_VOLATILE_STATE_DIR: 'yes',
+    ...flags.includes('--tls') && { TICKETING_TLS_BINDING: 'exporter' }
+  })))
+  return { nodes, client: variables('client', 'client.env'), operator: variables('operator', 'operator.env'), out }
+}
+
+/** Returns the first of the nine ports of a cluster. They lie below the range of ephemeral ports. */
+async function freePorts() {
+  for (;;) {
+    const first = randomInt(20_000, 32_000)
+    const listeners = [0, 1, 2, 100, 101, 102, 200, 201, 202].map(add => net.createServer().listen(first + add, '127.0.0.1'))
+    const outcomes = await Promise.allSettled(listeners.map(listener => once(listener, 'listening')))
+    await Promise.all(listeners.map(listener => new Promise(resolve => listener.close(resolve))))
+    if (outcomes.every(({ status }) => status === 'fulfilled')) return first
+  }
+}
