@@ -1,4 +1,4 @@
-"""Locks under gevent, eventlet, gunicorn and uWSGI, against the real server that client/test starts.
+"""Locks under gevent, eventlet, gunicorn, uWSGI, FastAPI and Celery, against the server that client/test starts.
 
 Run with an interpreter that has them, such as Debian's: /usr/bin/python3 -m unittest test_servers
 TICKETING_TRANSPORT chooses the transport. tests/requirements.txt has Celery and FastAPI.
@@ -14,6 +14,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 import unittest
 import uuid
@@ -164,6 +165,23 @@ class WebServersTest(unittest.TestCase):
         common = ["--processes", "2", "--http-socket", "fd://LISTENER", "--module", "app", "--need-app"]
         self.serves(["uwsgi_python3", "--log-drain", ".", *flags, *common], **settings)
 
+    @needs("gunicorn")
+    def test_gunicorn_sync(self):
+        self.gunicorn()
+
+    @needs("gunicorn")
+    def test_gunicorn_sync_preloaded(self):
+        self.gunicorn("--preload", KEEP="yes")
+
+    @needs("gunicorn")
+    def test_gunicorn_threads_preloaded(self):
+        self.gunicorn("--threads", "4", "--preload")
+
+    @needs("fastapi", "uvicorn")
+    def test_fastapi(self):
+        flags = ["--workers", "2", "--fd", "LISTENER", "--log-level", "warning", "--loop", "auto"]
+        self.serves([sys.executable, "-m", "uvicorn", *flags, "fastapi_app:app"])
+
     @needs("gunicorn", "gevent")
     def test_gunicorn_gevent(self):
         self.gunicorn("-k", "gevent")
@@ -190,6 +208,37 @@ class WebServersTest(unittest.TestCase):
 
     def test_uwsgi_gevent(self):
         self.uwsgi("--master", "--plugin", "gevent_python3", "--gevent", "16", "--gevent-early-monkey-patch")
+
+
+@unittest.skipUnless(os.environ.get("TICKETING_ADDRS"), "no server: run client/test python")
+@needs("celery")
+class CeleryTest(unittest.TestCase):
+    """Each runs the tasks of testdata/celery_app.py. The broker and the results are files."""
+
+    def works(self, pool, *checks):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        place = {"cwd": os.path.join(HERE, "testdata"), "env": environment(FOLDER=folder.name, C_FORCE_ROOT="yes")}
+        flags = ["--pool", pool, "--concurrency", "3", "--without-mingle", "--without-gossip", "--without-heartbeat"]
+        with open(os.path.join(folder.name, "log"), "w+") as log:
+            command = [sys.executable, "-m", "celery", "--app", "celery_app", "worker", *flags]
+            worker = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True, **place)
+            self.addCleanup(worker.wait)
+            self.addCleanup(os.killpg, worker.pid, signal.SIGKILL)
+            command = [sys.executable, "-c", "import celery_app\n" + "".join(f"celery_app.{c}()\n" for c in checks)]
+            done = subprocess.run(command, timeout=2 * PATIENCE, check=False, **place)
+            log.seek(0)
+            self.assertEqual(done.returncode, 0, log.read())
+
+    def test_prefork(self):
+        self.works("prefork", "check_turns", "check_time_limit")
+
+    def test_threads(self):
+        self.works("threads", "check_turns")
+
+    @needs("gevent")
+    def test_gevent(self):
+        self.works("gevent", "check_turns")
 
 
 if __name__ == "__main__":

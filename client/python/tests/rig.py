@@ -108,9 +108,13 @@ class Case(unittest.TestCase):
 class Server:
     def __init__(self, case, variables):
         self._log = case.folder() / "log"
-        with open(self._log, "w") as log:
-            self.process = subprocess.Popen([BINARY, "server"], env={**clean_environment(), **variables}, stderr=log)
+        self._environment = {**clean_environment(), **variables}
+        self.start()
         case.addCleanup(self.kill)
+
+    def start(self):
+        with open(self._log, "a") as log:
+            self.process = subprocess.Popen([BINARY, "server"], env=self._environment, stderr=log)
 
     def log(self):
         return self._log.read_text()

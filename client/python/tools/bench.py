@@ -24,7 +24,8 @@ COMPARE_AND_DELETE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis
 
 def redis_client(module: str) -> Any:
     host, _, port = os.environ["REDIS_ADDR"].rpartition(":")
-    return importlib.import_module(module).Redis(host=host, port=int(port), single_connection_client=True)
+    options = {"single_connection_client": True, "socket_timeout": None}  # A time limit costs Redis a poll.
+    return importlib.import_module(module).Redis(host=host, port=int(port), **options)
 
 
 def check(reply: object) -> None:
@@ -38,6 +39,7 @@ class Bench:
         self._locks = ticketing_locks.Locks({"TICKETING_TRANSPORT": "native"})
         self._keys = [f"bench-python-{os.getpid()}-{caller}" for caller in range(callers)]
         self._counts = dict.fromkeys(self._keys, 0)
+        self._clients: list[Any] = []  # of redis.asyncio
         self._running = True
 
     def in_threads(self, seconds: float) -> None:
@@ -62,6 +64,8 @@ class Bench:
 
         calls = [call(key, await self._awaitable(key)) for key in self._keys]
         await asyncio.gather(asyncio.to_thread(self._measure, seconds), *calls)
+        for client in self._clients:
+            await client.aclose()
 
     def _blocking(self, key: str) -> Callable[[], None]:
         def ticketing() -> None:
@@ -91,6 +95,7 @@ class Bench:
         if not self._on_redis:
             return ticketing
         client = redis_client("redis.asyncio")
+        self._clients.append(client)
         script = await client.script_load(COMPARE_AND_DELETE)
         return redis
 
@@ -118,7 +123,7 @@ def main() -> None:
     bench = Bench(system.startswith("redis"), callers)
     try:
         if system.endswith("asyncio"):
-            asyncio.new_event_loop().run_until_complete(bench.in_tasks(seconds))
+            asyncio.run(bench.in_tasks(seconds))
         else:
             bench.in_threads(seconds)
     except Exception as error:
