@@ -63,7 +63,7 @@ class Case(unittest.TestCase):
         own = {"PYTHONPATH": str(PACKAGE), "KEY": self.key, "TICKETING_TRANSPORT": self.transport}
         return {**os.environ, **own, **more}
 
-    def run_program(self, program, **environment):
+    def run_program(self, program, output="", **environment):
         """Runs Python code that has `locks` and `key`, and wants it to succeed without a warning."""
         start = "import os, ticketing_locks as tl\nlocks, key = tl.Locks(), os.environ['KEY']\n"
         done = subprocess.run(
@@ -73,8 +73,7 @@ class Case(unittest.TestCase):
             capture_output=True,
             text=True,
         )
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
-        return done.stdout
+        self.assertEqual((done.returncode, done.stderr, done.stdout), (0, "", output))
 
     def start_server(self, **settings):
         """Starts a single server. The settings have no prefix."""

@@ -2,6 +2,8 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
+import enum
 import gc
 import pickle
 import threading
@@ -68,6 +70,10 @@ class Behaviour:
                 with self.assertRaisesRegex(TypeError, f"{option}.*use {meant}$"):
                     take(self.key, **{option: 1})
 
+    def test_key_of_an_enum_is_its_value(self):
+        with self.locks.lock(enum.Enum("Keys", {"ORDER": self.key}, type=str).ORDER):
+            self.assertRaises(tl.Timeout, self.locks.lock(self.key, wait=0).acquire)
+
     def test_taken_once(self):
         lock = self.locks.lock(self.key)
         with self.assertRaises(RuntimeError):
@@ -119,6 +125,18 @@ class Behaviour:
             held.release()
         self.locks.lock(self.key, wait=0).acquire()
         self.locks.lead(self.key, wait=20).acquire()
+
+    def test_close_cancels_waiters(self):
+        async def main():
+            await self.locks.lock(self.key).acquire_async()
+            waiter = asyncio.create_task(self.locks.lock(self.key, wait=PATIENCE).acquire_async())
+            await asyncio.sleep(0)
+            self.locks.close()
+            with contextlib.suppress(tl.Cancelled):  # Or its turn came first, and is over.
+                self.assertTrue((await waiter).over.wait(PATIENCE))
+
+        asyncio.run(main())
+        self.assert_free()
 
     def test_decorator(self):
         @self.locks.lock(self.key, wait=0)
@@ -181,6 +199,8 @@ class Behaviour:
         loop = asyncio.new_event_loop()
         first, second = (loop.run_until_complete(self.locks.lock(self.key + n).acquire_async()) for n in "12")
         asyncio.run(first.release_async())
+        loop.run_until_complete(loop.shutdown_asyncgens())
+        loop.run_until_complete(self.locks.lock(self.key).acquire_async()).release()
         loop.close()
         asyncio.run(second.release_async())
         self.locks.lock(self.key, wait=0).acquire()

@@ -29,7 +29,10 @@ class ClusterCase(Case):
             for node in self.nodes:
                 scheme = self.operator["TICKETING_ADMIN_ADDRS"].partition(":")[0]
                 admin = f"{scheme}://127.0.0.1:{int(node.address.rpartition(':')[2]) + 200}"
-                if json.loads(operate(self.operator, "status", "--json", "--admin", admin) or "{}").get("role") == "leader":
+                if (
+                    json.loads(operate(self.operator, "status", "--json", "--admin", admin) or "{}").get("role")
+                    == "leader"
+                ):
                     return node
 
         return self.eventually("a leader", find)

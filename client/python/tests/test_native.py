@@ -1,5 +1,7 @@
 """The threads, signals and event loops around the native transport."""
 
+import os
+
 import ticketing_locks as tl
 
 from .rig import Case, needs_server, takes_long
@@ -35,6 +37,27 @@ first = use()
 assert [use() for _ in range(5)] == [first] * 5
 """)
 
+    def test_threads_of_a_multiprocessing_child_keep_their_locks(self):
+        self.run_program(
+            """
+import multiprocessing, threading, time
+def work(lock):
+    time.sleep(0.2)
+    print(lock.over.is_set(), flush=True)
+def child():
+    threading.Thread(target=work, args=[locks.lock(key, lease=250).acquire()]).start()
+process = multiprocessing.get_context("fork").Process(target=child)
+process.start(), process.join()
+with locks.lock(key, wait=20): pass
+""",
+            output="False\n",
+        )
+
+    def test_lock_in_an_exit_handler(self):
+        program = "import atexit\natexit.register(lambda: locks.lock(key, lease=250).acquire())"
+        self.run_program(program, TICKETING_ADDRS=os.environ["TICKETING_ADDRS"].replace("127.0.0.1", "localhost"))
+        self.new_locks().lock(self.key, wait=0).acquire()
+
     def test_lock_ends_while_its_loop_is_blocked(self):
         self.run_program("""
 import asyncio
@@ -44,39 +67,35 @@ async def main():
 asyncio.run(main())
 """)
 
-    def test_interrupts_at_any_line_leave_a_client_that_works(self):
-        """Raises KeyboardInterrupt at the first line of a lock and its release, then at the second, and so on."""
-        step = 1 if self.environment().get("LONG") else 17
+    def test_interrupts_at_any_call_leave_a_client_that_works(self):
+        """Python runs signal handlers when a function begins, and when one in C has returned. Each gets a turn."""
+        step = 1 if os.environ.get("LONG") else 11
         self.run_program(f"""
 import itertools, sys
-def interrupt_at(line):
-    lines = itertools.count()
-    def trace(frame, event, _):
-        # Python runs no signal handler between the end of a `with` block and the release of its lock.
-        leaves = event == "line" and "with self._mutex" in linecache.getline(frame.f_code.co_filename, frame.f_lineno)
-        if event == "line" and not leaves and "_native" in frame.f_code.co_filename and next(lines) == line:
+def interrupt_at(point):
+    points = itertools.count()
+    def profile(frame, event, _):
+        if event in ("call", "c_return") and "_native" in frame.f_code.co_filename and next(points) == point:
             raise KeyboardInterrupt
-        return trace
-    sys.settrace(trace)
-import linecache
+    sys.setprofile(profile)
 with locks.lock(key): pass
-for line in itertools.count(0, {step}):
-    lock = locks.lock(f"{{key}}-{{line}}", lease=250)
+for point in itertools.count(0, {step}):
+    lock = locks.lock(f"{{key}}-{{point}}", lease=250)
     try:
-        interrupt_at(line)
+        interrupt_at(point)
         lock.acquire().release()
         break
     except KeyboardInterrupt:
         pass
     finally:
-        sys.settrace(None)
+        sys.setprofile(None)
     if lock.token:
         lock.release()
     try:
         with locks.lock(lock.key, wait=20): pass
     except tl.Error as error:
-        sys.exit(f"after an interrupt at line {{line}}: {{error!r}}")
-assert line > 100
+        sys.exit(f"after an interrupt at point {{point}}: {{error!r}}")
+assert point > 50
 """)
 
     def test_handlers_that_release_at_any_moment(self):
@@ -102,7 +121,7 @@ for other in keys:
         server = self.start_server(IDLE_TIMEOUT="15s")
         locks = self.new_locks(ADDRS=server.address)
         with locks.lock(self.key) as held:
-            (connection,) = held._handle._engine.broker.router.connections
+            (connection,) = held._handles[0]._engine.broker.router.connections
             with self.assertRaises(tl.Timeout):
                 locks.lock(self.key, wait=6).acquire()
             self.assertFalse(held.over.wait(17))

@@ -37,21 +37,24 @@ class FramesTest(unittest.TestCase):
     def test_replies(self):
         for case in FRAMES["replies"]:
             frame = bytes.fromhex(case["hex"])
-            reply = (ord(case["op"]), case["code"], case["ms"], int(case["owner"]), int(case["token"]), case["text"])
-            self.assertEqual(wire.decode_replies(frame), ([reply], b""), case["name"])
+            numbers = (case["code"], case["ms"], int(case["owner"]), int(case["token"]))
+            self.assertEqual(decode(frame), ([(ord(case["op"]), case["text"].encode(), *numbers)], b""), case["name"])
             for length in range(len(frame)):
-                self.assertEqual(wire.decode_replies(frame[:length]), ([], frame[:length]))
+                self.assertEqual(decode(frame[:length]), ([], frame[:length]))
 
     def test_streams(self):
         for case in FRAMES["reply_streams"]:
             stream = bytes.fromhex(case["hex"])
-            replies, rest = wire.decode_replies(stream)
+            replies, rest = decode(stream)
             self.assertEqual((len(replies), rest), (len(case["lengths"]), stream[case["consumed"] :]))
 
-    def test_malformed_replies(self):
-        for start in b"X\0", b"A\1":
-            with self.assertRaises(wire.Malformed):
-                wire.decode_replies(start + bytes(23))
+    def test_only_hints_and_errors_have_a_text(self):
+        self.assertRaises(wire.Malformed, decode, b"A\1" + bytes(23))
+
+
+def decode(data):
+    replies, rest = wire.decode_replies(data)
+    return list(replies), rest
 
 
 def begin(case):

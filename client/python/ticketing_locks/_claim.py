@@ -48,8 +48,9 @@ class Claim:
 
     def end(self) -> None:
         self.ended = True
-        for watcher in self.watchers[:]:
-            watcher()
+        if self.watchers:
+            for watcher in self.watchers[:]:
+                watcher()
 
     def check(self) -> None:
         """Raises Invalid if a server would refuse the claim."""

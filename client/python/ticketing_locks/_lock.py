@@ -25,22 +25,22 @@ class Lock:
     """A lock on `key`. While it is held, `token` is its fencing token: larger than that of any lock before. `over` is a
     threading.Event that is set when the lease ends, or at the release: work must stop then."""
 
-    token = 0
-    _handle: Handle | None = None
     _over: threading.Event | None = None
 
     def __init__(
         self, locks: Locks, key: str, wait: float | timedelta, lease: float | timedelta | None, *, leads: bool = False
     ) -> None:
         self.key = key
+        self.token = 0
         self._locks = locks
+        self._handles: list[Handle] = []  # Only the first counts, so that of two threads that acquire, one fails.
         self._claim = locks._claim(key, wait, lease, leads)
 
     @property
     def over(self) -> threading.Event:
         """Is set when the lease ends, or at the release."""
-        if self._handle:
-            self._handle.watch()
+        if self._handles:
+            self._handles[0].watch()
         return self._over or cast(_Over, vars(self).setdefault("_over", _Over(self._claim)))
 
     @property
@@ -98,8 +98,8 @@ class Lock:
 
     def cancel(self) -> None:
         """Ends the wait of an acquire(), from another thread. It has no effect on a lock that has been granted."""
-        if self._handle:
-            self._handle.cancel()
+        if self._handles:
+            self._handles[0].cancel()
 
     def __enter__(self) -> Lock:
         return self.acquire()
@@ -139,17 +139,17 @@ class Lock:
         if "\n" in claim.key or "\r" in claim.key:
             raise Invalid(f"the key {claim.key!r} has a line break")
         handle = self._locks._transport().handle(claim, in_loop)
-        first: object = vars(self).setdefault("_handle", handle)  # in one step, so that of two threads one fails
-        if first is not handle:
+        self._handles.append(handle)
+        if self._handles[0] is not handle:
             raise RuntimeError("a Lock is taken once: call Locks.lock for the next one")
         if claim.watchers:
             handle.watch()
         return handle
 
     def _granted(self) -> Handle:
-        if not self._handle or not self._claim.token:
+        if not self._claim.token:
             raise RuntimeError("the lock was not acquired")
-        return self._handle
+        return self._handles[0]
 
 
 class _Over(threading.Event):

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import atexit
+import functools
 import os
 import shutil
+import sys
 import threading
 import weakref
 from collections.abc import Mapping
@@ -73,12 +75,14 @@ class Locks:
             transport.close()
 
     def __del__(self) -> None:  # Nobody has a lock of it either: a Lock refers to its Locks.
-        for transport in self._own_transports():
+        for transport in self._own_transports() if hasattr(self, "_transports") else []:
             transport.close_soon()
 
     def _claim(self, key: str, wait: float | timedelta, lease: float | timedelta | None, leads: bool) -> Claim:
-        if not isinstance(key, str):
-            raise TypeError(f"a key is a str, not {key!r}")
+        if type(key) is not str:
+            if not isinstance(key, str):
+                raise TypeError(f"a key is a str, not {key!r}")
+            key = str.__str__(key)  # The member of an Enum would be formatted as its name.
         if lease is None:
             return Claim(key, _seconds(wait), DEFAULT_LEAD_LEASE if leads else DEFAULT_LEASE, True, leads)
         return Claim(key, _seconds(wait), _seconds(lease), False, leads)
@@ -100,7 +104,10 @@ class Locks:
             choice = "pipe" if found else "native"
         if choice not in ("native", "pipe"):
             raise Misconfigured(f"TICKETING_TRANSPORT={choice!r}: use native, pipe or auto")
-        return NativeTransport(self._settings) if choice == "native" else PipeTransport(self._settings)
+        if choice == "pipe":
+            return PipeTransport(self._settings)
+        _watch_multiprocessing(os.getpid())
+        return NativeTransport(self._settings)
 
     def _own_transports(self) -> list[Transport]:
         """Returns the transports of this process. Those of its parent are disowned."""
@@ -148,6 +155,32 @@ def _exiting() -> None:
         for transport in locks._own_transports():
             if isinstance(transport, NativeTransport):  # A child process sees the exit by itself.
                 transport.close()
+
+
+@functools.cache  # once for each process
+def _watch_multiprocessing(pid: int) -> None:
+    """Has the locks released at the end of a process of multiprocessing, which exits without atexit."""
+    multiprocessing = sys.modules.get("multiprocessing")
+    if multiprocessing and multiprocessing.parent_process():
+        multiprocessing.util.Finalize(None, _exiting_after_threads, exitpriority=-100)
+
+
+def _exiting_after_threads() -> None:
+    """Is _exiting for a process that has yet to join its threads. They keep their locks while they work."""
+
+    def workers() -> list[threading.Thread]:
+        own = (threading.current_thread(), threading.main_thread())
+        return [thread for thread in threading.enumerate() if not thread.daemon and thread not in own]
+
+    def join_and_exit() -> None:
+        while running := workers():
+            running[0].join()
+        _exiting()
+
+    if workers():  # Some end only once the main thread has gone on.
+        threading.Thread(target=join_and_exit).start()
+    else:
+        _exiting()
 
 
 os.register_at_fork(after_in_child=_forked)

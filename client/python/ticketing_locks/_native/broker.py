@@ -41,11 +41,13 @@ class Broker:
         self.wake_at = 0.0
         self.tickers: dict[Ticker, None] = {}
         self._randomness = randomness  # Owners come from it, so outside of tests it must not be predictable.
-        self._releases = Releases(self.router, self._release_settled)
+        self._news: collections.deque[Acquire | Release] = collections.deque()  # for the listeners
+        self._releases = Releases(self.router, self._news.append)
         self._unsettled: dict[Acquire, None] = {}  # in the order in which they were made
         self._held: dict[int, Acquire] = {}  # by owner, until their release or deadline
         self._any_parked = False
-        self._news: collections.deque[Acquire | Release] = collections.deque()  # for the listeners
+        self._lacks_room = False  # A parked acquire waits for another one to be answered.
+        self._owners: list[int] = []  # drawn, and not used yet
 
     def acquire(self, acquire: Acquire, now: float) -> None:
         if len(self._unsettled) + len(self._held) >= MAX_CLAIMS:
@@ -63,9 +65,9 @@ class Broker:
             self._abandon(acquire, _errors.cancelled(acquire.key), now)
 
     def release(self, grant: Acquire, listener: Listener | None, now: float) -> Release:
-        self._held.pop(grant.owner, None)
         release = Release(listener, grant, grant.token, now + RELEASE_TIME)
         self._releases.start(release, now)
+        self._held.pop(grant.owner, None)
         self.wake_by(now + RESEND_AFTER)
         return release
 
@@ -93,16 +95,23 @@ class Broker:
     def received(self, connection: Connection, data: bytes, now: float) -> None:
         """Takes bytes that came behind the welcome."""
         connection.read_at = now
-        connection.unread += data
-        if not connection.open or connection.closed:
+        if not connection.open:
+            connection.unread += data
             return
         try:
-            replies, connection.unread = wire.decode_replies(connection.unread)
-            for reply in replies:
-                self._handle_reply(connection, reply, now)
+            replies, connection.unread = wire.decode_replies(connection.unread + data)
+            for op, text, code, millis, owner, token in replies:
+                if op == wire.RELEASED or op == wire.NOT_HELD:
+                    self._releases.answered(op == wire.RELEASED, owner, token, now)
+                elif op == wire.GRANTED and token and owner in connection.acquires:
+                    self._handle_grant(connection.acquires.pop(owner), token, millis, now)
+                else:
+                    self._handle_reply(connection, (op, text, code, millis, owner, token), now)
         except wire.Malformed as error:
             self.router.failed(connection, ConnectError(str(error)), now, try_written_secret=False)
             self.wake_by(now)
+        if self._lacks_room:
+            self._park(now)
 
     def reset(self, now: float) -> None:
         """Starts again after an exception has interrupted a step. The caller closes all sockets."""
@@ -167,7 +176,7 @@ class Broker:
 
     def _unpark(self, now: float) -> None:
         """Sends the parked acquires that may go. None overtakes an earlier one for its key."""
-        self._any_parked = False
+        self._any_parked = self._lacks_room = False
         blocked_keys = set()
         connecting = self.router.is_connecting()
         refused = self.router.refused_everywhere()
@@ -203,23 +212,26 @@ class Broker:
             return None
         for route in self.router.routes:
             due = acquire.ask_at if route.peer.address == acquire.refuser else acquire.hop_at
-            if now >= due and route.longest_lease_millis and len(route.acquires) < route.welcome.max_in_flight:
-                return route
+            if now >= due and route.longest_lease_millis:
+                if len(route.acquires) < route.welcome.max_in_flight:
+                    return route
+                self._lacks_room = True
         return None
 
     def _send(self, acquire: Acquire, route: Connection, now: float) -> None:
         if acquire.shortest_lease_millis:
             longest = max(route.longest_lease_millis, acquire.shortest_lease_millis)
             acquire.lease_millis = min(acquire.lease_millis, longest)
-        wait_millis = age_millis = 0
-        if acquire.wait:
-            age = now - acquire.began
-            wait_millis = max(math.ceil((acquire.wait - age) * 1000), 1)
+        wait_millis, age_millis = math.ceil(acquire.wait * 1000), 0
+        if wait_millis and (age := int((now - acquire.began) * 1000)):
+            wait_millis = max(wait_millis - age, 1)
             if route.reads_age and acquire.tells_age:
-                age_millis = min(int(age * 1000), wire.MAX_AGE_MILLIS)
+                age_millis = min(age, wire.MAX_AGE_MILLIS)
         if acquire.owner:
             acquire.hop_at = now + MIN_PAUSE
-        owner = acquire.owner = self._randomness.getrandbits(64) or 1
+        if not self._owners:
+            self._owners = list(memoryview(self._randomness.randbytes(8 * 64)).cast("Q"))
+        owner = acquire.owner = self._owners.pop() or 1
         acquire.sent_at = route.wrote_at = now
         acquire.due_at = now + wait_millis / 1000 + REPLY_PATIENCE  # later than the next ping, which sweeps
         acquire.connection = route
@@ -227,28 +239,23 @@ class Broker:
         route.output += wire.encode_acquire(acquire.key_bytes, owner, wait_millis, acquire.lease_millis, age_millis)
 
     def _handle_reply(self, connection: Connection, reply: wire.Reply, now: float) -> None:
-        op, code, millis, owner, token, text = reply
-        if op == wire.RELEASED or op == wire.NOT_HELD:
-            self._releases.answered(op == wire.RELEASED, owner, token, now)
-        elif op == wire.PONG:
+        """Handles a reply that is neither the grant of an acquire nor the end of a release."""
+        op, text, code, millis, owner, token = reply
+        if op == wire.PONG:
             if owner == wire.FEATURES_OWNER:
                 connection.take_features(token)
                 self.wake_by(now)
         elif op == wire.MOVED:
-            self.router.moved(connection, text, token, now)
+            self.router.moved(connection, text.decode(errors="replace"), token, now)
             self.wake_by(now)
-        elif op == wire.GRANTED and not token:
-            raise wire.Malformed("the server sends a grant without a token")
+        elif op not in (wire.TIMEOUT, wire.BUSY, wire.ERROR):
+            if op != wire.GRANTED or not token:
+                raise wire.Malformed(f"the server sends a malformed reply: operation {op}, token {token}")
         elif acquire := connection.acquires.pop(owner, None):
-            if op == wire.GRANTED:
-                self._handle_grant(acquire, token, millis, now)
-            else:
-                self._handle_refusal(acquire, connection, reply, now)
-            if self._any_parked and len(connection.acquires) + 1 >= connection.welcome.max_in_flight:
-                self._park(now)
+            self._handle_refusal(acquire, connection, reply, now)
         elif op == wire.ERROR and not owner:
-            raise wire.Malformed(f"the server says: {text or code}")
-        elif op == wire.BUSY or op == wire.ERROR:
+            raise wire.Malformed(f"the server says: {text.decode(errors='replace') or code}")
+        elif op != wire.TIMEOUT:
             self._releases.refused(connection, op == wire.BUSY, owner, millis, now)
             self.wake_by(now + MIN_PAUSE)
 
@@ -264,7 +271,8 @@ class Broker:
         self._settle(acquire, None)
 
     def _handle_refusal(self, acquire: Acquire, connection: Connection, reply: wire.Reply, now: float) -> None:
-        op, code, millis, _, _, text = reply
+        op, raw_text, code, millis, _, _ = reply
+        text = raw_text.decode(errors="replace")
         address = connection.peer.address
         if op == wire.ERROR and code not in wire.INVALID_CODES:  # Nothing is known after a code that is new.
             self._lose(acquire, f"{address}: {text or code}", now)
@@ -310,9 +318,6 @@ class Broker:
         acquire.error, acquire.settled = error, True
         self._news.append(acquire)
         self._unsettled.pop(acquire, None)
-
-    def _release_settled(self, release: Release) -> None:
-        self._news.append(release)
 
     def _holds(self, now: float) -> bool:
         return any(now < grant.deadline for grant in self._held.values())

@@ -2,6 +2,7 @@
 
 One waiting caller at a time polls the sockets, so a single caller reads its own reply. The others sleep until the
 poller has read theirs. Callers who were woken together leave the writing to the last of them, and so share one write.
+A caller who is alone takes a short way through the same steps.
 While no caller waits, a thread of the engine polls: the keeper. It answers for pings, recalls and leads.
 """
 
@@ -18,7 +19,7 @@ from collections.abc import Callable, Sequence
 from .._runtime import RECHECK, clock, in_uwsgi_master
 from .broker import STALL, Broker
 from .connection import Peer
-from .network import Network, look_up
+from .network import Link, Network, look_up
 from .releases import RELEASE_TIME
 from .settings import Settings
 from .threads import Doorbell, Threads, let_go
@@ -26,6 +27,7 @@ from .threads import Doorbell, Threads, let_go
 KEEPER_PAUSE = 0.02  # after it has left the polling to a caller
 STALE_AFTER = 0.5  # Sockets that were not read for so long may have been closed by the server.
 SHORT_POLL = 0.01  # of a caller whose reply somebody else may read without telling it
+SHORT_POLL_MILLIS = int(SHORT_POLL * 1000)
 
 Action = Callable[[float], None]  # It gets the time.
 
@@ -48,6 +50,7 @@ class Engine:
         self.broker = Broker(settings.addresses, random.SystemRandom())
         self.pid = os.getpid()
         self.closing = False  # It takes no new claims.
+        self.has_keeper = False
         self._threads = Threads()
         self._doorbell = Doorbell()
         self._deferred: collections.deque[Action] = collections.deque()  # Any thread may append.
@@ -63,28 +66,42 @@ class Engine:
         self._poller: Waiter | None = None
         self._polling_until = 0.0  # 0 while the poller is not in its poll
         self._asleep: dict[Waiter, None] = {}
-        self._woken: set[Waiter] = set()  # that have not run yet
-        self._waiting_threads: set[int] = set()
-        self._keeper_bell: threading.Lock | None = None  # None until there is a keeper
+        self._woken: set[Waiter] = set()  # that have not run yet; a waiter may remove itself without the mutex
+        self._waiting_threads: set[int] = set()  # likewise
+        self._calm_until = 0.0  # Before it, a single caller may take the short way.
+        self._leader: tuple[int, Link, Callable[[int], object]]  # its descriptor, link and poll, while it is calm
+        self._single_waiter = Waiter(0, nested=False)
+        self._keeper_bell = self._new_bell()
         self._keeper_asleep = False
 
-    def wait(self, action: Action, wakers: list[Callable[[], None]], done: Callable[[], bool]) -> bool:
+    def wait(self, action: Action | None, wakers: list[Callable[[], None]], done: Callable[[], bool]) -> bool:
         """Runs the action, and waits for `done`. Whatever makes that true calls the wakers.
 
         Returns False at once if it has interrupted a step of its own thread. Then the action runs after that step.
         """
         thread = self._threads.identify()
+        if action and not self._waiting_threads and self._wait_alone(action, thread):
+            if done():
+                return True
+            action = None
         waiter = Waiter(thread, thread in self._waiting_threads)
         try:
             with self._mutex:
                 if self._stepping:
-                    self.defer(action)
+                    self.defer(action or _do_nothing)
                     return False
                 self._waiting_threads.add(thread)
                 wakers.append(functools.partial(self._wake, waiter))
                 waits = self._take_turn(waiter, done, action, ())
             while waits:
-                ready = self._block(waiter)
+                ready: Sequence[int] = ()
+                if not waiter.bell:
+                    ready = self._threads.poll(waiter.readers, waiter.writers, waiter.timeout)
+                elif waiter.bell.acquire() and done():
+                    self._woken.discard(waiter)
+                    if self._woken:  # The last of them writes, and sees to it that somebody polls.
+                        self._waiting_threads.discard(thread)
+                        return True
                 if self.pid != os.getpid():  # A greenlet outlives a fork. The replies are the parent's.
                     return False
                 with self._mutex:
@@ -111,12 +128,10 @@ class Engine:
         self._doorbell.ring()
 
     def need_keeper(self, even_before_fork: bool) -> None:
-        if self._keeper_bell or in_uwsgi_master() and not even_before_fork:
-            return
-        with self._mutex:
-            if not self._keeper_bell:
-                self._keeper_bell = self._new_bell()
-                self._threads.start(self._keep, (self._keeper_bell,))
+        if even_before_fork or not in_uwsgi_master():
+            with self._mutex:
+                if not self.has_keeper:
+                    self.has_keeper = self._threads.start(self._keep)
 
     def is_idle(self) -> bool:
         with self._mutex:
@@ -132,16 +147,66 @@ class Engine:
         self.defer(self._begin_close)
 
     def disown(self) -> None:
+        self._stopped = True
         for link in self._network.links.values():
             let_go(link.socket)
         for end in self._doorbell.sockets:
             let_go(end)
 
-    def _block(self, waiter: Waiter) -> Sequence[int]:
-        if waiter.bell:
-            waiter.bell.acquire()
-            return ()
-        return self._threads.poll(waiter.readers, waiter.writers, waiter.timeout)
+    def _wait_alone(self, action: Action, thread: int) -> bool:
+        """Is the short way of a single caller: one write, and one brief poll of the socket to the leader.
+
+        Returns False, without running the action, if anything else needs attention.
+        """
+        broker, network, waiter = self.broker, self._network, None
+        try:
+            with self._mutex:
+                now = clock()
+                if not now < self._calm_until or self._waiting_threads or self._stepping or self._deferred:
+                    return False
+                descriptor, link, poll = self._leader
+                self._poller = waiter = self._single_waiter
+                waiter.thread = thread
+                self._waiting_threads.add(thread)
+                self._stepping = True
+                action(now)
+                sent = bool(link.connection.output)
+                network.write(link, now)
+                self._stepping = False
+                wake_at = broker.wake_at
+            ready = sent and poll(SHORT_POLL_MILLIS)
+            with self._mutex:
+                self._stepping = True
+                now = clock()
+                if ready and not self._stopped:
+                    network.read(descriptor, now)
+                if usual := now < wake_at == broker.wake_at:
+                    broker.advance(now)
+                self._stepping = False
+                if not usual or link.connection.output or link.unsent:
+                    self._step(None, (), owns_sockets=True, flushes=True)
+                self._poller = None
+                self._waiting_threads.discard(thread)
+                if self._waiting_threads or self._keeper_asleep:
+                    self._leave(waiter)
+        except BaseException:
+            if waiter:
+                with self._mutex:
+                    self._damaged |= self._stepping
+                    self._stepping, self._calm_until = False, 0.0
+                    self._leave(waiter)
+            raise
+        return True
+
+    def _note_calm(self, now: float) -> None:
+        """Opens the short way for a while. All sockets have just been polled."""
+        broker, links = self.broker, self._network.links
+        if len(broker.router.routes) != 1 or broker.tickers or self._stop_at or broker.router.commands:
+            return
+        for descriptor, link in links.items():
+            if link.connection is broker.router.routes[0] and (poll := self._threads.poll_of(descriptor)):
+                self._leader = (descriptor, link, poll)
+                self._calm_until = min(now + KEEPER_PAUSE, broker.wake_at)
 
     def _take_turn(self, waiter: Waiter, done: Callable[[], bool], action: Action | None, ready: Sequence[int]) -> bool:
         """Makes a step for a waiter, and prepares its next wait. Returns False if it is done."""
@@ -156,6 +221,8 @@ class Engine:
         if not polls:
             self._alert()
         if done() or self._stopped:
+            if polls and ready and len(self._waiting_threads) == 1:
+                self._note_calm(self._read_at)
             self._leave(waiter)
             return False
         if polls or waiter.nested:
@@ -173,11 +240,12 @@ class Engine:
             ready, owns_sockets, flushes = (), False, False
         try:
             self._stepping = True
+            self._calm_until = 0.0
             if self._damaged:
                 broker.reset(now)
                 network.close_all()
                 self._damaged = False
-            if ready or not self._polling_until and now > self._read_at + STALE_AFTER:
+            if ready or now > (self._polling_until or self._read_at) + STALE_AFTER:
                 self._read(ready or list(network.links), now)
             while self._deferred:
                 self._deferred.popleft()(now)
@@ -254,25 +322,26 @@ class Engine:
             return
         if self._asleep:
             self._wake(next(reversed(self._asleep)))
-        elif self._keeper_asleep and self._keeper_bell:
+        elif self._keeper_asleep:
             self._keeper_asleep = False
             if self._keeper_bell.locked():
                 self._keeper_bell.release()
 
-    def _keep(self, bell: threading.Lock) -> None:
+    def _keep(self) -> None:
         """Is the keeper."""
         while not self._stopped:
-            bell.acquire(timeout=STALL if self._keeper_asleep else KEEPER_PAUSE)
+            rung = self._keeper_bell.acquire(timeout=STALL if self._keeper_asleep else KEEPER_PAUSE)
             if self.pid != os.getpid():
                 return
+            if not self._keeper_asleep and clock() < self._read_at + 2 * KEEPER_PAUSE:
+                continue  # Callers do the polling.
             with self._mutex:
-                # A signal handler may keep a caller from its turn.
-                if self._keeper_asleep or self._damaged:
+                if self._keeper_asleep and not rung:  # A signal handler may keep the poller from its turn.
                     self._step(None, list(self._network.links), owns_sockets=not self._poller, flushes=True)
                     self._alert()
                 self._keeper_asleep = bool(self._waiting_threads)
             if not self._keeper_asleep:
-                self.wait(_do_nothing, [], lambda: len(self._waiting_threads) > 1)
+                self.wait(None, [], lambda: len(self._waiting_threads) > 1)
 
     def _new_bell(self) -> threading.Lock:
         bell = self._threads.new_lock()
@@ -301,10 +370,8 @@ class Engine:
 
             self.defer(take)
 
-        if in_uwsgi_master():
+        if in_uwsgi_master() or not self._threads.start(run):
             run()
-        else:
-            self._threads.start(run, ())
 
     def _close_socket(self, closed: _socket.socket) -> None:
         closed.close()

@@ -101,7 +101,8 @@ class Handshake:
             replies, _ = wire.decode_replies(self.unread)
         except wire.Malformed as error:
             raise ConnectError(str(error)) from None
-        for _, code, _, _, _, reason in replies:
+        for _, text, code, *_ in replies:
+            reason = text.decode(errors="replace")
             if code == wire.AUTH_FAILED and "TICKETING_TLS_BINDING" in reason:
                 raise Refused(
                     "the server demands the TLS exporter, which Python lacks: install the binary `ticketing` and set "

@@ -48,10 +48,10 @@ class Hold:
         if self.releasing:
             return
         assert self._acquire
-        held = self.claim.left(now)
+        held = now < self.claim.deadline
         self.claim.end()
-        self.releasing = True
         self.broker.release(self._acquire, self if held else None, now)
+        self.releasing = True
         if not held:
             self._finish(_errors.not_held(self.claim.key))
 
@@ -81,13 +81,15 @@ class Hold:
             self.refusal, self.answered = refusal, True
         if self.refusal:
             self.claim.end()
-        self._wake()
+        if self.wakers:
+            self._wake()
 
     def _finish(self, failure: Error | None) -> None:
         if not self.finished:
             self.failure, self.finished = failure, True
         self._acquire = None  # It refers to this object, and only the garbage collector would free the two.
-        self._wake()
+        if self.wakers:
+            self._wake()
 
     def _wake(self) -> None:
         wakers = self.wakers

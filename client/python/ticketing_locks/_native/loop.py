@@ -147,6 +147,9 @@ class LoopEngine(Engine):
         super()._prepare_poll(waiter)
         self._network.changed = changed and self.loop is not None  # The loop has yet to hear of it.
 
+    def _note_calm(self, now: float) -> None:
+        """Leaves the short way closed, because it would not tell the loop of its steps."""
+
     def _longest_poll(self, waiter: Waiter) -> float:
         return SHORT_POLL if self.loop else super()._longest_poll(waiter)
 

@@ -17,7 +17,7 @@ from .connection import Close, Connect, Connection, Peer
 from .handshake import NONCE_BYTES, ConnectError, Handshake, SecretRefused, certificate_binding
 from .settings import Settings
 
-READ_BYTES = 65536
+READ_BYTES = 16384
 _NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)  # A program may have restored the signal's default action.
 
 
@@ -38,6 +38,7 @@ class Link:
     def __init__(self, connection: Connection, settings: Settings) -> None:
         self.connection = connection
         self.unsent = bytearray()  # what the socket has not taken yet
+        self.blocked = False  # The last write has left unsent bytes.
         self.secret = settings.secret()
         self.welcomed = False
         self._name = settings.name()
@@ -81,11 +82,11 @@ class Link:
         return self._handshake
 
     def write(self) -> None:
-        output = self.connection.output
-        self.unsent += self._tls.encrypt(output) if self._tls else output
+        output, unsent = self.connection.output, self.unsent
+        unsent += self._tls.encrypt(output) if self._tls else output
         output.clear()
-        if self.unsent:
-            del self.unsent[: self.socket.send(self.unsent, _NO_SIGPIPE)]
+        if unsent:
+            del unsent[: self.socket.send(unsent, _NO_SIGPIPE)]
 
 
 class Network:
@@ -134,7 +135,7 @@ class Network:
     def flush(self, now: float) -> None:
         for link in self.links.values():
             if link.connection.output or link.unsent:
-                self._write(link, now)
+                self.write(link, now)
 
     def close_all(self) -> None:
         for link in list(self.links.values()):
@@ -156,20 +157,20 @@ class Network:
             self._broker.router.welcomed(link.connection, handshake.welcome)
             self._broker.received(link.connection, handshake.unread, now)
             self._broker.wake_by(now)
-        self._write(link, now)
+        self.write(link, now)
 
-    def _write(self, link: Link, now: float) -> None:
+    def write(self, link: Link, now: float) -> None:
         if link.connection.closed:
             return
-        was_blocked = bool(link.unsent)
         try:
             link.write()
         except (ConnectError, OSError) as error:
             # While it connects, a socket says EAGAIN on Linux and ENOTCONN on macOS.
             if not isinstance(error, OSError) or error.errno not in (errno.EAGAIN, errno.ENOTCONN):
                 self._fail_link(link, error, now)
-        if was_blocked != bool(link.unsent):
-            self.changed = True
+        if link.unsent or link.blocked:
+            self.changed |= link.blocked != bool(link.unsent)
+            link.blocked = bool(link.unsent)
 
     def _fail_link(self, link: Link, error: ConnectError | OSError, now: float) -> None:
         secret, connection = link.secret, link.connection

@@ -73,17 +73,18 @@ class Releases:
         return due
 
     def _send(self, release: Release, now: float) -> None:
-        last, release.connection = release.connection, None
-        release.unanswered |= last is not None
-        release.retry_at = now
+        last, chosen = release.connection, None
         for route in self._router.routes:
             # While an acquire is in flight, its owner names nothing else on that connection.
             if release.owner not in route.acquires:
-                release.connection = route
+                chosen = route
                 if route is not last:
                     break
-        if chosen := release.connection:
-            release.retry_at = now + RESEND_AFTER
+        if last:
+            release.unanswered = True
+        release.connection = chosen
+        release.retry_at = now + RESEND_AFTER if chosen else now
+        if chosen:
             chosen.output += wire.encode_release(release.acquire.key_bytes, release.owner, release.token)
             chosen.wrote_at = now
 

@@ -10,20 +10,36 @@ import os
 import select
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 
 class Threads:
     def __init__(self) -> None:
         self.new_lock = threading.Lock
         self.identify = threading.get_ident
-        self.start = _thread.start_new_thread  # Under gevent, a Thread fails if it ends after a fork.
+        self._start = _thread.start_new_thread  # Under gevent, a Thread fails if it ends after a fork.
         self._new_poll = getattr(select, "poll", None)  # eventlet removes it.
         self._select = select.select
         monkey = sys.modules.get("gevent.monkey")
         if monkey and not monkey.is_module_patched("threading"):
             # A greenlet that gave way here would never run again while another one blocks on a real lock.
             self._new_poll = monkey.get_original("select", "poll")
+
+    def start(self, function: Callable[[], None]) -> bool:
+        """Runs a function in a new thread. Returns False if there is none to be had, as while Python exits."""
+        try:
+            self._start(function, ())
+        except RuntimeError:
+            return False
+        return True
+
+    def poll_of(self, descriptor: int) -> Callable[[int], object] | None:
+        """Returns a function that waits for so many ms to read one descriptor. Its result says whether it can."""
+        if not self._new_poll:
+            return None
+        poll: select.poll = self._new_poll()
+        poll.register(descriptor, 1)  # POLLIN
+        return poll.poll
 
     def poll(self, readers: Sequence[int], writers: Sequence[int], timeout: float) -> list[int]:
         """Waits for descriptors, and returns those that are ready."""

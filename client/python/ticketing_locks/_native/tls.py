@@ -89,7 +89,7 @@ class Session:
             if not self.certificate:
                 self._ssl.do_handshake()
                 self.certificate = self._ssl.getpeercert(binary_form=True) or b""
-            while self._incoming.pending and (record := self._ssl.read(65536)):
+            while record := self._ssl.read(16384):
                 plaintext += record
         except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
             pass

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import functools
 import os
-import sys
 import threading
 from collections.abc import Callable, Mapping
 
@@ -28,17 +27,21 @@ class NativeTransport:
         self._mutex = threading.RLock()  # guards the making of engines
         self._engines: dict[asyncio.AbstractEventLoop | None, Engine] = {}
         self._leftovers: list[Engine] = []  # whose loops have ended
-        if util := sys.modules.get("multiprocessing.util"):  # Its processes end without atexit.
-            util.Finalize(self, _close_engines, [self._engines, self._leftovers], exitpriority=-100)
 
     def handle(self, claim: Claim, in_loop: bool) -> NativeHandle:
         claim.check()
         loop = asyncio.get_running_loop() if in_loop else None
-        return NativeHandle(self._engines.get(loop) or self._new_engine(loop), claim)
+        engine = self._engines.get(loop) or self._new_engine(loop)
+        if loop and engine.closing:  # The loop has been shut down, and runs once more.
+            engine = self._new_engine(None)
+        return NativeHandle(engine, claim)
 
     def close(self) -> None:
         self._settings = None
-        _close_engines(self._engines, self._leftovers)
+        engines = [engine for loop in list(self._engines) if (engine := self._engines.pop(loop, None))]
+        leftovers, self._leftovers = self._leftovers, []
+        for engine in engines + leftovers:
+            engine.close()
 
     def close_soon(self) -> None:
         for engine in [*self._engines.values(), *self._leftovers]:
@@ -74,14 +77,6 @@ class NativeTransport:
                 engine.close()
 
 
-def _close_engines(engines: dict[asyncio.AbstractEventLoop | None, Engine], leftovers: list[Engine]) -> None:
-    closing = [engine for loop in list(engines) if (engine := engines.pop(loop, None))] + leftovers
-    leftovers.clear()
-    for engine in closing:
-        if engine.pid == os.getpid():
-            engine.close()
-
-
 class NativeHandle:
     def __init__(self, engine: Engine, claim: Claim) -> None:
         self._engine = engine
@@ -89,27 +84,30 @@ class NativeHandle:
 
     def acquire(self) -> None:
         engine, hold = self._engine, self._hold
-        engine.need_keeper(even_before_fork=hold.claim.leads)
+        if not engine.has_keeper:
+            engine.need_keeper(even_before_fork=hold.claim.leads)
         if not engine.wait(self._start, hold.wakers, lambda: hold.answered):
             raise Busy(f"{hold.claim.key}: not granted: a signal handler, a finalizer or a fork interrupted the client")
-        self._raise_refusal()
+        if not hold.claim.token:
+            raise self._refusal()
 
     async def acquire_async(self) -> None:
         hold = self._hold
         await self._wait_async(self._start, lambda: hold.answered)
-        self._raise_refusal()
+        if not hold.claim.token:
+            raise self._refusal()
 
     def release(self) -> Error | None:
-        hold = self._hold
-        if self._can_release():
-            self._engine.wait(hold.release, hold.wakers, lambda: hold.finished)
-        return self._failure()
+        engine, hold = self._engine, self._hold
+        if engine.pid == os.getpid() and not hold.closed:
+            engine.wait(hold.release, hold.wakers, lambda: hold.finished)
+        return hold.failure if hold.finished and not hold.closed else self._unanswered()
 
     async def release_async(self) -> Error | None:
         hold = self._hold
-        if self._can_release():
+        if self._engine.pid == os.getpid() and not hold.closed:
             await self._wait_async(hold.release, lambda: hold.finished)
-        return self._failure()
+        return hold.failure if hold.finished and not hold.closed else self._unanswered()
 
     def cancel(self) -> None:
         if self._engine.pid == os.getpid() and not self._hold.answered:
@@ -142,20 +140,13 @@ class NativeHandle:
         if not done():
             await future
 
-    def _raise_refusal(self) -> None:
-        if not self._hold.answered or self._hold.refusal:
-            raise self._hold.refusal or _errors.cancelled(self._hold.claim.key)
+    def _refusal(self) -> Error:
+        return self._hold.refusal or _errors.cancelled(self._hold.claim.key)
 
-    def _can_release(self) -> bool:
-        return self._engine.pid == os.getpid() and not self._hold.closed and not self._hold.finished
-
-    def _failure(self) -> Error | None:
-        hold, claim = self._hold, self._hold.claim
-        if hold.finished and not hold.closed:
-            return hold.failure
-        # The grant is the parent's, or Locks.close() has released it while the work went on.
-        if self._engine.pid != os.getpid():
-            claim.ended = True
+    def _unanswered(self) -> Error:
+        """Returns the result of a release in a forked process, after Locks.close(), or within a step."""
+        claim = self._hold.claim
+        claim.ended = True
         return _errors.unconfirmed(claim.key) if clock() < claim.deadline else _errors.not_held(claim.key)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterable
 
 ACQUIRE, RELEASE, PING = b"ARP"
 GRANTED, TIMEOUT, RELEASED, NOT_HELD, BUSY, ERROR, MOVED, PONG = b"ATRNBEMP"
@@ -32,12 +33,12 @@ BUSY_REASONS = {
 
 HEADER_BYTES = 24
 
-# The operation, the code, the ms, the owner, the token and the text.
-Reply = tuple[int, int, int, int, int, str]
+# The operation, the text, the code, the ms, the owner and the token.
+Reply = tuple[int, bytes, int, int, int, int]
 
 _ACQUIRE = struct.Struct(">BBxxIQII")
 _RELEASE = struct.Struct(">BB6xQQ")
-_REPLY = struct.Struct(">BBHIQQ")
+_REPLY = struct.Struct(">B0sxHIQQ")  # with an empty text in the place of its length
 
 
 class Malformed(Exception):
@@ -56,19 +57,18 @@ def encode_ping(owner: int) -> bytes:
     return _RELEASE.pack(PING, 0, owner, 0)
 
 
-def decode_replies(data: bytes) -> tuple[list[Reply], bytes]:
+def decode_replies(data: bytes) -> tuple[Iterable[Reply], bytes]:
     """Returns the whole replies at the start of data, and the bytes behind them."""
+    if not len(data) % HEADER_BYTES and not any(data[1::HEADER_BYTES]):  # the usual case: no reply has a text
+        return _REPLY.iter_unpack(data), b""
     replies = []
-    at, size = 0, len(data)
-    while size - at >= HEADER_BYTES:
-        op, length, code, millis, owner, token = _REPLY.unpack_from(data, at)
-        if op not in (b"ME" if length else b"ARTNBEMP"):
+    at = 0
+    while at + HEADER_BYTES <= len(data) and (end := at + HEADER_BYTES + data[at + 1]) <= len(data):
+        op, _, code, millis, owner, token = _REPLY.unpack_from(data, at)
+        text = data[at + HEADER_BYTES : end]
+        if text and op not in (MOVED, ERROR):
             raise Malformed(f"the server sends a malformed reply: {data[at : at + HEADER_BYTES].hex()}")
-        end = at + HEADER_BYTES + length
-        if end > size:
-            break
-        text = data[end - length : end].decode(errors="replace") if length else ""
-        replies.append((op, code, millis, owner, token, text))
+        replies.append((op, text, code, millis, owner, token))
         at = end
     return replies, data[at:]
 

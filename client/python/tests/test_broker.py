@@ -1,0 +1,253 @@
+"""The state machines, with scripted nodes and time. interop/judge has the cases that can be seen from outside."""
+
+import random
+import struct
+import unittest
+
+import ticketing_locks as tl
+from ticketing_locks._claim import Claim
+from ticketing_locks._native import wire
+from ticketing_locks._native.broker import Broker
+from ticketing_locks._native.connection import Close, Connect, LookUp
+from ticketing_locks._native.handshake import ConnectError, Welcome
+from ticketing_locks._native.hold import Hold
+from ticketing_locks._native.lead import Lead
+
+ONE, TWO = "10.0.0.1:1", "10.0.0.2:1"  # Nothing in here has a socket.
+
+
+class Script(unittest.TestCase):
+    def begin(self, *addresses):
+        self.now = 1000.0
+        self.broker = Broker(addresses, random.Random(1))
+        self.broker.advance(self.now)
+
+    def wait(self, seconds):
+        end = self.now + seconds
+        while self.broker.wake_at <= end:
+            self.now = max(self.now, self.broker.wake_at)
+            self.broker.advance(self.now)
+        self.now = end
+
+    def changed(self):
+        self.broker.wake_by(self.now)
+        self.broker.advance(self.now)
+
+    def commands(self, kind):
+        commands = self.broker.router.commands
+        taken = [command for command in commands if isinstance(command, kind)]
+        commands[:] = [command for command in commands if not isinstance(command, kind)]
+        return taken
+
+    def dialled(self):
+        return [command.connection for command in self.commands(Connect)]
+
+    def welcome(self, connection, serves=True, in_flight=100, domain=b"1", longest=0):
+        self.broker.router.welcomed(connection, Welcome(serves, in_flight, domain, ""))
+        self.changed()
+        if connection.open:
+            self.assertEqual(connection.output[:24], wire.encode_ping(wire.FEATURES_OWNER))
+            del connection.output[:24]
+            self.reply(connection, "P", wire.FEATURES_OWNER, longest << 32 | wire.FEATURE_AGE)
+        return connection
+
+    def drop(self, connection):
+        self.broker.router.failed(connection, ConnectError("reset"), self.now, False)
+        self.changed()
+
+    def reply(self, connection, op, owner, token=0, code=0, millis=0, text=""):
+        frame = struct.pack(">BBHIQQ", ord(op), len(text), code, millis, owner, token) + text.encode()
+        self.broker.received(connection, frame, self.now)
+        self.broker.advance(self.now)
+
+    def sent(self, connection):
+        """Takes the requests: operation, key, owner, wait, and lease and age or the halves of the token."""
+        requests, output = [], connection.output
+        while output:
+            op, length, wait, owner, lease, age = struct.unpack_from(">cBxxIQII", output)
+            requests.append((op.decode(), output[24 : 24 + length].decode(), owner, wait, lease, age))
+            del output[: 24 + length]
+        return [request for request in requests if request[0] != "P" or request[2]]
+
+    def start(self, key="k", wait=60, lease=30, default=False, leads=False):
+        hold = (Lead if leads else Hold)(self.broker, Claim(key, wait, lease, default, leads))
+        hold.start(self.now)
+        self.broker.advance(self.now)
+        return hold
+
+
+class AcquireTest(Script):
+    def setUp(self):
+        self.begin(ONE)
+
+    def test_deadline_counts_from_before_the_request(self):
+        node = self.welcome(*self.dialled())
+        hold, sent_at = self.start(), self.now
+        self.wait(4)
+        self.reply(node, "A", self.sent(node)[0][2], 7, millis=3000)
+        self.assertAlmostEqual(hold.claim.deadline, sent_at + 3 + 30 - 0.05 - 0.3 - 0.003)
+
+    def test_only_a_default_lease_is_cut(self):
+        self.start("a", lease=60, default=True), self.start("b", lease=60)
+        node = self.welcome(*self.dialled(), longest=20_000)
+        self.assertEqual([request[4] for request in self.sent(node)], [20_000, 60_000])
+
+    def test_limit_in_flight_delays_without_refusing(self):
+        node = self.welcome(*self.dialled(), in_flight=2)
+        holds = [self.start(key) for key in "abc"]
+        first, _ = self.sent(node)
+        self.reply(node, "A", first[2], 7)
+        self.assertEqual([request[1] for request in self.sent(node)], ["c"])
+        self.assertEqual([hold.answered for hold in holds], [True, False, False])
+
+    def test_lost_acquires_are_recalled_and_return_in_order_with_their_ages(self):
+        node = self.welcome(*self.dialled())
+        for _ in range(3):
+            self.start()
+            self.wait(1)
+        owners = [request[2] for request in self.sent(node)]
+        self.drop(node)
+        self.assertEqual(self.commands(Close), [Close(node, discard_unsent=True)])
+        self.wait(0.125)
+        node = self.welcome(*self.dialled())
+        self.assertCountEqual(self.sent(node), [("R", "k", owner, 0, 2**32 - 1, 2**32 - 1) for owner in owners])
+        for owner in reversed(owners):
+            self.assertEqual(self.sent(node), [])
+            self.reply(node, "N", owner, wire.RECALL_TOKEN)
+        self.assertEqual(
+            [request[3:] for request in self.sent(node)], [(60_000 - n, 30_000, n) for n in (3125, 2125, 1125)]
+        )
+
+    def test_unanswered_recall_is_unknown_and_goes_on(self):
+        node = self.welcome(*self.dialled())
+        hold = self.start(wait=2)
+        self.drop(node)
+        self.wait(2)
+        self.assertIsInstance(hold.refusal, tl.Unknown)
+        self.assertGreater(hold.refusal.left, 30)
+        self.wait(25)
+        self.assertTrue(self.broker.has_requests())
+        self.wait(10)
+        self.assertTrue(self.broker.is_idle(self.now))
+
+    def test_pause_of_the_process_does_not_condemn_the_connection(self):
+        node = self.welcome(*self.dialled())
+        self.now += 100
+        self.broker.advance(self.now)
+        self.assertFalse(node.closed)
+        self.wait(1)
+        self.assertTrue(node.closed)
+
+    def test_malformed_replies_end_the_connection(self):
+        for op, token in ("X", 1), ("A", 0):
+            self.begin(ONE)
+            node = self.welcome(*self.dialled())
+            hold = self.start()
+            self.reply(node, op, self.sent(node)[0][2], token)
+            self.assertEqual((node.closed, hold.answered), (True, False))
+
+    def test_not_held_after_a_resent_release_means_released(self):
+        node = self.welcome(*self.dialled())
+        for pause, failure in (0, tl.NotHeld), (1, type(None)):
+            hold = self.start()
+            owner = self.sent(node)[-1][2]
+            self.reply(node, "A", owner, 7)
+            hold.release(self.now)
+            self.wait(pause)
+            self.reply(node, "N", owner, 7)
+            self.assertTrue(hold.finished)
+            self.assertIsInstance(hold.failure, failure)
+
+
+class RoutingTest(Script):
+    def test_deposed_leader_that_is_silent_is_left(self):
+        self.begin(ONE, TWO)
+        old, new = self.dialled()
+        self.welcome(old), self.welcome(new, serves=False)
+        self.start()
+        owner = self.sent(old)[0][2]
+        self.wait(1)
+        self.reply(new, "M", 0, 2, text=TWO)
+        self.wait(0.25)
+        self.assertTrue(old.closed)
+        self.assertEqual(
+            [(op, whose) for op, _, whose, *_ in self.sent(new)], [("P", wire.FEATURES_OWNER), ("R", owner)]
+        )
+
+    def test_two_domains_get_no_acquire(self):
+        self.begin(ONE, TWO)
+        one, two = self.dialled()
+        self.welcome(one), self.welcome(two, domain=b"2")
+        hold = self.start(wait=0)
+        self.wait(1)
+        self.assertEqual(self.sent(one), [])
+        self.assertIn("two domains", str(hold.refusal))
+
+    def test_slow_lookup_has_its_own_time_and_then_the_last_addresses_serve(self):
+        self.begin("name:1")
+        ((peer,),) = self.commands(LookUp)
+        self.wait(20)
+        self.broker.router.looked_up(peer, [ONE])
+        self.changed()
+        self.drop(self.welcome(*self.dialled()))
+        self.wait(0.1)
+        self.assertEqual((len(self.commands(LookUp)), self.dialled()), (1, []))
+        self.wait(0.3)
+        self.assertEqual([connection.target for connection in self.dialled()], [ONE])
+
+    def test_silent_address_of_a_name_is_passed_over(self):
+        self.begin("name:1")
+        self.broker.router.looked_up(self.commands(LookUp)[0].peer, [ONE, TWO])
+        self.changed()
+        (silent,) = self.dialled()
+        self.wait(0.3)
+        self.assertTrue(self.welcome(*self.dialled()).open)
+        self.assertTrue(silent.closed)
+
+    def test_written_form_of_the_secret_is_tried_next(self):
+        self.begin(ONE)
+        self.broker.router.failed(*self.dialled(), ConnectError("refused"), self.now, try_written_secret=True)
+        self.changed()
+        self.assertTrue(self.welcome(*self.dialled()).written_secret)
+
+
+class LeadTest(Script):
+    def elect(self, **options):
+        self.begin(ONE)
+        self.node = self.welcome(*self.dialled(), longest=9000)
+        lead = self.start(wait=tl.FOREVER, leads=True, **options)
+        self.grant("k#lead.0", 1000, 1)
+        self.grant("k#lead.1", 9000, 2)
+        self.answer_release("R", 1)
+        return lead
+
+    def grant(self, key, lease, token):
+        ((op, asked, owner, _, asked_lease, _),) = self.sent(self.node)
+        self.assertEqual((op, asked, asked_lease), ("A", key, lease))
+        self.reply(self.node, "A", owner, token)
+
+    def answer_release(self, op, token):
+        ((_, _, owner, _, _, asked),) = self.sent(self.node)
+        self.assertEqual(asked, token)
+        self.reply(self.node, op, owner, token)
+
+    def test_default_lease_is_cut_and_the_token_stays(self):
+        lead = self.elect(lease=30, default=True)
+        for token in range(3, 9):
+            self.wait(lead.claim.left(self.now) - 6 + 1e-6)
+            self.grant(f"k#lead.{(token - 1) % 2}", 9000, token)
+            self.answer_release("R", token - 1)
+            self.assertEqual(lead.claim.token, 2)
+            self.assertGreater(lead.claim.left(self.now), 8)
+        lead.release(self.now)
+        self.answer_release("R", 8)
+        self.assertEqual((lead.finished, lead.failure, self.broker.is_idle(self.now)), (True, None, True))
+
+    def test_lead_that_a_caller_has_seen_end_stays_lost(self):
+        lead = self.elect(lease=9)
+        self.wait(3)
+        lead.claim.left(self.now + 9)
+        self.grant("k#lead.0", 9000, 3)
+        self.answer_release("R", 3)
+        lead.release(self.now)
+        self.assertIsInstance(lead.failure, tl.NotHeld)
