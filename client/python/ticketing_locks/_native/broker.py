@@ -47,7 +47,6 @@ class Broker:
         self._held: dict[int, Acquire] = {}  # by owner, until their release or deadline
         self._any_parked = False
         self._lacks_room = False  # A parked acquire waits for another one to be answered.
-        self._owners: list[int] = []  # drawn, and not used yet
 
     def acquire(self, acquire: Acquire, now: float) -> None:
         if len(self._unsettled) + len(self._held) >= MAX_CLAIMS:
@@ -212,10 +211,10 @@ class Broker:
             return None
         for route in self.router.routes:
             due = acquire.ask_at if route.peer.address == acquire.refuser else acquire.hop_at
-            if now >= due and route.longest_lease_millis:
-                if len(route.acquires) < route.welcome.max_in_flight:
-                    return route
-                self._lacks_room = True
+            has_room = len(route.acquires) < route.welcome.max_in_flight
+            if now >= due and route.longest_lease_millis and has_room:
+                return route
+            self._lacks_room |= not has_room
         return None
 
     def _send(self, acquire: Acquire, route: Connection, now: float) -> None:
@@ -223,15 +222,13 @@ class Broker:
             longest = max(route.longest_lease_millis, acquire.shortest_lease_millis)
             acquire.lease_millis = min(acquire.lease_millis, longest)
         wait_millis, age_millis = math.ceil(acquire.wait * 1000), 0
-        if wait_millis and (age := int((now - acquire.began) * 1000)):
-            wait_millis = max(wait_millis - age, 1)
+        if wait_millis and (age := now - acquire.began):
+            wait_millis = max(math.ceil((acquire.wait - age) * 1000), 1)
             if route.reads_age and acquire.tells_age:
-                age_millis = min(age, wire.MAX_AGE_MILLIS)
+                age_millis = min(int(age * 1000), wire.MAX_AGE_MILLIS)
         if acquire.owner:
             acquire.hop_at = now + MIN_PAUSE
-        if not self._owners:
-            self._owners = list(memoryview(self._randomness.randbytes(8 * 64)).cast("Q"))
-        owner = acquire.owner = self._owners.pop() or 1
+        owner = acquire.owner = self._randomness.getrandbits(64) or 1
         acquire.sent_at = route.wrote_at = now
         acquire.due_at = now + wait_millis / 1000 + REPLY_PATIENCE  # later than the next ping, which sweeps
         acquire.connection = route
