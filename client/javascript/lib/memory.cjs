@@ -41,9 +41,10 @@ class Memory {
     const queue = this.#queues.get(entry.slot) ?? []
     this.#queues.set(entry.slot, queue)
     queue.push(entry)
+    const timeOut = () => this.#timeOut(entry, queue[0])
     if (queue.length === 1) this.#grant(entry)
-    else if (request.wait === 0) this.#timeOut(entry, queue[0])
-    else if (request.wait < Infinity) entry.timer = clock.after(request.wait * 1000, () => this.#timeOut(entry, queue[0]))
+    else if (request.wait === 0) timeOut()
+    else if (request.wait < Infinity) entry.timer = clock.after(request.wait * 1000, timeOut)
     return {
       cancel: () => void this.#remove(entry),
       release: () => {

@@ -6,7 +6,9 @@ import { Locks } from '../index.js'
 /** @typedef {(key: string) => Promise<void>} Cycle */
 
 const WARM_UP_SECONDS = 0.7
-const COMPARE_AND_DELETE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end return 0'
+const COMPARE_AND_DELETE = `
+  if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end
+  return 0`
 
 /** @returns {Cycle} */
 function ticketing() {

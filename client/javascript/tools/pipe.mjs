@@ -24,7 +24,8 @@ const roundDown = seconds => (Math.floor(seconds * 1000) / 1000).toFixed(3)
  * @param {string} operation
  * @param {string[]} words ID, WAIT, LEASE, and those of the key
  */
-async function start(operation, [id, wait, lease, ...key]) {
+async function start(operation, [id, wait, lease, ...rest]) {
+  const key = rest.join(' ')
   const began = performance.now()
   /** @type {Entry} */
   const entry = { stop: new AbortController() }
@@ -35,7 +36,7 @@ async function start(operation, [id, wait, lease, ...key]) {
     signal: entry.stop.signal
   }
   try {
-    entry.lock = await (operation === 'lead' ? locks.lead(key.join(' '), options) : locks.acquire(key.join(' '), options))
+    entry.lock = await (operation === 'lead' ? locks.lead(key, options) : locks.acquire(key, options))
   } catch (error) {
     entries.delete(id)
     return say(`${id} ${error === entry.stop.signal.reason ? 'cancelled' : refusal(/** @type {Error} */ (error))}`)
@@ -81,7 +82,8 @@ function release(id) {
 say('ticketing 1')
 for await (const line of createInterface({ input: process.stdin })) {
   const [operation, ...words] = line.split(' ')
-  if ((operation === 'acquire' || operation === 'lead') && words.length >= 4 && !entries.has(words[0])) start(operation, words)
+  const starts = operation === 'acquire' || operation === 'lead'
+  if (starts && words.length >= 4 && !entries.has(words[0])) start(operation, words)
   else if (operation === 'release' && words.length === 1) release(words[0])
   else if (operation === 'cancel' && words.length === 1) entries.get(words[0])?.stop.abort()
   else say(`- invalid ${JSON.stringify(line.slice(0, 40))}`)

@@ -79,8 +79,8 @@ class Handshake {
     if (bytes[0] === Op.ERROR) {
       const refusal = new Reply()
       if (refusal.decode(bytes, 0, bytes.length) === 0) return undefined
-      if (refusal.codeName === 'auth_failed') throw new SecretRefused(`the server refused the token (${refusal.reason})`)
-      throw new Error(`refused: ${refusal.reason}`)
+      if (refusal.codeName !== 'auth_failed') throw new Error(`refused: ${refusal.reason}`)
+      throw new SecretRefused(`the server refused the token (${refusal.reason})`)
     }
     if (bytes.length < WELCOME_BYTES) return undefined
     const [version, role] = bytes

@@ -150,7 +150,8 @@ class Lead {
     if (now >= this.#waitUntil || error instanceof Invalid || error instanceof Misconfigured) {
       this.end(now)
       this.#listener.refused(error)
-    } else if (error instanceof Timeout && error.left * 1000 > CANDIDATE_LEASE_MS) { // Only a leader has so long a lease.
+    } else if (error instanceof Timeout && error.left * 1000 > CANDIDATE_LEASE_MS) {
+      // Only a leader has so long a lease.
       this.#index = refusedIndex
       this.#askAt = now
       this.tick(now)

@@ -98,7 +98,7 @@ class Routing {
    */
   connected(peer, welcome, hasAlternatives, now) {
     if (welcome.domain !== this.domain && !this.#maybeEnterDomain(welcome.domain, now)) {
-      const reason = `its domain is ${welcome.domain}, and this client still has a connection or a lock in ${this.domain}`
+      const reason = `its domain is ${welcome.domain}, and this client has a connection or a lock in ${this.domain}`
       this.failed(peer, new Error(reason), now)
       peer.isStranger = welcome.serves
       return undefined
@@ -145,7 +145,8 @@ class Routing {
     if (text && !leader) return
     const served = session.serves
     session.serves = leader === session.peer.address && term >= this.#term
-    if (session.serves && !served) session.askFeatures() // A node that was still joining did not know the longest lease.
+    // A node that was still joining did not know the longest lease.
+    if (session.serves && !served) session.askFeatures()
     if (term > this.#term || (term === this.#term && leader !== this.#leader)) {
       this.#leader = leader
       this.#term = term

@@ -11,7 +11,9 @@ const { trim } = require('./values.cjs')
  */
 
 /** The blanks of UTF-8 at either end of bytes that are no UTF-8, read as Latin-1. */
-const BLANK_BYTES = /^(?:[ \t\r\n\v\f]|\xc2\xa0|\xe2\x80\x8b|\xef\xbb\xbf)+|(?:[ \t\r\n\v\f]|\xc2\xa0|\xe2\x80\x8b|\xef\xbb\xbf)+$/g
+const BLANK_RUN = '(?:[ \t\r\n\v\f]|\xc2\xa0|\xe2\x80\x8b|\xef\xbb\xbf)+'
+const BLANK_BYTES = new RegExp(`^${BLANK_RUN}|${BLANK_RUN}$`, 'g')
+const QUOTED = /^["'\u2018\u2019\u201c\u201d].*["'\u2018\u2019\u201c\u201d]$/s
 
 /**
  * @param {string} text
@@ -66,7 +68,7 @@ function adviceOnRefusal({ clean }) {
   const text = clean.toString()
   if (text === '') return 'set TICKETING_TOKEN or TICKETING_TOKEN_FILE'
   const likely = "the likely cause: this client's secret"
-  if (/^["'\u2018\u2019\u201c\u201d].*["'\u2018\u2019\u201c\u201d]$/s.test(text)) return `${likely} has quotes around it`
+  if (QUOTED.test(text)) return `${likely} has quotes around it`
   if (/^(export )?TICKETING_/.test(text)) return `${likely} begins with the name of a variable`
   if (/[\r\n]/.test(text)) return `${likely} has a line break inside`
   if (/^# | #/.test(text)) return `${likely} has a comment`
