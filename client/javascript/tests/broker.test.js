@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto'
 import { test } from 'node:test'
 import { Busy, Unknown } from 'ticketing-locks'
 import { Broker } from '../lib/core/broker.cjs'
+import { OwnerTable } from '../lib/core/table.cjs'
 import { RECALL_TOKEN } from '../lib/core/wire.cjs'
 
 /** World plays the sockets and the timer of a broker with the nodes a:1 and b:1, of which the first leads. */
@@ -96,10 +97,10 @@ test('lost waiters are recalled, and ask again in order with their ages', () => 
   assert.equal(world.broker.output.closes[0].discard, true)
   world.electB()
   const recalls = world.read(world.b)
-  assert.deepEqual(recalls.map(({ owner, token }) => [owner, token]), first.map(({ owner }) => [owner, RECALL_TOKEN]))
-  for (const recall of recalls.reverse()) {
+  assert.deepEqual(new Map(recalls.map(({ owner, token }) => [owner, token])), new Map(first.map(({ owner }) => [owner, RECALL_TOKEN])))
+  for (const { owner } of first.toReversed()) {
     assert.deepEqual(world.read(world.b), [])
-    world.reply(world.b, 'N', recall)
+    world.reply(world.b, 'N', { owner, token: RECALL_TOKEN })
   }
   const again = world.read(world.b)
   assert.deepEqual(again.map(request => request.age), [300, 200, 100])
@@ -148,4 +149,20 @@ test('a pause of the program is not taken for the death of a server', () => {
   world.read(world.a)
   world.pass(1000)
   assert.deepEqual(world.broker.routing.sessions, [world.a]) // The other one has not answered its ping.
+})
+
+test('the table of owners agrees with a Map, also when owners collide and wrap around', () => {
+  const table = new OwnerTable()
+  const model = new Map()
+  for (let step = 0, seed = 1; step < 20_000; step++) {
+    seed = seed * 48_271 % (2 ** 31 - 1)
+    const low = (seed % 20 - 10) + ((seed >> 8) % 16 - 8) * 2 ** 28 | 0
+    const entry = model.get(low) ?? { low }
+    assert.equal(table.get(low), model.get(low))
+    table.delete({ low })
+    if (model.delete(low)) table.delete(entry)
+    else table.add(model.set(low, entry).get(low))
+    assert.equal(table.size, model.size)
+  }
+  assert.deepEqual(new Set(table.values()), new Set(model.values()))
 })

@@ -3,6 +3,7 @@
 
 const { Busy, Invalid, Misconfigured, answerLost, timedOut } = require('../errors.cjs')
 const { Attempt, Call } = require('./call.cjs')
+const { OwnerTable } = require('./table.cjs')
 const { Op, RECALL_TOKEN, WITHDRAWAL_TOKEN } = require('./wire.cjs')
 
 /** @typedef {import('./session.cjs').Session} Session */
@@ -18,8 +19,8 @@ class Acquires {
   #unsent = []
   /** Whether #unsent is in the order in which the calls were made. */
   #isSorted = true
-  /** @type {Map<number, Attempt>} Those in flight, by the low half of the owner. */
-  #attempts = new Map()
+  /** @type {OwnerTable<Attempt>} Those in flight. */
+  #attempts = new OwnerTable()
   #made = 0
   #open = 0
 
@@ -187,10 +188,10 @@ class Acquires {
   #send(call, route, now) {
     const { random, releases } = this.#broker
     let low = random.int32()
-    while (low === 0 || this.#attempts.has(low) || releases.usesOwner(low)) low = random.int32()
+    while (low === 0 || this.#attempts.get(low) || releases.usesOwner(low)) low = random.int32()
     call.attempt = new Attempt(call, route, random.int32(), low, now)
     call.recall = undefined
-    this.#attempts.set(low, call.attempt)
+    this.#attempts.add(call.attempt)
     route.inFlight++
   }
 
@@ -252,7 +253,7 @@ class Acquires {
 
   /** @param {Attempt} attempt */
   #forget(attempt) {
-    this.#attempts.delete(attempt.low)
+    this.#attempts.delete(attempt)
     attempt.session.inFlight--
     if (attempt.call) attempt.call.attempt = undefined
   }

@@ -1,6 +1,7 @@
 // The grants that this client holds, and those that it is giving back.
 'use strict'
 
+const { OwnerTable } = require('./table.cjs')
 const { Op, RECALL_TOKEN } = require('./wire.cjs')
 
 /** @typedef {import('./session.cjs').Session} Session */
@@ -40,6 +41,7 @@ class Release {
    */
   constructor(grant, giveUpAt, done) {
     this.grant = grant
+    this.low = grant.low
     this.giveUpAt = giveUpAt
     this.done = done
   }
@@ -52,10 +54,10 @@ class Release {
 
 class Releases {
   #broker
-  /** @type {Map<number, Grant>} By the low half of the owner, like the next. */
-  #held = new Map()
-  /** @type {Map<number, Release>} */
-  #running = new Map()
+  /** @type {OwnerTable<Grant>} */
+  #held = new OwnerTable()
+  /** @type {OwnerTable<Release>} */
+  #running = new OwnerTable()
   /** @type {Release[]} Of those, the ones without a session. */
   #unsent = []
 
@@ -67,13 +69,13 @@ class Releases {
   get isIdle() { return this.#running.size === 0 }
 
   /** @param {number} low */
-  usesOwner(low) { return this.#held.has(low) || this.#running.has(low) }
+  usesOwner(low) { return Boolean(this.#held.get(low) ?? this.#running.get(low)) }
 
   /** @param {Grant} grant */
-  hold(grant) { this.#held.set(grant.low, grant) }
+  hold(grant) { this.#held.add(grant) }
 
   /** @param {number} now */
-  holdsAny(now) { return [...this.#held.values()].some(grant => now < grant.deadline) }
+  holdsAny(now) { return this.#held.values().some(grant => now < grant.deadline) }
 
   /**
    * Gives back a grant for its holder.
@@ -82,9 +84,9 @@ class Releases {
    * @param {Release['done']} done
    */
   start(grant, now, done) {
-    if (this.#held.get(grant.low) === grant) this.#held.delete(grant.low)
+    this.#held.delete(grant)
     const release = new Release(grant, now + RELEASE_PATIENCE_MS, done)
-    if (this.#running.has(grant.low)) return this.#report(release, 'not-held') // An old grant, whose owner was reused.
+    if (this.#running.get(grant.low)) return this.#report(release, 'not-held') // An old grant, whose owner was reused.
     this.#enlist(release)
   }
 
@@ -173,7 +175,7 @@ class Releases {
    */
   sweep(now, mayJudge) {
     for (const grant of this.#held.values()) {
-      if (now >= grant.deadline) this.#held.delete(grant.low)
+      if (now >= grant.deadline) this.#held.delete(grant)
     }
     if (!mayJudge) return
     for (const release of this.#running.values()) {
@@ -184,7 +186,7 @@ class Releases {
 
   /** @param {Release} release */
   #enlist(release) {
-    this.#running.set(release.grant.low, release)
+    this.#running.add(release)
     this.#unsent.push(release)
     this.#broker.sweepBy(release.giveUpAt)
   }
@@ -200,7 +202,7 @@ class Releases {
    * @param {ReleaseOutcome} outcome
    */
   #settle(release, outcome) {
-    this.#running.delete(release.grant.low)
+    this.#running.delete(release)
     this.#report(release, outcome)
   }
 
