@@ -26,9 +26,16 @@ public abstract sealed class LockException extends RuntimeException {
     }
 
     /** Not granted: no server, no leader, or a limit. The message says why. */
-    public static final class Busy extends LockException {
+    public static sealed class Busy extends LockException {
         Busy(String message) {
             super(message, Duration.ZERO);
+        }
+    }
+
+    /** Not granted, and asking again will not help: a wrong secret, certificate or setting, or a missing program. */
+    public static final class Misconfigured extends Busy {
+        Misconfigured(String message) {
+            super(message);
         }
     }
 

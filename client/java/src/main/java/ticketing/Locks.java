@@ -1,15 +1,13 @@
 package ticketing;
 
-import java.io.BufferedReader;
-import java.io.IOException;
-import java.io.Writer;
 import java.lang.ref.Cleaner;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.HashMap;
+import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
 
 /**
  * Takes locks that one program at a time can hold, on any machine, from Ticketing servers. Make one and share it.
@@ -20,27 +18,53 @@ import java.util.concurrent.ExecutionException;
  * }
  * }</pre>
  *
- * <p>The program {@code ticketing} does the work, as one child process.
+ * <p>It connects at the first acquire. TICKETING_TRANSPORT says how: {@code native} speaks to the servers itself,
+ * {@code pipe} starts the program {@code ticketing} as a child process, and {@code auto}, the default, uses that
+ * program if it is installed.
  */
 public final class Locks implements AutoCloseable {
+    /** The wait of a candidate that never gives up. It is for {@link #lead} alone. */
+    public static final Duration FOREVER = ChronoUnit.FOREVER.getDuration();
+
+    private static final Duration DEFAULT_LEASE = Duration.ofSeconds(60);
+    private static final Duration DEFAULT_LEAD_LEASE = Duration.ofSeconds(30);
     private static final Cleaner CLEANER = Cleaner.create();
 
-    private final Map<String, String> environment = new HashMap<>(System.getenv());
-    private final Object mutex = new Object(); // guards what follows, and the state of every lock
-    private Child child;
-    private long ids;
+    private final Supplier<Transport> opener;
+    private final ReentrantLock mutex = new ReentrantLock(); // guards the opening and closing of the transport
+    private volatile Transport transport;
     private boolean closed;
 
     /** Takes all settings from the environment. */
-    public Locks() {}
+    public Locks() {
+        this(Map.of());
+    }
+
+    /**
+     * Takes the other settings from the environment.
+     *
+     * @param addresses the servers, such as {@code "10.0.0.1,10.0.0.2:5225"}
+     * @throws IllegalArgumentException if that is no list of addresses
+     */
+    public Locks(String addresses) {
+        this(Map.of("TICKETING_ADDRS", addresses));
+        Address.parseList(addresses);
+    }
 
     /**
      * Takes settings from the environment, too.
      *
      * @param settings go before environment variables of the same names, such as TICKETING_ADDRS and TICKETING_TOKEN
+     * @throws IllegalArgumentException if the name of a setting is misspelled
      */
     public Locks(Map<String, String> settings) {
-        environment.putAll(settings);
+        Variables.checkSettings(settings.keySet());
+        Map<String, String> copy = Map.copyOf(settings);
+        opener = () -> Transports.open(copy);
+    }
+
+    Locks(Transport transport) {
+        opener = () -> transport;
     }
 
     /**
@@ -54,126 +78,187 @@ public final class Locks implements AutoCloseable {
      * @throws InterruptedException if the thread was interrupted; no lock is left behind
      */
     public Lock acquire(String key, Duration wait, Duration lease) throws InterruptedException {
-        if (key.length() > 128 || key.indexOf('\n') >= 0) { // The answer to such a line names no lock.
-            throw new LockException.Invalid("a key has at most 128 bytes, and no line break");
-        }
-        Lock lock = new Lock(key);
-        synchronized (mutex) {
-            if (closed) {
-                throw new IllegalStateException("these Locks are closed");
-            }
-            lock.id = Long.toString(++ids);
-            do {
-                if (child == null || child.over) {
-                    child = new Child(mutex, environment);
-                    CLEANER.register(this, child::stop);
-                }
-                lock.child = child;
-            } while (!child.say("acquire " + lock.id + " " + seconds(wait) + " " + seconds(lease) + " " + key));
-            child.locks.put(lock.id, lock);
-        }
-        Answer answer;
-        try {
-            answer = lock.acquired.get();
-        } catch (InterruptedException e) {
-            lock.abandon();
-            throw e;
-        } catch (ExecutionException e) {
-            throw new AssertionError(e); // Nobody completes it so.
-        }
-        switch (answer.outcome) {
-            case "granted":
-                return lock;
-            case "timeout":
-                throw new LockException.Timeout(key, seconds(answer.detail));
-            case "busy":
-                throw new LockException.Busy(key + ": " + answer.detail);
-            case "invalid":
-                throw new LockException.Invalid(key + ": " + answer.detail);
-            default:
-                throw new LockException.Unknown(key, answer.detail.isEmpty() ? lease : seconds(answer.detail));
-        }
+        return take(new Terms(key, wait, lease, false, false));
     }
 
-    /** Releases every lock, and ends every wait. The end of the program does that too. */
+    /**
+     * Waits for the lock, with a lease of 60 s, or the longest that the servers grant if that is less.
+     *
+     * @see #acquire(String, Duration, Duration)
+     */
+    public Lock acquire(String key, Duration wait) throws InterruptedException {
+        return take(new Terms(key, wait, DEFAULT_LEASE, false, true));
+    }
+
+    /**
+     * Asks for the lock without blocking. Calls for one key are granted in their order.
+     *
+     * @return the lock, or a LockException. Cancel this very future to leave the queue. Its callbacks may block
+     * @see #acquire(String, Duration, Duration)
+     */
+    public CompletableFuture<Lock> acquireAsync(String key, Duration wait, Duration lease) {
+        return takeAsync(new Terms(key, wait, lease, false, false));
+    }
+
+    /** Is {@link #acquire(String, Duration)} without blocking. */
+    public CompletableFuture<Lock> acquireAsync(String key, Duration wait) {
+        return takeAsync(new Terms(key, wait, DEFAULT_LEASE, false, true));
+    }
+
+    /**
+     * Waits until this client is the only leader of a name. It leads until it releases the result, however long that
+     * takes. The work must stop when {@link Lock#ended} is completed.
+     *
+     * @param name 1 to 121 bytes without spaces. A lock of the same name is unrelated
+     * @param wait how long to wait at most: zero (one attempt) to an hour, or {@link #FOREVER}
+     * @param lease 3 s to 250 s. A dead leader is followed within it, and a leader rides out an outage of two thirds
+     * @return a lock whose deadline moves on, and whose token stays the same
+     * @throws LockException if it is not granted: Timeout, Busy, Unknown or Invalid
+     * @throws InterruptedException if the thread was interrupted; no lead is left behind
+     */
+    public Lock lead(String name, Duration wait, Duration lease) throws InterruptedException {
+        return take(new Terms(name, wait, lease, true, false));
+    }
+
+    /**
+     * Waits for the lead, with a lease of 30 s, or the longest that the servers grant if that is less.
+     *
+     * @see #lead(String, Duration, Duration)
+     */
+    public Lock lead(String name, Duration wait) throws InterruptedException {
+        return take(new Terms(name, wait, DEFAULT_LEAD_LEASE, true, true));
+    }
+
+    /** Is {@link #lead(String, Duration, Duration)} without blocking. Cancel the future to stop being a candidate. */
+    public CompletableFuture<Lock> leadAsync(String name, Duration wait, Duration lease) {
+        return takeAsync(new Terms(name, wait, lease, true, false));
+    }
+
+    /** Is {@link #lead(String, Duration)} without blocking. */
+    public CompletableFuture<Lock> leadAsync(String name, Duration wait) {
+        return takeAsync(new Terms(name, wait, DEFAULT_LEAD_LEASE, true, true));
+    }
+
+    /** Releases every lock, and ends every wait. It blocks for 5 s at most. The end of the program does that too. */
     @Override
     public void close() {
-        synchronized (mutex) {
+        mutex.lock();
+        try {
             closed = true;
-            if (child != null) {
-                child.closeInput();
-                child.end(new Answer("busy", "these Locks were closed"));
-            }
+        } finally {
+            mutex.unlock();
+        }
+        if (transport != null) {
+            transport.close();
         }
     }
 
-    /** A lock that is held. */
-    public final class Lock implements AutoCloseable {
-        private final String key;
-        // The lease counts from the moment before the request is written. One clock stands still while the machine is
-        // suspended, the other may be set back.
-        private final long beganNanos = System.nanoTime();
-        private final long beganMillis = System.currentTimeMillis();
-        private final CompletableFuture<Answer> acquired = new CompletableFuture<>();
-        private final CompletableFuture<Answer> released = new CompletableFuture<>();
-        private final CompletableFuture<Void> ended = new CompletableFuture<>();
-        private Child child;
-        private String id;
-        private long token;
-        private Duration lasts;
-        private boolean abandoned;
-        private boolean releasing;
+    private Lock take(Terms terms) throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        Claim claim = start(terms, true);
+        Refusal refusal;
+        try {
+            refusal = claim.acquired.get();
+        } catch (InterruptedException e) {
+            transport.abandon(claim);
+            throw e;
+        } catch (ExecutionException e) {
+            throw new AssertionError("a claim is never completed with an exception", e);
+        }
+        if (refusal != null) {
+            throw refusal.toException(terms.key());
+        }
+        return new Lock(claim);
+    }
 
-        private Lock(String key) {
-            this.key = key;
+    private CompletableFuture<Lock> takeAsync(Terms terms) {
+        Claim claim;
+        try {
+            claim = start(terms, false);
+        } catch (LockException e) {
+            return CompletableFuture.failedFuture(e);
+        }
+        Lock lock = new Lock(claim);
+        CompletableFuture<Lock> result = new CompletableFuture<>();
+        result.whenComplete((value, error) -> {
+            if (value != lock) { // It was refused, or the caller has cancelled it or given it a timeout.
+                transport.abandon(claim);
+            }
+        });
+        claim.acquired.thenAcceptAsync(refusal -> {
+            if (refusal == null) {
+                result.complete(lock);
+            } else {
+                result.completeExceptionally(refusal.toException(terms.key()));
+            }
+        }, Background.POOL);
+        return result;
+    }
+
+    private Claim start(Terms terms, boolean blocking) {
+        terms.checkKey();
+        Claim claim = new Claim(terms, this);
+        (transport != null ? transport : open()).acquire(claim, blocking);
+        return claim;
+    }
+
+    private Transport open() {
+        mutex.lock();
+        try {
+            if (closed) {
+                throw Transport.closedError();
+            }
+            if (transport == null) {
+                transport = opener.get();
+                CLEANER.register(this, transport::stop);
+            }
+            return transport;
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    /** A lock that is held, or a lead. */
+    public final class Lock implements AutoCloseable {
+        private final Claim claim;
+
+        private Lock(Claim claim) {
+            this.claim = claim;
         }
 
         /** {@return what is locked} */
         public String key() {
-            return key;
+            return claim.terms.key();
         }
 
         /** {@return the fencing token: larger than that of any lock before} */
         public long token() {
-            return token;
+            return claim.token();
         }
 
         /** {@return for how long the lock is still held} */
         public Duration left() {
-            Duration left = untilEnd();
-            synchronized (mutex) {
-                return left.isNegative() || releasing || released.isDone() ? Duration.ZERO : left;
-            }
-        }
-
-        private Duration untilEnd() {
-            Duration passed = Duration.ofNanos(System.nanoTime() - beganNanos);
-            Duration wall = Duration.ofMillis(System.currentTimeMillis() - beganMillis);
-            return lasts.minus(passed.compareTo(wall) > 0 ? passed : wall);
+            return Duration.ofNanos(claim.left(Clock.now()));
         }
 
         /** {@return what is completed if the lease ends before the release} Work must stop then. */
         public CompletableFuture<Void> ended() {
-            return ended.copy();
+            CompletableFuture<Void> ended = claim.ended;
+            return ended.isDone() ? ended.copy() : ended.thenRunAsync(() -> {}, Background.POOL);
         }
 
         /** Gives the lock back. Throws NotHeld if it had ended before, and Unconfirmed if no server answers for 5 s. */
         public void release() {
-            boolean late = untilEnd().isNegative();
-            synchronized (mutex) {
-                if (!releasing && !released.isDone()) {
-                    child.say("release " + id);
-                }
-                releasing = true;
-            }
-            String outcome = released.join().outcome;
-            if (outcome.equals("released")) {
-                return;
-            }
-            if (outcome.equals("not-held") || outcome.equals("ended") || late) { // The child may have died before.
-                throw new LockException.NotHeld(key);
-            }
-            throw new LockException.Unconfirmed(key);
+            transport.release(claim, true);
+            check(claim.released.join());
+        }
+
+        /** {@return the end of a {@link #release} that does not block} It fails with the same exceptions. */
+        public CompletableFuture<Void> releaseAsync() {
+            transport.release(claim, false);
+            return claim.released.thenAcceptAsync(this::check, Background.POOL);
         }
 
         /** Releases the lock, and throws NotHeld if it had ended before. An unconfirmed release does no harm. */
@@ -186,136 +271,14 @@ public final class Locks implements AutoCloseable {
             }
         }
 
-        /** Takes an answer, and returns whether others may follow. */
-        private boolean hear(Answer answer) {
-            if (answer.outcome.equals("granted")) {
-                String[] detail = answer.detail.split(" ");
-                token = Long.parseUnsignedLong(detail[0]);
-                lasts = seconds(detail[1]);
-                acquired.complete(answer);
-                if (abandoned) {
-                    child.say("release " + id);
-                }
-                return true;
+        private void check(Outcome outcome) {
+            Outcome judged = claim.judge(outcome);
+            if (judged == Outcome.NOT_HELD) {
+                throw new LockException.NotHeld(key());
             }
-            if (!acquired.complete(answer)) {
-                released.complete(answer);
-                if (!releasing) {
-                    new Thread(() -> ended.complete(null), "ticketing-ended").start(); // A pool may be full of waiting threads.
-                }
-            }
-            return false;
-        }
-
-        /** Nobody waits for the lock any more. */
-        private void abandon() {
-            synchronized (mutex) {
-                abandoned = true;
-                child.say((acquired.isDone() ? "release " : "cancel ") + id);
+            if (judged == Outcome.UNCONFIRMED) {
+                throw new LockException.Unconfirmed(key());
             }
         }
-    }
-
-    /** What {@code ticketing pipe} answers. docs/languages.md describes its lines. */
-    private record Answer(String outcome, String detail) {}
-
-    private static final class Child {
-        private final Object mutex; // of its Locks, to which it has no reference while no lock is taken or held
-        private final Map<String, Lock> locks = new HashMap<>(); // that an answer may come for
-        private final Process process;
-        private final Writer input;
-        private boolean over;
-
-        Child(Object mutex, Map<String, String> environment) {
-            this.mutex = mutex;
-            String setting = environment.getOrDefault("TICKETING_BINARY", "");
-            String program = setting.isEmpty() ? "ticketing" : setting;
-            ProcessBuilder builder = new ProcessBuilder(program, "pipe").redirectError(ProcessBuilder.Redirect.INHERIT);
-            builder.environment().putAll(environment);
-            try {
-                process = builder.start();
-            } catch (IOException e) {
-                throw new LockException.Busy(e.getMessage() + ": install ticketing, or set TICKETING_BINARY");
-            }
-            input = process.outputWriter(StandardCharsets.UTF_8);
-            Thread reader = new Thread(this::read, "ticketing");
-            reader.setDaemon(true);
-            reader.start();
-        }
-
-        /** Writes a line. Returns false if the process has ended without reading it. */
-        boolean say(String line) {
-            try {
-                input.write(line + "\n");
-                input.flush();
-                return true;
-            } catch (IOException e) {
-                over = true;
-                return false;
-            }
-        }
-
-        /** Tells each lock how it ended. */
-        void end(Answer last) {
-            locks.values().forEach(lock -> lock.hear(last));
-            locks.clear();
-        }
-
-        /** Ends it. */
-        void stop() {
-            synchronized (mutex) {
-                closeInput();
-            }
-        }
-
-        void closeInput() {
-            over = true;
-            try {
-                input.close();
-            } catch (IOException e) {
-                // It has ended already.
-            }
-        }
-
-        private void read() {
-            boolean started = false;
-            try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
-                String line = output.readLine();
-                started = "ticketing 1".equals(line);
-                if (!started && line != null) {
-                    process.destroy(); // It is another program, and may run on.
-                }
-                while (started && (line = output.readLine()) != null) {
-                    String[] words = line.split(" ", 3);
-                    synchronized (mutex) {
-                        Lock lock = locks.get(words[0]);
-                        if (lock != null && !lock.hear(new Answer(words[1], words.length > 2 ? words[2] : ""))) {
-                            locks.remove(words[0]);
-                        }
-                    }
-                }
-            } catch (IOException e) {
-                // The same as its end.
-            }
-            stop();
-            int code;
-            try {
-                code = process.waitFor();
-            } catch (InterruptedException e) {
-                throw new AssertionError(e); // Nobody does that.
-            }
-            Answer last = started ? new Answer("lost", "") : new Answer("busy", "`ticketing pipe` did not start (exit code " + code + ")");
-            synchronized (mutex) {
-                end(last);
-            }
-        }
-    }
-
-    private static double seconds(Duration time) {
-        return time.getSeconds() + time.getNano() / 1e9;
-    }
-
-    private static Duration seconds(String text) {
-        return Duration.ofMillis(Math.round(Double.parseDouble(text) * 1000));
     }
 }

@@ -1,0 +1,79 @@
+package ticketing;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.Writer;
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+
+/** One process of {@code ticketing pipe}, and the thread that reads its lines. */
+final class Child {
+    /** From this exit code on, a process has died of a signal, and the next one may fare better. */
+    private static final int KILLED = 128;
+
+    private final Process process;
+    private final Writer input;
+
+    /** {@code onExit} gets null if the process had greeted, and else why it did not start. */
+    Child(String program, Map<String, String> settings, Consumer<String> onLine, BiConsumer<Child, Refusal> onExit)
+            throws IOException {
+        ProcessBuilder builder = new ProcessBuilder(program, "pipe").redirectError(ProcessBuilder.Redirect.INHERIT);
+        builder.environment().putAll(settings);
+        process = builder.start();
+        input = process.outputWriter(StandardCharsets.UTF_8);
+        Background.daemon("pipe", () -> onExit.accept(this, read(onLine))).start();
+    }
+
+    /** Writes a line. Returns false if the process has ended without reading it. */
+    boolean write(String line) {
+        try {
+            input.write(line + "\n");
+            input.flush();
+            return true;
+        } catch (IOException e) {
+            closeInput();
+            return false;
+        }
+    }
+
+    /** Has the process release its locks and end. */
+    void closeInput() {
+        try {
+            input.close();
+        } catch (IOException e) {
+            // It has ended already.
+        }
+    }
+
+    private Refusal read(Consumer<String> onLine) {
+        boolean greeted = false;
+        boolean stranger = false;
+        try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
+            String line = output.readLine();
+            greeted = "ticketing 1".equals(line);
+            stranger = !greeted && line != null;
+            if (stranger) {
+                process.destroy(); // It is another program, and may run on.
+            }
+            while (greeted && (line = output.readLine()) != null) {
+                onLine.accept(line);
+            }
+        } catch (IOException | NumberFormatException | IndexOutOfBoundsException e) {
+            // A broken pipe or a broken line is the same as the end of the process.
+        }
+        closeInput();
+        if (greeted) {
+            return null;
+        }
+        int code;
+        try {
+            code = process.waitFor();
+        } catch (InterruptedException e) {
+            return Refusal.busy("`ticketing pipe` did not start");
+        }
+        String reason = "`ticketing pipe` did not start (exit code " + code + ")";
+        return stranger || code < KILLED ? Refusal.misconfigured(reason) : Refusal.busy(reason);
+    }
+}

@@ -1,0 +1,114 @@
+package ticketing;
+
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * One call of acquire or lead, from its start to its end, as the caller sees it.
+ *
+ * <p>The transport records what happens under its own mutex. {@link #publish} then wakes those who wait.
+ */
+final class Claim {
+    final Terms terms;
+
+    /** Completed with null by a grant. The user's code never runs on this future, or on the next two. */
+    final CompletableFuture<Refusal> acquired = new CompletableFuture<>();
+    final CompletableFuture<Outcome> released = new CompletableFuture<>();
+    /** Completed if the lock ends before its release. */
+    final CompletableFuture<Void> ended = new CompletableFuture<>();
+
+    /** Keeps the client from being cleaned up while its transport has this claim. */
+    private final Object client;
+
+    private volatile boolean granted;
+    private volatile long token;
+    private volatile long deadline;
+    private volatile Refusal refusal;
+    private volatile Outcome outcome;
+    private volatile boolean releasing;
+    private volatile boolean endedEarly;
+    /** The caller has seen the deadline pass, so it must not move any more. */
+    private volatile boolean overdue;
+
+    Claim(Terms terms, Object client) {
+        this.terms = terms;
+        this.client = client;
+    }
+
+    long token() {
+        return token;
+    }
+
+    boolean isGranted() {
+        return granted;
+    }
+
+    boolean isReleasing() {
+        return releasing;
+    }
+
+    /** Returns for how many nanoseconds after now the lock is held. */
+    long left(long now) {
+        if (now >= deadline) {
+            overdue = true;
+        }
+        return overdue || releasing || outcome != null ? 0 : deadline - now;
+    }
+
+    void grant(long fencingToken, long firstDeadline) {
+        token = fencingToken;
+        deadline = firstDeadline;
+        granted = true;
+    }
+
+    /** Records why the lock is not granted. The first call counts. */
+    void refuse(Refusal why) {
+        if (refusal == null) {
+            refusal = why;
+        }
+    }
+
+    /** Moves the deadline of a lead. Returns false if the last one has passed: a lost lead stays lost. */
+    boolean extend(long now, long nextDeadline) {
+        if (overdue || now >= deadline) {
+            return false;
+        }
+        deadline = nextDeadline;
+        return true;
+    }
+
+    /** Notes that the caller gives the lock back. Returns false if it has done so before. */
+    boolean beginRelease(long now) {
+        if (releasing) {
+            return false;
+        }
+        left(now);
+        releasing = true;
+        return true;
+    }
+
+    /** Records how the lock ends. The first call counts. */
+    void end(Outcome how) {
+        if (outcome == null) {
+            endedEarly = !releasing;
+            outcome = how;
+        }
+    }
+
+    /** Returns the outcome for the caller of a release. Without a server's word, the clock decides. */
+    Outcome judge(Outcome how) {
+        return overdue && (how == Outcome.UNCONFIRMED || terms.lead()) ? Outcome.NOT_HELD : how;
+    }
+
+    /** Completes the futures that the recorded events decide. */
+    void publish() {
+        if (granted || refusal != null) {
+            acquired.complete(refusal);
+        }
+        if (outcome != null) {
+            released.complete(outcome);
+            if (endedEarly) {
+                ended.complete(null);
+            }
+        }
+    }
+}

@@ -1,0 +1,217 @@
+package ticketing;
+
+import java.net.ProtocolException;
+import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.function.LongSupplier;
+import java.util.random.RandomGenerator;
+
+/**
+ * Everything that the native client decides. It has no socket, clock or thread, and is not safe for concurrent use.
+ *
+ * <p>Each input comes with the time. After it, the caller dials {@link #takeDials}, closes the sessions that have an
+ * end reason, writes the bytes of the others, and publishes {@link #takeReports}. It calls {@link #tick} again by
+ * {@link #nextTick}.
+ */
+final class Core {
+    /** A sweep visits every claim, so sweeps keep this distance. */
+    private static final long SWEEP_GAP = 2 * Clock.MILLISECOND;
+
+    final Alarm alarm = new Alarm();
+    final Releases releases;
+    final Acquires acquires;
+
+    private final Router router;
+    private final Queue<Runnable> answers = new ArrayDeque<>();
+    private final Map<Claim, Job> jobs = new LinkedHashMap<>();
+    private List<Claim> reports = new ArrayList<>();
+    private long nextSweep;
+
+    /** {@code owners} must be unpredictable, and neither 0 nor -1. {@code random} only spreads pauses. */
+    Core(List<String> addresses, LongSupplier owners, RandomGenerator random, long now) {
+        router = new Router(addresses, alarm, random, now);
+        releases = new Releases(router, alarm, answers);
+        acquires = new Acquires(router, releases, alarm, answers, owners, random);
+    }
+
+    void acquire(Claim claim, long now) {
+        Job job = claim.terms.lead() ? new Lead(this, claim) : new Hold(this, claim);
+        jobs.put(claim, job);
+        job.start(now);
+        settle(now);
+    }
+
+    /** Releases a claim, or withdraws it if it is not granted. */
+    void release(Claim claim, long now) {
+        if (claim.isGranted()) {
+            claim.beginRelease(now);
+        }
+        Job job = jobs.get(claim);
+        if (job != null) {
+            job.end(now);
+            settle(now);
+        }
+    }
+
+    /** Ends every claim. The newest goes first, so that no waiter is granted what a holder gives back. */
+    void endAll(long now) {
+        List<Claim> claims = new ArrayList<>(jobs.keySet());
+        for (int i = claims.size() - 1; i >= 0; i--) {
+            Claim claim = claims.get(i);
+            if (!claim.isGranted()) {
+                claim.refuse(Refusal.CLOSED);
+            } else if (!claim.isReleasing()) {
+                claim.end(Outcome.UNCONFIRMED);
+            }
+            report(claim);
+            jobs.get(claim).end(now);
+        }
+        settle(now);
+    }
+
+    /** Answers the claims that are left when the client stops for good. */
+    void dropAll() {
+        for (Claim claim : List.copyOf(jobs.keySet())) {
+            claim.end(Outcome.UNCONFIRMED);
+            finish(claim);
+        }
+    }
+
+    /** Takes a connection whose node has proved itself. Returns null if it must be closed. */
+    Session connected(String address, Handshake.Welcome welcome, boolean hasSiblings, long now) {
+        boolean holding = jobs.values().stream().anyMatch(job -> job.holds(now));
+        Session session = router.connected(address, welcome, hasSiblings, holding, now);
+        settle(now);
+        return session;
+    }
+
+    /** {@code rejected} says that one side has refused the other's secret or certificate. */
+    void dialFailed(String address, String reason, boolean rejected, long now) {
+        router.dialFailed(address, reason, rejected, now);
+    }
+
+    /** Consumes the whole replies in the buffer. */
+    void received(Session session, ByteBuffer in, long now) {
+        if (in.hasRemaining()) {
+            session.heard(now);
+        }
+        try {
+            for (Wire.Reply reply; session.endReason() == null && (reply = Wire.takeReply(in)) != null; ) {
+                handleReply(session, reply, now);
+            }
+        } catch (ProtocolException e) {
+            session.end(e.getMessage());
+        }
+        settle(now);
+    }
+
+    void disconnected(Session session, String reason, long now) {
+        session.end(reason);
+        settle(now);
+    }
+
+    long nextTick() {
+        return Math.max(alarm.at(), nextSweep);
+    }
+
+    /** Does what is due. It may be called at any time. */
+    void tick(long now) {
+        if (now < nextTick()) {
+            return;
+        }
+        nextSweep = now + SWEEP_GAP;
+        alarm.reset();
+        router.sweep(now);
+        settle(now);
+        releases.sweep(now);
+        acquires.sweep(now);
+        settle(now);
+        List.copyOf(jobs.values()).forEach(job -> job.sweep(now));
+        settle(now);
+    }
+
+    List<String> takeDials() {
+        return router.takeDials();
+    }
+
+    /** Returns the claims that have news. */
+    List<Claim> takeReports() {
+        if (reports.isEmpty()) {
+            return List.of();
+        }
+        List<Claim> taken = reports;
+        reports = new ArrayList<>();
+        return taken;
+    }
+
+    /** Returns how many requests wait for a server's answer. */
+    int inFlight() {
+        int count = releases.size();
+        for (Session session : router.sessions()) {
+            count += session.attempts.size();
+        }
+        return count;
+    }
+
+    /** Reports whether nothing is held, awaited or being given back. */
+    boolean isIdle() {
+        return jobs.isEmpty() && inFlight() == 0;
+    }
+
+    void report(Claim claim) {
+        reports.add(claim);
+    }
+
+    void finish(Claim claim) {
+        jobs.remove(claim);
+        report(claim);
+    }
+
+    private void handleReply(Session session, Wire.Reply reply, long now) throws ProtocolException {
+        switch (reply.op()) {
+            case 'R', 'N' -> releases.handleAnswer(reply, now);
+            case 'M' -> router.moved(session, reply.text(), reply.token(), now);
+            case 'P' -> {
+                if (reply.owner() == Wire.FEATURES_OWNER) {
+                    session.setFeatures(reply.token());
+                    alarm.ringBy(now);
+                }
+            }
+            default -> handleVerdict(session, reply, now);
+        }
+    }
+
+    /** Takes an A, T, B or E. */
+    private void handleVerdict(Session session, Wire.Reply reply, long now) throws ProtocolException {
+        Acquires.Attempt attempt = session.attempts.get(reply.owner());
+        if (reply.op() == 'A' && reply.token() == 0) {
+            throw new ProtocolException("the server sent a grant without a token");
+        } else if (attempt != null) {
+            acquires.handleReply(attempt, reply, now);
+        } else if (reply.owner() == 0) {
+            throw new ProtocolException("the server says: " + reply.reason());
+        } else if (reply.op() == 'B' || reply.op() == 'E') {
+            releases.handleRefusal(session, reply, now);
+        }
+    }
+
+    /** Clears away the sessions that have ended, and tells the jobs what was decided. */
+    private void settle(long now) {
+        List<Session> sessions = router.sessions();
+        for (int i = sessions.size() - 1; i >= 0; i--) {
+            Session session = sessions.get(i);
+            if (session.endReason() != null) {
+                router.remove(session, now);
+                acquires.loseAll(session, now);
+            }
+        }
+        for (Runnable answer; (answer = answers.poll()) != null; ) {
+            answer.run();
+        }
+    }
+}

@@ -1,0 +1,225 @@
+package ticketing;
+
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.Future;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
+
+/**
+ * Stands in for the servers in unit tests. It needs no process and no network. Waits and leases run in real time.
+ *
+ * <pre>{@code
+ * var server = new InMemoryServer();
+ * var lock = server.locks().acquire("order-1234", Duration.ZERO, Duration.ofSeconds(30));
+ * server.endLease("order-1234");
+ * assertThrows(LockException.NotHeld.class, lock::release);
+ * }</pre>
+ */
+public final class InMemoryServer {
+    private final ReentrantLock mutex = new ReentrantLock(); // guards what follows, and the clients
+    /** The first entry of a queue holds the key. No queue is empty. */
+    private final Map<Name, Set<Entry>> queues = new HashMap<>();
+    private long lastToken;
+
+    private record Name(String key, boolean lead) {}
+
+    private static final class Entry {
+        final Claim claim;
+        final Client client;
+        final Name name;
+        /** Ends the wait or the lease, or extends the lead. */
+        Future<?> timer;
+
+        Entry(Claim claim, Client client) {
+            this.claim = claim;
+            this.client = client;
+            this.name = new Name(claim.terms.key(), claim.terms.lead());
+        }
+    }
+
+    /** Makes a server on which every key is free. */
+    public InMemoryServer() {}
+
+    /** {@return a new client of this server} Its locks exclude those of the other clients. */
+    public Locks locks() {
+        return new Locks(new Client());
+    }
+
+    /** {@return whether a client holds the lock on this key} */
+    public boolean isHeld(String key) {
+        return ask(() -> queues.containsKey(new Name(key, false)));
+    }
+
+    /**
+     * Ends the lease on a key at once, as if its holder had been too slow. The next waiter gets the lock.
+     *
+     * @return whether the key was held
+     */
+    public boolean endLease(String key) {
+        return endHolder(new Name(key, false));
+    }
+
+    /**
+     * Makes the leader of a name lose its lead, as a long outage would. The next candidate leads.
+     *
+     * @return whether the name had a leader
+     */
+    public boolean endLead(String name) {
+        return endHolder(new Name(name, true));
+    }
+
+    private boolean endHolder(Name name) {
+        return ask(() -> {
+            Entry holder = holder(name);
+            if (holder != null) {
+                finish(holder, null, Outcome.NOT_HELD);
+            }
+            return holder != null;
+        });
+    }
+
+    private Entry holder(Name name) {
+        return queues.containsKey(name) ? queues.get(name).iterator().next() : null;
+    }
+
+    private void enqueue(Entry entry) {
+        Terms terms = entry.claim.terms;
+        queues.computeIfAbsent(entry.name, name -> new LinkedHashSet<>()).add(entry);
+        if (holder(entry.name) == entry) {
+            grant(entry);
+        } else if (terms.maxWait().isZero()) {
+            timeOut(entry);
+        } else if (!terms.forever()) {
+            schedule(entry, terms.maxWait().toNanos(), () -> timeOut(entry));
+        }
+    }
+
+    private void timeOut(Entry entry) {
+        if (!entry.claim.isGranted()) {
+            finish(entry, Refusal.timeout(holder(entry.name).claim.left(Clock.now())), null);
+        }
+    }
+
+    private void grant(Entry entry) {
+        long lease = entry.claim.terms.lease().toNanos();
+        entry.claim.grant(++lastToken, Clock.now() + lease);
+        if (entry.name.lead) {
+            extend(entry);
+        } else {
+            schedule(entry, lease, () -> finish(entry, null, Outcome.NOT_HELD));
+        }
+        entry.claim.publish();
+    }
+
+    private void extend(Entry entry) {
+        long now = Clock.now();
+        long lease = entry.claim.terms.lease().toNanos();
+        if (entry.claim.extend(now, now + lease)) {
+            schedule(entry, lease / 3, () -> extend(entry));
+        } else {
+            finish(entry, null, Outcome.NOT_HELD);
+        }
+    }
+
+    /** Replaces the timer of an entry. The step is left out if the entry has ended by then. */
+    private void schedule(Entry entry, long nanos, Runnable step) {
+        cancelTimer(entry);
+        entry.timer = Background.after(nanos, () -> locked(() -> {
+            if (entry.client.entries.containsKey(entry.claim)) {
+                step.run();
+            }
+        }));
+    }
+
+    private static void cancelTimer(Entry entry) {
+        if (entry.timer != null) {
+            entry.timer.cancel(false);
+        }
+    }
+
+    /** Ends a waiter with the refusal, or a holder with the outcome. */
+    private void finish(Entry entry, Refusal refusal, Outcome outcome) {
+        cancelTimer(entry);
+        entry.client.entries.remove(entry.claim);
+        Set<Entry> queue = queues.get(entry.name);
+        queue.remove(entry);
+        if (entry.claim.isGranted()) {
+            entry.claim.end(outcome);
+        } else {
+            entry.claim.refuse(refusal);
+        }
+        if (queue.isEmpty()) {
+            queues.remove(entry.name);
+        } else if (entry.claim.isGranted()) {
+            grant(holder(entry.name));
+        }
+        entry.claim.publish();
+    }
+
+    private boolean ask(BooleanSupplier question) {
+        mutex.lock();
+        try {
+            return question.getAsBoolean();
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    private void locked(Runnable step) {
+        ask(() -> {
+            step.run();
+            return true;
+        });
+    }
+
+    private final class Client implements Transport {
+        private final Map<Claim, Entry> entries = new HashMap<>();
+        private boolean closed;
+
+        @Override
+        public void acquire(Claim claim, boolean blocking) {
+            claim.terms.checkTimes();
+            locked(() -> {
+                if (closed) {
+                    throw Transport.closedError();
+                }
+                Entry entry = new Entry(claim, this);
+                entries.put(claim, entry);
+                enqueue(entry);
+            });
+        }
+
+        @Override
+        public void release(Claim claim, boolean blocking) {
+            locked(() -> {
+                boolean late = claim.isGranted() && claim.left(Clock.now()) == 0;
+                claim.beginRelease(Clock.now());
+                if (entries.containsKey(claim)) {
+                    finish(entries.get(claim), Refusal.CANCELLED, late ? Outcome.NOT_HELD : Outcome.RELEASED);
+                }
+            });
+        }
+
+        @Override
+        public void abandon(Claim claim) {
+            release(claim, false);
+        }
+
+        /** The waiters go first, so that none of them gets the key of a holder. */
+        @Override
+        public void stop() {
+            locked(() -> {
+                closed = true;
+                for (Entry waiter : entries.values().stream().filter(entry -> !entry.claim.isGranted()).toList()) {
+                    finish(waiter, Refusal.CLOSED, null);
+                }
+                for (Entry holder : entries.values().stream().toList()) {
+                    finish(holder, null, Outcome.UNCONFIRMED);
+                }
+            });
+        }
+    }
+}

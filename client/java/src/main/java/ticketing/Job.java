@@ -1,0 +1,15 @@
+package ticketing;
+
+/** What the core does for one claim: a plain lock, or a lead. */
+interface Job {
+    void start(long now);
+
+    /** Does what is due, and has the alarm ring for the rest. */
+    void sweep(long now);
+
+    /** Gives back what is held, and withdraws what waits. It may be called again. */
+    void end(long now);
+
+    /** Reports whether it has a grant before its deadline that is not being released. */
+    boolean holds(long now);
+}

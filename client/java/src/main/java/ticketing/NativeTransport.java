@@ -1,0 +1,350 @@
+package ticketing;
+
+import java.io.IOException;
+import java.lang.invoke.MethodHandle;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.MethodType;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * Gives the core its sockets, its clock and a thread.
+ *
+ * <p>One thread at a time polls the sockets. Usually that is the transport's own, which also writes the requests of
+ * many callers together. But a lone caller writes its request and polls for the reply itself, which saves two
+ * switches between threads. The own thread stands back while such calls follow each other.
+ */
+final class NativeTransport implements Transport {
+    /** For how long a caller polls, and for how long the own thread stands back after a lone call. */
+    private static final long TURN = 5 * Clock.MILLISECOND;
+    /** Timeouts stand still while the machine is suspended, so the clock is read at least this often. */
+    private static final long RECHECK = 500 * Clock.MILLISECOND;
+    /** Up to so many requests in flight, each caller writes its own. */
+    private static final int FEW_REQUESTS = 4;
+    private static final MethodHandle IS_VIRTUAL = findIsVirtual();
+
+    private final Dialer dialer;
+    private final Selector selector;
+    private final Thread own = Background.daemon("io", this::run);
+    private final CompletableFuture<Void> stopped = new CompletableFuture<>();
+    private final List<SelectionKey> ready = new ArrayList<>(); // owned by the poller
+
+    private final ReentrantLock mutex = new ReentrantLock(); // guards what follows; never held while waiting
+    private final Core core;
+    private final List<Connection> connections = new ArrayList<>();
+    /** The thread that polls, or null. */
+    private Thread poller;
+    /** When the poller returns at the latest; 0 if it is about to. */
+    private long pollEnds;
+    private long standBackUntil;
+    /** When the transport ends even if releases are unanswered; NEVER until stop. */
+    private long stopBy = Clock.NEVER;
+
+    private record Connection(Session session, Link link, SelectionKey key) {}
+
+    private NativeTransport(Settings settings, Selector selector) {
+        this.selector = selector;
+        dialer = new Dialer(settings);
+        core = new Core(settings.addresses(), new Owners(), new SplittableRandom(), Clock.now());
+    }
+
+    static NativeTransport start(Settings settings) {
+        try {
+            NativeTransport transport = new NativeTransport(settings, Selector.open());
+            ExitHook.add(transport);
+            transport.own.start();
+            return transport;
+        } catch (IOException e) {
+            throw new LockException.Busy("no socket can be opened: " + e.getMessage());
+        }
+    }
+
+    @Override
+    public void acquire(Claim claim, boolean blocking) {
+        claim.terms.checkTimes();
+        submit(blocking ? claim.acquired : null, now -> {
+            if (stopBy != Clock.NEVER) {
+                throw Transport.closedError();
+            }
+            core.acquire(claim, now);
+        });
+    }
+
+    @Override
+    public void release(Claim claim, boolean blocking) {
+        submit(blocking ? claim.released : null, now -> core.release(claim, now));
+    }
+
+    @Override
+    public void abandon(Claim claim) {
+        release(claim, false);
+    }
+
+    @Override
+    public void stop() {
+        submit(null, now -> {
+            stopBy = Math.min(stopBy, now + Releases.PATIENCE);
+            core.endAll(now);
+            wakePoller();
+        });
+    }
+
+    @Override
+    public void close() {
+        stop();
+        stopped.join();
+    }
+
+    boolean isIdle() {
+        mutex.lock();
+        try {
+            return core.isIdle();
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    private interface Input {
+        void apply(long now);
+    }
+
+    /** Gives the core an input. {@code awaited} is what the calling thread waits for next, or null. */
+    private void submit(CompletableFuture<?> awaited, Input input) {
+        mutex.lock();
+        try {
+            long now = Clock.now();
+            input.apply(now);
+            if (stopped.isDone()) {
+                return;
+            }
+            int inFlight = core.inFlight();
+            if (inFlight <= FEW_REQUESTS) {
+                flush(now);
+            }
+            if (inFlight == 1 && awaited != null && !awaited.isDone() && !isVirtual()) {
+                standBackUntil = now + TURN;
+                if (poller == null && pollAsCaller(awaited, now)) {
+                    return;
+                }
+            } else {
+                standBackUntil = 0;
+            }
+            if (poller == null || inFlight > FEW_REQUESTS || core.nextTick() < pollEnds) {
+                wakePoller();
+            }
+        } finally {
+            unlockAndPublish();
+        }
+    }
+
+    /** Polls for one turn at most. Returns whether the own thread can go on standing back. */
+    private boolean pollAsCaller(CompletableFuture<?> awaited, long began) {
+        long turnEnds = began + TURN;
+        for (long now = began; now < turnEnds && !Thread.currentThread().isInterrupted(); ) {
+            now = poll(now, turnEnds);
+            core.takeReports().forEach(Claim::publish);
+            if (awaited.isDone()) {
+                if (core.inFlight() == 0 && stopBy == Clock.NEVER) {
+                    return true;
+                }
+                break;
+            }
+        }
+        standBackUntil = 0;
+        return false;
+    }
+
+    private void wakePoller() {
+        if (poller == null) {
+            LockSupport.unpark(own);
+        } else if (pollEnds != 0) {
+            pollEnds = 0;
+            selector.wakeup();
+        }
+    }
+
+    private void run() {
+        mutex.lock();
+        try {
+            for (long now = Clock.now(); poller != null || !mayEnd(now); now = Clock.now()) {
+                Thread.interrupted(); // With an interrupt pending, neither a poll nor a park would wait.
+                if (poller != null || now < standBackUntil && core.inFlight() == 0) {
+                    mutex.unlock();
+                    LockSupport.parkNanos(TURN);
+                } else {
+                    poll(now, Math.min(now + RECHECK, stopBy));
+                    unlockAndPublish();
+                }
+                mutex.lock();
+            }
+        } finally {
+            shutDown();
+        }
+    }
+
+    private boolean mayEnd(long now) {
+        return stopBy != Clock.NEVER && (now >= stopBy || core.isIdle());
+    }
+
+    /** Also runs if the thread dies of an error, so that no caller waits for ever. */
+    private void shutDown() {
+        if (!mutex.isHeldByCurrentThread()) {
+            mutex.lock();
+        }
+        try {
+            stopBy = 0;
+            core.endAll(Clock.now());
+            core.dropAll();
+            connections.forEach(NativeTransport::disconnect);
+            selector.close();
+        } catch (IOException e) {
+            // The sockets are closed already.
+        } finally {
+            ExitHook.remove(this);
+            core.takeReports().forEach(Claim::publish);
+            stopped.complete(null);
+            mutex.unlock();
+        }
+    }
+
+    /** Writes, waits for the sockets with the mutex released, and gives the core what has come. Returns the time. */
+    private long poll(long before, long latest) {
+        flush(before);
+        poller = Thread.currentThread();
+        pollEnds = Math.min(latest, core.nextTick());
+        long timeoutMillis = Clock.ceilMillis(pollEnds - before);
+        unlockAndPublish();
+        try {
+            if (timeoutMillis > 0) {
+                selector.select(ready::add, timeoutMillis);
+            } else {
+                selector.selectNow(ready::add);
+            }
+        } catch (IOException e) {
+            throw new IllegalStateException("the selector has failed", e);
+        } finally {
+            mutex.lock();
+            poller = null;
+            pollEnds = 0;
+        }
+        for (SelectionKey key : ready) {
+            if (key.isValid() && key.isReadable()) {
+                read((Connection) key.attachment());
+            }
+        }
+        ready.clear();
+        long now = Clock.now();
+        core.tick(now);
+        flush(now);
+        return now;
+    }
+
+    private void read(Connection connection) {
+        try {
+            boolean open = connection.link.read();
+            deliver(connection);
+            if (!open) {
+                core.disconnected(connection.session, "the server has closed it", Clock.now());
+            }
+        } catch (IOException e) {
+            core.disconnected(connection.session, Dialer.describe(e), Clock.now());
+        }
+    }
+
+    private void deliver(Connection connection) {
+        core.received(connection.session, connection.link.in.flip(), Clock.now());
+        connection.link.in.compact();
+    }
+
+    /** Does what the core wants done: it writes, closes and dials. */
+    private void flush(long now) {
+        for (int i = connections.size() - 1; i >= 0; i--) {
+            Connection connection = connections.get(i);
+            if (connection.session.endReason() == null) {
+                write(connection, now);
+            }
+            if (connection.session.endReason() != null) {
+                disconnect(connections.remove(i));
+            }
+        }
+        for (String address : core.takeDials()) {
+            Background.POOL.execute(() -> dial(address));
+        }
+    }
+
+    private void write(Connection connection, long now) {
+        try {
+            boolean written = connection.link.write(connection.session.out());
+            int interest = SelectionKey.OP_READ | (written ? 0 : SelectionKey.OP_WRITE);
+            if (connection.key.interestOps() != interest) {
+                connection.key.interestOps(interest);
+                selector.wakeup();
+            }
+        } catch (IOException e) {
+            core.disconnected(connection.session, Dialer.describe(e), now);
+        }
+    }
+
+    /** With acquires in flight, unsent bytes are discarded. They might arrive after the recall is forgotten. */
+    private static void disconnect(Connection connection) {
+        connection.link.close(!connection.session.attempts.isEmpty());
+    }
+
+    private void dial(String address) {
+        try {
+            Dialer.Greeted greeted = dialer.connect(address);
+            submit(null, now -> adopt(address, greeted, now));
+        } catch (IOException | RuntimeException e) {
+            submit(null, now -> core.dialFailed(address, Dialer.describe(e), e instanceof Handshake.Rejected, now));
+        }
+    }
+
+    private void adopt(String address, Dialer.Greeted greeted, long now) {
+        Link link = greeted.link();
+        Session session = stopped.isDone() ? null : core.connected(address, greeted.welcome(), greeted.siblings(), now);
+        if (session == null) {
+            link.close(false);
+            return;
+        }
+        try {
+            Connection connection = new Connection(session, link, link.register(selector));
+            connection.key.attach(connection);
+            connections.add(connection);
+            deliver(connection); // Replies may have come right behind the welcome.
+        } catch (IOException e) {
+            core.disconnected(session, Dialer.describe(e), now);
+        }
+        wakePoller();
+    }
+
+    /** Callers are woken after the mutex is released, because most of them want it next. */
+    private void unlockAndPublish() {
+        List<Claim> reports = core.takeReports();
+        mutex.unlock();
+        reports.forEach(Claim::publish);
+    }
+
+    /** A virtual thread never polls, because a selector would pin it to its carrier. */
+    private static boolean isVirtual() {
+        try {
+            return IS_VIRTUAL != null && (boolean) IS_VIRTUAL.invokeExact(Thread.currentThread());
+        } catch (Throwable e) {
+            throw new AssertionError("Thread.isVirtual throws nothing", e);
+        }
+    }
+
+    private static MethodHandle findIsVirtual() {
+        try {
+            MethodType type = MethodType.methodType(boolean.class);
+            return MethodHandles.publicLookup().findVirtual(Thread.class, "isVirtual", type);
+        } catch (ReflectiveOperationException e) {
+            return null; // This Java has no virtual threads.
+        }
+    }
+}

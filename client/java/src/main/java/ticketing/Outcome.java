@@ -1,0 +1,8 @@
+package ticketing;
+
+/** How a release ends. */
+enum Outcome {
+    RELEASED,
+    NOT_HELD,
+    UNCONFIRMED
+}

@@ -1,0 +1,214 @@
+package ticketing;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.locks.ReentrantLock;
+
+/** Has a child process, {@code ticketing pipe}, take the locks. docs/languages.md describes its lines. */
+final class PipeTransport implements Transport {
+    /** Timers stand still while the machine is suspended, so the deadline of a lead is looked at this often. */
+    private static final long RECHECK = 500 * Clock.MILLISECOND;
+
+    private final String program;
+    private final Map<String, String> settings;
+
+    private final ReentrantLock mutex = new ReentrantLock(); // guards what follows, the children and the requests
+    private final Map<String, Request> byId = new HashMap<>(); // those that an answer may come for
+    private final Map<Claim, Request> byClaim = new HashMap<>(); // the same
+    private Child child;
+    private long lastId;
+    private boolean closed;
+
+    private static final class Request {
+        final Claim claim;
+        final String id;
+        /** The lease counts from this moment, which is before the request is written. */
+        final long began = Clock.now();
+        Child child;
+        boolean abandoned;
+
+        Request(Claim claim, String id) {
+            this.claim = claim;
+            this.id = id;
+        }
+    }
+
+    PipeTransport(String program, Map<String, String> settings) {
+        this.program = program;
+        this.settings = settings;
+    }
+
+    @Override
+    public void acquire(Claim claim, boolean blocking) {
+        locked(() -> {
+            if (closed) {
+                throw Transport.closedError();
+            }
+            Request request = new Request(claim, Long.toString(++lastId));
+            request.child = write(line(request.id, claim.terms));
+            byId.put(request.id, request);
+            byClaim.put(claim, request);
+        });
+    }
+
+    @Override
+    public void release(Claim claim, boolean blocking) {
+        locked(() -> {
+            Request request = byClaim.get(claim);
+            if (claim.beginRelease(Clock.now()) && request != null) {
+                request.child.write("release " + request.id);
+            }
+        });
+    }
+
+    @Override
+    public void abandon(Claim claim) {
+        locked(() -> {
+            Request request = byClaim.get(claim);
+            if (claim.isGranted()) {
+                release(claim, false);
+            } else if (request != null) {
+                request.abandoned = true;
+                request.child.write("cancel " + request.id);
+            }
+        });
+    }
+
+    @Override
+    public void stop() {
+        locked(() -> {
+            closed = true;
+            if (child != null) {
+                child.closeInput();
+            }
+            for (Request request : byId.values().toArray(Request[]::new)) {
+                finish(request, Refusal.CLOSED, Outcome.UNCONFIRMED);
+            }
+        });
+    }
+
+    private static String line(String id, Terms terms) {
+        String wait = terms.forever() ? "forever" : seconds(terms.maxWait());
+        String lease = (terms.defaultLease() ? "+" : "") + seconds(terms.lease());
+        return String.join(" ", terms.lead() ? "lead" : "acquire", id, wait, lease, terms.key());
+    }
+
+    /** Writes to the child, or to a new one if it has ended. A new one that ends at once says why by itself. */
+    private Child write(String line) {
+        if (child == null || !child.write(line)) {
+            try {
+                child = new Child(program, settings, text -> locked(() -> handleLine(text)), this::handleExit);
+            } catch (IOException e) {
+                throw new LockException.Misconfigured(e.getMessage()
+                        + ": install ticketing, set TICKETING_BINARY, or set TICKETING_TRANSPORT=native");
+            }
+            child.write(line);
+        }
+        return child;
+    }
+
+    private void handleLine(String line) {
+        String[] words = line.split(" ", 3);
+        String detail = words.length > 2 ? words[2] : "";
+        if (words[0].equals("-") && detail.startsWith("\"lead ")) {
+            Request request = byId.get(detail.split(" ")[1]);
+            if (request != null) {
+                finish(request, Refusal.misconfigured(program + " is too old to lead: upgrade it"), Outcome.NOT_HELD);
+            }
+            return;
+        }
+        Request request = byId.get(words[0]);
+        if (request == null || words.length < 2) {
+            return;
+        }
+        switch (words[1]) {
+            case "granted" -> handleGrant(request, detail.split(" "));
+            case "until" -> request.claim.extend(Clock.now(), request.began + nanos(detail));
+            case "released" -> finish(request, unknown(request), Outcome.RELEASED);
+            case "not-held", "ended" -> finish(request, unknown(request), Outcome.NOT_HELD);
+            default -> finish(request, refusal(request, words[1], detail), Outcome.UNCONFIRMED);
+        }
+    }
+
+    private void handleGrant(Request request, String[] detail) {
+        Claim claim = request.claim;
+        claim.grant(Long.parseUnsignedLong(detail[0]), request.began + nanos(detail[1]));
+        if (request.abandoned) {
+            release(claim, false);
+        } else if (claim.terms.lead()) {
+            watchLead(request);
+        }
+        claim.publish();
+    }
+
+    /** Ends a lead at the last deadline that the child has told, even if the child says nothing more. */
+    private void watchLead(Request request) {
+        Claim claim = request.claim;
+        long left = claim.left(Clock.now());
+        if (left > 0) {
+            Background.after(Math.min(left, RECHECK), () -> locked(() -> watchLead(request)));
+        } else if (byId.containsKey(request.id) && !claim.isReleasing()) {
+            request.child.write("release " + request.id); // Otherwise the child might lead on for ever.
+            finish(request, null, Outcome.NOT_HELD);
+        }
+    }
+
+    private static Refusal refusal(Request request, String outcome, String detail) {
+        return switch (outcome) {
+            case "timeout" -> Refusal.timeout(nanos(detail));
+            case "unknown" -> Refusal.unknown(nanos(detail));
+            case "invalid" -> Refusal.invalid(detail);
+            case "busy" -> detail.contains("authentication failed")
+                    ? Refusal.misconfigured(detail)
+                    : Refusal.busy(detail);
+            default -> unknown(request);
+        };
+    }
+
+    private static Refusal unknown(Request request) {
+        return Refusal.unknown(nanos(seconds(request.claim.terms.lease())));
+    }
+
+    /** {@code failure} is null if the child had started, and so may have sent its requests. */
+    private void handleExit(Child ended, Refusal failure) {
+        locked(() -> {
+            for (Request request : byId.values().toArray(Request[]::new)) {
+                if (request.child == ended) {
+                    finish(request, failure != null ? failure : unknown(request), Outcome.UNCONFIRMED);
+                }
+            }
+        });
+    }
+
+    /** Ends a request: with the outcome if it was granted, and else with the refusal. */
+    private void finish(Request request, Refusal refusal, Outcome outcome) {
+        Claim claim = request.claim;
+        byId.remove(request.id);
+        byClaim.remove(claim);
+        if (claim.isGranted()) {
+            claim.end(outcome);
+        } else {
+            claim.refuse(refusal);
+        }
+        claim.publish();
+    }
+
+    private void locked(Runnable step) {
+        mutex.lock();
+        try {
+            step.run();
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    private static String seconds(Duration time) {
+        return Double.toString(time.getSeconds() + time.getNano() / 1e9);
+    }
+
+    private static long nanos(String seconds) {
+        return Math.round(Double.parseDouble(seconds) * 1000) * Clock.MILLISECOND;
+    }
+}

@@ -1,0 +1,47 @@
+package ticketing;
+
+import java.time.Duration;
+
+/** Why an acquire ends without a lock. {@code left} is for how many nanoseconds the key may still be held. */
+record Refusal(Kind kind, String reason, long left) {
+    static final Refusal CLOSED = busy("these Locks were closed");
+    static final Refusal CANCELLED = busy("the caller has given up");
+
+    enum Kind {
+        TIMEOUT,
+        BUSY,
+        MISCONFIGURED,
+        UNKNOWN,
+        INVALID
+    }
+
+    static Refusal timeout(long left) {
+        return new Refusal(Kind.TIMEOUT, "", left);
+    }
+
+    static Refusal busy(String reason) {
+        return new Refusal(Kind.BUSY, reason, 0);
+    }
+
+    static Refusal misconfigured(String reason) {
+        return new Refusal(Kind.MISCONFIGURED, reason, 0);
+    }
+
+    static Refusal unknown(long left) {
+        return new Refusal(Kind.UNKNOWN, "", left);
+    }
+
+    static Refusal invalid(String reason) {
+        return new Refusal(Kind.INVALID, reason, 0);
+    }
+
+    LockException toException(String key) {
+        return switch (kind) {
+            case TIMEOUT -> new LockException.Timeout(key, Duration.ofNanos(left));
+            case BUSY -> new LockException.Busy(key + ": " + reason);
+            case MISCONFIGURED -> new LockException.Misconfigured(key + ": " + reason);
+            case UNKNOWN -> new LockException.Unknown(key, Duration.ofNanos(left));
+            case INVALID -> new LockException.Invalid(key + ": " + reason);
+        };
+    }
+}

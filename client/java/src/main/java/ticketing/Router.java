@@ -1,0 +1,299 @@
+package ticketing;
+
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.random.RandomGenerator;
+
+/** Decides which addresses are dialled and when, which domain is ours, and which session gets the requests. */
+final class Router {
+    private static final long MIN_BACKOFF = 100 * Clock.MILLISECOND;
+    private static final int MAX_DOUBLINGS = 5;
+    /** A session that lived for less counts as a failure to connect. */
+    private static final long SHORT_LIVED = Clock.SECOND;
+    /** A short wait must not fail only because the first connection takes its time. */
+    private static final long FIRST_DIAL_PATIENCE = 5 * Clock.SECOND;
+    /** Bounds the addresses that are dialled only because a node named them. */
+    private static final int MAX_HINTED = 8;
+    /** How long a connected node that others name as the leader may take to say so itself. */
+    private static final long HINT_PATIENCE = Clock.SECOND;
+    /** How long a leader may take to say that its term is over, once a later leader serves. */
+    private static final long DEPOSED_PATIENCE = 250 * Clock.MILLISECOND;
+    /** How long a node may know no leader before another address of its name is tried. */
+    private static final long LEADERLESS_PATIENCE = 5 * Clock.SECOND;
+    /** How long a connected domain must have had no serving node before another may take its place. */
+    private static final long DOMAIN_QUIET = Wire.MAX_LEASE_MILLIS * Clock.MILLISECOND;
+
+    private final Alarm alarm;
+    private final RandomGenerator random;
+    private final long created;
+    private final Map<String, Peer> peers = new LinkedHashMap<>();
+    private final List<Session> sessions = new ArrayList<>(); // the oldest first
+    private final List<Session> routes = new ArrayList<>(); // those that get requests
+    private final List<String> dials = new ArrayList<>();
+
+    private String domain = "";
+    private boolean twoDomains;
+    private long lastServed;
+    // The newest hint.
+    private String leader = "";
+    private long term;
+    private long hintedAt;
+
+    /** An address that is dialled again and again. */
+    private static final class Peer {
+        final String address;
+        /** A node named it. It is given up when another leads. */
+        final boolean hinted;
+        Session session;
+        /** NEVER while it is being dialled, or connected. */
+        long dialAt;
+        int failures;
+        /** How the last dial or session ended; null before the first. */
+        String problem;
+        boolean rejected;
+        /** The last dial met a serving node of another domain. */
+        boolean stranger;
+
+        Peer(String address, boolean hinted) {
+            this.address = address;
+            this.hinted = hinted;
+        }
+    }
+
+    Router(List<String> addresses, Alarm alarm, RandomGenerator random, long now) {
+        this.alarm = alarm;
+        this.random = random;
+        created = now;
+        addresses.forEach(address -> peers.put(address, new Peer(address, false)));
+        alarm.ringBy(now);
+    }
+
+    List<Session> sessions() {
+        return sessions;
+    }
+
+    String domain() {
+        return domain;
+    }
+
+    /** Returns the addresses to dial. Each is answered by connected or dialFailed. */
+    List<String> takeDials() {
+        if (dials.isEmpty()) {
+            return List.of();
+        }
+        List<String> taken = List.copyOf(dials);
+        dials.clear();
+        return taken;
+    }
+
+    /** Returns the session for an acquire, or null. The oldest keeps acquires in order, unless it has just refused. */
+    Session acquireRoute(String refuser) {
+        Session chosen = null;
+        for (Session session : routes) {
+            if (session.takesAcquires() && (chosen == null || chosen.address.equals(refuser))) {
+                chosen = session;
+            }
+        }
+        return twoDomains ? null : chosen;
+    }
+
+    /** Returns the session for a release, or null. An owner whose acquire is in flight cannot be named there. */
+    Session releaseRoute(long owner, Session last) {
+        Session chosen = null;
+        for (Session session : routes) {
+            if (session.serves() && !session.attempts.containsKey(owner) && (chosen == null || chosen == last)) {
+                chosen = session;
+            }
+        }
+        return chosen;
+    }
+
+    /**
+     * Takes a node that has proved itself. Returns null if its domain is refused.
+     *
+     * @param holding a lock of our domain is before its deadline
+     */
+    Session connected(String address, Handshake.Welcome welcome, boolean hasSiblings, boolean holding, long now) {
+        Peer peer = peers.get(address);
+        if (!welcome.domain().equals(domain)) {
+            if (holding || !sessions.isEmpty() && (!routes.isEmpty() || now - lastServed < DOMAIN_QUIET)) {
+                dialFailed(address, "its domain is " + welcome.domain() + ", and this client still has a connection "
+                        + "or a lock in " + domain, false, now);
+                peer.stranger = welcome.serves();
+                reroute(now);
+                return null;
+            }
+            enterDomain(welcome.domain(), now);
+        }
+        peer.session = new Session(address, welcome, hasSiblings, now);
+        peer.rejected = false;
+        peer.stranger = false;
+        sessions.add(peer.session);
+        String named = parseHint(welcome.leader());
+        if (!named.isEmpty()) {
+            if (term == 0) { // A welcome names no term, so any hint with one is worth more.
+                leader = named;
+                hintedAt = now;
+            }
+            seek(named);
+        }
+        reroute(now);
+        return peer.session;
+    }
+
+    void dialFailed(String address, String reason, boolean rejected, long now) {
+        Peer peer = peers.get(address);
+        peer.rejected = rejected;
+        peer.stranger = false;
+        backOff(peer, "connect to " + address + ": " + reason, now);
+    }
+
+    /** Forgets a session that has ended. */
+    void remove(Session session, long now) {
+        Peer peer = peers.get(session.address);
+        sessions.remove(session);
+        peer.session = null;
+        if (now - session.opened >= SHORT_LIVED) {
+            peer.failures = 0;
+        }
+        backOff(peer, "the connection to " + session.address + " ended: " + session.endReason(), now);
+    }
+
+    /** Takes an M. A node knows whether it leads itself, but its claim to lead in a past term is void. */
+    void moved(Session session, String text, long hintTerm, long now) {
+        String named = parseHint(text);
+        boolean current = Long.compareUnsigned(hintTerm, term) >= 0;
+        session.setServes(current && named.equals(session.address), now);
+        if (current && (hintTerm != term || !named.equals(leader))) {
+            leader = named;
+            term = hintTerm;
+            hintedAt = now;
+            if (!named.isEmpty()) {
+                seek(named);
+            }
+        }
+        reroute(now);
+    }
+
+    void sweep(long now) {
+        for (Peer peer : peers.values()) {
+            if (alarm.isDue(peer.dialAt, now)) {
+                peer.dialAt = Clock.NEVER;
+                dials.add(peer.address);
+            }
+        }
+        for (Session session : sessions) {
+            session.sweep(now, alarm);
+            sweepRole(session, now);
+        }
+    }
+
+    /** Reports whether waiting is pointless, because every address has refused our secret or certificate. */
+    boolean rejectedEverywhere() {
+        return peers.values().stream().allMatch(peer -> peer.rejected);
+    }
+
+    /** Reports whether a new client is still making its first connections. */
+    boolean isStarting(long now) {
+        return !alarm.isDue(created + FIRST_DIAL_PATIENCE, now) && peers.values().stream().anyMatch(peer ->
+                peer.session == null ? peer.problem == null : peer.session.serves() && !peer.session.takesAcquires());
+    }
+
+    /** Says for each address why it takes no acquire. */
+    String obstacles() {
+        Set<String> obstacles = new LinkedHashSet<>();
+        if (twoDomains) {
+            obstacles.add("two domains serve at once: some addresses lead to another server or cluster; correct them");
+        }
+        for (Peer peer : peers.values()) {
+            if (peer.session == null) {
+                obstacles.add(peer.problem != null ? peer.problem : "connect to " + peer.address + ": no answer yet "
+                        + "(is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)");
+            } else if (!peer.session.takesAcquires()) {
+                String missing = peer.session.serves() ? "answer" : "serve";
+                obstacles.add(peer.address + ": connected, and does not " + missing);
+            }
+        }
+        return String.join("; ", obstacles);
+    }
+
+    /** Ends a session whose role is in doubt. The next welcome tells the role. */
+    private void sweepRole(Session session, long now) {
+        boolean predatesHint = session.opened < hintedAt;
+        if (!routes.isEmpty()) {
+            boolean deposed = session.serves() && term != 0 && predatesHint && !routes.contains(session);
+            if (deposed && alarm.isDue(hintedAt + DEPOSED_PATIENCE, now)) {
+                session.end(leader + " leads in a later term, and nothing was heard of this node since");
+            }
+        } else if (!leader.isEmpty()) {
+            // This finds a leader whose advertised address differs from the one that is dialled.
+            if (predatesHint && alarm.isDue(Math.max(hintedAt, lastServed) + HINT_PATIENCE, now)) {
+                session.end(leader + " is said to lead, and no node serves");
+            }
+        } else if (session.hasSiblings && session.attempts.isEmpty()) {
+            if (alarm.isDue(Math.max(session.opened, Math.max(hintedAt, lastServed)) + LEADERLESS_PATIENCE, now)) {
+                session.end("it knows no leader, and its name has other addresses");
+            }
+        }
+    }
+
+    /** Terms of another domain mean nothing in this one. */
+    private void enterDomain(String next, long now) {
+        sessions.forEach(session -> session.end("another domain has taken the place of its own"));
+        peers.values().forEach(peer -> peer.stranger = false);
+        domain = next;
+        lastServed = now;
+        leader = "";
+        term = 0;
+        hintedAt = 0;
+    }
+
+    private void seek(String address) {
+        if (!peers.containsKey(address) && peers.values().stream().filter(peer -> peer.hinted).count() < MAX_HINTED) {
+            peers.put(address, new Peer(address, true));
+        }
+        Peer peer = peers.get(address);
+        if (peer != null && peer.dialAt != Clock.NEVER) {
+            peer.dialAt = 0;
+        }
+    }
+
+    /** The pause is between half and all of the backoff, so that clients do not come back together. */
+    private void backOff(Peer peer, String problem, long now) {
+        long backoff = MIN_BACKOFF << peer.failures;
+        peer.failures = Math.min(peer.failures + 1, MAX_DOUBLINGS);
+        peer.dialAt = now + backoff - random.nextLong(backoff / 2);
+        peer.problem = problem;
+        if (peer.hinted && !peer.address.equals(leader)) {
+            peers.remove(peer.address);
+        }
+        reroute(now);
+    }
+
+    /** Requests go to the leader that the newest hint names, or else to the nodes that say they serve. */
+    private void reroute(long now) {
+        if (!routes.isEmpty()) {
+            lastServed = now;
+        }
+        routes.clear();
+        sessions.stream().filter(Session::serves).forEach(routes::add);
+        if (routes.stream().anyMatch(session -> session.address.equals(leader))) {
+            routes.removeIf(session -> !session.address.equals(leader));
+        }
+        twoDomains = !routes.isEmpty() && peers.values().stream().anyMatch(peer -> peer.stranger);
+        alarm.ringBy(now);
+    }
+
+    /** Returns the address in a hint, or "" if it has none that can be dialled. */
+    private static String parseHint(String text) {
+        try {
+            return text.isEmpty() ? "" : Address.parse(text).toString();
+        } catch (IllegalArgumentException e) {
+            return "";
+        }
+    }
+}

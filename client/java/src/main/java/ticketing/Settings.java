@@ -1,0 +1,61 @@
+package ticketing;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.function.Supplier;
+
+/** What the native client needs to connect. {@code tls} is null for plaintext. */
+record Settings(List<String> addresses, byte[] name, Supplier<Secret> secret, Supplier<Tls> tls) {
+    /** Throws an IllegalArgumentException that names the wrong variable. */
+    static Settings read(Environment environment) {
+        Variables.checkMisspelled(environment);
+        String list = environment.value(Variables.ADDRS);
+        List<String> addresses = about(Variables.ADDRS, () -> Address.parseList(list.isEmpty() ? "127.0.0.1" : list));
+        Settings settings = new Settings(addresses, name(environment), Secret.read(environment), Tls.read(environment));
+        List<String> ignored = Variables.ignored(environment);
+        if (!ignored.isEmpty()) {
+            System.getLogger("ticketing").log(System.Logger.Level.WARNING,
+                    "unknown variables are ignored: " + ignored + "; docs/reference.md lists all variables");
+        }
+        return settings;
+    }
+
+    /** Reads something, and puts its name before any complaint about it. */
+    static <T> T about(String what, Supplier<T> read) {
+        try {
+            return read.get();
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException(what + ": " + e.getMessage());
+        }
+    }
+
+    private static byte[] name(Environment environment) {
+        String name = Text.trim(environment.raw("TICKETING_NAME"));
+        byte[] bytes = (name.isEmpty() ? defaultName(environment) : name).getBytes(StandardCharsets.UTF_8);
+        if (bytes.length > Handshake.MAX_NAME_BYTES || Text.hasControl(name)) {
+            throw new IllegalArgumentException("TICKETING_NAME: use at most 64 bytes, and no control characters");
+        }
+        return bytes;
+    }
+
+    /** Returns program@host[pid]. The program is the main class or the jar. */
+    private static String defaultName(Environment environment) {
+        String command = System.getProperty("sun.java.command", "java").split(" ", 2)[0];
+        String program = command.replaceFirst(command.endsWith(".jar") ? ".*/" : ".*\\.", "");
+        String pid = "[" + ProcessHandle.current().pid() + "]";
+        String name = (program + "@" + hostName(environment)).replaceAll("[^!-~]", "?");
+        return name.substring(0, Math.min(name.length(), Handshake.MAX_NAME_BYTES - pid.length())) + pid;
+    }
+
+    /** InetAddress.getLocalHost would ask a name server, which can take seconds. */
+    private static String hostName(Environment environment) {
+        try {
+            return Files.readAllLines(Path.of("/proc/sys/kernel/hostname")).get(0);
+        } catch (IOException e) {
+            return environment.variables().getOrDefault("HOSTNAME", environment.raw("COMPUTERNAME"));
+        }
+    }
+}

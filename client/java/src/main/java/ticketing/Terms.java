@@ -1,0 +1,58 @@
+package ticketing;
+
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Objects;
+
+/**
+ * What a caller asks for.
+ *
+ * @param lead the key is the name of a lead
+ * @param defaultLease the caller named no lease, so it is cut to the longest one that the servers grant
+ */
+record Terms(String key, Duration maxWait, Duration lease, boolean lead, boolean defaultLease) {
+    private static final int MAX_LEAD_NAME_BYTES = Wire.MAX_KEY_BYTES - Lead.key("", 0).length();
+    private static final Duration MAX_WAIT = Duration.ofMillis(Wire.MAX_WAIT_MILLIS);
+    private static final Duration MAX_LEASE = Duration.ofMillis(Wire.MAX_LEASE_MILLIS);
+
+    Terms {
+        Objects.requireNonNull(key, "key");
+        Objects.requireNonNull(maxWait, "wait");
+        Objects.requireNonNull(lease, "lease");
+    }
+
+    boolean forever() {
+        return lead && maxWait.equals(Locks.FOREVER);
+    }
+
+    /** Returns the wait, rounded up, so that only a wait of zero is a single attempt. */
+    long waitMillis() {
+        return Clock.ceilMillis(maxWait.toNanos());
+    }
+
+    void checkKey() {
+        int limit = lead ? MAX_LEAD_NAME_BYTES : Wire.MAX_KEY_BYTES;
+        if (key.isEmpty() || key.length() > limit || key.getBytes(StandardCharsets.UTF_8).length > limit) {
+            throw new LockException.Invalid((lead ? "the name of a lead" : "a key") + " has 1 to " + limit + " bytes");
+        }
+        for (int i = 0; i < key.length(); i = key.offsetByCodePoints(i, 1)) {
+            int c = key.codePointAt(i);
+            if (c <= ' ' || c == 0x7f || c >= Character.MIN_SURROGATE && c <= Character.MAX_SURROGATE) {
+                throw new LockException.Invalid(String.format("a key has no space, line break, control character or "
+                        + "half of a surrogate pair, and this one has U+%04X at index %d", c, i));
+            }
+        }
+    }
+
+    void checkTimes() {
+        if (!forever() && (maxWait.isNegative() || maxWait.compareTo(MAX_WAIT) > 0)) {
+            throw new LockException.Invalid(key + ": a wait of " + maxWait + " is not allowed; use 0 s to 1 h"
+                    + (lead ? ", or Locks.FOREVER" : ""));
+        }
+        int shortestSeconds = lead ? 3 : 1;
+        if (lease.getSeconds() < shortestSeconds || lease.compareTo(MAX_LEASE) > 0) {
+            throw new LockException.Invalid(key + ": a lease of " + lease + " is not allowed; use " + shortestSeconds
+                    + " s to 250 s" + (lead ? "" : ", or lead() for longer work"));
+        }
+    }
+}

@@ -1,0 +1,30 @@
+package ticketing;
+
+/** Carries claims to the servers. All methods are safe for concurrent use, and only close waits for an answer. */
+interface Transport {
+    /**
+     * Asks for the lock.
+     *
+     * @param blocking the calling thread waits for the answer next, so it may spend a moment on reading it
+     * @throws IllegalStateException after close
+     */
+    void acquire(Claim claim, boolean blocking);
+
+    /** Gives a granted lock back. It may be called again. */
+    void release(Claim claim, boolean blocking);
+
+    /** Ends the claim of a caller that has gone, whether it is granted or not. */
+    void abandon(Claim claim);
+
+    /** Releases every lock and ends every wait, without waiting for that. */
+    void stop();
+
+    /** Stops, and waits if the releases would not outlive this process. */
+    default void close() {
+        stop();
+    }
+
+    static IllegalStateException closedError() {
+        return new IllegalStateException("these Locks are closed");
+    }
+}

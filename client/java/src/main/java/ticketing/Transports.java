@@ -1,0 +1,43 @@
+package ticketing;
+
+import java.io.File;
+import java.util.Locale;
+import java.util.Map;
+
+/** Chooses the transport that TICKETING_TRANSPORT asks for. */
+final class Transports {
+    private Transports() {}
+
+    /** Throws Misconfigured for a wrong variable or file. */
+    static Transport open(Map<String, String> settings) {
+        Environment environment = Environment.ofProcess(settings);
+        String binary = environment.path("TICKETING_BINARY");
+        String choice = environment.value("TICKETING_TRANSPORT");
+        boolean pipe = switch (choice.toLowerCase(Locale.ROOT)) {
+            case "pipe" -> true;
+            case "native" -> false;
+            case "auto", "" -> !binary.isEmpty() || isInstalled();
+            default -> throw new LockException.Misconfigured(
+                    "TICKETING_TRANSPORT=\"" + choice + "\": use native, pipe or auto");
+        };
+        if (pipe) {
+            return new PipeTransport(binary.isEmpty() ? "ticketing" : binary, settings);
+        }
+        try {
+            return NativeTransport.start(Settings.read(environment));
+        } catch (IllegalArgumentException e) {
+            throw new LockException.Misconfigured(e.getMessage());
+        }
+    }
+
+    /** Searches where ProcessBuilder does: in the PATH of this process. */
+    private static boolean isInstalled() {
+        for (String folder : System.getenv().getOrDefault("PATH", ":/bin:/usr/bin").split(File.pathSeparator, -1)) {
+            File program = new File(folder.isEmpty() ? "." : folder, "ticketing");
+            if (program.isFile() && program.canExecute()) {
+                return true;
+            }
+        }
+        return false;
+    }
+}

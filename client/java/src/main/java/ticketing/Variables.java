@@ -1,0 +1,110 @@
+package ticketing;
+
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.Set;
+
+/** Knows the names of the variables, and finds those that are misspelled. */
+final class Variables {
+    static final String PREFIX = "TICKETING_";
+    static final String ADDRS = "TICKETING_ADDRS";
+
+    /** What this client reads, without the prefix. */
+    static final List<String> OWN = List.of("ADDRS", "TOKEN", "TOKEN_FILE", "NAME", "TRANSPORT", "BINARY", "TLS_CA",
+            "TLS_INSECURE", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY");
+
+    /** What servers and commands read besides. One environment can serve all of them. */
+    static final Set<String> OTHERS = Set.of("""
+            ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE
+            CLUSTER_SECRET CLUSTER_SECRET_FILE BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
+            LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY ALLOW_EMPTY_TOKEN
+            TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
+            MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
+            IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
+            SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+            REJOIN AFTER_LOSS HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE""".split("\\s+"));
+
+    private static final String WORDS_FOR_ADDRS = "ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?";
+    private static final String WORDS_FOR_TOKEN = "SECRET|PASSWORD";
+
+    private Variables() {}
+
+    /**
+     * Refuses the settings of a program that nothing would read. Names in capitals that are unlike ours pass, because
+     * they may be meant for the environment of the child process.
+     */
+    static void checkSettings(Collection<String> names) {
+        for (String name : names) {
+            String upper = name.toUpperCase(Locale.ROOT).replaceAll("[.-]", "_");
+            String word = upper.replaceFirst("^" + PREFIX, "");
+            boolean ours = upper.startsWith(PREFIX) || OWN.contains(word) || word.startsWith("ADDR")
+                    || isLikeAddrs(name);
+            boolean foreign = !ours && (name.equals(upper) || name.endsWith("_proxy"));
+            if (!isKnown(name) && !foreign) {
+                throw new IllegalArgumentException(
+                        "\"" + name + "\" is no setting; did you mean " + nearest(word) + "?");
+            }
+        }
+    }
+
+    /** Refuses a near miss of TICKETING_ADDRS while that is not set: the client would lock on 127.0.0.1. */
+    static void checkMisspelled(Environment environment) {
+        for (String name : unknownNames(environment)) {
+            if (isLikeAddrs(name) && environment.value(ADDRS).isEmpty()) {
+                throw new IllegalArgumentException(
+                        "\"" + name + "\" is set, and " + ADDRS + " is not: rename it to " + ADDRS + ", or set both");
+            }
+        }
+    }
+
+    /** Returns the TICKETING_ variables that nothing reads. */
+    static List<String> ignored(Environment environment) {
+        return unknownNames(environment).stream()
+                .filter(name -> name.toUpperCase(Locale.ROOT).startsWith(PREFIX))
+                .toList();
+    }
+
+    private static List<String> unknownNames(Environment environment) {
+        return environment.variables().keySet().stream()
+                .filter(name -> !isKnown(name) && !environment.value(name).isEmpty())
+                .filter(name -> !isServiceLink(name, environment))
+                .sorted()
+                .toList();
+    }
+
+    private static boolean isKnown(String name) {
+        String word = name.startsWith(PREFIX) ? name.substring(PREFIX.length()) : "";
+        return OWN.contains(word) || OTHERS.contains(word);
+    }
+
+    /** Reports whether Kubernetes has made the variable, for a service whose name begins with "ticketing". */
+    private static boolean isServiceLink(String name, Environment environment) {
+        for (int end = name.startsWith(PREFIX) ? name.indexOf('_') : -1; end >= 0; end = name.indexOf('_', end + 1)) {
+            String service = name.substring(0, end);
+            if (name.substring(end).matches("_SERVICE_HOST|(_SERVICE)?_PORT(_.*)?")
+                    && !environment.raw(service + "_SERVICE_HOST").isEmpty()
+                    && environment.raw(service + "_PORT").contains("://")) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private static boolean isLikeAddrs(String name) {
+        String upper = name.toUpperCase(Locale.ROOT);
+        return upper.startsWith(PREFIX) && upper.substring(PREFIX.length()).matches(WORDS_FOR_ADDRS)
+                || Math.abs(upper.length() - ADDRS.length()) <= 2 && Text.distance(upper, ADDRS) <= 2;
+    }
+
+    private static String nearest(String word) {
+        if (word.matches(WORDS_FOR_ADDRS) || isLikeAddrs(word)) {
+            return ADDRS;
+        }
+        if (word.matches(WORDS_FOR_TOKEN)) {
+            return PREFIX + "TOKEN";
+        }
+        return PREFIX + OWN.stream().min(Comparator.comparingInt(own -> Text.distance(word, own))).orElseThrow();
+    }
+}

@@ -1,0 +1,204 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.SplittableRandom;
+import org.junit.jupiter.api.Test;
+
+/** Plays servers against the core, on a clock of its own. Owners are 1, 2, 3 and so on. */
+class CoreTest {
+    private static final long AGE_FEATURE = 1;
+
+    private long now = Clock.SECOND;
+    private long lastOwner;
+    private final Core core = new Core(List.of("a:1", "b:1"), () -> ++lastOwner, new SplittableRandom(1), now);
+
+    private Session connect(String address, String domain, long maxInFlight, long features) {
+        pass(0);
+        Session session = core.connected(address, new Handshake.Welcome(true, maxInFlight, domain, ""), false, now);
+        if (session != null) {
+            reply(session, 'P', Wire.FEATURES_OWNER, features, 0);
+        }
+        return session;
+    }
+
+    private Session connect(String address) {
+        return connect(address, "one", 100, AGE_FEATURE);
+    }
+
+    private Claim acquire(String key, long waitSeconds, boolean lead) {
+        var terms = new Terms(key, Duration.ofSeconds(waitSeconds), Duration.ofSeconds(30), lead, true);
+        var claim = new Claim(terms, null);
+        core.acquire(claim, now);
+        return claim;
+    }
+
+    /** Takes 2 ms. */
+    private void reply(Session session, char op, long owner, long token, int millis) {
+        var frame = ByteBuffer.allocate(24).put((byte) op).put((byte) 0).putShort((short) 0).putInt(millis);
+        core.received(session, frame.putLong(owner).putLong(token).flip(), now);
+        pass(2);
+    }
+
+    /** Ticks only when the core asks for it. */
+    private void pass(long millis) {
+        long end = now + millis * Clock.MILLISECOND;
+        while (core.nextTick() <= end) {
+            now = Math.max(now, core.nextTick());
+            core.tick(now);
+        }
+        now = end;
+        core.takeReports().forEach(Claim::publish);
+    }
+
+    /** Returns the acquires and releases that were written since the last call. */
+    private static List<String> sent(Session session) {
+        List<String> requests = new ArrayList<>();
+        ByteBuffer out = session.out().flip();
+        while (out.hasRemaining()) {
+            int at = out.position();
+            String key = Wire.takeText(out.position(at + 24), out.get(at + 1)) + " by " + out.getLong(at + 8);
+            if (out.get(at) == 'A') {
+                requests.add("acquire " + key + " lease " + out.getInt(at + 16) + " age " + out.getInt(at + 20) / 1000);
+            } else if (out.get(at) == 'R') {
+                requests.add("release " + key + " token " + out.getLong(at + 16));
+            }
+        }
+        out.clear();
+        return requests;
+    }
+
+    @Test
+    void theDeadlineCountsFromBeforeTheRequest() {
+        Session a = connect("a:1");
+        long sentAt = now;
+        Claim claim = acquire("k", 10, false);
+        pass(3000);
+        reply(a, 'A', 1, 7, 1000);
+        assertEquals((1000 + 30_000 - 50 - 300 - 1) * Clock.MILLISECOND, claim.left(sentAt));
+    }
+
+    @Test
+    void waitersAreRecalledAndThenKeepTheirOrderAndAge() {
+        Session a = connect("a:1");
+        acquire("k", 60, false);
+        pass(1000);
+        acquire("k", 60, false);
+        pass(2000);
+        core.disconnected(a, "killed", now);
+        acquire("k", 60, false);
+        Session b = connect("b:1");
+        assertEquals(List.of("release k by 1 token -1", "release k by 2 token -1"), sent(b));
+        reply(b, 'N', 2, Wire.RECALL, 0);
+        assertEquals(List.of(), sent(b));
+        reply(b, 'N', 1, Wire.RECALL, 0);
+        assertEquals(List.of("acquire k by 3 lease 30000 age 3", "acquire k by 4 lease 30000 age 2",
+                "acquire k by 5 lease 30000 age 0"), sent(b));
+    }
+
+    @Test
+    void anUnansweredRecallIsUnknownAndGoesOn() {
+        Session a = connect("a:1");
+        Claim claim = acquire("k", 1, false);
+        core.disconnected(a, "killed", now);
+        pass(10_000);
+        assertEquals(Refusal.Kind.UNKNOWN, claim.acquired.getNow(null).kind());
+        assertEquals(List.of("release k by 1 token -1"), sent(connect("b:1")));
+        pass(30_000);
+        assertTrue(core.isIdle());
+    }
+
+    @Test
+    void aDefaultLeaseFollowsTheDomain() {
+        Session a = connect("a:1", "one", 100, 20_000L << 32);
+        acquire("k", 10, false);
+        assertEquals(List.of("acquire k by 1 lease 20000 age 0"), sent(a));
+        reply(a, 'A', 1, 7, 0);
+        core.disconnected(a, "refounded", now);
+        acquire("other", 60, false);
+        assertNull(connect("b:1", "two", 100, 0), "a lock of the old domain is still held");
+        pass(20_000);
+        Session next = connect("b:1", "two", 100, 5000L << 32);
+        assertNotNull(next);
+        assertEquals(List.of("acquire other by 2 lease 5000 age 0"), sent(next));
+    }
+
+    @Test
+    void nothingIsAskedWhileTwoDomainsServe() {
+        Session a = connect("a:1");
+        assertNull(connect("b:1", "two", 100, 0));
+        Claim claim = acquire("k", 1, false);
+        pass(1010);
+        assertEquals(List.of(), sent(a));
+        assertTrue(claim.acquired.getNow(null).reason().contains("two domains"));
+    }
+
+    @Test
+    void acquiresBeyondTheLimitWaitForAnAnswer() {
+        Session a = connect("a:1", "one", 1, 0);
+        acquire("k", 10, false);
+        acquire("other", 10, false);
+        pass(100);
+        assertEquals(1, sent(a).size());
+        reply(a, 'T', 1, 0, 0);
+        assertEquals(List.of("acquire other by 2 lease 30000 age 0"), sent(a));
+    }
+
+    @Test
+    void notHeldConfirmsOnlyARepeatedRelease() {
+        Session a = connect("a:1");
+        for (Outcome want : List.of(Outcome.NOT_HELD, Outcome.RELEASED)) {
+            Claim claim = acquire("k", 10, false);
+            reply(a, 'A', lastOwner, 7, 0);
+            core.release(claim, now);
+            pass(want == Outcome.RELEASED ? 1100 : 0);
+            reply(a, 'N', lastOwner, 7, 0);
+            assertEquals(want, claim.released.getNow(null));
+        }
+    }
+
+    @Test
+    void aStuckWithdrawalIsRecalledOnAnotherConnection() {
+        Session a = connect("a:1");
+        Session b = connect("b:1");
+        core.release(acquire("k", 10, false), now);
+        pass(1010);
+        assertEquals(List.of("acquire k by 1 lease 30000 age 0", "release k by 1 token 0"), sent(a));
+        assertEquals(List.of("release k by 1 token -1"), sent(b));
+    }
+
+    @Test
+    void aLeaderKeepsItsKeyAfterAGapUntilItsWorkHasEnded() {
+        Session a = connect("a:1");
+        Claim lead = acquire("n", 10, true);
+        reply(a, 'A', 1, 7, 0);
+        reply(a, 'A', 2, 8, 0);
+        reply(a, 'R', 1, 7, 0);
+        pass(10_000);
+        reply(a, 'A', 3, 9, 0);
+        assertEquals(List.of("acquire n#lead.0 by 1 lease 1000 age 0", "acquire n#lead.1 by 2 lease 30000 age 0",
+                "release n#lead.0 by 1 token 7", "acquire n#lead.0 by 3 lease 30000 age 0",
+                "release n#lead.1 by 2 token 8"), sent(a));
+        assertEquals(8, lead.token());
+        assertFalse(lead.ended.isDone());
+        reply(a, 'N', 2, 8, 0);
+        assertTrue(lead.ended.isDone());
+        pass(12_000);
+        assertEquals(List.of(), sent(a));
+        core.release(lead, now);
+        assertEquals(List.of("release n#lead.0 by 3 token 9"), sent(a));
+    }
+
+    @Test
+    void onlyForwardJumpsOfTheWallClockCount() {
+        assertEquals(90, new Clock.Correction(100, 0).withSkew(160).withSkew(20).withSkew(50).jumped());
+    }
+}

@@ -1,0 +1,48 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.lang.ref.WeakReference;
+import java.util.Map;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+class NativeTest extends Behaviour {
+    private static Server server;
+
+    @BeforeAll
+    static void start() throws Exception {
+        server = new Server(Map.of());
+    }
+
+    @AfterAll
+    static void stop() throws Exception {
+        if (server != null) {
+            server.close();
+        }
+    }
+
+    @Override
+    Locks newLocks() {
+        return new Locks(server.settings("native"));
+    }
+
+    @Test
+    void aClientThatIsDroppedEnds() throws Exception {
+        var transport = new WeakReference<>(Transports.open(server.settings("native")));
+        new Locks(transport.get()).acquire(key, WAIT, LEASE).release();
+        for (; transport.get() != null; Thread.sleep(200)) {
+            System.gc();
+        }
+    }
+
+    @Test
+    void aWrongTransportIsNamed() {
+        try (var wrong = new Locks(server.settings("direct"))) {
+            var error = assertThrows(LockException.Misconfigured.class, () -> wrong.acquire(key, WAIT));
+            assertTrue(error.getMessage().contains("native, pipe or auto"), error::getMessage);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+class PipeTest extends Behaviour {
+    private static Server server;
+
+    @BeforeAll
+    static void start() throws Exception {
+        server = new Server(Map.of());
+    }
+
+    @AfterAll
+    static void stop() throws Exception {
+        if (server != null) {
+            server.close();
+        }
+    }
+
+    @Override
+    Locks newLocks() {
+        return new Locks(server.settings("pipe"));
+    }
+
+    /** The binary is played by client/testdata/pipe. */
+    private static Locks scripted(String mode) {
+        return new Locks(Map.of("TICKETING_BINARY", Path.of("../testdata/pipe").toAbsolutePath() + "", "FAKE", mode));
+    }
+
+    @Test
+    void aLeadEndsAtTheLastDeadlineThatWasTold() throws Exception {
+        try (var fake = scripted("")) {
+            for (String name : List.of("silent", "overdue")) {
+                var lead = fake.lead(name, WAIT, LEASE);
+                lead.ended().get();
+                assertEquals(Duration.ZERO, lead.left());
+                assertThrows(LockException.NotHeld.class, lead::release);
+            }
+            assertEquals(3, fake.acquire("releases", WAIT, LEASE).token(), "the child is told to give both up");
+        }
+    }
+
+    @Test
+    void lastingFailuresAreMisconfigured() {
+        Map.of("old", "too old to lead", "mute", "exit code 78", "", "authentication failed").forEach((mode, text) -> {
+            try (var fake = scripted(mode)) {
+                var error = assertThrows(LockException.Misconfigured.class, () -> fake.lead("refused", WAIT, LEASE));
+                assertTrue(error.getMessage().contains(text), error::getMessage);
+            }
+        });
+        try (var missing = new Locks(Map.of("TICKETING_BINARY", "/nowhere/ticketing"))) {
+            assertThrows(LockException.Misconfigured.class, () -> missing.acquire(key, WAIT));
+        }
+    }
+}

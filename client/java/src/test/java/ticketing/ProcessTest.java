@@ -1,0 +1,71 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
+
+/** Runs {@link Programs} against a real server. */
+@Timeout(120)
+@Execution(ExecutionMode.CONCURRENT)
+class ProcessTest {
+    private static void assertFree(Server server, String key) throws InterruptedException {
+        try (var locks = new Locks(server.settings("native"))) {
+            locks.acquire(key, Duration.ZERO).release();
+        }
+    }
+
+    @Test
+    void locksAreReleasedAtExit() throws Exception {
+        try (var server = new Server(Map.of())) {
+            for (String name : List.of("returns", "exits")) {
+                Server.run(server.program(name));
+                assertFree(server, name);
+            }
+        }
+    }
+
+    @Test
+    void locksOutlastTheProgramsShutdownHooks() throws Exception {
+        try (var server = new Server(Map.of())) {
+            assertEquals("held\n".repeat(8), Server.run(server.program("hooks")));
+            assertFree(server, "hooks");
+        }
+    }
+
+    @Test
+    void virtualThreadsAreNotPinned() throws Exception {
+        assumeTrue(Runtime.version().feature() >= 21, "this Java has no virtual threads");
+        try (var server = new Server(Map.of())) {
+            for (String transport : List.of("native", "pipe")) {
+                var program = server.program("virtual");
+                program.command().addAll(1, List.of(
+                        "-Djdk.virtualThreadScheduler.parallelism=1", "-Djdk.virtualThreadScheduler.maxPoolSize=1"));
+                program.environment().put("TICKETING_TRANSPORT", transport);
+                program.environment().put("TICKETING_BINARY", Server.binary());
+                Server.run(program);
+            }
+        }
+    }
+
+    @Test
+    void aSecretBeyondAsciiNeedsNoLocaleAndNoBinary(@TempDir Path folder) throws Exception {
+        String secret = "export TICKETING_TOKEN=\"$(printf 's3cret-0123456789-\\303\\251')\"; exec \"$@\"";
+        Path file = Files.writeString(folder.resolve("token"), "s3cret-0123456789-\u00e9");
+        try (var server = new Server(Map.of("TICKETING_TOKEN_FILE", file.toString()))) {
+            var program = server.program("returns");
+            program.command().addAll(0, List.of("/bin/sh", "-c", secret, "sh"));
+            program.environment().putAll(Map.of("LC_ALL", "C", "PATH", "/nowhere", "TICKETING_TRANSPORT", ""));
+            Server.run(program);
+        }
+    }
+}

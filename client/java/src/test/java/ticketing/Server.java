@@ -1,0 +1,82 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.io.IOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** A real server on a free port. Tests that need one are skipped unless TICKETING_BINARY names the program. */
+final class Server implements AutoCloseable {
+    final String address;
+
+    private final Process process;
+    private final Path log = Files.createTempFile("ticketing", ".log");
+
+    Server(Map<String, String> variables) throws IOException, InterruptedException {
+        ProcessBuilder builder = command(Map.of("TICKETING_LISTEN", "127.0.0.1:0"), binary(), "server");
+        builder.environment().putAll(variables);
+        builder.environment().put("TICKETING_ADMIN_LISTEN", "off");
+        process = builder.redirectOutput(log.toFile()).start();
+        Matcher listening = Pattern.compile(" clients=([0-9.]+:[0-9]+)\\s").matcher("");
+        while (!listening.reset(log()).find()) {
+            assertTrue(process.isAlive(), log());
+            Thread.sleep(20);
+        }
+        address = listening.group(1);
+    }
+
+    static String binary() {
+        String binary = System.getenv("TICKETING_BINARY");
+        assumeTrue(binary != null, "TICKETING_BINARY is not set");
+        return binary;
+    }
+
+    /** Returns a command that has no TICKETING_ variables but these. */
+    static ProcessBuilder command(Map<String, String> variables, String... words) {
+        ProcessBuilder builder = new ProcessBuilder(words).redirectErrorStream(true);
+        builder.environment().keySet().removeIf(name -> name.startsWith("TICKETING_"));
+        builder.environment().putAll(variables);
+        return builder;
+    }
+
+    /** Runs a command that must succeed, and returns its output. */
+    static String run(ProcessBuilder command) throws IOException, InterruptedException {
+        Process process = command.start();
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertEquals(0, process.waitFor(), output);
+        return output;
+    }
+
+    /** Returns the command that runs one of the {@link Programs} as a native client of this server. */
+    ProcessBuilder program(String name) {
+        return command(settings("native"), System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1",
+                "-cp", folderOf(Locks.class) + ":" + folderOf(Programs.class), Programs.class.getName(), name);
+    }
+
+    Map<String, String> settings(String transport) {
+        return new HashMap<>(Map.of("TICKETING_ADDRS", address, "TICKETING_TRANSPORT", transport));
+    }
+
+    String log() throws IOException {
+        return Files.readString(log);
+    }
+
+    @Override
+    public void close() throws IOException {
+        process.destroyForcibly().onExit().join();
+        Files.deleteIfExists(log);
+    }
+
+    private static String folderOf(Class<?> type) {
+        return Path.of(URI.create(type.getProtectionDomain().getCodeSource().getLocation() + "")).toString();
+    }
+}

@@ -1,0 +1,131 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.io.TempDir;
+
+class SettingsTest {
+    private static final String CASES = "auth/testdata/settings.json";
+
+    private static Settings read(String name, String value) {
+        return Settings.read(new Environment(Map.of(name, value)));
+    }
+
+    private static String assertRefused(String words, Executable read) {
+        String message = assertThrows(IllegalArgumentException.class, read, words).getMessage();
+        assertTrue(message.contains(words), message);
+        return message;
+    }
+
+    private static void checkCases(String list, Function<Vector, Object> want, Function<Vector, Object> got)
+            throws IOException {
+        for (Vector v : Vector.read(CASES, list)) {
+            if (v.has("error")) {
+                assertRefused(v.text("error"), () -> got.apply(v));
+            } else {
+                assertEquals(want.apply(v), got.apply(v), v::toString);
+            }
+        }
+    }
+
+    private static List<String> firstSecret(Vector v) {
+        List<String> clean = v.texts("clean");
+        return clean.isEmpty() ? List.of("", "") : List.of(clean.get(0), v.texts("written").get(0));
+    }
+
+    private static List<String> forms(Secret secret) {
+        return List.of(new String(secret.clean(), StandardCharsets.UTF_8),
+                new String(secret.written(), StandardCharsets.UTF_8));
+    }
+
+    @Test
+    void secrets() throws IOException {
+        checkCases("secret_files", SettingsTest::firstSecret, v -> forms(Secret.ofFile(v.hex("hex"))));
+        checkCases("secret_variables", SettingsTest::firstSecret,
+                v -> forms(read("TICKETING_TOKEN", v.text("text")).secret().get()));
+        byte[] random = {(byte) 0xa0, '\r', (byte) 0xff};
+        assertArrayEquals(random, Secret.ofFile(random).clean());
+    }
+
+    @Test
+    void values() throws IOException {
+        checkCases("values", v -> v.text("value"), v -> Text.clean(v.text("text")));
+        checkCases("booleans", v -> v.text("value").equals("true"), v -> Text.parseBoolean(v.text("text")));
+        checkCases("addresses", v -> v.texts("addresses"), v -> read("TICKETING_ADDRS", v.text("text")).addresses());
+    }
+
+    @Test
+    void names() throws IOException {
+        for (Vector v : Vector.read(CASES, "names")) {
+            var environment = new Environment(Map.of(v.text("name"), "x"));
+            if (v.text("is").equals("misspelled")) {
+                assertRefused("rename it", () -> Settings.read(environment));
+                Variables.checkMisspelled(new Environment(Map.of(v.text("name"), "x", "TICKETING_ADDRS", "a")));
+            } else {
+                Variables.checkMisspelled(environment);
+                assertEquals(v.text("is").equals("ignored"), Variables.ignored(environment).isEmpty(), v::toString);
+            }
+        }
+    }
+
+    @Test
+    void theVariablesOfAKubernetesServiceAreKnown() {
+        assertEquals(List.of(), Variables.ignored(new Environment(Map.of(
+                "TICKETING_SERVICE_HOST", "10.0.0.1", "TICKETING_PORT", "tcp://10.0.0.1:5225",
+                "TICKETING_PORT_5225_TCP_ADDR", "10.0.0.1", "TICKETING_SERVICE_PORT", "5225"))));
+    }
+
+    @Test
+    void theKnownVariablesAreThoseOfTheGoClient() throws IOException {
+        String list = Files.readString(Path.of("../../auth/variables.go")).split("knownVariables = `")[1].split("`")[0];
+        Set<String> known = new TreeSet<>(Variables.OWN);
+        known.addAll(Variables.OTHERS);
+        assertEquals(new TreeSet<>(List.of(list.trim().split("\\s+"))), known);
+    }
+
+    @Test
+    void aMisspelledSettingNamesTheRightOne() {
+        Map.of("addrs", "ADDRS", "ADDRS", "ADDRS", "TICKETING_HOST", "ADDRS", "TICKETTING_ADDRS", "ADDRS",
+                "ticketing.tls.ca", "TLS_CA", "TICKETING_TOKN", "TOKEN", "password", "TOKEN").forEach((wrong, right) ->
+                assertRefused("TICKETING_" + right + "?", () -> new Locks(Map.of(wrong, "x"))));
+        new Locks(Map.of("SSL_CERT_FILE", "x", "https_proxy", "x", "TICKETING_ADMIN_ADDRS", "x")).close();
+        assertRefused("scheme", () -> new Locks("tcp://a:1"));
+        assertRefused("no address", () -> new Locks(""));
+    }
+
+    @Test
+    void filesHaveLimitsAndErrorsShowNoSecret() {
+        assertRefused("64 KiB", () -> read("TICKETING_TOKEN_FILE", "/dev/zero"));
+        assertRefused("4096 KiB", () -> read("TICKETING_TLS_CA", "/dev/zero"));
+        assertRefused("empty", () -> read("TICKETING_TLS_CA", "/dev/null"));
+        assertRefused("both or neither", () -> read("TICKETING_TLS_CLIENT_KEY", "key.pem"));
+        assertRefused("64 bytes", () -> read("TICKETING_NAME", "n".repeat(65)));
+        assertFalse(assertRefused("cannot be read", () -> read("TICKETING_TOKEN_FILE", "s3c//ret")).contains("s3c"));
+        assertFalse(assertRefused("@", () -> read("TICKETING_ADDRS", "me:s3cret@a")).contains("s3c"));
+    }
+
+    @Test
+    void aSecretFollowsItsFile(@TempDir Path folder) throws IOException {
+        Path file = Files.writeString(folder.resolve("token"), "old");
+        var secret = read("TICKETING_TOKEN_FILE", file.toString()).secret();
+        for (String content : List.of("new", "")) {
+            Files.writeString(file, content);
+            assertEquals("new", forms(secret.get()).get(0));
+        }
+    }
+}
