@@ -66,6 +66,22 @@ except ticketing_locks.Busy:
 locks.close()
 """
 
+BY_NAME = """
+import os
+os.environ["TICKETING_ADDRS"] = os.environ["TICKETING_ADDRS"].replace("127.0.0.1", "localhost")
+"""
+
+# Greenlets that are interrupted in the queue leave it.
+INTERRUPTED = """
+import gevent
+def wait_briefly():
+    with gevent.Timeout(0.05, False), locks.lock(key, wait=3600, lease=250):
+        sys.exit("two hold the key")
+with locks.lock(key):
+    gevent.joinall([gevent.spawn(wait_briefly) for _ in range(5)], raise_error=True)
+with locks.lock(key, wait=20): pass
+"""
+
 # A greenlet outlives a fork, unlike a thread. In the new process it must not take the answers of the parent.
 FORK = """
 pid = os.fork()
@@ -116,6 +132,14 @@ class GreenThreadsTest(unittest.TestCase):
     @needs("gevent")
     def test_gevent_forks(self):
         self.succeeds(PATCH["gevent"], IMPORT, FIRST_LOCK, FORK)
+
+    @needs("gevent")
+    def test_gevent_with_a_host_name_and_timeouts(self):
+        self.succeeds(PATCH["gevent"], BY_NAME, IMPORT, CONTEND, INTERRUPTED)
+
+    @needs("eventlet")
+    def test_eventlet_with_a_host_name(self):
+        self.succeeds(PATCH["eventlet"], BY_NAME, IMPORT, CONTEND)
 
     @needs("eventlet")
     def test_eventlet(self):

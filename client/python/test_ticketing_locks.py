@@ -61,6 +61,22 @@ class LocksTest(unittest.TestCase):
         with self.assertRaisesRegex(tl.Invalid, "acquire 10.0 60.0"):
             self.locks.lock("echo", lease=60).acquire()
 
+    def test_lead(self):
+        with self.assertRaisesRegex(tl.Invalid, r"lead forever \+30"):
+            self.locks.lead("echo").acquire()
+        with self.locks.lead("extended") as leader, self.locks.lock("token-1"):  # which is answered behind `until`
+            self.assertGreater(leader.left, 60)
+        for silent in "silent", "overdue":
+            with self.assertRaises(tl.NotHeld), self.locks.lead(silent) as leader:
+                self.assertTrue(leader.over.wait(10))
+
+    def test_misconfigured(self):
+        with self.assertRaises(tl.Misconfigured):
+            self.locks.lock("refused").acquire()
+        for fake, reason in ("old", "too old to lead"), ("mute", "exit code 78"):
+            with self.assertRaisesRegex(tl.Misconfigured, reason):
+                tl.Locks({"TICKETING_BINARY": FAKE, "FAKE": fake}).lead("k").acquire()
+
     def test_releases(self):
         with self.assertRaises(tl.Unconfirmed):
             self.locks.lock("unconfirmed").acquire().release()

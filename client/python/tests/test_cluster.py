@@ -2,11 +2,15 @@
 
 import asyncio
 import concurrent.futures
+import importlib.util
 import json
 import signal
 import subprocess
+import sys
 import threading
 import time
+
+from test_servers import PATCH
 
 import ticketing_locks as tl
 
@@ -97,6 +101,7 @@ class FailoverTest(ClusterCase):
     @takes_long
     def test_client_follows_a_refounding(self):
         self.start("--max-lease", "3s")
+        time.sleep(3)  # A node that has not recorded the longest lease yet makes the successor pause for 250 s.
         before = self.locks.lock(self.key).acquire()
         for node in self.nodes:
             node.kill()
@@ -182,6 +187,17 @@ class TlsTest(Case):
                 with open(self.settings[name]) as file:
                     path.write_text("Zürich\r\n" + "".join(f"  {line.strip()}\r\n" for line in file), encoding)
             self.take(**changes)
+
+    @takes_long
+    def test_green_threads(self):
+        self.start()
+        variables = {f"TICKETING_{name}": value for name, value in self.settings.items()}
+        for module, patch in PATCH.items():
+            with self.subTest(module):
+                if not importlib.util.find_spec(module):
+                    self.skipTest(f"no {module}")
+                program = patch + "import ticketing_locks\nticketing_locks.Locks().lock('k').acquire()"
+                subprocess.run([sys.executable, "-c", program], env=self.environment(**variables), check=True)
 
     def test_server_that_demands_the_exporter(self):
         self.start(TLS_BINDING="exporter")

@@ -25,8 +25,8 @@ def look_up(address: str) -> list[str] | ConnectError:
     """Returns the IP addresses of a name, with the port. It is the one function here that blocks."""
     host, port = split_address(address)
     try:
-        found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    except (OSError, ValueError) as error:
+        found = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)  # eventlet has other names for the parameters.
+    except Exception as error:  # The resolvers of gevent and eventlet have errors of their own.
         return ConnectError(f"cannot look up the name: {error} (is the address right?)")
     hosts = (f"{entry[0]}%{entry[3]}" if len(entry) == 4 and entry[3] else str(entry[0]) for *_, entry in found)
     return list(dict.fromkeys(join_address(host, port) for host in hosts))
