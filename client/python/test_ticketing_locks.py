@@ -63,7 +63,7 @@ class LocksTest(unittest.TestCase):
 
     def test_lead(self):
         with self.assertRaisesRegex(tl.Invalid, r"lead forever \+30"):
-            self.locks.lead("echo").acquire()
+            self.locks.lead("echo", wait=tl.FOREVER).acquire()
         with self.locks.lead("extended") as leader, self.locks.lock("token-1"):  # which is answered behind `until`
             self.assertGreater(leader.left, 60)
         for silent in "silent", "overdue":

@@ -222,7 +222,7 @@ class Behaviour:
                 for wait in 0, 0.05:
                     with self.assertRaises(tl.Timeout):
                         self.locks.lead(self.key, wait=wait).acquire()
-                successor = pool.submit(self.locks.lead(self.key).acquire)
+                successor = pool.submit(self.locks.lead(self.key, wait=tl.FOREVER).acquire)
                 with self.assertRaises(concurrent.futures.TimeoutError):
                     successor.result(0.05)
             self.assertTrue(leader.over.is_set())
@@ -251,6 +251,7 @@ class WithServer(Behaviour):
     def test_exit_releases(self):
         for program in (
             "lock = locks.lock(key, wait=20, lease=250).acquire()",
+            "tl.Locks().lock(key, wait=20, lease=250).acquire()",
             "import asyncio\nlock = asyncio.run(locks.lock(key, wait=20, lease=250).acquire_async())",
             "import multiprocessing as m\n"
             "process = m.get_context('fork').Process(target=lambda: locks.lock(key, wait=20, lease=250).acquire())\n"

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import atexit
-import functools
 import os
 import shutil
-import sys
 import threading
 import weakref
 from collections.abc import Mapping
@@ -14,7 +11,7 @@ from datetime import timedelta
 from typing import NoReturn
 
 from . import _names
-from ._claim import FOREVER, Claim, Transport
+from ._claim import Claim, Transport
 from ._errors import Misconfigured
 from ._lock import Lock
 from ._native.transport import NativeTransport
@@ -56,7 +53,7 @@ class Locks:
         self,
         name: str,
         *,
-        wait: float | timedelta = FOREVER,
+        wait: float | timedelta = 10,
         lease: float | timedelta | None = None,
         **unknown: NoReturn,
     ) -> Lock:
@@ -104,10 +101,7 @@ class Locks:
             choice = "pipe" if found else "native"
         if choice not in ("native", "pipe"):
             raise Misconfigured(f"TICKETING_TRANSPORT={choice!r}: use native, pipe or auto")
-        if choice == "pipe":
-            return PipeTransport(self._settings)
-        _watch_multiprocessing(os.getpid())
-        return NativeTransport(self._settings)
+        return NativeTransport(self._settings) if choice == "native" else PipeTransport(self._settings)
 
     def _own_transports(self) -> list[Transport]:
         """Returns the transports of this process. Those of its parent are disowned."""
@@ -150,38 +144,4 @@ def _forked() -> None:
         locks._own_transports()
 
 
-def _exiting() -> None:
-    for locks in list(_everyone):
-        for transport in locks._own_transports():
-            if isinstance(transport, NativeTransport):  # A child process sees the exit by itself.
-                transport.close()
-
-
-@functools.cache  # once for each process
-def _watch_multiprocessing(pid: int) -> None:
-    """Has the locks released at the end of a process of multiprocessing, which exits without atexit."""
-    multiprocessing = sys.modules.get("multiprocessing")
-    if multiprocessing and multiprocessing.parent_process():
-        multiprocessing.util.Finalize(None, _exiting_after_threads, exitpriority=-100)
-
-
-def _exiting_after_threads() -> None:
-    """Is _exiting for a process that has yet to join its threads. They keep their locks while they work."""
-
-    def workers() -> list[threading.Thread]:
-        own = (threading.current_thread(), threading.main_thread())
-        return [thread for thread in threading.enumerate() if not thread.daemon and thread not in own]
-
-    def join_and_exit() -> None:
-        while running := workers():
-            running[0].join()
-        _exiting()
-
-    if workers():  # Some end only once the main thread has gone on.
-        threading.Thread(target=join_and_exit).start()
-    else:
-        _exiting()
-
-
 os.register_at_fork(after_in_child=_forked)
-atexit.register(_exiting)

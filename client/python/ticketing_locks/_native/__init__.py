@@ -19,5 +19,6 @@ These read settings and wait.
     threads     the means of waiting
     engine      waits in threads
     loop        waits in an event loop
+    exit        closes the engines at the end of the process
     transport   an engine for the threads, and one for each loop
 """

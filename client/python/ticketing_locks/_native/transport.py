@@ -14,6 +14,7 @@ from .._claim import Claim
 from .._errors import Busy, Error, Misconfigured
 from .._runtime import clock
 from .engine import Action, Engine
+from .exit import close_at_exit
 from .hold import Hold
 from .lead import Lead
 from .loop import LoopEngine
@@ -63,6 +64,7 @@ class NativeTransport:
                 raise Misconfigured(str(error)) from None
             except OSError as error:
                 raise Busy(f"cannot make a socket: {error.strerror}") from None
+            close_at_exit(engine)
             self._engines[loop] = engine
             return engine
 
