@@ -235,6 +235,7 @@ func expectLines(t *testing.T, wrote []string, want string) {
 func runElsewhere(t *testing.T, page string, b block) bool {
 	switch page + " " + b.language {
 	case "docs/install.md sh", // deploy/package/test
+		"docs/install-clients.md sh", "docs/install-clients.md xml", // deploy/package/test-clients
 		"docs/cluster.md sh", "README.md crontab": // deploy/package/test-cluster
 		return true
 	case "docs/client.md go": // if it is a test that runs
