@@ -165,6 +165,9 @@ func (h *history) checkRecalls(report report) {
 // token that never arrived needs an acquire of unknown fate, sent before the next token arrived,
 // or one of a lead.
 func (h *history) checkRefusals(report report) {
+	if h.HiddenRetries {
+		return
+	}
 	sent := make([]time.Duration, h.Stragglers)
 	for _, o := range h.unanswered() {
 		sent = append(sent, o.Sent)

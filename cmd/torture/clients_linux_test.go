@@ -32,6 +32,8 @@ type load struct {
 	stop   func()       // waits for what is under way
 	serial atomic.Int64 // numbers connections and keys
 
+	natives []*nativeClient // immutable after startLoad
+
 	mu     sync.Mutex
 	ops    []*op
 	served map[string]time.Duration // by kind of client, when its last grant was asked for
@@ -46,8 +48,18 @@ func (t *torture) startLoad() *load {
 		Addrs: t.addrs(clientPort), Token: clientToken, Dialer: t.clients.Dial, Hooks: client.Hooks{Reply: l.noteError},
 	})
 	t.must(err)
+	for _, language := range t.nativeLanguages() {
+		l.natives = append(l.natives, l.startNativeClient(language))
+	}
 	var running sync.WaitGroup
-	l.stop = func() { cancel(); running.Wait(); broker.Close() }
+	l.stop = func() {
+		cancel()
+		running.Wait()
+		broker.Close()
+		for _, c := range l.natives {
+			c.close()
+		}
+	}
 	start := func(work func(*rand.Rand)) {
 		random := rand.New(rand.NewPCG(t.random.Uint64(), 0))
 		running.Go(func() { work(random) })
@@ -60,6 +72,10 @@ func (t *torture) startLoad() *load {
 	}
 	for _, n := range t.seats {
 		start(func(r *rand.Rand) { l.useFrames(r, n.Host, "v1") })
+	}
+	for _, c := range l.natives {
+		start(c.takeLocks)
+		start(c.takeLocks)
 	}
 	return l
 }
@@ -76,11 +92,11 @@ func (l *load) record(o *op, a answer) {
 // awaitService waits until each kind of client is granted what it asks for from now on.
 func (l *load) awaitService() {
 	since := l.now()
-	for _, name := range []string{"go", "v1", "v0"} {
+	for _, name := range append([]string{"go", "v1", "v0"}, l.nativeLanguages()...) {
 		l.await("a grant to a "+name+" client", func() bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			return l.served[name] > since
+			return l.served[name] > since || l.Failed()
 		})
 	}
 }

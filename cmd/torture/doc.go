@@ -13,5 +13,6 @@
 //	cluster_linux_test.go   the processes and their supervisor
 //	clients_linux_test.go   what clients do
 //	leaders_linux_test.go   clients that want to lead
+//	native_linux_test.go    the clients for Python, JavaScript and Java
 //	frames_linux_test.go    raw frames of both protocols
 package torture

@@ -23,14 +23,14 @@ const (
 	timedOut answer = "timed out"
 	released answer = "released"
 	notHeld  answer = "not held"
-	gone     answer = "gone" // released or not held: the Go client may have asked more than once
+	gone     answer = "gone" // released or not held: a client library may have asked more than once
 	refused  answer = "refused"
 	unknown  answer = "unknown"
 )
 
 // op is one request and its answer. All times are those of one clock, which no fault touches.
 type op struct {
-	Client      string // go, v1 or v0
+	Client      string // go, v1, v0, or the language of a native client
 	Node        string `json:",omitzero"`
 	Conn, Seq   int    `json:",omitzero"` // the connection, and the place in it; 0: not known
 	Kind        kind
@@ -63,6 +63,8 @@ type history struct {
 	Lost       time.Duration // when all locks began to be lost with their servers; 0: they were not
 	Leaps      []leap        // in order
 	Ops        []*op         `json:"-"`
+
+	HiddenRetries bool // some clients do not show each of their acquires, so tokens cannot be counted
 
 	Tenures      []tenure
 	LeadAcquires []leadAcquire

@@ -27,6 +27,7 @@ type election struct {
 }
 
 // startElection starts two candidates on the clients' host, and one that a cut leaves on the side of a node.
+// Each native client is a candidate too.
 func (l *load) startElection() *election {
 	e := &election{load: l}
 	e.resigning, e.resign = context.WithCancel(l.ctx)
@@ -44,6 +45,14 @@ func (l *load) startElection() *election {
 			}
 		})
 	}
+	for _, c := range l.natives {
+		random := rand.New(rand.NewPCG(l.random.Uint64(), 0))
+		e.running.Go(func() {
+			for e.resigning.Err() == nil && !e.Failed() {
+				e.standNative(c, upTo(random, leadLease*2/3))
+			}
+		})
+	}
 	return e
 }
 
@@ -52,27 +61,41 @@ func (l *load) startElection() *election {
 func (e *election) stand(broker *client.Broker, work time.Duration) {
 	err := broker.Lead(context.Background(), e.key("lead"), leadLease, leadLease,
 		func(ctx context.Context, l *client.Leadership) error {
-			began := e.now()
-			e.mu.Lock()
-			e.lastBegan = began
-			e.mu.Unlock()
+			began := e.begin()
 			select {
 			case <-time.After(work):
 			case <-ctx.Done():
 			case <-e.resigning.Done():
 			}
-			e.mu.Lock()
-			defer e.mu.Unlock()
-			if ended := min(e.now(), l.Deadline().Sub(e.began)); ended > began {
-				e.tenures = append(e.tenures, tenure{l.Token(), began, ended})
-			}
+			e.noteTenure(tenure{l.Token(), began, min(e.now(), l.Deadline().Sub(e.began))})
 			return nil
 		})
 	if errors.Is(err, client.ErrLeadLost) {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		e.lost++
+		e.noteLoss()
 	}
+}
+
+// begin notes that the work of a leader begins, and returns the time.
+func (e *election) begin() time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lastBegan = e.now()
+	return e.lastBegan
+}
+
+// noteTenure drops a tenure that was over before its work began.
+func (e *election) noteTenure(t tenure) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if t.Ended > t.Began {
+		e.tenures = append(e.tenures, t)
+	}
+}
+
+func (e *election) noteLoss() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lost++
 }
 
 // noteAcquire records each acquire that has taken a token, or may have.

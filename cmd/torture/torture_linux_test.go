@@ -31,6 +31,7 @@ type torture struct {
 	*testing.T
 	binary, evidence  string
 	resolvConf        string
+	languages         []string // of the native clients
 	began             time.Time
 	journal           *os.File
 	network           *fault.Network
@@ -57,10 +58,13 @@ func TestTorture(t *testing.T) {
 	checkMachine(t)
 	*seed = cmp.Or(*seed, 1+rand.Uint64N(1e9))
 	binary := fault.Build(t, root)
+	languages := findNativeClients(t)
 	for _, size := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint("nodes=", size), func(t *testing.T) {
 			t.Parallel()
-			newTorture(t, binary, size).run()
+			torture := newTorture(t, binary, size)
+			torture.languages = languages
+			torture.run()
 		})
 	}
 }
@@ -128,7 +132,11 @@ func (t *torture) play() {
 		if o.Kind != recall {
 			next.Floor = max(next.Floor, o.Token)
 		}
-		if o.Answer == unknown && o.Ended > whole {
+		native := slices.Contains(t.languages, o.Client)
+		if native && o.Answer == granted {
+			t.heard[answer("granted to "+o.Client)]++
+		}
+		if o.Ended > whole && (o.Answer == unknown || native && o.Sent < whole) {
 			next.Stragglers++
 		}
 	}
@@ -145,7 +153,7 @@ func (t *torture) suffer(plan []harm) (whole time.Duration) {
 	l := t.startLoad()
 	defer func() { // also when something did not come: the history may say why
 		l.stop()
-		t.history.Ops = l.ops
+		t.history.Ops, t.history.HiddenRetries = l.ops, len(l.natives) > 0
 		for check, found := range t.history.problems() {
 			t.Errorf("%s: %s (%d in all)", check, found[0], len(found))
 		}
