@@ -63,3 +63,22 @@ func TestReportKeepsEarlierFiguresAndExplainsGaps(t *testing.T) {
 		t.Errorf("README has %d figures, want 3", lines)
 	}
 }
+
+func TestLibrariesAreHeldAgainstTheirBudgets(t *testing.T) {
+	rates := func(name string, callers int, ours, theirs float64) cell {
+		return cell{Name: name, N: callers, Figures: map[string]float64{"ticketing": ours, "valkey": theirs}}
+	}
+	table := results{languages.name: {Cells: []cell{
+		rates("python", 1, 9000, 1000), rates("python", 1, 1200, 10), rates("python", 1, 100, 5000),
+		rates("java", 64, 14_990, 10_000),
+	}}}.libraryTable()
+	for _, want := range []string{
+		"| 1 | 1,200 | 1,000 | 1.20× | 1.1×, met |",
+		"Jedis | 64 | 15,000 | 10,000 | 1.49× | 1.5×, **missed** |",
+		"ioredis | 1 | not run | not run |  | 1.1× |",
+	} {
+		if !strings.Contains(table, want) {
+			t.Errorf("no %q in\n%s", want, table)
+		}
+	}
+}

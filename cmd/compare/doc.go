@@ -9,6 +9,7 @@
 //	lab.go         the servers of one system for one scenario
 //	locker.go      a connection that takes locks, in any system
 //	scenarios.go   what is measured
+//	libraries.go   our clients for Python, JavaScript and Java, beside those for Redis
 //	report.go      the raw data, and the page made of it
 //	plot.go        the figures
 //	install        a script that fetches the other servers

@@ -50,6 +50,9 @@ var systems = []system{
 	{"nats-3", "NATS KV, 3 nodes", 3, startNATS, natsLeads, dialNATS},
 }
 
+// choices are what ONLY chooses from.
+var choices = append(slices.Clone(systems), languages)
+
 func (s system) server() string { return strings.Split(s.name, "-")[0] }
 
 func (s system) called(name string) bool { return name == s.name || name == s.server() }
@@ -58,7 +61,7 @@ func main() {
 	log.SetFlags(log.Ltime)
 	flag.Parse()
 	if args := flag.Args(); len(args) == 4 { // the child
-		s := systems[slices.IndexFunc(systems, func(s system) bool { return s.name == args[0] })]
+		s := choices[slices.IndexFunc(choices, func(s system) bool { return s.name == args[0] })]
 		l := lab{system: s, scenario: args[1], home: args[2], dir: args[3]}
 		if err := l.play(); err != nil {
 			l.emit(cell{Name: l.scenario}, err)
@@ -89,7 +92,7 @@ func compare() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	inTime, cancel := context.WithTimeout(ctx, limit(630*time.Second))
+	inTime, cancel := context.WithTimeout(ctx, limit(900*time.Second))
 	defer cancel()
 	var failed []string
 	for _, s := range chosen {
@@ -117,18 +120,24 @@ func compare() error {
 
 func choose(list string) ([]system, error) {
 	if list == "" {
-		return systems, nil
+		return choices, nil
 	}
 	names := strings.Split(list, ",")
 	for _, name := range names {
-		if !slices.ContainsFunc(systems, func(s system) bool { return s.called(name) }) {
-			return nil, fmt.Errorf("no system is called %q; choose from ticketing, valkey, postgres, etcd, zookeeper, nats", name)
+		if !slices.ContainsFunc(choices, func(s system) bool { return s.called(name) }) {
+			return nil, fmt.Errorf("no system is called %q; choose from %s", name,
+				"ticketing, valkey, postgres, etcd, zookeeper, nats, languages")
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return !slices.ContainsFunc(names, s.called) }), nil
+	return slices.DeleteFunc(slices.Clone(choices), func(s system) bool { return !slices.ContainsFunc(names, s.called) }), nil
 }
 
 func install(server string) (home, version string, err error) {
+	if server == languages.name {
+		_, ours, oursErr := install("ticketing")
+		home, theirs, theirsErr := install("valkey")
+		return home, ours + " beside Valkey " + theirs, errors.Join(oursErr, theirsErr)
+	}
 	if server == "ticketing" {
 		out, err := exec.Command("bin/ticketing", "version").Output()
 		fmt.Sscanf(string(out), "ticketing %s", &version)

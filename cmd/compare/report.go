@@ -54,6 +54,8 @@ func (all results) write(root string) error {
 	t := template.Must(template.New("").Funcs(template.FuncMap{
 		"table":  all.table,
 		"figure": all.figure,
+
+		"libraries": all.libraryTable,
 		"plot": func(name, figure, title, xLabel string) string {
 			file := "comparison/" + name + "-" + figure + ".svg"
 			files["docs/"+file] = all.plot(name, figure, title, xLabel)

@@ -16,6 +16,9 @@ import (
 var errTwoHolders = errors.New("two clients held one key at once")
 
 func (s system) scenarios() []string {
+	if s.name == languages.name {
+		return libraryScenarios()
+	}
 	names := []string{"speed", "idle", "held", "failover"}
 	if !*smoke {
 		names = append(names, "failover", "failover")
@@ -34,6 +37,9 @@ func (s system) whyNot(scenario string) string {
 }
 
 func (l *lab) play() error {
+	if l.name == languages.name {
+		return l.playLibrary()
+	}
 	if err := l.open(); err != nil {
 		return err
 	}

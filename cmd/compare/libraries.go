@@ -1,0 +1,129 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ticketing.internal/cmd/internal/rig"
+)
+
+// languages stands for the client libraries among the systems. It has a server of Ticketing and one of Valkey.
+var languages = system{name: "languages"}
+
+// A library is one of our native clients, beside the usual client for Redis in that language.
+type library struct {
+	name, title string
+	folder      string // below client/
+	suffix      string // of the SYSTEM that tools/bench takes
+}
+
+var libraries = []library{
+	{"python", "Python, threads; redis-py", "python", ""},
+	{"asyncio", "Python, asyncio; redis-py", "python", "-asyncio"},
+	{"javascript", "JavaScript; ioredis", "javascript", ""},
+	{"java", "Java; Jedis", "java", ""},
+}
+
+// budgets are the least ratios of our rate to Valkey's.
+var budgets = []struct {
+	callers int
+	ratio   float64
+}{{1, 1.1}, {64, 1.5}}
+
+// libraryScenarios are "NAME CALLERS".
+func libraryScenarios() (names []string) {
+	for _, lib := range libraries {
+		for _, budget := range budgets {
+			names = append(names, fmt.Sprint(lib.name, " ", budget.callers))
+		}
+	}
+	return names
+}
+
+// playLibrary measures the two servers by turns, so that a change in the machine's speed meets both.
+func (l *lab) playLibrary() error {
+	c := cell{}
+	if _, err := fmt.Sscan(l.scenario, &c.Name, &c.N); err != nil {
+		return err
+	}
+	lib := libraries[slices.IndexFunc(libraries, func(lib library) bool { return lib.name == c.Name })]
+	ours, oursErr := l.openBeside("ticketing", ".")
+	theirs, theirsErr := l.openBeside("valkey", l.home)
+	if err := errors.Join(oursErr, theirsErr); err != nil {
+		return err
+	}
+	environ := rig.Environ("TICKETING_ADDRS="+ours.addr(), "TICKETING_TRANSPORT=native", "REDIS_ADDR="+theirs.addr())
+	turns := 3
+	if *smoke {
+		turns = 1
+	}
+	for range turns {
+		ourRate, oursErr := lib.rate("ticketing", c.N, environ)
+		theirRate, theirsErr := lib.rate("redis", c.N, environ)
+		if err := errors.Join(oursErr, theirsErr); err != nil {
+			return err
+		}
+		c.Figures = map[string]float64{"ticketing": ourRate, "valkey": theirRate}
+		l.emit(c, nil)
+	}
+	return nil
+}
+
+// openBeside starts the server of one more system.
+func (l *lab) openBeside(name, home string) (*lab, error) {
+	i := slices.IndexFunc(systems, func(s system) bool { return s.name == name })
+	other := &lab{system: systems[i], home: home, dir: filepath.Join(l.dir, name)}
+	if err := os.Mkdir(other.dir, 0o700); err != nil {
+		return nil, err
+	}
+	return other, other.open()
+}
+
+// rate returns the locks a second of one process.
+func (lib library) rate(server string, callers int, environ []string) (float64, error) {
+	seconds := fmt.Sprint(max(span(time.Second), 200*time.Millisecond).Seconds())
+	cmd := exec.Command(filepath.Join("client", lib.folder, "tools/bench"), server+lib.suffix, fmt.Sprint(callers), seconds)
+	cmd.Env, cmd.Stderr = environ, os.Stderr
+	out, err := rig.Tie(cmd).Output()
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", cmd, err)
+	}
+	rate, err := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+	if err != nil || rate <= 0 {
+		return 0, fmt.Errorf("%s prints %q, which is no rate", cmd, out)
+	}
+	return rate, nil
+}
+
+// libraryTable has a row for each library and budget.
+func (all results) libraryTable() string {
+	text := "| | callers | Ticketing | Valkey | ratio | budget |\n|---|--:|--:|--:|--:|---|"
+	for _, lib := range libraries {
+		for _, budget := range budgets {
+			column := fmt.Sprintf(" = %s %d ", lib.name, budget.callers)
+			ours, ourWords := all.lookUp(languages, column+"ticketing")
+			theirs, theirWords := all.lookUp(languages, column+"valkey")
+			ratio, verdict := "", fmt.Sprint(budget.ratio, "×")
+			if ours > 0 && theirs > 0 {
+				ratio = fmt.Sprintf("%.2f×", float64(int(100*ours/theirs))/100) // never rounded up to its budget
+				if ours/theirs >= budget.ratio {
+					verdict += ", met"
+				} else {
+					verdict += ", **missed**"
+				}
+			}
+			text += fmt.Sprintf("\n| %s | %d | %s | %s | %s | %s |",
+				lib.title, budget.callers, ourWords, theirWords, ratio, verdict)
+		}
+	}
+	return text
+}
