@@ -30,7 +30,7 @@ build: ## bin/ticketing, static and stamped with version and commit
 deb: ## dist/: only the Debian package for this machine
 	deploy/package/build deb
 
-release: ## dist/: archives, deb, rpm, images, SBOMs and checksums (needs buildah, jq and zip)
+release: ## dist/: archives, deb, rpm, images, client libraries, SBOMs and checksums (needs the tools in docs/install.md)
 	deploy/package/build all
 
 rename: ## TO=example.org/ticketing: change the module path, which is also the address in packages
