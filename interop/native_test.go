@@ -64,6 +64,8 @@ func TestNativeClient(t *testing.T) {
 		{"Go", "go", []string{filepath.Join(os.Getenv(dirVariable), "ticketing"), "pipe"}},
 		{"Python", "python3", []string{judgeDriver("python")}},
 		{"Python, threads", "python3", []string{judgeDriver("python"), "--threads"}},
+		{"JavaScript", "node", []string{judgeDriver("javascript")}},
+		{"Java", "javac", []string{judgeDriver("java")}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.name == "Java" && os.Getenv("LONG") == "" {
