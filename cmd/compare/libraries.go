@@ -91,7 +91,8 @@ func (l *lab) openBeside(name, home string) (*lab, error) {
 // rate returns the locks a second of one process.
 func (lib library) rate(server string, callers int, environ []string) (float64, error) {
 	seconds := fmt.Sprint(max(span(time.Second), 200*time.Millisecond).Seconds())
-	cmd := exec.Command(filepath.Join("client", lib.folder, "tools/bench"), server+lib.suffix, fmt.Sprint(callers), seconds)
+	program := filepath.Join("client", lib.folder, "tools", "bench")
+	cmd := exec.Command(program, server+lib.suffix, fmt.Sprint(callers), seconds)
 	cmd.Env, cmd.Stderr = environ, os.Stderr
 	out, err := rig.Tie(cmd).Output()
 	if err != nil {
