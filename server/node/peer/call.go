@@ -27,6 +27,7 @@ type call struct {
 	// done takes the outcome: a connection whose handshake is over, or an error, and the last connection that could carry bytes at least, if
 	// there was one. nil: the attempt was cancelled, or is over.
 	done     func(now lock.Time, c *conn, err error)
+	guessed  bool    // the name has never been resolved: where is only where the member has connected from
 	host     string  // as a certificate must name it
 	conn     *conn   // under way; nil: the name is being resolved
 	carried  *conn   // the last that could carry bytes

@@ -43,7 +43,7 @@ func (d *dialer) dial(now lock.Time) {
 func (d *dialer) reached(now lock.Time, c *conn, err error) {
 	t := d.t
 	if err != nil {
-		d.evidence.failed(d.where, d.problems)
+		d.evidence.failed(d.where, d.problems, d.guessed)
 		if c != nil {
 			c.logFailure(err)
 		} else {

@@ -19,8 +19,9 @@ type evidence struct {
 }
 
 // failed takes an attempt that has tried the addresses where, with one problem for each. A name may lead elsewhere for
-// a while, so a closed port counts only where the target is known to have listened.
-func (e *evidence) failed(where []netip.AddrPort, problems []error) {
+// a while, so a closed port counts only where the target is known to have listened. A guessed address may be
+// that of a router.
+func (e *evidence) failed(where []netip.AddrPort, problems []error, guessed bool) {
 	closed := func(err error) bool { return errors.Is(err, ErrPortClosed) }
 	e.otherSeat = 0
 	if e.reachedAt.IsValid() {
@@ -28,7 +29,8 @@ func (e *evidence) failed(where []netip.AddrPort, problems []error) {
 		e.portClosed = i >= 0 && closed(problems[i])
 		return
 	}
-	e.portClosed = len(problems) > 0 && !slices.ContainsFunc(problems, func(err error) bool { return !closed(err) })
+	e.portClosed = !guessed && len(problems) > 0 &&
+		!slices.ContainsFunc(problems, func(err error) bool { return !closed(err) })
 }
 
 // answered takes an attempt whose handshake has succeeded.

@@ -3,8 +3,10 @@ package peer
 import (
 	"errors"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"ticketing.internal/lock"
@@ -29,6 +31,7 @@ type name struct {
 	host    string           // as a certificate must name it
 	where   []netip.AddrPort // nil until a lookup has succeeded
 	reached netip.AddrPort   // where a member was found last; zero: none was
+	origin  netip.AddrPort   // the name's port on the machine that a member has connected from; zero: not known
 	failing bool             // the last lookup failed, and the log has said so
 
 	running bool
@@ -45,13 +48,30 @@ func (t *Transport) resolve(now lock.Time, c *call) {
 			t.resolved(now, n, host, where, err)
 		})
 	}
+	t.noteOrigin(n)
 	c.until = now.Mono + int64(c.limit)
-	if n.where != nil {
+	if n.hasFallback() {
 		c.until = n.began + int64(freshWait)
 	}
 	n.waiting = append(n.waiting, c)
 	t.wakeBy(c.until)
 }
+
+// noteOrigin notes where the member at n has connected from, if it has. It may listen there too.
+func (t *Transport) noteOrigin(n *name) {
+	host, portText, _ := net.SplitHostPort(n.addr)
+	port, err := strconv.ParseUint(portText, 10, 16)
+	if err != nil {
+		return
+	}
+	for _, c := range t.conns {
+		if d := t.dialerOf(c.intro().Sender); c.letIn && d != nil && d.target.Addr == n.addr {
+			n.host, n.origin = host, netip.AddrPortFrom(c.intro().remote.Addr(), uint16(port))
+		}
+	}
+}
+
+func (n *name) hasFallback() bool { return n.where != nil || n.origin.IsValid() }
 
 // name returns the entry of addr, and makes it the one used last.
 func (t *Transport) name(addr string) *name {
@@ -77,7 +97,7 @@ func (t *Transport) resolved(now lock.Time, n *name, host string, where []netip.
 	switch {
 	case err == nil:
 		n.host, n.where, n.failing = host, where, false
-	case n.where != nil && !n.failing:
+	case n.hasFallback() && !n.failing:
 		n.failing = true
 		t.log.Warn("the name of another node cannot be resolved: using its last address", "peer", n.addr, "why", err)
 	}
@@ -95,11 +115,12 @@ func (n *name) release(now lock.Time, due int64, err error) {
 		return c.until <= due
 	})
 	for _, c := range ready {
+		c.guessed = n.where == nil
 		switch {
 		case c.done == nil:
 		case err == nil:
 			c.connect(now, n.host, n.where)
-		case n.where == nil:
+		case !n.hasFallback():
 			c.end(now, nil, err)
 		default:
 			c.connect(now, n.host, n.fallback(c.t.random))
@@ -108,11 +129,14 @@ func (n *name) release(now lock.Time, due int64, err error) {
 }
 
 // fallback returns the addresses to try without a fresh answer. The last answer may have been wrong, and the member may
-// have moved. So they include where it was found last. The order is random: a call ends at the first node that answers.
+// have moved. So they include where it was found last, and where it has connected from. The order is random: a call
+// ends at the first node that answers.
 func (n *name) fallback(random *rand.Rand) []netip.AddrPort {
 	where := slices.Clone(n.where)
-	if n.reached.IsValid() && !slices.Contains(where, n.reached) {
-		where = append(where, n.reached)
+	for _, at := range []netip.AddrPort{n.reached, n.origin} {
+		if at.IsValid() && !slices.Contains(where, at) {
+			where = append(where, at)
+		}
 	}
 	random.Shuffle(len(where), func(i, j int) { where[i], where[j] = where[j], where[i] })
 	return where

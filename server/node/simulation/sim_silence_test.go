@@ -214,3 +214,18 @@ func TestScheduleLastLookupLedAstray(t *testing.T) {
 		s.whole()
 	})
 }
+
+// A node has never resolved the name of a newcomer, which then leads. It asks for its turn where the leader comes from.
+func TestScheduleStopUnderALeaderThatWasNeverResolved(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		followers, newcomer := s.others(s.leading()), s.hosts[3]
+		told := followers[0]
+		told.resolver = resolverSilent
+		s.replaces(followers[1], newcomer)
+		s.handsOver(newcomer)
+		told.stops(false)
+		s.pass(5 * sec)
+		s.check(told.running == nil && !told.says("without permission"), "it has not got its turn")
+	})
+}
