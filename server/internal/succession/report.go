@@ -31,6 +31,7 @@ type Report struct {
 	Homes          []raft.Home // that its state directory may be
 	Roster         raft.Roster
 	Changing       raft.NodeID
+	LookAt         []string // with Changing, the peer addresses of the members: the newcomer's is among them
 	MaxLeaseMillis uint32
 	TokenMark      uint64
 }
@@ -98,6 +99,10 @@ func (r *Report) Encode() []byte {
 	b.AddUint32(uint32(r.Changing))
 	b.AddUint32(r.MaxLeaseMillis)
 	b.AddUint64(r.TokenMark)
+	b.AddUint8(uint8(len(r.LookAt)))
+	for _, addr := range r.LookAt {
+		b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(addr)) })
+	}
 	return raft.AppendRoster(b.BytesOrPanic(), &r.Roster)
 }
 
@@ -115,7 +120,8 @@ func DecodeReport(data []byte) (*Report, error) {
 	ok := s.CopyBytes(r.Domain[:]) && readMember(&s, &r.Self) && s.ReadUint64(&wall) && s.ReadUint8(&bits) &&
 		readList(&s, &r.Configuration.Voters, readMember) && readList(&s, &r.Configuration.Next, readMember) &&
 		s.ReadUint24LengthPrefixed(&busy) && s.ReadUint8((*uint8)(&r.Seat)) && readList(&s, &r.Homes, readHome) &&
-		s.ReadUint32((*uint32)(&r.Changing)) && s.ReadUint32(&r.MaxLeaseMillis) && s.ReadUint64(&r.TokenMark)
+		s.ReadUint32((*uint32)(&r.Changing)) && s.ReadUint32(&r.MaxLeaseMillis) && s.ReadUint64(&r.TokenMark) &&
+		readList(&s, &r.LookAt, readText)
 	roster, err := raft.DecodeRoster(s)
 	if !ok || err != nil || bits>>len(r.flags()) != 0 {
 		return nil, errMalformed
@@ -134,6 +140,13 @@ func readMember(s *cryptobyte.String, m *raft.Member) bool {
 }
 
 func readHome(s *cryptobyte.String, home *raft.Home) bool { return s.CopyBytes(home[:]) }
+
+func readText(s *cryptobyte.String, text *string) bool {
+	var bytes cryptobyte.String
+	ok := s.ReadUint8LengthPrefixed(&bytes)
+	*text = string(bytes)
+	return ok
+}
 
 // readList reads a count of one byte, and so many elements.
 func readList[T any](s *cryptobyte.String, list *[]T, read func(*cryptobyte.String, *T) bool) bool {

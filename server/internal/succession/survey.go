@@ -46,11 +46,15 @@ type Obstacle struct {
 }
 
 // Unasked returns the addresses to be asked next: those of first and of the newest roster that have no answer yet. The
-// survey is complete when there are none.
+// survey is complete when there are none. A node that had begun a replacement adds where its newcomer may be, for that
+// may be the only one that has written the next roster.
 func (s *Survey) Unasked(first []string) (addrs []string) {
 	wanted := slices.Clone(first)
 	for _, seat := range s.Roster().Seats {
 		wanted = append(wanted, seat.PeerAddr)
+	}
+	for _, r := range s.reports() {
+		wanted = append(wanted, r.LookAt...)
 	}
 	for _, addr := range wanted {
 		if s.At(addr) == nil && !slices.Contains(addrs, addr) && len(s.Answers)+len(addrs) < maxAddresses {

@@ -122,6 +122,7 @@ func TestCredentialOfTheSuccessor(t *testing.T) {
 func FuzzDecodeReport(f *testing.F) {
 	reports := restarted()
 	runIn(reports, true)
+	reports[addrOf(1)].LookAt = []string{addrOf(2), addrOf(4)}
 	whole := reports[addrOf(1)].Encode()
 	for end := range whole {
 		if _, err := DecodeReport(whole[:end]); err == nil {

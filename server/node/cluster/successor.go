@@ -26,10 +26,14 @@ func markerReport(k *restart.Marker) *succession.Report {
 	if k == nil {
 		return new(succession.Report)
 	}
-	return &succession.Report{
+	r := &succession.Report{
 		Seat: k.Seat, Homes: k.Homes(), Roster: k.Roster, Changing: k.Changing,
 		MaxLeaseMillis: k.MaxLeaseMillis, TokenMark: k.TokenMark,
 	}
+	if k.Changing != 0 {
+		r.LookAt = k.Peers
+	}
+	return r
 }
 
 // report returns what this node says in a survey.

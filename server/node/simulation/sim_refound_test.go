@@ -330,3 +330,59 @@ func TestScheduleRefoundTwiceWithClocksSetBack(t *testing.T) {
 		s.check(s.gets(s.client(s.leading()), "job", 1000).token > lock.token, "the token does not grow")
 	})
 }
+
+// Only the newcomer has written the roster that names it. The others find it by the leader that let it in.
+func TestScheduleRefoundWhenOnlyTheNewcomerKnowsTheRoster(t *testing.T) {
+	for name, automatic := range map[string]bool{"by the command": false, "by themselves": true} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, func(s *schedule) {
+				s.limitLeases(1000)
+				if automatic {
+					s.refoundAutomatically()
+				}
+				s.opens()
+				s.pass(sec)
+				first, leader, old, newcomer := s.hosts[0], s.hosts[1], s.hosts[2], s.hosts[3]
+				s.handsOver(leader)
+				first.disk.hangs = true
+				leader.changes(func(m *raft.Message) *raft.Message {
+					leader.disk.hangs = leader.disk.hangs || leader.running.Member.Raft().Status().Configuration.Joint()
+					return m
+				})
+				old.vanishes()
+				s.replaces(old, newcomer)
+				s.pass(sec)
+				s.losesPower(first, leader, newcomer)
+				leader.changes(nil)
+				first.disk.hangs, leader.disk.hangs = false, false
+				s.check(leader.disk.marker.Changing != 0 && first.disk.marker.Roster.Generation == 1, "they know more")
+				if !automatic {
+					s.pass(10 * sec)
+					status := first.running.Status()
+					s.check(status.Refound != nil && status.Refound.Possible, "the status says %+v", status.Refound)
+					s.check(s.refounds(s.others()...) == "", "the command refuses")
+				}
+				s.opensAnew(s.domain)
+				s.whole()
+			})
+		})
+	}
+}
+
+// One write of one disk after the first grant, the cluster can be refounded.
+func TestScheduleRefoundRightAfterTheOpening(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		for _, h := range s.hosts[:3] {
+			h.start()
+		}
+		for s.leader() == nil || !s.leader().Member.Raft().Registry().Open {
+			s.pass(ms / 10)
+		}
+		s.pass(10 * s.opt.diskDelay)
+		s.losesPower(s.others()...)
+		s.pass(sec)
+		why := s.refounds(s.others()...)
+		s.check(why == "", "the command says %q", why)
+		s.opensAnew(s.domain)
+	})
+}
