@@ -223,11 +223,11 @@ final class Acquires {
         answers.add(() -> caller.granted(grant, now));
     }
 
-    /** Gives back what an attempt may hold. Its call asks again when a server has confirmed that. */
+    /** Gives back what an attempt may hold. Its call asks again after the answer, or when a grant would be over. */
     private void lose(Attempt attempt, long token, String why, long now) {
         Call call = attempt.call;
         releases.takeBack(attempt.key, attempt.owner, token, now + attempt.mayStand(now), now, (outcome, at) -> {
-            if (call != null && outcome != Outcome.UNCONFIRMED) {
+            if (call != null) {
                 call.lost = null;
                 alarm.ringBy(at);
             }

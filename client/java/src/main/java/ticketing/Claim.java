@@ -26,7 +26,7 @@ final class Claim {
     private volatile Outcome outcome;
     private volatile boolean releasing;
     private volatile boolean endedEarly;
-    /** The caller has seen the deadline pass, so it must not move any more. */
+    /** The deadline was seen to pass before the release, so it must not move any more. */
     private volatile boolean overdue;
 
     Claim(Terms terms, Object client) {
@@ -48,7 +48,7 @@ final class Claim {
 
     /** Returns for how many nanoseconds after now the lock is held. */
     long left(long now) {
-        if (now >= deadline) {
+        if (now >= deadline && !releasing) {
             overdue = true;
         }
         return overdue || releasing || outcome != null ? 0 : deadline - now;

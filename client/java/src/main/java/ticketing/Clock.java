@@ -24,7 +24,8 @@ final class Clock {
     /** {@code skew} is the wall clock less the steady one. {@code jumped} is the sum of its forward jumps. */
     record Correction(long skew, long jumped) {
         Correction withSkew(long measured) {
-            return new Correction(measured, jumped + Math.max(0, measured - skew));
+            boolean noise = Math.abs(measured - skew) < SMALLEST_JUMP / 2;
+            return noise ? this : new Correction(measured, jumped + Math.max(0, measured - skew));
         }
     }
 

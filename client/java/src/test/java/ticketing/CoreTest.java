@@ -117,6 +117,28 @@ class CoreTest {
     }
 
     @Test
+    void aWaiterAsksAgainAfterAnOutageThatOutlastsItsRecall() {
+        Session a = connect("a:1");
+        acquire("k", 600, false);
+        core.disconnected(a, "killed", now);
+        pass(100_000);
+        assertEquals(List.of("acquire k by 2 lease 30000 age 100"), sent(connect("b:1")));
+    }
+
+    @Test
+    void aReleasedLeadStaysReleasedAfterItsDeadline() {
+        Session a = connect("a:1");
+        Claim lead = acquire("n", 10, true);
+        reply(a, 'A', 1, 7, 0);
+        reply(a, 'A', 2, 8, 0);
+        core.release(lead, now);
+        reply(a, 'R', 1, 7, 0);
+        reply(a, 'R', 2, 8, 0);
+        assertEquals(0, lead.left(now + 60 * Clock.SECOND));
+        assertEquals(Outcome.RELEASED, lead.judge(lead.released.getNow(null)));
+    }
+
+    @Test
     void aDefaultLeaseFollowsTheDomain() {
         Session a = connect("a:1", "one", 100, 20_000L << 32);
         acquire("k", 10, false);
@@ -199,6 +221,10 @@ class CoreTest {
 
     @Test
     void onlyForwardJumpsOfTheWallClockCount() {
-        assertEquals(90, new Clock.Correction(100, 0).withSkew(160).withSkew(20).withSkew(50).jumped());
+        var correction = new Clock.Correction(100 * Clock.MILLISECOND, 0);
+        for (long skewMillis : new long[] {101, 100, 160, 20, 50}) {
+            correction = correction.withSkew(skewMillis * Clock.MILLISECOND);
+        }
+        assertEquals((60 + 30) * Clock.MILLISECOND, correction.jumped());
     }
 }
