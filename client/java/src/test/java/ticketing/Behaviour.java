@@ -38,25 +38,27 @@ abstract class Behaviour {
     Locks locks;
     Locks other;
 
-    abstract Locks newLocks();
+    abstract Locks newLocks() throws Exception;
 
     @BeforeEach
-    void open() {
+    void open() throws Exception {
         locks = newLocks();
         other = newLocks();
     }
 
     @AfterEach
     void close() {
-        locks.close();
-        other.close();
+        if (other != null) {
+            locks.close();
+            other.close();
+        }
     }
 
     static Throwable failureOf(Future<?> future) {
         return assertThrows(ExecutionException.class, future::get).getCause();
     }
 
-    /** Takes a lock that an earlier request of this client must have preceded. */
+    /** Returns when the server has read the earlier requests of this client. */
     private void roundTrip() throws InterruptedException {
         locks.acquire(key + "-round-trip", WAIT, LEASE).release();
     }

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -116,6 +117,17 @@ class ConnectTest {
             assertMisconfigured("certificate is refused", server, Map.of("TICKETING_TLS_CA", file("other.crt")));
             assertMisconfigured("certificate is refused", server,
                     Map.of("TICKETING_TLS_CA", file("ca.crt"), "TICKETING_ADDRS", byName));
+        }
+    }
+
+    @Test
+    void aBurstSpansManyTlsRecords() throws Exception {
+        try (var server = startWithTls(Map.of());
+                var locks = new Locks(Map.of("TICKETING_ADDRS", server.address, "TICKETING_TRANSPORT", "native",
+                        "TICKETING_TLS_CA", file("ca.crt")))) {
+            CompletableFuture.allOf(IntStream.range(0, 5000)
+                    .mapToObj(i -> locks.acquireAsync("k".repeat(120) + i, WAIT).thenCompose(Locks.Lock::releaseAsync))
+                    .toArray(CompletableFuture[]::new)).get();
         }
     }
 

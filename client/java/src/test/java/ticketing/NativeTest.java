@@ -4,29 +4,11 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.lang.ref.WeakReference;
-import java.util.Map;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-class NativeTest extends Behaviour {
-    private static Server server;
-
-    @BeforeAll
-    static void start() throws Exception {
-        server = new Server(Map.of());
-    }
-
-    @AfterAll
-    static void stop() throws Exception {
-        if (server != null) {
-            server.close();
-        }
-    }
-
-    @Override
-    Locks newLocks() {
-        return new Locks(server.settings("native"));
+class NativeTest extends ServerBehaviour {
+    NativeTest() {
+        super("native");
     }
 
     @Test

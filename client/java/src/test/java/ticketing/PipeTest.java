@@ -8,28 +8,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-class PipeTest extends Behaviour {
-    private static Server server;
-
-    @BeforeAll
-    static void start() throws Exception {
-        server = new Server(Map.of());
-    }
-
-    @AfterAll
-    static void stop() throws Exception {
-        if (server != null) {
-            server.close();
-        }
-    }
-
-    @Override
-    Locks newLocks() {
-        return new Locks(server.settings("pipe"));
+class PipeTest extends ServerBehaviour {
+    PipeTest() {
+        super("pipe");
     }
 
     /** The binary is played by client/testdata/pipe. */
