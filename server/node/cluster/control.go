@@ -135,7 +135,7 @@ func (m *Node) refusalReply(err error) *wire.ControlReply {
 		reply.Code, reply.Reason = wire.ControlRejected, uint8(reason)
 	case errors.Is(err, raft.ErrNotLeader):
 		reply.Code, reply.Leader = wire.ControlNotLeader, m.leaderPeerAddr()
-		if m.registry().Open {
+		if k := m.marker; m.registry().Open || k != nil && k.Opened && k.Domain == m.Plan.Domain {
 			reply.Reason = uint8(raft.ReasonAlreadyOpen) // for one that does not know whether its domain ever was
 		}
 	case errors.Is(err, errFateUnknown):

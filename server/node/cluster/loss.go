@@ -60,12 +60,16 @@ func (m *Node) watchLoss(now lock.Time) {
 		l.heardAt, l.earlier = now.Mono, nil
 		l.verdict, l.advice = nil, ""
 	}
-	mayRefound := m.hasRoster() || m.marker != nil && m.cfg.Refound
+	mayRefound := m.hasRoster() || m.marker != nil && m.cfg.Refound || m.mayHaveMissedRoster()
 	if mayRefound && m.running && !l.leaving && now.Mono-l.heardAt >= m.replica.electionPatience {
 		l.lookAt = engine.Never
 		m.continueSurvey(now, new(succession.Survey))
 	}
 }
+
+// mayHaveMissedRoster reports whether the process before this one ended before it had noted that its domain is open.
+// The other seats may have a roster that names this directory.
+func (m *Node) mayHaveMissedRoster() bool { return m.Plan.Mode == Rejoin && !m.marker.Opened }
 
 // continueSurvey asks all addresses that the survey still lacks at once, or judges it.
 func (m *Node) continueSurvey(now lock.Time, survey *succession.Survey) {
@@ -98,6 +102,9 @@ func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 	l := &m.loss
 	earlier := l.earlier
 	l.earlier, l.lookAt = nil, now.Mono+surveyPause
+	if survey.Roster().IsZero() && !m.cfg.Refound {
+		return // nothing is known beyond what the node says already
+	}
 	if survey.Replaced(m.report(now)) { // the others may be in a successor, and then refuse it without saying so
 		m.endWith(restart.Lastingf("this node is retired: another machine has taken over seat %d; switch it off, or "+
 			"give it the seat back with `ticketing cluster replace --seat %[1]d`", m.Plan.Seat))

@@ -310,7 +310,8 @@ func (m *Node) AfterBatch() { m.Transport.Flush() }
 // Final implements engine.Authority. What could not be written has its last chance.
 func (m *Node) Final(lock.Time) (slot []byte) {
 	m.withdraw()
-	if m.writes.Failure != nil && !m.writes.InFlight {
+	waitsItsTurn := m.writes.Wanted && m.onDisk == nil // behind a write that is under way
+	if waitsItsTurn || m.writes.Failure != nil && !m.writes.InFlight {
 		return restart.EncodeMarker(m.marker)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
 	"ticketing.internal/wire"
@@ -384,5 +385,58 @@ func TestScheduleRefoundRightAfterTheOpening(t *testing.T) {
 		why := s.refounds(s.others()...)
 		s.check(why == "", "the command says %q", why)
 		s.opensAnew(s.domain)
+	})
+}
+
+// One disk has not noted the opening when the power fails, and the first credential has long ended when it returns.
+// That node learns from the others that it is needed.
+func TestScheduleRefoundWithANodeThatMissedTheOpening(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		hosts, late := s.hosts[:3], s.hosts[2]
+		for _, h := range hosts {
+			h.start()
+		}
+		for late.running.Member.Raft() == nil {
+			s.pass(ms / 10)
+		}
+		late.disk.hangs = true
+		s.whole()
+		s.gets(s.client(s.leading()), "job", 1000)
+		s.pass(sec)
+		for _, h := range hosts {
+			h.vanishes()
+		}
+		s.check(!late.disk.marker.Opened, "the disk has noted the opening")
+		s.pass(3600 * sec)
+		for _, h := range hosts {
+			h.start()
+		}
+		late.disk.hangs = false
+		s.pass(20 * sec)
+		s.check(late.running != nil, "it has ended: %s", late.gone)
+		status := late.running.Status()
+		s.check(status.Refound != nil && status.Refound.Possible, "it says %q", status.WhyNotReady)
+		s.check(s.refounds(hosts...) == "", "the command refuses")
+		s.opensAnew(s.domain)
+	})
+}
+
+// A node stops while its disk is busy with an earlier write. Its last write has the roster.
+func TestScheduleLastWriteHasTheRoster(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		for _, h := range s.hosts[:3] {
+			h.start()
+		}
+		slow := s.hosts[2]
+		for slow.running.Member.Raft() == nil {
+			s.pass(ms / 10)
+		}
+		slow.disk.hangs = true
+		s.whole()
+		s.pass(sec)
+		p := slow.running
+		var slot []byte
+		p.Batch(func(now lock.Time) { slot = p.Member.Final(now) })
+		s.check(slot != nil, "nothing more is written")
 	})
 }
