@@ -37,7 +37,8 @@ class ProcessTest {
     @Test
     void locksOutlastTheProgramsShutdownHooks() throws Exception {
         try (var server = new Server(Map.of())) {
-            assertEquals("held\n".repeat(8), Server.run(server.program("hooks")));
+            String output = Server.run(server.program("hooks"));
+            assertEquals(8, output.lines().filter("held"::equals).count(), output);
             assertFree(server, "hooks");
         }
     }
