@@ -3,10 +3,10 @@ package peer
 import (
 	"errors"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ticketing.internal/lock"
@@ -59,7 +59,7 @@ func (t *Transport) resolve(now lock.Time, c *call) {
 
 // noteOrigin notes where the member at n has connected from, if it has. It may listen there too.
 func (t *Transport) noteOrigin(n *name) {
-	host, portText, _ := net.SplitHostPort(n.addr)
+	host, portText, _ := strings.Cut(n.addr, ":") // a name has no colon
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
 		return
