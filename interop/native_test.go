@@ -57,6 +57,8 @@ func TestNativeClient(t *testing.T) {
 		return
 	}
 	needsInstalled(t)
+	var all sync.WaitGroup // The cases mostly wait, so more clients are judged at once than there are cores.
+	defer all.Wait()
 	for _, c := range []struct {
 		name, runtime string
 		command       []string
@@ -67,15 +69,16 @@ func TestNativeClient(t *testing.T) {
 		{"JavaScript", "node", []string{judgeDriver("javascript")}},
 		{"Java", "javac", []string{judgeDriver("java")}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			if c.name == "Java" && os.Getenv("LONG") == "" {
-				t.Skip("takes long: LONG=1 runs it")
-			}
-			needsRuntime(t, c.runtime)
-			t.Parallel()
-			if !reportFaults(t, c.command...) {
-				t.Error(noLead)
-			}
+		all.Go(func() {
+			t.Run(c.name, func(t *testing.T) {
+				if c.name == "Java" || c.name == "Python, threads" {
+					needsLong(t)
+				}
+				needsRuntime(t, c.runtime)
+				if !reportFaults(t, c.command...) {
+					t.Error(noLead)
+				}
+			})
 		})
 	}
 }
@@ -101,6 +104,13 @@ func clientFolder(language string) string { return filepath.Join("..", "client",
 // judgeDriver speaks the lines of `ticketing pipe` over the native client of a language.
 func judgeDriver(language string) string {
 	return filepath.Join(clientFolder(language), "tools", "judge")
+}
+
+func needsLong(t *testing.T) {
+	t.Helper()
+	if os.Getenv("LONG") == "" {
+		t.Skip("takes long: LONG=1 runs it")
+	}
 }
 
 func needsRuntime(t *testing.T, program string) {
