@@ -64,6 +64,8 @@ describe('servers', { concurrency: true }, () => {
       const locks = open({ TICKETING_ADDRS, TICKETING_TOKEN: '"the-right-secret"' }, transport)
       await assert.rejects(locks.acquire('k', { wait: 3600 }), misconfigured(/quotes around it/))
       await assert.rejects(locks.lead('k', { wait: Infinity }), misconfigured(/authentication failed/))
+      const oneIsDown = open({ TICKETING_ADDRS: `${TICKETING_ADDRS},127.0.0.1:1`, TICKETING_TOKEN: 'wrong' }, transport)
+      await eventually(() => assert.rejects(oneIsDown.acquire('k', { wait: 0.3 }), Misconfigured))
       await assert.rejects(open({ TICKETING_ADDRS: 'a;b' }, transport).acquire('k'), Misconfigured)
     }
     await assert.rejects(open({ TICKETING_ADDRS }, 'tcp').acquire('k'), misconfigured(/native, pipe or auto/))

@@ -306,6 +306,9 @@ sys.exit("not interrupted")
             locks = self.new_locks(ADDRS=server.address, TOKEN="wrong-0123456789abcdef")
             with self.assertRaisesRegex(tl.Misconfigured, "authentication failed"):
                 getattr(locks, take)(self.key, wait=3600).acquire()
+        one_is_down = self.new_locks(ADDRS=server.address + ",127.0.0.1:1", TOKEN="wrong-0123456789abcdef")
+        with self.assertRaisesRegex(tl.Misconfigured, "authentication failed"):
+            one_is_down.lock(self.key, wait=1).acquire()
         with self.assertRaises(tl.Busy) as raised:
             server.kill()
             self.new_locks(ADDRS=server.address).lock(self.key, wait=0.05).acquire()

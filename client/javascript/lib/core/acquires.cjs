@@ -268,7 +268,7 @@ class Acquires {
     const { key } = call.terms
     if (call.recall && call.mayHold) return answerLost(key, secondsUntil(call.recall.giveUpAt, now))
     const reason = routing.obstacles() || call.refusal || 'earlier acquires of this program wait for the server'
-    return new (routing.isRefusedEverywhere ? Misconfigured : Busy)(`${key}: ${reason}`)
+    return new (routing.isRefusedWhereAnswered ? Misconfigured : Busy)(`${key}: ${reason}`)
   }
 
   /**

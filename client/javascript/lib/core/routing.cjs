@@ -73,6 +73,11 @@ class Routing {
 
   get isRefusedEverywhere() { return this.#peers.every(peer => !peer.session && peer.error instanceof AuthError) }
 
+  /** No node has let this client in, and one has refused its secret or certificate. */
+  get isRefusedWhereAnswered() {
+    return !this.#peers.some(peer => peer.session) && this.#peers.some(peer => peer.error instanceof AuthError)
+  }
+
   /** The first dial of some address, or the first exchange with a serving node, is still under way. */
   get isStarting() {
     return this.route ? this.route.featurePings > 0 : this.#peers.some(peer => !peer.session && !peer.error)

@@ -188,14 +188,14 @@ class Broker:
             if route and (now < give_up_at or not acquire.owner):
                 self._send(acquire, route, now)
             elif now >= give_up_at or refused and not self.router.domain:
-                self._settle(acquire, self._failure(acquire, refused, now))
+                self._settle(acquire, self._failure(acquire, now))
             else:
                 self._any_parked = True
                 if acquire.wait:
                     blocked_keys.add(acquire.key)
                 self.wake_by(min(at for at in (acquire.ask_at, acquire.hop_at, give_up_at) if at > now))
 
-    def _failure(self, acquire: Acquire, refused: bool, now: float) -> Error:
+    def _failure(self, acquire: Acquire, now: float) -> Error:
         """Returns the error of a parked acquire whose time is over."""
         if _is_recalling(acquire):
             return _errors.unknown(acquire.key, acquire.may_stand(now))
@@ -203,7 +203,8 @@ class Broker:
         if not self.router.routes or self.router.two_domains or self.router.is_connecting():
             reasons.append(self.router.obstacles())
         reason = "; ".join(filter(None, reasons)) or "too many acquires are under way"
-        return (Misconfigured if refused else Busy)(f"{acquire.key}: not granted: {reason}")
+        kind = Misconfigured if self.router.refused_where_answered() else Busy
+        return kind(f"{acquire.key}: not granted: {reason}")
 
     def _route(self, acquire: Acquire, now: float) -> Connection | None:
         """Returns the connection on which an acquire may be sent now."""

@@ -96,6 +96,11 @@ class Router:
     def refused_everywhere(self) -> bool:
         return all(not peer.connection and isinstance(peer.error, Refused) for peer in self._peers.values())
 
+    def refused_where_answered(self) -> bool:
+        """Reports whether no node has let this client in, and one has refused its secret or certificate."""
+        peers = self._peers.values()
+        return not any(peer.connection for peer in peers) and any(isinstance(peer.error, Refused) for peer in peers)
+
     def is_connecting(self) -> bool:
         """Reports whether a route may be moments away, because a dial or a pong is outstanding for the first time."""
         if self.routes:

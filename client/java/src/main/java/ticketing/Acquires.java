@@ -273,7 +273,9 @@ final class Acquires {
         } else if (session == null && router.rejectedEverywhere()) {
             refuse(call, Refusal.misconfigured(router.obstacles()), now);
         } else if (over && !(untried && router.isStarting(now))) {
-            refuse(call, Refusal.busy(whyBusy(call, session)), now);
+            String reason = whyBusy(call, session);
+            boolean rejected = router.sessions().isEmpty() && router.rejectedSomewhere();
+            refuse(call, rejected ? Refusal.misconfigured(reason) : Refusal.busy(reason), now);
         } else {
             return false;
         }

@@ -192,6 +192,11 @@ final class Router {
         }
     }
 
+    /** Reports whether some address has refused our secret or certificate. */
+    boolean rejectedSomewhere() {
+        return peers.values().stream().anyMatch(peer -> peer.rejected);
+    }
+
     /** Reports whether waiting is pointless, because every address has refused our secret or certificate. */
     boolean rejectedEverywhere() {
         return peers.values().stream().allMatch(peer -> peer.rejected);
