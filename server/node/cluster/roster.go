@@ -7,6 +7,7 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
 
@@ -30,13 +31,23 @@ const olderVersionText = "this cluster needs peer protocol 3: start this node wi
 
 // priorLeases is what a process that follows plan knows of the leases before its domain.
 func priorLeases(plan *Plan) (prior peer.PriorLeases) {
-	if plan.Mode == Bootstrap && plan.Marker != nil {
-		prior.LongestMillis = plan.Marker.LongestLeaseMillis
+	if plan.Mode == Bootstrap {
+		prior.LongestMillis = knownLongestLease(plan, plan.Marker)
 	}
 	if plan.succeeds() {
 		prior.AbsentMillis = plan.Marker.AbsentMillis
 	}
 	return prior
+}
+
+// knownLongestLease is what the marker k, which a bootstrap has found, can say of the leases that may run; 0: nothing.
+// In a successor one seat may speak for all. So only a marker with a roster counts there: it has seen a domain of these
+// homes open, and knows that domain's limit and pause.
+func knownLongestLease(plan *Plan, k *restart.Marker) (millis uint32) {
+	if k == nil || plan.succeeds() && k.Roster.IsZero() {
+		return 0
+	}
+	return k.LongestLeaseMillis
 }
 
 // noteVersion remembers what a handshake has shown, for as long as the domain has no roster.
@@ -74,9 +85,12 @@ func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok 
 		if voter.Member == m.Self {
 			prior = k.own
 		}
-		leases.PriorMillis = max(leases.PriorMillis, orLongest(prior.LongestMillis))
+		if prior.LongestMillis != 0 || !m.Plan.succeeds() {
+			leases.PriorMillis = max(leases.PriorMillis, orLongest(prior.LongestMillis))
+		}
 		absences = append(absences, prior.AbsentMillis)
 	}
+	leases.PriorMillis = orLongest(leases.PriorMillis)
 	// A grant needs a majority, and a majority was absent for the median at least. Clocks may differ by 1 %.
 	slices.Sort(absences)
 	served := uint32(uint64(absences[len(absences)/2]) * 99 / 100)

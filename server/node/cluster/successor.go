@@ -182,8 +182,8 @@ func (m *Node) inherit(fresh *restart.Marker) {
 		fresh.NoteToken(c.TokenBase) // there may be no pause in which to write the mark
 	}
 	fresh.MaxLeaseMillis = c.MaxLeaseMillis
-	if before != nil && before.LongestLeaseMillis != 0 && c.MaxLeaseMillis != 0 {
-		fresh.LongestLeaseMillis = max(before.LongestLeaseMillis, c.MaxLeaseMillis)
+	if known := knownLongestLease(&m.Plan, before); known != 0 && c.MaxLeaseMillis != 0 {
+		fresh.LongestLeaseMillis = max(known, c.MaxLeaseMillis)
 	}
 }
 

@@ -440,3 +440,39 @@ func TestScheduleLastWriteHasTheRoster(t *testing.T) {
 		s.check(slot != nil, "nothing more is written")
 	})
 }
+
+// Only one disk has noted the opening. What it says of the leases holds for the successor: the domain's own limit, or
+// the full pause of a domain before that a new machine could not tell of.
+func TestScheduleRefoundPauseWhenOneDiskHasNotedTheOpening(t *testing.T) {
+	for name, pause := range map[string]int64{"the first domain": 3 * sec, "after a loss": 250 * sec} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, func(s *schedule) {
+				hosts := s.hosts[:3]
+				s.limitLeases(3000)
+				if pause > 3*sec {
+					s.opens()
+					s.pass(sec)
+					s.renew(0)
+					s.limitLeases(3000)
+					hosts[2].disk = simDisk{files: map[string][]byte{}}
+				}
+				for _, h := range hosts {
+					h.start()
+				}
+				for !hosts[1].disk.hangs || !hosts[2].disk.hangs {
+					s.pass(ms / 10)
+					for _, h := range hosts[1:] {
+						h.disk.hangs = h.running.Member.Raft() != nil
+					}
+				}
+				s.pass(4 * sec)
+				s.losesPower(hosts...)
+				hosts[1].disk.hangs, hosts[2].disk.hangs = false, false
+				s.check(!hosts[1].disk.marker.Opened && !hosts[2].disk.marker.Opened, "they have noted the opening")
+				s.check(s.refounds(hosts...) == "", "the command refuses")
+				s.opensAnew(s.domain)
+				s.check(s.pauseLeft() <= pause && s.pauseLeft() > pause-5*sec, "it pauses for %d ms", s.pauseLeft()/ms)
+			})
+		})
+	}
+}
