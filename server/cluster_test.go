@@ -260,7 +260,7 @@ func TestClusterLosesItsMajority(t *testing.T) {
 			c.nodes[i] = nil
 		}
 	}
-	const advice = "`ticketing cluster refound`"
+	const advice = "`ticketing cluster refound" // with --ask, once a survey has missed a seat
 	await(t, "a node without a majority that says what to do", func() bool {
 		why := leader.Node.Ready().String()
 		return strings.HasPrefix(why, "no leader is known") && strings.Contains(why, advice)
@@ -279,7 +279,7 @@ func TestClusterLosesItsMajority(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := operator.Status(ctx)
-		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), advice) &&
+		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), advice+"`") &&
 			!strings.Contains(err.Error(), "wait, if the other processes still run")
 	})
 }

@@ -71,10 +71,11 @@ func (w *world) addSpare() {
 	}
 }
 
-// refoundAutomatically sets TICKETING_AFTER_LOSS=refound on all machines that know the variable.
+// refoundAutomatically sets TICKETING_AFTER_LOSS=refound on all machines that know the variable. The older version
+// does not, but a machine with a marker of format 3 never starts it.
 func (w *world) refoundAutomatically() {
 	for _, h := range w.hosts {
-		h.sets = func(c *config.Config) { c.Cluster.Refound = !h.older }
+		h.sets = func(c *config.Config) { c.Cluster.Refound = !h.older || h.disk.format() > 2 }
 	}
 }
 
