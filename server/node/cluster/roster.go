@@ -41,8 +41,8 @@ func priorLeases(plan *Plan) (prior peer.PriorLeases) {
 }
 
 // knownLongestLease is what the marker k, which a bootstrap has found, can say of the leases that may run; 0: nothing.
-// In a successor one seat may speak for all. So only a marker with a roster counts there: it has seen a domain of these
-// homes open, and knows that domain's limit and pause.
+// In a successor one seat may speak for all. So only a marker with a roster counts there: if it names a lease, it has
+// seen a domain of these homes open, and knows that domain's limit and pause.
 func knownLongestLease(plan *Plan, k *restart.Marker) (millis uint32) {
 	if k == nil || plan.succeeds() && k.Roster.IsZero() {
 		return 0

@@ -78,9 +78,17 @@ func (m *Node) surveyReply(now lock.Time) *wire.ControlReply {
 // found takes the credential of a successor. It is on the disk before the answer, and then this process ends. The next
 // one takes part in the bootstrap: so no process is ever in the Raft of two domains.
 func (m *Node) found(now lock.Time, r *wire.ControlRequest, answer func(*wire.ControlReply)) {
-	if why := m.refusalToFound(now, r); why != "" {
+	c, _, err := auth.ParseBootstrap(m.Transport.Secrets, r.Credential)
+	if err != nil {
+		answer(m.reply(wire.ControlRejected, "cannot read the credential: "+err.Error()))
+		return
+	}
+	if why := m.refusalToFound(now, r, c); why != "" {
 		answer(m.reply(wire.ControlRejected, why))
 		return
+	}
+	if !m.hasRoster() { // with one it stays for the next attempt, should this one fail
+		m.marker.AdoptRoster(succession.RosterOf(c), c.MaxLeaseMillis)
 	}
 	m.engine.Log.Warn("the cluster is lost, and is being refounded: this process ends, and the next one takes part")
 	m.loss.leaving, m.question = true, nil
@@ -94,12 +102,9 @@ func (m *Node) found(now lock.Time, r *wire.ControlRequest, answer func(*wire.Co
 	})
 }
 
-// refusalToFound says why this process does not take the credential in r. It is "" if it does.
-func (m *Node) refusalToFound(now lock.Time, r *wire.ControlRequest) string {
-	c, _, err := auth.ParseBootstrap(m.Transport.Secrets, r.Credential)
+// refusalToFound says why this process does not take c, the credential in r. It is "" if it does.
+func (m *Node) refusalToFound(now lock.Time, r *wire.ControlRequest, c *auth.BootstrapCredential) string {
 	switch report := m.report(now); {
-	case err != nil:
-		return "cannot read the credential: " + err.Error()
 	case peer.MemberOf(r.Self).Incarnation != m.Self.Incarnation:
 		return "has restarted since it was asked"
 	case report.HearsLeader:

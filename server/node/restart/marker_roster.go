@@ -78,6 +78,13 @@ func (m *Marker) FollowRoster(registry *raft.Registry, self raft.Member) {
 	m.Home, m.Roster, m.MaxLeaseMillis = home, roster, registry.Leases.MaxMillis
 }
 
+// AdoptRoster gives a marker without a roster that of a successor, which names this directory. Such a marker has missed
+// the opening of its domain, and so cannot tell which leases may run.
+func (m *Marker) AdoptRoster(roster raft.Roster, maxLeaseMillis uint32) {
+	m.Home, m.Roster = roster.Seats[m.Seat-1].Home, roster
+	m.MaxLeaseMillis, m.LongestLeaseMillis = maxLeaseMillis, 0
+}
+
 // Succeed returns what the marker says once it has left its domain for a successor with that roster.
 func (m *Marker) Succeed(roster raft.Roster) Succession {
 	earlier := append(slices.Clone(m.Earlier), m.Domain)

@@ -388,19 +388,25 @@ func TestScheduleRefoundRightAfterTheOpening(t *testing.T) {
 	})
 }
 
+// missesTheOpening opens a domain of three machines, and returns them. The disk of the third hangs from just before.
+func (s *schedule) missesTheOpening() []*simHost {
+	hosts, late := s.hosts[:3], s.hosts[2]
+	for _, h := range hosts {
+		h.start()
+	}
+	for late.running.Member.Raft() == nil {
+		s.pass(ms / 10)
+	}
+	late.disk.hangs = true
+	s.whole()
+	return hosts
+}
+
 // One disk has not noted the opening when the power fails, and the first credential has long ended when it returns.
 // That node learns from the others that it is needed.
 func TestScheduleRefoundWithANodeThatMissedTheOpening(t *testing.T) {
 	play(t, 3, func(s *schedule) {
-		hosts, late := s.hosts[:3], s.hosts[2]
-		for _, h := range hosts {
-			h.start()
-		}
-		for late.running.Member.Raft() == nil {
-			s.pass(ms / 10)
-		}
-		late.disk.hangs = true
-		s.whole()
+		hosts, late := s.missesTheOpening(), s.hosts[2]
 		s.gets(s.client(s.leading()), "job", 1000)
 		s.pass(sec)
 		for _, h := range hosts {
@@ -424,15 +430,7 @@ func TestScheduleRefoundWithANodeThatMissedTheOpening(t *testing.T) {
 // A node stops while its disk is busy with an earlier write. Its last write has the roster.
 func TestScheduleLastWriteHasTheRoster(t *testing.T) {
 	play(t, 3, func(s *schedule) {
-		for _, h := range s.hosts[:3] {
-			h.start()
-		}
-		slow := s.hosts[2]
-		for slow.running.Member.Raft() == nil {
-			s.pass(ms / 10)
-		}
-		slow.disk.hangs = true
-		s.whole()
+		slow := s.missesTheOpening()[2]
 		s.pass(sec)
 		p := slow.running
 		var slot []byte
@@ -475,4 +473,18 @@ func TestScheduleRefoundPauseWhenOneDiskHasNotedTheOpening(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node without a roster has taken a successor that never opens. It stays for the next attempt, as the others do.
+func TestScheduleRefoundFailsForANodeThatMissedTheOpening(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		hosts := s.missesTheOpening()
+		s.losesPower(hosts...)
+		hosts[2].disk.hangs = false
+		s.refound(hosts, 1)
+		s.pass(900 * sec)
+		s.check(hosts[2].says("is being refounded"), "it has not taken the successor")
+		s.check(s.refounds(hosts...) == "", "the second command refuses")
+		s.opensAnew(s.domain)
+	})
 }
