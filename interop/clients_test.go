@@ -75,6 +75,7 @@ func increment(t *testing.T, c *counter, l locker, key string) bool {
 }
 
 func TestContendedCounters(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
@@ -84,6 +85,7 @@ func TestContendedCounters(t *testing.T) {
 
 // Several processes in different languages, and this project's own client, on the same keys.
 func TestContendedCountersOfAllClients(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	s := startServer(t)
 	lockers := []locker{newGoClient(t, s)}
@@ -96,6 +98,7 @@ func TestContendedCountersOfAllClients(t *testing.T) {
 }
 
 func TestOneQueueForAllClients(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	s := startServer(t)
 	lockers := []locker{newGoClient(t, s)}
@@ -135,6 +138,7 @@ func checkOrder(t *testing.T, s *server, lockers []locker) {
 }
 
 func TestTimeout(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
@@ -154,6 +158,7 @@ func TestTimeout(t *testing.T) {
 }
 
 func TestReleaseOfALeaseThatEnded(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
@@ -172,6 +177,7 @@ func TestReleaseOfALeaseThatEnded(t *testing.T) {
 }
 
 func TestWhatTheServerRefuses(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		d := p.startReady(t, startServer(t))
@@ -193,6 +199,7 @@ func TestWhatTheServerRefuses(t *testing.T) {
 }
 
 func TestReconnect(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
@@ -218,6 +225,7 @@ func TestReconnect(t *testing.T) {
 }
 
 func TestKilledClient(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
@@ -238,6 +246,7 @@ func TestKilledClient(t *testing.T) {
 }
 
 func TestWrongToken(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
@@ -252,6 +261,7 @@ func TestWrongToken(t *testing.T) {
 }
 
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	files := newCertificates(t)
 	forEachClient(t, func(t *testing.T, p published) {

@@ -106,6 +106,7 @@ func (l *inTurns) acquire(key string, wait, lease int) (grant, error) {
 //
 // The callers use both ways that docs/protocol.md calls safe: a broker each, or a mutex. TestResentRelease shows why.
 func TestLeaderKilled(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachClient(t, func(t *testing.T, p published) {
 		c := startCluster(t)

@@ -14,6 +14,7 @@ import (
 
 // Nobody is late here, and no server fails: one lost answer is enough.
 func TestResentRelease(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachSharing(t, func(t *testing.T, p published, shared bool) {
 		s := startServer(t)
@@ -37,6 +38,7 @@ func TestResentRelease(t *testing.T) {
 
 // The release is sent only once, but after its lease and to another leader.
 func TestLateReleaseAfterFailover(t *testing.T) {
+	t.Parallel()
 	needsInstalled(t)
 	forEachSharing(t, func(t *testing.T, p published, shared bool) {
 		c := startCluster(t)
