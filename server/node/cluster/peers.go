@@ -162,16 +162,16 @@ var errGivenUp = fmt.Errorf("%w: it was given up before it became a voter", errR
 func (m *Node) Refused(by *peer.Introduction, why peer.Refusal) {
 	switch {
 	case why.Reason == raft.RefuseRetired && !why.Voter.IsZero():
-		m.Fail(m.retired(why.Voter))
+		m.fail(m.retired(why.Voter))
 	case m.Plan.succeeds() && m.replica.raft == nil &&
 		(why.Reason == raft.RefuseRetired || why.Reason == raft.RefuseOtherIncarnation):
 		m.noteRestart(m.Plan.Seat) // it stays, for the next attempt to refound the cluster
 	case why.Reason == raft.RefuseRetired, // the NodeID, of another process
 		why.Reason == raft.RefuseOtherIncarnation && m.Boot != nil && m.replica.raft == nil:
-		m.Fail(restart.Lastingf("TICKETING_SEAT=%d: this seat had a life: use `ticketing cluster replace`; if the domain has never been open, which "+
+		m.fail(restart.Lastingf("TICKETING_SEAT=%d: this seat had a life: use `ticketing cluster replace`; if the domain has never been open, which "+
 			"`ticketing cluster status` says, make another one with `ticketing cluster init`", m.Plan.Seat))
 	case why.Reason == raft.RefuseRegressed:
-		m.Fail(fmt.Errorf("%w: member %v has seen it in a later term, so its memory was restored or copied, which is forbidden", errRestartAsNew, by.Sender))
+		m.fail(fmt.Errorf("%w: member %v has seen it in a later term, so its memory was restored or copied, which is forbidden", errRestartAsNew, by.Sender))
 	}
 }
 

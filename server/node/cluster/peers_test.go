@@ -31,6 +31,9 @@ func TestRefusalsThatEndAProcess(t *testing.T) {
 		n := newFirstNode(t, Config{}, false)
 		n.marker = &restart.Marker{Domain: ownDomain, Seat: 1, Incarnations: []raft.Member{own}, PeerAddr: addrOf(1)}
 		n.Refused(&peer.Introduction{}, test.why)
+		if n.stop.own.gaveUp != (test.says != "") {
+			t.Errorf("%s: a process that ends must not ask for permission to stop, and one that goes on must", name)
+		}
 		switch {
 		case test.says == "":
 			if n.ended != nil {

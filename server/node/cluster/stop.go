@@ -136,6 +136,12 @@ func (m *Node) newestOther() (newest raft.NodeID) {
 	return newest
 }
 
+// fail ends a process that can be no member any more. It needs no permission to stop, and does not warn of its lack.
+func (m *Node) fail(err error) {
+	m.stop.own.gaveUp = true
+	m.Fail(err)
+}
+
 // stopUnasked has this node end without permission, because of why.
 func (m *Node) stopUnasked(why string) {
 	m.stop.own.gaveUp = true
