@@ -40,6 +40,7 @@ func TestReportKeepsEarlierFiguresAndExplainsGaps(t *testing.T) {
 	rate := func(v float64) cell { return cell{Name: "clients", N: 64, Figures: map[string]float64{"per_s": v}} }
 	for name, cells := range map[string][]cell{
 		"ticketing": {rate(80_000)}, "valkey": {rate(100_040)}, "ticketing-3": {rate(40_000)},
+		"go":     {{Name: "plain", N: 64, Figures: map[string]float64{"do": 250_000, "rueidis": 70_000}}},
 		"etcd-3": {rate(4000), {Name: "failover", Error: "no grant"}, {Name: "held", N: 5500, Stopped: "time", Figures: map[string]float64{"mb": 70}}},
 	} {
 		all, err := readResults(root)
@@ -49,7 +50,7 @@ func TestReportKeepsEarlierFiguresAndExplainsGaps(t *testing.T) {
 		}
 	}
 	for file, wants := range map[string][]string{
-		"README.md":                   {"above\n", "grants 100,000.", "grant 4,000.", "below\n"},
+		"README.md":                   {"above\n", "take 250,000 locks", "70,000 through rueidis", "below\n"},
 		"docs/comparison.md":          {"| 100,000 (1.3×) |", "| 4,000 (0.1×) |", "70 at 5,500: out of time", "| failed |", "etcd-3, failover: no grant", "stores no holder"},
 		"docs/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
 	} {
@@ -79,6 +80,27 @@ func TestLibrariesAreHeldAgainstTheirBudgets(t *testing.T) {
 	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("no %q in\n%s", want, table)
+		}
+	}
+}
+
+func TestDoIsHeldAgainstTheBetterLibrary(t *testing.T) {
+	rates := func(setting string, goroutines int, do, goRedis, rueidis float64) cell {
+		figures := map[string]float64{"do": do, "acquire": 290, "frames": 1000, "go-redis": goRedis, "rueidis": rueidis}
+		return cell{Name: setting, N: goroutines, Figures: figures}
+	}
+	all := results{goLibraries.name: {Cells: []cell{
+		rates("plain", 1, 120, 100, 50), rates("plain", 512, 399, 10, 100), rates("tls-3", 64, 50, 100, 100),
+	}}}
+	text := all.goTable() + all.againstFrames()
+	for _, want := range []string{
+		"| 1 | 120 | 290 | 100 | 50 | 1.20× | 1.15×, met |",
+		"| 512 | 399 | 290 | 10 | 100 | 3.99× | 4×, **missed** |",
+		"| 3 nodes, TLS | 64 | 50 | 290 | 100 | 100 | 0.50× |  |",
+		"0.29× that (budget 0.3×, **missed**)",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 }

@@ -9,6 +9,8 @@
 //	lab.go         the servers of one system for one scenario
 //	locker.go      a connection that takes locks, in any system
 //	scenarios.go   what is measured
+//	go_callers.go  our Go client, go-redis and rueidis, as programs call them
+//	go_rows.go     what is measured of those, and their budgets
 //	libraries.go   our clients for Python, JavaScript and Java, beside those for Redis
 //	report.go      the raw data, and the page made of it
 //	plot.go        the figures

@@ -29,6 +29,8 @@ type lab struct {
 	members   []node
 	pids      []int // of the members
 	leader    int   // index of the member that clients talk to
+
+	certificates *certificates // for TLS, which only the rows of Go use; else nil
 }
 
 // A node has a folder and three addresses, to use as its server likes.
@@ -54,6 +56,9 @@ func (l *lab) open() error {
 	}
 	if err := l.start(l); err != nil {
 		return err
+	}
+	if l.certificates != nil {
+		return l.await(l.visitOverTLS)
 	}
 	return l.await(func() error {
 		if err := l.findLeader(); err != nil {
@@ -86,6 +91,16 @@ func (l *lab) visit(addr string) (locker, error) {
 		return nil, err
 	}
 	return c, c.unlock(keys)
+}
+
+// visitOverTLS takes a lock through a library, for a locker speaks no TLS.
+func (l *lab) visitOverTLS() error {
+	connect := withDo
+	if l.server() == "valkey" {
+		connect = withRueidis
+	}
+	_, err := warmRate(l, connect, 1, 0)
+	return err
 }
 
 func (l *lab) await(ready func() error) (err error) {

@@ -62,11 +62,7 @@ func (l *lab) playLibrary() error {
 		return err
 	}
 	environ := rig.Environ("TICKETING_ADDRS="+ours.addr(), "TICKETING_TRANSPORT=native", "REDIS_ADDR="+theirs.addr())
-	turns := 3
-	if *smoke {
-		turns = 1
-	}
-	for range turns {
+	for range turns(3) {
 		ourRate, oursErr := lib.rate("ticketing", c.N, environ)
 		theirRate, theirsErr := lib.rate("redis", c.N, environ)
 		if err := errors.Join(oursErr, theirsErr); err != nil {
@@ -81,7 +77,7 @@ func (l *lab) playLibrary() error {
 // openBeside starts the server of one more system.
 func (l *lab) openBeside(name, home string) (*lab, error) {
 	i := slices.IndexFunc(systems, func(s system) bool { return s.name == name })
-	other := &lab{system: systems[i], home: home, dir: filepath.Join(l.dir, name)}
+	other := &lab{system: systems[i], home: home, dir: filepath.Join(l.dir, name), certificates: l.certificates}
 	if err := os.Mkdir(other.dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -113,15 +109,7 @@ func (all results) libraryTable() string {
 			column := fmt.Sprintf(" = %s %d ", lib.name, budget.callers)
 			ours, ourWords := all.lookUp(languages, column+"ticketing")
 			theirs, theirWords := all.lookUp(languages, column+"valkey")
-			ratio, verdict := "", fmt.Sprint(budget.ratio, "×")
-			if ours > 0 && theirs > 0 {
-				ratio = fmt.Sprintf("%.2f×", float64(int(100*ours/theirs))/100) // never rounded up to its budget
-				if ours/theirs >= budget.ratio {
-					verdict += ", met"
-				} else {
-					verdict += ", **missed**"
-				}
-			}
+			ratio, verdict := judge(ours, theirs, budget.ratio)
 			text += fmt.Sprintf("\n| %s | %d | %s | %s | %s | %s |",
 				lib.title, budget.callers, ourWords, theirWords, ratio, verdict)
 		}

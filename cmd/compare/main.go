@@ -51,7 +51,7 @@ var systems = []system{
 }
 
 // choices are what ONLY chooses from.
-var choices = append(slices.Clone(systems), languages)
+var choices = append(slices.Clone(systems), goLibraries, languages)
 
 func (s system) server() string { return strings.Split(s.name, "-")[0] }
 
@@ -92,7 +92,7 @@ func compare() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	inTime, cancel := context.WithTimeout(ctx, limit(900*time.Second))
+	inTime, cancel := context.WithTimeout(ctx, limit(1500*time.Second))
 	defer cancel()
 	var failed []string
 	for _, s := range chosen {
@@ -126,14 +126,14 @@ func choose(list string) ([]system, error) {
 	for _, name := range names {
 		if !slices.ContainsFunc(choices, func(s system) bool { return s.called(name) }) {
 			return nil, fmt.Errorf("no system is called %q; choose from %s", name,
-				"ticketing, valkey, postgres, etcd, zookeeper, nats, languages")
+				"ticketing, valkey, postgres, etcd, zookeeper, nats, go, languages")
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(choices), func(s system) bool { return !slices.ContainsFunc(names, s.called) }), nil
 }
 
 func install(server string) (home, version string, err error) {
-	if server == languages.name {
+	if server == goLibraries.name || server == languages.name {
 		_, ours, oursErr := install("ticketing")
 		home, theirs, theirsErr := install("valkey")
 		return home, ours + " beside Valkey " + theirs, errors.Join(oursErr, theirsErr)
@@ -183,6 +183,14 @@ func span(d time.Duration) time.Duration {
 		return d / 25
 	}
 	return time.Duration(float64(d) * *scale)
+}
+
+// turns is how often a row is measured whose systems take turns.
+func turns(usual int) int {
+	if *smoke {
+		return 1
+	}
+	return usual
 }
 
 // limit scales a time of giving up, which never shrinks.

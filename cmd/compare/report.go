@@ -55,7 +55,10 @@ func (all results) write(root string) error {
 		"table":  all.table,
 		"figure": all.figure,
 
-		"libraries": all.libraryTable,
+		"libraries":     all.libraryTable,
+		"goTable":       all.goTable,
+		"goFigure":      all.goWords,
+		"againstFrames": all.againstFrames,
 		"plot": func(name, figure, title, xLabel string) string {
 			file := "comparison/" + name + "-" + figure + ".svg"
 			files["docs/"+file] = all.plot(name, figure, title, xLabel)
@@ -138,6 +141,24 @@ func (all results) lookUp(s system, column string) (value float64, words string)
 	slices.Sort(values)
 	value = values[len(values)/2]
 	return value, number(value, 3)
+}
+
+// judge returns the ratio of two rates, and whether it meets the budget. A budget of 0 is none.
+func judge(ours, theirs, budget float64) (ratio, verdict string) {
+	if budget > 0 {
+		verdict = fmt.Sprint(budget, "×")
+	}
+	if ours <= 0 || theirs <= 0 {
+		return "", verdict
+	}
+	ratio = fmt.Sprintf("%.2f×", float64(int(100*ours/theirs))/100) // never rounded up to its budget
+	switch {
+	case budget == 0:
+		return ratio, ""
+	case ours/theirs >= budget:
+		return ratio, verdict + ", met"
+	}
+	return ratio, verdict + ", **missed**"
 }
 
 // number rounds to so many digits, and separates thousands.

@@ -16,7 +16,10 @@ import (
 var errTwoHolders = errors.New("two clients held one key at once")
 
 func (s system) scenarios() []string {
-	if s.name == languages.name {
+	switch s.name {
+	case goLibraries.name:
+		return goScenarios()
+	case languages.name:
 		return libraryScenarios()
 	}
 	names := []string{"speed", "idle", "held", "failover"}
@@ -37,7 +40,10 @@ func (s system) whyNot(scenario string) string {
 }
 
 func (l *lab) play() error {
-	if l.name == languages.name {
+	switch l.name {
+	case goLibraries.name:
+		return l.playGo()
+	case languages.name:
 		return l.playLibrary()
 	}
 	if err := l.open(); err != nil {

@@ -31,6 +31,13 @@ func startTicketing(l *lab) error {
 		}
 		env = append(env, "TICKETING_BOOTSTRAP="+strings.TrimSpace(string(credential)))
 	}
+	if c := l.certificates; c != nil {
+		env = append(env, "TICKETING_TLS_CERT="+c.cert, "TICKETING_TLS_KEY="+c.key)
+		if l.nodes > 1 {
+			env = append(env,
+				"TICKETING_PEER_TLS_CERT="+c.cert, "TICKETING_PEER_TLS_KEY="+c.key, "TICKETING_PEER_TLS_CA="+c.ca)
+		}
+	}
 	return l.launch(func(n node) *exec.Cmd {
 		cmd := l.command("ticketing", "server")
 		cmd.Env = append(env, "TICKETING_STATE_DIR="+n.dir, "TICKETING_LISTEN="+n.client, "TICKETING_ADMIN_LISTEN="+n.extra)

@@ -12,7 +12,14 @@ import (
 
 func startValkey(l *lab) error {
 	return l.launch(func(n node) *exec.Cmd {
-		return l.command("valkey-server", "--bind", "127.0.0.1", "--port", port(n.client), "--dir", n.dir, "--save", "", "--maxclients", "11000")
+		cmd := l.command("valkey-server", "--bind", "127.0.0.1", "--dir", n.dir, "--save", "", "--maxclients", "11000")
+		if c := l.certificates; c != nil {
+			cmd.Args = append(cmd.Args, "--port", "0", "--tls-port", port(n.client),
+				"--tls-cert-file", c.cert, "--tls-key-file", c.key, "--tls-auth-clients", "no")
+		} else {
+			cmd.Args = append(cmd.Args, "--port", port(n.client))
+		}
+		return cmd
 	})
 }
 
