@@ -50,6 +50,25 @@ class LocksTest < Minitest::Test
     expect_releases 5
   end
 
+  def test_only_a_lead_waits_forever
+    error = assert_raises(Ticketing::Invalid) { @locks.lock("token-1", wait: :forever) }
+    assert_match(/at most 3600 seconds.*lead/, error.message)
+  end
+
+  def test_times_of_the_wrong_type
+    %i[lock lead].product(%i[wait lease]) do |call, option|
+      error = assert_raises(TypeError) { @locks.send(call, "token-1", option => :long) }
+      assert_match(/\A#{option}: :long is no number of seconds/, error.message)
+    end
+  end
+
+  def test_not_held_says_why
+    assert_match(/released by force/, assert_raises(Ticketing::NotHeld) { @locks.lock("not-held") { nil } }.message)
+    assert_match(/lead was lost/, assert_raises(Ticketing::NotHeld) { @locks.lead("not-held") { nil } }.message)
+    late = @locks.lock("not-held", lease: 0) # The fake grants it.
+    assert_match(/lease ended/, assert_raises(Ticketing::NotHeld) { late.release }.message)
+  end
+
   def test_lease_ends
     ended = Queue.new
     lock = @locks.lock("ends")
