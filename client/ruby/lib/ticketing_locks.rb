@@ -38,7 +38,8 @@ module Ticketing
   # The key, the wait or the lease is not allowed.
   class Invalid < Error; end
 
-  # The lease ended before the release. Somebody else may have been at work at the same time.
+  # The lease ended before the release, or the lock was released by force.
+  # Somebody else may have been at work at the same time.
   class NotHeld < Error; end
 
   # No server has confirmed the release. The lock ends with its lease at the latest.
@@ -61,8 +62,10 @@ module Ticketing
     # +key+ is a String, a Symbol or an Integer. The default lease is 60 s, or the cluster's longest if that is shorter.
     def lock(key, wait: 10, lease: nil, **unknown, &work)
       refuse_keywords(unknown)
-      lease = lease.nil? ? "+60" : Float(lease) # The plus lets the child shorten it.
-      hold(Lock.new(self, text_of(key), lease, @monitor), "acquire", Float(wait), lease, &work)
+      raise Invalid, "wait: :forever: a lock waits at most 3600 seconds; only `lead` waits forever" if wait == :forever
+
+      lease = lease.nil? ? "+60" : seconds_of(:lease, lease) # The plus lets the child shorten it.
+      hold(Lock.new(self, text_of(key), lease, @monitor), "acquire", seconds_of(:wait, wait), lease, &work)
     end
 
     # Becomes the one leader of +name+, for work of any length, and otherwise behaves as #lock. +wait+ may be :forever.
@@ -70,8 +73,8 @@ module Ticketing
     # Lock#left is 0, or when Lock#on_end tells that the lead is lost.
     def lead(name, wait: 10, lease: nil, **unknown, &work)
       refuse_keywords(unknown)
-      wait = [:forever, Float::INFINITY].include?(wait) ? "forever" : Float(wait)
-      lease = lease.nil? ? "+30" : Float(lease)
+      wait = [:forever, Float::INFINITY].include?(wait) ? "forever" : seconds_of(:wait, wait)
+      lease = lease.nil? ? "+30" : seconds_of(:lease, lease)
       hold(Lead.new(self, text_of(name), lease, @monitor), "lead", wait, lease, &work)
     end
 
@@ -94,6 +97,12 @@ module Ticketing
 
     def refuse_keywords(unknown)
       raise ArgumentError, "unknown keyword #{unknown.keys.first}: use wait: and lease:, in seconds" if unknown.any?
+    end
+
+    def seconds_of(option, value)
+      Float(value)
+    rescue TypeError, ArgumentError => e
+      raise e.class, "#{option}: #{value.inspect} is no number of seconds"
     end
 
     # The to_s of other objects may differ between processes, and would then exclude nobody.
@@ -152,7 +161,7 @@ module Ticketing
       end
       outcome, = @answers.pop.tap { |answer| @answers << answer } # It stays for who asks again.
       return if outcome == "released"
-      raise NotHeld, "#{key}: the lease ended before the release" if @late || %w[ended not-held].include?(outcome)
+      raise NotHeld, "#{key}: #{reason_of_loss(outcome)}" if @late || %w[ended not-held].include?(outcome)
 
       raise Unconfirmed, "#{key}: release not confirmed; the lease ends the lock"
     end
@@ -212,6 +221,12 @@ module Ticketing
       @child.say(@token ? "release #{@id}" : "cancel #{@id}")
     end
 
+    def reason_of_loss(outcome)
+      return "the lease ended before the release" if @late || outcome == "ended"
+
+      "the lock was gone before the end of its lease: it was released by force, or the server has lost it"
+    end
+
     def refusal(outcome, detail)
       case outcome
       when "timeout" then Timeout.new("#{key}: somebody else holds the lock", detail)
@@ -249,6 +264,12 @@ module Ticketing
 
       @ends = @began + detail.to_f if expire
       true
+    end
+
+    private
+
+    def reason_of_loss(_outcome)
+      "the lead was lost before the release"
     end
   end
 
