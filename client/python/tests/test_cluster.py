@@ -101,7 +101,6 @@ class FailoverTest(ClusterCase):
     @takes_long
     def test_client_follows_a_refounding(self):
         self.start("--max-lease", "3s")
-        time.sleep(3)  # A node that has not recorded the longest lease yet makes the successor pause for 250 s.
         before = self.locks.lock(self.key).acquire()
         for node in self.nodes:
             node.kill()
