@@ -14,7 +14,7 @@ contents:
   - {src: ticketing.service, dst: /usr/lib/systemd/system/ticketing.service}
   - {src: common/deploy/ticketing.env, dst: /etc/ticketing/ticketing.env, type: config|noreplace, file_info: {mode: 0600}}
   - {src: common/deploy/ticketing-check, dst: /usr/sbin/ticketing-check, file_info: {mode: 0755}}
-  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/ticketing.conf, type: config|noreplace}
+  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/ticketing.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {src: ticketing.1.gz, dst: /usr/share/man/man1/ticketing.1.gz}
   - {src: common/completions/ticketing.bash, dst: /usr/share/bash-completion/completions/ticketing}
   - {src: common/completions/ticketing.fish, dst: /usr/share/fish/vendor_completions.d/ticketing.fish}
