@@ -149,7 +149,8 @@ func (c *chaosCluster) adminURLs() (list []string) {
 	return list
 }
 
-// A real Prometheus tells real faults, with the alerts as they ship. ALERTS=all waits for all ten; else there are the three that come at once.
+// A real Prometheus tells real faults, with the alerts as they ship. ALERTS=all waits for every alert;
+// else there are the three that come at once.
 func TestChaosAlerts(t *testing.T) {
 	parallelChaos(t)
 	all := os.Getenv("ALERTS") == "all"
@@ -221,6 +222,7 @@ func testAlertsOfADisk(t *testing.T) {
 }
 
 // All nodes are restarted as documented, under load, which is no reason for an alert. Then one is lost, and another.
+// At last the cluster is refounded.
 func testAlertsOfLosses(t *testing.T) {
 	c := newChaosCluster(t, 3)
 	c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
@@ -246,6 +248,17 @@ func testAlertsOfLosses(t *testing.T) {
 	p.await(4*time.Minute, "OneMoreFailureEndsCluster")
 	c.Kill(others[1])
 	p.await(3*time.Minute, "OneMoreFailureEndsCluster", "ClusterOver", "NobodyGrants")
+
+	c.Start(others[0])
+	c.Start(others[1])
+	c.Control("refound", "--ask", "--timeout", "2m").Expect(t, exitOK)
+	refound := rig.Start(t, c.Env, "cluster", "refound", "--timeout", "2m", "--peer", leader.Peer)
+	for _, node := range c.Nodes {
+		node.Process.Await()
+		c.Start(node) // as a supervisor would
+	}
+	refound.Await().Expect(t, exitOK)
+	p.await(time.Minute, "OneMoreFailureEndsCluster", "ClusterOver", "NobodyGrants", "Refounded")
 }
 
 // testDashboard verifies that each panel of the dashboard shows something of a cluster that works.
