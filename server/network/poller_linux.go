@@ -66,7 +66,7 @@ func (p *epollPoller) Wait(millis int) []ports.Ready {
 	switch {
 	case millis == 0:
 		n = p.waitRaw(0)
-	case p.brisk && millis > briefMillis:
+	case p.brisk && millis > briefMillis && !isCrowded():
 		n = p.waitRaw(briefMillis)
 	}
 	if n == 0 && millis > 0 {
