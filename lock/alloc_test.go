@@ -207,7 +207,7 @@ func TestMemoryComesBack(t *testing.T) {
 	if d := q.m.NextDeadline(); d != Never {
 		t.Errorf("still a deadline at %d", d)
 	}
-	if left := q.chunks(); peak < 300 || left > 4*keepEmpty {
+	if left := q.chunks(); peak < 300 || left > 4*chunksToKeep(0) {
 		t.Errorf("%d chunks are left of %d", left, peak)
 	}
 	if err := q.m.CheckInvariants(); err != nil {

@@ -34,7 +34,7 @@ func (a *arena) add(key []byte) uint32 {
 	return ref
 }
 
-// at returns the key of that reference and length. It stays valid until remove.
+// at returns the key of that reference and length. It stays valid until remove or trim.
 func (a *arena) at(ref uint32, length uint8) []byte {
 	class := classOf(int(length))
 	at := int(ref&chunkMask) * class * classBytes
@@ -43,13 +43,29 @@ func (a *arena) at(ref uint32, length uint8) []byte {
 
 func (a *arena) remove(ref uint32, length uint8) { a.classes[classOf(int(length))].ids.free(ref) }
 
-// trim gives back a chunk of each class that has too many empty ones. It reports whether there was one.
+// trim deals with one chunk of each class that has too many. It reports whether there was one.
 func (a *arena) trim() (trimmed bool) {
-	for i := range a.classes {
-		if c := a.classes[i].ids.trim(); c != noChunk {
-			a.classes[i].chunks[c] = nil
+	for class := range a.classes {
+		k := &a.classes[class]
+		if change, ok := k.ids.trim(); ok {
+			k.apply(&change, class*classBytes)
 			trimmed = true
 		}
 	}
 	return trimmed
+}
+
+// apply is slab.apply for places of size bytes.
+func (k *arenaClass) apply(change *chunkChange, size int) {
+	switch change.kind {
+	case chunkDropped:
+		k.chunks[change.chunk] = nil
+	case chunkMoves:
+		from, to := k.chunks[change.chunk], k.chunks[change.host]
+		for i := range change.places.all() {
+			at := int(i) * size
+			copy(to[at:at+size], from[at:])
+		}
+		k.chunks[change.chunk] = to
+	}
 }

@@ -3,6 +3,7 @@ package lock
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 )
 
 // CheckInvariants walks over everything and returns what is broken. For tests: it takes time and memory.
@@ -255,7 +256,7 @@ func (c *checker) checkSessions() {
 }
 
 func (c *checker) checkIDs(name string, a *ids) {
-	used, empty := 0, 0
+	used, empty, backed := 0, 0, 0
 	for id := a.next(0); id != 0; id = a.next(id) {
 		used++
 	}
@@ -263,10 +264,8 @@ func (c *checker) checkIDs(name string, a *ids) {
 		ch := &a.chunks[i]
 		free := 0
 		for w, word := range ch.free {
-			c.want(word != 0 == (ch.words>>w&1 != 0), "%s: chunk %d: word %d", name, i, w)
-			for ; word != 0; word &= word - 1 {
-				free++
-			}
+			c.want((word != 0 && !ch.guest) == (ch.words>>w&1 != 0), "%s: chunk %d: word %d", name, i, w)
+			free += bits.OnesCount64(word)
 		}
 		taken := chunkLen - free
 		if i == 0 {
@@ -274,14 +273,50 @@ func (c *checker) checkIDs(name string, a *ids) {
 		}
 		c.want(!ch.present || taken == int(ch.used), "%s: chunk %d: %d in use, %d taken", name, i, ch.used, taken)
 		room := a.room[i/wordBits]>>(i%wordBits)&1 != 0
-		c.want(room == (free > 0), "%s: chunk %d: %d free, room %v", name, i, free, room)
+		c.want(room == (free > 0 && !ch.guest), "%s: chunk %d: %d free, room %v", name, i, free, room)
 		c.want(!room || i >= a.first, "%s: chunk %d has room before %d", name, i, a.first)
-		if ch.present && ch.used == 0 {
-			empty++
+		if ch.present && !ch.guest {
+			backed++
+			if ch.used == 0 {
+				empty++
+			}
 		}
 	}
 	c.want(a.used == used, "%s: %d in use, %d counted", name, used, a.used)
 	c.want(a.empty == empty, "%s: %d chunks empty, %d counted", name, empty, a.empty)
+	c.want(a.backed == backed, "%s: %d chunks have memory, %d counted", name, backed, a.backed)
+	c.checkGuests(name, a)
+}
+
+// checkGuests checks that each place that is lent is used by exactly one guest.
+func (c *checker) checkGuests(name string, a *ids) {
+	guests, empty := 0, 0
+	lent := make([]placeSet, len(a.chunks))
+	for i := range a.chunks {
+		ch := &a.chunks[i]
+		if !ch.guest {
+			continue
+		}
+		guests++
+		if ch.used == 0 {
+			empty++
+		}
+		for w, free := range ch.free {
+			c.want(lent[ch.host][w]&^free == 0, "%s: chunk %d shares a place with another guest", name, i)
+			lent[ch.host][w] |= ^free
+		}
+	}
+	for i := range a.chunks {
+		ch := &a.chunks[i]
+		c.want(ch.lent == lent[i], "%s: chunk %d lends other places than its guests use", name, i)
+		for w, word := range ch.lent {
+			if word != 0 {
+				c.want(!ch.guest && word&ch.free[w] == 0, "%s: chunk %d lends places that it has not taken", name, i)
+			}
+		}
+	}
+	c.want(a.guests == guests, "%s: %d guests, %d counted", name, guests, a.guests)
+	c.want(a.emptyGuests == empty, "%s: %d guests are empty, %d counted", name, empty, a.emptyGuests)
 }
 
 func (c *checker) checkIndex(name string, x *index, a *ids) {

@@ -19,7 +19,7 @@
 // its own clock, and proposes nothing until Lead.
 //
 // Start with manager.go, which draws this way. check.go lists the invariants. slab.go says what a
-// lock costs in memory; steady traffic allocates nothing.
+// lock costs in memory; steady traffic allocates nothing. trim.go gives back what a peak leaves.
 //
 // The index (index.go) grows by one bucket at a time; the wheel (timers.go) takes constant time for
 // a timer set or cleared, and mass expiry is done in parts, as many timers a Tick as its budget

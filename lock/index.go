@@ -126,8 +126,15 @@ func (x *index) join() {
 	if b == x.mask>>1+1 {
 		x.mask >>= 1
 	}
-	if spare := int(b/headChunk) + 2; spare < len(x.heads) {
-		x.heads[spare] = nil
-		x.heads = x.heads[:spare]
+}
+
+// trim drops the last chunk of buckets, unless it is in use or so many ids would need it. It reports whether it did.
+func (x *index) trim(ids int) bool {
+	last := len(x.heads) - 1
+	if last*headChunk <= max(int(x.buckets), ids*spread) {
+		return false
 	}
+	x.heads[last] = nil
+	x.heads = x.heads[:last]
+	return true
 }

@@ -56,8 +56,7 @@ type Manager struct {
 	leading   bool
 	refuse    wire.Busy // what new acquires are told; 0: they are served
 	retryAt   int64     // mono ns before which the manager proposes nothing of its own accord; Never: it does not lead
-	trimAt    int64     // mono ns at which trim is called next
-	trimming  bool      // the last trim found memory to give back
+	trimmer
 
 	longestLease uint32 // ms
 	servingSince int64  // mono ns; see BeginServing
@@ -75,10 +74,7 @@ type Manager struct {
 	command Command // scratch of Log.Propose and Oldest
 }
 
-const (
-	retryPause = 5_000_000  // ns after a refusal until the manager offers its own proposals again
-	trimPause  = 10_000_000 // ns between two looks for memory to give back
-)
+const retryPause = 5_000_000 // ns after a refusal until the manager offers its own proposals again
 
 // NewManager returns a manager that leads, serves, and holds nothing.
 func NewManager(c Config) *Manager {
@@ -151,21 +147,8 @@ func (m *Manager) EndBatch(now Time) {
 // Starting reports whether grants of this batch wait for EndBatch to start their leases.
 func (m *Manager) Starting() bool { return len(m.freshIDs) > 0 }
 
-// trim gives back the memory that a peak has left, slowly, so that a load that comes and goes makes no garbage.
-func (m *Manager) trim(now Time) {
-	m.trimAt = now.Mono + trimPause
-	table, line, sessions := m.table.trim(), m.line.trim(), m.sessions.trim()
-	m.trimming = table || line || sessions != noChunk
-}
-
 // NextDeadline returns when Tick or EndBatch has something to do next, in ns of Time.Mono, or Never.
-func (m *Manager) NextDeadline() int64 {
-	next := m.nextDue()
-	if m.trimming || m.records.empty > keepEmpty || m.waiters.empty > keepEmpty {
-		next = min(next, m.trimAt)
-	}
-	return next
-}
+func (m *Manager) NextDeadline() int64 { return min(m.nextDue(), m.nextTrim()) }
 
 // nextDue returns when Tick has something to do next.
 func (m *Manager) nextDue() int64 {

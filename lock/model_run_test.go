@@ -72,6 +72,9 @@ type modelRun struct {
 	now     Time
 	grants  []Reply // told lately
 
+	scatters bool // now and then new ids come from new chunks, which then move to hosts
+	moved    bool // there have been guests among the records
+
 	snapshot      []byte // under construction
 	taking        bool
 	snapshotHash  uint64
@@ -167,6 +170,10 @@ func (r *modelRun) step() {
 	ordered := true
 	var play func() // on the model
 	now := r.now
+	scattered := r.scatters && r.c.pick(3) == 0
+	if scattered {
+		r.scatter()
+	}
 	switch n := r.c.pick(40); {
 	case n < 12:
 		s, q := r.session(), r.request()
@@ -229,6 +236,9 @@ func (r *modelRun) step() {
 		play = r.snap(now)
 	default:
 		play = r.decide(now)
+	}
+	if scattered {
+		r.gather()
 	}
 	r.m.EndBatch(now)
 	r.model.commands, r.model.answers = r.log.commands, r.log.answers
@@ -384,7 +394,7 @@ func (r *modelRun) compare(ordered bool) {
 			deadline = min(deadline, r.model.retryAt)
 		}
 	}
-	if got := r.m.NextDeadline(); got > max(deadline, r.now.Mono) || deadline == Never && got != deadline {
+	if got := r.m.NextDeadline(); got > max(deadline, r.now.Mono) || deadline == Never && got != deadline && !r.scatters {
 		r.t.Fatalf("the next deadline is %d, want %d", got, deadline)
 	}
 	for _, p := range r.sink.replies {
@@ -430,7 +440,12 @@ func TestManagerAgainstNaiveModel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(8) {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-					newModelRun(t, &seeded{rand.New(rand.NewPCG(seed, 0)), 1000}, odds).run(1)
+					r := newModelRun(t, &seeded{rand.New(rand.NewPCG(seed, 0)), 1000}, odds)
+					r.scatters = seed == 7
+					r.run(1)
+					if r.scatters && !r.moved {
+						t.Error("no chunk has moved")
+					}
 				})
 			}
 		})
@@ -446,12 +461,15 @@ func FuzzOperations(f *testing.F) {
 			b[i] = byte(rnd.Uint32())
 		}
 		f.Add(byte(seed), b)
+		f.Add(byte(seed+4), b)
 	}
 	f.Fuzz(func(t *testing.T, mode byte, b []byte) {
 		if len(b) > 2000 {
 			return
 		}
 		odds := [][3]int{{0, 0, 1}, {0, 1, 0}, {1, 4, 0}, {1, 4, 4}}[mode%4]
-		newModelRun(t, (*script)(&b), odds).run(20)
+		r := newModelRun(t, (*script)(&b), odds)
+		r.scatters = mode&4 != 0
+		r.run(20)
 	})
 }

@@ -76,15 +76,6 @@ func (l *line) init(secret uint64) {
 	l.waits.init()
 }
 
-// trim gives back memory that is not needed any more, a little at a time. It reports whether there was any.
-func (l *line) trim() (trimmed bool) {
-	waiters := l.waiters.trim()
-	if waiters != noChunk {
-		dropLinks(&l.owners, &l.waits, waiters)
-	}
-	return max(waiters, l.queues.trim(), l.heaps.trim()) != noChunk
-}
-
 // ownerGroups is how many hashes an owner can have, by the number of its session. A recall looks at all of them. With fewer, clients that use
 // one owner on thousands of connections would make long chains.
 const ownerGroups = 16

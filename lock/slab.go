@@ -7,7 +7,7 @@ import "math/bits"
 //
 // A lock with a key of up to 20 bytes costs 64 bytes of record, 20 of links and 8 of index; a
 // longer key its length more, in the arena. A waiter costs 56, 20 and 8. What a peak leaves is
-// given back in chunks.
+// given back in chunks: see trim.go.
 const (
 	chunkBits = 10
 	chunkLen  = 1 << chunkBits
@@ -50,14 +50,6 @@ func (p *pool[T]) take() (id uint32, grown bool) {
 	return id, grown
 }
 
-// trim gives back a chunk if too many are empty, and returns it, or noChunk.
-func (p *pool[T]) trim() (chunk int) {
-	if chunk = p.ids.trim(); chunk != noChunk {
-		p.drop(chunk)
-	}
-	return chunk
-}
-
 // links are an id's links in an index and in a wheel, side by side so that both are in one cache line.
 type links struct {
 	hash, chain uint32 // index: the next in the bucket
@@ -74,14 +66,6 @@ func addLinks(x *index, w *wheel, id uint32) {
 	w.nodes.set(c, x.nodes.chunks[c])
 }
 
-func dropLinks(x *index, w *wheel, c int) {
-	x.nodes.drop(c)
-	w.nodes.drop(c)
-}
-
-// drop gives chunk c back to the runtime.
-func (s *slab[T]) drop(c int) { s.set(c, nil) }
-
 // ids hands out the numbers from 1, always from the first chunk with room: what is in use stays packed in few chunks, and
 // the others can be given back after a peak.
 type ids struct {
@@ -90,19 +74,31 @@ type ids struct {
 	first  int      // no chunk before this one has room
 	empty  int      // chunks that are present with no id in use
 	used   int      // ids handed out
+
+	// For trim.go.
+	backed      int                  // chunks that are present and have memory of their own
+	guests      int                  // chunks that are present and have none
+	emptyGuests int                  // those among them with no id in use; they do not count as empty
+	peaks       [peakPeriods + 1]int // the most ids in use, in this period and in those before it
+	keep        int                  // so many chunks stay backed
+	unpacked    int                  // chunks from this one on have had their turn to move in this period
 }
 
 type idChunk struct {
-	words   uint16 // bit w: free[w] is not 0
-	used    uint16
+	words   uint16 // bit w: free[w] is not 0; 0 in a guest
+	used    uint16 // places in use or lent
+	start   uint16 // where the search for a free place begins
 	present bool
-	free    [chunkLen / wordBits]uint64 // bit set: free
+	guest   bool   // its places are in the memory of host
+	host    uint32 // of a guest
+	free    placeSet
+	lent    placeSet // to guests; neither free nor in use as ids of this chunk
 }
 
-const (
-	noChunk   = -1
-	keepEmpty = 8 // empty chunks that an allocator keeps, for what comes and goes
-)
+// inUse returns word w of the places whose ids are handed out. Id 0 is among them.
+func (ch *idChunk) inUse(w uint32) uint64 { return ^(ch.free[w] | ch.lent[w]) }
+
+const noChunk = -1
 
 // alloc returns a free id. grown says that its chunk was absent: the slabs must add it.
 func (a *ids) alloc() (id uint32, grown bool) {
@@ -116,9 +112,10 @@ func (a *ids) alloc() (id uint32, grown bool) {
 	}
 	ch.used++
 	a.used++
-	w := bits.TrailingZeros16(ch.words) & (len(ch.free) - 1)
-	b := bits.TrailingZeros64(ch.free[w])
-	if ch.free[w] &= ch.free[w] - 1; ch.free[w] == 0 {
+	w, b := int(ch.start/wordBits), int(ch.start%wordBits)
+	w = (w + bits.TrailingZeros16(bits.RotateLeft16(ch.words, -w))) & (len(ch.free) - 1)
+	b = (b + bits.TrailingZeros64(bits.RotateLeft64(ch.free[w], -b))) & (wordBits - 1)
+	if ch.free[w] &^= 1 << b; ch.free[w] == 0 {
 		if ch.words &^= 1 << w; ch.words == 0 {
 			a.room[c/wordBits] &^= 1 << (c % wordBits)
 		}
@@ -128,6 +125,7 @@ func (a *ids) alloc() (id uint32, grown bool) {
 
 // findRoom makes the first chunk with room the first. It reports whether that had to be an absent one.
 func (a *ids) findRoom() (grown bool) {
+	a.peaks[0] = max(a.peaks[0], a.used)
 	for w := a.first / wordBits; w < len(a.room); w++ {
 		if a.room[w] != 0 {
 			a.first = w*wordBits + bits.TrailingZeros64(a.room[w])
@@ -152,13 +150,25 @@ func (a *ids) findRoom() (grown bool) {
 	}
 	ch.words, ch.present = ^uint16(0), true
 	a.room[a.first/wordBits] |= 1 << (a.first % wordBits)
+	// If all chunks began at one place, every 1,024th key would have the same, and no two of them could share a host.
+	ch.start = uint16(uint64(a.first) * mixA >> (64 - chunkBits))
 	a.empty++
+	a.backed++
 	return true
 }
 
 // free takes id back.
 func (a *ids) free(id uint32) {
 	c, i := int(id>>chunkBits), id&chunkMask
+	if ch := &a.chunks[c]; ch.guest {
+		c = a.freeGuestPlace(ch, i)
+	}
+	a.used--
+	a.freePlace(c, i)
+}
+
+// freePlace frees place i of chunk c, which is no guest.
+func (a *ids) freePlace(c int, i uint32) {
 	ch := &a.chunks[c]
 	if ch.words == 0 {
 		a.room[c/wordBits] |= 1 << (c % wordBits)
@@ -166,30 +176,15 @@ func (a *ids) free(id uint32) {
 	ch.free[i/wordBits] |= 1 << (i % wordBits)
 	ch.words |= 1 << (i / wordBits)
 	a.first = min(a.first, c)
-	a.used--
 	if ch.used--; ch.used == 0 {
 		a.empty++
 	}
 }
 
-// trim makes the last empty chunk absent and returns it, for the slabs to drop. It returns noChunk if no more than
-// keepEmpty chunks are empty.
-func (a *ids) trim() (drop int) {
-	if a.empty <= keepEmpty {
-		return noChunk
-	}
-	for drop = len(a.chunks) - 1; !a.chunks[drop].present || a.chunks[drop].used > 0; drop-- {
-	}
-	a.chunks[drop] = idChunk{}
-	a.room[drop/wordBits] &^= 1 << (drop % wordBits)
-	a.empty--
-	return drop
-}
-
 // inUse reports whether id is handed out. It may be any number.
 func (a *ids) inUse(id uint32) bool {
 	c, i := int(id>>chunkBits), id&chunkMask
-	return id != 0 && c < len(a.chunks) && a.chunks[c].present && a.chunks[c].free[i/wordBits]&(1<<(i%wordBits)) == 0
+	return id != 0 && c < len(a.chunks) && a.chunks[c].present && a.chunks[c].inUse(i/wordBits)&(1<<(i%wordBits)) != 0
 }
 
 // next returns the lowest id in use that is larger than id, or 0.
@@ -201,7 +196,7 @@ func (a *ids) next(id uint32) uint32 {
 			i := id & chunkMask
 			mask := ^uint64(0) << (i % wordBits)
 			for w := i / wordBits; w < chunkLen/wordBits; w++ {
-				taken := ^ch.free[w] & mask
+				taken := ch.inUse(w) & mask
 				if c == 0 && w == 0 {
 					taken &^= 1
 				}

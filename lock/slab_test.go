@@ -58,7 +58,8 @@ func TestIDs(t *testing.T) {
 			list = list[:len(list)-1]
 			delete(used, id)
 			a.free(id)
-			if c := a.trim(); c != noChunk {
+			if change, _ := a.trim(); change.kind == chunkDropped {
+				c := change.chunk
 				if !present[c] {
 					t.Fatalf("chunk %d is given back twice", c)
 				}
@@ -197,6 +198,8 @@ func TestIndex(t *testing.T) {
 				if int(x.buckets) > max(minBuckets, 4*target+4*joinsPer) || spread*target > int(x.buckets) {
 					t.Errorf("%d buckets for %d", x.buckets, target)
 				}
+			}
+			for x.trim(0) {
 			}
 			if len(x.heads) > minBuckets/headChunk+2 {
 				t.Errorf("%d chunks of heads are kept", len(x.heads))

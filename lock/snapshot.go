@@ -78,6 +78,9 @@ func (m *Manager) BeginSnapshot(now Time) {
 	t.snapshot.saved = binary.BigEndian.AppendUint32(b, uint32(t.held))
 }
 
+// EndSnapshot gives up an unfinished snapshot, which would otherwise keep a copy of each of its locks that ends.
+func (m *Manager) EndSnapshot() { m.table.snapshot = snapshot{} }
+
 // AppendSnapshot appends the next part of the snapshot to dst, visiting at most budget places of the table. more is false
 // when it is complete; the parts are then the state at BeginSnapshot, whatever changed between the calls.
 func (m *Manager) AppendSnapshot(dst []byte, budget int) (b []byte, more bool) {

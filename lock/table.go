@@ -78,7 +78,7 @@ func (t *table) find(hash uint32, key []byte) uint32 {
 	return 0
 }
 
-// keyOf returns the key of a record. It stays valid until the record is dropped.
+// keyOf returns the key of a record. It stays valid until the record is dropped or the batch ends.
 func (t *table) keyOf(r *record) []byte {
 	if r.keyLen <= inlineKey {
 		return r.key[:r.keyLen]
@@ -116,15 +116,6 @@ func (t *table) drop(id uint32) {
 		t.keys.remove(r.keyRef(), r.keyLen)
 	}
 	t.records.free(id)
-}
-
-// trim gives back memory that is not needed any more, a little at a time. It reports whether there was any.
-func (t *table) trim() (trimmed bool) {
-	records := t.records.trim()
-	if records != noChunk {
-		dropLinks(&t.index, &t.leases, records)
-	}
-	return t.keys.trim() || records != noChunk
 }
 
 // grant makes owner the holder of a key that is not held, with the next token. The lease starts at startLeases.

@@ -41,8 +41,8 @@ func (c *capture) AppendChunk(dst []byte, limit int) (chunk []byte, last bool) {
 	return dst, !c.more && len(c.ready) == 0
 }
 
-// Close implements raft.Capture. The table gives up an unfinished snapshot when the next begins.
-func (c *capture) Close() {}
+// Close implements raft.Capture.
+func (c *capture) Close() { c.r.engine.Manager.EndSnapshot() }
 
 // Restore implements raft.StateMachine.
 func (r *replica) Restore() raft.Restore {
