@@ -20,6 +20,8 @@ type legacySession struct {
 	open  int                    // unanswered calls, including those whose outcome waits behind an older call's
 	came  int                    // calls so far
 	sweep int                    // number of remembered grants at which the expired ones are dropped
+
+	lastForget int64 // mono ns after which a release means none of the grants so far
 }
 
 // legacyKey is one key of one v0 connection.
@@ -162,6 +164,7 @@ func (l *legacySession) answer(e *Engine, c *Conn, r *lock.Reply) {
 	case r.Op == wire.OpGranted:
 		call.grant.token, call.grant.forget = r.Token, e.Now.Mono+int64(call.lease)*int64(time.Millisecond)+legacyMemory
 		k.grants = append(k.grants, call.grant)
+		l.lastForget = max(l.lastForget, call.grant.forget)
 		l.count(1, 0)
 		l.maybeSweep(e.Now.Mono)
 	case r.Op == wire.OpBusy && call.release: // nothing happened: the grant is still there for the next attempt

@@ -76,6 +76,16 @@ func (l *legacySession) maybeSweep(now int64) {
 	l.sweep = max(minSweep, 2*l.grants)
 }
 
+// maybeReset starts a session afresh that has remembered many grants, if none of them is needed any more. A sweep
+// would take long, and leave its maps as large as they have been.
+func (l *legacySession) maybeReset(now int64) {
+	if l.sweep == minSweep || l.open+len(l.calls) > 0 || l.grants > 0 && now < l.lastForget {
+		return
+	}
+	l.count(-l.grants, 0)
+	*l = *newLegacySession(l.all)
+}
+
 // forgetAll drops, over all keys, the grants that a release at now no longer means.
 func (l *legacySession) forgetAll(now int64) {
 	maps.DeleteFunc(l.keys, func(_ string, k *legacyKey) bool {

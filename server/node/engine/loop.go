@@ -239,6 +239,9 @@ func (l *Loop) judge(now lock.Time, f *ports.Timeouts[*Conn], c *Conn) {
 	case f == l.quiet:
 		o := c.box()
 		o.bytes = append(o.bytes, '\n')
+		if c.legacy != nil {
+			c.legacy.maybeReset(now.Mono)
+		}
 		f.Push(c, now.Mono)
 	case f == l.idle && now.Mono-c.heard < l.idleTimeout:
 		f.Push(c, now.Mono)
