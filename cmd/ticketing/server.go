@@ -73,6 +73,7 @@ func serve(p *process, cfg config.Config) error {
 	if err != nil {
 		return err
 	}
+	defer startCollecting()()
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(context.Background()) }()
 	for {
