@@ -13,6 +13,8 @@ TIME      := 1m
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 COMMIT    ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS   := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
+# Neither the admin endpoint nor its client offers HTTP/2, whose code would be half a megabyte of the RSS.
+TAGS      := nethttpomithttp2
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -25,7 +27,7 @@ test: ## every quick test; it ends by naming what it skipped, and why. LONG=1 ad
 	$(RUNTESTS) -p 4 -parallel 8 $(TESTFLAGS) $(PACKAGES)
 
 build: ## bin/ticketing, static and stamped with version and commit
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/ticketing
+	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/ticketing
 
 deb: ## dist/: only the Debian package for this machine
 	deploy/package/build deb

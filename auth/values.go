@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -59,12 +58,24 @@ func ParseBool(text string) (bool, error) {
 	return false, errors.New("use yes or no")
 }
 
-// spaceAtUnit matches the spaces in "30 s" and "1m 30s", but not that in "1 5s".
-var spaceAtUnit = regexp.MustCompile(` *([a-zµμ]+) *`)
+// dropSpacesAtUnits drops the spaces in "30 s" and "1m 30s", but not that in "1 5s".
+func dropSpacesAtUnits(text string) string {
+	const letters = "abcdefghijklmnopqrstuvwxyzµμ"
+	var joined strings.Builder
+	afterNumber := false
+	for word := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ' ' }) {
+		if afterNumber && strings.TrimLeft(word, letters) == word {
+			joined.WriteByte(' ')
+		}
+		joined.WriteString(word)
+		afterNumber = strings.TrimRight(word, letters) == word
+	}
+	return joined.String()
+}
 
 // ParseDuration is time.ParseDuration that also takes capitals, and spaces around the units.
 func ParseDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(spaceAtUnit.ReplaceAllString(strings.ToLower(CleanValue(text)), "$1"))
+	d, err := time.ParseDuration(dropSpacesAtUnits(strings.ToLower(CleanValue(text))))
 	if err != nil {
 		return 0, errors.New("want a duration with its unit, such as 500ms, 30s or 1m30s")
 	}

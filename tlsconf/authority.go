@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -54,7 +53,17 @@ const maxNameBytes = 64
 // maxHostBytes is the limit of a DNS name.
 const maxHostBytes = 253
 
-var dnsName = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*$`)
+// isDNSName reports whether name consists of labels with dots between them. The first of several may be "*".
+func isDNSName(name string) bool {
+	const maxLabelBytes = 63
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+	for label := range strings.SplitSeq(strings.TrimPrefix(name, "*."), ".") {
+		if label == "" || len(label) > maxLabelBytes || strings.Trim(label, allowed) != "" {
+			return false
+		}
+	}
+	return true
+}
 
 // NewAuthority makes an authority with a new key and a certificate that it signs itself. name has 1 to 64 bytes.
 func NewAuthority(name string, notBefore, notAfter time.Time) (*Authority, error) {
@@ -133,7 +142,7 @@ func (s Subject) template() (*x509.Certificate, error) {
 			continue
 		}
 		name := strings.TrimSuffix(host, ".") // certificates name hosts without the root's dot
-		if len(name) > maxHostBytes || !dnsName.MatchString(name) {
+		if len(name) > maxHostBytes || !isDNSName(name) {
 			return nil, fmt.Errorf("%q is neither a DNS name nor an IP address; leave out ports and brackets", host)
 		}
 		template.DNSNames = append(template.DNSNames, name)

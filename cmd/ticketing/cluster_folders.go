@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,14 +39,15 @@ func newFolder(home, heading string) *folder {
 	return f
 }
 
-var needsNoQuotes = regexp.MustCompile(`^[\w.,:/%+\[\]-]*$`)
+// plainCharacters are those of a value that needs no quotes.
+const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.,:/%+[]-"
 
 func (f *folder) set(name, value string) {
 	f.variables = append(f.variables, name+"="+value)
 	if strings.ContainsAny(value, "'\r\n") {
 		f.fail(usageError("%s=%q cannot be written to a file: leave out apostrophes and line breaks", name, value))
 	}
-	if !needsNoQuotes.MatchString(value) {
+	if strings.Trim(value, plainCharacters) != "" {
 		value = "'" + value + "'"
 	}
 	fmt.Fprintf(&f.text, "%s=%s\n", name, value)
