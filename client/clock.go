@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"runtime"
+	"time"
+)
 
 // A clock is the Broker's time: durations since an arbitrary moment, on a clock that also runs while the machine is
 // suspended. Nothing in this package reads time otherwise.
@@ -24,7 +27,13 @@ type systemClock struct {
 	start time.Time // for systems that offer nothing better than Go's monotonic clock
 }
 
-func newSystemClock() systemClock { return systemClock{start: time.Now()} }
+func newSystemClock() clock {
+	exact := systemClock{start: time.Now()}
+	if runtime.GOOS == "linux" { // Only there a reading is a system call.
+		return newQuickClock(exact, goClocks())
+	}
+	return exact
+}
 
 func (c systemClock) Wall() time.Time { return time.Now() }
 
