@@ -178,7 +178,7 @@ func (b *Broker) Close() error {
 		b.settleRelease(r, fmt.Errorf("%w: %w", ErrUnconfirmed, ErrClosed))
 	}
 	for _, t := range b.open {
-		t.context.cancel(ErrClosed)
+		t.endContexts(ErrClosed)
 	}
 	b.open = nil
 	b.unlock()

@@ -42,31 +42,61 @@ func (b *Broker) context(t *Ticket) context.Context {
 		return t.context
 	}
 	t.context = newLeaseContext(context.Background(), t)
-	switch {
-	case t.release.called:
-		t.context.cancel(ErrReleased)
-	case b.closed:
-		t.context.cancel(ErrClosed)
-	case t.context.Err() == nil: // the lease has not ended
-		heap.Push(&b.open, t)
-		b.wakeBy(t.release.deadline)
-	}
+	b.watch(t)
 	return t.context
 }
 
-// endContext ends the context of t, if there is one, because its lock is being released. b.mu is held.
-func (b *Broker) endContext(t *Ticket) {
-	if t.context == nil {
-		return
+// workContext returns the context for the function of a Do. It ends with parent, and as the context of t does.
+func (b *Broker) workContext(parent context.Context, t *Ticket) *leaseContext {
+	work := newLeaseContext(parent, t)
+	b.mu.Lock()
+	defer b.unlock()
+	t.work = work
+	b.watch(t)
+	return work
+}
+
+// watch has the contexts of t end when they must, which may be now. b.mu is held.
+func (b *Broker) watch(t *Ticket) {
+	switch {
+	case t.ended != nil:
+		t.endContexts(t.ended)
+	case t.release.called:
+		t.endContexts(ErrReleased)
+	case b.closed:
+		t.endContexts(ErrClosed)
+	case b.sys.clock.Now() >= t.release.deadline:
+		t.endContexts(ErrLeaseEnded)
+	case !b.open.has(t):
+		heap.Push(&b.open, t)
+		b.wakeBy(t.release.deadline)
 	}
-	if t.place < len(b.open) && b.open[t.place] == t {
+}
+
+// unwatch ends the contexts of t, if it has any, because its lock is being released. b.mu is held.
+func (b *Broker) unwatch(t *Ticket) {
+	if b.open.has(t) {
 		heap.Remove(&b.open, t.place)
+		t.endContexts(ErrReleased)
 	}
-	t.context.cancel(ErrReleased)
+}
+
+// endContexts ends the contexts of t, also those that are made later. b.mu is held.
+func (t *Ticket) endContexts(cause error) {
+	t.ended = cause
+	if t.context != nil {
+		t.context.cancel(cause)
+	}
+	if t.work != nil && !t.returned.Load() {
+		go t.work.cancel(cause) // It calls methods of the caller's context, which must not run under b.mu.
+	}
+	t.work = nil
 }
 
 // ticketHeap is ordered by deadline.
 type ticketHeap []*Ticket
+
+func (h ticketHeap) has(t *Ticket) bool { return t.place < len(h) && h[t.place] == t }
 
 func (h ticketHeap) Len() int           { return len(h) }
 func (h ticketHeap) Less(i, j int) bool { return h[i].release.deadline < h[j].release.deadline }

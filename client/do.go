@@ -17,12 +17,14 @@ func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, 
 	if err != nil {
 		return err
 	}
-	// Also when work panics. A ctx that has ended does not keep the release from being waited for.
-	defer func() { err = errors.Join(err, t.Release(context.WithoutCancel(ctx))) }()
-
-	held := newLeaseContext(ctx, t)
-	defer held.cancel(nil)
-	ends := t.Context()
-	defer context.AfterFunc(ends, func() { held.cancel(context.Cause(ends)) })()
+	held := b.workContext(ctx, t)
+	defer func() { // also when work panics
+		t.returned.Store(true)
+		held.cancel(nil)
+		if ctx.Done() != nil { // A ctx that has ended does not keep the release from being waited for.
+			ctx = context.WithoutCancel(ctx)
+		}
+		err = errors.Join(err, t.Release(ctx))
+	}()
 	return work(held, t)
 }

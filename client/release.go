@@ -73,7 +73,7 @@ func (b *Broker) awaitRelease(ctx context.Context, r *release, began time.Durati
 	if !r.called {
 		r.called = true
 		b.unreleased.count(r.deadline, -1)
-		b.endContext(r.ticket)
+		b.unwatch(r.ticket)
 	}
 	var s *session
 	if b.releases[r.owner] != r {

@@ -31,7 +31,7 @@ func (b *Broker) ring() {
 	stalled := now-b.wakeAt > stallNotice
 	b.wakeAt = never
 	for len(b.open) > 0 && b.open[0].release.deadline <= now {
-		heap.Pop(&b.open).(*Ticket).context.cancel(ErrLeaseEnded)
+		heap.Pop(&b.open).(*Ticket).endContexts(ErrLeaseEnded)
 	}
 	if len(b.open) > 0 {
 		b.wakeBy(b.open[0].release.deadline)
