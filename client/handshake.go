@@ -24,8 +24,8 @@ const inboxSize = 32 << 10
 
 // greeted is a connection whose server has proved that it knows the token.
 type greeted struct {
-	raw      net.Conn // what is closed: closing TLS could block behind a write
-	conn     net.Conn
+	raw      net.Conn      // what is written and closed
+	sealer   *sealer       // nil on plaintext
 	in       *bufio.Reader // what came behind the welcome is in it
 	serves   bool          // as it says
 	inFlight int           // acquires that the server allows
@@ -70,11 +70,15 @@ func (b *Broker) shakeHands(
 	ctx context.Context, raw net.Conn, addr string, secret []byte, config *tls.Config,
 ) (*greeted, error) {
 	conn, binding := raw, []byte(nil)
+	var below *sealer
 	if config != nil {
 		var err error
-		if conn, binding, err = startTLS(ctx, raw, config, addr); err != nil {
+		below = &sealer{Conn: raw}
+		if below.tls, binding, err = startTLS(ctx, below, config, addr); err != nil {
 			return nil, err
 		}
+		conn = below.tls
+		defer func() { below.keeps = true }()
 	}
 	in := bufio.NewReaderSize(conn, inboxSize)
 	nonce, err := readGreeting(in, config != nil)
@@ -96,13 +100,13 @@ func (b *Broker) shakeHands(
 		return nil, fmt.Errorf("%w: the server does not know the token; nothing was asked of it", ErrAuth)
 	}
 	return &greeted{
-		raw: raw, conn: conn, in: in,
+		raw: raw, sealer: below, in: in,
 		serves: welcome.Role == wire.RoleServing, inFlight: int(welcome.InFlight), domain: welcome.Domain, leader: string(welcome.Leader),
 	}, nil
 }
 
 // startTLS also returns what binds the proofs to this session.
-func startTLS(ctx context.Context, raw net.Conn, config *tls.Config, addr string) (net.Conn, []byte, error) {
+func startTLS(ctx context.Context, raw net.Conn, config *tls.Config, addr string) (*tls.Conn, []byte, error) {
 	if config.ServerName == "" {
 		config = config.Clone()
 		config.ServerName, _, _ = net.SplitHostPort(addr)

@@ -37,7 +37,7 @@ func (s *session) lend() error {
 	if !lent {
 		return nil
 	}
-	defer s.conn.SetReadDeadline(time.Time{}) // a borrower had set one
+	defer s.raw.SetReadDeadline(time.Time{}) // a borrower had set one
 	s.lent.Reset(lendTime)
 	defer s.lent.Stop()
 	for {
@@ -60,7 +60,7 @@ func (s *session) lend() error {
 
 // readFor reads in the reader's place until w is woken, for loanTime at most.
 func (s *session) readFor(w *waiter) {
-	s.conn.SetReadDeadline(s.b.sys.clock.Wall().Add(loanTime))
+	s.raw.SetReadDeadline(s.b.sys.clock.Wall().Add(loanTime))
 	var err error
 	for err == nil && len(w.wake) == 0 {
 		err = s.readReplies()

@@ -46,9 +46,10 @@ type session struct {
 	releaseQueue []*release       // some of which may have been moved or settled meanwhile
 	control      []byte           // encoded withdrawals and pings
 
-	writing    bool          // somebody owns out
+	writing    bool          // somebody owns out and sealed, also while b.mu is free
 	writeBegan time.Duration // of a write that may block; 0: none
 	out        []byte        // encoded
+	sealed     bool          // out holds records of TLS in place of frames
 	written    int           // of out
 	encoded    uint64        // bytes of the stream that were encoded
 	handed     uint64        // bytes of the stream that the socket may have been handed
@@ -72,8 +73,8 @@ func newSession(p *peer, g *greeted, now time.Duration) *session {
 		calls: make(map[uint64]*call),
 		wrote: now, read: now, pinged: now,
 	}
-	if g.conn == g.raw && p.b.sys.direct != nil {
-		s.direct = p.b.sys.direct(g.conn)
+	if p.b.sys.direct != nil {
+		s.direct = p.b.sys.direct(g.raw)
 	}
 	if s.direct != nil && p.b.sys.lends {
 		s.back = make(chan error, 1)

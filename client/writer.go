@@ -59,7 +59,7 @@ func (s *session) takeTurn(w *waiter) {
 // writer goroutine. It reports whether the caller has borrowed the reading.
 func (s *session) writeNow() (borrowed bool) {
 	defer s.writers.Done()
-	n, err := s.direct(s.out)
+	n, err := s.writeOut(s.direct)
 	s.b.mu.Lock()
 	defer s.b.unlock()
 	if s.wroteOut(n, err) {
@@ -99,19 +99,29 @@ func (s *session) writeBatch() bool {
 	if s.written == len(s.out) {
 		s.encode(now)
 	}
-	rest := s.out[s.written:]
-	if len(rest) == 0 { // what was queued was withdrawn meanwhile
+	if len(s.out) == 0 { // what was queued was withdrawn meanwhile
 		s.writing = false
 		b.unlock()
 		return false
 	}
 	s.writeBegan = now
 	b.unlock()
-	n, err := s.conn.Write(rest)
+	n, err := s.writeOut(s.raw.Write)
 	b.mu.Lock()
 	defer b.unlock()
 	s.writeBegan = 0
 	return s.wroteOut(n, err)
+}
+
+// writeOut calls write once, with what is left of out. Over TLS it first encrypts a new batch. b.mu is not held.
+func (s *session) writeOut(write func([]byte) (int, error)) (n int, err error) {
+	if s.sealer != nil && !s.sealed {
+		s.sealed = true
+		if s.out, err = s.sealer.seal(s.out); err != nil {
+			return 0, err
+		}
+	}
+	return write(s.out[s.written:])
 }
 
 // wroteOut notes that n more bytes of out were written, and reports whether there is more to write. After an error
@@ -119,7 +129,7 @@ func (s *session) writeBatch() bool {
 func (s *session) wroteOut(n int, err error) (more bool) {
 	s.written += n
 	if err != nil {
-		if s.conn == s.raw { // over TLS it is not known how much the socket was handed
+		if s.sealer == nil { // over TLS it is not known which frames the socket was handed
 			s.handed = s.encoded - uint64(len(s.out)-s.written)
 		}
 		s.end(fmt.Errorf("write: %w", err))
@@ -175,6 +185,7 @@ func (s *session) encode(now time.Duration) {
 	}
 
 	s.out, s.written = out, 0
+	s.sealed = false
 	s.encoded += uint64(len(out))
 	s.handed = s.encoded // until a failed write says otherwise
 	s.wrote = now
