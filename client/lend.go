@@ -22,7 +22,7 @@ const (
 
 // idle reports whether nothing is in flight and everything that was read is consumed. b.mu is held, and s.in is ours.
 func (s *session) idle() bool {
-	return s.reason == nil && len(s.calls)+s.releasing == 0 && s.in.Buffered() == 0
+	return s.reason == nil && len(s.calls)+s.releasing == 0 && s.in.Buffered() == 0 && !s.crowded()
 }
 
 // lend lends the reading of an idle session, and returns when it has come back. Only the reader goroutine calls it.
@@ -55,6 +55,15 @@ func (s *session) lend() error {
 		s.loaned = false
 		b.unlock()
 		s.lent.Reset(lendTime)
+	}
+}
+
+// endOffer gives the reading back to the reader, if it is lent and not borrowed. No caller would read the replies to what
+// the writer goroutine writes. b.mu is held.
+func (s *session) endOffer() {
+	if s.offered {
+		s.offered = false
+		s.back <- nil
 	}
 }
 

@@ -42,6 +42,7 @@ type session struct {
 
 	calls        map[uint64]*call // acquires without an answer, by owner
 	releasing    int              // releases that this session carries
+	answered     int              // replies that the last read brought
 	acquireQueue []*call          // of calls: not encoded yet, oldest first
 	releaseQueue []*release       // some of which may have been moved or settled meanwhile
 	control      []byte           // encoded withdrawals and pings
@@ -120,13 +121,14 @@ func (s *session) takeReplies() error {
 	var r wire.Reply
 	b.mu.Lock()
 	redirects := b.stats.Redirects
-	s.read = now
+	s.read, s.answered = now, 0
 	for err == nil {
 		var n int
 		if n, err = wire.DecodeReply(rest, &r); n == 0 {
 			break
 		}
 		rest = rest[n:]
+		s.answered++
 		err = s.handleReply(&r, now)
 	}
 	s.in.Discard(s.in.Buffered() - len(rest))

@@ -38,7 +38,7 @@ func (s *session) claim(now time.Duration) (turn *session) {
 	if s == nil || s.writing || s.reason != nil {
 		return nil
 	}
-	if s.direct == nil || len(s.calls)+s.releasing > maxDirect {
+	if s.direct == nil || s.crowded() {
 		s.flushSoon()
 		return nil
 	}
@@ -46,6 +46,12 @@ func (s *session) claim(now time.Duration) (turn *session) {
 	s.writers.Add(1)
 	s.encode(now)
 	return s
+}
+
+// crowded reports whether more requests are likely to follow at once: many are in flight, or many were just answered,
+// and their callers are about to ask again. b.mu is held.
+func (s *session) crowded() bool {
+	return len(s.calls)+s.releasing > maxDirect || s.answered > maxDirect
 }
 
 // takeTurn writes what was claimed, if s is a session. If nobody reads, the caller reads its reply itself, for which it waits with w.
@@ -105,6 +111,7 @@ func (s *session) writeBatch() bool {
 		return false
 	}
 	s.writeBegan = now
+	s.endOffer()
 	b.unlock()
 	n, err := s.writeOut(s.raw.Write)
 	b.mu.Lock()
