@@ -1,51 +1,32 @@
 package bench
 
-import (
-	"fmt"
-	"strings"
-)
+import "strings"
+
+// clusterShare is the least share of a single server's pipelined rate that three nodes must reach on the same machine.
+const clusterShare = 0.15
 
 func (l *lab) clusterDeep() {
 	c := l.startCluster(nil)
-	s := c.loaded(nil, l.load(4, 512))
-	l.peak = s.Rate
-	l.report("three nodes, deep pipelines", "over 400,000 requests/s, aim 1,000,000", s.Rate > 400_000, s.conditions,
-		"%s", rateAndCost(s))
-	var peaks []string
+	m := l.pairs(l.load(4, 512), c.onLeader, l.onServer(apart()), rates)
+	l.peak = m.Rate
+	l.reportRates("three nodes, deep pipelines, against one server", clusterShare, m)
+	var nodes []string
 	met := true
-	for _, n := range c.nodes {
-		_, peak := residentBytes(n.pid())
-		peaks = append(peaks, megabytes(peak))
-		met = met && peak < 25e6
+	for _, n := range c.leader() {
+		used := readMemory(n.pid())
+		nodes = append(nodes, used.String())
+		met = met && used.peak < 25e6
 	}
-	l.report("RSS of each node in that load, peak", "under 25 MB", met, s.conditions, "%s", strings.Join(peaks, ", "))
+	l.report("memory of each node in that load, the leader first", "peak RSS under 25 MB", met, m.conditions,
+		"%s", strings.Join(nodes, "; "))
 }
 
-func (l *lab) clusterLatency() {
-	l.latencyRow("three nodes, one client", 4, func(p places, load Load) sample {
-		c := l.startCluster(p.servers)
-		defer c.stop()
-		return c.loaded(p.load, load)
-	})
-}
+func (l *lab) clusterLatency() { l.latencyRow("three nodes, one client", 4, l.onCluster) }
 
 func (l *lab) clusterWorkers() {
 	c := l.startCluster(nil)
-	for _, row := range []struct {
-		what                  string
-		connections, inFlight int
-		budget                float64 // pairs/s; 0: none
-	}{
-		{"1 worker", 1, 1, 3_755},
-		{"64 workers on one connection, as those of a Broker are", 1, 64, 105_150},
-		{"64 workers, a connection each", 64, 1, 0},
-	} {
-		s := c.loaded(nil, l.load(row.connections, row.inFlight))
-		budget := "-"
-		if row.budget > 0 {
-			budget = fmt.Sprintf("at least %s pairs/s", thousands(row.budget))
-		}
-		l.offPage().report("three nodes, "+row.what, budget, s.Rate/2 >= row.budget, s.conditions,
-			"%s pairs/s (p50 %s, p99 %s)", thousands(s.Rate/2), micros(s.Latency.P50), micros(s.Latency.P99))
-	}
+	m := l.pairs(l.load(1, 64), c.onLeader, l.onServer(apart()), rates)
+	l.reportRates("three nodes, 64 workers on one connection, against one server", clusterShare, m)
 }
+
+func (l *lab) clusterContended() { l.longQueueRow("three nodes", l.startCluster(nil).onLeader) }

@@ -1,14 +1,12 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,9 +17,11 @@ import (
 // TestBudgets measures every budget of the project, one after the other, and prints the table of docs/benchmarks.md.
 func TestBudgets(t *testing.T) {
 	newLab(t, "BENCH_BINARY", 3*time.Second).measureTable("budgets", "make bench", []row{
-		{"deep", (*lab).deep}, {"pipelined", (*lab).pipelined}, {"many", (*lab).many}, {"latency", (*lab).latency},
+		{"deep", (*lab).deep}, {"memory", (*lab).memory},
+		{"pipelined", (*lab).pipelined}, {"many", (*lab).many}, {"latency", (*lab).latency},
 		{"contended", (*lab).contended}, {"idle", (*lab).idle}, {"held", (*lab).held}, {"million", (*lab).million}, {"binary", (*lab).size},
 		{"cluster-deep", (*lab).clusterDeep}, {"cluster-latency", (*lab).clusterLatency}, {"cluster-workers", (*lab).clusterWorkers},
+		{"cluster-contended", (*lab).clusterContended},
 		{"tails", (*lab).tails}, {"follower-dead", (*lab).followerDead}, {"follower-stopped", (*lab).followerStopped}, {"follower-slow", (*lab).followerSlow},
 		{"follower-yielding", (*lab).followerYielding}, {"killed", (*lab).killed}, {"stopped", (*lab).stopped}, {"transferred", (*lab).transferred},
 	})
@@ -101,29 +101,30 @@ func scrape(ctx context.Context, url string) {
 	}
 }
 
-func rateAndCost(s sample) string {
-	return fmt.Sprintf("%s requests/s (p50 %s, p99 %s; server %.3f us/request)", thousands(s.Rate), micros(s.Latency.P50), micros(s.Latency.P99), s.micros)
+func (l *lab) deep() {
+	m := l.pairs(l.load(4, 512), l.onServer(apart()), l.onEcho(apart()), rates)
+	l.reportRates("one server, deep pipelines, against a bare echo", 0.35, m)
 }
 
-func (l *lab) deep() {
+func (l *lab) memory() {
 	p := apart()
 	server := l.startServer(p.servers)
 	go scrape(l.t.Context(), server.admin)
 	s := l.measure(p.load, l.load(4, 512), false, server)
-	l.report("one server, deep pipelines", "over 5,000,000 requests/s, aim 8,000,000", s.Rate > 5_000_000, s.conditions, "%s", rateAndCost(s))
-	l.report("server RSS in that load, admin port scraped", "under 10 MB", s.peak < 10e6, s.conditions, "%s, peak %s", megabytes(s.rss), megabytes(s.peak))
+	l.report("memory of one server, admin port scraped", "peak RSS under 10 MB", s.memory.peak < 10e6, s.conditions,
+		"%v", s.memory)
 }
 
 func (l *lab) pipelined() {
-	s := l.alone(apart(), l.load(4, 64))
-	l.report("one server, pipelined", "over 3,000,000 requests/s", s.Rate > 3_000_000, s.conditions, "%s", rateAndCost(s))
-	l.offPage().againstRedis("4 x 64", s, 2, 4)
+	m := l.pairs(l.load(4, 64), l.onServer(apart()), l.onEcho(apart()), rates)
+	l.reportRates("one server, pipelined, against a bare echo", 0.5, m)
+	l.offPage().againstRedis("4 x 64", m.sample, 2, 4)
 }
 
 // againstRedis reports what a sample is as a multiple of Redis with DEL, and with compare-and-delete.
 func (l *lab) againstRedis(what string, s sample, budgets ...float64) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
-		l.report(what+", against Redis", "-", true, conditions{}, "not measured: redis-server is not installed")
+		l.report(what+", against Redis", noBudget, true, conditions{}, "not measured: redis-server is not installed")
 		return
 	}
 	redis := l.startRedis(apart().servers)
@@ -134,66 +135,49 @@ func (l *lab) againstRedis(what string, s sample, budgets ...float64) {
 	}
 }
 
-// pair is a measurement, and that of the echo right after it.
-type pair struct {
-	sample
-	echo  sample
-	ratio float64
-}
-
-// pairs measures by subject and against the echo in turn, three times (in brief: once), and returns the pair with the median ratio.
-func (l *lab) pairs(p places, load Load, subject func(Load) sample, ratio func(subject, echo sample) float64) pair {
-	load.Duration = min(load.Duration, time.Second)
-	var all []pair
-	for range l.times(3) {
-		s := subject(load)
-		echo := l.startEcho(p.servers)
-		e := l.measure(p.load, load, true, echo)
-		echo.Kill()
-		all = append(all, pair{s, e, ratio(s, e)})
-	}
-	slices.SortFunc(all, func(a, b pair) int { return cmp.Compare(a.ratio, b.ratio) })
-	return all[len(all)/2]
-}
-
-func rates(s, echo sample) float64     { return s.Rate / echo.Rate }
-func latencies(s, echo sample) float64 { return s.Latency.P50 / echo.Latency.P50 }
-
 func (l *lab) many() {
-	p := apart()
-	m := l.pairs(p, l.load(50, 1), func(load Load) sample { return l.alone(p, load) }, rates)
-	l.report("50 connections, nothing pipelined, against a bare echo", "at least 0.85", m.ratio >= 0.85, m.conditions,
-		"%.2f (%s against %s requests/s)", m.ratio, thousands(m.Rate), thousands(m.echo.Rate))
+	m := l.pairs(l.load(50, 1), l.onServer(apart()), l.onEcho(apart()), rates)
+	l.reportRates("50 connections, nothing pipelined, against a bare echo", 0.85, m)
 	l.offPage().againstRedis("50 connections", m.sample, 1, 1)
 }
 
 // latencyRow measures one client, nothing pipelined, with everything on two processors and on one: a round trip takes three times as
 // long on two, and where the scheduler may choose, the figure is one of the two by chance.
-func (l *lab) latencyRow(what string, budget float64, measure func(places, Load) sample) {
+func (l *lab) latencyRow(what string, budget float64, subject func(places) measurement) {
 	for i, where := range []string{"two processors", "one processor"} {
 		p := []places{apart(), together()}[i]
-		m := l.pairs(p, l.load(1, 1), func(load Load) sample { return measure(p, load) }, latencies)
+		m := l.pairs(l.load(1, 1), subject(p), l.onEcho(p), latencies)
 		l.report(what+", nothing pipelined, p50 against a bare echo, "+where, fmt.Sprintf("at most %g", budget), m.ratio <= budget, m.conditions,
-			"%.2f (%s against %s; p99 %s against %s)", m.ratio, micros(m.Latency.P50), micros(m.echo.Latency.P50), micros(m.Latency.P99), micros(m.echo.Latency.P99))
+			"%.2f (%s against %s; p99 %s against %s)", m.ratio, micros(m.Latency.P50), micros(m.baseline.Latency.P50),
+			micros(m.Latency.P99), micros(m.baseline.Latency.P99))
 	}
 }
 
-func (l *lab) latency() { l.latencyRow("one connection", 1.15, l.alone) }
+func (l *lab) latency() { l.latencyRow("one connection", 1.15, l.onServer) }
 
-// handOffs are those of 8 clients that share a key.
-func (l *lab) handOffs() Load {
-	load := l.load(8, 1)
+// handOffs is the load of clients that share a key.
+func (l *lab) handOffs(clients int) Load {
+	load := l.load(clients, 1)
 	load.Keys = 1
 	return load
 }
 
 func (l *lab) contended() {
-	const bestPeer = 14_200 // hand-offs/s
-	s := l.alone(apart(), l.handOffs())
-	each := float64(s.Granted) / s.Seconds
-	l.offPage().report("8 clients on one key", fmt.Sprintf("at least %s hand-offs/s (1.3 times the best peer's)", thousands(1.3*bestPeer)), each >= 1.3*bestPeer, s.conditions,
-		"%s hand-offs/s (p50 %s, p99 %s)", thousands(each), micros(s.Latency.P50), micros(s.Latency.P99))
-	l.report("the slowest of 8 clients on one key", "at least 0.9 of the mean", s.Slowest >= 0.9, s.conditions, "%.2f", s.Slowest)
+	server := l.onServer(apart())
+	perRoundTrip := func(s, echo sample) float64 { return float64(s.Granted) / s.Seconds / echo.Rate }
+	m := l.pairs(l.handOffs(8), server, l.onEcho(apart()).with(l.load(1, 1)), perRoundTrip)
+	l.report("hand-offs of 8 clients on one key, against round trips to a bare echo", "at least 0.55", m.ratio >= 0.55,
+		m.conditions, "%.2f (%s against %s a second)", m.ratio, thousands(float64(m.Granted)/m.Seconds),
+		thousands(m.baseline.Rate))
+	l.report("the slowest of 8 clients on one key", "at least 0.9 of the mean", m.Slowest >= 0.9, m.conditions,
+		"%.2f", m.Slowest)
+	l.longQueueRow("one server", server)
+}
+
+// longQueueRow measures whether a long queue slows the hand-offs of a key.
+func (l *lab) longQueueRow(what string, subject measurement) {
+	m := l.pairs(l.handOffs(256), subject, subject.with(l.handOffs(8)), rates)
+	l.reportRates(what+", 256 clients on one key, against 8", 0.9, m)
 }
 
 func (l *lab) idle() {
@@ -212,8 +196,9 @@ func (l *lab) idle() {
 		_, err := c.receive(wire.OpPong, uint64(i))
 		l.must(err)
 	}
-	rss, peak := residentBytes(server.pid())
-	l.offPage().report("10,000 idle connections, server RSS", "under 20 MB", peak < 20e6, conditions{"a ping on each, no keys", readUsage(server).others(before)}, "%s, peak %s", megabytes(rss), megabytes(peak))
+	used := readMemory(server.pid())
+	under := conditions{"a ping on each, no keys", readUsage(server).others(before)}
+	l.offPage().report("memory with 10,000 idle connections", "peak RSS under 20 MB", used.peak < 20e6, under, "%v", used)
 }
 
 func (l *lab) size() {

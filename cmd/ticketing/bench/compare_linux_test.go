@@ -38,7 +38,7 @@ func TestCompare(t *testing.T) {
 		{name: "4x64", load: head.load(4, 64), places: apart()},
 		{name: "50x1", load: head.load(50, 1), places: apart()},
 		{name: "1x1-one-processor", load: one, places: together()},
-		{name: "contended", load: head.handOffs(), places: apart()},
+		{name: "contended", load: head.handOffs(8), places: apart()},
 		{name: "memory", load: many, places: apart(), memory: true},
 		{name: "three-nodes-4x512", load: many, cluster: true},
 		{name: "three-nodes-1x1-one-processor", load: one, places: together(), cluster: true},
@@ -49,16 +49,14 @@ func TestCompare(t *testing.T) {
 				l.t = t
 				var s sample
 				if row.cluster {
-					c := l.startCluster(row.places.servers)
-					defer c.stop()
-					s = c.loaded(row.places.load, row.load)
+					s = l.onCluster(row.places)(row.load)
 				} else {
 					s = l.alone(row.places, row.load)
 				}
 				load = s.describe()
 				others += s.others / float64(2*runs)
 				if row.memory {
-					return float64(s.peak)
+					return float64(s.memory.peak)
 				}
 				return s.Rate
 			}

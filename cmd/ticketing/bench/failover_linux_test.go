@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"ticketing.internal/server/config"
 )
 
 const (
@@ -23,10 +25,19 @@ type gaps struct {
 func (g *gaps) median() time.Duration { return median(g.all) }
 func (g *gaps) worst() time.Duration  { return slices.Max(g.all) }
 
-func (l *lab) reportGaps(what, budget string, met bool, g *gaps) {
+// reportGaps reports the gaps in election timeouts, as are the budgets of their median and of the worst.
+func (l *lab) reportGaps(what string, medianBudget, worstBudget float64, g *gaps) {
 	l.t.Helper()
+	timeout := config.Default().Cluster.ElectionTimeout
+	middle, worst := g.median().Seconds()/timeout.Seconds(), g.worst().Seconds()/timeout.Seconds()
 	under := conditions{fmt.Sprintf("a Broker, a new key every %v", g.every), g.others / float64(len(g.all))}
-	l.report(what, budget, met, under, "median %s, worst of %d %s", millis(g.median()), len(g.all), millis(g.worst()))
+	budget := fmt.Sprintf("worst under %g", worstBudget)
+	if medianBudget < worstBudget {
+		budget = fmt.Sprintf("median under %g, %s", medianBudget, budget)
+	}
+	l.report(fmt.Sprintf("%s, against the election timeout of %v", what, timeout), budget,
+		middle < medianBudget && worst < worstBudget, under, "median %.2f (%s), worst of %d %.2f (%s)",
+		middle, millis(g.median()), len(g.all), worst, millis(g.worst()))
 }
 
 // strike asks for locks, calls happen to do something to the leader, and records the time without a grant that it returns.
@@ -62,8 +73,7 @@ func (l *lab) killed() {
 		})
 		c.stop()
 	}
-	met := g.median() < 200*time.Millisecond && g.worst() < 1200*time.Millisecond
-	l.offPage().reportGaps("leader killed (-9) to next grant", "median under 0.2 s, worst of 20 under 1.2 s", met, &g)
+	l.offPage().reportGaps("leader killed (-9) to next grant", 0.8, 4.8, &g)
 }
 
 // stopped measures how long nothing is granted after a leader was stopped (SIGSTOP), which leaves its connections open.
@@ -82,8 +92,7 @@ func (l *lab) stopped() {
 			return next.Sub(begin), err
 		})
 	}
-	met := g.median() < 300*time.Millisecond && g.worst() < 400*time.Millisecond
-	l.reportGaps("leader stopped (SIGSTOP) to next grant", "median under 0.3 s, worst of 50 under 0.4 s", met, &g)
+	l.reportGaps("leader stopped (SIGSTOP) to next grant", 1.2, 1.6, &g)
 }
 
 // transferred measures the longest time without a grant while leadership goes over as planned.
@@ -101,5 +110,5 @@ func (l *lab) transferred() {
 			return p.longestGap(begin, end), err
 		})
 	}
-	l.reportGaps("planned transfer to next grant", "under 50 ms", g.worst() < 50*time.Millisecond, &g)
+	l.reportGaps("planned transfer to next grant", 0.2, 0.2, &g)
 }

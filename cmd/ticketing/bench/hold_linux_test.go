@@ -18,14 +18,14 @@ func (l *lab) held() {
 	c := l.dial(server.addr)
 	defer c.Close()
 	quiet := l.probe(c, time.Now().Add(lease/10))
-	empty, _ := residentBytes(server.pid())
+	empty := readMemory(server.pid()).rss
 
 	keys := newHolding(target{addr: server.addr}, n, 16)
 	begin := time.Now()
 	l.must(keys.acquire(l.t.Context(), lease))
 	end := time.Now()
 	l.probe(c, end.Add(lease/10)) // until the server has given back what it no longer needs
-	held, _ := residentBytes(server.pid())
+	held := readMemory(server.pid()).rss
 	if end.Sub(begin) > lease/2 {
 		l.t.Fatalf("acquiring took %v: the first leases (%v) end too early to measure all", end.Sub(begin), lease)
 	}
@@ -35,11 +35,13 @@ func (l *lab) held() {
 	l.must(keys.release())
 
 	under := conditions{"1 connection, 1 key every 1ms, " + counted(n, "other") + " held", readUsage(server).others(before)}
-	_, peak := residentBytes(server.pid())
+	peak := readMemory(server.pid()).peak
 	l.offPage().report("1,000,000 held keys of 16 bytes, server RSS", "under 140 MB", held < 140e6, under, "%s (peak %s, %d bytes a key; acquired at %s/s)",
 		megabytes(held), megabytes(peak), (held-empty)/int64(n), thousands(float64(n)/end.Sub(begin).Seconds()))
-	l.report("longest request of a probe while all of them expire", "at most 50 ms", expiring <= 50*time.Millisecond, under, "%s (before: %s)",
-		millis(expiring), millis(quiet))
+	share := expiring.Seconds() / end.Sub(begin).Seconds()
+	l.report("longest request while a million keys expire, against the time to acquire them", "at most 0.05",
+		share <= 0.05, under, "%.3f (%s against %s; before: %s)", share, millis(expiring), millis(end.Sub(begin)),
+		millis(quiet))
 }
 
 // amongMillion asks for random keys of a million, while another million are held.
@@ -54,9 +56,9 @@ func (l *lab) amongMillion() Load {
 
 // million measures what it costs that the table does not fit into the processor's caches.
 func (l *lab) million() {
-	hot, s := l.alone(apart(), l.load(4, 512)), l.alone(apart(), l.amongMillion())
-	l.report("a million keys held, random others asked for", "over 5,000,000 requests/s", s.Rate > 5_000_000, s.conditions, "%s, %.2f of the hot set", rateAndCost(s), s.Rate/hot.Rate)
-	l.report("the hot set, right before", "-", true, hot.conditions, "%s", rateAndCost(hot))
+	server := l.onServer(apart())
+	m := l.pairs(l.amongMillion(), server, server.with(l.load(4, 512)), rates)
+	l.reportRates("a million keys held, random others asked for, against 2,048 keys", 0.67, m)
 }
 
 // probe acquires and releases a key of its own every millisecond until then, and returns how long the server has kept it waiting

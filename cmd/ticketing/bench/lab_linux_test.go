@@ -58,8 +58,8 @@ func (l *lab) load(connections, inFlight int) Load {
 type sample struct {
 	*Result
 	conditions
-	micros    float64 // processor time of the servers for each request
-	rss, peak int64   // of the first server
+	micros float64 // processor time of the servers for each request
+	memory memory  // of the first server
 }
 
 // conditions are what a figure was measured under.
@@ -85,7 +85,7 @@ func (l *lab) sample(cpus []int, servers []*child, run func(phases) (*Result, er
 	l.must(err)
 	l.must(s.Err())
 	s.micros = float64((after.servers - before.servers).Microseconds()) / float64(s.Granted+s.Released)
-	s.rss, s.peak = residentBytes(servers[0].pid())
+	s.memory = readMemory(servers[0].pid())
 	s.conditions = conditions{s.describe(), after.others(before)}
 	return s
 }
@@ -112,11 +112,14 @@ func median[T float64 | time.Duration](values []T) T {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// report prints a row of the table, and fails the test where a budget is missed. A budget "-" is none.
+// noBudget is the budget of a row that is only shown.
+const noBudget = "-"
+
+// report prints a row of the table, and fails the test where a budget is missed.
 func (l *lab) report(what, budget string, met bool, under conditions, format string, args ...any) {
 	l.t.Helper()
 	verdict := map[bool]string{true: "yes", false: "**no**"}[met]
-	if budget == "-" {
+	if budget == noBudget {
 		verdict = "-"
 	}
 	measured := fmt.Sprintf(format, args...)

@@ -71,8 +71,17 @@ func sumTicks(fields []string) time.Duration {
 	return sum
 }
 
-// residentBytes returns the resident memory of a process, now and at its peak.
-func residentBytes(pid int) (now, peak int64) {
+// memory is the resident memory of a process, in bytes.
+type memory struct {
+	rss, peak int64
+	own       int64 // the part of rss that no file backs: all but the pages of the executable
+}
+
+func (m memory) String() string {
+	return fmt.Sprintf("peak RSS %s, own memory %s", megabytes(m.peak), megabytes(m.own))
+}
+
+func readMemory(pid int) (m memory) {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	for line := range strings.Lines(string(text)) {
 		name, rest, _ := strings.Cut(line, ":")
@@ -83,12 +92,14 @@ func residentBytes(pid int) (now, peak int64) {
 		kib, _ := strconv.ParseInt(f[0], 10, 64)
 		switch name {
 		case "VmRSS":
-			now = kib << 10
+			m.rss = kib << 10
 		case "VmHWM":
-			peak = kib << 10
+			m.peak = kib << 10
+		case "RssAnon":
+			m.own = kib << 10
 		}
 	}
-	return now, peak
+	return m
 }
 
 // machineName names processors and kernel.
