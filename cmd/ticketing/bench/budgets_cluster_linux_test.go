@@ -7,7 +7,8 @@ const clusterShare = 0.15
 
 func (l *lab) clusterDeep() {
 	c := l.startCluster(nil)
-	m := l.pairs(l.load(4, 512), c.onLeader, l.onServer(apart()), rates)
+	leader := func(load Load) sample { return c.loaded(nil, load) }
+	m := l.pairs(l.load(4, 512), leader, l.onServer(apart()), rates)
 	l.peak = m.Rate
 	l.reportRates("three nodes, deep pipelines, against one server", clusterShare, m)
 	var nodes []string
@@ -24,9 +25,8 @@ func (l *lab) clusterDeep() {
 func (l *lab) clusterLatency() { l.latencyRow("three nodes, one client", 4, l.onCluster) }
 
 func (l *lab) clusterWorkers() {
-	c := l.startCluster(nil)
-	m := l.pairs(l.load(1, 64), c.onLeader, l.onServer(apart()), rates)
+	m := l.pairs(l.load(1, 64), l.onCluster(places{}), l.onServer(apart()), rates)
 	l.reportRates("three nodes, 64 workers on one connection, against one server", clusterShare, m)
 }
 
-func (l *lab) clusterContended() { l.longQueueRow("three nodes", l.startCluster(nil).onLeader) }
+func (l *lab) clusterContended() { l.longQueueRow("three nodes", l.onCluster(places{})) }

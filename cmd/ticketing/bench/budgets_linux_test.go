@@ -70,18 +70,6 @@ func (l *lab) measureTable(part, command string, rows []row) {
 	}
 }
 
-// alone measures a load against a fresh server.
-func (l *lab) alone(p places, load Load) sample {
-	l.t.Helper()
-	var room []string
-	if load.Held > 0 {
-		room = []string{fmt.Sprintf("TICKETING_MAX_KEYS=%d", load.Held+load.Connections*load.InFlight)}
-	}
-	server := l.startServer(p.servers, room...)
-	defer server.Kill()
-	return l.measure(p.load, load, false, server)
-}
-
 // scrape asks the admin endpoint once a second for what a monitor and an operator ask.
 func scrape(ctx context.Context, url string) {
 	client := http.Client{Timeout: 5 * time.Second}
@@ -116,29 +104,29 @@ func (l *lab) memory() {
 }
 
 func (l *lab) pipelined() {
-	m := l.pairs(l.load(4, 64), l.onServer(apart()), l.onEcho(apart()), rates)
-	l.reportRates("one server, pipelined, against a bare echo", 0.5, m)
-	l.offPage().againstRedis("4 x 64", m.sample, 2, 4)
+	server, load := l.onServer(apart()), l.load(4, 64)
+	l.reportRates("one server, pipelined, against a bare echo", 0.5, l.pairs(load, server, l.onEcho(apart()), rates))
+	l.offPage().againstRedis("4 x 64", load, server, 2, 4)
 }
 
-// againstRedis reports what a sample is as a multiple of Redis with DEL, and with compare-and-delete.
-func (l *lab) againstRedis(what string, s sample, budgets ...float64) {
+// againstRedis reports a server's rate as a multiple of Redis with DEL, and with compare-and-delete.
+func (l *lab) againstRedis(what string, load Load, server measurement, budgets ...float64) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		l.report(what+", against Redis", noBudget, true, conditions{}, "not measured: redis-server is not installed")
 		return
 	}
 	redis := l.startRedis(apart().servers)
 	for i, release := range []string{"DEL", "compare-and-delete"} {
-		r := l.measureRedis(redis, i == 1, l.load(s.Connections, s.InFlight))
-		l.report(fmt.Sprintf("%s, against Redis SET NX PX + %s", what, release), fmt.Sprintf("at least %g times", budgets[i]), s.Rate >= budgets[i]*r.Rate,
-			r.conditions, "%.2f times (Redis: %s requests/s)", s.Rate/r.Rate, thousands(r.Rate))
+		m := l.pairs(load, server, func(load Load) sample { return l.measureRedis(redis, i == 1, load) }, rates)
+		l.reportRates(what+", against Redis SET NX PX + "+release, budgets[i], m)
 	}
 }
 
 func (l *lab) many() {
-	m := l.pairs(l.load(50, 1), l.onServer(apart()), l.onEcho(apart()), rates)
+	server, load := l.onServer(apart()), l.load(50, 1)
+	m := l.pairs(load, server, l.onEcho(apart()), rates)
 	l.reportRates("50 connections, nothing pipelined, against a bare echo", 0.85, m)
-	l.offPage().againstRedis("50 connections", m.sample, 1, 1)
+	l.offPage().againstRedis("50 connections", load, server, 1, 1)
 }
 
 // latencyRow measures one client, nothing pipelined, with everything on two processors and on one: a round trip takes three times as

@@ -66,6 +66,3 @@ func (c *cluster) loaded(cpus []int, load Load) sample {
 	c.t.Helper()
 	return c.measure(cpus, load, false, c.leader()...)
 }
-
-// onLeader measures a load that may run on any processor.
-func (c *cluster) onLeader(load Load) sample { return c.loaded(nil, load) }

@@ -27,48 +27,45 @@ func TestCompare(t *testing.T) {
 	fmt.Print("| what | load | base | new | new / base | verdict | other |\n|---|---|---|---|---|---|---|\n")
 	one, many := head.load(1, 1), head.load(4, 512)
 	for _, row := range []struct {
-		name    string
-		load    Load
-		places  places
-		cluster bool
-		memory  bool // the peak RSS is compared, not the requests/s
+		name   string
+		load   Load
+		places places
+		start  func(*lab, places) measurement
+		memory bool // the peak RSS is compared, not the requests/s
 	}{
-		{name: "4x512", load: many, places: apart()},
-		{name: "million", load: head.amongMillion(), places: apart()},
-		{name: "4x64", load: head.load(4, 64), places: apart()},
-		{name: "50x1", load: head.load(50, 1), places: apart()},
-		{name: "1x1-one-processor", load: one, places: together()},
-		{name: "contended", load: head.handOffs(8), places: apart()},
-		{name: "memory", load: many, places: apart(), memory: true},
-		{name: "three-nodes-4x512", load: many, cluster: true},
-		{name: "three-nodes-1x1-one-processor", load: one, places: together(), cluster: true},
+		{name: "4x512", load: many, places: apart(), start: (*lab).onServer},
+		{name: "million", load: head.amongMillion(), places: apart(), start: (*lab).onFullServer},
+		{name: "4x64", load: head.load(4, 64), places: apart(), start: (*lab).onServer},
+		{name: "50x1", load: head.load(50, 1), places: apart(), start: (*lab).onServer},
+		{name: "1x1-one-processor", load: one, places: together(), start: (*lab).onServer},
+		{name: "contended", load: head.handOffs(8), places: apart(), start: (*lab).onServer},
+		{name: "memory", load: many, places: apart(), start: (*lab).onServer, memory: true},
+		{name: "three-nodes-4x512", load: many, start: (*lab).onCluster},
+		{name: "three-nodes-1x1-one-processor", load: one, places: together(), start: (*lab).onCluster},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			others, load := 0.0, ""
-			measure := func(l *lab) float64 {
-				l.t = t
-				var s sample
-				if row.cluster {
-					s = l.onCluster(row.places)(row.load)
-				} else {
-					s = l.alone(row.places, row.load)
-				}
-				load = s.describe()
-				others += s.others / float64(2*runs)
+			figure := func(s sample) float64 {
 				if row.memory {
 					return float64(s.memory.peak)
 				}
 				return s.Rate
 			}
 			var before, after, ratios []float64
-			for i := range runs {
-				var b, a float64
-				if i%2 == 0 { // neither is always the first
-					b, a = measure(base), measure(head)
-				} else {
-					a, b = measure(head), measure(base)
+			for range runs {
+				measured := t.Run("run", func(t *testing.T) { // its servers end with it
+					base.t, head.t = t, t
+					m := head.pairs(row.load, row.start(head, row.places), row.start(base, row.places),
+						func(s, baseline sample) float64 { return figure(s) / figure(baseline) })
+					load = m.load
+					others += m.others / float64(runs)
+					before = append(before, figure(m.baseline))
+					after = append(after, figure(m.sample))
+					ratios = append(ratios, m.ratio)
+				})
+				if !measured {
+					return
 				}
-				before, after, ratios = append(before, b), append(after, a), append(ratios, a/b)
 			}
 			ratio := median(ratios)
 			show, lost := func(x float64) string { return thousands(x) + " requests/s" }, 1-ratio
@@ -80,7 +77,7 @@ func TestCompare(t *testing.T) {
 				verdict = "**worse**"
 			}
 			fmt.Printf("| %s | %s | %s | %s | %.3f (%.3f to %.3f) | %s | %.2f |\n", row.name, load, show(median(before)), show(median(after)),
-				ratio, slices.Min(ratios), slices.Max(ratios), verdict, others)
+				ratio, slices.Min(ratios), slices.Max(ratios), verdict, max(0, others))
 			if lost > worse {
 				t.Errorf("%s is worse than the base by %.1f %%", row.name, 100*lost)
 			}

@@ -44,20 +44,36 @@ func (l *lab) held() {
 		millis(quiet))
 }
 
-// amongMillion asks for random keys of a million, while another million are held.
+// amongMillion asks for random keys of a million.
 func (l *lab) amongMillion() Load {
 	load := l.load(4, 512)
-	load.Keys, load.Held = 1_000_000, 1_000_000
-	if l.brief {
-		load.Held = 10_000
-	}
+	load.Keys = 1_000_000
 	return load
+}
+
+// onFullServer starts a single server, and acquires a million keys that no load asks for.
+func (l *lab) onFullServer(p places) measurement {
+	held := 1_000_000
+	if l.brief {
+		held = 10_000
+	}
+	server := l.startServer(p.servers, fmt.Sprintf("TICKETING_MAX_KEYS=%d", 2*held))
+	begin := time.Now()
+	l.must(newHolding(target{addr: server.addr}, held, 16).acquire(l.t.Context(), heldLease))
+	return func(load Load) sample {
+		s := l.measure(p.load, load, false, server)
+		if time.Since(begin) >= heldLease {
+			l.t.Fatalf("the held keys have expired after %v: choose a shorter DURATION", heldLease)
+		}
+		s.Held = held
+		s.load = s.describe()
+		return s
+	}
 }
 
 // million measures what it costs that the table does not fit into the processor's caches.
 func (l *lab) million() {
-	server := l.onServer(apart())
-	m := l.pairs(l.amongMillion(), server, server.with(l.load(4, 512)), rates)
+	m := l.pairs(l.amongMillion(), l.onFullServer(apart()), l.onServer(apart()).with(l.load(4, 512)), rates)
 	l.reportRates("a million keys held, random others asked for, against 2,048 keys", 0.67, m)
 }
 

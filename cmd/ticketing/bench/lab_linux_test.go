@@ -58,8 +58,7 @@ func (l *lab) load(connections, inFlight int) Load {
 type sample struct {
 	*Result
 	conditions
-	micros float64 // processor time of the servers for each request
-	memory memory  // of the first server
+	memory memory // of the first server
 }
 
 // conditions are what a figure was measured under.
@@ -84,7 +83,6 @@ func (l *lab) sample(cpus []int, servers []*child, run func(phases) (*Result, er
 	l.bound(cpus, func() { s.Result, err = run(phases{edge: edge}) })
 	l.must(err)
 	l.must(s.Err())
-	s.micros = float64((after.servers - before.servers).Microseconds()) / float64(s.Granted+s.Released)
 	s.memory = readMemory(servers[0].pid())
 	s.conditions = conditions{s.describe(), after.others(before)}
 	return s
@@ -123,7 +121,8 @@ func (l *lab) report(what, budget string, met bool, under conditions, format str
 		verdict = "-"
 	}
 	measured := fmt.Sprintf(format, args...)
-	l.printf("| %s | %s | %s | %s | %s | %.2f |\n", what, cmp.Or(under.load, "-"), measured, budget, verdict, under.others)
+	l.printf("| %s | %s | %s | %s | %s | %.2f |\n", what, cmp.Or(under.load, "-"), measured, budget, verdict,
+		max(0, under.others))
 	if !met && !l.brief {
 		l.t.Errorf("%s: %s; the budget is %s", what, measured, budget)
 	}

@@ -46,24 +46,38 @@ func (l *lab) tails() {
 		"%s (before sending: p99 %s)", s.Latency.join(", "), micros(s.Late.P99))
 }
 
-func (l *lab) followerDead() {
-	l.followerRow("dead (-9)", true, func(_ context.Context, n *child) { n.Process.Kill() })
+func (l *lab) followerDead()    { l.absentFollowerRow("dead (-9)", syscall.SIGKILL) }
+func (l *lab) followerStopped() { l.absentFollowerRow("stopped (SIGSTOP)", syscall.SIGSTOP) }
+
+// absentFollowerRow compares a cluster whose follower got the signal with a healthy one.
+func (l *lab) absentFollowerRow(what string, signal syscall.Signal) {
+	load := l.shareOfPeak(0.5)
+	nodes := l.startCluster(nil).leader()
+	l.must(nodes[2].Process.Signal(signal))
+	faulty := func(load Load) sample { return l.measure(nil, load, false, nodes[:2]...) }
+	m := l.pairs(load, faulty, l.onCluster(places{}), tailLatencies)
+	l.reportFollower(what, "at most 1.1", m.ratio <= 1.1, m)
 }
 
-func (l *lab) followerStopped() {
-	l.followerRow("stopped (SIGSTOP)", true, func(_ context.Context, n *child) { n.Process.Signal(syscall.SIGSTOP) })
+func tailLatencies(s, baseline sample) float64 { return s.Latency.P99 / baseline.Latency.P99 }
+
+func (l *lab) reportFollower(what, budget string, met bool, m pair) {
+	l.t.Helper()
+	faulty, healthy := m.Latency, m.baseline.Latency
+	l.report("one follower "+what+", p99 against a healthy cluster", budget, met, m.conditions,
+		"%.2f (%s against %s; p99.9 %s against %s)", m.ratio, micros(faulty.P99), micros(healthy.P99),
+		micros(faulty.P999), micros(healthy.P999))
 }
 
-// followerSlow has no budget: while the follower runs, it takes a processor from the leader or the load.
 func (l *lab) followerSlow() {
-	l.followerRow("slow (runs 5 ms of every 50)", false, func(ctx context.Context, n *child) {
+	l.followerRow("slow (runs 5 ms of every 50)", func(ctx context.Context, n *child) {
 		stall(ctx, 45*time.Millisecond, 5*time.Millisecond, n)
 	})
 }
 
 // followerYielding is as slow, but takes no processor that another process wants: nearly as if it had a machine of its own.
 func (l *lab) followerYielding() {
-	l.followerRow("as slow, and only on an idle processor", true, func(ctx context.Context, n *child) {
+	l.followerRow("as slow, and only on an idle processor", func(ctx context.Context, n *child) {
 		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", n.pid()))
 		for _, thread := range threads {
 			id, _ := strconv.Atoi(thread.Name())
@@ -75,8 +89,9 @@ func (l *lab) followerYielding() {
 	})
 }
 
-// followerRow compares a healthy cluster with the same one from the first moment of a fault.
-func (l *lab) followerRow(what string, judged bool, fault func(context.Context, *child)) {
+// followerRow compares a healthy cluster with the same one from the first moment of a fault. It has no budget: the
+// two cannot take turns, for the follower would catch up in between, and tails vary too much from one run to the next.
+func (l *lab) followerRow(what string, fault func(context.Context, *child)) {
 	load := l.shareOfPeak(0.5)
 	c := l.startCluster(nil)
 	healthy := c.loaded(nil, load)
@@ -85,14 +100,7 @@ func (l *lab) followerRow(what string, judged bool, fault func(context.Context, 
 	s := l.sample(nil, nodes[:2], func(p phases) (*Result, error) {
 		return load.run(l.t.Context(), target{addr: nodes[0].addr}, phases{edge: func() { p.edge(); begin() }})
 	})
-	ratio := s.Latency.P99 / healthy.Latency.P99
-	budget := noBudget
-	if judged {
-		budget = "at most 1.1"
-	}
-	l.report("one follower "+what+", p99 against the healthy one", budget, !judged || ratio <= 1.1, s.conditions,
-		"%.2f (%s against %s; p99.9 %s against %s)",
-		ratio, micros(s.Latency.P99), micros(healthy.Latency.P99), micros(s.Latency.P999), micros(healthy.Latency.P999))
+	l.reportFollower(what, noBudget, true, pair{s, healthy, tailLatencies(s, healthy)})
 }
 
 // stall stops the nodes in turn until ctx ends, and lets all run in between. It returns how long each stop really took.

@@ -31,10 +31,11 @@ func readUsage(servers ...*child) usage {
 	return u
 }
 
-// others returns how many processors other processes kept busy between two readings.
+// others returns how many processors other processes kept busy between two readings. The counters are coarse, so
+// it can be below 0: only a mean of many short spans is right.
 func (u usage) others(before usage) float64 {
 	ours := u.own - before.own + u.servers - before.servers
-	return max(0, (u.machine-before.machine-ours).Seconds()/u.at.Sub(before.at).Seconds())
+	return (u.machine - before.machine - ours).Seconds() / u.at.Sub(before.at).Seconds()
 }
 
 // processorTime is user and system time of a process, 0 if it is not there.
