@@ -33,7 +33,7 @@ func TestOnlyALargeHeapWithoutCollectionsIsCollected(t *testing.T) {
 					heap.collections++
 					collected <- struct{}{}
 				})
-				time.Sleep(4*collectInterval + time.Second)
+				<-time.After(4*collectInterval + time.Second)
 				if len(collected) != test.want {
 					t.Errorf("%d collections in four intervals, want %d", len(collected), test.want)
 				}
