@@ -117,6 +117,27 @@ for other in keys:
 """)
 
     @takes_long
+    def test_handler_that_joins_the_threads_which_wait_beside_it(self):
+        self.run_program("""
+import signal, threading
+def work(n):
+    while not stopping:
+        with locks.lock(f"{key}-{n}"): pass
+def stop(*_):
+    global stopping
+    stopping = True
+    for thread in threads:
+        thread.join()
+signal.signal(signal.SIGALRM, stop)
+stopping = False
+threads = [threading.Thread(target=work, args=[n]) for n in range(16)]
+for thread in threads:
+    thread.start()
+signal.setitimer(signal.ITIMER_REAL, 0.1)
+work("main")
+""")
+
+    @takes_long
     def test_idle_connection_is_kept_alive(self):
         server = self.start_server(IDLE_TIMEOUT="15s")
         locks = self.new_locks(ADDRS=server.address)

@@ -16,7 +16,9 @@ These read settings and wait.
 
     settings, secrets, files, tls   what the variables say
     network     the sockets; it never blocks
+    randomness  where owners come from
     threads     the means of waiting
+    waiters     the order in which threads are woken
     engine      waits in threads
     loop        waits in an event loop
     exit        closes the engines at the end of the process

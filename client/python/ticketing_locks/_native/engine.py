@@ -12,7 +12,6 @@ import _socket
 import collections
 import functools
 import os
-import random
 import threading
 from collections.abc import Callable, Sequence
 
@@ -20,9 +19,11 @@ from .._runtime import RECHECK, clock, in_uwsgi_master
 from .broker import STALL, Broker
 from .connection import Peer
 from .network import Link, Network, look_up
+from .randomness import Randomness
 from .releases import RELEASE_TIME
 from .settings import Settings
 from .threads import Doorbell, Threads, let_go
+from .waiters import Waiter, Woken
 
 KEEPER_PAUSE = 0.02  # after it has left the polling to a caller
 STALE_AFTER = 0.5  # Sockets that were not read for so long may have been closed by the server.
@@ -32,22 +33,9 @@ SHORT_POLL_MILLIS = int(SHORT_POLL * 1000)
 Action = Callable[[float], None]  # It gets the time.
 
 
-class Waiter:
-    """A thread in wait()."""
-
-    bell: threading.Lock | None = None  # It sleeps on this lock, unless it polls.
-    readers: Sequence[int] = ()
-    writers: Sequence[int] = ()
-    timeout = 0.0
-
-    def __init__(self, thread: int, nested: bool) -> None:
-        self.thread = thread
-        self.nested = nested  # It is a signal handler, and its thread was waiting already.
-
-
 class Engine:
     def __init__(self, settings: Settings) -> None:
-        self.broker = Broker(settings.addresses, random.SystemRandom())
+        self.broker = Broker(settings.addresses, Randomness())
         self.pid = os.getpid()
         self.closing = False  # It takes no new claims.
         self.has_keeper = False
@@ -66,8 +54,8 @@ class Engine:
         self._poller: Waiter | None = None
         self._polling_until = 0.0  # 0 while the poller is not in its poll
         self._asleep: dict[Waiter, None] = {}
-        self._woken: set[Waiter] = set()  # that have not run yet; a waiter may remove itself without the mutex
-        self._waiting_threads: set[int] = set()  # likewise
+        self._woken = Woken()
+        self._waiting_threads: set[int] = set()
         self._calm_until = 0.0  # Before it, a single caller may take the short way.
         self._leader: tuple[int, Link, Callable[[int], object]]  # its descriptor, link and poll, while it is calm
         self._single_waiter = Waiter(0, nested=False)
@@ -95,13 +83,10 @@ class Engine:
                 waits = self._take_turn(waiter, done, action, ())
             while waits:
                 ready: Sequence[int] = ()
-                if not waiter.bell:
+                if waiter.bell:
+                    waiter.bell.acquire()
+                else:
                     ready = self._threads.poll(waiter.readers, waiter.writers, waiter.timeout)
-                elif waiter.bell.acquire() and done():
-                    self._woken.discard(waiter)
-                    if self._woken:  # The last of them writes, and sees to it that somebody polls.
-                        self._waiting_threads.discard(thread)
-                        return True
                 if self.pid != os.getpid():  # A greenlet outlives a fork. The replies are the parent's.
                     return False
                 with self._mutex:
@@ -210,14 +195,19 @@ class Engine:
 
     def _take_turn(self, waiter: Waiter, done: Callable[[], bool], action: Action | None, ready: Sequence[int]) -> bool:
         """Makes a step for a waiter, and prepares its next wait. Returns False if it is done."""
-        self._woken.discard(waiter)
-        if self._poller is None and not self._woken and not waiter.nested:
+        if waiter.bell:
+            self._woken.discard(waiter)
+            if self._woken.rung and done():  # The last of them writes, and sees to it that somebody polls.
+                self._leave(waiter)
+                return False
+        last = not self._woken.rung
+        if self._poller is None and last and not waiter.nested:
             self._poller = waiter
         polls = self._poller is waiter
         if polls:
             self._polling_until = 0.0
-        if action or polls or waiter.nested or not self._woken:
-            self._step(action, ready, owns_sockets=polls or waiter.nested, flushes=waiter.nested or not self._woken)
+        if action or polls or waiter.nested or last:
+            self._step(action, ready, owns_sockets=polls or waiter.nested, flushes=waiter.nested or last)
         if not polls:
             self._alert()
         if done() or self._stopped:
@@ -304,8 +294,6 @@ class Engine:
     def _wake(self, waiter: Waiter) -> None:
         if waiter in self._asleep and waiter.bell:
             self._woken.add(waiter)
-            if waiter.bell.locked():
-                waiter.bell.release()
             del self._asleep[waiter]
         elif waiter is self._poller and self._polling_until:
             self._doorbell.ring()
@@ -318,7 +306,11 @@ class Engine:
             self._waiting_threads.discard(waiter.thread)
         if self._poller is waiter:
             self._poller, self._polling_until = None, 0.0
-        if self._poller or self._woken:
+        self._find_poller()
+
+    def _find_poller(self) -> None:
+        """Wakes somebody to poll, unless a waiter polls or is about to run."""
+        if self._poller or self._woken.rung:
             return
         if self._asleep:
             self._wake(next(reversed(self._asleep)))
@@ -339,6 +331,8 @@ class Engine:
                 if self._keeper_asleep and not rung:  # A signal handler may keep the poller from its turn.
                     self._step(None, list(self._network.links), owns_sockets=not self._poller, flushes=True)
                     self._alert()
+                    self._woken.skip_slow()
+                    self._find_poller()
                 self._keeper_asleep = bool(self._waiting_threads)
             if not self._keeper_asleep:
                 self.wait(None, [], lambda: len(self._waiting_threads) > 1)

@@ -13,8 +13,9 @@ from collections.abc import AsyncIterator, Sequence
 
 from .._runtime import RECHECK, clock
 from .connection import NEVER
-from .engine import SHORT_POLL, Action, Engine, Waiter
+from .engine import SHORT_POLL, Action, Engine
 from .settings import Settings
+from .waiters import Waiter
 
 
 class LoopEngine(Engine):
