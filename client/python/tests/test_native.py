@@ -98,6 +98,32 @@ for point in itertools.count(0, {step}):
 assert point > 50
 """)
 
+    def test_interrupted_step_ends_before_another_thread_can_begin_one(self):
+        """A thread that found the step unfinished would take itself for a signal handler, and fail with Busy."""
+        self.run_program("""
+import contextlib, sys
+with locks.lock(key) as lock:
+    engine = lock._handles[0]._engine
+class Mutex:
+    def __enter__(self):
+        mutex.acquire()
+    def __exit__(self, *_):
+        unfinished.append(engine._stepping)
+        mutex.release()
+def profile(frame, event, _):
+    if frame.f_code.co_name == name and frame.f_back.f_code.co_name == "_wait_alone":
+        interrupted.append(name)
+        raise KeyboardInterrupt
+mutex, unfinished, interrupted = engine._mutex, [], []
+engine._mutex = Mutex()
+for name in "write", "read":
+    while name not in interrupted:
+        with contextlib.suppress(KeyboardInterrupt):
+            sys.setprofile(profile)
+            with locks.lock(f"{key}-{len(unfinished)}"): pass
+assert not any(unfinished)
+""")
+
     def test_handlers_that_release_at_any_moment(self):
         self.run_program("""
 import contextlib, signal
