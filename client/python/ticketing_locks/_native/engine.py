@@ -153,21 +153,31 @@ class Engine:
                 self._poller = waiter = self._single_waiter
                 waiter.thread = thread
                 self._waiting_threads.add(thread)
-                self._stepping = True
-                action(now)
-                sent = bool(link.connection.output)
-                network.write(link, now)
-                self._stepping = False
+                try:
+                    self._stepping = True
+                    action(now)
+                    sent = bool(link.connection.output)
+                    network.write(link, now)
+                except BaseException:
+                    self._damaged = True
+                    raise
+                finally:
+                    self._stepping = False
                 wake_at = broker.wake_at
             ready = sent and poll(SHORT_POLL_MILLIS)
             with self._mutex:
-                self._stepping = True
-                now = clock()
-                if ready and not self._stopped:
-                    network.read(descriptor, now)
-                if usual := now < wake_at == broker.wake_at:
-                    broker.advance(now)
-                self._stepping = False
+                try:
+                    self._stepping = True
+                    now = clock()
+                    if ready and not self._stopped:
+                        network.read(descriptor, now)
+                    if usual := now < wake_at == broker.wake_at:
+                        broker.advance(now)
+                except BaseException:
+                    self._damaged = True
+                    raise
+                finally:
+                    self._stepping = False
                 if not usual or link.connection.output or link.unsent:
                     self._step(None, (), owns_sockets=True, flushes=True)
                 self._poller = None
@@ -177,8 +187,7 @@ class Engine:
         except BaseException:
             if waiter:
                 with self._mutex:
-                    self._damaged |= self._stepping
-                    self._stepping, self._calm_until = False, 0.0
+                    self._calm_until = 0.0
                     self._leave(waiter)
             raise
         return True
