@@ -112,15 +112,26 @@ func (a *ids) alloc() (id uint32, grown bool) {
 	}
 	ch.used++
 	a.used++
-	w, b := int(ch.start/wordBits), int(ch.start%wordBits)
-	w = (w + bits.TrailingZeros16(bits.RotateLeft16(ch.words, -w))) & (len(ch.free) - 1)
-	b = (b + bits.TrailingZeros64(bits.RotateLeft64(ch.free[w], -b))) & (wordBits - 1)
-	if ch.free[w] &^= 1 << b; ch.free[w] == 0 {
+	w := bits.TrailingZeros16(ch.words) & (len(ch.free) - 1)
+	bit := ch.free[w] & -ch.free[w]
+	if ch.start != 0 {
+		w, bit = ch.firstFreeFromStart()
+	}
+	b := bits.TrailingZeros64(bit)
+	if ch.free[w] &^= bit; ch.free[w] == 0 {
 		if ch.words &^= 1 << w; ch.words == 0 {
 			a.room[c/wordBits] &^= 1 << (c % wordBits)
 		}
 	}
 	return uint32(c<<chunkBits | w*wordBits | b), grown
+}
+
+// firstFreeFromStart returns the word and the bit of a free place, searching each of them from that of ch.start.
+func (ch *idChunk) firstFreeFromStart() (w int, bit uint64) {
+	w, b := int(ch.start/wordBits), int(ch.start%wordBits)
+	w = (w + bits.TrailingZeros16(bits.RotateLeft16(ch.words, -w))) & (len(ch.free) - 1)
+	free := bits.RotateLeft64(ch.free[w], -b)
+	return w, bits.RotateLeft64(free&-free, b)
 }
 
 // findRoom makes the first chunk with room the first. It reports whether that had to be an absent one.
@@ -151,7 +162,10 @@ func (a *ids) findRoom() (grown bool) {
 	ch.words, ch.present = ^uint16(0), true
 	a.room[a.first/wordBits] |= 1 << (a.first % wordBits)
 	// If all chunks began at one place, every 1,024th key would have the same, and no two of them could share a host.
-	ch.start = uint16(uint64(a.first) * mixA >> (64 - chunkBits))
+	// The first chunks stay in any case, and a search from 0 is faster.
+	if a.first >= keepEmpty/2 {
+		ch.start = uint16(uint64(a.first) * mixA >> (64 - chunkBits))
+	}
 	a.empty++
 	a.backed++
 	return true
@@ -160,16 +174,12 @@ func (a *ids) findRoom() (grown bool) {
 // free takes id back.
 func (a *ids) free(id uint32) {
 	c, i := int(id>>chunkBits), id&chunkMask
-	if ch := &a.chunks[c]; ch.guest {
+	ch := &a.chunks[c]
+	if ch.guest {
 		c = a.freeGuestPlace(ch, i)
+		ch = &a.chunks[c]
 	}
 	a.used--
-	a.freePlace(c, i)
-}
-
-// freePlace frees place i of chunk c, which is no guest.
-func (a *ids) freePlace(c int, i uint32) {
-	ch := &a.chunks[c]
 	if ch.words == 0 {
 		a.room[c/wordBits] |= 1 << (c % wordBits)
 	}

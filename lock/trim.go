@@ -203,8 +203,10 @@ func (a *ids) pack(c int) chunkChange {
 		return chunkChange{}
 	case ch.guest:
 		for i := range change.places.all() {
+			// The host takes the place back as if it were an id of its own.
 			a.chunks[before].lent.remove(i)
-			a.freePlace(before, i)
+			a.used++
+			a.free(uint32(before)<<chunkBits | i)
 		}
 	default:
 		ch.guest = true
