@@ -3,19 +3,18 @@
 package client
 
 import (
+	"io"
 	"net"
+	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
 // newDirectWrite returns a write that never blocks, or nil if conn is no plain TCP connection.
 func newDirectWrite(conn net.Conn) directWrite {
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
-		return nil
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
+	raw := socketOf(conn)
+	if raw == nil {
 		return nil
 	}
 	// One closure for all writes, so that a write allocates nothing. They never overlap: see session.writing.
@@ -23,7 +22,7 @@ func newDirectWrite(conn net.Conn) directWrite {
 	var n int
 	var writeErr error
 	try := func(fd uintptr) bool {
-		n, writeErr = unix.Write(int(fd), p)
+		n, writeErr = writeSocket(int(fd), p)
 		return true
 	}
 	return func(b []byte) (int, error) {
@@ -40,4 +39,42 @@ func newDirectWrite(conn net.Conn) directWrite {
 		}
 		return n, nil
 	}
+}
+
+// newDirectRead returns the Read of conn with readSocket as its system call, or the Read of conn itself if that is no
+// plain TCP connection.
+func newDirectRead(conn net.Conn) func([]byte) (int, error) {
+	raw := socketOf(conn)
+	if raw == nil {
+		return conn.Read
+	}
+	var p []byte
+	var n int
+	var readErr error
+	try := func(fd uintptr) bool {
+		n, readErr = readSocket(int(fd), p)
+		return readErr != unix.EAGAIN // A read that does not block is not interrupted.
+	}
+	return func(b []byte) (int, error) {
+		p = b
+		switch err := raw.Read(try); {
+		case err != nil:
+			return 0, err
+		case readErr != nil:
+			return 0, os.NewSyscallError("read", readErr)
+		case n == 0:
+			return 0, io.EOF
+		}
+		return n, nil
+	}
+}
+
+// socketOf returns nil if conn is no plain TCP connection.
+func socketOf(conn net.Conn) syscall.RawConn {
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			return raw
+		}
+	}
+	return nil
 }

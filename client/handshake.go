@@ -25,6 +25,7 @@ const inboxSize = 32 << 10
 // greeted is a connection whose server has proved that it knows the token.
 type greeted struct {
 	raw      net.Conn      // what is written and closed
+	source   *lendable     // raw, for reading
 	sealer   *sealer       // nil on plaintext
 	in       *bufio.Reader // what came behind the welcome is in it
 	serves   bool          // as it says
@@ -69,11 +70,12 @@ func (b *Broker) connectWith(
 func (b *Broker) shakeHands(
 	ctx context.Context, raw net.Conn, addr string, secret []byte, config *tls.Config,
 ) (*greeted, error) {
-	conn, binding := raw, []byte(nil)
+	source := &lendable{Conn: raw, directRead: newDirectRead(raw)}
+	conn, binding := net.Conn(source), []byte(nil)
 	var below *sealer
 	if config != nil {
 		var err error
-		below = &sealer{Conn: raw}
+		below = &sealer{Conn: source}
 		if below.tls, binding, err = startTLS(ctx, below, config, addr); err != nil {
 			return nil, err
 		}
@@ -100,7 +102,7 @@ func (b *Broker) shakeHands(
 		return nil, fmt.Errorf("%w: the server does not know the token; nothing was asked of it", ErrAuth)
 	}
 	return &greeted{
-		raw: raw, sealer: below, in: in,
+		raw: raw, source: source, sealer: below, in: in,
 		serves: welcome.Role == wire.RoleServing, inFlight: int(welcome.InFlight), domain: welcome.Domain, leader: string(welcome.Leader),
 	}, nil
 }

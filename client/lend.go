@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"net"
 	"os"
 	"time"
 )
@@ -19,6 +20,21 @@ const (
 	// that much later.
 	lendTime = time.Millisecond
 )
+
+// lendable is the connection from which a session reads, below its buffer and TLS. It belongs to whoever reads.
+type lendable struct {
+	net.Conn
+	borrowed   bool
+	directRead func([]byte) (int, error)
+}
+
+// Read is cheaper for a borrower: see readSocket.
+func (l *lendable) Read(p []byte) (int, error) {
+	if l.borrowed {
+		return l.directRead(p)
+	}
+	return l.Conn.Read(p)
+}
 
 // idle reports whether nothing is in flight and everything that was read is consumed. b.mu is held, and s.in is ours.
 func (s *session) idle() bool {
@@ -70,10 +86,12 @@ func (s *session) endOffer() {
 // readFor reads in the reader's place until w is woken, for loanTime at most.
 func (s *session) readFor(w *waiter) {
 	s.raw.SetReadDeadline(s.b.sys.clock.Wall().Add(loanTime))
+	s.source.borrowed = true
 	var err error
 	for err == nil && len(w.wake) == 0 {
 		err = s.readReplies()
 	}
+	s.source.borrowed = false
 	s.b.mu.Lock()
 	staysLent := err == nil && s.idle()
 	s.offered = staysLent
