@@ -156,17 +156,10 @@ func (b *Broker) await(ctx context.Context, c *call, err error, began, now time.
 }
 
 func (b *Broker) answered(ctx context.Context, c *call, began time.Duration) (*Ticket, error) {
-	done := ctx.Done()
-	if done == nil { // ctx cannot end, and a plain receive is cheaper
-		<-c.wake
+	if c.sleep(ctx) {
 		return b.outcome(c)
 	}
-	select {
-	case <-c.wake:
-		return b.outcome(c)
-	case <-done:
-		return b.giveUp(inWords(ctx.Err(), b.sys.clock.Now()-began), c)
-	}
+	return b.giveUp(inWords(ctx.Err(), b.sys.clock.Now()-began), c)
 }
 
 // waitUntil is when an acquire must have found a serving node.

@@ -24,9 +24,9 @@ type release struct {
 	called     bool // by the holder
 	lost       bool // if it is a recall, Stats.Recalled counts it
 	unanswered bool // at least one attempt was sent whose outcome is not known
+	queued     bool // in the queue of its session
 
 	session  *session      // the one that carries it; nil: it waits for one
-	queued   bool          // in the session's queue
 	pos      uint64        // of the first byte in the session's stream
 	retryAt  time.Duration // when to try again
 	giveUpAt time.Duration
@@ -89,9 +89,7 @@ func (b *Broker) awaitRelease(ctx context.Context, r *release, began time.Durati
 	b.unlock()
 	turn.takeTurn(w)
 
-	select {
-	case <-w.wake:
-	case <-ctx.Done():
+	if !w.sleep(ctx) {
 		b.mu.Lock()
 		gone := r.waiters.remove(w)
 		b.unlock()
@@ -131,10 +129,10 @@ func (b *Broker) assign(r *release, now time.Duration) *session {
 	r.retryAt = now + releaseRetry
 	b.sweepBy(r.retryAt)
 	s := b.route(false, now)
-	if s != nil && s.calls[r.owner] != nil {
-		s = b.route(false, now)
+	if s != nil && s.awaitsAcquireOf(r) {
+		s = b.nextRoute(false, now)
 	}
-	if s == nil || s.calls[r.owner] != nil { // a recall: as long as the acquire is in flight there, its owner names nothing else
+	if s == nil || s.awaitsAcquireOf(r) {
 		return nil
 	}
 	s.releasing++
@@ -142,6 +140,10 @@ func (b *Broker) assign(r *release, now time.Duration) *session {
 	s.releaseQueue = append(s.releaseQueue, r)
 	return s
 }
+
+// awaitsAcquireOf reports whether r recalls an acquire that is in flight on s. Until that is answered, its owner names
+// nothing else there. b.mu is held.
+func (s *session) awaitsAcquireOf(r *release) bool { return r.ticket == nil && s.calls[r.owner] != nil }
 
 // detach takes r from its session. If that may have sent r, the outcome is unknown. b.mu is held.
 func (b *Broker) detach(r *release) {

@@ -48,9 +48,21 @@ func (s *session) deposed() bool {
 	return s.serves && b.term > 0 && s.peer.addr != b.leader && s.opened < b.hinted && b.led()
 }
 
-// route returns the session for the next request, or nil. An acquire needs a session with room for it; sessions whose writer
-// is not stuck are preferred. b.mu is held.
-func (b *Broker) route(forAcquire bool, now time.Duration) (best *session) {
+// route returns the session for the next request, or nil. The request joins the batch of the one before, if that is
+// about to be written: fewer and larger writes cost both ends less. b.mu is held.
+func (b *Broker) route(forAcquire bool, now time.Duration) *session {
+	if len(b.routes) > 0 {
+		s := b.routes[b.next%len(b.routes)]
+		if s.writing && s.writeBegan == 0 && s.reason == nil && len(s.calls) < s.inFlight {
+			return s
+		}
+	}
+	return b.nextRoute(forAcquire, now)
+}
+
+// nextRoute returns the session whose turn it is, or nil. An acquire needs a session with room for it; sessions whose
+// writer is not stuck are preferred. b.mu is held.
+func (b *Broker) nextRoute(forAcquire bool, now time.Duration) (best *session) {
 	for range b.routes {
 		b.next++
 		s := b.routes[b.next%len(b.routes)]

@@ -1,5 +1,7 @@
 package client
 
+import "context"
+
 // waiter is where one goroutine waits for one answer. The channel holds one wake-up, so that waking never blocks and
 // wakes nobody else.
 type waiter struct {
@@ -9,6 +11,21 @@ type waiter struct {
 }
 
 func newWaiter() waiter { return waiter{wake: make(chan struct{}, 1)} }
+
+// sleep reports whether w was woken. Otherwise ctx has ended.
+func (w *waiter) sleep(ctx context.Context) bool {
+	done := ctx.Done()
+	if done == nil { // ctx cannot end, and a plain receive is cheaper
+		<-w.wake
+		return true
+	}
+	select {
+	case <-w.wake:
+		return true
+	case <-done:
+		return false
+	}
+}
 
 // waiters is a stack of waiters, linked through the waiters themselves.
 type waiters struct{ first *waiter }
