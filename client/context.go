@@ -19,20 +19,26 @@ func newLeaseContext(parent context.Context, t *Ticket) *leaseContext {
 	return &leaseContext{Context: ctx, cancel: cancel, ticket: t}
 }
 
-func (c *leaseContext) Deadline() (time.Time, bool) {
-	deadline := c.ticket.Deadline()
-	if parents, ok := c.Context.Deadline(); ok && parents.Before(deadline) {
-		return parents, true
-	}
-	return deadline, true
-}
+func (c *leaseContext) Deadline() (time.Time, bool) { return c.ticket.deadlineWithin(c.Context), true }
 
 func (c *leaseContext) Err() error {
-	if c.Context.Err() == nil && c.ticket.broker.sys.clock.Now() >= c.ticket.release.deadline {
+	if c.Context.Err() == nil && c.ticket.expired() {
 		c.cancel(ErrLeaseEnded)
 	}
 	return c.Context.Err()
 }
+
+// deadlineWithin returns the Deadline of t, or that of parent if it is earlier.
+func (t *Ticket) deadlineWithin(parent context.Context) time.Time {
+	deadline := t.Deadline()
+	if parents, ok := parent.Deadline(); ok && parents.Before(deadline) {
+		return parents
+	}
+	return deadline
+}
+
+// expired reports whether the Deadline of t has passed.
+func (t *Ticket) expired() bool { return t.broker.sys.clock.Now() >= t.release.deadline }
 
 // context returns the context of t, which the alarm ends at the deadline. It needs no connection for that.
 func (b *Broker) context(t *Ticket) context.Context {
@@ -46,16 +52,6 @@ func (b *Broker) context(t *Ticket) context.Context {
 	return t.context
 }
 
-// workContext returns the context for the function of a Do. It ends with parent, and as the context of t does.
-func (b *Broker) workContext(parent context.Context, t *Ticket) *leaseContext {
-	work := newLeaseContext(parent, t)
-	b.mu.Lock()
-	defer b.unlock()
-	t.work = work
-	b.watch(t)
-	return work
-}
-
 // watch has the contexts of t end when they must, which may be now. b.mu is held.
 func (b *Broker) watch(t *Ticket) {
 	switch {
@@ -65,7 +61,7 @@ func (b *Broker) watch(t *Ticket) {
 		t.endContexts(ErrReleased)
 	case b.closed:
 		t.endContexts(ErrClosed)
-	case b.sys.clock.Now() >= t.release.deadline:
+	case t.context != nil && t.expired(): // The lease of a Do has only just begun.
 		t.endContexts(ErrLeaseEnded)
 	case !b.open.has(t):
 		heap.Push(&b.open, t)
@@ -87,8 +83,9 @@ func (t *Ticket) endContexts(cause error) {
 	if t.context != nil {
 		t.context.cancel(cause)
 	}
-	if t.work != nil && !t.returned.Load() {
-		go t.work.cancel(cause) // It calls methods of the caller's context, which must not run under b.mu.
+	if work := t.work; work != nil && !work.returned.Load() {
+		// This calls methods of the caller's context, which must not run under b.mu.
+		go func() { work.lease().cancel(cause) }()
 	}
 	t.work = nil
 }

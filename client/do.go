@@ -17,10 +17,9 @@ func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, 
 	if err != nil {
 		return err
 	}
-	held := b.workContext(ctx, t)
+	held := b.newWorkContext(ctx, t)
 	defer func() { // also when work panics
-		t.returned.Store(true)
-		held.cancel(nil)
+		held.finish()
 		if ctx.Done() != nil { // A ctx that has ended does not keep the release from being waited for.
 			ctx = context.WithoutCancel(ctx)
 		}

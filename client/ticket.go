@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 )
 
@@ -19,11 +18,9 @@ type Ticket struct {
 	broker  *Broker
 	release release // also holds what names the grant
 
-	returned atomic.Bool // the function of Do has returned, and Do ends its context itself
-
 	// guarded by broker.mu
 	context *leaseContext // nil until it was asked for
-	work    *leaseContext // of the function of Do, until it is ended
+	work    *workContext  // of the function of Do, until it is ended
 	ended   error         // the cause with which these were ended
 	place   int           // in broker.open
 }
