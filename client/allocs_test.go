@@ -2,15 +2,33 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
+	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 )
 
-// A pair of acquire and release allocates the Ticket, and nothing else.
+// A pair of acquire and release allocates the Ticket, and nothing else. Do adds the context of its function, and
+// that of the release if its own can end.
 func TestAllocations(t *testing.T) {
-	addr := listen(t, func(conn net.Conn) { grantAll(conn, nil) })
-	b, err := New(Config{Addrs: []string{addr}, Token: testToken})
+	info, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector has pools forget")
+	}
+	t.Run("plain", func(t *testing.T) { countAllocations(t, func(conn net.Conn) { grantAll(conn, nil) }, nil, 0) })
+	t.Run("TLS", func(t *testing.T) {
+		serve, trusting := grantAllOverTLS(t)
+		countAllocations(t, serve, trusting, tlsAllocations)
+	})
+}
+
+// tlsAllocations are those of crypto/tls for a pair: one for each read, at both ends.
+const tlsAllocations = 4
+
+func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, ofTLS float64) {
+	b, err := New(Config{Addrs: []string{listen(t, serve)}, Token: testToken, TLS: config})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,26 +36,32 @@ func TestAllocations(t *testing.T) {
 	if err := b.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context()) // one that can end, as most can
-	defer cancel()
-	for name, acquire := range map[string]func(context.Context, string, time.Duration, time.Duration) (*Ticket, error){
-		"Acquire": b.Acquire, "Lock": b.Lock,
+	const key, wait, lease = "order-1234567890", time.Second, 10 * time.Second
+	ctx := t.Context() // one that can end, as most can
+	release := func(ticket *Ticket, err error) error {
+		if err != nil {
+			return err
+		}
+		return ticket.Release(ctx)
+	}
+	checking := func(ctx context.Context, _ *Ticket) error { return ctx.Err() }
+	for _, tt := range []struct {
+		name string
+		want float64
+		pair func() error
+	}{
+		{"Acquire", 1, func() error { return release(b.Acquire(ctx, key, wait, lease)) }},
+		{"Lock", 1, func() error { return release(b.Lock(ctx, key, wait, lease)) }},
+		{"Do", 3, func() error { return b.Do(ctx, key, wait, lease, checking) }},
+		{"Do without an end", 2, func() error { return b.Do(context.Background(), key, wait, lease, checking) }},
 	} {
-		pair := func() {
-			ticket, err := acquire(ctx, "order-1234567890", time.Second, 10*time.Second)
-			if err != nil {
+		n := testing.AllocsPerRun(500, func() {
+			if err := tt.pair(); err != nil {
 				t.Fatal(err)
 			}
-			if err := ticket.Release(ctx); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for range 100 {
-			pair()
-		}
-		// One is measured; two are allowed, for the race detector has pools forget.
-		if n := testing.AllocsPerRun(2000, pair); n > 2 {
-			t.Errorf("%s: %v allocations a pair, want at most 2", name, n)
+		})
+		if most := tt.want + ofTLS; n > most {
+			t.Errorf("%s: %v allocations a pair, want at most %v", tt.name, n, most)
 		}
 	}
 }

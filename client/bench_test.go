@@ -39,8 +39,30 @@ func benchBroker(b *testing.B) *client.Broker {
 }
 
 // BenchmarkPair is acquire and release of a key of one's own.
-func BenchmarkPair(b *testing.B) {
-	for _, goroutines := range []int{1, 64, 4096} {
+func BenchmarkPair(b *testing.B) { benchCycles(b, pair) }
+
+// BenchmarkDo is Do of a key of one's own. Its function does nothing, or asks for the channel of its context, as a
+// call to a database does.
+func BenchmarkDo(b *testing.B) {
+	do := func(work func(context.Context, *client.Ticket) error) func(*testing.B) {
+		return func(b *testing.B) {
+			ctx := b.Context()
+			benchCycles(b, func(b *testing.B, broker *client.Broker, key string) {
+				if err := broker.Do(ctx, key, time.Second, 10*time.Second, work); err != nil {
+					b.Error(err)
+				}
+			})
+		}
+	}
+	b.Run("nothing", do(func(context.Context, *client.Ticket) error { return nil }))
+	b.Run("done", do(func(ctx context.Context, _ *client.Ticket) error {
+		ctx.Done()
+		return nil
+	}))
+}
+
+func benchCycles(b *testing.B, cycle func(b *testing.B, broker *client.Broker, key string)) {
+	for _, goroutines := range []int{1, 64, 512, 4096} {
 		b.Run(fmt.Sprintf("goroutines=%d", goroutines), func(b *testing.B) {
 			broker := benchBroker(b)
 			b.ReportAllocs()
@@ -52,7 +74,7 @@ func BenchmarkPair(b *testing.B) {
 				all.Go(func() {
 					key := fmt.Sprintf("bench-%08d", i)
 					for left.Add(-1) >= 0 {
-						pair(b, broker, key)
+						cycle(b, broker, key)
 					}
 				})
 			}

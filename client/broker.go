@@ -20,13 +20,14 @@ import (
 //	                                                   ends of contexts (a timer but on Linux)
 //	peer.lookUp    peer.targets  after 30 s, Close     looks a name up
 //	call.resume    displace      with its Queue        asks again for a Queue that nobody waits for yet
+//	(no name)      endContexts   at once               ends the context of a Do whose function still runs
 //
 // No other goroutine works for a single caller. The caller queues its request under Broker.mu, writes it
 // if nobody else is writing, and waits until its waiter is woken by whoever settles the request,
 // most often the reader. If nothing else is in flight it reads the reply itself: see lend.go.
 //
-// There is one lock, Broker.mu. A hook or a log line is never called under it. Contexts are
-// cancelled under it, which runs no code of users.
+// There is one lock, Broker.mu. A hook or a log line is never called under it. Contexts of tickets
+// are cancelled under it, which runs no code of users.
 //
 // A request is always in exactly one place. An acquire: the caller's (before enqueue, after it was
 // woken), Broker.parked, or session.calls of one session. A release: nowhere, or in

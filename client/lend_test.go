@@ -190,3 +190,30 @@ func TestCloseDuringTheLoan(t *testing.T) {
 		}
 	})
 }
+
+// Nobody borrows the reading for what the writer goroutine writes, so the reader has it back at once.
+func TestWriterGoroutineEndsTheOffer(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, _ := w.lending()
+		b.mu.Lock()
+		b.sessions[0].ping(w.clock.Now())
+		b.unlock()
+		w.expectReading(false)
+	})
+}
+
+// Callers that were answered together ask again together: one write serves them better than one each.
+func TestNoLendingAfterManyReplies(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.lending()
+		var grants []wire.Reply
+		for _, key := range []string{"1", "2", "3"} {
+			w.acquire(w.Context(), key)
+			grants = append(grants, wire.Reply{Op: wire.OpGranted, Owner: r.acquire(key).Owner, Token: 2})
+		}
+		r.send(grants...)
+		w.expectReading(false)
+		w.ticket(r, "alone", 3)
+		w.expectReading(true)
+	})
+}

@@ -1,0 +1,149 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// doing is a Do whose function is running.
+type doing struct {
+	*world
+	ctx          context.Context // of the function
+	held         *Ticket
+	cancelParent context.CancelCauseFunc
+	finish       func() // makes the function return
+}
+
+func startDoing(w *world, parent context.Context) *doing {
+	b, r := w.one()
+	d := &doing{world: w}
+	parent, d.cancelParent = context.WithCancelCause(parent)
+	working, finish := context.WithCancel(context.Background())
+	d.finish = finish
+	w.start(func() (*Ticket, error) {
+		return nil, b.Do(parent, "k", 0, 10*time.Second, func(ctx context.Context, t *Ticket) error {
+			d.ctx, d.held = ctx, t
+			<-working.Done()
+			return nil
+		})
+	})
+	r.grant(r.acquire("k"), 1)
+	synctest.Wait()
+	return d
+}
+
+// Whatever ends the context first gives it its cause, no matter when it is first looked at.
+func TestWorkContextKeepsItsFirstCause(t *testing.T) {
+	errParent := errors.New("the parent's cause")
+	endings := map[error]func(*doing){
+		errParent:        func(d *doing) { d.cancelParent(errParent) },
+		context.Canceled: func(d *doing) { d.finish() },
+		ErrLeaseEnded:    func(d *doing) { d.pass(10 * time.Second) },
+		ErrReleased:      func(d *doing) { d.release(d.Context(), d.held) },
+		ErrClosed:        func(d *doing) { d.broker.Close() },
+	}
+	type key struct{}
+	for want, first := range endings {
+		for other, second := range endings {
+			for _, early := range []bool{false, true} {
+				t.Run(fmt.Sprint(want, ", then ", other, ", derived early: ", early), func(t *testing.T) {
+					inWorld(t, func(w *world) {
+						d := startDoing(w, context.WithValue(w.Context(), key{}, "value"))
+						defer d.finish()
+						if err := d.ctx.Err(); err != nil {
+							w.Fatal(err)
+						}
+						contexts := []context.Context{d.ctx}
+						derive := func() {
+							child, cancel := context.WithCancel(d.ctx)
+							w.Cleanup(cancel)
+							contexts = append(contexts, child)
+						}
+						if early {
+							derive()
+						}
+						first(d)
+						synctest.Wait()
+						second(d)
+						synctest.Wait()
+						derive()
+						for _, ctx := range contexts {
+							checkEnded(w, ctx, want)
+							if got := ctx.Value(key{}); got != "value" {
+								w.Errorf("its value is %v", got)
+							}
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+func checkEnded(w *world, ctx context.Context, cause error) {
+	w.Helper()
+	if ctx.Err() != context.Canceled || context.Cause(ctx) != cause {
+		w.Errorf("ended with %v and the cause %v, want the cause %v", ctx.Err(), context.Cause(ctx), cause)
+	}
+	select {
+	case <-ctx.Done():
+	default:
+		w.Error("Done is open")
+	}
+}
+
+// Err is the first method that is called, right after the end.
+func TestWorkContextErrAlone(t *testing.T) {
+	for cause, end := range map[error]func(*doing){
+		ErrTimeout:       func(d *doing) { d.cancelParent(ErrTimeout) },
+		ErrLeaseEnded:    func(d *doing) { d.clock.suspended.Add(int64(time.Minute)) },
+		context.Canceled: func(d *doing) { d.finish(); synctest.Wait() },
+	} {
+		inWorld(t, func(w *world) {
+			d := startDoing(w, w.Context())
+			defer d.finish()
+			end(d)
+			checkEnded(w, d.ctx, cause)
+		})
+	}
+}
+
+func TestContextOfTheTicketOfADo(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := startDoing(w, w.Context())
+		defer d.finish()
+		ofTicket := d.held.Context()
+		w.pass(10 * time.Second)
+		checkEnded(w, ofTicket, ErrLeaseEnded)
+		checkEnded(w, d.ctx, ErrLeaseEnded)
+	})
+	inWorld(t, func(w *world) { // it is asked for after the lease and the release
+		d := startDoing(w, w.Context())
+		w.pass(10 * time.Second)
+		d.finish()
+		synctest.Wait()
+		checkEnded(w, d.held.Context(), ErrLeaseEnded)
+	})
+}
+
+func TestNestedDoEndsWithTheOuterLease(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		inner := func(ctx context.Context, _ *Ticket) error {
+			<-ctx.Done()
+			return context.Cause(ctx)
+		}
+		outer := func(ctx context.Context, _ *Ticket) error { return b.Do(ctx, "inner", 0, time.Minute, inner) }
+		call := w.start(func() (*Ticket, error) { return nil, b.Do(w.Context(), "outer", 0, time.Second, outer) })
+		r.grant(r.acquire("outer"), 1)
+		r.grant(r.acquire("inner"), 2)
+		w.pass(time.Second)
+		r.released(r.release("inner", 2))
+		r.released(r.release("outer", 1))
+		call.fails(ErrLeaseEnded)
+	})
+}
