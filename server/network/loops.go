@@ -22,12 +22,6 @@ type loopRunner struct {
 	done    chan struct{}
 }
 
-// loopsInProcess counts the loops of all servers in this process, and processors is its GOMAXPROCS.
-var loopsInProcess, processors atomic.Int64
-
-// isCrowded reports whether the loops could keep every processor. That takes several servers, as a test runs them.
-func isCrowded() bool { return loopsInProcess.Load() >= processors.Load() }
-
 // NewLoops makes so many loops for n. Close must follow, also after an error.
 func NewLoops(n *node.Node, idleTimeout time.Duration, count int) (loops Loops, err error) {
 	for range count {
@@ -38,14 +32,22 @@ func NewLoops(n *node.Node, idleTimeout time.Duration, count int) (loops Loops, 
 		l := engine.NewLoop(p, n.Engine, idleTimeout)
 		l.Wake = p.Wake
 		loops = append(loops, &loopRunner{Loop: l, Poller: p, done: make(chan struct{})})
-		loopsInProcess.Add(1)
 	}
 	// A loop that waits briefly, or has just begun to wait, keeps its processor: everything else needs another to run on.
 	if runtime.GOMAXPROCS(0) <= count {
 		runtime.GOMAXPROCS(count + 1)
 	}
-	processors.Store(int64(runtime.GOMAXPROCS(0)))
 	return loops, nil
+}
+
+// ShareProcessors has the loops give up their processors whenever they wait. It is for a process with several servers,
+// whose loops could otherwise keep all of them. It must come before Run.
+func (l Loops) ShareProcessors() {
+	for _, r := range l {
+		if p, ok := r.Poller.(interface{ shareProcessor() }); ok {
+			p.shareProcessor()
+		}
+	}
 }
 
 // Run begins the turns of all loops.
@@ -78,6 +80,5 @@ func (l Loops) Stop() {
 func (l Loops) Close() {
 	for _, r := range l {
 		r.Poller.Close()
-		loopsInProcess.Add(-1)
 	}
 }

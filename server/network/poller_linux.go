@@ -18,6 +18,7 @@ type epollPoller struct {
 	epoll  int
 	event  int  // an eventfd that wakes the loop
 	brisk  bool // the last wait has returned events
+	shares bool // it never waits briefly: see ShareProcessors
 	events [256]unix.EpollEvent
 	ready  [256]ports.Ready
 }
@@ -66,13 +67,13 @@ func (p *epollPoller) Wait(millis int) []ports.Ready {
 	switch {
 	case millis == 0:
 		n = p.waitRaw(0)
-	case p.brisk && millis > briefMillis && !isCrowded():
+	case p.brisk && millis > briefMillis:
 		n = p.waitRaw(briefMillis)
 	}
 	if n == 0 && millis > 0 {
 		n, _ = unix.EpollWait(p.epoll, p.events[:], millis)
 	}
-	p.brisk = n > 0
+	p.brisk = n > 0 && !p.shares
 	ready := p.ready[:0]
 	for i := range p.events[:max(n, 0)] {
 		if ev := &p.events[i]; int(ev.Fd) != p.event {
@@ -81,6 +82,8 @@ func (p *epollPoller) Wait(millis int) []ports.Ready {
 	}
 	return ready
 }
+
+func (p *epollPoller) shareProcessor() { p.shares = true }
 
 func (p *epollPoller) waitRaw(millis int) int {
 	n, _, _ := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.epoll), uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), uintptr(millis), 0, 0)
