@@ -27,7 +27,10 @@ var simAloneFaults = append([]simFault{
 	}},
 	{"a single server's clock jumps", 6, (*world).jump},
 	{"a single server's disk is full", 6, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.full) }},
-	{"a single server's disk fails", 6, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.broken) }},
+	{"a single server's disk fails", 6, func(w *world, h *simHost) bool {
+		h.disk.refuses = h.disk.writes%2 == 0
+		return w.disturb(h, &h.disk.broken)
+	}},
 	{"a single server's disk hangs", 6, func(w *world, h *simHost) bool { return w.disturb(h, &h.disk.hangs) }},
 }, simClientFaults...)
 

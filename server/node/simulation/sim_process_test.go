@@ -71,16 +71,17 @@ type simHost struct {
 
 // simDisk is a state directory in memory.
 type simDisk struct {
-	files  map[string][]byte
-	marker *restart.Marker // what a restart would find, also after the machine has lost its power
-	writes int             // of it
-	fails  bool            // the write under way
-	full   bool            // nothing new has room
-	broken bool            // or hangs: after so many more writes
-	hangs  bool
-	after  int
-	away   bool // the directory is not at its path
-	other  bool // the state file is not there, or another one is
+	files   map[string][]byte
+	marker  *restart.Marker // what a restart would find, also after the machine has lost its power
+	writes  int             // of it
+	fails   bool            // the write under way
+	full    bool            // nothing new has room
+	refuses bool            // a write that fails leaves its slot as it was, and not torn
+	broken  bool            // or hangs: after so many more writes
+	hangs   bool
+	after   int
+	away    bool // the directory is not at its path
+	other   bool // the state file is not there, or another one is
 }
 
 func (d *simDisk) Follow() (changed bool, err error) {
@@ -111,6 +112,8 @@ func (d *simDisk) Overwrite(name string, content []byte, at int64) error {
 	switch {
 	case !ok:
 		return fs.ErrNotExist
+	case d.fails && d.refuses:
+		return unix.EIO
 	case d.fails:
 		copy(file[at:], content[:len(content)/2])
 		return unix.EIO

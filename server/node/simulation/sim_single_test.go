@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/restart"
+	"ticketing.internal/server/system"
 	"ticketing.internal/wire"
 )
 
@@ -69,12 +71,17 @@ func TestScheduleStateFileIsTorn(t *testing.T) {
 		server := s.hosts[0]
 		c := s.client(server)
 		s.gets(c, "job", 30_000)
+		before, _ := restart.Open(server.disk.files[system.StateName])
 		server.disk.broken = true
-		s.answer(c.asks("other", 0, 200_000))
+		r := s.answer(c.asks("other", 0, 200_000))
+		s.check(r.Op == wire.OpBusy, "a lease that is not on the disk is answered with %v", r.Op)
 		server.crashes()
+		after, err := restart.Open(server.disk.files[system.StateName])
+		s.check(err == nil && after.Number == before.Number,
+			"the file has write %d, and had write %d: %v", after.Number, before.Number, err)
 		server.disk.broken = false
 		server.start()
-		r := s.answer(s.client(server).asks("job", 0, 1000))
+		r = s.answer(s.client(server).asks("job", 0, 1000))
 		s.check(r.Op == wire.OpBusy, "the next process answers %v", r.Op)
 	})
 }
