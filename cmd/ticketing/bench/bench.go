@@ -125,7 +125,7 @@ func (l *Load) keyCount() int { return cmp.Or(l.Keys, l.Connections*l.InFlight) 
 
 // drive connects the traffics to the target, runs them, and returns what the meter has counted.
 func (l *Load) drive(ctx context.Context, t target, m *meter, traffics []traffic, p phases) (*Result, error) {
-	p.warmup, p.measure = l.Duration/10, l.Duration
+	p.warmup, p.measure = max(p.warmup, l.Duration/10), l.Duration
 	conns := make([]*loopConn, 0, len(traffics))
 	defer func() {
 		for _, c := range conns {

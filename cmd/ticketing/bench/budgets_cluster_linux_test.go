@@ -29,4 +29,10 @@ func (l *lab) clusterWorkers() {
 	l.reportRates("three nodes, 64 workers on one connection, against one server", clusterShare, m)
 }
 
-func (l *lab) clusterContended() { l.longQueueRow("three nodes", l.onCluster(places{})) }
+// clusterContended measures whether a long queue slows the hand-offs of a key.
+func (l *lab) clusterContended() {
+	cluster, load := l.onCluster(places{}), l.handOffs(256)
+	load.Duration *= 2 // single pairs scatter widely, by where the scheduler puts the four processes
+	m := l.pairs(load, cluster, cluster.with(l.handOffs(8)), rates)
+	l.reportRates("three nodes, 256 clients on one key, against 8", 0.9, m)
+}

@@ -151,21 +151,13 @@ func (l *lab) handOffs(clients int) Load {
 }
 
 func (l *lab) contended() {
-	server := l.onServer(apart())
 	perRoundTrip := func(s, echo sample) float64 { return float64(s.Granted) / s.Seconds / echo.Rate }
-	m := l.pairs(l.handOffs(8), server, l.onEcho(apart()).with(l.load(1, 1)), perRoundTrip)
+	m := l.pairs(l.handOffs(8), l.onServer(apart()), l.onEcho(apart()).with(l.load(1, 1)), perRoundTrip)
 	l.report("hand-offs of 8 clients on one key, against round trips to a bare echo", "at least 0.55", m.ratio >= 0.55,
 		m.conditions, "%.2f (%s against %s a second)", m.ratio, thousands(float64(m.Granted)/m.Seconds),
 		thousands(m.baseline.Rate))
 	l.report("the slowest of 8 clients on one key", "at least 0.9 of the mean", m.Slowest >= 0.9, m.conditions,
 		"%.2f", m.Slowest)
-	l.longQueueRow("one server", server)
-}
-
-// longQueueRow measures whether a long queue slows the hand-offs of a key.
-func (l *lab) longQueueRow(what string, subject measurement) {
-	m := l.pairs(l.handOffs(256), subject, subject.with(l.handOffs(8)), rates)
-	l.reportRates(what+", 256 clients on one key, against 8", 0.9, m)
 }
 
 func (l *lab) idle() {

@@ -67,10 +67,15 @@ type conditions struct {
 	others float64 // processors that other processes kept busy meanwhile
 }
 
+// warmupPerConnection lets each connection have a few turns before a short load is counted, even if all want one key.
+// The kernel acknowledges the first segments of a connection one by one.
+const warmupPerConnection = 500 * time.Microsecond
+
 // measure puts the load, bound to the processors, on the first of the servers. The others are the rest of its cluster.
 func (l *lab) measure(cpus []int, load Load, bare bool, servers ...*child) sample {
 	l.t.Helper()
 	return l.sample(cpus, servers, func(p phases) (*Result, error) {
+		p.warmup = time.Duration(load.Connections) * warmupPerConnection
 		return load.run(l.t.Context(), target{addr: servers[0].addr, bare: bare}, p)
 	})
 }
