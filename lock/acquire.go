@@ -7,10 +7,11 @@ import (
 )
 
 // Acquire takes up an acquire that was read at now. Every outcome goes to Sink.Reply, possibly before it returns.
-func (m *Manager) Acquire(now Time, s Session, r *wire.Request) {
+func (m *Manager) Acquire(now Time, s Session, r *wire.Request) { m.acquire(now, s, r, m.table.hash(r.Key)) }
+
+func (m *Manager) acquire(now Time, s Session, r *wire.Request, hash uint32) {
 	m.stats.Acquires++
 	ss := m.sessions.at(uint32(s))
-	hash := m.table.hash(r.Key)
 	id := m.table.find(hash, r.Key)
 	if f, ok := m.checkAcquire(s, ss, id, r); !ok {
 		m.failed(s, f, r.Owner, r.Key)

@@ -32,7 +32,11 @@ func (x *index) reserve(count int) {
 }
 
 func (x *index) head(bucket uint32) *uint32 {
-	return &x.heads[bucket/headChunk][bucket%headChunk]
+	chunk := x.heads[bucket/headChunk]
+	if chunk == nil { // see slab.at
+		panic("lock: absent buckets")
+	}
+	return &chunk[bucket%headChunk]
 }
 
 func (x *index) bucketOf(hash uint32) uint32 {

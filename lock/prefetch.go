@@ -9,47 +9,86 @@ const (
 	prefetchFrames = 64
 )
 
+// lookahead is scratch for requests that are decoded before the first of them is taken up.
+type lookahead struct {
+	requests [prefetchFrames]wire.Request
+	hashes   [prefetchFrames]uint32 // of their keys
+	loaded   uint32                 // never read: it keeps the compiler from dropping the loads of prefetch
+}
+
+// TakeFrames takes up the acquires and releases of v1 at the start of frames, in order, as Acquire and Release do. It
+// returns how many bytes they were. It stops before a frame that is of another kind, malformed or not whole.
+func (m *Manager) TakeFrames(now Time, s Session, frames []byte) (taken int) {
+	for {
+		count, size := m.lookAhead(frames[taken:])
+		for i := range count {
+			if r := &m.ahead.requests[i]; r.Op == wire.OpAcquire {
+				m.acquire(now, s, r, m.ahead.hashes[i])
+			} else {
+				m.release(now, s, r, m.ahead.hashes[i])
+			}
+		}
+		taken += size
+		if count < prefetchFrames {
+			return taken
+		}
+	}
+}
+
 // Prefetch loads into the processor's cache what the next requests will need. frames are requests of v1; it returns how many bytes
-// of them it has prepared for. It changes no outcome.
-//
-// In a large table each step of a lookup misses the cache, and the next step waits for it. Here each step is taken for many keys in
-// a row, with no branch on what is loaded, so that the misses overlap.
-func (t *table) Prefetch(frames []byte) (prepared int) {
-	x := &t.index
-	if x.count <= cachedKeys {
+// of them it has prepared for. It changes no outcome. TakeFrames does this by itself.
+func (m *Manager) Prefetch(frames []byte) (prepared int) {
+	if m.index.count <= cachedKeys {
 		return len(frames)
 	}
-	var (
-		hashes, ids, found [prefetchFrames]uint32
-		r                  wire.Request
-		keys               int
-	)
-	for ; keys < prefetchFrames; keys++ {
-		n, _ := wire.DecodeRequest(frames[prepared:], &r)
-		if n == 0 {
+	if _, prepared = m.lookAhead(frames); prepared == 0 { // a ping needs no preparation
+		prepared, _ = wire.DecodeRequest(frames, &m.ahead.requests[0])
+	}
+	return prepared
+}
+
+// lookAhead decodes the next acquires and releases into m.ahead, and prefetches for them if the table is large. It
+// returns how many they are, and their size in bytes.
+func (m *Manager) lookAhead(frames []byte) (count, size int) {
+	a := &m.ahead
+	for ; count < prefetchFrames; count++ {
+		r := &a.requests[count]
+		n, _ := wire.DecodeRequest(frames[size:], r)
+		if n == 0 || r.Op == wire.OpPing {
 			break
 		}
-		hashes[keys] = t.hash(r.Key)
-		prepared += n
+		a.hashes[count] = m.table.hash(r.Key)
+		size += n
 	}
-	for i, hash := range hashes[:keys] {
+	if m.index.count > cachedKeys {
+		a.loaded = m.table.prefetch(a.hashes[:count])
+	}
+	return count, size
+}
+
+// prefetch loads what the lookups of some hashes will read, and returns a mix of it.
+//
+// Each step of a lookup may miss the cache, and the next step waits for it. Here each step is taken for many keys in
+// a row, with no branch on what is loaded, so that the misses overlap.
+func (t *table) prefetch(hashes []uint32) (loaded uint32) {
+	x := &t.index
+	var ids, found [prefetchFrames]uint32
+	for i, hash := range hashes {
 		ids[i] = *x.head(x.bucketOf(hash))
 	}
 	// Few chains are longer than two. One that has ended stays at the place of id 0, which is empty and always there.
 	for range 2 {
-		for i, id := range ids[:keys] {
-			n := x.nodes.at(id)
+		for i, hash := range hashes {
+			n := x.nodes.at(ids[i])
 			next, match := n.chain, found[i]
-			if n.hash == hashes[i] {
-				next, match = 0, id
+			if n.hash == hash {
+				next, match = 0, ids[i]
 			}
 			ids[i], found[i] = next, match
 		}
 	}
-	var loaded flags
-	for _, id := range found[:keys] {
-		loaded |= t.records.at(id).flags
+	for _, id := range found[:len(hashes)] {
+		loaded |= uint32(t.records.at(id).flags)
 	}
-	t.prefetched = loaded
-	return prepared
+	return loaded
 }

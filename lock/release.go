@@ -7,7 +7,9 @@ import (
 )
 
 // Release takes up a release that was read at now, or a withdrawal if its token is 0.
-func (m *Manager) Release(now Time, s Session, r *wire.Request) {
+func (m *Manager) Release(now Time, s Session, r *wire.Request) { m.release(now, s, r, m.table.hash(r.Key)) }
+
+func (m *Manager) release(now Time, s Session, r *wire.Request, hash uint32) {
 	if r.Token == 0 {
 		m.withdraw(now, s, r)
 		return
@@ -21,7 +23,6 @@ func (m *Manager) Release(now Time, s Session, r *wire.Request) {
 		m.busy(s, m.releaseRefusal(), r.Owner, r.Key)
 		return
 	}
-	hash := m.table.hash(r.Key)
 	id := m.table.find(hash, r.Key)
 	if r.Token == wire.RecallToken && id != 0 {
 		m.recallWaiters(now, id, r.Owner)

@@ -22,7 +22,11 @@ type slab[T any] struct {
 
 // at returns the place of id, whose chunk must be there.
 func (s *slab[T]) at(id uint32) *T {
-	return &s.chunks[id>>chunkBits][id&chunkMask]
+	chunk := s.chunks[id>>chunkBits]
+	if chunk == nil { // the compiler's own check would load the start of the chunk: one more line of the cache
+		panic("lock: absent chunk")
+	}
+	return &chunk[id&chunkMask]
 }
 
 // add makes room for chunk c, zeroed.

@@ -53,8 +53,6 @@ type table struct {
 
 	freshIDs []uint32 // records granted in this batch; some may have been freed or granted again since
 	snapshot snapshot
-
-	prefetched flags // never read: it keeps the compiler from dropping the loads of Prefetch
 }
 
 func (t *table) init(seed maphash.Seed, base uint64) {

@@ -33,9 +33,9 @@ func (e *Engine) consume(now lock.Time, c *Conn, data []byte) (rest []byte) {
 func (e *Engine) consumeFrames(now lock.Time, c *Conn, data []byte) (rest []byte) {
 	r := &e.request
 	told := e.Leadership.Serving
-	for cold := len(data); len(data) > 0; { // cold: the bytes at the end that the manager is not prepared for
-		if len(data) <= cold {
-			cold -= e.Manager.Prefetch(data)
+	for len(data) > 0 {
+		if told { // what is decoded below is then no acquire or release
+			data = data[e.Manager.TakeFrames(now, c.session, data):]
 		}
 		n, err := wire.DecodeRequest(data, r)
 		if n == 0 {
