@@ -7,7 +7,9 @@ import (
 )
 
 // Acquire takes up an acquire that was read at now. Every outcome goes to Sink.Reply, possibly before it returns.
-func (m *Manager) Acquire(now Time, s Session, r *wire.Request) { m.acquire(now, s, r, m.table.hash(r.Key)) }
+func (m *Manager) Acquire(now Time, s Session, r *wire.Request) {
+	m.acquire(now, s, r, m.table.hash(r.Key))
+}
 
 func (m *Manager) acquire(now Time, s Session, r *wire.Request, hash uint32) {
 	m.stats.Acquires++

@@ -72,8 +72,6 @@ type Manager struct {
 	reply   Reply   // scratch of Sink.Reply
 	ending  Ending  // scratch of Sink.Ended
 	command Command // scratch of Log.Propose and Oldest
-
-	ahead lookahead
 }
 
 const retryPause = 5_000_000 // ns after a refusal until the manager offers its own proposals again

@@ -37,31 +37,31 @@ func (m *Manager) TakeFrames(now Time, s Session, frames []byte) (taken int) {
 
 // Prefetch loads into the processor's cache what the next requests will need. frames are requests of v1; it returns how many bytes
 // of them it has prepared for. It changes no outcome. TakeFrames does this by itself.
-func (m *Manager) Prefetch(frames []byte) (prepared int) {
-	if m.index.count <= cachedKeys {
+func (t *table) Prefetch(frames []byte) (prepared int) {
+	if t.index.count <= cachedKeys {
 		return len(frames)
 	}
-	if _, prepared = m.lookAhead(frames); prepared == 0 { // a ping needs no preparation
-		prepared, _ = wire.DecodeRequest(frames, &m.ahead.requests[0])
+	if _, prepared = t.lookAhead(frames); prepared == 0 { // a ping needs no preparation
+		prepared, _ = wire.DecodeRequest(frames, &t.ahead.requests[0])
 	}
 	return prepared
 }
 
-// lookAhead decodes the next acquires and releases into m.ahead, and prefetches for them if the table is large. It
-// returns how many they are, and their size in bytes.
-func (m *Manager) lookAhead(frames []byte) (count, size int) {
-	a := &m.ahead
+// lookAhead decodes the next acquires and releases into t.ahead, and prefetches for them. It returns how many they are,
+// and their size in bytes.
+func (t *table) lookAhead(frames []byte) (count, size int) {
+	a := &t.ahead
 	for ; count < prefetchFrames; count++ {
 		r := &a.requests[count]
 		n, _ := wire.DecodeRequest(frames[size:], r)
 		if n == 0 || r.Op == wire.OpPing {
 			break
 		}
-		a.hashes[count] = m.table.hash(r.Key)
+		a.hashes[count] = t.hash(r.Key)
 		size += n
 	}
-	if m.index.count > cachedKeys {
-		a.loaded = m.table.prefetch(a.hashes[:count])
+	if count > 1 {
+		a.loaded = t.prefetch(a.hashes[:count])
 	}
 	return count, size
 }
@@ -72,6 +72,12 @@ func (m *Manager) lookAhead(frames []byte) (count, size int) {
 // a row, with no branch on what is loaded, so that the misses overlap.
 func (t *table) prefetch(hashes []uint32) (loaded uint32) {
 	x := &t.index
+	if x.count <= cachedKeys { // the buckets of even an empty table are more than the nearest cache holds
+		for _, hash := range hashes {
+			loaded |= *x.head(x.bucketOf(hash))
+		}
+		return loaded
+	}
 	var ids, found [prefetchFrames]uint32
 	for i, hash := range hashes {
 		ids[i] = *x.head(x.bucketOf(hash))

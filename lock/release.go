@@ -7,7 +7,9 @@ import (
 )
 
 // Release takes up a release that was read at now, or a withdrawal if its token is 0.
-func (m *Manager) Release(now Time, s Session, r *wire.Request) { m.release(now, s, r, m.table.hash(r.Key)) }
+func (m *Manager) Release(now Time, s Session, r *wire.Request) {
+	m.release(now, s, r, m.table.hash(r.Key))
+}
 
 func (m *Manager) release(now Time, s Session, r *wire.Request, hash uint32) {
 	if r.Token == 0 {
@@ -15,7 +17,11 @@ func (m *Manager) release(now Time, s Session, r *wire.Request, hash uint32) {
 		return
 	}
 	m.stats.Releases++
-	if f, ok := m.checkRelease(s, r); !ok {
+	if m.sessions.at(uint32(s)).inFlight > 0 && m.line.find(s, r.Owner) != 0 {
+		m.failed(s, wire.InvalidOwner, r.Owner, r.Key)
+		return
+	}
+	if f, ok := wire.CheckRelease(r); !ok {
 		m.failed(s, f, r.Owner, r.Key)
 		return
 	}
@@ -37,13 +43,6 @@ func (m *Manager) releaseRefusal() wire.Busy {
 		return m.refuse
 	}
 	return wire.BusyNotLeader
-}
-
-func (m *Manager) checkRelease(s Session, r *wire.Request) (f wire.Failure, ok bool) {
-	if m.sessions.at(uint32(s)).inFlight > 0 && m.line.find(s, r.Owner) != 0 {
-		return wire.InvalidOwner, false
-	}
-	return wire.CheckRelease(r)
 }
 
 // withdraw takes a waiter out of its queue. One whose Grant is undecided cannot leave: the first withdrawal waits for the
@@ -238,7 +237,7 @@ func (m *Manager) end(now Time, id uint32, kind Kind) {
 		m.stats.Expirations++
 	}
 	m.stats.Holds.Add(m.heldFor(now, id, k))
-	m.remove(id)
+	m.remove(id, k)
 	m.unhold(k)
 }
 
@@ -304,7 +303,7 @@ func (m *Manager) settle(now Time, id uint32) {
 	case k.pins != 0:
 		m.leases.clear(id)
 	default:
-		m.drop(id)
+		m.drop(id, k)
 	}
 }
 

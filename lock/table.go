@@ -53,6 +53,8 @@ type table struct {
 
 	freshIDs []uint32 // records granted in this batch; some may have been freed or granted again since
 	snapshot snapshot
+
+	ahead lookahead
 }
 
 func (t *table) init(seed maphash.Seed, base uint64) {
@@ -106,9 +108,10 @@ func (t *table) add(hash uint32, key []byte) uint32 {
 }
 
 // drop forgets a record that nothing needs any more.
-func (t *table) drop(id uint32) {
-	r := t.records.at(id)
-	t.leases.clear(id)
+func (t *table) drop(id uint32, r *record) {
+	if t.leases.linked(id) { // seldom: the test is inlined, and the call is not
+		t.leases.clear(id)
+	}
 	t.index.remove(id)
 	if r.keyLen > inlineKey {
 		t.keys.remove(r.keyRef(), r.keyLen)
@@ -128,7 +131,9 @@ func (t *table) grant(id uint32, owner uint64, leaseMillis uint32, grantedAt int
 // put makes a key that is not held a held one.
 func (t *table) put(id uint32, owner, token uint64, leaseMillis uint32, grantedAt int64) *record {
 	r := t.records.at(id)
-	t.leases.clear(id)
+	if t.leases.linked(id) { // as in drop
+		t.leases.clear(id)
+	}
 	t.held++
 	if r.flags&grantProposed == 0 {
 		t.occupied++
@@ -140,8 +145,7 @@ func (t *table) put(id uint32, owner, token uint64, leaseMillis uint32, grantedA
 }
 
 // remove makes a held key free.
-func (t *table) remove(id uint32) {
-	r := t.records.at(id)
+func (t *table) remove(id uint32, r *record) {
 	if t.snapshot.awaits(id, r.token) {
 		t.snapshot.saved = t.appendLock(t.snapshot.saved, id, r)
 	}
@@ -230,11 +234,12 @@ func fold(a, b uint64) uint64 {
 func lockHash(key []byte, r *record) uint64 {
 	h := fold(r.token^mixA, r.owner^mixB) + fold(uint64(r.grantedAt)^mixB, uint64(r.leaseMillis)^mixC)
 	h ^= uint64(len(key))
-	for ; len(key) >= 8; key = key[8:] {
-		h = fold(h^binary.LittleEndian.Uint64(key), mixC)
+	at := 0
+	for ; at+8 <= len(key); at += 8 {
+		h = fold(h^binary.LittleEndian.Uint64(key[at:at+8]), mixC)
 	}
-	for _, c := range key {
-		h = bits.RotateLeft64(h, 8) ^ uint64(c)
+	for ; at < len(key); at++ {
+		h = bits.RotateLeft64(h, 8) ^ uint64(key[at])
 	}
 	return fold(h^mixA, mixB)
 }

@@ -49,7 +49,24 @@ const (
 )
 
 // answer encodes the manager's reply for this connection.
+// Most replies are an A or an R of v1 for an outbox that has room, and need no call.
 func (c *Conn) answer(e *Engine, r *lock.Reply) {
+	o := c.out
+	usual := !c.translated && (r.Op == wire.OpGranted || r.Op == wire.OpReleased)
+	if !usual || o == nil || len(o.bytes) > min(cap(o.bytes)-wire.HeaderSize, maxUnsent) {
+		c.answerAny(e, r)
+		return
+	}
+	n := len(o.bytes)
+	o.bytes = o.bytes[:n+wire.HeaderSize]
+	wire.PutReplyHeader((*[wire.HeaderSize]byte)(o.bytes[n:n+wire.HeaderSize]), r.Op, 0, r.Millis, r.Owner, r.Token)
+	if r.Op == wire.OpGranted {
+		o.grants = append(o.grants, sentMark{end: n + wire.HeaderSize, ref: r.Ref, token: r.Token})
+	}
+}
+
+// answerAny is answer for every reply, protocol and state of the outbox.
+func (c *Conn) answerAny(e *Engine, r *lock.Reply) {
 	if c.translated {
 		if r.Op == wire.OpBusy {
 			e.noteBusy(c, r)

@@ -308,6 +308,11 @@ func (e *Engine) Reply(s lock.Session, r *lock.Reply) {
 		c.answer(e, r)
 		return
 	}
+	c.mailAnswer(r)
+}
+
+// mailAnswer leaves a reply for the connection's loop. It is apart so that Reply needs no room for the mail.
+func (c *Conn) mailAnswer(r *lock.Reply) {
 	m := mail{to: c, reply: *r}
 	m.reply.Key = nil
 	c.loop.post(m)
