@@ -2,10 +2,14 @@ package bench
 
 import (
 	"slices"
+	"time"
 
 	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/rig"
 )
+
+// electionTimeout is what the nodes are set to, and the baseline of the rows about leaders. It equals the default.
+const electionTimeout = 250 * time.Millisecond
 
 // cluster is three nodes on loopback.
 type cluster struct {
@@ -20,7 +24,7 @@ type cluster struct {
 func (l *lab) startCluster(cpus []int) *cluster {
 	l.t.Helper()
 	c := &cluster{lab: l, rig: rig.NewClusterOf(l.t, l.binary, 3)}
-	c.rig.Env = append(c.rig.Env, "TICKETING_LOG_LEVEL=error")
+	c.rig.Env = append(c.rig.Env, "TICKETING_LOG_LEVEL=error", "TICKETING_ELECTION_TIMEOUT="+electionTimeout.String())
 	for _, n := range c.rig.Nodes {
 		l.bound(cpus, func() { c.nodes = append(c.nodes, &child{c.rig.Start(n), n.Client, "http://" + n.Admin}) })
 	}

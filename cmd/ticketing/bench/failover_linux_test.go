@@ -6,8 +6,6 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"ticketing.internal/server/config"
 )
 
 const (
@@ -28,14 +26,13 @@ func (g *gaps) worst() time.Duration  { return slices.Max(g.all) }
 // reportGaps reports the gaps in election timeouts, as are the budgets of their median and of the worst.
 func (l *lab) reportGaps(what string, medianBudget, worstBudget float64, g *gaps) {
 	l.t.Helper()
-	timeout := config.Default().Cluster.ElectionTimeout
-	middle, worst := g.median().Seconds()/timeout.Seconds(), g.worst().Seconds()/timeout.Seconds()
+	middle, worst := g.median().Seconds()/electionTimeout.Seconds(), g.worst().Seconds()/electionTimeout.Seconds()
 	under := conditions{fmt.Sprintf("a Broker, a new key every %v", g.every), g.others / float64(len(g.all))}
 	budget := fmt.Sprintf("worst under %g", worstBudget)
 	if medianBudget < worstBudget {
 		budget = fmt.Sprintf("median under %g, %s", medianBudget, budget)
 	}
-	l.report(fmt.Sprintf("%s, against the election timeout of %v", what, timeout), budget,
+	l.report(fmt.Sprintf("%s, against the election timeout of %v", what, electionTimeout), budget,
 		middle < medianBudget && worst < worstBudget, under, "median %.2f (%s), worst of %d %.2f (%s)",
 		middle, millis(g.median()), len(g.all), worst, millis(g.worst()))
 }
