@@ -178,7 +178,8 @@ func (l *lab) idle() {
 	}
 	used := readMemory(server.pid())
 	under := conditions{"a ping on each, no keys", readUsage(server).others(before)}
-	l.offPage().report("memory with 10,000 idle connections", "peak RSS under 20 MB", used.peak < 20e6, under, "%v", used)
+	l.offPage().report("memory with 10,000 idle connections", "peak RSS under 20 MB", used.peak < 20e6, under,
+		"%v", used)
 }
 
 func (l *lab) size() {
