@@ -26,6 +26,14 @@ final class Child {
         Background.daemon("pipe", () -> onExit.accept(this, read(onLine))).start();
     }
 
+    /**
+     * Asks the system whether the process still runs. A write that succeeds does not show that: a process that another
+     * thread is starting may hold the other end of the pipe for a moment.
+     */
+    boolean isAlive() {
+        return process.toHandle().isAlive();
+    }
+
     /** Writes a line. Returns false if the process has ended without reading it. */
     boolean write(String line) {
         try {

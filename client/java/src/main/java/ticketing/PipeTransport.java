@@ -97,7 +97,7 @@ final class PipeTransport implements Transport {
 
     /** Writes to the child, or to a new one if it has ended. A new one that ends at once says why by itself. */
     private Child write(String line) {
-        if (child == null || !child.write(line)) {
+        if (child == null || !child.isAlive() || !child.write(line)) {
             try {
                 child = new Child(program, settings, text -> locked(() -> handleLine(text)), this::handleExit);
             } catch (IOException e) {
