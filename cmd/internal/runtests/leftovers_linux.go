@@ -25,7 +25,8 @@ func killLeftovers(grace time.Duration) (left []string) {
 		case <-limit:
 			for _, pid := range children() {
 				command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-				left = append(left, fmt.Sprint(pid, " ", strings.ReplaceAll(string(command), "\x00", " ")))
+				folder, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // often that of a test, which it names
+				left = append(left, fmt.Sprint(pid, " ", strings.ReplaceAll(string(command), "\x00", " "), "in ", folder))
 				unix.Kill(pid, unix.SIGKILL)
 				unix.Wait4(pid, nil, 0, nil)
 			}
