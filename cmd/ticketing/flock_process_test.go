@@ -110,9 +110,10 @@ func TestControlCDuringTheWaitEndsAScript(t *testing.T) {
 func TestLeaseEndsTheWholeCommandOnATerminal(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	// An orphan without our variables, and a process in a group of its own. The neighbour is part of the same job.
+	// An orphan without our variables, and two processes in a group of their own. The neighbour is part of the job.
 	const tree = `trap "" TERM; (env -i sleep 100 & echo $! >pids); ` +
-		`timeout 100 sleep 100 & echo $! $$ >>pids; echo ready`
+		`timeout 100 sh -c "echo \$\$ >inner; exec sleep 100" & until [ -s inner ]; do sleep 0.01; done; ` +
+		`echo $! $$ $(cat inner) >>pids; echo ready`
 	const check = `
 		$ for p in $(cat pids); do while grep -qs '^State:.[^Z]' /proc/$p/status; do sleep 0.01; done; done
 		$ echo all gone
