@@ -26,7 +26,8 @@ func killLeftovers(grace time.Duration) (left []string) {
 			for _, pid := range children() {
 				command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 				folder, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // often that of a test, which it names
-				left = append(left, fmt.Sprint(pid, " ", strings.ReplaceAll(string(command), "\x00", " "), "in ", folder))
+				words := strings.ReplaceAll(string(command), "\x00", " ")
+				left = append(left, fmt.Sprint(pid, " ", words, "in ", folder))
 				unix.Kill(pid, unix.SIGKILL)
 				unix.Wait4(pid, nil, 0, nil)
 			}
