@@ -78,7 +78,20 @@ func OpenConsole(t testing.TB, environ []string) *Console {
 func (c *Console) Enter(line string) { fmt.Fprintf(c.keys, "%s\n", line) }
 
 // Press types one character, such as 3 for Control-C.
-func (c *Console) Press(key byte) { c.keys.Write([]byte{key}) }
+//
+// A space follows Control-Z. The shell may report a job as stopped while a child in it is still in a read, which then
+// takes the next byte that is typed. Neither the shell nor its read minds a leading space.
+func (c *Console) Press(key byte) {
+	c.T.Helper()
+	const controlZ = 26
+	typed := []byte{key}
+	if key == controlZ {
+		typed = append(typed, ' ')
+	}
+	if _, err := c.keys.Write(typed); err != nil {
+		c.T.Fatal(err)
+	}
+}
 
 // Await reads lines until one is, or begins with, the wanted one, and returns it.
 func (c *Console) Await(want string) string {
