@@ -3,6 +3,7 @@ package client
 import (
 	"container/heap"
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -26,6 +27,12 @@ func (c *leaseContext) Err() error {
 		c.cancel(ErrLeaseEnded)
 	}
 	return c.Context.Err()
+}
+
+func (c *leaseContext) String() string { return c.ticket.contextName() }
+
+func (t *Ticket) contextName() string {
+	return fmt.Sprintf("lease of %q with token %d", t.Key(), t.Token())
 }
 
 // deadlineWithin returns the Deadline of t, or that of parent if it is earlier.

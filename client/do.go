@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -12,6 +13,7 @@ import (
 //
 // Otherwise the error is what work returned, joined with that of the release: ErrNotHeld says that the lease ended
 // before work did, so that another may have been at it too. nil means that the lock was held until work returned.
+// If work fails after its context has ended with the lease, the error is ErrLeaseEnded too.
 func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, work func(ctx context.Context, t *Ticket) error) (err error) {
 	t, err := b.Lock(ctx, key, wait, lease)
 	if err != nil {
@@ -19,6 +21,9 @@ func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, 
 	}
 	held := b.newWorkContext(ctx, t)
 	defer func() { // also when work panics
+		if err != nil && held.Err() != nil && context.Cause(held) == ErrLeaseEnded && !errors.Is(err, ErrLeaseEnded) {
+			err = fmt.Errorf("%s: %w: %w", key, ErrLeaseEnded, err) // By itself, err may only say "context canceled".
+		}
 		held.finish()
 		if ctx.Done() != nil { // A ctx that has ended does not keep the release from being waited for.
 			ctx = context.WithoutCancel(ctx)

@@ -51,6 +51,9 @@ func (c *workContext) Value(key any) any {
 	return c.parent.Value(key)
 }
 
+// String keeps package fmt from reading the fields, which other goroutines write.
+func (c *workContext) String() string { return c.ticket.contextName() }
+
 // finish ends the context, because the function has returned.
 func (c *workContext) finish() {
 	if c.parent.Err() != nil {

@@ -130,6 +130,59 @@ func TestContextOfTheTicketOfADo(t *testing.T) {
 	})
 }
 
+func TestContextsOfADoCanBePrinted(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := startDoing(w, w.Context())
+		defer d.finish()
+		go d.ctx.Done() // for the race detector
+		for _, ctx := range []context.Context{d.ctx, d.held.Context()} {
+			if got, want := fmt.Sprint(ctx), `lease of "k" with token 1`; got != want {
+				w.Errorf("it prints as %s, want %s", got, want)
+			}
+		}
+	})
+}
+
+// The deadline lies before the end of the lease on the server, so each of these releases succeeds.
+func TestDoTellsTheEndOfTheLeaseFromACancel(t *testing.T) {
+	for name, tt := range map[string]struct {
+		cancelAfter time.Duration
+		result      func(context.Context) error
+		want        string
+		leaseEnded  bool
+	}{
+		"work returns Err":     {time.Hour, context.Context.Err, "k: lease ended: context canceled", true},
+		"work returns Cause":   {time.Hour, context.Cause, "lease ended", true},
+		"work has got through": {time.Hour, func(context.Context) error { return nil }, "<nil>", false},
+		"the caller cancels":   {time.Millisecond, context.Context.Err, "context canceled", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				b, r := w.one()
+				parent, cancel := context.WithCancel(w.Context())
+				defer time.AfterFunc(tt.cancelAfter, cancel).Stop()
+				var ofWork error
+				result := make(chan error, 1)
+				go func() {
+					result <- b.Do(parent, "k", 0, time.Second, func(ctx context.Context, _ *Ticket) error {
+						<-ctx.Done()
+						ofWork = tt.result(ctx)
+						return ofWork
+					})
+				}()
+				r.grant(r.acquire("k"), 1)
+				w.pass(time.Second)
+				r.released(r.release("k", 1))
+				err := <-result
+				wraps := errors.Is(err, ofWork) && errors.Is(err, ErrLeaseEnded) == tt.leaseEnded
+				if !wraps || fmt.Sprint(err) != tt.want {
+					w.Errorf("Do returns %v for %v, want %s", err, ofWork, tt.want)
+				}
+			})
+		})
+	}
+}
+
 func TestNestedDoEndsWithTheOuterLease(t *testing.T) {
 	inWorld(t, func(w *world) {
 		b, r := w.one()
