@@ -78,6 +78,7 @@ bench: export BENCH_DURATION = $(DURATION)
 bench: build ## every budget, into docs/benchmarks.md; BASE=COMMIT: compare with that version. ROWS=REGEXP chooses, RUNS (10) repeats
 	$(GO) test -c -o .scratch/bench.test ./cmd/ticketing/bench
 ifdef BASE
+	@git rev-parse --quiet --verify '$(BASE)^{commit}' >/dev/null || { echo 'BASE=$(BASE) names no commit of this repository' >&2; exit 1; }
 	rm -rf .scratch/base && mkdir .scratch/base
 	git archive '$(BASE)' | tar -x -C .scratch/base
 	$(MAKE) -C .scratch/base build VERSION='$(BASE)' COMMIT='$(BASE)'

@@ -40,6 +40,7 @@ type row struct {
 // measureTable prints the rows that -run chooses. If that is all of them, it writes them into their part of the page BENCH_PAGE.
 func (l *lab) measureTable(part, command string, rows []row) {
 	whole, chosen := l.t, 0
+	var names []string
 	if d := os.Getenv("BENCH_DURATION"); d != "" {
 		command += " DURATION=" + d
 	}
@@ -49,6 +50,7 @@ func (l *lab) measureTable(part, command string, rows []row) {
 	l.printf("`%s`, %s, %s, on\n%s.\n", command, version, time.Now().UTC().Format("2006-01-02 15:04 UTC"), machineName())
 	l.printf("`other` is how many processors other processes kept busy meanwhile.\n\n| what | load | measured | budget | met | other |\n|---|---|---|---|---|---|\n")
 	for _, row := range rows {
+		names = append(names, row.name)
 		ended := true
 		whole.Run(row.name, func(t *testing.T) {
 			l.t, chosen, ended = t, chosen+1, false
@@ -60,6 +62,9 @@ func (l *lab) measureTable(part, command string, rows []row) {
 		}
 	}
 	l.t = whole
+	if chosen == 0 {
+		failWithoutRows(whole, names)
+	}
 	if path := os.Getenv("BENCH_PAGE"); path != "" && chosen == len(rows) && !l.brief {
 		old, err := os.ReadFile(path)
 		l.must(err)
@@ -68,6 +73,12 @@ func (l *lab) measureTable(part, command string, rows []row) {
 		l.must(os.WriteFile(path, []byte(page), 0o644))
 		fmt.Printf("\nWritten to %s.\n", path)
 	}
+}
+
+// failWithoutRows keeps a run that has measured nothing from passing.
+func failWithoutRows(t *testing.T, names []string) {
+	t.Helper()
+	t.Fatalf("ROWS matches no row: choose among %s", strings.Join(names, ", "))
 }
 
 // scrape asks the admin endpoint once a second for what a monitor and an operator ask.

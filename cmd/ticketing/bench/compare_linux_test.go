@@ -26,6 +26,8 @@ func TestCompare(t *testing.T) {
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), machineName(), runs)
 	fmt.Print("| what | load | base | new | new / base | verdict | other |\n|---|---|---|---|---|---|---|\n")
 	one, many := head.load(1, 1), head.load(4, 512)
+	var names []string
+	chosen := false
 	for _, row := range []struct {
 		name   string
 		load   Load
@@ -43,7 +45,9 @@ func TestCompare(t *testing.T) {
 		{name: "three-nodes-4x512", load: many, start: (*lab).onCluster},
 		{name: "three-nodes-1x1-one-processor", load: one, places: together(), start: (*lab).onCluster},
 	} {
+		names = append(names, row.name)
 		t.Run(row.name, func(t *testing.T) {
+			chosen = true
 			others, load := 0.0, ""
 			figure := func(s sample) float64 {
 				if row.memory {
@@ -82,5 +86,8 @@ func TestCompare(t *testing.T) {
 				t.Errorf("%s is worse than the base by %.1f %%", row.name, 100*lost)
 			}
 		})
+	}
+	if !chosen {
+		failWithoutRows(t, names)
 	}
 }

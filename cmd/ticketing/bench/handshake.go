@@ -57,6 +57,9 @@ func ShakeHands(conn io.ReadWriter, token []byte) (inFlight int, rest []byte, er
 	switch {
 	case errors.Is(err, wire.AuthFailed):
 		return 0, nil, fmt.Errorf("the server refuses the token: %w", err)
+	case err != nil && nonce == nil:
+		const advice = "is it the client port, and without TLS?"
+		return 0, nil, fmt.Errorf("%w: no greeting (%s): %w", ErrUnreachable, advice, err)
 	case err != nil:
 		return 0, nil, fmt.Errorf("%w: shaking hands: %w", ErrUnreachable, err)
 	case !auth.VerifyServer(welcome.Proof[:], token, hello.Nonce[:], nonce, nil):

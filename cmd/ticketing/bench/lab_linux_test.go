@@ -118,6 +118,9 @@ func median[T float64 | time.Duration](values []T) T {
 // noBudget is the budget of a row that is only shown.
 const noBudget = "-"
 
+// quiet is how many processors other processes may keep busy during a measurement that is to count.
+const quiet = 0.15
+
 // report prints a row of the table, and fails the test where a budget is missed.
 func (l *lab) report(what, budget string, met bool, under conditions, format string, args ...any) {
 	l.t.Helper()
@@ -130,6 +133,9 @@ func (l *lab) report(what, budget string, met bool, under conditions, format str
 		max(0, under.others))
 	if !met && !l.brief {
 		l.t.Errorf("%s: %s; the budget is %s", what, measured, budget)
+		if under.others > quiet {
+			l.t.Logf("other processes kept %.2f processors busy: measure again on a quiet machine", under.others)
+		}
 	}
 }
 

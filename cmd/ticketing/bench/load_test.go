@@ -136,7 +136,8 @@ func TestLoadCountsRefusalsApart(t *testing.T) {
 	c.receive(answer(t, take(c), &token), 0)
 	refuse(wire.Reply{Op: wire.OpNotHeld})
 	r := Result{Granted: l.count.granted, Refused: l.count.refused}
-	const want = "not every request did what it was to do: busy_999 1, invalid_lease 1, not_held 1, timed_out 1, too_many_keys 1"
+	const want = "not every request did what it was to do: busy_999 1, invalid_lease 1, not_held 1, timed_out 1, too_many_keys 1" +
+		"\nlower --held or --keys, or raise the server's TICKETING_MAX_KEYS"
 	if err := r.Err(); err == nil || err.Error() != want {
 		t.Errorf("error:  %v\nwant:   %s", err, want)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"ticketing.internal/wire"
 )
 
 // Result is what a load has measured. Its JSON is what scripts read.
@@ -95,9 +97,13 @@ func (r *Result) Err() error {
 		refused = append(refused, fmt.Sprintf("%s %d", name, n))
 	}
 	slices.Sort(refused)
+	advice := ""
+	if r.Refused[wire.BusyTooManyKeys.String()] > 0 {
+		advice = "\nlower --held or --keys, or raise the server's TICKETING_MAX_KEYS"
+	}
 	switch {
 	case len(refused) > 0:
-		return fmt.Errorf("not every request did what it was to do: %s", strings.Join(refused, ", "))
+		return fmt.Errorf("not every request did what it was to do: %s%s", strings.Join(refused, ", "), advice)
 	case r.Granted == 0:
 		return errors.New("nothing was granted")
 	}
