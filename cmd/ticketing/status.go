@@ -211,7 +211,11 @@ func printNode(w io.Writer, s admin.Status, width int) {
 	row("held keys", s.HeldKeys)
 	row("waiters", waitersOf(s))
 	row("connections", s.Connections)
-	row("last token", known(s.Token))
+	if s.Token != nil {
+		row("last token", *s.Token)
+	} else {
+		row("last token", "- (shown only with TICKETING_ADMIN_TOKEN)")
+	}
 	row("up for", uptime(s))
 	t.Flush()
 	fmt.Fprint(w, listsText([]grid{membersGrid(s)}, width))
