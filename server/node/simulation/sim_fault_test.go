@@ -256,7 +256,7 @@ func (w *world) replace(old *simHost, dead bool) bool {
 			return
 		}
 		old.retiring, spare.retiring, spare.gone, spare.join, spare.bootstrap = true, true, "", w.mintJoin(r), ""
-		if w.chance(200) {
+		if w.chance(200) && spare.running == nil { // A retired machine may have been switched on since the request.
 			spare.disk = simDisk{files: map[string][]byte{}}
 		}
 		w.busy = w.now + 3*sec + 1
@@ -309,6 +309,9 @@ func (w *world) rolling() {
 		before := h.starts
 		h.stops(true)
 		w.await("the restarted node is ready", 300*sec, func() string {
+			if h.wasReplaced() {
+				return ""
+			}
 			if h.starts == before || h.running == nil {
 				return "it does not run"
 			}

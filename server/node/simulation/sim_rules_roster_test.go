@@ -135,11 +135,12 @@ func (c *simRules) noteFoundStep(p *simProcess) {
 	}
 }
 
-// format returns the highest format among the slots of the state file; 0 if there is none.
+// format returns the highest format among the whole slots of the state file; 0 if there is none.
 func (d *simDisk) format() (format uint16) {
-	file := d.files[system.StateName]
-	for at := 0; at < len(file); at += restart.SlotSize {
-		format = max(format, binary.BigEndian.Uint16(file[at+len(restart.Magic):]))
+	for slot := range slices.Chunk(d.files[system.StateName], restart.SlotSize) {
+		if _, err := restart.Open(slot); err == nil { // The damage of another may be in its format.
+			format = max(format, binary.BigEndian.Uint16(slot[len(restart.Magic):]))
+		}
 	}
 	return format
 }

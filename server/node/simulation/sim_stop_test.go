@@ -5,6 +5,7 @@ package simulation
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,11 +16,17 @@ import (
 	"ticketing.internal/wire"
 )
 
+// wasReplaced reports whether an operator has given the machine's seat away, and its process has ended for that. A late
+// newcomer can bring this about while the node waits to stop.
+func (h *simHost) wasReplaced() bool {
+	return h.retiring && strings.Contains(h.gone, "this node is retired")
+}
+
 // nextLives waits until the machines run processes that were started after those of before, as voters.
 func (s *schedule) nextLives(before map[*simHost]int) {
 	s.await("every machine runs another process, as a voter", 300*sec, func() string {
 		for _, h := range s.hosts {
-			if starts, runs := before[h]; runs && h.starts == starts {
+			if starts, runs := before[h]; runs && h.starts == starts && !h.wasReplaced() {
 				return fmt.Sprintf("machine %d has not stopped", h.index+1)
 			}
 		}
