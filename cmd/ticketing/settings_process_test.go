@@ -178,6 +178,8 @@ func TestARunningClientFollowsItsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer broker.Close()
+	// One that is first dialled with the new files would stay, and not be dialled again.
+	rig.Eventually(t, "both connections are made", func() bool { return broker.Stats().Dials == 2 })
 	if err := broker.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
