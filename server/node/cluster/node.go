@@ -79,6 +79,7 @@ type Config struct {
 	ClientAddr                 string        // host:port at which clients reach this node
 	Join                       string        // the credential of a replacement; "": none
 	Refound                    bool          // after the loss of a majority, found a successor without an operator
+	RefoundMajority            bool          // with Refound: mark the roster, so that a majority of its seats can found one
 }
 
 // Link is what a member needs of the transport between nodes. It is called inside a batch, and nothing waits.
