@@ -109,10 +109,7 @@ func (c *Config) checkNode(problems *Error) {
 	} else if len(names) > 0 && !far && !slices.Contains(names, "TICKETING_BOOTSTRAP") && !slices.Contains(names, "TICKETING_JOIN") {
 		problems.add("%s; a node needs none of these if TICKETING_STATE_DIR has its state file from an earlier start", startChoices(names))
 	}
-	if k.Refound && !k.Rejoin {
-		problems.add("TICKETING_AFTER_LOSS=refound and TICKETING_REJOIN=off: a node that does not start again " +
-			"cannot refound its cluster; remove one of them")
-	}
+	k.checkAfterLoss(problems)
 	if slices.ContainsFunc(k.Secrets, func(s Secret) bool { return slices.Contains(c.Tokens, s) }) {
 		problems.add("TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: use two different secrets, or every client could control the cluster")
 	}

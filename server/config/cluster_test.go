@@ -59,7 +59,7 @@ func TestBadClusterValues(t *testing.T) {
 		"TICKETING_TOKEN=x," + clusterSecret:                     "TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: use two different secrets",
 		"TICKETING_BOOTSTRAP=tkj1.p.m":                           "TICKETING_BOOTSTRAP: use a credential tkb1.<payload>.<mac>",
 		"TICKETING_JOIN=tkj1.payload":                            "TICKETING_JOIN: use a credential tkj1.",
-		"TICKETING_AFTER_LOSS=now":                               `TICKETING_AFTER_LOSS="now": use refound or wait`,
+		"TICKETING_AFTER_LOSS=now":                               `TICKETING_AFTER_LOSS="now": use one of wait, refound, refound-majority`,
 		"TICKETING_REJOIN=never":                                 `TICKETING_REJOIN="never": use auto or off`,
 		"TICKETING_HEARTBEAT=84ms":                               `TICKETING_HEARTBEAT="84ms" and TICKETING_ELECTION_TIMEOUT="250ms": use a heartbeat of at most a third`,
 		"TICKETING_HEARTBEAT=9ms":                                `="9ms": use a duration from 10ms`,

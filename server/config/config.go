@@ -80,7 +80,8 @@ type Cluster struct {
 	Bootstrap       Secret              // TICKETING_BOOTSTRAP: tkb1...
 	Join            Secret              // TICKETING_JOIN: tkj1...
 	Rejoin          bool                // TICKETING_REJOIN: auto
-	Refound         bool                // TICKETING_AFTER_LOSS: refound
+	Refound         bool                // TICKETING_AFTER_LOSS: refound or refound-majority
+	RefoundMajority bool                // TICKETING_AFTER_LOSS: refound-majority; it needs WaitWhenEmpty
 	WaitWhenEmpty   bool                // TICKETING_WHEN_EMPTY: wait
 	Heartbeat       time.Duration
 	ElectionTimeout time.Duration // the minimum; the maximum is twice it

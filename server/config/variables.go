@@ -66,7 +66,7 @@ func (k *Cluster) variables() []variable {
 		{"TICKETING_PEER_TLS_KEY", "", path(&k.TLS.Key)},
 		{"TICKETING_PEER_TLS_CA", "", path(&k.TLS.ClientCA)},
 		{"TICKETING_REJOIN", "auto", either(&k.Rejoin, "auto", "off")},
-		{"TICKETING_AFTER_LOSS", "wait", either(&k.Refound, "refound", "wait")},
+		{"TICKETING_AFTER_LOSS", "wait", k.afterLossValue()},
 		{"TICKETING_WHEN_EMPTY", "exit", either(&k.WaitWhenEmpty, "wait", "exit")},
 		{"TICKETING_HEARTBEAT", "30ms", duration(&k.Heartbeat, 10*time.Millisecond, 10*time.Second)},
 		{"TICKETING_ELECTION_TIMEOUT", "250ms", duration(&k.ElectionTimeout, 30*time.Millisecond, time.Minute)},
