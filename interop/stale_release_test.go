@@ -5,8 +5,11 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // These tests pin a limit of v0, which docs/reference/protocol.md names under "Published clients". A release names only its key. On a
@@ -89,25 +92,24 @@ type relay struct {
 
 func startRelay(t *testing.T, to string) *relay {
 	t.Helper()
-	l, err := net.Listen("tcp", anyPort)
-	if err != nil {
-		t.Fatal(err)
+	r := &relay{resent: make(chan func(), 1)}
+	cut := func(client, server net.Conn) { copyUntilRelease(client, server) }
+	holdBack := func(server, client net.Conn) {
+		if copyUntilRelease(server, client) {
+			r.resent <- func() { io.WriteString(server, releaseLine) }
+			io.Copy(server, client)
+		}
 	}
-	t.Cleanup(func() { l.Close() })
-	r := &relay{addr: l.Addr().String(), resent: make(chan func(), 1)}
-	go func() {
-		relayOne(l, to, func(client, server net.Conn) {
-			go io.Copy(server, client)
-			copyUntilRelease(client, server)
-		})
-		relayOne(l, to, func(client, server net.Conn) {
-			go io.Copy(client, server)
-			if copyUntilRelease(server, client) {
-				r.resent <- func() { io.WriteString(server, releaseLine) }
-				io.Copy(server, client)
-			}
-		})
-	}()
+	var connections atomic.Int32
+	r.addr = fault.Proxy{Server: to, Filters: func() (toServer, toClient fault.Filter) {
+		switch connections.Add(1) {
+		case 1:
+			return nil, cut
+		case 2:
+			return holdBack, nil
+		}
+		return nil, nil
+	}}.Start(t, anyPort)
 	return r
 }
 
@@ -120,21 +122,6 @@ func (r *relay) awaitResent(t *testing.T) (deliver func()) {
 		t.Fatal("the client does not send its release again")
 	}
 	return deliver
-}
-
-// relayOne connects the next client to the server until carry returns.
-func relayOne(l net.Listener, to string, carry func(client, server net.Conn)) {
-	client, err := l.Accept()
-	if err != nil {
-		return
-	}
-	defer client.Close()
-	server, err := net.Dial("tcp", to)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	carry(client, server)
 }
 
 // copyUntilRelease copies the lines before releaseLine, and reports whether that came. Nothing may follow it yet.

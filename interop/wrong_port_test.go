@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"testing"
+
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // withReadableOwners returns the address of a relay to the first port. It makes a client of the owner protocol the one
@@ -14,36 +16,15 @@ import (
 // in replies.
 func withReadableOwners(t *testing.T, to string) string {
 	t.Helper()
-	l, err := net.Listen("tcp", anyPort)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go relayOwners(client, to)
-		}
-	}()
-	return l.Addr().String()
+	return fault.Proxy{Server: to, Filters: swapOwners}.Start(t, anyPort)
 }
 
-// relayOwners carries one connection, on which the client sends its proof and then only acquires.
-func relayOwners(client net.Conn, to string) {
-	defer client.Close()
-	server, err := net.Dial("tcp", to)
-	if err != nil {
-		return
-	}
-	defer server.Close()
+// swapOwners filters one connection, on which the client sends its proof and then only acquires.
+func swapOwners() (toServer, toClient fault.Filter) {
 	readable := []byte("readable")
 	var mu sync.Mutex
 	var owner []byte
-	go func() {
-		defer client.Close()
+	toClient = func(client, server net.Conn) {
 		for b := make([]byte, 4096); ; {
 			n, err := server.Read(b)
 			if err != nil {
@@ -53,18 +34,21 @@ func relayOwners(client net.Conn, to string) {
 			client.Write(bytes.ReplaceAll(b[:n], readable, owner))
 			mu.Unlock()
 		}
-	}()
-	in := bufio.NewReader(client)
-	for frame, err := in.ReadBytes('\n'); err == nil; {
-		server.Write(frame)
-		fields := make([]byte, 13)
-		if _, err := io.ReadFull(in, fields); err != nil {
-			return
-		}
-		mu.Lock()
-		owner = bytes.Clone(fields[5:])
-		mu.Unlock()
-		frame, err = in.ReadBytes('\n')
-		frame = bytes.Join([][]byte{fields[:5], readable, frame}, nil)
 	}
+	toServer = func(server, client net.Conn) {
+		in := bufio.NewReader(client)
+		for frame, err := in.ReadBytes('\n'); err == nil; {
+			server.Write(frame)
+			fields := make([]byte, 13)
+			if _, err := io.ReadFull(in, fields); err != nil {
+				return
+			}
+			mu.Lock()
+			owner = bytes.Clone(fields[5:])
+			mu.Unlock()
+			frame, err = in.ReadBytes('\n')
+			frame = bytes.Join([][]byte{fields[:5], readable, frame}, nil)
+		}
+	}
+	return toServer, toClient
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // A server with a delay listens on hiddenHost. The address that it advertises, and that everybody dials, has the same
@@ -52,20 +54,12 @@ func serveRelays(addrs []string) error {
 
 // relay passes each connection on to the same port of hiddenHost, and delays both of its directions.
 func relay(listener net.Listener, oneWay time.Duration) error {
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(relayHost)}}
-	for {
-		near, err := listener.Accept()
-		if err != nil {
-			return err
-		}
-		far, err := dialer.Dial("tcp", net.JoinHostPort(hiddenHost, port(listener.Addr().String())))
-		if err != nil { // The server has not started yet, and its caller tries again.
-			near.Close()
-			continue
-		}
-		go forward(near.(*net.TCPConn), far, oneWay)
-		go forward(far.(*net.TCPConn), near, oneWay)
-	}
+	delay := func(to, from net.Conn) { forward(from.(*net.TCPConn), to, oneWay) }
+	return fault.Proxy{
+		Server:  net.JoinHostPort(hiddenHost, port(listener.Addr().String())),
+		Dialer:  net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(relayHost)}},
+		Filters: func() (toServer, toClient fault.Filter) { return delay, delay },
+	}.Serve(listener)
 }
 
 // A chunk is the bytes of one read, with the time at which they are to leave.
@@ -93,7 +87,6 @@ func forward(from *net.TCPConn, to net.Conn, delay time.Duration) {
 			from.Close() // which ends the reader
 		}
 	}
-	to.Close()
 	timer.file.Close()
 }
 

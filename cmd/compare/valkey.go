@@ -5,21 +5,20 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os/exec"
 	"strconv"
 	"sync"
+
+	"ticketing.internal/cmd/internal/rig"
 )
 
 func startValkey(l *lab) error {
 	return l.launch(func(n node) *exec.Cmd {
-		host, _, _ := net.SplitHostPort(l.listenAddr(n.client))
-		cmd := l.command("valkey-server", "--bind", host, "--dir", n.dir, "--save", "", "--maxclients", "11000")
-		if c := l.certificates; c != nil {
+		cmd := l.command("valkey-server", rig.RedisArgs(l.listenAddr(n.client))...)
+		cmd.Args = append(cmd.Args, "--dir", n.dir, "--maxclients", "11000")
+		if c := l.certificates; c != nil { // The last --port counts.
 			cmd.Args = append(cmd.Args, "--port", "0", "--tls-port", port(n.client),
 				"--tls-cert-file", c.cert, "--tls-key-file", c.key, "--tls-auth-clients", "no")
-		} else {
-			cmd.Args = append(cmd.Args, "--port", port(n.client))
 		}
 		return cmd
 	})
@@ -64,13 +63,7 @@ func (v *valkey) unlock(keys []string) error {
 	return v.exchange(len(keys), func(int) error { return v.expect(":1\r\n", 0) })
 }
 
-func (v *valkey) send(words ...string) {
-	v.out = append(strconv.AppendInt(append(v.out, '*'), int64(len(words)), 10), "\r\n"...)
-	for _, word := range words {
-		v.out = append(strconv.AppendInt(append(v.out, '$'), int64(len(word)), 10), "\r\n"...)
-		v.out = append(append(v.out, word...), "\r\n"...)
-	}
-}
+func (v *valkey) send(words ...string) { v.out = rig.AppendRedisCommand(v.out, words...) }
 
 // expect reads a reply of the line first and so many more.
 func (v *valkey) expect(first string, more int) error {

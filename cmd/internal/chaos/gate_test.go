@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/raft"
 	"ticketing.internal/wire"
 )
@@ -73,56 +74,34 @@ func startGatedCluster(t *testing.T, n int) *chaosCluster {
 // build puts a gate at the peer address of a node that is not started yet, and its peer port behind.
 func (g *gates) build(n *rig.Node) {
 	g.t.Helper()
-	l, err := net.Listen("tcp", n.Peer)
-	if err != nil {
-		g.t.Fatal(err)
-	}
 	n.Listen = rig.FreeAddr(g.t)
-	var open sync.WaitGroup
-	open.Go(func() {
-		for {
-			outside, err := l.Accept()
-			if err != nil {
-				return
-			}
-			open.Go(func() { g.carry(outside, n) })
-		}
-	})
-	g.t.Cleanup(func() { // after the processes have ended, and their connections with them
-		l.Close()
-		open.Wait()
-	})
+	fault.Proxy{Server: n.Listen, Filters: g.filters}.Start(g.t, n.Peer)
 }
 
-// carry connects who came to the gate with the node, until either ends.
-func (g *gates) carry(outside net.Conn, n *rig.Node) {
-	defer outside.Close()
-	inside, err := net.Dial("tcp", n.Listen)
-	if err != nil {
-		return // as if nobody were there: the other side finds its connection closed
+// filters are those of one connection. Its first frame says which two nodes it connects.
+func (g *gates) filters() (toServer, toClient fault.Filter) {
+	hellos := make(chan wire.PeerHello, 1)
+	toServer = func(inside, outside net.Conn) {
+		defer close(hellos)
+		_, first, err := readFrame(outside)
+		if err != nil {
+			return
+		}
+		var hello wire.PeerHello
+		if err := wire.DecodePeerHello(first[wire.PeerHeaderSize:], &hello); err != nil {
+			g.t.Errorf("to %v: %v", outside.LocalAddr(), err)
+			return
+		}
+		hellos <- hello
+		inside.Write(first)
+		g.filter(inside, outside, raft.NodeID(hello.Self.NodeID), raft.NodeID(hello.Expected.NodeID))
 	}
-	defer inside.Close()
-	var hello wire.PeerHello
-	_, first, err := readFrame(outside)
-	if err != nil {
-		return
+	toClient = func(outside, inside net.Conn) {
+		if hello, ok := <-hellos; ok {
+			g.filter(outside, inside, raft.NodeID(hello.Expected.NodeID), raft.NodeID(hello.Self.NodeID))
+		}
 	}
-	if err := wire.DecodePeerHello(first[wire.PeerHeaderSize:], &hello); err != nil {
-		g.t.Errorf("to seat %d: %v", n.Seat, err)
-		return
-	}
-	if _, err := inside.Write(first); err != nil {
-		return
-	}
-	dialler, dialled := raft.NodeID(hello.Self.NodeID), raft.NodeID(hello.Expected.NodeID)
-	var back sync.WaitGroup
-	back.Go(func() {
-		g.filter(outside, inside, dialled, dialler)
-		outside.Close()
-	})
-	g.filter(inside, outside, dialler, dialled)
-	inside.Close()
-	back.Wait()
+	return toServer, toClient
 }
 
 // filter copies frames that may pass.

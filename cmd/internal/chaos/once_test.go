@@ -9,11 +9,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
 	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
 
@@ -21,7 +21,6 @@ import (
 // so that the grant is committed and nobody has heard of it.
 type answerGate struct {
 	n       *rig.Node
-	inside  string // where the node listens
 	instead *atomic.Pointer[func(*rig.Node)]
 }
 
@@ -30,50 +29,17 @@ func (c *chaosCluster) buildAnswerGates() (instead *atomic.Pointer[func(*rig.Nod
 	c.T.Helper()
 	instead = new(atomic.Pointer[func(*rig.Node)])
 	for _, n := range c.Nodes {
-		g := &answerGate{n: n, inside: rig.FreeAddr(c.T), instead: instead}
-		n.Env = append(n.Env, "TICKETING_LISTEN="+g.inside, "TICKETING_ADVERTISE="+n.Client)
-		l, err := net.Listen("tcp", n.Client)
-		if err != nil {
-			c.T.Fatal(err)
-		}
-		var open sync.WaitGroup
-		open.Go(func() {
-			for {
-				client, err := l.Accept()
-				if err != nil {
-					return
-				}
-				open.Go(func() { g.carry(client) })
-			}
-		})
-		c.T.Cleanup(func() { // after the processes have ended, and their connections with them
-			l.Close()
-			open.Wait()
-		})
+		g, inside := &answerGate{n: n, instead: instead}, rig.FreeAddr(c.T)
+		n.Env = append(n.Env, "TICKETING_LISTEN="+inside, "TICKETING_ADVERTISE="+n.Client)
+		filters := func() (toServer, toClient fault.Filter) { return nil, g.answers }
+		fault.Proxy{Server: inside, Filters: filters}.Start(c.T, n.Client)
 	}
 	return instead
 }
 
-// carry connects a client with the node, until either ends.
-func (g *answerGate) carry(client net.Conn) {
-	defer client.Close()
-	node, err := net.Dial("tcp", g.inside)
-	if err != nil {
-		return // as if nobody were there
-	}
-	defer node.Close()
-	var back sync.WaitGroup
-	back.Go(func() {
-		io.Copy(node, client)
-		node.Close()
-	})
-	g.answers(client, bufio.NewReader(node))
-	client.Close()
-	back.Wait()
-}
-
 // answers copies greeting, welcome and replies. It reads only as much of them as it needs.
-func (g *answerGate) answers(client io.Writer, node *bufio.Reader) {
+func (g *answerGate) answers(client, server net.Conn) {
+	node := bufio.NewReader(server)
 	greeting, err := node.ReadBytes('\n')
 	if err != nil {
 		return

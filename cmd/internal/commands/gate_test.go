@@ -1,12 +1,11 @@
 package commands
 
 import (
-	"io"
 	"net"
 	"sync/atomic"
 	"testing"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
 
@@ -18,17 +17,9 @@ type gate struct {
 
 func startGate(t *testing.T, server string) *gate {
 	t.Helper()
-	g := &gate{addr: rig.FreeAddr(t)}
-	listener, err := net.Listen("tcp", g.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
-			go g.carry(client, server)
-		}
-	}()
+	g := new(gate)
+	filters := func() (toServer, toClient fault.Filter) { return g.requests, nil }
+	g.addr = fault.Proxy{Server: server, Filters: filters}.Start(t, "127.0.0.1:0")
 	return g
 }
 
@@ -44,17 +35,7 @@ func (g *gate) holdNextAcquire() <-chan func() {
 	return held
 }
 
-func (g *gate) carry(client net.Conn, addr string) {
-	defer client.Close()
-	server, err := net.Dial("tcp", addr)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	go func() {
-		io.Copy(client, server)
-		client.Close()
-	}()
+func (g *gate) requests(server, client net.Conn) {
 	for {
 		buffer := make([]byte, 4096)
 		n, err := client.Read(buffer)

@@ -106,7 +106,7 @@ var testsMayImport = map[string][]string{
 	},
 	"cmd/internal/repository": {"wire", "cmd/ticketing/fault", "cmd/internal/rig"},
 	"cmd/internal/promises":   {"tlsconf", "server/system", "cmd/internal/rig"},
-	"interop":                 {"wire", "auth", "tlsconf", "client", "server"},
+	"interop":                 {"wire", "auth", "tlsconf", "client", "server", "cmd/ticketing/fault"},
 }
 
 // pure packages decide everything from their inputs, and wait for nothing: same input, same output.

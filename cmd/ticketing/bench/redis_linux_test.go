@@ -18,8 +18,7 @@ const redisRelease = `if redis.call("get",KEYS[1])==ARGV[1] then return redis.ca
 func (l *lab) startRedis(cpus []int) *child {
 	l.t.Helper()
 	addr := rig.FreeAddr(l.t)
-	host, port, _ := net.SplitHostPort(addr)
-	return l.start(cpus, addr, exec.Command("redis-server", "--port", port, "--bind", host, "--save", "", "--appendonly", "no"))
+	return l.start(cpus, addr, exec.Command("redis-server", rig.RedisArgs(addr)...))
 }
 
 // measureRedis puts the load on Redis: with plain DEL, or with the script.
@@ -31,7 +30,7 @@ func (l *lab) measureRedis(redis *child, compare bool, load Load) sample {
 		l.must(err)
 		defer conn.Close()
 		conn.SetDeadline(time.Now().Add(5 * time.Second))
-		conn.Write(redisCommand("SCRIPT", "LOAD", redisRelease))
+		conn.Write(rig.AppendRedisCommand(nil, "SCRIPT", "LOAD", redisRelease))
 		answer := make([]byte, 64)
 		if n, err := conn.Read(answer); err != nil || answer[0] != '$' {
 			l.t.Fatalf("loading the script into Redis: %q %v", answer[:n], err)
@@ -71,21 +70,13 @@ func newRedisConn(m *meter, script, prefix string, first int, load Load) *redisC
 	c := &redisConn{meter: m, slots: make([]redisSlot, load.InFlight), queue: make([]int, load.InFlight)}
 	for i := range c.slots {
 		key := fmt.Sprintf("%s%0*d", prefix, load.KeySize-len(prefix), first+i)
-		c.slots[i].acquire = redisCommand("SET", key, key, "NX", "PX", fmt.Sprint(acquireLease.Milliseconds()))
-		c.slots[i].release = redisCommand("DEL", key)
+		c.slots[i].acquire = rig.AppendRedisCommand(nil, "SET", key, key, "NX", "PX", fmt.Sprint(acquireLease.Milliseconds()))
+		c.slots[i].release = rig.AppendRedisCommand(nil, "DEL", key)
 		if script != "" {
-			c.slots[i].release = redisCommand("EVALSHA", script, "1", key, key)
+			c.slots[i].release = rig.AppendRedisCommand(nil, "EVALSHA", script, "1", key, key)
 		}
 	}
 	return c
-}
-
-func redisCommand(words ...string) []byte {
-	b := fmt.Appendf(nil, "*%d\r\n", len(words))
-	for _, w := range words {
-		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(w), w)
-	}
-	return b
 }
 
 func (c *redisConn) output() *[]byte { return &c.out }
