@@ -2,7 +2,6 @@ package torture
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
@@ -35,7 +35,7 @@ type load struct {
 	natives []*nativeClient // immutable after startLoad
 
 	mu     sync.Mutex
-	ops    []*op
+	ops    []*history.Op
 	served map[string]time.Duration // by kind of client, when its last grant was asked for
 }
 
@@ -80,11 +80,11 @@ func (t *torture) startLoad() *load {
 	return l
 }
 
-func (l *load) record(o *op, a answer) {
+func (l *load) record(o *history.Op, a history.Answer) {
 	o.Answer, o.Ended = a, l.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ops = append(l.ops, o); a == granted {
+	if l.ops = append(l.ops, o); a == history.Granted {
 		l.served[o.Client] = max(l.served[o.Client], o.Sent)
 	}
 }
@@ -109,14 +109,16 @@ func (l *load) goesOn(r *rand.Rand) bool {
 
 func (l *load) key(name string) string { return fmt.Sprintf("%d/%s", l.round, name) }
 
-func (l *load) acquire(name string, wait time.Duration) *op {
-	return &op{Kind: acquire, Key: l.key(name), Owner: rand.Uint64() | 1, Wait: wait, Lease: time.Second}
+func (l *load) acquire(name string, wait time.Duration) *history.Op {
+	return &history.Op{Kind: history.Acquire, Key: l.key(name), Owner: rand.Uint64() | 1, Wait: wait, Lease: time.Second}
 }
 
-func releaseOf(g *op) *op { return &op{Kind: release, Key: g.Key, Owner: g.Owner, Token: g.Token} }
+func releaseOf(g *history.Op) *history.Op {
+	return &history.Op{Kind: history.Release, Key: g.Key, Owner: g.Owner, Token: g.Token}
+}
 
 // anyAcquire asks for one of the keys that all ask for.
-func (l *load) anyAcquire(r *rand.Rand) *op {
+func (l *load) anyAcquire(r *rand.Rand) *history.Op {
 	if r.IntN(4) == 0 {
 		return l.acquire(pick(r, expiringKey, keptKey), pick(r, 0, 20*time.Millisecond))
 	}
@@ -137,40 +139,22 @@ func (l *load) useBroker(r *rand.Rand, broker *client.Broker) {
 			continue
 		}
 		o.Owner, o.Token, o.Deadline = ticket.Owner(), ticket.Token(), ticket.Deadline().Sub(l.began)
-		if l.record(o, granted); o.Key == l.key(expiringKey) {
+		if l.record(o, history.Granted); o.Key == l.key(expiringKey) {
 			continue
 		}
 		fault.Pause(upTo(r, 3*time.Millisecond))
 		back := releaseOf(o)
 		back.Client, back.Sent = "go", l.now()
-		switch err := ticket.Release(context.Background()); {
-		case errors.Is(err, client.ErrNotHeld) && l.now() < o.Deadline:
-			l.record(back, notHeld)
-		case err == nil || errors.Is(err, client.ErrNotHeld):
-			l.record(back, gone)
-		default:
-			l.record(back, answerOf(err))
-		}
+		err = ticket.Release(context.Background())
+		l.record(back, history.OfRelease(err, l.now() < o.Deadline))
 	}
 }
 
 // noteError records each acquire of the Go client that fails. One call of Lock may make several.
 func (l *load) noteError(ctx context.Context, asked wire.Op, err error, _ time.Duration) {
-	if o, ok := ctx.Value(asking{}).(op); ok && asked == wire.OpAcquire && err != nil {
-		l.record(&o, answerOf(err))
+	if o, ok := ctx.Value(asking{}).(history.Op); ok && asked == wire.OpAcquire && err != nil {
+		l.record(&o, history.OfError(err))
 	}
-}
-
-func answerOf(err error) answer {
-	switch {
-	case errors.Is(err, client.ErrIndeterminate) || errors.Is(err, client.ErrUnconfirmed):
-		return unknown
-	case errors.Is(err, client.ErrTimeout):
-		return timedOut
-	case errors.Is(err, client.ErrBusy) || errors.Is(err, context.DeadlineExceeded):
-		return refused
-	}
-	return answer(err.Error())
 }
 
 // useFrames stays with a node for as long as that says that it serves.
@@ -185,7 +169,7 @@ func (l *load) useFrames(r *rand.Rand, from *fault.Host, protocol string) {
 		for !k.closed && !k.refusing && l.goesOn(r) {
 			if protocol == "v0" {
 				k.moveV0(r)
-			} else if o := k.moveV1(r, own); o.Key == l.key(own) && o.Answer != refused {
+			} else if o := k.moveV1(r, own); o.Key == l.key(own) && o.Answer != history.Refused {
 				own = fmt.Sprint(l.serial.Add(1))
 			}
 		}
@@ -195,14 +179,14 @@ func (l *load) useFrames(r *rand.Rand, from *fault.Host, protocol string) {
 
 func (k *link) moveV0(r *rand.Rand) {
 	name := pick(r, busyKey, quietKey)
-	ops := []*op{k.acquire(name, time.Second), k.acquire(name, time.Second)}
-	k.ask(func(g *op) { k.send(releaseOf(g)) }, ops[r.IntN(2):]...)
+	ops := []*history.Op{k.acquire(name, time.Second), k.acquire(name, time.Second)}
+	k.ask(func(g *history.Op) { k.send(releaseOf(g)) }, ops[r.IntN(2):]...)
 }
 
 // moveV1 returns the acquire with which the move began.
-func (k *link) moveV1(r *rand.Rand, own string) *op {
-	var grants []*op
-	hold := func(g *op) {
+func (k *link) moveV1(r *rand.Rand, own string) *history.Op {
+	var grants []*history.Op
+	hold := func(g *history.Op) {
 		if g.Key == k.key(expiringKey) {
 			return
 		}
@@ -221,7 +205,7 @@ func (k *link) moveV1(r *rand.Rand, own string) *op {
 		o = k.acquire(busyKey, time.Second)
 		k.ask(hold, o, k.acquire(busyKey, time.Second), k.acquire(busyKey, 0))
 	case 1:
-		k.ask(hold, o, &op{Kind: withdraw, Key: o.Key, Owner: o.Owner})
+		k.ask(hold, o, &history.Op{Kind: history.Withdraw, Key: o.Key, Owner: o.Owner})
 	case 2, 3:
 		o = k.acquire(own, 0)
 		k.ask(hold, o)
@@ -241,15 +225,15 @@ func (k *link) moveV1(r *rand.Rand, own string) *op {
 }
 
 // overtake recalls an acquire before k sends it, over another connection to the same node.
-func (k *link) overtake(o *op) {
+func (k *link) overtake(o *history.Op) {
 	if second := k.dial(k.from, k.conn.RemoteAddr().String(), "v1"); second != nil {
-		second.ask(nil, &op{Kind: recall, Key: o.Key, Owner: o.Owner, Token: wire.RecallToken})
+		second.ask(nil, &history.Op{Kind: history.Recall, Key: o.Key, Owner: o.Owner, Token: wire.RecallToken})
 		second.close()
 	}
 }
 
 // askLeader asks a node that serves, once. The answer stays empty if there is none.
-func (l *load) askLeader(o *op) answer {
+func (l *load) askLeader(o *history.Op) history.Answer {
 	if n := l.leader(); n != nil {
 		if k := l.dial(n.Host, n.Addr()+clientPort, "v1"); k != nil {
 			k.ask(nil, o)
@@ -261,16 +245,16 @@ func (l *load) askLeader(o *op) answer {
 
 // keep takes keptKey, and returns what gives it back.
 func (l *load) keep(lease time.Duration) (giveBack func()) {
-	var g *op
+	var g *history.Op
 	l.await("an acquire of the kept key", func() bool {
 		g = l.acquire(keptKey, time.Second)
 		g.Lease = lease
-		return l.askLeader(g) == granted || g.Answer == unknown
+		return l.askLeader(g) == history.Granted || g.Answer == history.Unknown
 	})
 	return func() {
 		l.await("the release of the kept key", func() bool {
 			back := releaseOf(g)
-			return g.Answer == unknown || l.askLeader(back) == released || back.Answer == notHeld
+			return g.Answer == history.Unknown || l.askLeader(back) == history.Released || back.Answer == history.NotHeld
 		})
 	}
 }
@@ -278,10 +262,10 @@ func (l *load) keep(lease time.Duration) (giveBack func()) {
 // awaitKeys verifies that no key stays held for ever.
 func (l *load) awaitKeys() {
 	for _, name := range []string{busyKey, quietKey, expiringKey} {
-		var g *op
+		var g *history.Op
 		l.await("a grant of "+l.key(name), func() bool {
 			g = l.acquire(name, 2*time.Second)
-			return l.askLeader(g) == granted
+			return l.askLeader(g) == history.Granted
 		})
 		l.askLeader(releaseOf(g))
 	}

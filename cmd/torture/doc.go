@@ -2,10 +2,7 @@
 // told. `make torture` runs it. It is a module of its own, so that porcupine is no dependency of
 // the program.
 //
-//	history.go              what clients asked and heard
-//	check.go                tokens, leases, order and definite answers
-//	tenures.go              leaders among the clients: one at a time
-//	model.go                a lock, for porcupine
+//	model.go                a lock, for porcupine; cmd/internal/history has the other checks
 //	torture_linux_test.go   the rounds, and the evidence of a failure
 //	faults_linux_test.go    what is done in a round
 //	silence_linux_test.go   pauses at the worst moments, and a damaged slot

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
@@ -234,7 +235,7 @@ func (t *torture) replace(old *node) *node {
 func (t *torture) leap(n *node, by time.Duration) {
 	from := t.now()
 	n.clock.Leap(by)
-	t.history.Leaps = append(t.history.Leaps, leap{from, t.now(), by})
+	t.history.Leaps = append(t.history.Leaps, history.Leap{From: from, To: t.now(), By: by})
 }
 
 const longestLease = wire.MaxLeaseMillis * time.Millisecond

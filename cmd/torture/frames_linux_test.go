@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/ticketing/bench"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
@@ -27,7 +28,7 @@ type link struct {
 	in       *bufio.Reader
 	protocol string
 	id, sent int
-	open     []*op // not answered yet, as sent
+	open     []*history.Op // not answered yet, as sent
 	closed   bool
 	refusing bool // the node has said that it does not serve
 }
@@ -68,13 +69,13 @@ func (k *link) shakeHands() bool {
 func (k *link) close() {
 	k.conn.Close()
 	for _, o := range k.open {
-		k.record(o, unknown)
+		k.record(o, history.Unknown)
 	}
 	k.open, k.closed = nil, true
 }
 
 // send sends requests in one write.
-func (k *link) send(ops ...*op) {
+func (k *link) send(ops ...*history.Op) {
 	if k.closed {
 		return
 	}
@@ -91,18 +92,18 @@ func (k *link) send(ops ...*op) {
 	}
 }
 
-func appendRequest(out []byte, o *op) []byte {
+func appendRequest(out []byte, o *history.Op) []byte {
 	r := wire.Request{
 		Op: wire.OpRelease, Key: []byte(o.Key), Owner: o.Owner, Token: o.Token,
 		Wait: uint32(o.Wait.Milliseconds()), Lease: uint32(o.Lease.Milliseconds()),
 	}
-	if o.Kind == acquire {
+	if o.Kind == history.Acquire {
 		r.Op = wire.OpAcquire
 	}
 	if o.Client == "v1" {
 		return wire.AppendRequest(out, &r)
 	}
-	if out = append(out, byte(r.Op)); o.Kind == acquire {
+	if out = append(out, byte(r.Op)); o.Kind == history.Acquire {
 		out = binary.BigEndian.AppendUint16(out, uint16(r.Wait/1000))
 		out = binary.BigEndian.AppendUint16(out, uint16(r.Lease/1000))
 	}
@@ -110,7 +111,7 @@ func appendRequest(out []byte, o *op) []byte {
 }
 
 // ask sends requests, and reads until nothing is open. It hands each grant to hold, which may send.
-func (k *link) ask(hold func(*op), ops ...*op) {
+func (k *link) ask(hold func(*history.Op), ops ...*history.Op) {
 	read := k.readV1
 	if k.protocol == "v0" {
 		read = k.readV0
@@ -118,14 +119,14 @@ func (k *link) ask(hold func(*op), ops ...*op) {
 	for k.send(ops...); len(k.open) > 0; {
 		if o, err := read(); err != nil {
 			k.close()
-		} else if o != nil && o.Answer == granted && hold != nil {
+		} else if o != nil && o.Answer == history.Granted && hold != nil {
 			hold(o)
 		}
 	}
 }
 
 // readV1 reads one frame, and returns the request that it answers, if any.
-func (k *link) readV1() (*op, error) {
+func (k *link) readV1() (*history.Op, error) {
 	frame, err := k.in.Peek(wire.HeaderSize)
 	if err == nil {
 		frame, err = k.in.Peek(wire.HeaderSize + int(frame[1]))
@@ -138,30 +139,27 @@ func (k *link) readV1() (*op, error) {
 	if _, err := wire.DecodeReply(frame, &r); err != nil {
 		return nil, k.impossible(frame)
 	}
-	a := answers[r.Op]
-	switch {
-	case r.Op == wire.OpMoved:
+	if r.Op == wire.OpMoved {
 		return nil, nil
-	case r.Op == wire.OpError && wire.Failure(r.Code) == wire.Indeterminate:
-		a = unknown
 	}
-	return k.settle(frame, a, r.Token, time.Duration(r.Millis)*time.Millisecond, func(o *op) bool {
-		if a == released || a == notHeld {
-			return o.Owner == r.Owner && o.Kind != acquire && o.Token == r.Token
+	a := history.OfReply(r)
+	return k.settle(frame, a, r.Token, time.Duration(r.Millis)*time.Millisecond, func(o *history.Op) bool {
+		if a == history.Released || a == history.NotHeld {
+			return o.Owner == r.Owner && o.Kind != history.Acquire && o.Token == r.Token
 		}
-		return o.Owner == r.Owner && o.Kind != withdraw
+		return o.Owner == r.Owner && o.Kind != history.Withdraw
 	})
 }
 
 // readV0 is as readV1.
-func (k *link) readV0() (*op, error) {
+func (k *link) readV0() (*history.Op, error) {
 	first, err := k.in.ReadByte()
 	if err != nil || first == '\n' {
 		return nil, err
 	}
-	a := answers[wire.Op(first)]
+	a := history.OfReply(wire.Reply{Op: wire.Op(first)})
 	var token uint64
-	if a == granted {
+	if a == history.Granted {
 		if err := binary.Read(k.in, binary.BigEndian, &token); err != nil {
 			return nil, err
 		}
@@ -173,36 +171,32 @@ func (k *link) readV0() (*op, error) {
 		return nil, err
 	case wire.Op(first) == wire.OpMoved || line == "E"+wire.LegacyNoLeader || line == "E"+wire.LegacyNotActive:
 		return nil, errors.New(line)
-	case a == timedOut: // v0 says T for B, too
-		a = refused
+	case a == history.TimedOut: // v0 says T for B, too
+		a = history.Refused
 	}
-	return k.settle([]byte(line), a, token, 0, func(o *op) bool {
-		return o.Key == line[1:] && (o.Kind == release) == (a == released || a == notHeld)
+	return k.settle([]byte(line), a, token, 0, func(o *history.Op) bool {
+		return o.Key == line[1:] && (o.Kind == history.Release) == (a == history.Released || a == history.NotHeld)
 	})
 }
 
-var answers = map[wire.Op]answer{
-	wire.OpGranted: granted, wire.OpTimeout: timedOut, wire.OpReleased: released, wire.OpNotHeld: notHeld, wire.OpBusy: refused,
-}
-
 // settle gives an answer to the oldest open request that it fits.
-func (k *link) settle(frame []byte, a answer, token uint64, waited time.Duration, fits func(*op) bool) (*op, error) {
+func (k *link) settle(frame []byte, a history.Answer, token uint64, waited time.Duration, fits func(*history.Op) bool) (*history.Op, error) {
 	i := slices.IndexFunc(k.open, fits)
-	if i < 0 || a == "" {
+	if i < 0 {
 		return nil, k.impossible(frame)
 	}
 	o := k.open[i]
 	k.open = slices.Delete(k.open, i, i+1)
-	if a == granted {
+	if a == history.Granted {
 		o.Token, o.Deadline = token, min(o.Sent+waited, k.now())+o.Lease
 	}
-	k.refusing = k.refusing || a == refused
+	k.refusing = k.refusing || a == history.Refused
 	k.record(o, a)
 	return o, nil
 }
 
 // impossible puts a frame into the history that answers nothing.
 func (k *link) impossible(frame []byte) error {
-	k.record(&op{Client: k.protocol, Conn: k.id}, answer(fmt.Sprintf("%q", frame)))
+	k.record(&history.Op{Client: k.protocol, Conn: k.id}, history.Answer(fmt.Sprintf("%q", frame)))
 	return wire.Malformed
 }

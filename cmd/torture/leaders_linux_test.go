@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )
@@ -20,8 +21,8 @@ type election struct {
 	running   sync.WaitGroup
 
 	// Guarded by load.mu.
-	tenures   []tenure
-	acquires  []leadAcquire
+	tenures   []history.Tenure
+	acquires  []history.LeadAcquire
 	lost      int
 	lastBegan time.Duration
 }
@@ -41,7 +42,7 @@ func (l *load) startElection() *election {
 		e.running.Go(func() {
 			defer broker.Close()
 			for e.resigning.Err() == nil {
-				e.stand(broker, upTo(random, leadLease*2/3))
+				e.stand(broker, upTo(random, history.LeadLease*2/3))
 			}
 		})
 	}
@@ -49,7 +50,7 @@ func (l *load) startElection() *election {
 		random := rand.New(rand.NewPCG(l.random.Uint64(), 0))
 		e.running.Go(func() {
 			for e.resigning.Err() == nil && !e.Failed() {
-				e.standNative(c, upTo(random, leadLease*2/3))
+				e.standNative(c, upTo(random, history.LeadLease*2/3))
 			}
 		})
 	}
@@ -59,7 +60,7 @@ func (l *load) startElection() *election {
 // stand waits for the lead, and works for so long. The wait is never cancelled: that would leave acquires of unknown
 // fate, which weaken the check of refusals.
 func (e *election) stand(broker *client.Broker, work time.Duration) {
-	err := broker.Lead(context.Background(), e.key("lead"), leadLease, leadLease,
+	err := broker.Lead(context.Background(), e.key("lead"), history.LeadLease, history.LeadLease,
 		func(ctx context.Context, l *client.Leadership) error {
 			began := e.begin()
 			select {
@@ -67,7 +68,8 @@ func (e *election) stand(broker *client.Broker, work time.Duration) {
 			case <-ctx.Done():
 			case <-e.resigning.Done():
 			}
-			e.noteTenure(tenure{l.Token(), began, min(e.now(), l.Deadline().Sub(e.began))})
+			ended := min(e.now(), l.Deadline().Sub(e.began))
+			e.noteTenure(history.Tenure{Token: l.Token(), Began: began, Ended: ended})
 			return nil
 		})
 	if errors.Is(err, client.ErrLeadLost) {
@@ -84,7 +86,7 @@ func (e *election) begin() time.Duration {
 }
 
 // noteTenure drops a tenure that was over before its work began.
-func (e *election) noteTenure(t tenure) {
+func (e *election) noteTenure(t history.Tenure) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if t.Ended > t.Began {
@@ -100,13 +102,13 @@ func (e *election) noteLoss() {
 
 // noteAcquire records each acquire that has taken a token, or may have.
 func (e *election) noteAcquire(_ context.Context, asked wire.Op, err error, took time.Duration) {
-	if asked != wire.OpAcquire || err != nil && answerOf(err) != unknown {
+	if asked != wire.OpAcquire || err != nil && history.OfError(err) != history.Unknown {
 		return
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := e.now()
-	e.acquires = append(e.acquires, leadAcquire{Sent: now - took, Ended: now, Unknown: err != nil})
+	e.acquires = append(e.acquires, history.LeadAcquire{Sent: now - took, Ended: now, Unknown: err != nil})
 }
 
 // awaitLeader waits until a tenure begins.

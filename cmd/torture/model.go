@@ -4,30 +4,32 @@ import (
 	"fmt"
 
 	"github.com/anishathalye/porcupine"
+
+	"ticketing.internal/cmd/internal/history"
 )
 
 // lock is the state of one key.
 type lock struct {
-	last grantID
+	last history.GrantID
 	held bool
 }
 
 // model is a lock that may also end by itself: after its lease, or after a release that is in doubt.
 // So requests of unknown fate need no place in the search, which each of them would double.
-func (h *history) model() porcupine.Model {
-	until := h.heldUntil(h.inDoubt)
+func model(h *history.History) porcupine.Model {
+	until := h.HeldUntil(h.InDoubt)
 	return porcupine.Model{
 		Init: func() any { return lock{} },
 		Step: func(state, input, _ any) (bool, any) {
-			l, o := state.(lock), input.(*op)
+			l, o := state.(lock), input.(*history.Op)
 			mayBeFree := !l.held || o.Ended >= until[l.last]
 			switch {
-			case o.Kind == acquire:
-				return mayBeFree && o.Token > l.last.token, lock{o.grant(), true}
-			case l.held && l.last == o.grant():
-				return o.Answer != notHeld || mayBeFree, lock{l.last, false}
+			case o.Kind == history.Acquire:
+				return mayBeFree && o.Token > l.last.Token, lock{o.Grant(), true}
+			case l.held && l.last == o.Grant():
+				return o.Answer != history.NotHeld || mayBeFree, lock{l.last, false}
 			}
-			return o.Answer != released, l
+			return o.Answer != history.Released, l
 		},
 		DescribeOperation: func(input, _ any) string { return fmt.Sprint(input) },
 	}
@@ -35,19 +37,20 @@ func (h *history) model() porcupine.Model {
 
 // operations are by key what must be linearizable: grants, and the answers to releases. A timeout
 // speaks of its own request only.
-func (h *history) operations() map[string][]porcupine.Operation {
+func operations(h *history.History) map[string][]porcupine.Operation {
 	keys := map[string][]porcupine.Operation{}
 	for _, o := range h.Ops {
-		if o.Answer == granted || o.Kind == release && o.Answer != refused && !h.inDoubt(o) {
+		if o.Answer == history.Granted || o.Kind == history.Release && o.Answer != history.Refused && !h.InDoubt(o) {
 			keys[o.Key] = append(keys[o.Key], porcupine.Operation{Input: o, Call: int64(o.Sent), Return: int64(o.Ended)})
 		}
 	}
 	return keys
 }
 
-func (h *history) checkLinearizable(report report) {
-	model := h.model()
-	for key, operations := range h.operations() {
+// problems returns what the checks of package history find, and what porcupine finds.
+func problems(h *history.History) map[string][]string {
+	found, model := h.Problems(), model(h)
+	for key, operations := range operations(h) {
 		if porcupine.CheckOperations(model, operations) {
 			continue
 		}
@@ -62,6 +65,8 @@ func (h *history) checkLinearizable(report report) {
 		if len(longest) > 0 {
 			last = longest[len(longest)-1].Input
 		}
-		report("no order explains the answers for %s; the longest that fits ends with %v", key, last)
+		found["porcupine"] = append(found["porcupine"],
+			fmt.Sprintf("no order explains the answers for %s; the longest that fits ends with %v", key, last))
 	}
+	return found
 }

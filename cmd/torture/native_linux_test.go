@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
@@ -177,21 +178,21 @@ func (r *nativeRequest) deadline(seconds string) time.Duration {
 }
 
 // outcome waits for the answer to the acquire or lead. A grant has a token and a deadline.
-func (r *nativeRequest) outcome() (a answer, token uint64, deadline time.Duration) {
+func (r *nativeRequest) outcome() (a history.Answer, token uint64, deadline time.Duration) {
 	words := r.next()
 	switch words[0] {
 	case "granted":
 		if token, err := strconv.ParseUint(words[min(1, len(words)-1)], 10, 64); err == nil && len(words) == 3 {
-			return granted, token, r.deadline(words[2])
+			return history.Granted, token, r.deadline(words[2])
 		}
 	case "timeout":
-		return timedOut, 0, 0
+		return history.TimedOut, 0, 0
 	case "busy":
-		return refused, 0, 0
+		return history.Refused, 0, 0
 	case "unknown":
-		return unknown, 0, 0
+		return history.Unknown, 0, 0
 	}
-	return answer(fmt.Sprintf("%q", words)), 0, 0
+	return history.Answer(fmt.Sprintf("%q", words)), 0, 0
 }
 
 // release returns the word that answers the release.
@@ -210,9 +211,9 @@ func (c *nativeClient) takeLocks(r *rand.Rand) {
 		o := c.anyAcquire(r)
 		request := c.request("acquire", o.Key, o.Wait, o.Lease)
 		o.Client, o.Sent = c.language, request.sent
-		var outcome answer
+		var outcome history.Answer
 		outcome, o.Token, o.Deadline = request.outcome()
-		if c.record(o, outcome); outcome == granted && o.Key != c.key(expiringKey) {
+		if c.record(o, outcome); outcome == history.Granted && o.Key != c.key(expiringKey) {
 			fault.Pause(upTo(r, 3*time.Millisecond))
 			c.giveBack(request, o)
 		}
@@ -220,28 +221,28 @@ func (c *nativeClient) takeLocks(r *rand.Rand) {
 	}
 }
 
-func (c *nativeClient) giveBack(request *nativeRequest, grant *op) {
+func (c *nativeClient) giveBack(request *nativeRequest, grant *history.Op) {
 	back := releaseOf(grant)
 	back.Client, back.Sent = c.language, c.now()
 	switch word := request.release(); {
 	case word == "not-held" && c.now() < grant.Deadline:
-		c.record(back, notHeld)
+		c.record(back, history.NotHeld)
 	case word == "released" || word == "not-held":
-		c.record(back, gone)
+		c.record(back, history.Gone)
 	case word == "unconfirmed":
-		c.record(back, unknown)
+		c.record(back, history.Unknown)
 	default:
-		c.record(back, answer(strconv.Quote(word)))
+		c.record(back, history.Answer(strconv.Quote(word)))
 	}
 }
 
 // standNative does what stand does with the Go client.
 func (e *election) standNative(c *nativeClient, work time.Duration) {
-	request := c.request("lead", e.key("lead"), leadLease, leadLease)
+	request := c.request("lead", e.key("lead"), history.LeadLease, history.LeadLease)
 	defer request.finish()
 	outcome, token, deadline := request.outcome()
-	if outcome != granted {
-		if outcome != timedOut && outcome != refused && outcome != unknown {
+	if outcome != history.Granted {
+		if outcome != history.TimedOut && outcome != history.Refused && outcome != history.Unknown {
 			e.Errorf("the client for %s answers a lead with %s", c.language, outcome)
 		}
 		return
@@ -259,7 +260,7 @@ func (e *election) standNative(c *nativeClient, work time.Duration) {
 			working = false
 		}
 	}
-	e.noteTenure(tenure{token, began, min(e.now(), deadline)})
+	e.noteTenure(history.Tenure{Token: token, Began: began, Ended: min(e.now(), deadline)})
 	if request.release() == "not-held" {
 		e.noteLoss()
 	}

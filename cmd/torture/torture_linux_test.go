@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
@@ -45,9 +46,9 @@ type torture struct {
 	paused  bool  // the servers grant nothing for the longest lease there is
 	round   int
 	random  *rand.Rand
-	history history
+	history history.History
 	done    map[string]int // harms
-	heard   map[answer]int
+	heard   map[history.Answer]int
 	slowest time.Duration // from the end of a round's harms until all is well
 
 	bootstrapFlags []string // of the `cluster bootstrap` that the lost cluster needs; nil: it needs none
@@ -83,7 +84,7 @@ func checkMachine(t *testing.T) {
 }
 
 func newTorture(test *testing.T, binary string, size int) *torture {
-	t := &torture{T: test, binary: binary, network: fault.NewNetwork(test, size+3), done: map[string]int{}, heard: map[answer]int{}}
+	t := &torture{T: test, binary: binary, network: fault.NewNetwork(test, size+3), done: map[string]int{}, heard: map[history.Answer]int{}}
 	scratch, err := filepath.Abs(root + "/.scratch/torture")
 	t.must(cmp.Or(err, os.MkdirAll(scratch, 0o755)))
 	t.evidence, err = os.MkdirTemp(scratch, fmt.Sprintf("seed%d-nodes%d-", *seed, size))
@@ -133,17 +134,17 @@ func (t *torture) play() {
 	if t.Failed() {
 		t.FailNow()
 	}
-	var next history
+	var next history.History
 	for _, o := range t.history.Ops {
 		t.heard[o.Answer]++
-		if o.Kind != recall {
+		if o.Kind != history.Recall {
 			next.Floor = max(next.Floor, o.Token)
 		}
 		native := slices.Contains(t.languages, o.Client)
-		if native && o.Answer == granted {
-			t.heard[answer("granted to "+o.Client)]++
+		if native && o.Answer == history.Granted {
+			t.heard[history.Answer("granted to "+o.Client)]++
 		}
-		if o.Ended > whole && (o.Answer == unknown || native && o.Sent < whole) {
+		if o.Ended > whole && (o.Answer == history.Unknown || native && o.Sent < whole) {
 			next.Stragglers++
 		}
 	}
@@ -161,7 +162,7 @@ func (t *torture) suffer(plan []harm) (whole time.Duration) {
 	defer func() { // also when something did not come: the history may say why
 		l.stop()
 		t.history.Ops, t.history.HiddenRetries = l.ops, len(l.natives) > 0
-		for check, found := range t.history.problems() {
+		for check, found := range problems(&t.history) {
 			t.Errorf("%s: %s (%d in all)", check, found[0], len(found))
 		}
 	}()
@@ -203,7 +204,7 @@ func (t *torture) finish() {
 	for _, o := range t.history.Ops {
 		t.must(lines.Encode(o))
 	}
-	for check, found := range t.history.problems() {
+	for check, found := range problems(&t.history) {
 		for _, problem := range found {
 			t.note("%s: %s", check, problem)
 		}

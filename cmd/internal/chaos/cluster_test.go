@@ -25,7 +25,7 @@ const (
 // chaosCluster is a cluster of real processes, with the clients that load it and what they were told.
 type chaosCluster struct {
 	*rig.Cluster
-	history *history
+	history *recorder
 	loads   []*chaosLoad
 	token   uint64 // the last that was granted when the history began
 	gates   *gates // at the peer ports of all nodes; nil: there are none
@@ -75,7 +75,7 @@ func startChaosCluster(t *testing.T, n int) *chaosCluster {
 func (c *chaosCluster) startAll() {
 	c.T.Helper()
 	c.StartAll()
-	c.history, c.token = newHistory(), c.lastToken()
+	c.history, c.token = newRecorder(), c.lastToken()
 }
 
 // lastToken is the last token that the leader knows to be granted.
@@ -128,7 +128,7 @@ func (c *chaosCluster) finish() {
 	c.ExpectAlive(c.Nodes...)
 }
 
-// audit verifies with the leader that all is as an auditor believes, gives its locks back, and ends its books.
+// audit verifies with the leader that all is as an auditor believes, and gives its locks back.
 func (c *chaosCluster) audit(a *auditor) {
 	c.T.Helper()
 	rig.Eventually(c.T, "the audit of "+a.name, func() bool {
@@ -139,5 +139,4 @@ func (c *chaosCluster) audit(a *auditor) {
 		defer conn.Close()
 		return a.close(conn) == nil
 	})
-	a.settle()
 }

@@ -175,7 +175,7 @@ func TestChaosMajorityLost(t *testing.T) {
 	if err := conn.exchange([]*asked{held}, rig.Patience); err != nil || held.word() != wire.OpGranted {
 		t.Fatalf("%v, %v", held.word(), err)
 	}
-	h.add(event{key: "held", token: held.reply.Token, asked: held.sent, granted: held.received, deadline: held.sent + auditLease})
+	h.add(held.op("holder", h.now()))
 	if err := conn.send([]*asked{queued}); err != nil {
 		t.Fatal(err)
 	}
@@ -229,9 +229,6 @@ func (c *chaosCluster) expectOver(lost time.Duration) {
 	c.history.expectNone(c.T, "loyal", lost, c.history.now())
 	for _, l := range c.loads {
 		l.stop()
-		for _, a := range l.auditors {
-			a.settle()
-		}
 	}
 	c.history.check(c.T, c.token, c.history.largest()) // how many tokens were taken nobody can tell any more
 }

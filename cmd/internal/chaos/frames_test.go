@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/bench"
 	"ticketing.internal/wire"
@@ -30,6 +31,28 @@ func (q *asked) word() wire.Op {
 		return wordUnknown
 	}
 	return q.reply.Op
+}
+
+// op is q as a part of a history. A request without a reply ends now.
+func (q *asked) op(client string, now time.Duration) history.Op {
+	r := &q.request
+	o := history.Op{
+		Client: client, Kind: history.Release, Key: string(r.Key), Owner: r.Owner, Token: r.Token,
+		Wait: time.Duration(r.Wait) * time.Millisecond, Lease: time.Duration(r.Lease) * time.Millisecond,
+		Sent: q.sent, Ended: now, Answer: history.Unknown,
+	}
+	if r.Op == wire.OpAcquire {
+		o.Kind = history.Acquire
+	} else if r.Token == 0 {
+		o.Kind = history.Withdraw
+	}
+	if q.answered {
+		o.Answer, o.Ended = history.OfReply(q.reply), q.received
+	}
+	if o.Answer == history.Granted {
+		o.Token, o.Deadline = q.reply.Token, q.sent+time.Duration(q.reply.Millis)*time.Millisecond+o.Lease
+	}
+	return o
 }
 
 // takes reports whether r answers q.

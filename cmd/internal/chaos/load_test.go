@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -11,14 +10,14 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
-	"ticketing.internal/wire"
 )
 
 // chaosLoad keeps a cluster busy until stop: workers that contend for a few keys through one Broker, and auditors.
 type chaosLoad struct {
-	*history
+	*recorder
 	t        testing.TB
 	name     string
 	place    rig.Place
@@ -40,13 +39,13 @@ const (
 )
 
 // startLoad starts workers, and half as many auditors, in a place. patience is how long an auditor waits for a reply.
-func startLoad(t testing.TB, h *history, name string, place rig.Place, workers int, patience time.Duration, addrs ...string) *chaosLoad {
+func startLoad(t testing.TB, h *recorder, name string, place rig.Place, workers int, patience time.Duration, addrs ...string) *chaosLoad {
 	t.Helper()
 	b, err := client.New(client.Config{Addrs: addrs, Name: name, Dialer: place.Dial})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &chaosLoad{history: h, t: t, name: name, place: place, addrs: addrs, broker: b}
+	l := &chaosLoad{recorder: h, t: t, name: name, place: place, addrs: addrs, broker: b}
 	for w := range workers {
 		l.wg.Go(func() { l.work(rand.New(rand.NewPCG(uint64(w), 7))) })
 	}
@@ -92,54 +91,31 @@ func (l *chaosLoad) work(random *rand.Rand) {
 // once acquires a key, holds it for a while, and releases it unless it is to be kept. It reports whether a server that serves has
 // answered.
 func (l *chaosLoad) once(key string, wait, lease, hold time.Duration) bool {
-	e := event{key: key, by: l.name, asked: l.now()}
+	o := history.Op{Client: l.name, Kind: history.Acquire, Key: key, Wait: wait, Lease: lease, Sent: l.now()}
 	ctx, cancel := context.WithTimeout(context.Background(), loadPatience)
 	defer cancel()
 	ticket, err := l.broker.Acquire(ctx, key, wait, lease)
 	if err != nil {
-		l.count(outcomeOf(err))
-		if errors.Is(err, client.ErrIndeterminate) {
-			l.addUnknown(e.asked)
-		}
-		return errors.Is(err, client.ErrTimeout)
+		o.Answer, o.Ended = history.OfError(err), l.now()
+		l.add(o)
+		return o.Answer == history.TimedOut
 	}
-	e.granted, e.token = l.now(), ticket.Token()
-	e.deadline = l.now() + time.Until(ticket.Deadline())
-	if hold == kept {
-		l.count("kept")
-		l.add(e)
-		return true
+	o = l.addTicket(o, ticket)
+	if hold != kept {
+		fault.Pause(hold)
+		o.Kind, o.Sent = history.Release, l.now()
+		err := ticket.Release(context.Background())
+		o.Ended = l.now()
+		o.Answer = history.OfRelease(err, o.Ended < o.Deadline)
+		l.add(o)
 	}
-	fault.Pause(hold)
-	e.releasing = l.now()
-	switch err := ticket.Release(context.Background()); {
-	case err == nil:
-		l.count("released")
-	case errors.Is(err, client.ErrNotHeld):
-		l.count("not held")
-		if now := l.now(); now < e.deadline {
-			l.report("%s: token %d was not held any more at %v, it is said, before its deadline %v", key, e.token, now, e.deadline)
-		}
-	default:
-		l.count("release " + outcomeOf(err))
-	}
-	l.add(e)
 	return true
 }
 
-func outcomeOf(err error) string {
-	var busy *client.BusyError
-	switch {
-	case errors.As(err, &busy):
-		return "busy " + wire.Busy(busy.Code).String()
-	case errors.Is(err, client.ErrTimeout):
-		return "timeout"
-	case errors.Is(err, client.ErrIndeterminate):
-		return "indeterminate"
-	case errors.Is(err, client.ErrUnconfirmed):
-		return "unconfirmed"
-	case errors.Is(err, context.DeadlineExceeded):
-		return "not sent"
-	}
-	return err.Error()
+// addTicket records that an acquire has just been granted, and returns the grant.
+func (h *recorder) addTicket(o history.Op, ticket *client.Ticket) history.Op {
+	o.Answer, o.Ended = history.Granted, h.now()
+	o.Owner, o.Token, o.Deadline = ticket.Owner(), ticket.Token(), ticket.Deadline().Sub(h.start)
+	h.add(o)
+	return o
 }

@@ -75,8 +75,8 @@ func (c *networkedCluster) failover(partition func()) (complete time.Duration) {
 		c.T.Helper()
 		rig.Eventually(c.T, "a grant", func() bool {
 			for _, e := range p.grantsOf(p.name) {
-				if e.asked > after && (first == 0 || e.granted < first) {
-					first = e.granted
+				if e.Sent > after && (first == 0 || e.Ended < first) {
+					first = e.Ended
 				}
 			}
 			return first != 0

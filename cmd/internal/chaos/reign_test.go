@@ -131,7 +131,7 @@ func TestChaosUnknownToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range a.ledgers {
-			a.judge(&a.ledgers[i], moveRelease, late[n][i:i+1])
+			a.note(&a.ledgers[i], late[n][i:i+1])
 		}
 	}
 	c.Nodes = all

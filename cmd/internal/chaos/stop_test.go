@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/history"
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
@@ -68,21 +69,19 @@ func (c *chaosCluster) steadyCalls() (end func()) {
 	for i := range 4 {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				e := event{key: fmt.Sprintf("steady-%d", i), by: "steady", asked: c.history.now()}
-				err := b.Do(context.Background(), e.key, 15*time.Second, 30*time.Second, func(_ context.Context, ticket *client.Ticket) error {
-					e.granted, e.token = c.history.now(), ticket.Token()
-					e.deadline = c.history.now() + time.Until(ticket.Deadline())
-					e.releasing = c.history.now()
+				o := history.Op{Client: "steady", Kind: history.Acquire, Key: fmt.Sprintf("steady-%d", i), Sent: c.history.now()}
+				err := b.Do(context.Background(), o.Key, 15*time.Second, 30*time.Second, func(_ context.Context, ticket *client.Ticket) error {
+					g := c.history.addTicket(o, ticket)
+					if g.Ended-g.Sent > 50*time.Millisecond { // it has asked more than once: an answer may have been lost, and the grant recalled
+						o.Answer, o.Ended = history.Unknown, g.Ended
+						c.history.add(o)
+					}
+					g.Kind, g.Answer, g.Sent = history.Release, history.Unknown, g.Ended // Do releases, and hides the answer
+					c.history.add(g)
 					return nil
 				})
 				if err != nil {
 					c.T.Errorf("a call that uses its whole wait: %v", err)
-				}
-				if e.token != 0 {
-					c.history.add(e)
-				}
-				if e.granted-e.asked > 50*time.Millisecond { // it has asked more than once: an answer may have been lost, and the grant recalled
-					c.history.addUnknown(e.asked)
 				}
 				fault.Pause(5 * time.Millisecond)
 			}

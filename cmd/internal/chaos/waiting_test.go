@@ -42,7 +42,7 @@ func awaitRosters(c *rig.Cluster) {
 // startWaitingChaos is startWaiting for a test that puts the cluster under load.
 func startWaitingChaos(t *testing.T) *chaosCluster {
 	t.Helper()
-	c := &chaosCluster{Cluster: startWaiting(t, "250s"), history: newHistory()}
+	c := &chaosCluster{Cluster: startWaiting(t, "250s"), history: newRecorder()}
 	c.token = c.lastToken()
 	return c
 }

@@ -76,6 +76,7 @@ var mayImport = map[string][]string{
 	"server/servertest/freeport": {},
 	"server/servertest":          {"wire", "auth", "tlsconf/...", "client", "server/..."},
 	"cmd/internal/rig":           {"tlsconf/...", "server/servertest/freeport", "server/admin", "cmd/ticketing/fault"},
+	"cmd/internal/history":       {"wire", "client"},
 	"cmd/internal/chaos":         {},
 	"cmd/internal/commands":      {},
 	"cmd/internal/runtests":      {},
@@ -103,6 +104,7 @@ var testsMayImport = map[string][]string{
 	},
 	"cmd/internal/chaos": { // raft: to act as a node
 		"wire", "auth", "tlsconf", "raft", "client", "server/...", "cmd/ticketing/...", "cmd/internal/rig",
+		"cmd/internal/history",
 	},
 	"cmd/internal/repository": {"wire", "cmd/ticketing/fault", "cmd/internal/rig"},
 	"cmd/internal/promises":   {"tlsconf", "server/system", "cmd/internal/rig"},
