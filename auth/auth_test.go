@@ -99,7 +99,7 @@ func readV1(t *testing.T) (v v1Vectors) {
 
 func readV0(t *testing.T) (v v0Vectors) {
 	t.Helper()
-	readVectors(t, "testdata/client-v0.json", &v)
+	readVectors(t, "../wire/testdata/client-v0.json", &v)
 	if len(v.Digests) == 0 || len(v.WrongDigests) == 0 {
 		t.Fatal("a list of the vectors is empty")
 	}

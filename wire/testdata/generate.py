@@ -794,7 +794,6 @@ def main() -> int:
         "wire/testdata/client-v1-frames.json": v1_frames,
         "wire/testdata/client-v0.json": v0,
         "auth/testdata/client-v1-handshake.json": v1_handshake,
-        "auth/testdata/client-v0.json": v0,
     }
     status = 0
     for name, make in files.items():

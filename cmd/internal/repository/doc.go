@@ -4,5 +4,4 @@
 //	docs_test.go          links, and the names that pages and comments use
 //	examples_test.go      the examples of the manual and of the help, in real shells
 //	three_nodes_test.go   deploy/three-nodes
-//	fuzz_script_test.go   .ci/fuzz
 package repository

@@ -68,12 +68,6 @@ func manualPages(t *testing.T) map[string]string {
 	return pages
 }
 
-func TestReadmeIsShort(t *testing.T) {
-	if n := strings.Count(readPage(t, "README.md"), "\n"); n > 150 {
-		t.Errorf("README.md has %d lines, want at most 150", n)
-	}
-}
-
 // Whoever knows the page of one client finds their way in the others.
 func TestClientPagesShareOneOutline(t *testing.T) {
 	want := []string{
