@@ -106,7 +106,7 @@ func loadTree(root string) (*sourceTree, error) {
 // skipDir leaves out what is no source of this module: hidden folders, test data, nested modules.
 func skipDir(path string) bool {
 	name := filepath.Base(path)
-	if strings.HasPrefix(name, ".") || name == "testdata" || name == "node_modules" || name == "bin" {
+	if strings.HasPrefix(name, ".") || name == "testdata" || name == "node_modules" || name == "bin" || name == "target" {
 		return true
 	}
 	_, err := os.Stat(filepath.Join(path, "go.mod"))

@@ -3,6 +3,7 @@ package repository
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,16 +18,30 @@ import (
 // root is the way from this folder to the top of the repository.
 const root = "../../.."
 
+// walkSources is filepath.WalkDir without the folders that builds fill. The clients may be built while it runs, so a
+// file that has disappeared is no error.
+func walkSources(top string, visit func(path string, entry fs.DirEntry) error) error {
+	return filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil {
+			if entry.IsDir() && slices.Contains([]string{"node_modules", "target", "__pycache__"}, entry.Name()) {
+				return filepath.SkipDir
+			}
+			err = visit(path, entry)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+}
+
 // readTree returns the files below the repository's root that pattern matches by base name.
 func readTree(t *testing.T, pattern string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
+	err := walkSources(root, func(path string, entry fs.DirEntry) error {
 		if entry.IsDir() {
-			if name := entry.Name(); path != root && (strings.HasPrefix(name, ".") || name == "node_modules" || name == "testdata") {
+			if name := entry.Name(); path != root && (strings.HasPrefix(name, ".") || name == "testdata") {
 				return filepath.SkipDir
 			}
 			return nil

@@ -324,15 +324,12 @@ func TestExamplesOfDocs(t *testing.T) {
 // copyClone copies the sources, as a clone has them.
 func copyClone(t *testing.T, folder string) {
 	t.Helper()
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
+	err := walkSources(root, func(path string, entry fs.DirEntry) error {
 		name, _ := filepath.Rel(root, path)
 		switch {
 		case name == ".git" && !entry.IsDir(): // of a worktree
 			return nil
-		case name == ".git" || name == ".scratch" || name == "bin" || entry.Name() == "node_modules":
+		case name == ".git" || name == ".scratch" || name == "bin":
 			return filepath.SkipDir
 		case entry.IsDir():
 			return os.MkdirAll(filepath.Join(folder, name), 0o755)
