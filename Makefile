@@ -8,6 +8,8 @@ FUZZTIME  ?= 20s
 FUZZJOBS  ?= 1
 SEEDS     ?= 10000
 RUNS      ?= 10
+# The tests of the simulation that run seeds. Each of them is a step of .ci/all.
+STORIES   := TestSim TestSimAlone TestSimLosses TestSimWaiting
 OUT       := bin/ticketing
 TIME      := 1m
 VERSION   ?= $(shell deploy/package/version)
@@ -62,8 +64,9 @@ cross: ## compile for the other systems: linux/arm64, darwin, and the client and
 	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build ./...
 	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build ./client/... ./cmd/ticketing
 
-lint: ## gofmt, go vet, staticcheck and govulncheck, at pinned versions
+lint: ## gofmt, go vet, staticcheck and govulncheck, and each language's linter on the new files
 	.ci/lint
+	.ci/lint-new
 
 # The tests of these packages run in one goroutine, or only drive other programs. They are slow under the detector.
 UNTHREADED := /(lock|raft|alone|simulation|repository|promises)$$
@@ -75,8 +78,8 @@ race: ## the tests of concurrent code under the race detector (needs a C compile
 fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time
 	FUZZTIME=$(FUZZTIME) FUZZJOBS=$(FUZZJOBS) .ci/fuzz
 
-sim: ## SEEDS (10000) clusters of the server that ships, each from a seed, and as many single servers
-	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run '^TestSim(Alone|Losses|Waiting)?$$'
+sim: ## SEEDS (10000) simulated runs of the server that ships, in each of the STORIES
+	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run "^($$(echo $(STORIES) | tr ' ' '|'))$$"
 
 chaos: build ## real processes killed, stopped and partitioned. LONG=1: more often, and a trial of every budget
 	CHAOS=1 $(RUNTESTS) -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/chaos

@@ -72,7 +72,7 @@ func TestTorture(t *testing.T) {
 	}
 }
 
-// checkMachine fails where package fault would skip. .ci/steps looks for its message.
+// checkMachine fails where package fault would skip. .ci/commands looks for its message.
 func checkMachine(t *testing.T) {
 	defer func() {
 		if t.Skipped() {
