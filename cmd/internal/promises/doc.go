@@ -7,7 +7,7 @@
 //	observe_test.go       finds out what programs see: commands, flags, variables, exit codes, routes, JSON, metrics
 //	clients_test.go       compares the public names of the clients in other languages with the records
 //	state_test.go         opens state directories that earlier builds wrote
-//	state_roster_test.go  does the same for format 3, and refounds a cluster from such directories
+//	state_roster_test.go  does the same for format 3, and recovers lost clusters from such directories
 //	upgrade_test.go       upgrades a running cluster of an earlier build; .ci/older runs it
 //	version_test.go       checks that all packages have one version, and that only a release has a bare number
 //

@@ -153,7 +153,8 @@ func observePipe(t *testing.T, s *surface, environ []string) {
 	for _, request := range []string{
 		"acquire 1 60 250 piped", "acquire 2 0 30 held", "acquire 3 0 251 piped", "release 1", "release 4",
 		"acquire 5 600 30 held\ncancel 5", "nonsense", "acquire 6 60 +60 piped", "release 6",
-		"lead 7 forever 250 led", "lead 8 0 250 led", "release 7", "lead 9 0 2 led",
+		"lead 7 forever 250 led", "lead 8 0 250 led", "release 7",
+		"features 10", "lead 11 0 250 limited 200", "leave 11", "leave 12", "lead 9 0 2 led",
 	} {
 		fmt.Fprintln(input, request)
 		s.add("pipe "+strings.ReplaceAll(request, "\n", ", "), strings.Fields(pipe.Line())[:2])
@@ -246,6 +247,37 @@ func observeLostCluster(t *testing.T, s *surface) {
 	s.add("exit of cluster refound of a lost cluster", o.Code)
 	s.addDocuments(t, "json cluster refound of a lost cluster ", o.Stdout)
 	s.add("exit of server after cluster refound", c.Nodes[0].Process.Await().Code)
+}
+
+// observeWaitingNodes adds what empty nodes answer, and what `cluster bootstrap` does before and after a loss.
+func observeWaitingNodes(t *testing.T, s *surface) {
+	c := rig.NewWaitingCluster(t, 3)
+	bootstrap := func(when string, flags ...string) {
+		o := c.Run(append([]string{"cluster", "bootstrap", "--json"}, flags...)...)
+		s.add("exit of cluster bootstrap "+when, o.Code)
+		s.addDocuments(t, "json cluster bootstrap "+when+" ", o.Stdout)
+	}
+	bootstrap("without nodes", "--wait", "0s")
+	for _, n := range c.Nodes {
+		c.Start(n)
+	}
+	rig.Eventually(t, "the first node says that it is empty", func() bool {
+		view, _ := c.View(c.Nodes[0])
+		return view.NotReadyCode == "empty"
+	})
+	s.addAdminEndpoint(t, "empty", "http://"+c.Nodes[0].Admin)
+	bootstrap("of empty nodes", "--no-pause", "--max-lease", "1s")
+	awaitRosters(t, c)
+	bootstrap("of a running cluster")
+
+	for _, n := range c.Nodes {
+		c.Kill(n)
+	}
+	c.Nodes[2].Dir = t.TempDir()
+	for _, n := range c.Nodes {
+		c.Start(n)
+	}
+	bootstrap("after a loss", "--after-loss")
 }
 
 // awaitRosters waits until each node has written what a refounding needs into its state file.

@@ -78,6 +78,22 @@ func TestFormat3IsReadWhole(t *testing.T) {
 				"2144a7d612fd50c43b80e944ffedebe3=127.0.0.1:15321 dd330b30f1b5040531b8b6824da152dc=127.0.0.1:15322 " +
 				"514c909a8849a24731472488d0877d59=127.0.0.1:15323",
 		},
+		"0.3.0-bootstrapped": {
+			"domain 4514a11db65feaebd9855987f3e1d188 seat 2 opened true mark 509130337796096 end 1798300447671 " +
+				addresses + "voter 7d4679904fd5e8fe46874ffe8fc734dd 2=7d4679904fd5e8fe46874ffe8fc734dd",
+			"home 7d4679904fd5e8fe46874ffe8fc734dd generation 1 changing 0 leases 1000 1000 " +
+				`earlier [] successor "" age 0 ` +
+				"324398fada81006d52e5dc5f55afe5db=127.0.0.1:15321 7d4679904fd5e8fe46874ffe8fc734dd=127.0.0.1:15322 " +
+				"01d72dfb4dad8a0c8b2f55f215fe4ab7=127.0.0.1:15323",
+		},
+		"0.3.0-lost/seat-2": {
+			"domain 8f3ecb1482e03b2e3b17af66934f21d1 seat 2 opened true mark 2305843009280802816 end 1798300454026 " +
+				addresses + "voter a1e8c476491f4e69c0554f90dfcc779d 2=a1e8c476491f4e69c0554f90dfcc779d",
+			"home a1e8c476491f4e69c0554f90dfcc779d generation 1 changing 0 leases 1000 1000 " +
+				`earlier [bd1bb2bf7118fb642a6b6bcfd612d0ad] successor "" age 0 ` +
+				"c12300bb830a44e6137398ddac31b8ca=127.0.0.1:15321 a1e8c476491f4e69c0554f90dfcc779d=127.0.0.1:15322 " +
+				"8f8081764a83c7a19fef559c4fde81b4=127.0.0.1:15323",
+		},
 	} {
 		dir := copyOf(t, "format-3/"+fixture)
 		if got := describeState(t, dir); got != want.marker {
@@ -89,33 +105,83 @@ func TestFormat3IsReadWhole(t *testing.T) {
 	}
 }
 
-// The state files name fixed ports. So that no other test is in the way, this one runs in a network namespace.
+// The state files name fixed ports. So that no other test is in the way, these tests run in network namespaces.
 func TestALostClusterOfAnEarlierReleaseIsRefounded(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []struct {
+		fixture string
+		waiting bool // whether the nodes have TICKETING_WHEN_EMPTY=wait, and so restart themselves
+		mark    uint64
+	}{
+		{"0.2.0-lost", false, fixtureMark},
+		{"0.3.0-lost", true, 2305843009280802816},
+	} {
+		t.Run(lost.fixture, func(t *testing.T) {
+			t.Parallel()
+			if os.Getenv("IN_NAMESPACE") == "" {
+				runAgainInNamespace(t)
+				return
+			}
+			c := startFromFixture(t, lost.fixture, lost.waiting)
+			awaitRefoundable(t, c)
+			c.Control("refound").Expect(t, 0)
+			if !lost.waiting {
+				for _, n := range c.Nodes {
+					n.Process.Await().Expect(t, 1)
+				}
+				c.StartAll()
+			}
+			out := rig.Run(t, c.ClientEnv(), "lock", "--wait", "1m", "key", "--", "printenv", "TICKETING_LOCK_TOKEN")
+			out.Expect(t, 0)
+			if token, _ := strconv.ParseUint(strings.TrimSpace(out.Stdout), 10, 64); token <= lost.mark {
+				t.Errorf("the token %d is not above %d, the mark of the lost cluster", token, lost.mark)
+			}
+		})
+	}
+}
+
+// The marker of the joining node names no longest lease, so the new cluster pauses for 250 s. The test therefore takes
+// no lock, and reads the token mark from the state files.
+func TestALostClusterWithAJoiningNodeOfAnEarlierReleaseIsReplaced(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("IN_NAMESPACE") == "" {
 		runAgainInNamespace(t)
 		return
 	}
+	const lostDomain, lostMark = "78fe67899f55527e583cb7fb6410972c", 2305843009314357248
+	c := startFromFixture(t, "0.3.0-joining", true)
+	c.Run("cluster", "bootstrap", "--after-loss").Expect(t, 0)
+	for _, n := range c.Nodes {
+		c.Kill(n)
+	}
+	for _, n := range c.Nodes {
+		var domain string
+		var mark uint64
+		state := describeState(t, filepath.Join(n.Dir, "state"))
+		_, err := fmt.Sscanf(state, "domain %s seat %d opened %t mark %d", &domain, new(int), new(bool), &mark)
+		if err != nil || domain == lostDomain || mark < lostMark {
+			t.Errorf("seat %d has %s (%v), want a new domain and a mark of at least %d", n.Seat, state, err, lostMark)
+		}
+	}
+}
+
+// startFromFixture starts three nodes on copies of the state directories of a cluster, at the addresses that they name.
+func startFromFixture(t *testing.T, fixture string, waiting bool) *rig.Cluster {
 	c := rig.NewCluster(t, 3)
 	for _, n := range c.Nodes {
 		n.Peer, n.Env = fmt.Sprint("127.0.0.1:", 15320+n.Seat), nil
-		fixture := copyOf(t, fmt.Sprint("format-3/0.2.0-lost/seat-", n.Seat))
-		if err := os.Rename(fixture, filepath.Join(n.Dir, "state")); err != nil {
+		state := copyOf(t, fmt.Sprint("format-3/", fixture, "/seat-", n.Seat))
+		if err := os.Rename(state, filepath.Join(n.Dir, "state")); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if waiting {
+		c.WaitWhenEmpty()
+	}
+	for _, n := range c.Nodes {
 		c.Start(n)
 	}
-	awaitRefoundable(t, c)
-	c.Control("refound").Expect(t, 0)
-	for _, n := range c.Nodes {
-		n.Process.Await().Expect(t, 1)
-	}
-	c.StartAll()
-	out := rig.Run(t, c.ClientEnv(), "lock", "--wait", "1m", "key", "--", "printenv", "TICKETING_LOCK_TOKEN")
-	out.Expect(t, 0)
-	if token, _ := strconv.ParseUint(strings.TrimSpace(out.Stdout), 10, 64); token <= fixtureMark {
-		t.Errorf("the token %d is not above %d, the mark of the lost cluster", token, fixtureMark)
-	}
+	return c
 }
 
 // runAgainInNamespace runs the calling test in another process, which has a loopback interface of its own.

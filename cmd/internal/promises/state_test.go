@@ -17,17 +17,20 @@ import (
 
 // The folders in testdata/state are state directories as real processes left them: format 1 by commit 26a69c2,
 // format 2 by 0.1.0, and format 3, which only nodes write, by the first version that had it. Never write them anew.
-// All tokens began above 2^61, far above those that a clock gives.
+// Except in 0.3.0-bootstrapped, all tokens began above 2^61, far above those that a clock gives.
 //
 //	single-stopped  a single server, stopped by SIGTERM while no lock was held
 //	single-killed   a single server, killed while a lease of 200 s ran
 //	node            seat 2 of three, killed, restarted, and killed again; in format 3 after a refounding
 //
-// Those whose names begin with 0.2.0 were written by that release:
+// Those whose names begin with a number were written by that release:
 //
-//	0.2.0-lost        all three seats of a cluster with a longest lease of 1 s, killed at the same time
-//	0.2.0-refounding  seat 2 of that cluster, after it has taken the credential of a refounding and has exited
-//	0.2.0-upgraded    seat 2 of a cluster of 0.1.0, upgraded node by node, and then killed
+//	0.2.0-lost          all three seats of a cluster with a longest lease of 1 s, killed at the same time
+//	0.2.0-refounding    seat 2 of that cluster, after it has taken the credential of a refounding and has exited
+//	0.2.0-upgraded      seat 2 of a cluster of 0.1.0, upgraded node by node, and then killed
+//	0.3.0-bootstrapped  seat 2 of three waiting nodes, killed after their first `cluster bootstrap`
+//	0.3.0-lost          three waiting nodes, killed after `cluster bootstrap --after-loss` had replaced 0.2.0-lost
+//	0.3.0-joining       their successors, killed when a wiped seat 2 had written its first marker, which has format 2
 
 const (
 	fixtureBoot     = "725e9919701d4ded8afac3b54a17d436"
@@ -88,6 +91,13 @@ func TestStateDirectoriesAreReadWhole(t *testing.T) {
 			"reserved 2305843009230471168 longest 0 clean true",
 		"format-2/0.2.0-single-killed": "boot e76e331f49644f278018d26d7af8e6d7 horizon 1309749658063 " +
 			"reserved 2305843009230471169 longest 200000 clean false",
+		"format-2/0.3.0-single-stopped": "boot 75f0f46a13dd4a2eb3d49db64e9173aa horizon 0 " +
+			"reserved 2305843009230471168 longest 0 clean true",
+		"format-2/0.3.0-single-killed": "boot 75f0f46a13dd4a2eb3d49db64e9173aa horizon 597128747593 " +
+			"reserved 2305843009230471169 longest 200000 clean false",
+		"format-3/0.3.0-joining/seat-2": "domain 78fe67899f55527e583cb7fb6410972c seat 2 opened false mark 0 " +
+			"end 1798300472186 at 127.0.0.1:15322 peers [127.0.0.1:15321 127.0.0.1:15323] " +
+			"voter 00000000000000000000000000000000 0=319bf26660a860b03f479b019e8e66d6",
 		"format-1/node": node("f7ce5755052cb272d30ec2a36860c20a", 1798230307099,
 			"cec994d8ee77007ef6f95fd1be241269", "a8e232b637fcb1622eb2e03476ff1878"),
 		"format-2/node": node("dc241188573e64c2f4a9e52cc0714b60", 1798230323286,
@@ -101,7 +111,7 @@ func TestStateDirectoriesAreReadWhole(t *testing.T) {
 
 func TestASingleServerGoesOnFromAnEarlierFormat(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-1/", "format-2/", "format-2/0.2.0-"} {
+	for _, format := range []string{"format-1/", "format-2/", "format-2/0.2.0-", "format-2/0.3.0-"} {
 		dir := copyOf(t, format+"single-stopped")
 		floor := uint64(fixtureReserved)
 		for range 2 { // the second start reads what this build has made of the file

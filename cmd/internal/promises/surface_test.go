@@ -59,7 +59,7 @@ func TestSurfaceOfTheReleasesIsStillThere(t *testing.T) {
 		for name, observe := range map[string]func(*testing.T, *surface){
 			"help": observeHelp, "variables": observeServerVariables, "server": observeServer,
 			"TLS": observeTLS, "cluster": observeCluster, "files": observeClusterFiles,
-			"lost cluster": observeLostCluster,
+			"lost cluster": observeLostCluster, "waiting nodes": observeWaitingNodes,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

@@ -73,6 +73,23 @@ func (k *contest) compete(t *testing.T, c *caller, grants *atomic.Int64) {
 	}
 }
 
+// startEarlierCluster starts three nodes of a release: waiting nodes if the release has them, or else by a credential.
+func startEarlierCluster(t *testing.T, binary string) *rig.Cluster {
+	c := rig.NewClusterOf(t, binary, 3)
+	c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m", "TICKETING_DRAIN_TIMEOUT=1s")
+	if c.Run("help", "cluster", "bootstrap").Code != 0 {
+		c.StartAll()
+		return c
+	}
+	c.WaitWhenEmpty()
+	for _, n := range c.Nodes {
+		c.Start(n)
+	}
+	c.Run("cluster", "bootstrap", "--no-pause", "--max-lease", "250s").Expect(t, 0)
+	c.AwaitReady(c.Nodes...)
+	return c
+}
+
 // The steps are those of docs/operation/upgrades.md. Clients of both versions hold locks throughout, and contend for
 // another.
 func TestAClusterUpgradesNodeByNode(t *testing.T) {
@@ -81,9 +98,7 @@ func TestAClusterUpgradesNodeByNode(t *testing.T) {
 		t.Skip("needs an earlier release in OLD_BINARY: .ci/older builds it")
 	}
 	versions := []string{old, rig.Binary(t)}
-	c := rig.NewClusterOf(t, old, 3)
-	c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m", "TICKETING_DRAIN_TIMEOUT=1s")
-	c.StartAll()
+	c := startEarlierCluster(t, old)
 
 	const heldKeys = 100
 	var holders []*caller
