@@ -52,7 +52,7 @@ type AbortCause uint8
 const (
 	AbortOperator AbortCause = 1 // ticketing cluster abort
 	AbortExpired  AbortCause = 2 // the join credential ended unused
-	AbortSilent   AbortCause = 3 // the learner was silent for 60 s
+	AbortSilent   AbortCause = 3 // the learner was silent for 60 s, or for 5 s while another process waited
 	AbortSlow     AbortCause = 4 // the learner did not catch up in 10 min
 	AbortReturn   AbortCause = 5 // nobody had come for it, and a member that had ended wanted to return
 )

@@ -17,6 +17,7 @@ type reign struct {
 	}
 	stopping  stopping
 	returning Seat // whose member wants to return while one is only prepared; 0: none
+	claim     claim
 }
 
 func (n *Node) becomeLeader() {

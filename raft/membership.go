@@ -53,10 +53,18 @@ func (n *Node) ProposeControl(c *Control, wallMillis int64) (ControlProposal, er
 		if reason == ReasonUnderWay && n.givesWayTo(&request) {
 			n.reign.returning = request.Seat
 		}
+		if reason == ReasonUnderWay && n.noteClaim(&request) {
+			return ControlProposal{}, ErrControlBusy // The abort comes first.
+		}
 		return ControlProposal{}, reason
 	}
-	if request.Kind == ControlRejoin && !request.Planned && n.RejoinPause(request.Seat) > 0 {
+	switch claimant := n.claimant(); {
+	case request.Kind == ControlRejoin && n.isPaced(&request):
 		return ControlProposal{}, ReasonTooSoon
+	case request.Seat == claimant:
+		n.reign.claim = claim{}
+	case request.Kind == ControlPrepare && claimant != 0:
+		return ControlProposal{}, ErrControlBusy // The seat that has waited comes first.
 	}
 	return n.appendControl(request), nil
 }
@@ -99,8 +107,8 @@ func (n *Node) checkRejoining(c *Control) Reason {
 		return 0 // apply's own check says so. Who asks takes the reasons below for a sign that the domain is open
 	case voter == nil:
 		return ReasonUnknownSeat
-	case c.Replaces.IsZero() && n.registry.Replacement != nil:
-		return ReasonUnderWay // wait: the seat may be its own again afterwards
+	case n.BackOff(c) > 0:
+		return ReasonTooSoon
 	case c.Replaces.IsZero():
 		return ReasonSeatTaken
 	case c.Replaces != voter.Member:
@@ -201,7 +209,7 @@ func (n *Node) promoteLearner(rep *Replacement, conf Configuration) {
 	switch {
 	case p == nil:
 		return
-	case n.now-p.ackedAt >= n.ticks(learnerSilence):
+	case n.now-p.ackedAt >= n.ticks(learnerSilence), n.claimant() != 0 && n.hasSilentLearner():
 		n.abortReplacement(AbortSilent)
 		return
 	case n.now-p.addedAt >= n.ticks(catchUpTime):

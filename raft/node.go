@@ -85,7 +85,8 @@ type Node struct {
 	incoming incoming // snapshot being received
 
 	proposals proposals
-	paces     map[Seat]pace // of seats that were rejoined
+	paces     map[Seat]pace    // of seats that were rejoined
+	backOffs  map[Seat]backOff // of seats whose last learner was silent
 
 	// Output since the last Ready, and its reused memory.
 	draining  bool
@@ -119,6 +120,7 @@ func New(cfg Config) (*Node, error) {
 		hintTicks:      max(1, uint64(hintDelay/cfg.Tick)),
 		log:            newLog(cfg.LogBytes),
 		paces:          map[Seat]pace{},
+		backOffs:       map[Seat]backOff{},
 	}
 	if cfg.Initial != nil {
 		n.registry = newRegistry(cfg.Initial)

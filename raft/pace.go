@@ -21,6 +21,9 @@ func (n *Node) RejoinPause(s Seat) time.Duration {
 	return time.Duration(max(p.last+p.pause, n.now)-n.now) * n.cfg.Tick
 }
 
+// isPaced reports whether the rejoin c comes too soon after the last one of its seat.
+func (n *Node) isPaced(c *Control) bool { return !c.Planned && n.RejoinPause(c.Seat) > 0 }
+
 // loops reports whether a process of seat s that rejoins now comes back so soon that it may do so again and again.
 func (n *Node) loops(s Seat) bool {
 	p := n.paces[s]

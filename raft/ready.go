@@ -125,6 +125,7 @@ func (n *Node) applyControl(c *Committed) {
 	if control.Kind == ControlRejoin && !control.Planned && n.registry.Issued > issued {
 		n.noteRejoin(control.Seat)
 	}
+	n.noteOutcome(control, &c.Outcome)
 	n.syncPeers()
 }
 
