@@ -24,6 +24,9 @@ var simFaults = append([]simFault{
 	{"a path is cut in one direction", 8, func(w *world, h *simHost) bool { return w.cutPath(h, false) }},
 	{"a path is cut", 8, func(w *world, h *simHost) bool { return w.cutPath(h, true) }},
 	{"a machine is isolated", 12, (*world).isolate},
+	{cannotBeReached, 5, func(w *world, h *simHost) bool { return w.firewall(h, &h.dropsIncoming) }},
+	{cannotDialOut, 4, func(w *world, h *simHost) bool { return w.firewall(h, &h.dropsOutgoing) }},
+	{copyRuns, 4, (*world).runCopy},
 	{"a process stands still", 14, (*world).standStill},
 	{"a node is told to stop", 5, (*world).stop},
 	{"a process is killed", 10, func(w *world, h *simHost) bool { return w.kill(h, false) }},
@@ -51,7 +54,7 @@ func simMust() (names []string) {
 	for _, f := range simFaults {
 		names = append(names, f.name)
 	}
-	names = append(names, pausedInSnapshot, pausedInReboot, slotIsDamaged)
+	names = append(names, pausedInSnapshot, pausedInReboot, slotIsDamaged, returnBesideBlocked, returnBesideCopy)
 	names = append(names, simCompatMust...)
 	return append(names, "a run aims at the steps of replacements", "a leader is elected by two majorities", "a rolling restart", "the clocks of nodes drift", "a cluster is lost and made anew", "a domain is not opened in time", "a first node restarts before the domain is open", "a disk refuses a write",
 		"a snapshot has several chunks", "a client hangs up", "a client withdraws a request", "a client recalls what it may have been granted",
@@ -391,8 +394,10 @@ func (w *world) calmly(span int64) {
 func (w *world) heal() {
 	w.logf("== heal")
 	w.healed, w.detour = true, 0
-	w.cut = [simHosts][simHosts]bool{}
+	w.cut = simCuts{}
+	w.switchOffCopy()
 	for _, h := range w.hosts {
+		h.dropsIncoming, h.dropsOutgoing = false, false
 		h.disk.full, h.disk.broken, h.disk.hangs, h.astray, h.freezes, h.skew = false, false, false, 0, 0, w.between(-300, 300)
 		h.resolver = resolverWorks
 		if h.running != nil {

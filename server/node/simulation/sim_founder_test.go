@@ -113,7 +113,7 @@ func (f *simFounder) ask(addr string, request *wire.ControlRequest, then func(*w
 	w.after(3*sec, func() { once(nil, errSimNoAnswer) })
 	w.after(w.delay(), func() {
 		i := slices.IndexFunc(f.reaches, func(h *simHost) bool { return h.peerAddr == addr && h.running != nil })
-		if i < 0 {
+		if i < 0 || f.reaches[i].dropsIncoming {
 			once(nil, errSimNoAnswer)
 			return
 		}

@@ -38,7 +38,8 @@ func TestSimLosses(t *testing.T) {
 		"a majority is killed", "a cluster is refounded", "a cluster is refounded after a replacement",
 		"a retired machine comes back", "two operators refound at once", "a founder is killed", "a founder asks nobody",
 		"the nodes refound by themselves", "a node is upgraded", "a node goes back to the older version",
-		"a lost cluster cannot be refounded",
+		"a lost cluster cannot be refounded", cannotBeReached, cannotDialOut, copyRuns, returnBesideBlocked,
+		returnBesideCopy,
 	}
 	for _, step := range simLossSteps {
 		must = append(must, "an outage at the step "+step)
@@ -103,6 +104,7 @@ func (l *simLosses) live() {
 	}
 	w.switchOn()
 	w.await("the domain opens", 20*sec, w.whole)
+	w.watchReturns()
 	for i := range w.opt.clients {
 		c := newSimClient(w, w.rng.IntN(len(w.hosts)))
 		c.quiet = !w.takes("client", i)
@@ -118,6 +120,7 @@ func (l *simLosses) live() {
 		w.clients[0].probe(i)
 	}
 	w.await("each key is granted again", 30*sec, w.clients[0].pending)
+	w.obstruct()
 }
 
 // plan draws what happens until end.

@@ -58,6 +58,9 @@ type simHost struct {
 	resolver             simResolver
 	rots                 bool                 // a slot of its state file is damaged before the next start
 	tunnelClosed         bool                 // new connections to other nodes are refused, and open ones stay
+	dropsIncoming        bool                 // a firewall drops new connections from other machines, and open ones stay
+	dropsOutgoing        bool                 // the same for connections to other machines
+	original             *simHost             // whose state directory was copied to this machine; nil: it has its own
 	boot                 byte                 // names the boot of a single server's machine
 	drift                int64                // of its clock: us a ms
 	freezes              int64                // it stands still for so long behind the next batch that grants something, before its leases start

@@ -294,7 +294,7 @@ func (c *simRules) rejoin(index uint64, ctl *raft.Control, o *raft.Outcome) stri
 		return "another replacement is under way"
 	case r == nil && ctl.Replaces != m.voters[ctl.Seat]:
 		return "it replaces somebody who is not the seat's voter"
-	case old != nil && c.hosts[o.Member.Incarnation] != old.p.h:
+	case old != nil && c.hosts[o.Member.Incarnation].home() != old.p.h.home():
 		return "it replaces somebody who is none of its own past"
 	}
 	if r != nil {

@@ -128,7 +128,7 @@ func (s *schedule) isolates(h *simHost) {
 }
 
 // connect ends all cuts.
-func (s *schedule) connect() { s.cut = [simHosts][simHosts]bool{} }
+func (s *schedule) connect() { s.cut = simCuts{} }
 
 // asks puts an operator's request to a node and returns its answer.
 func (s *schedule) asks(h *simHost, request *wire.ControlRequest) (reply *wire.ControlReply) {

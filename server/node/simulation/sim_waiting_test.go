@@ -45,6 +45,7 @@ func TestSimWaiting(t *testing.T) {
 		"a cluster is refounded", "a cluster is bootstrapped", "a cluster is bootstrapped after a loss",
 		"a bootstrap has processes restart", "two operators bootstrap at once", "a bootstrap meets a refounding",
 		"a bootstrap is killed", "a bootstrap asks nobody", "a hand-over fails", "a credential is replayed",
+		cannotBeReached, cannotDialOut, copyRuns, returnBesideBlocked, returnBesideCopy,
 	}
 	for _, step := range simWaitingSteps {
 		must = append(must, "a fault at the step "+step)
@@ -70,6 +71,7 @@ func (s *simWaiting) live() {
 		w.refoundAutomatically()
 	}
 	w.switchOn()
+	w.watchReturns()
 	w.bootstrap(succession.Bootstrap{MaxLeaseMillis: s.maxLease, NoPause: w.chance(700)}, 60*sec)
 	for i := range w.opt.clients {
 		c := newSimClient(w, w.rng.IntN(len(w.hosts)))
@@ -86,6 +88,7 @@ func (s *simWaiting) live() {
 		w.clients[0].probe(i)
 	}
 	w.await("each key is granted again", 30*sec, w.clients[0].pending)
+	w.obstruct()
 }
 
 // plan draws what happens until end.

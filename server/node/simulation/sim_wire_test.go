@@ -246,15 +246,19 @@ func (n simNet) batch(f func(lock.Time)) { n.p.do(func() { n.p.Batch(f) }) }
 func (n simNet) Dial(where netip.AddrPort, _ string, opened peer.Opened) (cancel func()) {
 	w := n.p.w
 	i := slices.IndexFunc(w.hosts, func(h *simHost) bool { return h.peerAddr == where.String() })
+	nothing := func() {}
+	if where.Addr().As4()[3] == simHosts+1 { // The copy has connected from there, and its port is not open to others.
+		w.after(w.delay(), func() { n.batch(func(now lock.Time) { opened(now, nil, nil, unix.EHOSTUNREACH) }) })
+		return nothing
+	}
 	if i < 0 {
 		w.fail("address", "%v dials %v", n.p, where)
 	}
-	nothing := func() {}
 	w.after(2*w.delay(), func() {
 		h, from := w.hosts[i], n.p.h.index
 		fails := func(err error) { n.batch(func(now lock.Time) { opened(now, nil, nil, err) }) }
 		switch {
-		case w.cut[from][i] || w.cut[i][from]:
+		case w.cut[from][i] || w.cut[i][from], from != i && (h.dropsIncoming || n.p.h.dropsOutgoing):
 			w.after(int64(network.PeerDialLimit), func() { fails(unix.ETIMEDOUT) })
 		case h.running == nil || n.p.h.tunnelClosed:
 			fails(peer.ErrPortClosed)

@@ -27,7 +27,8 @@ type world struct {
 	secrets   *auth.ClusterSecrets
 	domain    raft.Domain
 	hosts     []*simHost
-	cut       [simHosts][simHosts]bool // from, to
+	copy      *simHost // that runs a copy of a host's state directory; nil: none does
+	cut       simCuts
 	clients   []*simClient
 	log       io.Writer // nil: silent
 	events    int
@@ -57,6 +58,9 @@ const (
 	ms       = int64(time.Millisecond)
 	sec      = int64(time.Second)
 )
+
+// simCuts says from which machine to which nothing gets through. The last one is that of a copy.
+type simCuts [simHosts + 1][simHosts + 1]bool
 
 // simOptions are drawn once for each seed, so that runs differ in kind.
 type simOptions struct {
@@ -302,6 +306,7 @@ func (w *world) live() {
 		return
 	}
 	w.await("the domain opens", 20*sec, w.whole)
+	w.watchReturns()
 	for i := range w.opt.clients {
 		c := newSimClient(w, w.rng.IntN(len(w.hosts)))
 		c.legacy, c.quiet = i > 0 && w.chance(250), !w.takes("client", i)
@@ -335,6 +340,7 @@ func (w *world) live() {
 		w.clients[0].probe(i)
 	}
 	w.await("each key is granted again", 10*sec, func() string { return w.clients[0].pending() })
+	w.obstruct()
 	if w.chance(50) { // it takes as long as the rest of the run
 		w.awaitAbandoned()
 	}
@@ -433,6 +439,7 @@ func (w *world) describe() string {
 }
 
 func (w *world) end() {
+	w.switchOffCopy()
 	for _, h := range w.hosts {
 		if h.running != nil {
 			h.running.crash(true)
