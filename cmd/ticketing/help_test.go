@@ -41,6 +41,21 @@ func TestHelpDescribesEveryCommand(t *testing.T) {
 	}
 }
 
+func TestHelpListsFirstStepsFirstAndOlderFormsLast(t *testing.T) {
+	t.Parallel()
+	rest := rig.Run(t, nil, "help").Expect(t, cli.ExitOK).Stdout
+	for _, text := range []string{
+		"Start here:\n", "  lock  ", "  cluster init  ", "  cluster bootstrap  ", "  cluster replace  ", "  bench  ",
+		cli.OlderHeading + ":\n", "  cluster init --seat  ", "  cluster refound  ",
+	} {
+		_, after, found := strings.Cut(rest, text)
+		if !found {
+			t.Fatalf("%q does not come in the rest of the help:\n%s", text, rest)
+		}
+		rest = after
+	}
+}
+
 func TestUsageErrorsSayWhatToType(t *testing.T) {
 	t.Parallel()
 	for line, advice := range map[string]string{

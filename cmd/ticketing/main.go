@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"slices"
 
 	"ticketing.internal/cmd/ticketing/internal/cli"
 	"ticketing.internal/cmd/ticketing/internal/clustercmd"
@@ -22,32 +23,40 @@ func main() {
 
 // commands returns new commands, with their flags at the defaults, in the order in which help lists them.
 func commands() []*cli.Command {
-	return []*cli.Command{
-		serverCommand(),
-		lockcmd.LockCommand(),
-		lockcmd.LeadCommand(),
-		lockcmd.OnceCommand(),
-		lockcmd.AcquireCommand(),
-		lockcmd.ReleaseCommand(),
-		inspect.StatusCommand(),
-		inspect.KeysCommand(),
-		inspect.EventsCommand(),
-		clustercmd.BootstrapCommand(),
-		clustercmd.InitCommand(),
-		clustercmd.StatusCommand(),
-		clustercmd.ReplaceCommand(),
-		clustercmd.AbortCommand(),
-		clustercmd.TransferCommand(),
-		clustercmd.CanStopCommand(),
-		clustercmd.RenewCommand(),
-		clustercmd.RefoundCommand(),
-		pipe.Command(),
-		benchCommand(),
-		demoCommand(),
-		cli.CompletionCommand(commands),
-		cli.ManCommand(commands, thisBuild().Version),
-		clustercmd.GenTokenCommand(),
-		versionCommand(),
-		cli.HelpCommand(commands),
-	}
+	return slices.Concat(
+		cli.Under("Start here",
+			demoCommand(),
+			serverCommand(),
+			lockcmd.LockCommand(),
+			lockcmd.LeadCommand(),
+			lockcmd.OnceCommand(),
+			inspect.StatusCommand(),
+		),
+		cli.Under("Start a cluster",
+			clustercmd.InitCommand(),
+			clustercmd.BootstrapCommand(),
+			clustercmd.StatusCommand(),
+		),
+		cli.Under("Maintain a cluster",
+			clustercmd.CanStopCommand(),
+			clustercmd.ReplaceCommand(),
+			clustercmd.AbortCommand(),
+			clustercmd.TransferCommand(),
+			clustercmd.RenewCommand(),
+		),
+		cli.Under("Other commands",
+			inspect.KeysCommand(),
+			inspect.EventsCommand(),
+			lockcmd.AcquireCommand(),
+			lockcmd.ReleaseCommand(),
+			pipe.Command(),
+			benchCommand(),
+			cli.CompletionCommand(commands),
+			cli.ManCommand(commands, thisBuild().Version),
+			clustercmd.GenTokenCommand(),
+			versionCommand(),
+			cli.HelpCommand(commands),
+		),
+		cli.Under(cli.OlderHeading, clustercmd.RefoundCommand()),
+	)
 }

@@ -52,7 +52,7 @@ func TestFoldersOfWaitingNodesRefuseWhatWouldHaveNoEffect(t *testing.T) {
 	t.Parallel()
 	for flag, advice := range map[string]string{
 		"--max-lease=250s": "Give --max-lease to `ticketing cluster bootstrap`",
-		"--token-floor=7":  "start the cluster with a credential",
+		"--token-floor=7":  "Give --token-floor to `ticketing cluster bootstrap`",
 		"--valid=1h":       "no deadline",
 	} {
 		dir, said := initFolder(t, []string{waitWhenEmpty}, flag)

@@ -20,11 +20,25 @@ type Command struct {
 	Example string
 	Flags   flag.FlagSet
 	Run     func(*Process, []string) error
+
+	OlderForms []string // for the overview: how each is called, a tab, and what it does
+	heading    string   // under which the overview lists it
+}
+
+// OlderHeading is the last heading of the overview. What it lists still works, but a new user does not need it.
+const OlderHeading = "Older forms, which still work"
+
+// Under returns the commands, which the overview then lists under that heading.
+func Under(heading string, commands ...*Command) []*Command {
+	for _, c := range commands {
+		c.heading = heading
+	}
+	return commands
 }
 
 // What a command may take in place of a fixed number of arguments.
 const (
-	anyNumber     = -1
+	AnyNumber     = -1
 	KeyAndCommand = -2 // KEY -- CMD ARGS...
 )
 
@@ -74,7 +88,7 @@ func HelpCommand(commands Table) *Command {
 	return &Command{
 		Name:    "help",
 		Args:    "[COMMAND]",
-		Takes:   anyNumber,
+		Takes:   AnyNumber,
 		Summary: "what a command does, its flags, environment and exit codes",
 		Example: "ticketing help lock",
 		Exits:   []string{"0 done", "64 usage"},
@@ -110,15 +124,24 @@ const purpose = "distributed locks with leases, FIFO queues and fencing tokens"
 
 func overview(file *os.File, commands Table) {
 	width := helpWidth(file)
-	var summaries []string
+	var headings []string
+	lines := map[string][]string{}
 	for _, c := range commands() {
-		summaries = append(summaries, c.Name+"\t"+c.Summary)
+		if !slices.Contains(headings, c.heading) {
+			headings = append(headings, c.heading)
+		}
+		lines[c.heading] = append(lines[c.heading], c.Name+"\t"+c.Summary)
+		lines[OlderHeading] = append(lines[OlderHeading], c.OlderForms...)
+	}
+	var lists strings.Builder
+	for _, heading := range headings {
+		lists.WriteString(heading + ":\n" + termList(lines[heading], width) + "\n")
 	}
 	fmt.Fprint(file,
 		hang("ticketing: ", purpose, width), "\n",
 		hang("Usage: ", "ticketing [COMMAND] [FLAGS] [ARGUMENTS]", width), "\n",
 		"Without a command the server runs.\n\n",
-		termList(summaries, width), "\n",
+		lists.String(),
 		hang("", "ticketing help COMMAND shows flags, environment, exit codes and an example.", width))
 }
 

@@ -13,18 +13,28 @@ import (
 	"ticketing.internal/wire"
 )
 
-const initDetails = `A cluster has 3 or 5 nodes, and each node has a fixed number, its seat. Run this command with
-TICKETING_WHEN_EMPTY=wait and --out. It writes a folder for each seat, one for the clients, and one for the operator.
-Copy each seat's files to /etc/ticketing on its machine, and start the service. Then load operator.env, and run
-ticketing cluster bootstrap. That command also takes --max-lease.
+const initDetails = `Name a new folder, and the 3 or 5 machines of the cluster. The first host gets seat 1, the second
+seat 2, and so on. The command writes a folder for each seat, one for the clients, and one for the operator. Then it
+prints the next steps. It contacts no node, and never overwrites a file.
 
-Each node's client port is 100 below its peer port, and its admin port is 100 above. The command copies secrets, CAs and
-server settings from its environment if they are set there. It contacts no node, and never overwrites a file.
+The cluster uses TLS, its nodes wait for ticketing cluster bootstrap, and it comes back by itself whenever a majority of
+its machines runs (TICKETING_WHEN_EMPTY=wait and TICKETING_AFTER_LOSS=refound-majority).
 
-Without TICKETING_WHEN_EMPTY=wait, or with --after-loss, the files contain a credential: a password with which the nodes
-start the cluster by themselves. All nodes must start before the credential expires. Without --out, the command only
-prints the credential. Give it to all nodes as TICKETING_BOOTSTRAP, and give each node its TICKETING_SEAT. The flags
---max-lease, --token-floor and --valid are stored in the credential, so the command refuses them if it writes none.
+A host is a name or an IP address. It may have a peer port, as in node1:6325 or [fd00::1]:6325. The default is 5325.
+Each node's client port is 100 below its peer port, and its admin port is 100 above.
+
+The command copies secrets, CAs and server settings from its environment if they are set there. So to go from 3 nodes to
+5, or back, load operator.env, and name a new folder and the new list of hosts. Nodes that stay keep their seats.
+
+The older form names each seat with a flag:
+
+  ticketing cluster init [--out FOLDER [--tls]] --seat 1=HOST:PORT ...
+
+That form takes TICKETING_WHEN_EMPTY and TICKETING_AFTER_LOSS from the environment. Without TICKETING_WHEN_EMPTY=wait,
+or with --after-loss, the files contain a credential: a password with which the nodes start the cluster by themselves.
+All nodes must start before the credential expires. Without --out, the command only prints the credential. Give it to
+all nodes as TICKETING_BOOTSTRAP, and give each node its TICKETING_SEAT. The flags --max-lease, --token-floor and
+--valid are stored in the credential, so the command refuses them if it writes none.
 
 A credential works once, but only the nodes' state directories remember that it was used. If all of them are wiped
 before it expires, it starts the cluster again with no pause, and keys that are still held are granted twice. After a
@@ -40,22 +50,26 @@ For all steps, see docs/operation/cluster.md.`
 func InitCommand() *cli.Command {
 	c := &cli.Command{
 		Name:    "cluster init",
-		Args:    "[--out FOLDER [--tls]] --seat 1=HOST:PORT --seat 2=HOST:PORT --seat 3=HOST:PORT",
+		Args:    "[--no-tls] FOLDER HOST HOST HOST [HOST HOST]",
+		Takes:   cli.AnyNumber,
 		Summary: "write the configuration, secrets and certificates of a new cluster",
 		Details: initDetails,
+		OlderForms: []string{
+			"cluster init --seat\twrite files with other defaults, or print a credential",
+			"cluster init --after-loss\treplace a lost cluster by a credential",
+		},
 		Environ: []string{
-			"TICKETING_WHEN_EMPTY with wait, the nodes wait for ticketing cluster bootstrap",
-			clusterSecretHelp + "; --out generates one if it is not set",
+			"TICKETING_WHEN_EMPTY for --seat: with wait, the nodes wait for ticketing cluster bootstrap",
+			clusterSecretHelp + "; the files get a new one if it is not set",
 		},
 		Exits: []string{
 			"0 done", cannotWrite, wrongUsage + ", or a file already exists",
 			wrongSetting + ", or the clock is not set",
 		},
-		Example: "TICKETING_WHEN_EMPTY=wait ticketing cluster init --out my-cluster --tls \\\n" +
-			"  --seat 1=10.0.0.1:5325 --seat 2=10.0.0.2:5325 --seat 3=10.0.0.3:5325",
+		Example: "ticketing cluster init my-cluster 10.0.0.1 10.0.0.2 10.0.0.3",
 	}
 	d := control.NewDomain{Seats: map[int]string{}}
-	c.Flags.Func("seat", "`N=HOST:PORT`: the peer address of the node in seat N; give it 3 or 5 times",
+	c.Flags.Func("seat", "`N=HOST:PORT`: in the older form, the peer address of seat N; give it 3 or 5 times",
 		func(text string) error {
 			number, addr, ok := strings.Cut(text, "=")
 			seat, err := strconv.Atoi(number)
@@ -73,7 +87,7 @@ func InitCommand() *cli.Command {
 	c.Flags.DurationVar(&d.Valid, "valid", 15*time.Minute, "how long the credential is valid")
 	c.Flags.Uint64Var(&d.TokenFloor, "token-floor", 0, "with a credential: all fencing tokens are above this `number`")
 	c.Flags.BoolVar(&d.AfterLoss, "after-loss", false,
-		"replace a lost cluster, and first wait up to 250 s until its leases have ended")
+		"with --seat: replace a lost cluster, and first wait up to 250 s until its leases have ended")
 	c.Flags.DurationVar(&d.MaxLease, "max-lease", wire.MaxLeaseMillis*time.Millisecond,
 		"with a credential: the longest lease that the cluster grants, 1s to 250s")
 	asJSON := c.Flags.Bool("json", false, "print JSON")
@@ -83,8 +97,13 @@ func InitCommand() *cli.Command {
 		if d.MaxLease == 0 {
 			return cli.UsageError("--max-lease 0s: allowed: 1s to 250s")
 		}
-		if folders.wanted() {
-			return folders.run(c, p, &d, *asJSON)
+		switch {
+		case len(args) > 0:
+			return folders.runWithHosts(c, p, &d, args, *asJSON)
+		case len(d.Seats) == 0 || folders.noTLS:
+			return cli.UsageError("name a new folder, and the 3 or 5 hosts of the cluster: %s", hostsUsage)
+		case folders.wanted():
+			return folders.run(c, p, p.Env(), &d, *asJSON)
 		}
 		if d.Secrets, err = clusterSecrets(p); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,15 +30,20 @@ func folderFlag(c *cli.Command, name, usage string) *string {
 
 // initFolders are the flags of `cluster init` that make it write folders.
 type initFolders struct {
-	dir                     *string
-	tls, clientCertificates bool
+	dir                            *string
+	tls, noTLS, clientCertificates bool
+
+	// Only the form with hosts sets these.
+	settings    map[string]string // variables that every seat gets, whatever the environment says
+	changeSteps string            // what to do next, if the files are for a cluster that runs
 }
 
 func (f *initFolders) register(c *cli.Command) {
-	f.dir = folderFlag(c, "out", "write the configuration, secrets and certificates into this `folder`")
+	f.dir = folderFlag(c, "out", "with --seat: write the files into this `folder`")
 	c.Flags.BoolVar(&f.tls, "tls", false, "with --out: create certificate authorities, and use TLS on all ports")
+	c.Flags.BoolVar(&f.noTLS, "no-tls", false, "use no TLS; the traffic can then be read and altered")
 	c.Flags.BoolVar(&f.clientCertificates, "client-certificates", false,
-		"with --tls: clients must show a certificate on the client and admin ports")
+		"with TLS: clients must show a certificate on the client and admin ports")
 }
 
 // wanted reports whether any of the flags is given.
@@ -50,17 +56,20 @@ type writtenFolders struct {
 }
 
 // run writes a folder for each seat of d, one for clients and one for the operator.
-func (f *initFolders) run(c *cli.Command, p *cli.Process, d *control.NewDomain, asJSON bool) error {
+func (f *initFolders) run(
+	c *cli.Command, p *cli.Process, env auth.Environment, d *control.NewDomain, asJSON bool,
+) error {
 	if *f.dir == "" || f.clientCertificates && !f.tls {
 		return cli.UsageError("--tls goes with --out, and --client-certificates with both")
 	}
 	now := time.Now()
-	s, err := newSetup(p.Env(), f.tls, now)
+	s, err := newSetup(env, f.tls, now)
 	if err != nil {
 		return err
 	}
 	s.clientCertificates = f.clientCertificates
-	// After a loss even waiting nodes get a credential: `cluster bootstrap` cannot change the number of seats.
+	maps.Copy(s.settings, f.settings)
+	// After a loss even waiting nodes get a credential, because their addresses or secrets may be new.
 	needsBootstrap := s.waits() && !d.AfterLoss
 	if needsBootstrap {
 		if err := refuseCredentialFlags(c); err != nil {
@@ -85,9 +94,12 @@ func (f *initFolders) run(c *cli.Command, p *cli.Process, d *control.NewDomain, 
 		return err
 	}
 	if d.AfterLoss {
-		if err := s.keepSecurity(p.Env(), seats); err != nil {
-			return err
-		}
+		err = s.keepSecurity(env, seats)
+	} else if f.changeSteps != "" {
+		err, nextSteps = cli.WithExit(cli.ExitConfig, s.matchSecurity(env, seats)), f.changeSteps
+	}
+	if err != nil {
+		return err
 	}
 	folders, err := s.writeCluster(*f.dir, seats, lines, now)
 	if err != nil {
@@ -96,7 +108,7 @@ func (f *initFolders) run(c *cli.Command, p *cli.Process, d *control.NewDomain, 
 	if len(s.reused) > 0 {
 		fmt.Fprintf(p.Stderr, "taken from the environment: %s\n", strings.Join(s.reused, ", "))
 	}
-	s.tellSecurity(p.Stderr, p.Env(), d.AfterLoss)
+	s.tellSecurity(p.Stderr, env, d.AfterLoss)
 	warnIfShortened(p.Stderr, now, certificateLifetime, s.serverCA, s.nodeCA)
 	if asJSON {
 		return cli.WriteJSON(p.Stdout, writtenFolders{ends.UTC().Truncate(time.Millisecond), folders})

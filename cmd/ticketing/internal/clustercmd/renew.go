@@ -20,7 +20,7 @@ func RenewCommand() *cli.Command {
 		Args:    "FOLDER",
 		Takes:   1,
 		Summary: "renew the TLS certificates of a cluster, or change its CAs",
-		Details: `FOLDER is the folder that ticketing cluster init --tls --out wrote. Each certificate in it gets a new
+		Details: `FOLDER is the folder that ticketing cluster init wrote. Each certificate in it gets a new
 key and new dates, signed by the certificate authorities (CAs) in FOLDER/operator. The CAs, secrets and variables do not
 change, so old and new certificates work together. A certificate cannot outlast its CA, and the command warns if it has
 to shorten one.
@@ -92,7 +92,7 @@ func readRenewal(dir string) (*renewal, error) {
 	for _, name := range []string{serverCAFile, nodeCAFile} {
 		ca, err := loadAuthority(filepath.Join(dir, "operator", name))
 		if err != nil {
-			return nil, fmt.Errorf("%w. Name the folder that `ticketing cluster init --tls --out` wrote", err)
+			return nil, fmt.Errorf("%w. Name the folder that `ticketing cluster init` wrote, with TLS", err)
 		}
 		r.cas[name] = ca
 	}

@@ -24,12 +24,16 @@ const (
 	adminOff
 )
 
-// keepSecurity makes the folders of these seats as strict as the cluster that env describes, or refuses. env has the
+// matchSecurity makes the folders of these seats as strict as the cluster that env describes, or refuses. env has the
 // operator's variables or those of a node. The secrets and sharedSettings are already in s. This handles the settings
 // that cannot simply be copied, because they name a file or an address of one machine.
+func (s *clusterSetup) matchSecurity(env auth.Environment, seats []seatAddresses) error {
+	return cmp.Or(s.checkTLSIsKept(env), s.keepClientCertificates(env), s.keepListeners(env, seats))
+}
+
+// keepSecurity is matchSecurity for a command that also works without --out.
 func (s *clusterSetup) keepSecurity(env auth.Environment, seats []seatAddresses) error {
-	err := cmp.Or(s.checkTLSIsKept(env), s.keepClientCertificates(env), s.keepListeners(env, seats))
-	if err != nil {
+	if err := s.matchSecurity(env, seats); err != nil {
 		return cli.WithExit(cli.ExitConfig, fmt.Errorf("%w. Or leave out --out: the command then prints only a "+
 			"credential, and you keep the nodes' own settings", err))
 	}
@@ -67,7 +71,7 @@ func signOfClientCertificates(env auth.Environment) string {
 // checkTLSIsKept returns an error if a port that has TLS in env would be plaintext.
 func (s *clusterSetup) checkTLSIsKept(env auth.Environment) error {
 	const problem = "%s shows that the cluster uses TLS on the %s, but the new files would not. " +
-		"Set %s to the CA to issue from; `cluster init` also needs the flag --tls. " +
+		"Set %s to the CA to issue from; `cluster init --out` also needs the flag --tls. " +
 		"If the nodes have no TLS there, unset %[1]s for this command"
 	if name := signOfClientTLS(env); name != "" && s.serverCA == nil {
 		return fmt.Errorf(problem, name, "client and admin ports", "TICKETING_TLS_CA")

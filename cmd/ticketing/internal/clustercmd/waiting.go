@@ -34,8 +34,7 @@ func refuseCredentialFlags(c *cli.Command) error {
 	for _, flag := range []struct{ name, advice string }{
 		{"max-lease", "Give --max-lease to `ticketing cluster bootstrap` instead"},
 		{"valid", "Leave out --valid: these files have no deadline"},
-		{"token-floor", "`ticketing cluster bootstrap` starts the fencing tokens from the clock. " +
-			"If you need higher ones, unset " + whenEmpty + ", and start the cluster with a credential"},
+		{"token-floor", "Give --token-floor to `ticketing cluster bootstrap` instead"},
 	} {
 		if c.Given(flag.name) {
 			return cli.UsageError("--%s would have no effect: it is stored in a credential, and with %s=wait the "+
@@ -65,7 +64,26 @@ func peersAfterMove(env auth.Environment, seat int, addr string) ([]string, erro
 
 // bootstrapSteps says how to start a cluster from folders without a credential.
 func bootstrapSteps(operatorFile string) string {
-	return "Start all nodes: systemctl enable --now ticketing\n" +
-		"Then load " + operatorFile + ", and start the cluster: ticketing cluster bootstrap\n" +
-		"Its flag --max-lease sets the longest lease, which is 60s by default and cannot be changed later.\n"
+	return numberedSteps(
+		"Copy the files, and start all nodes: systemctl enable --now ticketing",
+		"Load the operator's variables: "+loadCommand(operatorFile),
+		"Start the cluster: ticketing cluster bootstrap",
+	) + "Its flag --max-lease sets the longest lease, which is 60s by default.\n"
+}
+
+func numberedSteps(steps ...string) string {
+	var text strings.Builder
+	text.WriteString("\nNext steps:\n")
+	for i, step := range steps {
+		fmt.Fprintf(&text, "%d. %s\n", i+1, step)
+	}
+	return text.String()
+}
+
+// loadCommand returns the shell command that exports the variables of a file.
+func loadCommand(file string) string {
+	if strings.Trim(file, plainCharacters) != "" || strings.Contains(file, "[") {
+		file = "'" + file + "'" // A path with an apostrophe is refused before the steps are printed.
+	}
+	return "set -a; . " + file + "; set +a"
 }

@@ -1,0 +1,189 @@
+package clustercmd
+
+// The form `cluster init FOLDER HOST HOST HOST`. It also writes the files for other seats of a cluster that runs.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/cmd/ticketing/internal/cli"
+	"ticketing.internal/raft"
+	"ticketing.internal/server/config"
+	"ticketing.internal/server/control"
+)
+
+const (
+	hostsUsage    = "ticketing cluster init FOLDER HOST HOST HOST [HOST HOST]"
+	afterLossName = "TICKETING_AFTER_LOSS"
+	byMajority    = "refound-majority"
+)
+
+// runWithHosts writes the folders of a cluster with the recommended settings. args are the folder and the hosts.
+func (f *initFolders) runWithHosts(
+	c *cli.Command, p *cli.Process, d *control.NewDomain, args []string, asJSON bool,
+) error {
+	if err := f.checkFlagsWithHosts(c); err != nil {
+		return err
+	}
+	peers, err := peersOfHosts(args[1:])
+	if err != nil {
+		return err
+	}
+	*f.dir, f.tls = auth.CleanPath(args[0]), !f.noTLS
+	if err := checkNewFolder(*f.dir); err != nil {
+		return err
+	}
+	loaded := loadedCluster(p.Env(), peers)
+	if err := f.checkChange(p.Env(), loaded, peers); err != nil {
+		return err
+	}
+	for i, peer := range peers {
+		d.Seats[i+1] = peer
+	}
+	env := maps.Clone(p.Env())
+	delete(env, whenEmpty)
+	delete(env, afterLossName)
+	f.settings = map[string]string{whenEmpty: "wait", afterLossName: byMajority}
+	if loaded != nil {
+		operatorFile := filepath.Join(*f.dir, "operator", operatorVariables)
+		f.changeSteps = changeSteps(operatorFile, loaded, peers, auth.CleanValue(p.Env()[afterLossName]))
+	}
+	return f.run(c, p, env, d, asJSON)
+}
+
+func (f *initFolders) checkFlagsWithHosts(c *cli.Command) error {
+	switch {
+	case c.Given("seat") || c.Given("out"):
+		return cli.UsageError("--seat and --out do not go with FOLDER and HOST arguments. Use: %s", hostsUsage)
+	case c.Given("after-loss"):
+		return cli.UsageError("a lost cluster needs no new files: start all nodes with the files that you have, " +
+			"and run `ticketing cluster bootstrap --after-loss`")
+	case f.noTLS && (f.tls || f.clientCertificates):
+		return cli.UsageError("--no-tls goes with neither --tls nor --client-certificates")
+	case c.Given("tls") && !f.tls:
+		return cli.UsageError("to turn TLS off, give --no-tls")
+	}
+	return nil
+}
+
+// peersOfHosts returns the peer addresses of the seats, in their order.
+func peersOfHosts(hosts []string) (peers []string, err error) {
+	if !raft.ValidSize(len(hosts)) {
+		return nil, cli.UsageError("a cluster has 3 or 5 nodes, but the folder is followed by %d hosts. Use: %s",
+			len(hosts), hostsUsage)
+	}
+	for i, host := range hosts {
+		parsed, err := config.ParsePeers(host)
+		if err != nil {
+			return nil, cli.UsageError("host %d, %q: %v", i+1, auth.ShowAddress(host), err)
+		}
+		if len(parsed) != 1 {
+			return nil, cli.UsageError("host %d, %q: give each host as an argument of its own", i+1, host)
+		}
+		if first := indexOfPeer(peers, parsed[0]); first >= 0 {
+			return nil, cli.UsageError("hosts %d and %d are both %s: give each node a machine of its own, or at "+
+				"least another peer port, as in HOST:5326", first+1, i+1, parsed[0])
+		}
+		peers = append(peers, parsed[0])
+	}
+	return peers, nil
+}
+
+// indexOfPeer finds addr among peers, however its name or IP address is spelled. It returns -1 if it is not there.
+func indexOfPeer(peers []string, addr string) int {
+	ip, notIP := netip.ParseAddrPort(addr)
+	return slices.IndexFunc(peers, func(peer string) bool {
+		other, _ := netip.ParseAddrPort(peer)
+		return strings.EqualFold(peer, addr) || notIP == nil && other == ip
+	})
+}
+
+// checkNewFolder returns an error unless dir is a new or empty folder.
+func checkNewFolder(dir string) error {
+	_, notIP := netip.ParseAddr(dir)
+	if dir == "" || notIP == nil {
+		return cli.UsageError("the first argument is the folder to write, and not %q. Use: %s", dir, hostsUsage)
+	}
+	info, err := os.Stat(dir)
+	if entries, _ := os.ReadDir(dir); err == nil && (!info.IsDir() || len(entries) > 0) {
+		return cli.UsageError("%s exists, and nothing is overwritten: name a new folder", dir)
+	}
+	return nil
+}
+
+// loadedCluster returns the peer addresses of the cluster whose operator.env is loaded, if one of its nodes is among
+// peers. Otherwise the files are for another cluster, and it returns nil.
+func loadedCluster(env auth.Environment, peers []string) []string {
+	loaded, err := config.ParsePeers(auth.CleanValue(env["TICKETING_PEERS"]))
+	hasSecret := firstSet(env, "TICKETING_CLUSTER_SECRET", "TICKETING_CLUSTER_SECRET_FILE") != ""
+	stays := slices.ContainsFunc(loaded, func(addr string) bool { return indexOfPeer(peers, addr) >= 0 })
+	if err != nil || !hasSecret || !stays || config.CheckSeatAddresses(loaded) != nil {
+		return nil
+	}
+	return loaded
+}
+
+// checkChange returns an error if the nodes of the loaded cluster could not take the new files one after another.
+func (f *initFolders) checkChange(env auth.Environment, loaded, peers []string) error {
+	const orUnload = "To write the files of another cluster, use a shell in which operator.env is not loaded"
+	for i, addr := range loaded {
+		if at := indexOfPeer(peers, addr); at >= 0 && (at != i || peers[at] != addr) {
+			return cli.UsageError("the node at %s has seat %d in the cluster of TICKETING_PEERS, and must keep "+
+				"that seat and that spelling: give it as host %[2]d. %s", addr, i+1, orUnload)
+		}
+	}
+	hasTLS := firstSet(env, "TICKETING_PEER_TLS_CA", "TICKETING_PEER_TLS_CERT") != ""
+	if loaded == nil || hasTLS == f.tls {
+		return nil
+	}
+	problem := "has no TLS, and a running cluster cannot turn it on: add --no-tls"
+	if hasTLS {
+		problem = "uses TLS, and a running cluster cannot turn it off: leave out --no-tls"
+	}
+	return cli.UsageError("the cluster of TICKETING_PEERS %s. %s", problem, orUnload)
+}
+
+// changeSteps says how the cluster at the addresses loaded gets to the addresses peers. setting is the
+// TICKETING_AFTER_LOSS that it has.
+func changeSteps(operatorFile string, loaded, peers []string, setting string) string {
+	var staying, added, dropped []string
+	for _, addr := range peers {
+		if slices.Contains(loaded, addr) {
+			staying = append(staying, addr)
+		} else {
+			added = append(added, addr)
+		}
+	}
+	for _, addr := range loaded {
+		if !slices.Contains(peers, addr) {
+			dropped = append(dropped, addr)
+		}
+	}
+	steps := []string{"Copy the files to the nodes at " + strings.Join(staying, ", ") + ", and restart these " +
+		"nodes one after another: systemctl restart ticketing"}
+	if len(added) > 0 {
+		steps = append(steps, "Copy the files to the new nodes at "+strings.Join(added, ", ")+
+			", and start them: systemctl enable --now ticketing")
+	}
+	steps = append(steps, "Load the operator's new variables: "+loadCommand(operatorFile))
+	if !slices.Equal(loaded, peers) {
+		steps = append(steps, "Start a new cluster on these seats, which loses the held locks: "+
+			"ticketing cluster bootstrap --start-over")
+	}
+	if len(dropped) > 0 {
+		steps = append(steps, "Stop the nodes at "+strings.Join(dropped, ", ")+", and wipe their state directories")
+	}
+	text := numberedSteps(append(steps, "Give the clients their new files")...)
+	if !strings.EqualFold(setting, byMajority) {
+		text += fmt.Sprintf("The new files change %s from %s to %s. Once all nodes have that, the cluster refuses "+
+			"older versions for good.\n", afterLossName, cmp.Or(setting, "wait"), byMajority)
+	}
+	return text
+}
