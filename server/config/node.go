@@ -48,7 +48,7 @@ func (c *Config) Start(kept cluster.Kept, ram string, nowMillis int64) *cluster.
 	k, names := &c.Cluster, c.NodeVariables()
 	var notes []string
 	if c.TokenFloor != 0 {
-		notes = append(notes, fmt.Sprintf("TICKETING_TOKEN_FLOOR=%d has no effect on a node: a cluster gets its floor from ticketing cluster init --token-floor", c.TokenFloor))
+		notes = append(notes, fmt.Sprintf("TICKETING_TOKEN_FLOOR=%d has no effect on a node: a cluster gets its floor from ticketing cluster bootstrap --token-floor", c.TokenFloor))
 	}
 	given := withSuccessor(readCredentials(k), k, kept.Marker)
 	return &cluster.Start{

@@ -16,11 +16,12 @@ import (
 
 // BootstrapOptions says how Client.Bootstrap starts a cluster.
 type BootstrapOptions struct {
-	MaxLease  time.Duration // the longest lease, 1 s to 250 s; 0: 60 s, or with AfterLoss that of the lost cluster
-	Wait      time.Duration // how long to wait for the seats; an attempt that has begun by then is finished
-	NoPause   bool          // there was no earlier cluster; it counts only if no seat has a state file
-	AfterLoss bool          // the cluster whose state the seats have is lost, and runs nowhere else
-	Progress  func(string)  // is told each new reason to wait, and each step; it may be nil
+	MaxLease   time.Duration // the longest lease, 1 s to 250 s; 0: 60 s, or with AfterLoss that of the lost cluster
+	Wait       time.Duration // how long to wait for the seats; an attempt that has begun by then is finished
+	TokenFloor uint64        // every fencing token is larger; at most 2^62
+	NoPause    bool          // there was no earlier cluster; it counts only if no seat has a state file
+	AfterLoss  bool          // the cluster whose state the seats have is lost, and runs nowhere else
+	Progress   func(string)  // is told each new reason to wait, and each step; it may be nil
 }
 
 // Bootstrapped is a cluster that has a leader.
@@ -58,11 +59,13 @@ type bootstrapRun struct {
 // already, it changes nothing. The client's peers must be the addresses of all seats, in their order. The error is
 // ErrClusterUnreachable if a seat does not answer in the end.
 func (c *Client) Bootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrapped, error) {
-	if err := errors.Join(config.CheckSeatAddresses(c.peers), checkMaxLease(o.MaxLease)); err != nil {
+	err := errors.Join(config.CheckSeatAddresses(c.peers), checkMaxLease(o.MaxLease), checkTokenFloor(o.TokenFloor))
+	if err != nil {
 		return nil, err
 	}
 	run := bootstrapRun{client: c, progress: withoutRepeats(o.Progress), order: succession.Bootstrap{
-		Peers: c.peers, MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), NoPause: o.NoPause, AfterLoss: o.AfterLoss,
+		Peers: c.peers, MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), TokenFloor: o.TokenFloor,
+		NoPause: o.NoPause, AfterLoss: o.AfterLoss,
 	}}
 	for began := c.clock.Mono(); ; {
 		survey := c.askSeats(ctx)

@@ -36,8 +36,8 @@ func (d *NewDomain) Mint(now time.Time) (credential string, ends time.Time, err 
 	if d.Valid < cluster.LeastValid || d.Valid > cluster.MostValid {
 		return "", time.Time{}, fmt.Errorf("valid for %v: allowed: %v to %v", d.Valid, cluster.LeastValid, cluster.MostValid)
 	}
-	if d.TokenFloor > alone.MaxTokenBase {
-		return "", time.Time{}, fmt.Errorf("token floor %d: use at most %d (2^62)", d.TokenFloor, uint64(alone.MaxTokenBase))
+	if err := checkTokenFloor(d.TokenFloor); err != nil {
+		return "", time.Time{}, err
 	}
 	const longest = wire.MaxLeaseMillis * time.Millisecond
 	if err := checkMaxLease(d.MaxLease); err != nil {
@@ -63,6 +63,13 @@ func (d *NewDomain) Mint(now time.Time) (credential string, ends time.Time, err 
 	}
 	credential, err = c.Mint(d.Secrets)
 	return credential, ends, err
+}
+
+func checkTokenFloor(floor uint64) error {
+	if floor > alone.MaxTokenBase {
+		return fmt.Errorf("token floor %d: use at most %d (2^62)", floor, uint64(alone.MaxTokenBase))
+	}
+	return nil
 }
 
 // credentialSeats checks the addresses of the seats, each alone and against the others.

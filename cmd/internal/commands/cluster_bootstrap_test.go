@@ -171,6 +171,29 @@ func TestClusterBootstrapAfterLoss(t *testing.T) {
 	}
 }
 
+func TestClusterBootstrapStartsAboveATokenFloor(t *testing.T) {
+	t.Parallel()
+	const floor = 1 << 61
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause", "--token-floor", strconv.FormatUint(floor, 10)).Expect(t, exitOK)
+	if token := takeToken(t, c); token <= floor {
+		t.Errorf("the first token is %d", token)
+	}
+}
+
+func TestClusterBootstrapNoticesANodeOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	other, c := rig.NewWaitingCluster(t, 3), rig.NewWaitingCluster(t, 3)
+	startEmpty(other, other.Nodes...)
+	other.Run("cluster", "bootstrap", "--no-pause").Expect(t, exitOK)
+	other.AwaitReady(other.Nodes...)
+	c.Env = append(c.Env, "TICKETING_PEERS="+c.Nodes[0].Peer+","+c.Nodes[1].Peer+","+other.Nodes[2].Peer)
+	startEmpty(c, c.Nodes[:2]...)
+	c.Run("cluster", "bootstrap").Said(t, "a mistyped address", exitNegative,
+		"whose seats are at "+other.Nodes[0].Peer+","+other.Nodes[1].Peer, "correct TICKETING_PEERS")
+}
+
 // Nodes and commands of version 0.2.0 meet an empty node and the new command.
 func TestWaitingNodeBesideAnOlderVersion(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
@@ -222,11 +245,12 @@ func TestClusterBootstrapRefusesBadInput(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
 	for flags, says := range map[string]string{
-		"--max-lease 0s":          "1s to 250s",
-		"--max-lease 251s":        "1s to 250s",
-		"--wait -1s":              "0s to 24h",
-		"--no-pause --after-loss": "only one of them",
-		"--peer 127.0.0.1:1":      "all 3 or 5 seats",
+		"--max-lease 0s":                    "1s to 250s",
+		"--max-lease 251s":                  "1s to 250s",
+		"--token-floor 4611686018427387905": "2^62",
+		"--wait -1s":                        "0s to 24h",
+		"--no-pause --after-loss":           "only one of them",
+		"--peer 127.0.0.1:1":                "all 3 or 5 seats",
 	} {
 		c.Run(strings.Fields("cluster bootstrap "+flags)...).Said(t, flags, exitUsage, says)
 	}

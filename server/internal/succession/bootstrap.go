@@ -23,6 +23,7 @@ const (
 type Bootstrap struct {
 	Peers          []string // the peer addresses of all seats, in their order
 	MaxLeaseMillis uint32   // the longest lease of the new cluster; 0: the default
+	TokenFloor     uint64   // all fencing tokens of the new cluster are above it
 	NoPause        bool     // the operator states that there was no earlier cluster
 	AfterLoss      bool     // the operator states that the cluster whose state the seats have runs nowhere else
 }
@@ -45,6 +46,8 @@ type Verdict struct {
 	Step   Step
 	Why    string      // with Silent, Wait and Refuse: what stands in the way, and what to do
 	Domain raft.Domain // with Runs
+	// MaxLeaseMillis is the longest lease of the cluster that was found, with Runs; 0: not known.
+	MaxLeaseMillis uint32
 
 	seats []*Report // with Restart and Start: of all seats, in their order
 }
@@ -52,7 +55,7 @@ type Verdict struct {
 // Judge decides what to do about a complete survey that has asked b.Peers. The first rule that fits decides.
 func (b *Bootstrap) Judge(s *Survey) Verdict {
 	if a := s.leaderSeenAt(); a != nil {
-		return Verdict{Step: Runs, Domain: a.Report.Domain}
+		return b.judgeRunning(s, a)
 	}
 	if why := b.firstSeat(s, silence); why != "" {
 		return Verdict{Step: Silent, Why: why}
@@ -60,7 +63,7 @@ func (b *Bootstrap) Judge(s *Survey) Verdict {
 	if why := b.firstSeat(s, olderVersion); why != "" {
 		return Verdict{Step: Refuse, Why: why}
 	}
-	if why := b.firstSeat(s, underWay); why != "" {
+	if why := b.firstSeat(s, s.underWay); why != "" {
 		return Verdict{Step: Wait, Why: why}
 	}
 	if life := s.signOfLife(); life != nil {
@@ -75,6 +78,14 @@ func (b *Bootstrap) Judge(s *Survey) Verdict {
 	if why := b.firstSeat(s, b.misplacement); why != "" {
 		return Verdict{Step: Refuse, Why: why}
 	}
+	return b.judgeProcesses(s)
+}
+
+// judgeProcesses decides what the processes of the seats must do, once nothing speaks against a new cluster.
+func (b *Bootstrap) judgeProcesses(s *Survey) Verdict {
+	if why := b.firstSeat(s, b.unsetClock); why != "" {
+		return Verdict{Step: Refuse, Why: why}
+	}
 	v := Verdict{Step: Start}
 	for _, addr := range b.Peers {
 		r := s.At(addr).Report
@@ -87,6 +98,41 @@ func (b *Bootstrap) Judge(s *Survey) Verdict {
 		return Verdict{Step: Wait, Why: why}
 	}
 	return v
+}
+
+// judgeRunning decides whether the cluster whose leader the node of a knows is the one that the operator means. It is
+// not if most of the seats are strangers to that cluster, as when a mistyped address leads to one of its nodes.
+func (b *Bootstrap) judgeRunning(s *Survey, a *Answer) Verdict {
+	r := a.Report
+	var addrs, configured []string
+	for _, seat := range r.Roster.Seats {
+		addrs = append(addrs, seat.PeerAddr)
+	}
+	if r.Standing != nil {
+		configured = r.Standing.Peers
+	}
+	strangers := slices.DeleteFunc(slices.Clone(b.Peers), func(addr string) bool {
+		other := s.At(addr).Report
+		isMember := other != nil && other.Domain == r.Domain // It may go by another name there.
+		return isMember || slices.Contains(addrs, addr) || slices.Contains(configured, addr)
+	})
+	if len(addrs) == 0 {
+		addrs = configured
+	}
+	if len(addrs) > 0 && 2*len(strangers) > len(b.Peers) {
+		return Verdict{Step: Refuse, Why: fmt.Sprintf("%s is a node of a running cluster whose seats are at %s, "+
+			"and not at %s: correct TICKETING_PEERS, for this command and on the nodes that have the same list",
+			a.Addr, strings.Join(addrs, ","), strings.Join(strangers, ","))}
+	}
+	return Verdict{Step: Runs, Domain: r.Domain, MaxLeaseMillis: r.knownMaxLease()}
+}
+
+// knownMaxLease returns the longest lease of the node's cluster, in ms. It is 0 if the node does not know it.
+func (r *Report) knownMaxLease() uint32 {
+	if r.Roster.IsZero() {
+		return r.MaxLeaseMillis
+	}
+	return cmp.Or(r.MaxLeaseMillis, wire.MaxLeaseMillis)
 }
 
 // firstSeat names the first seat about whose answer objection has something to say. It is "" if there is none.
@@ -113,14 +159,28 @@ func olderVersion(a *Answer) string {
 	return ""
 }
 
-func underWay(a *Answer) string {
+// underWay objects while a node takes part in a new cluster that may still open. A refounding cannot, once a state
+// directory that it needs is gone.
+func (s *Survey) underWay(a *Answer) string {
+	refounding := a.Report.Founding && s.hasAllHomes()
 	switch {
-	case a.Report.Founding:
+	case refounding:
 		return "takes part in a refounding: wait, and check that the nodes reach each other"
 	case a.Report.Standing.Bootstrapping:
 		return a.Report.Busy
 	}
 	return ""
+}
+
+// unsetClock objects if the fencing tokens cannot start from a node's clock, and the operator has named no floor. A
+// clock that differs from the operator's is a hindrance instead, because it may be set in a moment.
+func (b *Bootstrap) unsetClock(a *Answer) string {
+	if b.TokenFloor != 0 || raft.ClockTokenBase(a.Report.WallMillis) != 0 || a.hindrance() != "" {
+		return ""
+	}
+	return fmt.Sprintf("has a clock that says %s, and fencing tokens start from the clock: set the clocks, or give "+
+		"--token-floor above every token that was granted so far",
+		time.UnixMilli(a.Report.WallMillis).UTC().Format(time.RFC3339))
 }
 
 // unseenCluster objects if a node is dialled from a domain that no node of the survey is in. That cluster may serve at
@@ -254,7 +314,7 @@ func (b *Bootstrap) Found(
 	h := &auth.CredentialHandOver{PriorLeaseMillis: f.MaxLeaseMillis, Overrides: b.AfterLoss}
 	c := auth.BootstrapCredential{
 		Domain: domain, MaxLeaseMillis: f.MaxLeaseMillis, HandOver: h, AfterLoss: !b.NoPause,
-		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(),
+		TokenBase: b.TokenFloor, NotBeforeMillis: nowMillis - clockSlack.Milliseconds(),
 	}
 	latestClock := nowMillis
 	for i, r := range v.seats {
@@ -290,9 +350,7 @@ func (b *Bootstrap) maxLease(seats []*Report) uint32 {
 	}
 	var known uint32
 	for _, r := range seats {
-		if r.MaxLeaseMillis != 0 || !r.Roster.IsZero() {
-			known = max(known, cmp.Or(r.MaxLeaseMillis, wire.MaxLeaseMillis))
-		}
+		known = max(known, r.knownMaxLease())
 	}
 	return cmp.Or(known, wire.MaxLeaseMillis)
 }

@@ -44,6 +44,13 @@ func judge(b *Bootstrap, reports []*Report) Verdict {
 	return b.Judge(s)
 }
 
+// leadsElsewhere makes r the report of a node in a running cluster whose other seats are at x:1 and y:1.
+func leadsElsewhere(r *Report) *Report {
+	r.Domain, r.HearsLeader, r.Standing.Peers = raft.Domain{9}, true, []string{"x:1", "y:1", addrOf(3)}
+	r.Roster.Seats[0].PeerAddr, r.Roster.Seats[1].PeerAddr = "x:1", "y:1"
+	return r
+}
+
 func TestBootstrapVerdicts(t *testing.T) {
 	for name, test := range map[string]struct {
 		seats     string
@@ -61,8 +68,36 @@ func TestBootstrapVerdicts(t *testing.T) {
 			change: func(r []*Report) { r[0].Standing, r[2] = nil, nil }},
 		"an older version": {seats: "eee", step: Refuse, says: "seat 2 (n2:5325) runs an older version",
 			change: func(r []*Report) { r[1].Standing = nil }},
-		"a refounding": {seats: "lle", afterLoss: true, step: Wait, says: "takes part in a refounding",
+		"a refounding": {seats: "lll", afterLoss: true, step: Wait, says: "takes part in a refounding",
 			change: func(r []*Report) { r[1].Founding, r[1].Standing.Spent = true, true }},
+		"a refounding that has lost a disk": {seats: "lle", afterLoss: true, step: Restart,
+			change: func(r []*Report) { r[1].Founding, r[1].Standing.Spent = true, true }},
+		"a node of another cluster": {seats: "eel", step: Refuse, change: func(r []*Report) { leadsElsewhere(r[2]) },
+			says: "n3:5325 is a node of a running cluster whose seats are at x:1,y:1,n3:5325, and not at n1:5325,n2:5325"},
+		"another cluster without a roster": {seats: "eel", step: Refuse, says: "seats are at x:1,y:1,n3:5325",
+			change: func(r []*Report) { leadsElsewhere(r[2]).Roster = raft.Roster{} }},
+		"a cluster that names no address": {seats: "eel", step: Runs, change: func(r []*Report) {
+			leadsElsewhere(r[2]).Roster, r[2].Standing = raft.Roster{}, nil
+		}},
+		"other names for the same nodes": {seats: "ell", step: Runs,
+			change: func(r []*Report) { r[1].Domain = leadsElsewhere(r[2]).Domain }},
+		"seats have moved, and all lists are outdated": {seats: "eel", step: Runs,
+			change: func(r []*Report) { leadsElsewhere(r[2]).Standing.Peers = allSeats }},
+		"only the node's list is outdated": {seats: "eel", step: Runs,
+			change: func(r []*Report) { leadsElsewhere(r[2]).Roster = restarted()[addrOf(3)].Roster }},
+		"a majority still runs": {seats: "lle", afterLoss: true, step: Wait, says: "a majority of its processes",
+			change: func(r []*Report) {
+				voters := []raft.Member{r[0].Self, r[1].Self, {NodeID: 3}}
+				r[0].InRaft, r[1].InRaft, r[0].Configuration.Voters = true, true, voters
+			}},
+		"a survivor restarts although it is busy": {seats: "lle", afterLoss: true, step: Restart,
+			change: func(r []*Report) { r[0].Standing.Spent, r[0].Busy = true, "is taking its seat" }},
+		"another list": {seats: "eee", step: Refuse, says: "has TICKETING_PEERS=n1:5325,n2:5325,other:1",
+			change: func(r []*Report) { r[0].Standing.Peers = []string{addrOf(1), addrOf(2), "other:1"} }},
+		"no list after a loss": {seats: "lle", afterLoss: true, step: Start,
+			change: func(r []*Report) { r[0].Standing.Peers = nil }},
+		"a moved node whose list is right": {seats: "lle", afterLoss: true, step: Start,
+			change: func(r []*Report) { r[0].Standing.PeerAddr = "other:1" }},
 		"a bootstrap": {seats: "eee", step: Wait, says: "waits for a new cluster", change: func(r []*Report) {
 			r[2].Standing.Bootstrapping, r[2].Standing.Spent, r[2].Busy = true, true, AwaitsNewCluster
 		}},
@@ -103,6 +138,10 @@ func TestBootstrapNeedsTheSameProcessesTwice(t *testing.T) {
 	third := judge(b, reports)
 	if first.Confirms(new(Verdict)) || !second.Confirms(&first) || third.Confirms(&second) {
 		t.Error("only the second survey confirms the one before it")
+	}
+	reports[1].Standing.Spent = true
+	if spent := judge(b, reports); spent.Confirms(&third) {
+		t.Error("a survey that asks for a start confirms one that asks for a restart")
 	}
 }
 

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	longestLease = wire.MaxLeaseMillis * time.Millisecond
-	longestWait  = 24 * time.Hour
+	longestLease      = wire.MaxLeaseMillis * time.Millisecond
+	longestWait       = 24 * time.Hour
+	highestTokenFloor = 1 << 62
 )
 
 const bootstrapDetails = `Start all 3 or 5 nodes with TICKETING_WHEN_EMPTY=wait, and run this command with the same
@@ -25,7 +26,10 @@ still holds a lock. This pause lasts for --max-lease, or for a longer limit that
 
 Use --after-loss if the cluster is lost and a machine or disk is gone too, so that ticketing cluster refound refuses.
 First start an empty node in place of each missing one. Make sure that the old nodes run nowhere else, or two clusters
-will grant the same locks. If all disks are gone, do not give a shorter --max-lease than the lost cluster had.`
+will grant the same locks. If all disks are gone, do not give a shorter --max-lease than the lost cluster had.
+
+Fencing tokens start from the clock, and above those that the nodes remember. If your tokens are ahead of the clock, as
+after a --token-floor, and a majority of the disks is gone, give a --token-floor above every token that was granted.`
 
 // BootstrapCommand returns the command `ticketing cluster bootstrap`.
 func BootstrapCommand() *cli.Command {
@@ -48,6 +52,7 @@ func BootstrapCommand() *cli.Command {
 	c.Flags.DurationVar(&o.MaxLease, "max-lease", time.Minute,
 		"the longest lease, 1s to 250s; it cannot be changed later")
 	c.Flags.DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for all nodes to answer")
+	c.Flags.Uint64Var(&o.TokenFloor, "token-floor", 0, "all fencing tokens are above this `number`")
 	c.Flags.BoolVar(&o.NoPause, "no-pause", false, "grant locks at once; safe only if there was no earlier cluster")
 	c.Flags.BoolVar(&o.AfterLoss, "after-loss", false, "replace a lost cluster; --max-lease defaults to its limit")
 	asJSON := c.Flags.Bool("json", false, "print JSON")
@@ -77,6 +82,8 @@ func checkBootstrapFlags(o *control.BootstrapOptions) error {
 		return cli.UsageError("--max-lease %v: allowed: 1s to 250s", o.MaxLease)
 	case o.Wait < 0 || o.Wait > longestWait:
 		return cli.UsageError("--wait %v: allowed: 0s to 24h", o.Wait)
+	case o.TokenFloor > highestTokenFloor:
+		return cli.UsageError("--token-floor %d: allowed: at most %d (2^62)", o.TokenFloor, uint64(highestTokenFloor))
 	case o.NoPause && o.AfterLoss:
 		return cli.UsageError("--no-pause says that there was no earlier cluster, and --after-loss that there was " +
 			"one: give only one of them")

@@ -1,0 +1,145 @@
+package succession
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+	"ticketing.internal/wire"
+)
+
+// found returns what a bootstrap hands to the nodes with these reports, and the credential in it.
+func found(t *testing.T, order *Bootstrap, reports []*Report) (*Founding, *auth.BootstrapCredential) {
+	t.Helper()
+	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
+	v := judge(order, reports)
+	if v.Step != Start {
+		t.Fatalf("the verdict is %+v", v)
+	}
+	f, err := order.Found(&v, secrets, raft.Domain{7}, testWall)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _, err := auth.ParseBootstrap(secrets, f.Handovers[0].Request.Credential)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f, c
+}
+
+func TestBootstrapCountsAnUnknownLimitAsTheLongest(t *testing.T) {
+	reports := seatsOf("ele")
+	reports[1].Standing.LongestLeaseMillis = 0
+	f, c := found(t, &Bootstrap{AfterLoss: true, MaxLeaseMillis: 2000}, reports)
+	if f.PauseMillis != wire.MaxLeaseMillis || c.HandOver.PriorLeaseMillis != wire.MaxLeaseMillis {
+		t.Errorf("the pause is %d ms, and the empty nodes are told %d ms", f.PauseMillis, c.HandOver.PriorLeaseMillis)
+	}
+}
+
+func TestBootstrapKeepsTheLimitOfALostClusterThatHadNone(t *testing.T) {
+	reports := seatsOf("lle")
+	reports[0].MaxLeaseMillis = 0
+	if f, _ := found(t, &Bootstrap{AfterLoss: true}, reports); f.MaxLeaseMillis != wire.MaxLeaseMillis {
+		t.Errorf("the longest lease is %d ms", f.MaxLeaseMillis)
+	}
+}
+
+func TestBootstrapCredentialCoversEverySourceOfTokens(t *testing.T) {
+	const ahead = 40_000
+	for name, test := range map[string]struct {
+		floor uint64
+		seats string
+		base  uint64
+	}{
+		"the latest clock": {0, "eee", raft.ClockTokenBase(testWall + ahead + OpeningLimit.Milliseconds())},
+		"the floor":        {1 << 61, "lle", 1 << 61},
+		"the highest mark": {1 << 59, "lle", 1<<60 + 2},
+	} {
+		reports := seatsOf(test.seats)
+		reports[1].WallMillis += ahead
+		reports[2].WallMillis -= ahead
+		_, c := found(t, &Bootstrap{AfterLoss: true, TokenFloor: test.floor}, reports)
+		if c.TokenBase != test.base || c.Expired(testWall+ahead) || c.Early(testWall-ahead) {
+			t.Errorf("%s: the credential is %+v, and its base should be %d", name, c, test.base)
+		}
+	}
+}
+
+func TestBootstrapRefusesClocksThatYieldNoTokens(t *testing.T) {
+	past := time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+	for _, test := range []struct {
+		operatorClock int64
+		floor         uint64
+		step          Step
+		says          string
+	}{
+		{past, 0, Refuse, "has a clock that says 2024-01-01T00:00:00Z"},
+		{past, 7, Start, ""},
+		{testWall, 0, Wait, "away from this machine's"},
+	} {
+		s := new(Survey)
+		for i, r := range seatsOf("eee") {
+			r.WallMillis = past
+			s.Add(addrOf(i+1), &wire.ControlReply{Data: r.Encode()}, nil, false, test.operatorClock)
+		}
+		order := Bootstrap{Peers: allSeats, TokenFloor: test.floor}
+		if v := order.Judge(s); v.Step != test.step || !strings.Contains(v.Why, test.says) {
+			t.Errorf("%+v: the verdict is %+v", test, v)
+		}
+	}
+}
+
+func TestBootstrapRefusesANodeWithoutSurveys(t *testing.T) {
+	s := new(Survey)
+	for _, addr := range allSeats {
+		s.Add(addr, nil, errors.New("an older node"), true, testWall)
+	}
+	order := Bootstrap{Peers: allSeats}
+	if v := order.Judge(s); v.Step != Refuse || !strings.Contains(v.Why, "runs an older version") {
+		t.Errorf("the verdict is %+v", v)
+	}
+}
+
+func TestBootstrapAsksTheRightProcessesInAFixedOrder(t *testing.T) {
+	reports := seatsOf("eue")
+	f, _ := found(t, new(Bootstrap), reports)
+	if f.StateIn != 2 || len(f.Handovers) != 3 || f.Handovers[0].Seat != 3 || f.Handovers[2].Seat != 1 {
+		t.Errorf("the founding is %+v", f)
+	}
+	order := new(Bootstrap)
+	reports[1].Standing.Spent = true
+	v := judge(order, reports)
+	requests := order.Restarts(&v)
+	if len(requests) != 1 || requests[0].Addr != addrOf(2) || requests[0].Request.Kind != wire.ControlRestart ||
+		requests[0].Request.Self.Incarnation != reports[1].Self.Incarnation {
+		t.Errorf("the restarts are %+v", requests)
+	}
+}
+
+func TestNodeChecksTheCredentialOfABootstrap(t *testing.T) {
+	type credential = auth.BootstrapCredential
+	for _, test := range []struct {
+		says   string
+		change func(*Report, *credential)
+	}{
+		{"takes only a credential of", func(_ *Report, c *credential) { c.HandOver = nil }},
+		{"takes only a credential of", func(_ *Report, c *credential) { c.MaxLeaseMillis = 250_001 }},
+		{"takes only a credential of", func(_ *Report, c *credential) { c.HandOver.PriorLeaseMillis = 250_001 }},
+		{"has restarted", func(r *Report, _ *credential) { r.Self.Incarnation[9]++ }},
+		{"takes part in another cluster", func(r *Report, _ *credential) { r.Standing.Spent = true }},
+		{"state of a lost cluster", func(r *Report, _ *credential) { r.Standing.HasState = true }},
+		{"leads to the node of seat 3", func(r *Report, _ *credential) { r.Standing.Seat = 3 }},
+		{"has TICKETING_PEERS", func(_ *Report, c *credential) { c.Seats[2].PeerAddr = "other:1" }},
+		{"repair its disk", func(r *Report, _ *credential) { r.Busy = "repair its disk" }},
+	} {
+		reports := seatsOf("eee")
+		_, c := found(t, new(Bootstrap), reports)
+		test.change(reports[0], c)
+		if why := reports[0].BootstrapRefusal(c); !strings.Contains(why, test.says) {
+			t.Errorf("the node says %q, and should say %q", why, test.says)
+		}
+	}
+}
