@@ -69,10 +69,20 @@ func (d *compose) variables(key string) (environ []string) {
 	block := d.section(`(?m)^` + key + `:.*\n((?:` + strings.Repeat(" ", strings.Count(key, " ")+2) + `.*\n)+)`)
 	for _, v := range regexp.MustCompile(`(TICKETING_\w+): (\S*[^\s,])`).FindAllStringSubmatch(block, -1) {
 		if !strings.HasSuffix(v[1], "_LISTEN") {
-			environ = append(environ, v[1]+"="+d.translate.Replace(v[2]))
+			environ = append(environ, v[1]+"="+d.translate.Replace(os.Expand(v[2], d.interpolate)))
 		}
 	}
 	return environ
+}
+
+// interpolate returns what Compose makes of ${NAME:-DEFAULT}: the value in the file .env, or else the default.
+func (d *compose) interpolate(expression string) string {
+	name, usual, _ := strings.Cut(expression, ":-")
+	settings, _ := os.ReadFile(filepath.Join(d.dir, ".env"))
+	if found := regexp.MustCompile(`(?m)^` + name + `=(.+)`).FindSubmatch(settings); found != nil {
+		return string(found[1])
+	}
+	return usual
 }
 
 // dockerFunction passes the arguments of each docker command to the test, and takes the outcome from it.
@@ -188,6 +198,20 @@ func TestComposeStartsAClusterThatWaitsForOldLeases(t *testing.T) {
 	d.job.Await().Expect(t, exitOK)
 	if pause := awaitOpening(d.Cluster); pause < 59*time.Second-time.Since(started) || pause > 61*time.Second {
 		t.Errorf("it pauses for %v more, %v after the start", pause, time.Since(started))
+	}
+}
+
+func TestComposeGivesOnlyANewInstallationTheSettingThatCannotBeUndone(t *testing.T) {
+	t.Parallel()
+	fresh, existing := newCompose(t), newCompose(t)
+	if err := os.Mkdir(filepath.Join(existing.dir, "secrets"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for d, want := range map[*compose]string{fresh: "refound-majority", existing: "refound"} {
+		d.run(d.commands("From this folder"))
+		if got := d.variables("x-environment"); !slices.Contains(got, "TICKETING_AFTER_LOSS="+want) {
+			t.Errorf("the nodes should have %s, and have %q", want, got)
+		}
 	}
 }
 

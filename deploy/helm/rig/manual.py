@@ -81,9 +81,10 @@ def follow_the_manual(release: Release) -> None:
 
 def lose_cluster_and_volume(release: Release) -> None:
     """Leaves pods that neither refound by themselves nor let the command of the chart's Job start a cluster."""
-    old_pod = release.pod("ticketing-2")
-    release.kubectl("delete", "pvc/state-ticketing-2", "pod/ticketing-2", "--wait=false")
+    old_pods = {name: release.pod(name) for name in ("ticketing-2", "ticketing-3")}
+    for name in old_pods:  # With a majority of the volumes, the pods would refound.
+        release.kubectl("delete", f"pvc/state-{name}", f"pod/{name}", "--wait=false")
     release.kill_all()
-    wait_for("a new pod", lambda: release.pod("ticketing-2") is not old_pod)
+    wait_for("new pods", lambda: all(release.pod(name) is not old for name, old in old_pods.items()))
     with refused("--after-loss"):
         release.ticketing("cluster", "bootstrap", "--wait=30s")

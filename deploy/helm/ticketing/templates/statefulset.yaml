@@ -1,6 +1,7 @@
 {{- include "ticketing.check" . }}
 {{- $name := include "ticketing.name" . }}
 {{- $isCluster := include "ticketing.isCluster" . }}
+{{- $afterLoss := include "ticketing.afterLoss" . }}
 {{- $scheme := empty .Values.tls.secretName | ternary "HTTP" "HTTPS" }}
 {{- /* The API server refuses to change a selector. That fixes these two settings even without lookups. */}}
 {{- $fixedLabels := pick (include "ticketing.fixedSettings" . | fromYaml) "ticketing/replicas" "ticketing/tls" }}
@@ -11,6 +12,7 @@ metadata:
   {{- include "ticketing.metadata" . | nindent 2 }}
   annotations:
     {{- include "ticketing.fixedSettings" . | nindent 4 }}
+    ticketing/afterLoss: {{ $afterLoss }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicas }}
@@ -78,7 +80,7 @@ spec:
             - {name: TICKETING_ADVERTISE, value: "{{ $name }}-$(TICKETING_SEAT).{{ .Release.Namespace }}.svc:5225"}
             - {name: TICKETING_PEER_LISTEN, value: ":5325"}
             - {name: TICKETING_WHEN_EMPTY, value: wait}
-            - {name: TICKETING_AFTER_LOSS, value: refound}
+            - {name: TICKETING_AFTER_LOSS, value: {{ $afterLoss }}}
             {{- include "ticketing.peerVariables" . | nindent 12 }}
             {{- end }}
             # With these variables, all commands work through `kubectl exec`.
