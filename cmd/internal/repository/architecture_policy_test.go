@@ -23,11 +23,15 @@ var mayImport = map[string][]string{
 	"server/node/peer":       {"wire", "auth", "lock", "raft", "server/node/ports"},
 	"server/node/engine":     {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/internal/compat"},
 	"server/node/alone":      {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine"},
-	"server/node/cluster":    {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine", "server/internal/succession"},
+	"server/node/cluster":    {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine", "server/internal/succession", "server/node/internal/entry"},
 	"server/node":            {"wire", "auth", "lock", "raft", "server/node/..."},
 	"server/node/simulation": {}, // tests alone
 
 	"server/node/internal/compat": {"wire", "auth", "lock"},
+	"server/node/internal/entry": {
+		"wire", "auth", "lock", "raft", "server/internal/succession",
+		"server/node/restart", "server/node/peer", "server/node/engine",
+	},
 
 	// Around it: what waits.
 	"server/config":  {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
@@ -116,7 +120,7 @@ var pure = map[string]bool{
 	"lock": true, "raft": true, "server/internal/succession": true,
 	"server/node/ports": true, "server/node/restart": true, "server/node/peer": true, "server/node/engine": true,
 	"server/node/alone": true, "server/node/cluster": true, "server/node": true,
-	"server/node/internal/compat": true,
+	"server/node/internal/compat": true, "server/node/internal/entry": true,
 }
 
 // pureImports is all that a pure package may import beside what mayImport gives it: nothing here reaches a

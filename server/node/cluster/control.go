@@ -9,6 +9,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
 )
@@ -35,13 +36,13 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 		}
 		m.onceHeard(func(lock.Time) { answer(m.letStop(peer.MemberOf(request.Self))) })
 	case wire.ControlSurvey:
-		answer(m.surveyReply(now, from != nil && from.Version == wire.PeerVersionRoster))
+		answer(m.surveyReply(from != nil && from.Version == wire.PeerVersionRoster))
 	case wire.ControlFound:
-		m.found(now, request, answer)
+		m.handle(entry.SuccessorOffered{Request: request, Asker: answer})
 	case wire.ControlBootstrap:
-		answer(m.takeBootstrap(now, request))
+		m.handle(entry.BootstrapOffered{Request: request, Asker: answer})
 	case wire.ControlRestart:
-		answer(m.restartForBootstrap(now, request))
+		m.handle(entry.RestartAsked{Request: request, Asker: answer})
 	default:
 		// Its connection may have been let in while this process was in another domain.
 		if from != nil && from.Role == wire.PeerRoleJoin && from.Domain != m.Plan.Domain {
@@ -65,7 +66,7 @@ func (m *Node) change(now lock.Time, request *wire.ControlRequest, answer func(*
 		return
 	}
 	if c.Kind == raft.ControlRejoin {
-		m.noteRestart(c.Seat)
+		m.handle(entry.PeerRestarted{Seat: c.Seat})
 	}
 	m.replica.proposeControl(now, c, func(o raft.Outcome, err error) {
 		if err == nil && o.Reason != 0 {
@@ -144,7 +145,7 @@ func (m *Node) refusalReply(err error) *wire.ControlReply {
 		reply.Code, reply.Reason = wire.ControlRejected, uint8(reason)
 	case errors.Is(err, raft.ErrNotLeader):
 		reply.Code, reply.Leader = wire.ControlNotLeader, m.leaderPeerAddr()
-		if k := m.marker; m.registry().Open || k != nil && k.Opened && k.Domain == m.Plan.Domain {
+		if k := m.entry.Marker; m.registry().Open || k != nil && k.Opened && k.Domain == m.Plan.Domain {
 			reply.Reason = uint8(raft.ReasonAlreadyOpen) // for one that does not know whether its domain ever was
 		}
 	case errors.Is(err, errFateUnknown):

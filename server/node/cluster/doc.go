@@ -6,13 +6,12 @@
 // nodes, slots for the disk, and the fate of the lock manager's commands.
 //
 //	plan.go                          what a process becomes
-//	bootstrap.go, join.go            the ways into a domain
-//	empty.go, handover.go            a node in no domain: it takes its seat in one that runs, or is handed a new one
+//	entry.go                         events and actions of the way into a domain, which package entry decides
 //	node.go                          the order of things, and the marker's way to the disk
 //	replica.go, role.go, snapshot.go commands by way of Raft, who leads, and the lock table as one piece
 //	control.go, proposals.go         what operators and joiners ask for
 //	follow.go, peers.go              what the cluster decides about its members, and who is let in
 //	roster.go                        which state directories are the cluster's, and its longest lease
-//	loss.go, successor.go            whether a lost cluster can be refounded, and how a node takes part
+//	loss.go, report.go               whether a lost cluster can be refounded, and what a node answers to that question
 //	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
 package cluster

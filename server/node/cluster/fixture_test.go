@@ -14,6 +14,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
@@ -125,11 +126,7 @@ func (n *loneNode) startsRaft() {
 	}
 	for _, other := range []int{2, 3} {
 		accepted := raft.Accepted{Hash: n.Boot.AcceptedConfig().Hash(), Acceptor: voter(other)}
-		n.batch(func(lock.Time) {
-			if err := n.takeAccepted(raft.AppendAccepted(nil, &accepted)); err != nil {
-				n.t.Fatal(err)
-			}
-		})
+		n.batch(func(lock.Time) { n.handle(entry.Accepted{Acceptance: accepted}) })
 	}
 	if n.Raft() == nil {
 		n.t.Fatal("all have accepted, and Raft does not start")

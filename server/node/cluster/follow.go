@@ -9,6 +9,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/restart"
 )
 
@@ -19,7 +20,7 @@ func (m *Node) followControl(now lock.Time, c *raft.Committed) {
 	m.noteRoster(c.Control)
 	m.followRegistry()
 	if c.Outcome.Retired == m.Self {
-		m.retire(refusalOf(m.registry(), m.Self, raft.RefuseRetired).Voter)
+		m.handle(entry.Retired{Voter: refusalOf(m.registry(), m.Self, raft.RefuseRetired).Voter})
 	} else if !c.Outcome.Retired.IsZero() {
 		m.dropRetired(now, c.Outcome.Retired)
 	}
@@ -43,7 +44,7 @@ func (m *Node) dropRetired(now lock.Time, gone raft.Member) {
 // where the members are, and which process was last this seat's voter.
 func (m *Node) followRegistry() {
 	m.connectToMembers()
-	registry, k := m.registry(), m.marker
+	registry, k := m.registry(), m.entry.Marker
 	var others []string
 	for _, info := range registry.Members {
 		if info.Member != m.Self {

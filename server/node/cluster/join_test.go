@@ -76,7 +76,7 @@ func TestAnswersToARejoin(t *testing.T) {
 // A domain that has not been open may open until a minute after its credential's end.
 func TestRejoinToADomainThatMayOpen(t *testing.T) {
 	n := newReturning(t, false)
-	n.Plan.CredentialEnd = n.now.Wall - 30_000
+	n.entry.Route.CredentialEnd = n.now.Wall - 30_000
 	n.round(nil, errors.New("nobody is there"))
 	if n.ended != nil {
 		t.Fatalf("half a minute after the end: %v", n.ended)
@@ -119,7 +119,7 @@ func TestJoinKeepsTheOldMarkerUntilTheLeaderAnswers(t *testing.T) {
 	})
 	n.batch(n.Enter)
 	for range 3 {
-		if n.asked[0].request.Kind != wire.ControlStatus || n.marker != old || n.kept != nil {
+		if n.asked[0].request.Kind != wire.ControlStatus || n.entry.Marker != old || n.kept != nil {
 			t.Fatalf("it asks for %v, and its marker is %+v", n.asked[0].request.Kind, n.kept)
 		}
 		n.round(&wire.ControlReply{Code: wire.ControlNotLeader}, nil)

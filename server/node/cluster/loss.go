@@ -11,8 +11,8 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
-	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
 
@@ -26,10 +26,10 @@ type loss struct {
 	advice  string // the verdict, as it follows the reason why the node is not ready
 
 	earlierRuns bool // it awaits a new cluster, and the last survey has found that the one before is not lost
-
-	leaving error // why it is about to end, so that the next process can take part in a new domain; nil: it is not
-	leaveAt int64 // when it ends for that; never until the credential of a successor is on the disk
 }
+
+// forget drops what the surveys have found, because the node now heads for another domain or has a leader.
+func (l *loss) forget() { l.verdict, l.advice, l.earlier = nil, "", nil }
 
 const (
 	// confirmPause is the time between the two surveys that must agree, in ns.
@@ -43,29 +43,21 @@ const (
 // watchLoss surveys the seats while this node has had no leader for longer than an election takes.
 func (m *Node) watchLoss(now lock.Time) {
 	l := &m.loss
-	if now.Mono >= l.leaveAt {
-		l.leaveAt = engine.Never
-		m.endWith(l.leaving)
-	}
 	if now.Mono < l.lookAt {
 		return
 	}
 	l.lookAt = now.Mono + chorePause
-	// A bootstrap takes no step of its own while the disk hangs.
-	if m.Plan.isHandedOver() && m.onDisk != nil && m.isTooLate(now) {
-		m.neverOpened(nil)
-	}
 	if m.hearsLeader() {
-		l.heardAt, l.earlier = now.Mono, nil
-		l.verdict, l.advice = nil, ""
+		l.heardAt = now.Mono
+		l.forget()
 	}
 	if m.isEnding() || now.Mono-l.heardAt < m.replica.electionPatience {
 		return
 	}
-	if m.awaitsNewCluster() {
+	if m.entry.AwaitsNewCluster(m.view()) {
 		m.tellBootstrapAdvice(now.Mono)
 	}
-	if m.hasRoster() || m.marker != nil && (m.cfg.Refound || m.Plan.waits) || m.mayHaveMissedRoster() {
+	if m.entry.HasRoster() || m.entry.Marker != nil && (m.cfg.Refound || m.Plan.waits) || m.mayHaveMissedRoster() {
 		l.lookAt = engine.Never
 		m.continueSurvey(now, new(succession.Survey))
 	}
@@ -73,15 +65,15 @@ func (m *Node) watchLoss(now lock.Time) {
 
 // mayHaveMissedRoster reports whether the process before this one ended before it had noted that its domain is open.
 // The other seats may have a roster that names this directory.
-func (m *Node) mayHaveMissedRoster() bool { return m.Plan.Mode == Rejoin && !m.marker.Opened }
+func (m *Node) mayHaveMissedRoster() bool { return m.Plan.Mode == Rejoin && !m.entry.Marker.Opened }
 
 // continueSurvey asks all addresses that the survey still lacks at once, or judges it.
 func (m *Node) continueSurvey(now lock.Time, survey *succession.Survey) {
 	if survey.At(m.Plan.PeerAddr) == nil {
-		survey.Add(m.Plan.PeerAddr, m.surveyReply(now, false), nil, false, now.Wall)
+		survey.Add(m.Plan.PeerAddr, m.surveyReply(false), nil, false, now.Wall)
 	}
 	var first []string // beside the seats of the newest roster
-	if !m.hasRoster() {
+	if !m.entry.HasRoster() {
 		first = m.Plan.LookAt
 	}
 	addrs := survey.Unasked(first)
@@ -106,25 +98,16 @@ func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 	l := &m.loss
 	earlier := l.earlier
 	l.earlier, l.lookAt = nil, now.Mono+surveyPause
-	if m.awaitsNewCluster() { // The roster is of the cluster before, which the operator has given up.
+	if m.entry.AwaitsNewCluster(m.view()) { // The roster is of the cluster before, which the operator has given up.
 		obstacle := survey.Obstacle()
 		l.earlierRuns = obstacle != nil && obstacle.Alive
 		return
 	}
-	if m.Plan.Mode == Rejoin && !m.wasInRaft && survey.LeadsElsewhere(m.Plan.Domain) &&
-		m.waitsAgain("the other seats have a cluster that this state directory does not know") {
+	if m.handle(entry.Surveyed{Survey: survey}) {
 		return
 	}
 	if survey.Roster().IsZero() && !m.cfg.Refound {
 		return // nothing is known beyond what the node says already
-	}
-	// The others may be in a successor, and then refuse it without saying so.
-	if m.Plan.Mode != Empty && survey.Replaced(m.report(now)) {
-		why := fmt.Sprintf("this node is retired: another machine has taken over seat %d", m.Plan.Seat)
-		if !m.waitsAgain(why) {
-			m.endWith(restart.Lastingf("%s; %s", why, m.retiredAdvice()))
-		}
-		return
 	}
 	if obstacle := survey.Obstacle(); obstacle != nil {
 		m.noteObstacle(obstacle)
@@ -173,7 +156,9 @@ func (m *Node) noteVerdict(verdict engine.StatusRefound, advice string) {
 
 // foundSuccessor hands the credential of a successor to all seats.
 func (m *Node) foundSuccessor(now lock.Time, survey *succession.Survey) {
-	handovers, err := survey.Found(m.Transport.Secrets, raft.Domain(m.freshIncarnation()), now.Wall)
+	var domain raft.Domain
+	m.engine.Random.Read(domain[:])
+	handovers, err := survey.Found(m.Transport.Secrets, domain, now.Wall)
 	if err != nil {
 		m.foundingFailed(now, err)
 		return
@@ -197,7 +182,7 @@ func (m *Node) handOverSuccessor(now lock.Time, handovers []succession.Handover)
 		}
 	}
 	if len(handovers) == 1 {
-		m.found(now, next.Request, func(reply *wire.ControlReply) { answered(now, reply, nil) })
+		m.Control(now, nil, next.Request, func(reply *wire.ControlReply) { answered(now, reply, nil) })
 		return
 	}
 	m.Link.Query(now, next.Addr, next.Request, surveyPatience, answered)
@@ -210,8 +195,8 @@ func (m *Node) foundingFailed(now lock.Time, err error) {
 
 // describeRefound fills in what /status says of refounding.
 func (m *Node) describeRefound(s *engine.Status) {
-	if m.hasRoster() {
-		s.RosterGeneration = new(m.marker.Roster.Generation)
+	if m.entry.HasRoster() {
+		s.RosterGeneration = new(m.entry.Marker.Roster.Generation)
 	}
 	if m.loss.verdict != nil && !m.hearsLeader() {
 		s.Refound = new(*m.loss.verdict)

@@ -12,6 +12,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
@@ -30,38 +31,21 @@ type Node struct {
 	engine    *engine.Engine
 	random    *rand.Rand // of incarnations, elections and pauses
 
-	// Who it is.
+	// These show the state of its way into a domain. They are copies, and changing them has no effect on that way.
 
-	Self      raft.Member                  // its NodeID is 0 until it is admitted
-	Plan      Plan                         // Seat and PeerAddr are those that it was admitted with
+	Self raft.Member     // its NodeID is 0 until it is admitted
+	Plan Plan            // Seat and PeerAddr are those that it was admitted with
+	Boot *raft.Bootstrap // while the domain is being made
+
+	entry     *entry.Machine               // its way into a domain, and the marker
+	writes    restart.Writes               // of the marker
 	replica   replica                      // its part in Raft
 	shown     map[raft.Member]uint64       // the highest term that each pair has shown
 	snapshots struct{ sent, taken uint64 } // begun to be sent, and installed here
 	told      told                         // what its events have said
+	called    foreignCall                  // for `ticketing cluster bootstrap`
 	running   bool                         // from Enter to Final, or to the error that ends the process
-	stepAt    int64                        // mono ns of the next step; never while something else brings it
-	enteredAt int64                        // mono ns of Enter
-	wasInRaft bool                         // at any time
-
-	// What the disk is to say.
-
-	marker *restart.Marker // nil: no domain was entered here
-	writes restart.Writes  // of the marker
-	onDisk func()          // what waits until the marker is on the disk; nil: nothing does
-
-	// Its way into the domain.
-
-	waiting         engine.NotReady // what it waits for
-	Boot            *raft.Bootstrap // while the domain is being made
-	otherCredential raft.Seat       // whose node has shown another credential than this bootstrap's; 0: none
-	missing         []raft.Seat     // who had not taken part in the bootstrap when its credential ended
-	restarted       raft.Seat       // of a first node that has restarted before the domain was open; 0: none
-	question        *question       // asked of other members; nil: nothing is
-	sawOpen         bool            // a member has answered that knows the domain to be open
-	burned          bool            // the domain is burned: this process ends in the next round of chores, when the others have heard of it
-	openBy          int64           // mono ns by which a bootstrap that was handed over is to open
-	vacancy         vacancy         // what an empty node has seen of its seat in a cluster that runs
-	called          foreignCall     // for `ticketing cluster bootstrap`
+	choresAt  int64                        // mono ns of the next chores; never until Raft has started
 
 	// What lets the same machines refound the cluster.
 
@@ -95,36 +79,21 @@ type Link interface {
 
 // New makes the node that plan describes. Its transport still needs a world, it itself Fail, and its engine a disk.
 func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, random *rand.Rand) *Node {
-	m := &Node{cfg: cfg, Plan: plan, marker: plan.Marker, shown: map[raft.Member]uint64{}, engine: e, random: random, stepAt: engine.Never}
+	m := &Node{cfg: cfg, Plan: plan, shown: map[raft.Member]uint64{}, engine: e, random: random, choresAt: engine.Never}
 	m.Transport = peer.New(m, secrets, e.Log, rand.New(rand.NewPCG(random.Uint64(), random.Uint64())))
 	m.Link = m.Transport
 	m.keeper = rosterKeeper{node: m, capable: map[raft.Member]peer.PriorLeases{}}
-	m.loss = loss{lookAt: engine.Never, leaveAt: engine.Never}
+	m.loss = loss{lookAt: engine.Never}
 	m.replica = replica{
 		node: m, engine: e, tickAt: engine.Never, giveUpAt: engine.Never,
 		electionPatience: max(leastElectionPatience, 4*int64(cfg.ElectionTimeout)), // twice the longest time-out
 	}
-	m.Self.Incarnation = m.freshIncarnation()
-	m.prepareEntry()
+	m.entry = entry.New(entry.Config{
+		ClientAddr: cfg.ClientAddr, Join: cfg.Join, ElseRejoin: plan.ElseRejoin,
+		Waits: plan.waits, Seat: plan.givenSeat, Peers: plan.givenPeers, Secrets: secrets, Random: random,
+	}, plan.route())
+	m.showEntry()
 	return m
-}
-
-// prepareEntry sets up the way into the domain that the plan names.
-func (m *Node) prepareEntry() {
-	plan := &m.Plan
-	m.keeper.own = priorLeases(plan)
-	m.waiting = engine.NotReady{Code: engine.NotReadyJoining, Why: plan.Mode.String() + ": waiting to be admitted by the leader"}
-	switch plan.Mode {
-	case Empty:
-		m.noteVacancy(noClusterFound)
-	case Bootstrap:
-		m.Self.NodeID = raft.NodeID(plan.Seat)
-		m.waiting = engine.NotReady{Code: engine.NotReadyBootstrap, Why: "waiting for the other nodes of the bootstrap"}
-		// The first node that connects may do so before Enter, and shows itself once.
-		m.Boot = raft.NewBootstrap(m.bootstrapConfig())
-	case Join:
-		m.Self.NodeID = raft.NodeID(plan.Join.NodeID)
-	}
 }
 
 // Raft is this node's part in Raft, for who watches it; nil before it takes part, and after its end.
@@ -142,30 +111,22 @@ func (m *Node) leads() bool { return m.replica.state.Role == raft.RoleLeader }
 
 // Enter implements engine.Authority: it begins to bring this process into its domain.
 func (m *Node) Enter(now lock.Time) {
-	m.running, m.enteredAt = true, now.Mono
+	m.running = true
 	m.loss.heardAt, m.loss.lookAt = now.Mono, now.Mono+chorePause
-	m.engine.Manager.SetLongestLease(m.Plan.maxLeaseMillis())
+	m.engine.Manager.SetLongestLease(m.entry.Route.MaxLeaseMillis())
 	m.engine.Manager.StepDown(now) // until this node leads
-	switch m.Plan.Mode {
-	case Empty:
-		m.engine.SetDomain(m.Plan.Domain)
-		m.seekSeat(now, 0)
-	case Bootstrap:
-		m.connectToMembers()
-		m.stepAt = now.Mono
-	case Join:
-		m.join()
-	default:
-		m.rejoin()
-	}
+	m.handle(entry.Started{})
 }
 
 // Decide implements engine.Authority.
 func (m *Node) Decide(now lock.Time) {
 	if m.engine.MayJudge(now) {
 		m.Transport.Step(now)
-		if now.Mono >= m.stepAt && m.running {
-			m.step(now)
+		if now.Mono >= m.entry.Deadline() && m.running {
+			m.handle(entry.Due{})
+		}
+		if now.Mono >= m.choresAt {
+			m.chores(now)
 		}
 		m.watchLoss(now)
 	}
@@ -174,26 +135,12 @@ func (m *Node) Decide(now lock.Time) {
 	if !m.running {
 		return
 	}
-	if m.replica.raft != nil && m.marker.NoteToken(m.engine.Manager.LastToken()) {
+	if m.replica.raft != nil && m.entry.Marker.NoteToken(m.engine.Manager.LastToken()) {
 		m.writes.Wanted = true
 	}
 	if m.writes.Begin(now.Mono) {
-		m.keeper.writing = m.marker.Changing
-		m.engine.Disk.Start(restart.EncodeMarker(m.marker))
-	}
-}
-
-// step does what is due: for the way into the domain, and after that once a second.
-func (m *Node) step(now lock.Time) {
-	m.stepAt = engine.Never
-	switch {
-	case m.isEnding():
-	case m.replica.raft != nil:
-		m.chores(now)
-	case m.question != nil:
-		m.beginRound(now)
-	case m.Boot != nil:
-		m.advanceBootstrap(now)
+		m.keeper.writing = m.entry.Marker.Changing
+		m.engine.Disk.Start(restart.EncodeMarker(m.entry.Marker))
 	}
 }
 
@@ -203,9 +150,13 @@ const (
 	markerPeriod = int64(time.Minute)
 )
 
-// chores repeats what others may have missed while the domain is being made, and ends a node whose domain never opened.
+// chores does what a process in Raft does once a second.
 func (m *Node) chores(now lock.Time) {
-	m.stepAt = now.Mono + chorePause
+	if m.isEnding() {
+		m.choresAt = engine.Never
+		return
+	}
+	m.choresAt = now.Mono + chorePause
 	m.noteMarker(now.Mono)
 	m.noteSilence()
 	m.measureDistance(now)
@@ -215,35 +166,18 @@ func (m *Node) chores(now lock.Time) {
 	if now.Mono-m.writes.StartAt >= markerPeriod {
 		m.writes.Wanted = true
 	}
-	switch registry := m.registry(); {
-	case m.burned:
-		m.neverOpened(nil)
-	case registry.Burned:
-		m.burned = true
-	case registry.Open:
-		m.Boot = nil
-	case m.Boot != nil:
-		m.tellAcceptances(m.Boot.Propose())
-		if m.isTooLate(now) && !m.replica.raft.Status().BootstrapHeld {
-			m.neverOpened(nil)
-		}
-	}
 }
 
 // isEnding reports whether this process has ended its work, or is about to.
-func (m *Node) isEnding() bool { return !m.running || m.loss.leaving != nil }
+func (m *Node) isEnding() bool { return !m.running || m.entry.Phase() == entry.Leaving }
 
 // endWith ends the process because of err.
 func (m *Node) endWith(err error) {
 	if m.running {
 		m.running = false
+		m.handle(entry.Stopped{})
 		m.Fail(err)
 	}
-}
-
-// keep changes the marker, and calls then when the change is on the disk.
-func (m *Node) keep(next *restart.Marker, then func()) {
-	m.marker, m.writes.Wanted, m.onDisk, m.stepAt = next, true, then, engine.Never
 }
 
 // Written implements engine.Authority.
@@ -255,12 +189,11 @@ func (m *Node) Written(now lock.Time, err error) {
 	if err == nil {
 		m.keeper.noteWritten()
 	}
-	switch then := m.onDisk; {
-	case errors.Is(err, restart.ErrLasting) && then != nil:
+	switch {
+	case errors.Is(err, restart.ErrLasting) && m.entry.AwaitsWrite():
 		m.endWith(err) // it will never succeed
-	case err == nil && then != nil && !m.writes.Wanted:
-		m.onDisk = nil
-		then()
+	case err == nil && !m.writes.Wanted:
+		m.handle(entry.Written{})
 	}
 	// Else nothing was promised yet. To end here would cost the next process a NodeID, and a new domain its opening.
 	m.noteMarker(now.Mono)
@@ -295,12 +228,11 @@ func (m *Node) Unready(now int64) engine.NotReady {
 }
 
 func (m *Node) unready(now int64) engine.NotReady {
-	registry, why := m.registry(), m.waiting
+	registry, why := m.registry(), m.entry.Waiting(m.view())
 	voter := registry.Voter(m.Plan.Seat)
 	switch {
-	case m.restarted != 0 && !registry.Open:
-		text := fmt.Sprintf("seat %d: %s", m.restarted, m.restartedText())
-		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: text}
+	case why.Code != "" && m.entry.FirstNodeRestarted():
+		return why
 	case m.replica.raft == nil:
 	case (m.Plan.Mode != Bootstrap || registry.Open) && (voter == nil || voter.Member != m.Self):
 		return engine.NotReady{Code: engine.NotReadyCatchingUp, Why: "this node is catching up to take over its seat"}
@@ -318,7 +250,8 @@ func (m *Node) TokenBase() uint64 { return 0 }
 
 // Deadline implements engine.Authority.
 func (m *Node) Deadline() int64 {
-	return min(m.stepAt, m.Transport.Deadline(), m.replica.tickAt, m.replica.giveUpAt, m.loss.lookAt, m.loss.leaveAt)
+	return min(m.entry.Deadline(), m.choresAt, m.Transport.Deadline(), m.replica.tickAt, m.replica.giveUpAt,
+		m.loss.lookAt)
 }
 
 // MayLeave implements engine.Authority. A grant that the log holds may be sent.
@@ -329,10 +262,10 @@ func (m *Node) AfterBatch() { m.Transport.Flush() }
 
 // Final implements engine.Authority. What could not be written has its last chance.
 func (m *Node) Final(lock.Time) (slot []byte) {
+	waitsItsTurn := m.writes.Wanted && !m.entry.AwaitsWrite() // behind a write that is under way
 	m.withdraw()
-	waitsItsTurn := m.writes.Wanted && m.onDisk == nil // behind a write that is under way
 	if waitsItsTurn || m.writes.Failure != nil && !m.writes.InFlight {
-		return restart.EncodeMarker(m.marker)
+		return restart.EncodeMarker(m.entry.Marker)
 	}
 	return nil
 }
@@ -345,7 +278,7 @@ func (m *Node) Unwritten(_ lock.Time, err error) error {
 		return nil
 	case errors.Is(err, restart.ErrLost):
 		return fmt.Errorf("the state file of this node is gone: %v; its next start needs a credential: %s",
-			err, replaceAdvice(m.Plan.Seat, m.Plan.PeerAddr))
+			err, m.entry.ReplaceAdvice())
 	}
 	return fmt.Errorf("writing the state file at the stop: %v; the next start brings the file up to date", err)
 }

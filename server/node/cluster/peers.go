@@ -8,9 +8,8 @@ import (
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
-	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
 
@@ -18,7 +17,7 @@ import (
 func (m *Node) Identity(other raft.Member) peer.Identity {
 	return peer.Identity{
 		Domain: m.Plan.Domain, Self: m.Self, Seat: m.Plan.Seat, Credential: m.Plan.Credential, ClientAddr: m.cfg.ClientAddr,
-		Term: m.replica.state.Term, Shown: m.shown[other], Prior: m.keeper.own,
+		Term: m.replica.state.Term, Shown: m.shown[other], Prior: m.entry.PriorLeases(),
 	}
 }
 
@@ -35,11 +34,10 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 	}
 	switch {
 	case why == raft.RefuseOtherIncarnation:
-		m.noteRestart(in.Seat)
-	case why == raft.RefuseDomain && m.Boot != nil && !m.Plan.isHandedOver() && in.Credential != (raft.CredentialID{}):
-		m.otherCredential = in.Seat
-		m.wake()
-		return peer.Refusal{Reason: why, Text: "another bootstrap credential: " + sameCredential}
+		m.handle(entry.PeerRestarted{Seat: in.Seat})
+	case why == raft.RefuseDomain && m.Boot != nil && !m.entry.Route.IsHandedOver() && in.Credential != (raft.CredentialID{}):
+		m.handle(entry.OtherCredential{Seat: in.Seat})
+		return peer.Refusal{Reason: why, Text: "another bootstrap credential: " + entry.SameCredential}
 	case why == raft.RefuseDomain:
 		m.noteForeignCall(in)
 	}
@@ -51,32 +49,10 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 	}
 	m.keeper.noteVersion(in)
 	m.noteTerm(in.Sender, in.Term)
-	if m.Boot != nil && in.Role == wire.PeerRolePeer && in.Dialled == "" && in.Credential == m.Plan.Credential {
-		m.Boot.PeerShown(raft.MemberInfo{Member: in.Sender, Seat: in.Seat, ClientAddr: in.ClientAddr})
-		if m.otherCredential == in.Seat {
-			m.otherCredential = 0
-		}
-		m.wake()
+	if in.Role == wire.PeerRolePeer && in.Dialled == "" && in.Credential == m.Plan.Credential {
+		m.handle(entry.PeerShown{Info: raft.MemberInfo{Member: in.Sender, Seat: in.Seat, ClientAddr: in.ClientAddr}})
 	}
 	return peer.Refusal{}
-}
-
-// noteRestart notes that a first node has restarted. Its earlier process was named in the making of the domain: unless that opens at once,
-// it never will, and nobody should have to wait for the credential's end to hear of it.
-func (m *Node) noteRestart(seat raft.Seat) {
-	if m.Boot == nil || m.registry().Open || m.restarted == seat {
-		return
-	}
-	m.restarted = seat
-	m.engine.Log.Warn(m.restartedText(), "seat", seat)
-}
-
-func (m *Node) restartedText() string {
-	const text = "a node was restarted before the new cluster had formed: if it does not form, start again with "
-	if m.Plan.succeeds() {
-		return text + "`ticketing cluster refound`"
-	}
-	return text + m.initCommand()
 }
 
 // refusalOf words a refusal.
@@ -121,17 +97,27 @@ func (m *Node) measureDistance(now lock.Time) {
 
 // Connected implements peer.Driver: what is known of the bootstrap is told again on each new connection.
 func (m *Node) Connected(*peer.Introduction) {
-	m.wake()
-	m.hastenOpening()
+	m.handle(entry.Connected{})
+	if m.entry.Phase() == entry.Opening && !m.registry().Open {
+		m.replica.raft.ReportConnected()
+	}
 }
 
 // Receive implements peer.Driver.
 func (m *Node) Receive(now lock.Time, from *peer.Introduction, f *wire.PeerFrame) error {
 	switch f.Type {
 	case wire.PeerTypeInitialConfig:
-		return m.takeInitialConfig(f.Body)
+		initial, err := raft.DecodeInitialConfig(f.Body)
+		if err == nil {
+			m.handle(entry.Proposed{Initial: initial})
+		}
+		return err
 	case wire.PeerTypeAccepted:
-		return m.takeAccepted(f.Body)
+		accepted, err := raft.DecodeAccepted(f.Body)
+		if err == nil {
+			m.handle(entry.Accepted{Acceptance: *accepted})
+		}
+		return err
 	}
 	if from.Own != m.Self {
 		return errEarlierIdentity
@@ -150,9 +136,7 @@ func (m *Node) Receive(now lock.Time, from *peer.Introduction, f *wire.PeerFrame
 
 // Ended implements peer.Driver: a process that dies has its connections closed, so this is a hint that it did.
 func (m *Node) Ended(from *peer.Introduction) {
-	if m.Boot != nil {
-		m.Boot.PeerGone(from.Sender)
-	}
+	m.handle(entry.PeerGone{Member: from.Sender})
 	if m.replica.raft != nil && from.Bound {
 		m.replica.raft.ReportConnectionLoss(from.Sender)
 	}
@@ -161,41 +145,9 @@ func (m *Node) Ended(from *peer.Introduction) {
 // errEarlierIdentity ends a connection that is bound to a member which this process has given up being.
 var errEarlierIdentity = errors.New("the connection is meant for a member that this node no longer is")
 
-// errRestartAsNew says that this process can no longer be a member, but that the next one may.
-var errRestartAsNew = succession.ErrRestartAsNew
-
-// errGivenUp ends a learner that was given up: its seat's voter is an earlier process of its own, so that the next one can ask again.
-var errGivenUp = fmt.Errorf("%w: it was given up before it became a voter", errRestartAsNew)
-
-// Refused implements peer.Driver. Two refusals end the process, and one more during a bootstrap.
+// Refused implements peer.Driver. A refusal of a member that this process has given up being does not count.
 func (m *Node) Refused(by *peer.Introduction, why peer.Refusal) {
-	switch {
-	case by.Own.Incarnation != m.Self.Incarnation: // That was meant for a member that this process has given up being.
-	case why.Reason == raft.RefuseRetired && !why.Voter.IsZero():
-		m.retire(why.Voter)
-	case m.Plan.succeeds() && m.replica.raft == nil &&
-		(why.Reason == raft.RefuseRetired || why.Reason == raft.RefuseOtherIncarnation):
-		m.noteRestart(m.Plan.Seat) // it stays, for the next attempt to refound the cluster
-	case why.Reason == raft.RefuseRetired, // the NodeID, of another process
-		why.Reason == raft.RefuseOtherIncarnation && m.Boot != nil && m.replica.raft == nil:
-		if m.waitsAgain(fmt.Sprintf("another process has already used seat %d in this cluster", m.Plan.Seat)) {
-			return
-		}
-		m.fail(restart.Lastingf("TICKETING_SEAT=%d: another process has already used this seat: %s; "+
-			"if `ticketing cluster status` shows that the cluster has never formed, start again with %s",
-			m.Plan.Seat, replaceAdvice(m.Plan.Seat, m.Plan.PeerAddr), m.initCommand()))
-	case why.Reason == raft.RefuseRegressed:
-		m.fail(fmt.Errorf("%w: member %v has seen it in a later term, so its memory was restored or copied, which is forbidden", errRestartAsNew, by.Sender))
-	}
-}
-
-// retire ends the membership of a node whose seat has another voter.
-func (m *Node) retire(voter raft.Member) {
-	why := fmt.Sprintf("this node is retired: member %v has taken over seat %d", voter, m.Plan.Seat)
-	switch {
-	case m.marker != nil && m.marker.Has(voter.Incarnation):
-		m.fail(errGivenUp)
-	case !m.waitsAgain(why):
-		m.fail(restart.Lastingf("%s; %s", why, m.retiredAdvice()))
+	if by.Own.Incarnation == m.Self.Incarnation {
+		m.handle(entry.Refused{By: by.Sender, Why: why})
 	}
 }

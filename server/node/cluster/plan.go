@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
@@ -126,7 +126,7 @@ func (s *Start) Plan() (d Plan, err error) {
 	case bootstrap != nil && (m == nil || m.Domain != raft.Domain(bootstrap.Domain)):
 		err = s.bootstraps(&d, bootstrap)
 	case m == nil && d.waits:
-		d.empty()
+		d.follow(entry.EmptyRoute(s.Seat, s.Peers))
 	case m == nil:
 		err = restart.Lastingf("%s; TICKETING_STATE_DIR=%q has no state file from an earlier start%s", s.Choices, s.StateDir, inBrackets(d.Notes))
 	default:
@@ -158,7 +158,7 @@ func (s *Start) usable(d *Plan) (given Credentials, err error) {
 		d.note("%v, so it is ignored", why)
 	}
 	ended := func(name string, end int64) {
-		d.note("%s expired at %s (the clock says %s), so it is ignored", name, formatMillis(end), formatMillis(s.NowMillis))
+		d.note("%s expired at %s (the clock says %s), so it is ignored", name, entry.FormatMillis(end), entry.FormatMillis(s.NowMillis))
 	}
 	if c := given.Bootstrap; c != nil && c.Expired(s.NowMillis) {
 		ended("TICKETING_BOOTSTRAP", c.NotAfterMillis)
@@ -191,32 +191,53 @@ func (s *Start) bootstraps(d *Plan, c *auth.BootstrapCredential) error {
 	case c.Early(s.NowMillis):
 		// It will be valid when the clock gets there: a later start can succeed.
 		return fmt.Errorf("TICKETING_BOOTSTRAP is not valid before %s, and the clock says %s: set the clock of this machine, or of the one that ran "+
-			"ticketing cluster init", formatMillis(c.NotBeforeMillis), formatMillis(s.NowMillis))
+			"ticketing cluster init", entry.FormatMillis(c.NotBeforeMillis), entry.FormatMillis(s.NowMillis))
 	}
-	d.bootstrap(c, s.Given.BootstrapID, s.Seat)
+	d.follow(entry.BootstrapRoute(c, s.Given.BootstrapID, s.Seat))
 	return nil
 }
 
-// bootstrap makes d the plan of the first node in a seat of the domain of c.
-func (d *Plan) bootstrap(c *auth.BootstrapCredential, id raft.CredentialID, seat raft.Seat) {
-	d.Mode, d.Bootstrap, d.Domain = Bootstrap, c, raft.Domain(c.Domain)
-	d.Seat, d.PeerAddr = seat, c.Seats[seat-1].PeerAddr
-	d.Credential, d.CredentialEnd, d.LookAt = id, c.NotAfterMillis, nil
-	for _, other := range c.Seats {
-		d.LookAt = append(d.LookAt, other.PeerAddr)
+// planSuccessor plans the bootstrap of the successor that the marker holds. It reports false if there is none to use.
+func (s *Start) planSuccessor(d *Plan) bool {
+	c := s.Given.Successor
+	if c == nil {
+		return false
+	}
+	if why := entry.SuccessorRefusal(d.Marker, c, s.NowMillis); why != "" {
+		d.note("the cluster was to be refounded, but this node %s: that attempt has failed", why)
+		return false
+	}
+	d.follow(entry.BootstrapRoute(c, s.Given.SuccessorID, d.Marker.Seat))
+	return true
+}
+
+// dropEarlier takes the credentials of domains away that this node has left for a successor. With them it would begin
+// such a domain once more, or look for it in vain.
+func (given *Credentials) dropEarlier(d *Plan) {
+	const text = "%s is from before this cluster was refounded or started anew, so it is ignored"
+	if c := given.Bootstrap; c != nil && d.Marker != nil && slices.Contains(d.Marker.Earlier, c.Domain) {
+		d.note(text, "TICKETING_BOOTSTRAP")
+		given.Bootstrap = nil
+	}
+	if c := given.Join; c != nil && d.Marker != nil && slices.Contains(d.Marker.Earlier, c.Domain) {
+		d.note(text, "TICKETING_JOIN")
+		given.Join = nil
 	}
 }
 
-// empty makes d the plan of a process that is in no domain. Only its environment says where it belongs.
-func (d *Plan) empty() {
-	d.Mode, d.Domain, d.Seat, d.PeerAddr = Empty, raft.Domain{}, d.givenSeat, d.givenPeers[d.givenSeat-1]
-	d.Bootstrap, d.Join, d.Credential, d.CredentialEnd, d.ElseRejoin = nil, nil, raft.CredentialID{}, 0, false
-	d.LookAt = slices.Clone(d.givenPeers)
+// route returns the way into a domain that d describes.
+func (d *Plan) route() entry.Route {
+	return entry.Route{
+		Path: entry.Path(d.Mode - Alone), Domain: d.Domain, Seat: d.Seat, PeerAddr: d.PeerAddr, LookAt: d.LookAt,
+		Credential: d.Credential, CredentialEnd: d.CredentialEnd, Bootstrap: d.Bootstrap, Join: d.Join,
+		Marker: d.Marker,
+	}
 }
 
-// skipOwnAddress takes this node's own address out of those at which it looks for the cluster.
-func (d *Plan) skipOwnAddress() {
-	d.LookAt = slices.DeleteFunc(d.LookAt, func(a string) bool { return a == d.PeerAddr })
+// follow makes d describe a route. The modes after Alone are the paths, in the same order.
+func (d *Plan) follow(r entry.Route) {
+	d.Mode, d.Domain, d.Seat, d.PeerAddr, d.LookAt = Alone+Mode(r.Path), r.Domain, r.Seat, r.PeerAddr, r.LookAt
+	d.Credential, d.CredentialEnd, d.Bootstrap, d.Join = r.Credential, r.CredentialEnd, r.Bootstrap, r.Join
 }
 
 func (s *Start) joins(d *Plan, c *auth.JoinCredential) {
@@ -261,7 +282,7 @@ func (s *Start) compare(d *Plan) error {
 		return restart.Lastingf("TICKETING_PEER_ADVERTISE=%q: the %s says that the other nodes reach this one at %q; remove the variable, or %s",
 			given, source, d.PeerAddr, d.otherAddress(given))
 	}
-	d.skipOwnAddress()
+	d.LookAt = slices.DeleteFunc(d.LookAt, func(a string) bool { return a == d.PeerAddr })
 	if len(d.LookAt) == 0 {
 		return restart.Lastingf("TICKETING_PEERS: required, because no state file or credential says where the other nodes are: "+
 			"give the peer address of at least one of them%s", inBrackets(d.Notes))
@@ -304,8 +325,4 @@ func inBrackets(notes []string) string {
 		return ""
 	}
 	return " (" + strings.Join(notes, "; ") + ")"
-}
-
-func formatMillis(unixMillis int64) string {
-	return time.UnixMilli(unixMillis).UTC().Format(time.RFC3339)
 }

@@ -8,6 +8,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/wire"
 )
 
@@ -101,6 +102,7 @@ func (r *replica) decide(now lock.Time) {
 func (m *Node) withdraw() {
 	m.running, m.replica.raft = false, nil
 	m.replica.tickAt, m.replica.giveUpAt = engine.Never, engine.Never
+	m.handle(entry.Stopped{})
 }
 
 // tick makes Raft catch up with the time. After a stall it does not: what had arrived has been stepped, and time starts anew.

@@ -6,6 +6,7 @@ import (
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
 )
@@ -136,12 +137,6 @@ func (m *Node) newestOther() (newest raft.NodeID) {
 	return newest
 }
 
-// fail ends a process that can be no member any more. It needs no permission to stop, and does not warn of its lack.
-func (m *Node) fail(err error) {
-	m.stop.own.gaveUp = true
-	m.Fail(err)
-}
-
 // stopUnasked has this node end without permission, because of why.
 func (m *Node) stopUnasked(why string) {
 	m.stop.own.gaveUp = true
@@ -177,7 +172,7 @@ func (m *Node) keepsLead(now lock.Time) bool {
 	if p.handedIn == 0 || p.handedIn == m.replica.state.Term {
 		return false
 	}
-	return now.Mono-p.followed < m.replica.electionPatience+2*int64(askPauseMax) || under != nil && under.Admitted()
+	return now.Mono-p.followed < m.replica.electionPatience+2*int64(entry.AskPauseMax) || under != nil && under.Admitted()
 }
 
 // handedOver has a leader that ends let another one lead, if somebody can, and reports whether that is over.

@@ -431,8 +431,8 @@ type simWriter struct {
 func (s simWriter) Start(slot []byte) {
 	p := s.p
 	p.w.after(p.w.between(0, p.w.opt.diskDelay), func() {
-		if p.sealed {
-			return // a later write has the last word
+		if p.sealed || p.h.starts != p.id {
+			return // a later write has the last word, or the next process has the directory to itself
 		}
 		d := &p.h.disk
 		spared := d.after > 0
@@ -442,8 +442,8 @@ func (s simWriter) Start(slot []byte) {
 			p.w.after(100*ms, func() { s.Start(slot) })
 			return
 		}
-		if !p.alive && (p.h.starts != p.id || p.w.chance(500)) {
-			return // the crash came first; the next process has the directory to itself
+		if !p.alive && p.w.chance(500) {
+			return // the crash came first
 		}
 		if d.fails = d.broken && !spared || p.w.opt.oddDisk && !p.w.healed && p.w.chance(200); d.fails {
 			p.w.cover["a disk refuses a write"]++

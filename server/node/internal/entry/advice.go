@@ -1,0 +1,121 @@
+package entry
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
+)
+
+// SameCredential is what to do about nodes of one bootstrap that were given different credentials.
+const SameCredential = "all nodes of a new cluster need the same TICKETING_BOOTSTRAP"
+
+// Waiting says why the process is not ready, as far as its way in is the reason. The code is "" if it is not.
+func (m *Machine) Waiting(v View) engine.NotReady {
+	switch {
+	case m.FirstNodeRestarted() && !v.Open:
+		text := fmt.Sprintf("seat %d: %s", m.state.founding.restarted, m.restartedText())
+		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: text}
+	case m.wasInRaft && v.Running:
+		return engine.NotReady{}
+	}
+	return m.waiting
+}
+
+// FirstNodeRestarted reports whether this process makes a domain, one of whose first nodes has restarted.
+func (m *Machine) FirstNodeRestarted() bool { return m.isIn(first) && m.state.founding.restarted != 0 }
+
+// AwaitsNewCluster reports whether this process has a credential of `ticketing cluster init` or `ticketing cluster
+// bootstrap`, whose cluster has not opened yet. Its marker may still be that of the cluster before.
+func (m *Machine) AwaitsNewCluster(v View) bool {
+	if !m.isIn(first) || m.Route.Succeeds() || v.Open {
+		return false
+	}
+	return !m.Route.IsHandedOver() || !m.isTooLate(v)
+}
+
+// BootstrapAdvice says how the cluster gets to open. It is for a process that awaits a new cluster.
+func (m *Machine) BootstrapAdvice() string {
+	missing := m.state.founding.boot.Missing()
+	switch {
+	case m.FirstNodeRestarted():
+		return m.restartedText()
+	case m.Route.IsHandedOver():
+		return "check that the nodes reach each other; if the cluster does not open, run " + m.initCommand() + " again"
+	case len(missing) == 0:
+		return "check that the nodes reach each other; if one has ended, start all with a new credential from " +
+			m.initCommand()
+	case slices.Contains(missing, m.Route.Seat):
+		return "all nodes run: check that they reach each other, and that each can write its state directory"
+	}
+	var seats []string
+	for _, seat := range missing {
+		seats = append(seats, fmt.Sprintf("seat %d (%s)", seat, m.Route.Bootstrap.Seats[seat-1].PeerAddr))
+	}
+	return fmt.Sprintf("start %s with the same TICKETING_BOOTSTRAP as the other nodes; if a node runs with it "+
+		"already, check that the nodes reach each other", strings.Join(seats, " and "))
+}
+
+// bootstrapWait says whom a bootstrap waits for; other is a seat whose node was given another credential, or 0.
+func bootstrapWait(missing []raft.Seat, other raft.Seat) string {
+	verb := "do"
+	if len(missing) == 1 {
+		verb = "does"
+	}
+	text := fmt.Sprintf("waiting for the nodes of the bootstrap: %s %s not take part yet", seatsText(missing), verb)
+	if other != 0 {
+		text += fmt.Sprintf("; the node of seat %d was given another credential than this one: %s",
+			other, SameCredential)
+	}
+	return text
+}
+
+// seatsText is "seat 3" or "seats 1, 3".
+func seatsText(seats []raft.Seat) string {
+	text := strings.Trim(strings.ReplaceAll(fmt.Sprint(seats), " ", ", "), "[]")
+	if len(seats) == 1 {
+		return "seat " + text
+	}
+	return "seats " + text
+}
+
+func (m *Machine) restartedText() string {
+	const text = "a node was restarted before the new cluster had formed: if it does not form, start again with "
+	if m.Route.Succeeds() {
+		return text + "`ticketing cluster refound`"
+	}
+	return text + m.initCommand()
+}
+
+// initCommand is the command that makes another credential in place of one whose cluster did not open. It keeps
+// --after-loss, because nodes with empty disks would not wait for the old leases without it.
+func (m *Machine) initCommand() string {
+	switch r := &m.Route; {
+	case r.IsHandedOver() && r.Bootstrap.HandOver.Overrides:
+		return "`ticketing cluster bootstrap --after-loss`"
+	case r.IsHandedOver():
+		return "`ticketing cluster bootstrap`"
+	case r.Path == Bootstrap && r.Bootstrap.AfterLoss:
+		return "`ticketing cluster init --after-loss`"
+	}
+	return "`ticketing cluster init`"
+}
+
+// ReplaceAdvice says how this node gets into its seat of a cluster that runs.
+func (m *Machine) ReplaceAdvice() string {
+	return fmt.Sprintf("run `ticketing cluster replace --seat %d --peer-addr %s`, and start this node with the "+
+		"TICKETING_JOIN that it prints, and without TICKETING_BOOTSTRAP", m.Route.Seat, m.Route.PeerAddr)
+}
+
+// retiredAdvice is for a node whose seat another machine has taken over.
+func (m *Machine) retiredAdvice() string {
+	return "switch this node off; to give it the seat back, " + m.ReplaceAdvice()
+}
+
+// FormatMillis shows a time in Unix ms to an operator.
+func FormatMillis(unixMillis int64) string {
+	return time.UnixMilli(unixMillis).UTC().Format(time.RFC3339)
+}

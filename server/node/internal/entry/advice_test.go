@@ -1,0 +1,18 @@
+package entry
+
+import (
+	"testing"
+
+	"ticketing.internal/raft"
+)
+
+func TestWhomABootstrapWaitsFor(t *testing.T) {
+	for want, missing := range map[string][]raft.Seat{
+		"waiting for the nodes of the bootstrap: seat 3 does not take part yet":   {3},
+		"waiting for the nodes of the bootstrap: seats 1, 3 do not take part yet": {1, 3},
+	} {
+		if got := bootstrapWait(missing, 0); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package entry
+
+import (
+	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/restart"
+)
+
+// IsEnding reports whether this process has ended its work, or is about to.
+func (m *Machine) IsEnding(v View) bool { return !v.Running || !m.isIn(active) }
+
+// Report returns what the way in and the marker say in a survey. The node adds what it knows of Raft and of callers.
+func (m *Machine) Report(v View) *succession.Report {
+	r, f := markerReport(m.Marker), m.state.founding
+	if m.Marker == nil {
+		r.Seat = m.Route.Seat
+	}
+	r.Domain, r.Self, r.WallMillis, r.HearsLeader = m.Route.Domain, m.Self, v.Now.Wall, v.HearsLeader
+	mayOpen := f != nil && f.restarted == 0 && v.Now.Wall <= m.Route.CredentialEnd
+	r.Founding = m.Route.Succeeds() && !v.Open && mayOpen
+	r.Busy = m.whyBusy(v)
+	r.Standing = &succession.Standing{
+		Waits: m.cfg.Waits, Spent: m.wasInRaft || f != nil,
+		Bootstrapping: m.AwaitsNewCluster(v) && (m.Route.IsHandedOver() || mayOpen),
+		Seat:          m.Route.Seat, PeerAddr: m.Route.PeerAddr, Peers: restart.MergeAddresses(m.cfg.Peers),
+	}
+	if k, s := m.Marker, r.Standing; k != nil {
+		s.HasState, s.LongestLeaseMillis, s.Unopened = true, k.LongestLeaseMillis, isUnopened(k)
+	}
+	return r
+}
+
+// whyBusy says why this process cannot take a credential now. It is "" if it can.
+func (m *Machine) whyBusy(v View) string {
+	switch {
+	case m.IsEnding(v):
+		return "is about to end: wait until it has started again"
+	case v.DiskFailing:
+		return "cannot write its state file: repair its disk"
+	case m.isIn(Reserving|Claiming) || m.isIn(Admitted) && m.Route.Path == Join:
+		return "is taking its seat in a cluster that runs: wait"
+	case m.isIn(Probing | Joining):
+		return "waits to join: remove its TICKETING_JOIN, and start it again"
+	case m.AwaitsNewCluster(v):
+		return succession.AwaitsNewCluster + m.BootstrapAdvice()
+	}
+	return ""
+}
+
+// markerReport returns what a marker, which may be nil, says in a survey.
+func markerReport(k *restart.Marker) *succession.Report {
+	if k == nil {
+		return new(succession.Report)
+	}
+	r := &succession.Report{
+		Seat: k.Seat, Homes: k.Homes(), Roster: k.Roster, Changing: k.Changing,
+		MaxLeaseMillis: k.MaxLeaseMillis, TokenMark: k.TokenMark,
+	}
+	if k.Changing != 0 {
+		r.LookAt = k.Peers
+	}
+	return r
+}

@@ -1,0 +1,232 @@
+package entry
+
+// A node with TICKETING_WHEN_EMPTY=wait that is in no domain never starts one. It looks for a leader, and replaces the
+// member in its seat when that member has fallen silent.
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/peer"
+	"ticketing.internal/wire"
+)
+
+const (
+	// vacantAfter is how long the leader must not have heard the member of a seat before an empty node replaces it.
+	vacantAfter = 10 * time.Second
+	// vacancyPoll is how often an empty node asks a leader about its seat.
+	vacancyPoll = time.Second
+	// takingLimit is how long a replacement that an empty node has prepared stands. No other can begin meanwhile.
+	takingLimit = 15 * time.Second
+	// longestBackOff bounds the pause after a failed attempt, which doubles from vacancyPoll.
+	longestBackOff = 30 * time.Second
+
+	noClusterFound = "it has found no leader at the other seats; to start a new cluster, run `ticketing cluster " +
+		"bootstrap` when all nodes run"
+)
+
+// vacancy is what an empty node knows of its seat in a cluster that runs.
+type vacancy struct {
+	unheard      unheardMember // that the present leader has never heard
+	unheardSince int64         // mono ns at which this node first saw that
+	backOff      time.Duration // the pause after the last failed attempt
+}
+
+// unheardMember is a member in the term of one leader.
+type unheardMember struct {
+	incarnation string
+	term        uint64
+}
+
+// attempt is one attempt to take the seat. Any other answer than a success ends it, because a request that is repeated
+// later would rest on an outdated look at the seat.
+type attempt struct {
+	leader     string // its peer address
+	credential string // of the replacement that the leader has prepared
+}
+
+func (m *Machine) startSeeking(Started) {
+	m.do(Rerouted{})
+	m.becomeSeeking(0)
+}
+
+// becomeSeeking begins, after a pause, to ask the other seats until a leader answers.
+func (m *Machine) becomeSeeking(pause time.Duration) {
+	m.become(Seeking)
+	m.ask(&wire.ControlRequest{Kind: wire.ControlStatus}, pause)
+}
+
+// noteSearch takes an answer in the search for a leader. Only a refusal of this node is worth a line in the log,
+// because it is usual that the other seats are empty too, or do not run yet.
+func (m *Machine) noteSearch(addr string, err error) {
+	if errors.Is(err, peer.ErrSecret) || errors.As(err, new(*peer.UnprovedRefusal)) {
+		m.log(slog.LevelWarn, "another seat refuses this node", "asked", addr, "why", err)
+	}
+	if q := m.state.question; len(q.queue) == 0 && q.pause > askPauseMin { // A whole round has found no leader.
+		m.noteVacancy(noClusterFound)
+	}
+}
+
+// noteVacancy says why this node still waits.
+func (m *Machine) noteVacancy(why string) {
+	what := "this node is empty"
+	if m.Marker != nil {
+		what = "this node has no place in a cluster"
+	}
+	m.waiting = engine.NotReady{Code: engine.NotReadyEmpty, Why: what + ": " + why}
+}
+
+// seekAnswered takes the status of a leader, and asks it to prepare the replacement if the seat is vacant.
+func (m *Machine) seekAnswered(e Answered) {
+	status := m.finalAnswer(e)
+	if status == nil {
+		return
+	}
+	if why := m.whyOccupied(status); why != "" {
+		before := m.waiting
+		if m.noteVacancy("a cluster runs, and " + why); m.waiting != before {
+			m.log(slog.LevelInfo, "this node cannot take its seat yet", "why", why)
+		}
+		m.becomeSeeking(vacancyPoll)
+		return
+	}
+	m.become(Preparing)
+	m.state.attempt = &attempt{leader: status.Leader}
+	m.askLeader(&wire.ControlRequest{
+		Kind: wire.ControlPrepare, Seat: uint8(m.Route.Seat), PeerAddr: m.Route.PeerAddr,
+		ValidMillis: uint64(takingLimit.Milliseconds()),
+	})
+}
+
+// whyOccupied says why this node must not replace the member in its seat, by the status of a leader. It is "" if it
+// may.
+func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
+	var status engine.Status
+	if err := json.Unmarshal(reply.Data, &status); err != nil || status.Term == nil {
+		return "the status of its leader cannot be read"
+	}
+	seat := int(m.Route.Seat)
+	isVoter := func(s engine.StatusMember) bool { return s.Seat == seat && s.Role == "voter" }
+	i := slices.IndexFunc(status.Members, isVoter)
+	if i < 0 {
+		return fmt.Sprintf("that cluster has no seat %d: correct TICKETING_SEAT and TICKETING_PEERS", seat)
+	}
+	member, under := &status.Members[i], status.Replacement
+	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)
+	switch {
+	case member.PeerAddr != m.Route.PeerAddr:
+		return fmt.Sprintf("its seat %d is at %s, not at %s: %s", seat, member.PeerAddr, m.Route.PeerAddr,
+			m.retiredAdvice())
+	case silence < vacantAfter:
+		return fmt.Sprintf("this node takes seat %d when the old node in that seat has been silent for %v",
+			seat, vacantAfter)
+	case under != nil && under.NodeID != uint32(m.Self.NodeID):
+		return fmt.Sprintf("this node takes its seat when the replacement in seat %d has finished; if no node "+
+			"comes for that seat, cancel it with `ticketing cluster abort`", under.Seat)
+	}
+	return ""
+}
+
+// silence returns how long the leader of a term has not heard a member at now (mono ns), at least. A leader says
+// nothing about a member that it has never heard, so then the time counts from when this node first saw that.
+func (v *vacancy) silence(now int64, member *engine.StatusMember, term uint64) time.Duration {
+	if member.LastHeardMs != nil {
+		return time.Duration(*member.LastHeardMs) * time.Millisecond
+	}
+	if seen := (unheardMember{member.Incarnation, term}); v.unheard != seen {
+		v.unheard, v.unheardSince = seen, now
+	}
+	return time.Duration(now - v.unheardSince)
+}
+
+// prepareAnswered makes this process head for the replacement that the leader has prepared.
+func (m *Machine) prepareAnswered(e Answered) {
+	if !m.attemptGoesOn(e) {
+		return
+	}
+	prepared, leader := e.Reply, m.state.attempt.leader
+	join := &auth.JoinCredential{
+		Domain: prepared.Domain, Seat: prepared.Seat, NodeID: prepared.Member.NodeID, PeerAddr: prepared.PeerAddr,
+		NotAfterMillis: prepared.ExpiresMillis,
+	}
+	credential, err := join.Mint(m.cfg.Secrets)
+	if err != nil {
+		m.attemptFailed(err.Error())
+		return
+	}
+	m.log(slog.LevelInfo, "the old node in this seat is silent: this node replaces it", "seat", join.Seat)
+	route := m.Route
+	route.Path, route.Join, route.Domain, route.CredentialEnd = Join, join, join.Domain, join.NotAfterMillis
+	m.setRoute(route)
+	m.do(Rerouted{})
+	m.become(Reserving)
+	m.state.attempt = &attempt{leader: leader, credential: credential}
+	fresh := m.newMarker()
+	if m.Route.leavesDomain() {
+		fresh.Succession = m.Marker.Succeed(raft.Roster{})
+		fresh.Earlier = slices.DeleteFunc(fresh.Earlier, func(d raft.Domain) bool { return d == fresh.Domain })
+	}
+	m.write(m.Marker.Enter(fresh))
+}
+
+// lookAgain asks for the status once more. The member may have come back while the marker was written, and nothing but
+// this node checks that.
+func (m *Machine) lookAgain(Written) { m.askLeader(&wire.ControlRequest{Kind: wire.ControlStatus}) }
+
+func (m *Machine) lookAnswered(e Answered) {
+	if !m.attemptGoesOn(e) {
+		return
+	}
+	if why := m.whyOccupied(e.Reply); why != "" {
+		m.attemptFailed(why)
+		return
+	}
+	attempt := m.state.attempt
+	m.become(Claiming)
+	m.state.attempt = attempt
+	m.askLeader(m.admitRequest(attempt.credential))
+}
+
+func (m *Machine) claimAnswered(e Answered) {
+	if m.attemptGoesOn(e) {
+		m.becomeAdmitted(e.Reply)
+	}
+}
+
+func (m *Machine) askLeader(request *wire.ControlRequest) {
+	m.query(m.state.attempt.leader, request, peer.HandshakeLimit)
+}
+
+// attemptGoesOn reports whether the leader has done what was asked. If not, it ends the attempt.
+func (m *Machine) attemptGoesOn(e Answered) bool {
+	switch {
+	case e.Err != nil:
+		m.attemptFailed(e.Err.Error())
+	case e.Reply.Code != wire.ControlDone:
+		m.attemptFailed(e.Reply.Text)
+	default:
+		return true
+	}
+	return false
+}
+
+// attemptFailed ends an attempt to take the seat. A node that has got as far as its marker may have been admitted
+// without hearing of it. So it first asks to be its own replacement, as its next process would.
+func (m *Machine) attemptFailed(why string) {
+	v := &m.vacancy
+	v.backOff = min(max(2*v.backOff, vacancyPoll), longestBackOff)
+	m.log(slog.LevelWarn, "an attempt to take this node's seat has failed: trying again", "why", why)
+	if m.isIn(Preparing) {
+		m.becomeSeeking(v.backOff)
+		return
+	}
+	m.renewSelf()
+	m.becomeRejoining()
+}
