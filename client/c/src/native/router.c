@@ -3,7 +3,7 @@
 static const double ping_after = 5;  /* of sending nothing, or of reading nothing */
 static const double dead_after = 15; /* of reading nothing */
 static const double min_backoff = 0.1;
-static const double max_backoff = 3;
+static const double max_backoff = 3.2;
 static const double short_lived = 1;         /* A connection that lived for less counts as a failure. */
 static const double hint_patience = 1;       /* for a node that others name as the leader to say so itself */
 static const double deposed_patience = 0.25; /* for a leader to say that its term is over, once a later one is known */

@@ -8,7 +8,7 @@ namespace Ticketing.Core;
 internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
 {
     private const double MinBackoffMs = 100;
-    private const double MaxBackoffMs = 3000;
+    private const double MaxBackoffMs = 3200;
 
     /// <summary>A session that lived for less counts as a failure to connect.</summary>
     private const double ShortLivedMs = 1000;

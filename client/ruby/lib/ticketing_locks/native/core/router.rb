@@ -6,7 +6,7 @@ module Ticketing
     # #advance, and empties +commands+, +ended+ and +events+.
     class Router
       MIN_BACKOFF = 0.1
-      MAX_BACKOFF = 3.0
+      MAX_BACKOFF = 3.2
       SHORT_LIVED = 1.0 # A connection that lived for less counts as a failure.
       MAX_HINTED = 8 # addresses outside the settings
       HINT_PATIENCE = 1.0 # for a node that others name as the leader to say so itself
