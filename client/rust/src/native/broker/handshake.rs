@@ -3,8 +3,7 @@
 use super::wire::{read_number, Reply};
 use super::Failure;
 use crate::text::quote;
-use hmac::{Hmac, Mac};
-use sha2::Sha256;
+use ring::hmac;
 
 const MAX_GREETING_BYTES: usize = 256;
 const NONCE_BYTES: usize = 43;
@@ -56,8 +55,9 @@ pub fn take_greeting(received: &mut Vec<u8>) -> Result<Option<Vec<u8>>, Failure>
 impl Handshake<'_> {
     pub fn hello(&self, nonce: &[u8]) -> Vec<u8> {
         let name = self.name.as_bytes();
-        let proof = self.prove(&[b"ticketing v1 client\0", nonce, &self.client_nonce, self.binding, name]);
-        [&[1, name.len() as u8, 0, 0], &self.client_nonce[..], &proof.finalize().into_bytes(), name].concat()
+        let message = [b"ticketing v1 client\0", nonce, &self.client_nonce, self.binding, name].concat();
+        let proof = hmac::sign(&self.key(), &message);
+        [&[1, name.len() as u8, 0, 0], &self.client_nonce[..], proof.as_ref(), name].concat()
     }
 
     /// Takes the welcome from the start of `received`, and checks its proof. Returns None if it is not whole yet.
@@ -77,8 +77,8 @@ impl Handshake<'_> {
         }
         let length = WELCOME_BYTES + read_number(&fixed[2..4]) as usize;
         let Some(leader) = received.get(WELCOME_BYTES..length) else { return Ok(None) };
-        let proof = self.prove(&[b"ticketing v1 server\0", &self.client_nonce, nonce, self.binding]);
-        if proof.verify_slice(&fixed[24..]).is_err() {
+        let message = [b"ticketing v1 server\0", &self.client_nonce[..], nonce, self.binding].concat();
+        if hmac::verify(&self.key(), &message, &fixed[24..]).is_err() {
             return Err(Failure::Distrusted("the server does not know the secret; nothing was asked of it".into()));
         }
         let welcome = Welcome {
@@ -91,10 +91,8 @@ impl Handshake<'_> {
         Ok(Some(welcome))
     }
 
-    fn prove(&self, parts: &[&[u8]]) -> Hmac<Sha256> {
-        let mut mac = Hmac::new_from_slice(self.secret).expect("HMAC takes a key of any length");
-        parts.iter().for_each(|part| Mac::update(&mut mac, part));
-        mac
+    fn key(&self) -> hmac::Key {
+        hmac::Key::new(hmac::HMAC_SHA256, self.secret)
     }
 }
 
