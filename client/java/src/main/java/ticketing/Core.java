@@ -170,8 +170,8 @@ final class Core {
         return jobs.isEmpty() && inFlight() == 0;
     }
 
-    boolean wasEverServed() {
-        return router.wasEverServed();
+    boolean isLockedOut() {
+        return router.isLockedOut();
     }
 
     void report(Claim claim) {

@@ -96,7 +96,7 @@ final class Lead implements Job, Acquires.Caller {
         call = null;
         checkDeadline(now);
         boolean invalid = refusal.kind() == Refusal.Kind.INVALID;
-        boolean lockedOut = refusal.kind() == Refusal.Kind.MISCONFIGURED && !core.wasEverServed();
+        boolean lockedOut = refusal.kind() == Refusal.Kind.MISCONFIGURED && core.isLockedOut();
         if (phase == Phase.CAMPAIGNING && (invalid || lockedOut)) {
             giveUp(refusal, now);
         } else if (phase == Phase.CAMPAIGNING) {

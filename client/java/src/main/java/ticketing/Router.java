@@ -95,10 +95,6 @@ final class Router {
         return domain;
     }
 
-    boolean wasEverServed() {
-        return everServed;
-    }
-
     /** Returns the addresses to dial. Each is answered by connected or dialFailed. */
     List<String> takeDials() {
         if (dials.isEmpty()) {

@@ -339,6 +339,16 @@ class CoreTest {
     }
 
     @Test
+    void aCandidateThatWasNeverServedWaitsWhileOnlySomeNodesRefuseIt() {
+        pass(0);
+        core.dialFailed("a:1", new Handshake.WrongSecret(""), now);
+        core.dialFailed("b:1", new IOException("it is down"), now);
+        Claim lead = acquire("n", 600, true);
+        pass(599_000);
+        assertFalse(lead.acquired.isDone());
+    }
+
+    @Test
     void aDomainThatHasServedDoesNotGiveWayDuringAnElection() {
         reply(connect("a:1"), 'M', 0, 2, 0);
         assertNull(connect("b:1", "two", 100, 0));
