@@ -15,71 +15,23 @@ import (
 	"ticketing.internal/wire"
 )
 
-// trialCase is one point of "What a client must do" in docs/reference/protocol.md.
-type trialCase struct {
-	name string
-	play func(*trial)
-}
-
-// trialCases are all of them.
-func trialCases() []trialCase {
-	all := []trialCase{
-		{"a lock", aLock},
-		{"a server without the token", func(tr *trial) { noProof(tr, func(h *host) { h.token = "another token" }) }},
-		{"TLS", overTLS},
-		{"TLS, proved with the other binding", func(tr *trial) {
-			noProof(tr, tr.certified(), func(h *host) { h.crossed = true })
-		}},
-		{"a grant whose answer is slow", slowGrant},
-		{"a grant that says too long a wait", longWait},
-		{"a late grant", lateGrant},
-		{"no answer", silence},
-		{"a silent server", muteServer},
-		{"a server that refuses the token", refusal},
-		{"a server that gets a new secret", newSecret},
-		{"T", timeout},
-		{"each B", eachBusy},
-		{"a release that gets B", busyRelease},
-		{"a late R", func(tr *trial) {
-			delayedRelease(tr, &delay{by: 2500 * time.Millisecond, onlyOne: true}, false)
-		}},
-		{"a late N", func(tr *trial) { delayedRelease(tr, &delay{by: 1500 * time.Millisecond}, true) }},
-		{"a late N on one connection", func(tr *trial) {
-			delayedRelease(tr, &delay{by: 2500 * time.Millisecond, onlyOne: true}, true)
-		}},
-		{"a late B, and N to the repeated release", func(tr *trial) {
-			delayedRelease(tr, &delay{by: 2500 * time.Millisecond, onlyOne: true, busy: true}, true)
-		}},
-		{"each E", eachError},
-		{"M and the answer", movedAndGranted},
-		{"M", moved},
-		{"M of an older term", movedBack},
-		{"a node that does not lead", follower},
-		{"a node that does not lead, and knows nobody who does", lost},
-		{"another domain", anotherDomain},
-		{"a leftover node of an earlier cluster", func(tr *trial) { leftover(tr, false) }},
-		{"a leftover node, and a follower of the cluster", func(tr *trial) { leftover(tr, true) }},
-		{"M of another domain", movedAnew},
-		{"the age of a waiter", func(tr *trial) { returningWaiter(tr, wire.FeatureAge|1<<7|60_000<<32) }},
-		{"a server that knows no age", func(tr *trial) { returningWaiter(tr, 0) }},
-		{"a server with other features", func(tr *trial) { returningWaiter(tr, 1<<7) }},
-		{"a cancelled acquire whose answer is lost", abandoned},
-	}
-	for _, frame := range []string{"greeting", "welcome", "A", "R"} {
-		for quarters, where := range map[int]string{0: "before", 2: "in", 4: "after"} {
-			all = append(all, trialCase{fmt.Sprintf("the connection ends %s the %s", where, frame), func(tr *trial) { cutAt(tr, cut{frame, quarters}) }})
-		}
-	}
-	return all
-}
-
 func aLock(tr *trial) {
-	h := tr.host()
+	h := tr.host(func(h *host) {
+		h.answer = func(c *visitor, r *wire.Request) {
+			if r.Op == wire.OpAcquire && (r.Wait == 0 || r.Wait > 5000 || r.Lease != 30_000) {
+				tr.fault("the client asks with a wait of %d ms and a lease of %d ms; want 5 s and 30 s", r.Wait, r.Lease)
+			}
+			c.grant(r)
+		}
+	})
 	tr.start(h)
 	for _, id := range []string{"1", "2"} {
 		tr.acquire(id, 5, 30, "k")
 		if tr.expect(id, testTime, "granted") == "" {
 			return
+		}
+		if lasts := tr.end.Sub(tr.asked[id]); lasts < 25*time.Second {
+			tr.fault("the client believes in a lease of 30 s for only %v", lasts)
 		}
 		tr.release(h, id)
 	}
@@ -216,7 +168,7 @@ func silence(tr *trial) {
 	}))
 	tr.acquire("1", 1, 30, "k")
 	tr.expect("1", 20*time.Second, "unknown")
-	if took := time.Since(tr.asked["1"]); took < 3*time.Second {
+	if took := time.Since(tr.asked["1"]); took < 10500*time.Millisecond {
 		tr.fault("the client gives up after %v; an answer may take as long as a majority does", took)
 	}
 	tr.await(withdrawn, "the acquire that nobody waits for is not withdrawn")
@@ -230,7 +182,7 @@ func muteServer(tr *trial) {
 	tr.acquire("1", 40, 30, "k")
 	select {
 	case lived := <-h.ended:
-		if lived < 10*time.Second {
+		if lived < 14*time.Second {
 			tr.fault("the client gives up a silent connection after %v", lived)
 		}
 	case <-time.After(25 * time.Second):
@@ -299,7 +251,10 @@ func timeout(tr *trial) {
 		}
 	}))
 	tr.acquire("1", 1, 30, "k")
-	tr.expect("1", testTime, "timeout")
+	left := tr.require("1", "timeout")
+	if seconds := secondsIn(left); seconds < 2 || seconds > 7.001 {
+		tr.fault("the client says that the holder has %q s left; the server said 7 s", left)
+	}
 }
 
 // busyRelease refuses the first release. The lock is still held then.
@@ -395,7 +350,7 @@ func eachError(tr *trial) {
 	}
 	id := fmt.Sprintf("E-%d", wire.Indeterminate)
 	tr.acquire(id, 5, 30, id)
-	tr.expect(id, testTime, "granted", "unknown")
+	tr.expect(id, testTime, "granted")
 }
 
 // names is the M that names a leader.
@@ -428,7 +383,13 @@ func (tr *trial) redirecting(hints ...wire.Reply) *host {
 func movedAndGranted(tr *trial) {
 	next := tr.untouched("the client takes M for the answer to its acquire, and asks the new leader too")
 	tr.start(tr.host(func(h *host) {
-		h.answer = func(c *visitor, r *wire.Request) { c.send(next.names(3), h.granted(r, 0)) }
+		h.answer = func(c *visitor, r *wire.Request) {
+			if isAcquire(r) {
+				c.send(next.names(3), h.granted(r, 0))
+				return
+			}
+			c.grant(r)
+		}
 	}))
 	tr.acquire("1", 5, 30, "k")
 	tr.expect("1", testTime, "granted")
@@ -451,7 +412,7 @@ func (tr *trial) follows(id string) {
 
 func movedBack(tr *trial) {
 	old := tr.untouched("the client asks the leader of a term that is over")
-	tr.start(tr.redirecting(tr.host().names(7), old.names(5)))
+	tr.start(tr.redirecting(tr.host().names(1<<32+1), old.names(5)))
 	tr.acquire("1", 10, 30, "k")
 	tr.follows("1")
 }
@@ -483,7 +444,7 @@ func anotherDomain(tr *trial) {
 	tr.expect("1", testTime, "granted")
 	end := tr.end
 	h.change(func() {
-		h.welcome.Domain[0]++
+		h.welcome.Domain[15]++ // The other cases change the first byte.
 		clear(h.held)
 		h.answer = func(c *visitor, r *wire.Request) {
 			if left := time.Until(end); left > 0 {
@@ -496,6 +457,7 @@ func anotherDomain(tr *trial) {
 	tr.acquire("2", 15, 30, "k")
 	tr.expect("1", testTime, "ended")
 	tr.expect("2", testTime, "granted", "busy", "unknown") // unknown: it may have been sent before the connection was seen to end
+	tr.lock("3", "another")
 }
 
 // leftover has a node of an earlier cluster, which never serves and is the first to answer. With viaFollower the
@@ -559,14 +521,13 @@ func movedAnew(tr *trial) {
 func cutAt(tr *trial, at cut) {
 	h := tr.host(func(h *host) { h.cut = at })
 	tr.start(h)
-	outcomes := []string{"granted", "unknown"}
-	if at.frame == "greeting" {
-		outcomes = outcomes[:1] // nothing was sent
-	}
 	tr.acquire("1", 15, 30, "k")
-	if tr.expect("1", testTime, outcomes...) == "granted" {
+	if tr.expect("1", testTime, "granted") != "" {
 		if s := tr.hear(500 * time.Millisecond); s.words != nil {
 			tr.fault("the client says %q of a lock that it still holds", s.words)
+		}
+		if !h.holds("k") {
+			tr.fault("the client gives a lock back while its holder believes in it")
 		}
 		tr.release(h, "1")
 	}

@@ -27,6 +27,7 @@ func featureCases(features []string) (cases []trialCase) {
 	}
 	if slices.Contains(features, "leave") {
 		cases = append(cases, trialCase{"a lead that is left to its lease", leftLeader})
+		cases = append(cases, trialCase{"a leader that is left to its lease while it waits", leftWhileWaiting})
 	}
 	return cases
 }
@@ -88,5 +89,24 @@ func leftLeader(tr *trial) {
 	tr.hear(testTime) // This returns when the client has exited.
 	if !h.holds(leadKey0) && !h.holds(leadKey1) {
 		tr.fault("the client releases a lead that was left to its lease")
+	}
+}
+
+// leftWhileWaiting leaves a lead to its lease while the leader waits for its next key. That key must not extend the
+// lead, and the program can still release the lead itself.
+func leftWhileWaiting(tr *trial) {
+	h, next := tr.waitingLeader()
+	withdrawals := h.intercept(isWithdrawal)
+	tr.write("leave 1")
+	tr.require("1", "left")
+	withdrawal := tr.receive(withdrawals, "a leader that is left to its lease does not withdraw its request")
+	next.from.grant(next.Request)
+	withdrawal.from.grant(withdrawal.Request)
+	if !h.awaitFree(string(next.Key)) {
+		tr.fault("a leader that is left to its lease keeps the next key")
+	}
+	tr.write("release 1")
+	if tr.expect("1", testTime, "released", "ended") == "released" && h.holds(otherKey(string(next.Key))) {
+		tr.fault("the client keeps the key of a lead that was left to its lease, and then released")
 	}
 }

@@ -34,6 +34,13 @@ type host struct {
 	held    map[string]wire.Request // by key: the acquire, with the token of its grant
 	conns   map[*visitor]bool
 
+	down           bool                             // it closes each connection at once
+	beforeGreeting func(*visitor) (goOn bool)       // may be nil
+	turnsAway      wire.Failure                     // if it is set, this E comes in place of the welcome
+	forge          func(*wire.Welcome, *wire.Hello) // if it is set, it spoils the proof in the welcome
+	behindWelcome  []wire.Reply                     // these are written together with the welcome
+	dribbles       bool                             // it writes one byte at a time
+
 	newSecret string // if it is set, a client with another secret is refused
 	welcomes  int
 
@@ -53,10 +60,12 @@ type cut struct {
 // visitor is a connection of the client.
 type visitor struct {
 	net.Conn
+	raw     net.Conn // what is below TLS
 	host    *host
 	in      *bufio.Reader
 	waiting map[uint64]string // keys of the acquires without an answer, by owner
 
+	welcomed      bool
 	askedFeatures bool
 	features      wire.Features // that it was told
 }
@@ -70,27 +79,33 @@ func (tr *trial) host(change ...func(*host)) *host {
 	for _, c := range change {
 		c(h)
 	}
-	l, err := net.Listen("tcp", anyPort)
+	h.addr = h.listen(anyPort)
+	return h
+}
+
+// listen serves at one more address, and returns it.
+func (h *host) listen(addr string) string {
+	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		tr.fault("%v", err)
-		return h
+		h.fault("%v", err)
+		return ""
 	}
-	h.addr = l.Addr().String()
 	go func() {
-		<-tr.over.Done()
+		<-h.over.Done()
 		l.Close()
 		h.drop()
 	}()
 	go func() {
 		for {
-			conn, err := l.Accept()
+			raw, err := l.Accept()
 			if err != nil {
 				return
 			}
+			conn := raw
 			if h.tls != nil {
-				conn = tls.Server(conn, h.tls)
+				conn = tls.Server(raw, h.tls)
 			}
-			c := &visitor{Conn: conn, host: h, in: bufio.NewReader(conn), waiting: map[uint64]string{}}
+			c := &visitor{Conn: conn, raw: raw, host: h, in: bufio.NewReader(conn), waiting: map[uint64]string{}}
 			h.mu.Lock()
 			h.conns[c] = true
 			h.dials++
@@ -98,7 +113,7 @@ func (tr *trial) host(change ...func(*host)) *host {
 			go c.serve()
 		}
 	}()
-	return h
+	return l.Addr().String()
 }
 
 // change alters a host that runs.
@@ -123,14 +138,24 @@ func (c *visitor) serve() {
 	defer func() {
 		c.host.trial.mu.Lock()
 		for owner, key := range c.waiting {
-			c.host.lost[key] = owner
+			if !c.host.recalled[owner] {
+				c.host.lost[key] = owner
+			}
 		}
+		inFlight := len(c.waiting) > 0
 		c.host.trial.mu.Unlock()
+		lived := time.Since(began)
+		if inFlight {
+			c.checkReset()
+		}
 		c.Close()
 		c.host.mu.Lock()
 		delete(c.host.conns, c)
 		c.host.mu.Unlock()
-		c.host.ended <- time.Since(began)
+		select {
+		case c.host.ended <- lived:
+		default:
+		}
 	}()
 	if !c.greet() {
 		return
@@ -139,6 +164,9 @@ func (c *visitor) serve() {
 	for c.read(func(b []byte) (int, error) { return wire.DecodeRequest(b, &r) }) {
 		c.host.mu.Lock()
 		answer, mute := c.host.answer, c.host.mute
+		if c.host.forge != nil {
+			c.host.fault("the client sends a request to a server whose proof is wrong")
+		}
 		asksFeatures := r.Op == wire.OpPing && r.Owner == wire.FeaturesOwner
 		switch {
 		case asksFeatures && !c.askedFeatures:
@@ -171,6 +199,12 @@ func (c *visitor) serve() {
 // greet shakes hands, and checks the client's proof.
 func (c *visitor) greet() bool {
 	h := c.host
+	h.mu.Lock()
+	down, before := h.down, h.beforeGreeting
+	h.mu.Unlock()
+	if down || before != nil && !before(c) {
+		return false
+	}
 	var raw [auth.NonceSize]byte
 	rand.Read(raw[:])
 	nonce := auth.EncodeNonce(nil, &raw)
@@ -184,6 +218,9 @@ func (c *visitor) greet() bool {
 	if !c.read(func(b []byte) (int, error) { return wire.DecodeHello(b, &hello) }) {
 		return false
 	}
+	if _, again := drawn.LoadOrStore(hello.Nonce, true); again {
+		h.fault("the client's nonce is not random: it has been used before")
+	}
 	bindings := [][]byte{nil}
 	if session, ok := c.Conn.(*tls.Conn); ok {
 		exporter, err := tlsconf.Binding(session.ConnectionState())
@@ -194,6 +231,10 @@ func (c *visitor) greet() bool {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.turnsAway != 0 {
+		c.write("refusal", wire.AppendReply(nil, new(failure(h.turnsAway, 0))))
+		return false
+	}
 	secret := cmp.Or(h.newSecret, testToken)
 	for i, binding := range bindings {
 		if h.refuses || hello.Proof != auth.ClientProof([]byte(secret), nonce, hello.Nonce[:], binding, hello.Name) {
@@ -204,8 +245,16 @@ func (c *visitor) greet() bool {
 		}
 		w := h.welcome
 		w.Proof = auth.ServerProof([]byte(h.token), hello.Nonce[:], nonce, binding)
+		if h.forge != nil {
+			h.forge(&w, &hello)
+		}
 		h.welcomes++
-		return c.write("welcome", wire.AppendWelcome(nil, &w))
+		c.welcomed = true
+		b := wire.AppendWelcome(nil, &w)
+		for _, r := range h.behindWelcome {
+			b = wire.AppendReply(b, &r)
+		}
+		return c.write("welcome", b)
 	}
 	if !h.refuses && h.newSecret == "" {
 		h.fault("the client's proof is wrong")
@@ -242,6 +291,10 @@ func (c *visitor) write(frame string, b []byte) bool {
 		c.Close()
 		return false
 	}
+	for ; c.host.dribbles && len(b) > 1; b = b[1:] {
+		c.Write(b[:1]) // The last write reports an error.
+		c.host.pause(2 * time.Millisecond)
+	}
 	_, err := c.Write(b)
 	return err == nil
 }
@@ -271,34 +324,6 @@ func (c *visitor) send(replies ...wire.Reply) {
 	c.write(op, b)
 }
 
-// check judges a request by what was asked before.
-func (c *visitor) check(r *wire.Request) {
-	tr, key := c.host.trial, string(r.Key)
-	tr.mu.Lock()
-	lost := tr.lost[key]
-	if r.Op == wire.OpRelease {
-		if r.Owner == lost {
-			delete(tr.lost, key)
-		}
-		tr.mu.Unlock()
-		return
-	}
-	again := tr.owners[r.Owner]
-	tr.owners[r.Owner], c.waiting[r.Owner] = true, key
-	tr.mu.Unlock()
-	f, allowed := wire.CheckAcquire(r)
-	switch {
-	case !allowed:
-		tr.fault("the client sends an acquire that is not allowed: %v", f)
-	case r.Age != 0 && c.features&wire.FeatureAge == 0:
-		tr.fault("the client tells an age to a server that has not said that it reads one")
-	case again:
-		tr.fault("the client sends an acquire of %q twice", key)
-	case lost != 0:
-		tr.fault("the client asks for %q again and has not recalled the acquire before, which may have been granted", key)
-	}
-}
-
 // granted is the answer that grants r, which was read so many ms ago.
 func (h *host) granted(r *wire.Request, millis uint32) wire.Reply {
 	h.mu.Lock()
@@ -308,7 +333,7 @@ func (h *host) granted(r *wire.Request, millis uint32) wire.Reply {
 	h.lastToken++
 	g := *r
 	g.Token = h.lastToken
-	h.held[string(r.Key)] = g
+	h.held[string(r.Key)], h.tokens[r.Owner] = g, g.Token
 	reply := wire.Reply{Op: wire.OpGranted, Owner: r.Owner, Token: g.Token, Millis: millis}
 	h.grants[g.Token] = sent{time.Now(), float64(millis) / 1000, float64(r.Lease) / 1000}
 	return reply

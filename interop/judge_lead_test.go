@@ -18,29 +18,6 @@ const (
 	leaderSeconds   = 9    // the lease of a leader: it changes keys every 3 s, and has 6 s to spare
 )
 
-// leadCases are the points of docs/reference/protocol-lead.md.
-func leadCases() []trialCase {
-	return []trialCase{
-		{"a lead", aLead},
-		{"a candidate that meets a leader", func(tr *trial) { refusedCandidate(tr, 7000, leadKey1) }},
-		{"a candidate that meets a candidate", func(tr *trial) { refusedCandidate(tr, 900, leadKey0) }},
-		{"a candidate with wait 0", hastyCandidate},
-		{"a candidate that waits for ever", patientCandidate},
-		{"a candidate whose second key is late", lateCandidate},
-		{"a candidate after a failover", movedCandidate},
-		{"a leader whose next key is late", lateLeader},
-		{"a leader whose key is released by force", forcedLeader},
-		{"a leader that hears \"not held\" late", func(tr *trial) {
-			forcedLeaderToldLate(tr, &delay{by: 1500 * time.Millisecond})
-		}},
-		{"a leader that hears \"not held\" after 6 s", func(tr *trial) {
-			forcedLeaderToldLate(tr, &delay{by: 6 * time.Second})
-		}},
-		{"a leader whose release gets no answer", unansweredLeader},
-		{"a leader and another domain", forgottenLeader},
-	}
-}
-
 // refusesLead reports whether the client takes the line `lead` for nonsense. A client need not lead.
 func refusesLead(tr *trial) bool {
 	tr.start(tr.host())
@@ -180,10 +157,17 @@ func (tr *trial) checkUntil(s said) {
 // aLead follows a leader through two changes of keys.
 func aLead(tr *trial) {
 	var leading atomic.Bool
+	var inTime atomic.Bool
 	var secondToken atomic.Uint64
 	var granted atomic.Pointer[time.Time]
 	h := tr.leadHost(func(c *visitor, r *wire.Request) bool {
 		step, now := stepOf(r), time.Now()
+		if step == nextKey && r.Wait > leaderSeconds*1000/2 {
+			inTime.Store(true)
+		}
+		if step == nextKey && r.Wait > leaderSeconds*1000*2/3+100 {
+			tr.fault("the leader waits for its next key for %d ms, which is beyond its deadline", r.Wait)
+		}
 		switch {
 		case step == secondKey:
 			reply := c.host.granted(r, 0)
@@ -215,19 +199,28 @@ func aLead(tr *trial) {
 		}
 	}
 	leading.Store(false)
+	if !inTime.Load() {
+		tr.fault("the leader does not ask for its next key after a third of its lease, with a wait up to its deadline")
+	}
 	tr.resign(h)
 }
 
 // refusedCandidate refuses the second key once, whose holder has so many ms left. The next wait must be for want.
 func refusedCandidate(tr *trial, millis uint32, want string) {
 	var refused, returned atomic.Bool
+	var refusedAt atomic.Pointer[time.Time]
 	h := tr.leadHost(func(c *visitor, r *wire.Request) bool {
 		switch step := stepOf(r); {
 		case step == secondKey && refused.CompareAndSwap(false, true):
+			refusedAt.Store(new(time.Now()))
 			c.send(wire.Reply{Op: wire.OpTimeout, Owner: r.Owner, Millis: millis})
 			return true
 		case step == firstKey && refused.Load() && returned.CompareAndSwap(false, true) && string(r.Key) != want:
 			tr.fault("the candidate waits for %s after a refusal with %d ms; want %s", r.Key, millis, want)
+		case step == firstKey && refusedAt.Load() != nil && want == leadKey0:
+			if after := time.Since(*refusedAt.Load()); after < 8*time.Millisecond {
+				tr.fault("the candidate asks again %v after it has met another candidate; pause for 10 ms", after)
+			}
 		}
 		return false
 	})

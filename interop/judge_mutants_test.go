@@ -92,7 +92,40 @@ var mutants = []mutant{
 	{"forgets what was cancelled",
 		"broker", "self._releases.take_back(acquire, token, now)", "None",
 		"a cancelled acquire whose answer is lost", "is not recalled"},
+	{"keeps unsent bytes at a close",
+		"router", "discard_unsent=bool(connection.acquires)", "discard_unsent=False",
+		"a deposed leader over TLS", "does not discard its unsent bytes"},
+	{"waits for a deposed leader",
+		"router", "DEPOSED_PATIENCE = 0.25", "DEPOSED_PATIENCE = 250",
+		"a deposed leader", "still waits for a deposed leader"},
+	{"waits for a leader that it cannot reach",
+		"router", "HINT_PATIENCE = 1.0", "HINT_PATIENCE = 100",
+		"a leader with another address", "connect to the others anew"},
+	{"pauses ever longer between dials",
+		"router", "MAX_BACKOFF = 3.2", "MAX_BACKOFF = 32",
+		"a server that hangs up again and again", "the longest pause"},
+	{"acquires in two domains",
+		"router", "self.two_domains = bool(serving)", "self.two_domains = False",
+		"two domains", "while nodes of two domains serve"},
+	{"leaves its domain during an election",
+		"router", "DOMAIN_QUIET = 250.0", "DOMAIN_QUIET = 0.25",
+		"two domains", "its own domain is not over"},
+	{"pings only when it sends nothing",
+		"connection", "min(self.wrote_at, max(self.read_at, self.pinged_at))", "self.wrote_at",
+		"a connection that is busy in one direction", "sends, and reads nothing"},
+	{"waits for ever for a greeting",
+		"dial", "HANDSHAKE_TIME = 5.0", "HANDSHAKE_TIME = 500",
+		"a server that does not greet", "and then dial again"},
+	{"waits for a withdrawal",
+		"broker", "WITHDRAWAL_PATIENCE = 1.0", "WITHDRAWAL_PATIENCE = 100",
+		"a withdrawal without an answer", "does not recall"},
+	{"does not wait for a release that is overtaken",
+		"releases", "OVERTAKE_PATIENCE = 0.25", "OVERTAKE_PATIENCE = 0",
+		"a release that is overtaken", "does not wait 0.25 s"},
 
+	{"gives up as a standby when one node refuses it",
+		"lead", " and self.broker.router.refused_everywhere()", "",
+		"a standby that one node refuses", "only one of its nodes refuses it"},
 	{"has other keys for a lead",
 		"lead", "#lead.{index}", "#leader.{index}",
 		"a lead", "uses the key"},
@@ -161,7 +194,7 @@ func (m mutant) write(t *testing.T) string {
 	if err := os.WriteFile(filepath.Join(folder, path), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return filepath.Join(folder, "tools", "judge")
+	return filepath.Join(folder, "tools", "pipe")
 }
 
 // A change of the Python client learns at once that it must carry a mutant along.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,10 +31,12 @@ type trial struct {
 
 	mu     sync.Mutex
 	faults []string
-	owners map[uint64]bool   // of all acquires
+	owners map[uint64]string // of all acquires, with their key
 	lost   map[string]uint64 // the owner of the acquire of a key whose fate the client cannot know
 	grants map[uint64]sent   // by token
 
+	recalled  map[uint64]bool   // the owners that a recall or a release has named
+	tokens    map[uint64]uint64 // of all grants, by owner
 	lastToken uint64
 }
 
@@ -61,13 +64,15 @@ func judge(t *testing.T, play func(*trial), command ...string) (faults []string,
 	defer end()
 	tr := &trial{
 		T: t, over: over, command: command, said: make(chan said, 100), asked: map[string]time.Time{},
-		owners: map[uint64]bool{}, lost: map[string]uint64{}, grants: map[uint64]sent{}, lastToken: 1 << 40,
-		leaderSeconds: leaderSeconds,
+		owners: map[uint64]string{}, lost: map[string]uint64{}, grants: map[uint64]sent{}, lastToken: 1 << 40,
+		leaderSeconds: leaderSeconds, recalled: map[uint64]bool{}, tokens: map[uint64]uint64{},
 	}
-	play(tr)
+	var played sync.WaitGroup
+	played.Go(func() { play(tr) }) // It has a goroutine of its own, which fatal ends.
+	played.Wait()
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	return tr.faults, !tr.end.IsZero()
+	return slices.Clone(tr.faults), !tr.end.IsZero()
 }
 
 func (tr *trial) fault(format string, args ...any) {
@@ -75,6 +80,21 @@ func (tr *trial) fault(format string, args ...any) {
 	defer tr.mu.Unlock()
 	if f := fmt.Sprintf(format, args...); !slices.Contains(tr.faults, f) {
 		tr.faults = append(tr.faults, f)
+	}
+}
+
+// fatal is a fault after which the case cannot go on. Only the goroutine of the case may call it.
+func (tr *trial) fatal(format string, args ...any) {
+	tr.fault(format, args...)
+	runtime.Goexit()
+}
+
+// until waits for a condition, and ends the case with a fault if it does not come true.
+func (tr *trial) until(holds func() bool, otherwise string) {
+	for end := time.Now().Add(testTime); !holds(); tr.pause(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			tr.fatal("%s", otherwise)
+		}
 	}
 }
 
@@ -162,6 +182,21 @@ func (tr *trial) expect(id string, limit time.Duration, outcomes ...string) stri
 	}
 	tr.fault("the client says %s within %v; want %s %s", answer, limit, id, strings.Join(outcomes, " or "))
 	return ""
+}
+
+// require is expect, but it ends the case after another outcome. It returns the words behind the outcome.
+func (tr *trial) require(id string, outcomes ...string) []string {
+	s := tr.hear(testTime)
+	if len(s.words) < 2 || s.words[0] != id || !slices.Contains(outcomes, s.words[1]) {
+		tr.fatal("the client says %q; want %s %s", strings.Join(s.words, " "), id, strings.Join(outcomes, " or "))
+	}
+	return s.words[2:]
+}
+
+// lock has the client take a key with a lease of 30 s.
+func (tr *trial) lock(id, key string) {
+	tr.acquire(id, 15, 30, key)
+	tr.require(id, "granted")
 }
 
 // release has the client give back the only lock that h has granted.

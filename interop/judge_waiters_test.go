@@ -20,6 +20,9 @@ func returningWaiter(tr *trial, features wire.Features) {
 	next := tr.host(func(h *host) {
 		h.features = features
 		h.answer = func(c *visitor, r *wire.Request) {
+			if r.Op == wire.OpAcquire && r.Wait > 28_100 {
+				tr.fault("the client asks again with a wait of %d ms, although 2 s of its 30 s are over", r.Wait)
+			}
 			if r.Op == wire.OpAcquire && c.features&wire.FeatureAge != 0 {
 				began := <-asked
 				asked <- began
