@@ -15,7 +15,11 @@
 // The clients are installed by the script `install` into a folder outside the sources; the script `run` does that and
 // then runs the tests, which skip what is not installed. The Rust clients need LONG=1.
 //
-// The package also judges native clients of version 1, ours and anybody's (the script `judge`). A trial takes a client through one case; its
-// hosts are servers whose answers are a script. The client speaks the lines of `ticketing pipe`.
-// Mutants of the Python client show that the judge finds mistakes.
+// The package also tests clients of version 1, through a driver that speaks the lines of `ticketing pipe`.
+// docs/internals/client-suite.md describes both parts:
+//
+//   - The judge (judge_*_test.go, and the script `judge`) is for our clients and anybody's. A trial takes a client
+//     through one case, and its hosts are servers whose answers are a script. Mutants of the Python client show that
+//     the judge finds mistakes.
+//   - The shared suite (suite_*_test.go) plays client/testdata/scenarios.txt through our eight clients.
 package interop

@@ -206,7 +206,6 @@ func TestMutantsMatchThePythonClient(t *testing.T) {
 
 // TestFaultsAreFound judges clients that are wrong on purpose.
 func TestFaultsAreFound(t *testing.T) {
-	needsInstalled(t)
 	needsLong(t)
 	needsRuntime(t, "python3")
 	cases := map[string]func(*trial){}

@@ -50,43 +50,20 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 	return faults
 }
 
-// TestNativeClient judges the command that stands behind the flags (interop/judge gives it), or else the clients of this project.
+// TestNativeClient judges the command that stands behind the flags. interop/judge gives it.
 func TestNativeClient(t *testing.T) {
-	if flag.NArg() > 0 {
-		if !reportFaults(t, flag.Args()...) {
-			t.Log(noLead)
-		}
-		return
+	if flag.NArg() == 0 {
+		t.Skip("needs a command: interop/judge COMMAND")
 	}
-	needsInstalled(t)
-	var all sync.WaitGroup // The cases mostly wait, so more clients are judged at once than there are cores.
-	defer all.Wait()
-	for _, c := range []struct {
-		name, runtime string
-		command       []string
-	}{
-		{"Go", "go", []string{filepath.Join(os.Getenv(dirVariable), "ticketing"), "pipe"}},
-		{"Python", "python3", []string{judgeDriver("python")}},
-		{"Python, threads", "python3", []string{judgeDriver("python"), "--threads"}},
-		{"JavaScript", "node", []string{judgeDriver("javascript")}},
-		{"Java", "javac", []string{judgeDriver("java")}},
-		{"Ruby", "ruby", []string{judgeDriver("ruby")}},
-		{"C", "cc", []string{judgeDriver("c")}},
-		{"Rust", "cargo", []string{judgeDriver("rust")}},
-		{"C#", "micromamba", []string{judgeDriver("csharp")}}, // which installs .NET
-	} {
-		all.Go(func() {
-			t.Run(c.name, func(t *testing.T) {
-				if !slices.Contains([]string{"Go", "Python", "JavaScript"}, c.name) {
-					needsLong(t)
-				}
-				needsRuntime(t, c.runtime)
-				buildDriver(t, c.command)
-				if !reportFaults(t, c.command...) {
-					t.Error(noLead)
-				}
-			})
-		})
+	if !reportFaults(t, flag.Args()...) {
+		t.Log(noLead)
+	}
+}
+
+// judgeOurs judges a client of this project, which may leave out no case.
+func judgeOurs(t *testing.T, command ...string) {
+	if !reportFaults(t, command...) {
+		t.Error(noLead)
 	}
 }
 
@@ -108,9 +85,9 @@ func reportFaults(t *testing.T, command ...string) (leads bool) {
 
 func clientFolder(language string) string { return filepath.Join("..", "client", language) }
 
-// judgeDriver speaks the lines of `ticketing pipe` over the native client of a language.
-func judgeDriver(language string) string {
-	return filepath.Join(clientFolder(language), "tools", "judge")
+// driverScript builds the driver of a language if that is needed, and runs it.
+func driverScript(language string) string {
+	return filepath.Join(clientFolder(language), "tools", "pipe")
 }
 
 // buildDriver runs a driver once without input, so that no case has to wait for its compiler.
@@ -164,7 +141,7 @@ func TestPythonOverTLS(t *testing.T) {
 		{"exporter", `^ticketing 1\n1 busy .*TICKETING_TLS_BINDING.*\n$`},
 	} {
 		s := startServer(t, "TICKETING_TLS_CERT="+files.cert, "TICKETING_TLS_KEY="+files.key, "TICKETING_TLS_BINDING="+test.binding)
-		client := exec.Command(judgeDriver("python"))
+		client := exec.Command(driverScript("python"))
 		client.Env = append(os.Environ(), "TICKETING_ADDRS="+strings.Replace(s.Addr(), "127.0.0.1", "localhost", 1), "TICKETING_TOKEN="+testToken, "TICKETING_TLS_CA="+files.ca)
 		client.Stderr = os.Stderr
 		input, inErr := client.StdinPipe()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -24,15 +23,10 @@ const (
 	testTime    = 20 * time.Second // after which what is waited for does not come true any more
 )
 
-// TestMain builds the program, whose command pipe is one of the clients that are judged.
+// TestMain runs the tests, unless a client has started this program as its scripted child.
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(dirVariable); dir != "" {
-		build := exec.Command("go", "build", "-o", filepath.Join(dir, "ticketing"), "ticketing.internal/cmd/ticketing")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)
-			os.Exit(1)
-		}
+	if addr, isChild := strings.CutPrefix(filepath.Base(os.Args[0]), childLinkPrefix); isChild {
+		os.Exit(relayAsChild(addr))
 	}
 	os.Exit(m.Run())
 }

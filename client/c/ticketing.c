@@ -861,9 +861,12 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
 enum { MEMORY_TICK_MILLIS = 5 };
 
 struct place {
-    ticketing_lock *lock;
+    ticketing_lock *lock; /* NULL once a lead that was left to its lease has ended at its limit */
     double limit_at;
+    double lease_end; /* It is later than the end of the lock if the limit comes first. */
     struct place *next;
+    bool leads;
+    char key[129];
 };
 
 struct memory {
@@ -874,29 +877,39 @@ struct memory {
 
 static struct memory *memory_of(const ticketing *client) { return (struct memory *)client->state; }
 
-static const ticketing_lock *first_for_key(const struct memory *memory, const struct terms *terms) {
+static const struct place *first_for_key(const struct memory *memory, const struct place *asker) {
     const struct place *place = memory->queue;
-    while (place->lock->terms.leads != terms->leads || strcmp(place->lock->terms.key, terms->key) != 0)
-        place = place->next;
-    return place->lock;
+    while (place->leads != asker->leads || strcmp(place->key, asker->key) != 0) place = place->next;
+    return place;
 }
 
-static void advance_place(struct memory *memory, struct place *place, double now) {
+/* Returns whether the place stays in the queue. */
+static bool advance_place(struct memory *memory, struct place *place, double now) {
     ticketing_lock *lock = place->lock;
+    if (!lock) return now < place->lease_end;
     if (lock->outcome == WAITING) {
-        const ticketing_lock *holder = first_for_key(memory, &lock->terms);
-        if (holder == lock) {
+        const struct place *holder = first_for_key(memory, place);
+        if (holder == place) {
             place->limit_at = now + lock->terms.limit;
-            grant_lock(lock, ++memory->last_token, min_of(now + lock->terms.lease, place->limit_at));
+            place->lease_end = now + lock->terms.lease;
+            grant_lock(lock, ++memory->last_token, min_of(place->lease_end, place->limit_at));
         } else if (now >= lock->began + lock->terms.wait) {
-            lock->end = holder->terms.leads ? holder->terms.lease : holder->end - now;
+            lock->end = holder->lease_end - now;
             refuse_lock(lock, TICKETING_TIMEOUT, NULL);
         }
     } else if (now >= lock->end) {
+        bool keeps_key = lock->outcome == TICKETING_GRANTED && lock->left_to_lease && now < place->lease_end;
         end_lock(lock, TICKETING_NOT_HELD, NULL);
+        if (keeps_key) {
+            lock->state = NULL;
+            place->lock = NULL;
+            return true;
+        }
     } else if (lock->outcome == TICKETING_GRANTED && lock->terms.leads && !lock->left_to_lease) {
-        lock->end = min_of(now + lock->terms.lease, place->limit_at);
+        place->lease_end = now + lock->terms.lease;
+        lock->end = min_of(place->lease_end, place->limit_at);
     }
+    return lock->outcome == WAITING || lock->outcome == TICKETING_GRANTED;
 }
 
 /* Grants, extends and ends what is due, and drops the places of locks that have ended. */
@@ -905,13 +918,12 @@ static void advance_memory(ticketing *client) {
     double now = read_clock();
     for (struct place **link = &memory->queue; *link;) {
         struct place *place = *link;
-        advance_place(memory, place, now);
-        if (!client->closed && (place->lock->outcome == WAITING || place->lock->outcome == TICKETING_GRANTED)) {
+        if (advance_place(memory, place, now) && !client->closed) {
             link = &place->next;
             continue;
         }
         *link = place->next;
-        place->lock->state = NULL;
+        if (place->lock) place->lock->state = NULL;
         free(place);
     }
 }
@@ -940,6 +952,8 @@ static void ask_memory(ticketing_lock *lock) {
         return;
     }
     place->lock = lock;
+    place->leads = lock->terms.leads;
+    snprintf(place->key, sizeof place->key, "%s", lock->terms.key);
     lock->state = place;
     lock->began = read_clock();
     struct place **last = &memory_of(lock->client)->queue;
@@ -992,8 +1006,9 @@ int ticketing_end_lease(ticketing *client, const char *key) {
     bool was_held = false;
     if (start_transport(client)) {
         for (struct place *place = memory_of(client)->queue; place; place = place->next) {
-            if (place->lock->outcome != TICKETING_GRANTED || strcmp(place->lock->terms.key, key) != 0) continue;
-            end_lock(place->lock, TICKETING_NOT_HELD, NULL);
+            if (strcmp(place->key, key) != 0 || (place->lock && place->lock->outcome != TICKETING_GRANTED)) continue;
+            if (place->lock) end_lock(place->lock, TICKETING_NOT_HELD, NULL);
+            place->lease_end = 0;
             was_held = true;
         }
         advance_memory(client);

@@ -1,37 +1,43 @@
-/* Speaks the lines of `ticketing pipe` over the public functions of the native client.
+/* The driver of the C client. docs/internals/client-suite.md describes its lines.
  *
  * The main thread reads the lines and asks for the locks, so they are asked for in the order of their lines. Each
- * request then has a thread of its own, which waits for the grant and sees the lock through to its end. */
+ * request then has a thread of its own, which waits for the grant and sees the lock through to its release. */
 #define _GNU_SOURCE /* getline, strsep and CLOCK_BOOTTIME */
 #include "../ticketing.h"
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <signal.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #ifndef CLOCK_BOOTTIME
 #define CLOCK_BOOTTIME CLOCK_MONOTONIC
 #endif
 
+enum { MAX_WORDS = 12, MAX_CLIENTS = 4096 };
+
+/* A line that takes time. words[0] is its verb, and words[1] its ID. */
 struct request {
-    char id[33];
+    char *words[MAX_WORDS];
+    ticketing *client;
     ticketing_lock *lock;
-    bool leads;
+    const ticketing_run *run;
     double began;
     pthread_cond_t changed;
-    bool is_granted, wants_release, is_left;
+    bool is_granted, fails;
+    atomic_bool is_over; /* It is to be released, or its job is to return. */
     struct request *next;
 };
 
-static ticketing *locks;
+static ticketing *clients[MAX_CLIENTS];
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the requests */
 static struct request *requests;
+
+static bool is(const char *word, const char *other) { return strcmp(word, other) == 0; }
 
 static double seconds_of(clockid_t clock) {
     struct timespec time;
@@ -39,10 +45,39 @@ static double seconds_of(clockid_t clock) {
     return (double)time.tv_sec + (double)time.tv_nsec / 1e9;
 }
 
-static struct request **find(const char *id) {
-    struct request **link = &requests;
-    while (*link && strcmp((*link)->id, id) != 0) link = &(*link)->next;
-    return link;
+static double parse_seconds(const char *word) {
+    if (is(word, "forever")) return TICKETING_FOREVER;
+    return *word == '+' ? TICKETING_DEFAULT_LEASE : strtod(word, NULL);
+}
+
+/* Replaces each %XX by its byte. */
+static const char *decode(char *text) {
+    for (char *at = text; (at = strchr(at, '%')) && at[1] && at[2]; at++) {
+        *at = (char)strtol((char[]){at[1], at[2], '\0'}, NULL, 16);
+        memmove(at + 1, at + 3, strlen(at + 3) + 1);
+    }
+    return text;
+}
+
+static void say_outcome(const char *id, ticketing_outcome outcome, ticketing_lock *lock) {
+    static const char *const names[] = {
+        [TICKETING_GRANTED] = "left",      [TICKETING_TIMEOUT] = "timeout",   [TICKETING_BUSY] = "busy temporary",
+        [TICKETING_UNKNOWN] = "unknown",   [TICKETING_INVALID] = "invalid",   [TICKETING_CANCELLED] = "cancelled",
+        [TICKETING_RELEASED] = "released", [TICKETING_NOT_HELD] = "not-held", [TICKETING_UNCONFIRMED] = "unconfirmed",
+    };
+    if (outcome == TICKETING_TIMEOUT || outcome == TICKETING_UNKNOWN)
+        printf("%s %s %.3f\n", id, names[outcome], ticketing_left(lock));
+    else if (outcome == TICKETING_BUSY && ticketing_misconfigured(lock))
+        printf("%s busy misconfigured %s\n", id, ticketing_reason(lock));
+    else if (outcome == TICKETING_BUSY || outcome == TICKETING_INVALID)
+        printf("%s %s %s\n", id, names[outcome], ticketing_reason(lock));
+    else
+        printf("%s %s\n", id, names[outcome]);
+}
+
+static void tell_end(void *argument) {
+    struct request *request = argument;
+    if (!request->is_over) printf("%s ended\n", request->words[1]);
 }
 
 /* Returns the deadline in seconds after the request, rounded down, or 0 if the lock has ended. */
@@ -52,95 +87,103 @@ static double deadline_of(const struct request *request) {
     return left > 0 ? (double)(int64_t)((passed + left) * 1000) / 1000 : 0;
 }
 
-static void pause_for(struct request *request, double seconds) {
-    double until = seconds_of(CLOCK_REALTIME) + seconds;
-    struct timespec time = {(time_t)until, (long)((until - (double)(time_t)until) * 1e9)};
-    pthread_cond_timedwait(&request->changed, &mutex, &time);
-}
-
-/* Tells the grant and each later deadline, until the lock ends or its release is wanted. The mutex is held. */
+/* Tells the grant and each later deadline, until the release is wanted. The mutex is held. */
 static void follow(struct request *request) {
     double told = deadline_of(request);
     request->is_granted = true;
-    printf("%s granted %" PRIu64 " %.3f\n", request->id, ticketing_token(request->lock), told);
-    for (double left; !request->wants_release && (left = ticketing_left(request->lock)) > 0;) {
-        pause_for(request, request->leads && left > 0.05 ? 0.05 : left);
+    printf("%s granted %" PRIu64 " %.3f\n", request->words[1], ticketing_token(request->lock), told);
+    ticketing_on_end(request->lock, tell_end, request);
+    while (is(request->words[0], "lead") && !request->is_over) {
         double deadline = deadline_of(request);
-        if (request->leads && deadline > told + 0.5) {
-            told = deadline;
-            printf("%s until %.3f\n", request->id, told);
-        }
+        if (deadline == 0) break;
+        if (deadline > told + 0.5) printf("%s until %.3f\n", request->words[1], told = deadline);
+        double next = seconds_of(CLOCK_REALTIME) + 0.05;
+        struct timespec time = {(time_t)next, (long)((next - (double)(time_t)next) * 1e9)};
+        pthread_cond_timedwait(&request->changed, &mutex, &time);
     }
+    while (!request->is_over) pthread_cond_wait(&request->changed, &mutex);
 }
 
-static void say_refusal(const struct request *request, ticketing_outcome outcome) {
-    if (outcome == TICKETING_TIMEOUT || outcome == TICKETING_UNKNOWN)
-        printf("%s %s %.3f\n", request->id, outcome == TICKETING_TIMEOUT ? "timeout" : "unknown",
-               ticketing_left(request->lock));
-    else if (outcome == TICKETING_CANCELLED)
-        printf("%s cancelled\n", request->id);
-    else
-        printf("%s %s %s\n", request->id, outcome == TICKETING_INVALID ? "invalid" : "busy",
-               ticketing_reason(request->lock));
+static void hold(struct request *request) {
+    ticketing_outcome outcome = ticketing_wait(request->lock);
+    pthread_mutex_lock(&mutex);
+    if (ticketing_token(request->lock) != 0) follow(request);
+    request->is_over = true;
+    pthread_mutex_unlock(&mutex);
+    if (!request->is_granted) say_outcome(request->words[1], outcome, request->lock);
+    outcome = ticketing_release(request->lock);
+    if (request->is_granted) say_outcome(request->words[1], outcome, NULL);
 }
 
-static void finish(struct request *request) {
-    if (request->wants_release) {
-        ticketing_outcome outcome = ticketing_release(request->lock);
-        const char *failure = outcome == TICKETING_NOT_HELD ? "not-held" : "unconfirmed";
-        printf("%s %s\n", request->id, outcome == TICKETING_RELEASED ? "released" : failure);
-        return;
-    }
-    printf("%s ended\n", request->id);
-    if (!request->is_left) sleep(1); /* The program reads that line before another one leads. */
-    ticketing_free(request->lock);
+static int work(const ticketing_run *run, void *argument) {
+    struct request *request = argument;
+    pthread_mutex_lock(&mutex);
+    request->run = run;
+    printf("%s running %" PRIu64 " %" PRId64 " %s\n", request->words[1], run->token, run->round, run->name);
+    if (run->lead) ticketing_on_end(run->lead, tell_end, request);
+    while (!request->is_over) pthread_cond_wait(&request->changed, &mutex);
+    pthread_mutex_unlock(&mutex);
+    return request->fails;
+}
+
+static void once(struct request *request) {
+    static const char *const names[] = {
+        [TICKETING_ONCE_RAN] = "ran",           [TICKETING_ONCE_SKIPPED] = "skipped",
+        [TICKETING_ONCE_JOB_FAILED] = "failed", [TICKETING_ONCE_LEAD_LOST] = "not-held",
+        [TICKETING_ONCE_UNKNOWN] = "unknown",   [TICKETING_ONCE_BUSY] = "busy temporary",
+        [TICKETING_ONCE_INVALID] = "invalid",   [TICKETING_ONCE_MISCONFIGURED] = "busy misconfigured",
+    };
+    char **words = request->words;
+    int64_t scheduled = strtoll(words[4], NULL, 10);
+    ticketing_once_options options = {
+        .round = parse_seconds(words[2]),
+        .window = is(words[3], "-") ? 0 : parse_seconds(words[3]),
+        .scheduled = is(words[4], "-") ? NULL : &scheduled,
+        .no_overlap = strstr(words[5], "no-overlap") != NULL,
+        .release_on_failure = strstr(words[5], "release-on-failure") != NULL,
+    };
+    ticketing_once_result result = ticketing_once(request->client, decode(words[6]), &options, work, request);
+    printf("%s %s %s\n", words[1], names[result.outcome], result.reason);
 }
 
 static void *serve(void *argument) {
     struct request *request = argument;
-    ticketing_outcome outcome = ticketing_wait(request->lock);
-    bool was_granted = ticketing_token(request->lock) != 0;
-    pthread_mutex_lock(&mutex);
-    if (was_granted) follow(request);
-    *find(request->id) = request->next;
-    pthread_mutex_unlock(&mutex);
-
-    if (was_granted) {
-        finish(request);
+    if (request->lock) {
+        hold(request);
+    } else if (is(request->words[0], "once")) {
+        once(request);
     } else {
-        say_refusal(request, outcome);
-        ticketing_release(request->lock);
+        ticketing_close(request->client);
+        printf("%s closed\n", request->words[1]);
     }
+    pthread_mutex_lock(&mutex);
+    struct request **link = &requests;
+    while (*link != request) link = &(*link)->next;
+    *link = request->next;
+    pthread_mutex_unlock(&mutex);
     pthread_cond_destroy(&request->changed);
+    free(request->words[0]);
     free(request);
     return NULL;
 }
 
-/* Returns -1, which the client refuses, for what is no number. */
-static double parse_seconds(const char *word) {
-    char *end;
-    double seconds = strtod(word, &end);
-    return end == word || *end ? -1 : seconds;
+static ticketing_lock *ask(ticketing *client, char **words) {
+    double wait = parse_seconds(words[2]);
+    double lease = parse_seconds(words[3]);
+    const char *key = decode(words[4]);
+    if (is(words[0], "acquire")) return ticketing_ask(client, key, wait, lease);
+    if (!words[5]) return ticketing_lead(client, key, wait, lease);
+    return ticketing_lead_with_limit(client, key, wait, lease, parse_seconds(words[5]));
 }
 
-static ticketing_lock *ask(bool leads, const char *wait_word, const char *lease_word, char *key) {
-    double wait = strcmp(wait_word, "forever") == 0 ? TICKETING_FOREVER : parse_seconds(wait_word);
-    double lease = strcmp(lease_word, leads ? "+30" : "+60") == 0 ? TICKETING_DEFAULT_LEASE : parse_seconds(lease_word);
-    if (!leads) return ticketing_ask(locks, key, wait, lease);
-    char *limit = key;
-    strsep(&limit, " ");
-    return ticketing_lead_with_limit(locks, key, wait, lease, limit ? parse_seconds(limit) : TICKETING_FOREVER);
-}
-
-static bool start(bool leads, const char *id, char *rest) {
-    const char *wait = strsep(&rest, " ");
-    const char *lease = strsep(&rest, " ");
-    struct request *request = rest ? calloc(1, sizeof *request) : NULL;
-    if (!request) return false;
-    snprintf(request->id, sizeof request->id, "%s", id);
-    request->leads = leads;
+/* Starts the thread of a request, which takes the line over. */
+static void start(ticketing *client, char **words) {
+    struct request *request = calloc(1, sizeof *request);
+    if (!request) abort();
+    memcpy(request->words, words, sizeof request->words);
+    request->client = client;
     request->began = seconds_of(CLOCK_BOOTTIME);
-    request->lock = ask(leads, wait, lease, rest);
+    if (is(words[0], "acquire") || is(words[0], "lead")) request->lock = ask(client, words);
     pthread_cond_init(&request->changed, NULL);
     request->next = requests;
     requests = request;
@@ -148,51 +191,91 @@ static bool start(bool leads, const char *id, char *rest) {
     pthread_t thread;
     if (pthread_create(&thread, NULL, serve, request) != 0) abort();
     pthread_detach(thread);
-    return true;
 }
 
-/* Returns false for a line that makes no sense. The mutex is held. */
-static bool take(char *line) {
-    const char *verb = strsep(&line, " ");
-    const char *id = strsep(&line, " ");
-    if (!id || strlen(id) > 32) return false;
-    struct request *request = *find(id);
-    bool is_held = request && request->is_granted && !request->wants_release;
-    if (strcmp(verb, "acquire") == 0 || strcmp(verb, "lead") == 0) return !request && start(*verb == 'l', id, line);
+static const char *setting(char **words, const char *name_and_sign) {
+    for (; *words; words++)
+        if (strncmp(*words, name_and_sign, strlen(name_and_sign)) == 0) return *words + strlen(name_and_sign);
+    return NULL;
+}
 
-    if (strcmp(verb, "features") == 0) {
-        printf("%s features leave limit\n", id);
-    } else if (strcmp(verb, "cancel") == 0) {
-        if (request) ticketing_cancel(request->lock);
-    } else if (strcmp(verb, "release") == 0 && is_held) {
-        request->wants_release = true;
-        pthread_cond_signal(&request->changed);
-    } else if (strcmp(verb, "leave") == 0 && is_held && ticketing_leave_to_lease(request->lock) == TICKETING_GRANTED) {
-        request->is_left = true;
-        printf("%s left\n", id);
-    } else if (strcmp(verb, "release") == 0 || strcmp(verb, "leave") == 0) {
+static ticketing *open_client(char **words) {
+    const char *transport = setting(words, "TICKETING_TRANSPORT=");
+    if (!transport || is(transport, "memory")) return ticketing_open_memory();
+    return ticketing_open_with(&(ticketing_options){
+        .transport = is(transport, "pipe") ? TICKETING_PIPE : TICKETING_NATIVE,
+        .addrs = setting(words, "TICKETING_ADDRS="),
+        .token = setting(words, "TICKETING_TOKEN="),
+        .name = setting(words, "TICKETING_NAME="),
+        .tls_ca = setting(words, "TICKETING_TLS_CA="),
+        .binary = setting(words, "TICKETING_BINARY="),
+    });
+}
+
+/* Performs a line about an earlier request. */
+static void perform_on_request(const char *verb, const char *id) {
+    struct request *request = requests;
+    while (request && (request->is_over || !is(request->words[1], id))) request = request->next;
+    if (is(verb, "cancel")) {
+        if (request && request->lock) ticketing_cancel(request->lock);
+    } else if (!request || !(request->is_granted || request->run)) {
         printf("%s not-held\n", id);
+    } else if (is(verb, "time")) {
+        printf("%s time %.3f\n", id, request->run ? ticketing_run_left(request->run) : ticketing_left(request->lock));
+    } else if (is(verb, "leave")) {
+        ticketing_outcome outcome = ticketing_leave_to_lease(request->lock);
+        if (outcome == TICKETING_BUSY) /* It has no other cause here, and the lock keeps its own reason. */
+            printf("%s busy misconfigured\n", id);
+        else
+            say_outcome(id, outcome, request->lock);
+    } else if (is(verb, "release") || is(verb, "finish") || is(verb, "fail")) {
+        request->fails = is(verb, "fail");
+        request->is_over = true;
+        pthread_cond_signal(&request->changed);
     } else {
-        return false;
+        printf("%s invalid unknown verb\n", id);
     }
-    return true;
+}
+
+/* Performs a line, and frees it. The mutex is held. */
+static void perform(char *line) {
+    char *words[MAX_WORDS] = {0};
+    char *rest = line;
+    for (size_t i = 0; rest && i < MAX_WORDS - 1; i++) words[i] = strsep(&rest, " ");
+    const char *verb = words[0];
+    const char *id = words[1];
+    unsigned long number = id && strchr(id, '/') ? strtoul(id, NULL, 10) : 0;
+    if (!id || number >= MAX_CLIENTS) abort();
+
+    if (is(verb, "acquire") || is(verb, "lead") || is(verb, "once") || is(verb, "close")) {
+        start(clients[number], words);
+        return;
+    }
+    if (is(verb, "features")) {
+        printf("%s features leave limit\n", id);
+    } else if (is(verb, "open")) {
+        clients[number] = open_client(words);
+        printf("%s opened\n", id);
+    } else if (is(verb, "expire")) {
+        printf("%s %s\n", id, ticketing_end_lease(clients[number], words[2]) ? "expired" : "not-held");
+    } else {
+        perform_on_request(verb, id);
+    }
+    free(line);
 }
 
 int main(void) {
-    const int ignored[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGPIPE};
-    for (size_t i = 0; i < sizeof ignored / sizeof *ignored; i++) signal(ignored[i], SIG_IGN);
     setvbuf(stdout, NULL, _IOLBF, 0);
-    locks = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
+    clients[0] = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
     puts("ticketing 1");
 
     char *line = NULL;
-    for (size_t size = 0; getline(&line, &size, stdin) >= 0;) {
+    for (size_t size = 0; getline(&line, &size, stdin) >= 0; line = NULL, size = 0) {
         line[strcspn(line, "\r\n")] = '\0';
         pthread_mutex_lock(&mutex);
-        if (!take(line)) puts("- invalid want acquire, lead, release, cancel, leave or features");
+        perform(line);
         pthread_mutex_unlock(&mutex);
     }
     free(line);
-    ticketing_close(locks);
     return 0;
 }

@@ -83,14 +83,17 @@ c_fuzz() {
   echo "fuzzed with $runs inputs"
 }
 
+have_openssl() {
+  cc -o "$scratch/probe" c/install/probe.c -lssl -lcrypto 2>/dev/null && return
+  missing+=("c: the native transport needs the headers of OpenSSL (libssl-dev)")
+  return 1
+}
+
 c() {
   have cc c++ make || return 0
   c_without_openssl
   have python3 || return 0
-  if ! cc -o "$scratch/probe" c/install/probe.c -lssl -lcrypto 2>/dev/null; then
-    missing+=("c: the native transport needs the headers of OpenSSL (libssl-dev)")
-    return
-  fi
+  have_openssl || return 0
 
   c_under_sanitizer address address,undefined native pipe
   c_build address address,undefined test_{broker,vectors,certificates,allocations}
@@ -101,15 +104,4 @@ c() {
   c_examples
   TSAN_OPTIONS='halt_on_error=1 atexit_sleep_ms=0' c_under_sanitizer thread thread native ${LONG:+pipe}
   c_fuzz
-}
-
-together_c() {
-  have cc || return 0
-  if cc -o "$scratch/probe" c/install/probe.c -lssl -lcrypto 2>/dev/null; then
-    cc -std=c11 -Wall -Wextra -pthread -o "$scratch/c-worker" together/worker.c c/src/library.c -lssl -lcrypto
-    on_both_transports c "$scratch/c-worker"
-  else
-    missing+=("together, c: the native transport needs the headers of OpenSSL (libssl-dev)")
-    cc -std=c11 -Wall -Wextra -pthread -o "$workers/c-pipe" together/worker.c c/ticketing.c
-  fi
 }

@@ -71,8 +71,9 @@ public sealed class InMemoryServer
         private readonly (string Key, bool Leads) slot = (asked.Terms.Key, asked.Terms.Leads);
         private List<Entry> queue = [];
         private IDisposable? timer; // ends the wait, or later the lease, or extends a lead
-        private TimeSpan limitAt = TimeSpan.MaxValue; // These two count as Passed does.
+        private TimeSpan limitAt = TimeSpan.MaxValue; // These three count as Passed does.
         private TimeSpan deadline;
+        private TimeSpan leaseEnd; // It is later than the deadline if the limit comes first.
         private bool isLeft;
 
         public Client Client => client;
@@ -107,8 +108,15 @@ public sealed class InMemoryServer
         internal override void Leave()
         {
             isLeft = true;
-            After(deadline - Passed, () => End(Ending.NotHeld));
+            After(deadline - Passed, Lapse);
             asked.OnLeft(failure: null);
+        }
+
+        /// <summary>Ends a left lock for its holder. A limit does not release it, so its key may stay held.</summary>
+        private void Lapse()
+        {
+            asked.OnEnded(Ending.NotHeld);
+            After(leaseEnd - Passed, Remove);
         }
 
         private void Grant()
@@ -121,8 +129,8 @@ public sealed class InMemoryServer
         private void StartLease()
         {
             var lease = asked.Terms.Lease;
-            var end = Passed + lease;
-            deadline = end < limitAt ? end : limitAt;
+            leaseEnd = Passed + lease;
+            deadline = leaseEnd < limitAt ? leaseEnd : limitAt;
             if (asked.Terms.Leads && deadline < limitAt) After(lease / 3, Extend);
             else After(deadline - Passed, () => End(Ending.NotHeld));
         }
@@ -135,7 +143,7 @@ public sealed class InMemoryServer
 
         private void TimeOut()
         {
-            var left = queue[0].deadline - queue[0].Passed;
+            var left = queue[0].leaseEnd - queue[0].Passed;
             Remove();
             asked.OnRefused(Locks.TimedOut(slot.Key, left > TimeSpan.Zero ? left : TimeSpan.Zero));
         }

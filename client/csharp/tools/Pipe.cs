@@ -1,165 +1,167 @@
 #nullable enable
 using System;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.Globalization;
 using System.IO;
 using System.Linq;
-using System.Runtime.InteropServices;
 using System.Threading;
 using System.Threading.Tasks;
 using Ticketing;
+using Ticketing.Testing;
 
-/// <summary>Speaks the lines of `ticketing pipe` over the public API of the native client.</summary>
+/// <summary>The driver of the C# client. docs/internals/client-suite.md describes its lines.</summary>
 internal static class Pipe
 {
     private static readonly TimeSpan LookAtLeadEvery = TimeSpan.FromMilliseconds(50);
 
     /// <summary>A pause between two readings of the clock makes the same deadline seem to have moved by less.</summary>
     private static readonly TimeSpan ShortestExtension = TimeSpan.FromMilliseconds(800);
-    private static readonly Locks Locks = Locks.Create(new LocksOptions { Transport = LocksTransport.Native });
-    private static readonly ConcurrentDictionary<string, Request> Open = new();
+    private static readonly InMemoryServer StandIn = new();
+    private static readonly Dictionary<string, Locks> Clients =
+        new() { [""] = Locks.Create(new LocksOptions { Transport = LocksTransport.Native }) };
+    private static readonly ConcurrentDictionary<string, CancellationTokenSource> Waits = new();
+    private static readonly ConcurrentDictionary<string, Locks.Lock> Held = new(); // from the grant until the release
+    private static readonly ConcurrentDictionary<string, TaskCompletionSource<string>> Verdicts = new();
     private static readonly TextWriter Output =
         TextWriter.Synchronized(new StreamWriter(Console.OpenStandardOutput()) { AutoFlush = true });
 
     private static void Main()
     {
-        PosixSignal[] ignored = [PosixSignal.SIGHUP, PosixSignal.SIGINT, PosixSignal.SIGQUIT, PosixSignal.SIGTERM];
-        var handlers = ignored.Select(signal => PosixSignalRegistration.Create(signal, Ignore)).ToList();
         using var input = new StreamReader(Console.OpenStandardInput());
         WarmUp.Run();
         Output.WriteLine("ticketing 1");
-        while (input.ReadLine() is { } line) Take(line);
-        Locks.Dispose();
-        GC.KeepAlive(handlers);
+        while (input.ReadLine() is { } line) _ = AnswerAsync(line.Split(' '));
     }
 
-    private static void Ignore(PosixSignalContext signal) => signal.Cancel = true;
-
-    private static void Take(string line)
+    private static async Task AnswerAsync(string[] words)
     {
-        var words = line.Split(' ', 5);
-        var request = words.Length > 1 && Open.TryGetValue(words[1], out var found) ? found : null;
-        switch (words)
+        try
         {
-            case ["acquire" or "lead", var id, var wait, var lease, var key] when request is null:
-                Open[id] = request = new Request(id, leads: words[0] == "lead");
-                request.ServeAsync(wait, lease, key);
-                break;
-            case ["features", var id]:
-                Output.WriteLine($"{id} features leave limit");
-                break;
-            case ["release" or "leave", var id] when request is null:
-                Output.WriteLine($"{id} not-held");
-                break;
-            case ["release", _]:
-                request?.Release();
-                break;
-            case ["leave", _]:
-                request?.Leave();
-                break;
-            case ["cancel", _]:
-                request?.Cancel();
-                break;
-            default:
-                Output.WriteLine("- invalid want acquire, lead, release, cancel, leave or features");
-                break;
+            if (await PerformAsync(words[0], words[1], words[2..]) is { } answer) Say(words[1], answer);
+        }
+        catch (Exception error)
+        {
+            Say(words[1], Describe(error));
         }
     }
+
+    /// <summary>Returns the answer, if the line has one.</summary>
+    private static async Task<string?> PerformAsync(string verb, string id, string[] words)
+    {
+        var client = id[..Math.Max(0, id.IndexOf('/'))];
+        switch (verb)
+        {
+            case "features":
+                return "features leave limit";
+            case "open":
+                var settings = words.Select(word => word.Split('=', 2)).ToDictionary(pair => pair[0], pair => pair[1]);
+                Clients[client] =
+                    settings["TICKETING_TRANSPORT"] == "memory" ? StandIn.CreateLocks() : new Locks(settings);
+                return "opened";
+            case "close" when Clients.Remove(client, out var closing):
+                await closing.DisposeAsync();
+                return "closed";
+            case "expire":
+                return StandIn.Expire(words[0]) ? "expired" : "not-held";
+            case "acquire" or "lead":
+                await AcquireAsync(Clients[client], leads: verb == "lead", id, words);
+                return null;
+            case "once":
+                return await OnceAsync(Clients[client], id, words) ? "ran" : "skipped";
+            case "finish" or "fail" when Verdicts.TryRemove(id, out var verdict):
+                verdict.SetResult(verb);
+                return null;
+            case "cancel":
+                Waits.GetValueOrDefault(id)?.Cancel();
+                return null;
+            case "time":
+                return $"time {Show(Held[id].Left)}";
+            case "release" when Held.TryRemove(id, out var held):
+                await held.ReleaseAsync();
+                return "released";
+            case "leave" when Held.TryGetValue(id, out var held):
+                await held.LeaveToLeaseAsync();
+                return "left";
+            default:
+                return verb is "release" or "leave" ? "not-held" : "invalid unknown verb";
+        }
+    }
+
+    private static async Task AcquireAsync(Locks client, bool leads, string id, string[] words)
+    {
+        var passed = Stopwatch.StartNew();
+        var (wait, lease, key) = (ParseSeconds(words[0]), ParseSeconds(words[1]), Uri.UnescapeDataString(words[2]));
+        var cancellation = (Waits[id] = new CancellationTokenSource()).Token;
+        var granted = Held[id] = await (words switch
+        {
+            [_, _, _, var limit] => client.LeadAsync(key, wait, lease, ParseSeconds(limit), cancellation),
+            _ when leads => client.LeadAsync(key, wait, lease, cancellation),
+            _ => client.AcquireAsync(key, wait, lease, cancellation),
+        });
+        Waits.TryRemove(id, out _);
+        var told = passed.Elapsed + granted.Left; // The clock is read first, so the sum errs early.
+        Say(id, $"granted {granted.Token} {Show(told)}");
+        granted.Ended.Register(() => TellEnd(id));
+        while (leads && Held.ContainsKey(id))
+        {
+            var until = passed.Elapsed + granted.Left;
+            if (granted.Left == TimeSpan.Zero) return;
+            if (until > told + ShortestExtension) Say(id, $"until {Show(told = until)}");
+            await Task.Delay(LookAtLeadEvery);
+        }
+    }
+
+    private static Task<bool> OnceAsync(Locks client, string id, string[] words)
+    {
+        var options = new OnceOptions(ParseSeconds(words[0]))
+        {
+            Window = words[1] == "-" ? null : ParseSeconds(words[1]),
+            Scheduled = words[2] == "-" ? null : DateTimeOffset.UnixEpoch + ParseSeconds(words[2]),
+            NoOverlap = words[3].Contains("no-overlap"),
+            ReleaseOnFailure = words[3].Contains("release-on-failure"),
+        };
+        var cancellation = (Waits[id] = new CancellationTokenSource()).Token;
+        return client.OnceAsync(Uri.UnescapeDataString(words[4]), options, WorkAsync, cancellation);
+
+        async Task WorkAsync(OnceRun run, CancellationToken ended)
+        {
+            var verdict = Verdicts[id] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            Say(id, $"running {run.Token} {run.Round.ToUnixTimeSeconds()} {run.Name}");
+            ended.Register(() => TellEnd(id));
+            if (await verdict.Task == "fail") throw new JobException();
+        }
+    }
+
+    private static void TellEnd(string id)
+    {
+        if (Held.ContainsKey(id) || Verdicts.ContainsKey(id)) Say(id, "ended");
+    }
+
+    private static string Describe(Exception error) => error switch
+    {
+        MisconfiguredException => $"busy misconfigured {error.Message}",
+        LockException { Outcome: Outcome.Timeout } timeout => $"timeout {Show(timeout.Left)}",
+        LockException { Outcome: Outcome.Unknown } unknown => $"unknown {Show(unknown.Left)}",
+        LockException { Outcome: Outcome.NotHeld } => $"not-held {error.Message}",
+        LockException { Outcome: Outcome.Unconfirmed } => "unconfirmed",
+        LockException { Outcome: Outcome.Busy } => $"busy temporary {error.Message}",
+        LockException { Outcome: Outcome.Invalid } => $"invalid {error.Message}",
+        OperationCanceledException => "cancelled",
+        JobException => "failed",
+        _ => $"crashed {error}",
+    };
 
     private static TimeSpan ParseSeconds(string text) =>
         text == "forever"
             ? Timeout.InfiniteTimeSpan
-            : TimeSpan.FromMilliseconds((double)(decimal.Parse(text, CultureInfo.InvariantCulture) * 1000));
+            : TimeSpan.FromTicks((long)(decimal.Parse(text, CultureInfo.InvariantCulture) * TimeSpan.TicksPerSecond));
 
     private static string Show(TimeSpan time) =>
         (Math.Floor(time.TotalMilliseconds) / 1000).ToString("0.000", CultureInfo.InvariantCulture);
 
-    private sealed class Request(string id, bool leads)
-    {
-        private readonly Stopwatch passed = Stopwatch.StartNew();
-        private readonly CancellationTokenSource cancellation = new();
-        private readonly TaskCompletionSource releaseAsked = new();
-        private volatile Locks.Lock? held;
+    private static void Say(string id, string answer) => Output.WriteLine($"{id} {answer.Replace("\n", "; ")}");
 
-        public void Cancel() => cancellation.Cancel();
-
-        public void Release()
-        {
-            if (held is null) Say("not-held");
-            else releaseAsked.TrySetResult();
-        }
-
-        public void Leave()
-        {
-            try
-            {
-                held?.LeaveToLease();
-                Say(held is null ? "not-held" : "left");
-            }
-            catch (LockException)
-            {
-                Say("not-held");
-            }
-        }
-
-        /// <summary>It returns no task, so that an unexpected exception ends the program.</summary>
-        public async void ServeAsync(string wait, string lease, string key)
-        {
-            string answer;
-            try
-            {
-                held = await AskAsync(ParseSeconds(wait), ParseSeconds(lease), key);
-                answer = await HoldAsync(held);
-            }
-            catch (Exception error) when (AnswerTo(error) is { } refusal)
-            {
-                answer = refusal;
-            }
-            Open.TryRemove(id, out _);
-            Say(answer);
-        }
-
-        private static string? AnswerTo(Exception error) => error switch
-        {
-            LockException { Outcome: Outcome.Timeout } timeout => $"timeout {Show(timeout.Left)}",
-            LockException { Outcome: Outcome.Unknown } unknown => $"unknown {Show(unknown.Left)}",
-            LockException { Outcome: Outcome.NotHeld } => "not-held",
-            LockException { Outcome: Outcome.Unconfirmed } => "unconfirmed",
-            LockException { Outcome: Outcome.Busy } => $"busy {error.Message}",
-            LockException or FormatException or OverflowException => $"invalid {error.Message}",
-            OperationCanceledException => "cancelled",
-            _ => null,
-        };
-
-        private Task<Locks.Lock> AskAsync(TimeSpan wait, TimeSpan lease, string key)
-        {
-            if (!leads) return Locks.AcquireAsync(key, wait, lease, cancellation.Token);
-            return key.Split(' ') is [var name, var limit]
-                ? Locks.LeadAsync(name, wait, lease, ParseSeconds(limit), cancellation.Token)
-                : Locks.LeadAsync(key, wait, lease, cancellation.Token);
-        }
-
-        /// <summary>Tells the deadlines until the lock ends or is released, and returns the last answer.</summary>
-        private async Task<string> HoldAsync(Locks.Lock granted)
-        {
-            var told = passed.Elapsed + granted.Left; // The clock is read first, so the sum errs early.
-            Say($"granted {granted.Token} {Show(told)}");
-            while (!releaseAsked.Task.IsCompleted)
-            {
-                await releaseAsked.Task.WaitAsync(leads ? LookAtLeadEvery : Timeout.InfiniteTimeSpan, granted.Ended)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (releaseAsked.Task.IsCompleted) break;
-                var until = passed.Elapsed + granted.Left;
-                if (granted.Ended.IsCancellationRequested) return "ended";
-                if (until < told + ShortestExtension) continue;
-                told = until;
-                Say($"until {Show(told)}");
-            }
-            await granted.ReleaseAsync();
-            return "released";
-        }
-
-        private void Say(string answer) => Output.WriteLine($"{id} {answer}");
-    }
+    private sealed class JobException : Exception;
 }

@@ -58,20 +58,3 @@ csharp_other_builds() { # DOTNET_ROOT
     dotnet build "$scratch/csharp" --source "$scratch" -warnaserror -p:TargetFrameworks=netstandard2.1
   fi
 }
-
-together_csharp() {
-  if have mcs mono; then
-    mcs -warn:4 -warnaserror -out:"$scratch/worker.exe" csharp/Locks.cs together/Worker.cs
-    worker csharp-mono mono "$scratch/worker.exe"
-  fi
-  have_dotnet || return 0
-  csharp_workers_on_dotnet
-}
-
-csharp_workers_on_dotnet() (
-  # shellcheck source=dotnet.sh
-  . csharp/tools/dotnet.sh
-  program=$(compile Worker "$PWD/together/Worker.cs")
-  on_both_transports csharp env DOTNET_{EnableDiagnostics=0,SYSTEM_GLOBALIZATION_INVARIANT=1} \
-    "$(type -P dotnet)" "$program"
-)

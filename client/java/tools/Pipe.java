@@ -2,12 +2,16 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.net.URLDecoder;
 import java.nio.channels.Selector;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -21,16 +25,24 @@ import javax.net.ssl.SSLEngine;
 import ticketing.InMemoryServer;
 import ticketing.LockException;
 import ticketing.Locks;
+import ticketing.OnceOptions;
+import ticketing.Run;
 
-/** Speaks the lines of {@code ticketing pipe} over the native client's public API, for the judge and the torture. */
+/** The driver of the Java client. docs/internals/client-suite.md describes its lines. */
 final class Pipe {
-    private static final long WATCH_MILLIS = 20;
+    private static final long WATCH_MILLIS = 50;
+    private static final Duration LEAST_EXTENSION = Duration.ofMillis(500);
+    private static final IOException JOB_FAILED = new IOException("the job failed");
 
-    private final Locks locks = new Locks(Map.of("TICKETING_TRANSPORT", "native"));
+    private record Job(Run run, CompletableFuture<String> verdict) {}
+
     private final PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
-    private final Map<String, CompletableFuture<Locks.Lock>> waiting = new ConcurrentHashMap<>();
-    private final Map<String, Locks.Lock> held = new ConcurrentHashMap<>();
-    private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+    private final InMemoryServer standIn = new InMemoryServer();
+    private final Map<String, Locks> clients = new HashMap<>();
+    private final Map<String, Runnable> cancels = new ConcurrentHashMap<>();
+    private final Map<String, Locks.Lock> locks = new ConcurrentHashMap<>(); // from the grant until the release
+    private final Map<String, Job> jobs = new ConcurrentHashMap<>();
+    private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor(Pipe::daemon);
 
     public static void main(String[] arguments) throws IOException, GeneralSecurityException {
         warmUp();
@@ -52,129 +64,212 @@ final class Pipe {
     }
 
     private void serve() throws IOException {
+        clients.put("", new Locks(Map.of("TICKETING_TRANSPORT", "native")));
         out.println("ticketing 1");
-        try (locks; BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
-            for (String line; (line = in.readLine()) != null; ) {
-                handle(line.split(" ", 5));
-            }
-        } finally {
-            timer.shutdownNow();
+        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+        for (String line; (line = in.readLine()) != null; ) {
+            String[] words = line.split(" ", -1);
+            answer(words[1], () -> perform(words));
         }
     }
 
-    private void handle(String[] words) {
-        if (words.length == 5 && (words[0].equals("acquire") || words[0].equals("lead"))) {
-            try {
-                acquire(words[0].equals("lead"), words[1], words[2], words[3], words[4]);
-            } catch (NumberFormatException e) {
-                out.println(words[1] + " invalid WAIT and LEASE are seconds");
+    /** Says what a call returns or throws. A call that returns null answers later, or not at all. */
+    private void answer(String id, Callable<String> call) {
+        try {
+            String answer = call.call();
+            if (answer != null) {
+                say(id, answer);
             }
-        } else if (words.length == 2 && words[0].equals("release")) {
-            release(words[1]);
-        } else if (words.length == 2 && words[0].equals("features")) {
-            out.println(words[1] + " features leave limit");
-        } else if (words.length == 2 && words[0].equals("leave")) {
-            Locks.Lock lock = held.get(words[1]);
-            if (lock != null) {
+        } catch (Exception error) {
+            say(id, describe(error));
+        }
+    }
+
+    private String perform(String[] words) {
+        String id = words[1];
+        String clientName = id.substring(0, Math.max(0, id.indexOf('/')));
+        Locks client = clients.get(clientName);
+        Locks.Lock lock = locks.get(id);
+        switch (words[0]) {
+            case "features":
+                return "features leave limit";
+            case "open":
+                clients.put(clientName, open(words));
+                return "opened";
+            case "close":
+                clients.remove(clientName);
+                daemon(() -> answer(id, () -> close(client))).start();
+                return null;
+            case "expire":
+                return standIn.endLease(words[2]) | standIn.endLead(words[2]) ? "expired" : "not-held";
+            case "acquire", "lead":
+                acquire(client, words);
+                return null;
+            case "once":
+                Thread caller = daemon(() -> answer(id, () -> once(client, words)));
+                cancels.put(id, caller::interrupt);
+                caller.start();
+                return null;
+            case "finish", "fail":
+                jobs.remove(id).verdict().complete(words[0]);
+                return null;
+            case "cancel":
+                cancels.getOrDefault(id, () -> {}).run();
+                return null;
+            case "time":
+                return "time " + seconds(lock != null ? lock.left() : jobs.get(id).run().left());
+            case "release":
+                if (locks.remove(id) == null) {
+                    return "not-held";
+                }
+                lock.releaseAsync().whenComplete((none, error) -> say(id, error == null ? "released" : describe(error)));
+                return null;
+            case "leave":
+                if (lock == null || lock.left().isZero()) {
+                    return "not-held";
+                }
                 lock.leaveToLease();
-            }
-            out.println(words[1] + (lock == null ? " not-held" : " left"));
-        } else if (words.length == 2 && words[0].equals("cancel")) {
-            waiting.getOrDefault(words[1], new CompletableFuture<>()).cancel(false);
-        } else {
-            out.println("- invalid want acquire ID WAIT LEASE KEY, lead ID WAIT LEASE NAME, release ID or cancel ID");
+                return "left";
+            default:
+                return "invalid unknown verb";
         }
     }
 
-    private void acquire(boolean lead, String id, String waitText, String leaseText, String key) {
+    private Locks open(String[] words) {
+        Map<String, String> settings = new HashMap<>();
+        for (int i = 2; i < words.length; i++) {
+            String[] nameAndValue = words[i].split("=", 2);
+            settings.put(nameAndValue[0], nameAndValue[1]);
+        }
+        return settings.get("TICKETING_TRANSPORT").equals("memory") ? standIn.locks() : new Locks(settings);
+    }
+
+    private static String close(Locks client) {
+        client.close();
+        return "closed";
+    }
+
+    private void acquire(Locks client, String[] words) {
         long began = System.nanoTime();
-        Duration wait = waitText.equals("forever") ? Locks.FOREVER : duration(waitText);
-        Duration lease = duration(leaseText);
+        boolean leads = words[0].equals("lead");
+        String id = words[1];
+        Duration wait = words[2].equals("forever") ? Locks.FOREVER : duration(words[2]);
+        Duration lease = duration(words[3]);
+        String key = URLDecoder.decode(words[4], StandardCharsets.UTF_8);
         CompletableFuture<Locks.Lock> result;
-        String[] nameAndLimit = key.split(" ", 2);
-        if (lead && nameAndLimit.length == 2) {
-            result = locks.leadAsync(nameAndLimit[0], wait, lease, duration(nameAndLimit[1]));
-        } else if (leaseText.equals(lead ? "+30" : "+60")) { // These are the only default leases of the API.
-            result = lead ? locks.leadAsync(key, wait) : locks.acquireAsync(key, wait);
+        if (words.length > 5) {
+            result = client.leadAsync(key, wait, lease, duration(words[5]));
+        } else if (words[3].startsWith("+")) {
+            result = leads ? client.leadAsync(key, wait) : client.acquireAsync(key, wait);
         } else {
-            result = lead ? locks.leadAsync(key, wait, lease) : locks.acquireAsync(key, wait, lease);
+            result = leads ? client.leadAsync(key, wait, lease) : client.acquireAsync(key, wait, lease);
         }
-        waiting.put(id, result);
+        cancels.put(id, () -> result.cancel(false));
         result.whenComplete((lock, error) -> {
-            waiting.remove(id);
+            cancels.remove(id);
             if (error == null) {
-                granted(id, lock, began, lead);
+                granted(id, lock, began, leads);
             } else {
-                out.println(id + " " + describe(error));
+                say(id, describe(error));
             }
         });
     }
 
-    private void granted(String id, Locks.Lock lock, long began, boolean lead) {
-        long lasts = lasts(lock, began);
-        held.put(id, lock);
-        out.println(id + " granted " + Long.toUnsignedString(lock.token()) + " " + seconds(lasts));
-        lock.ended().thenRun(() -> {
-            if (held.remove(id, lock)) {
-                out.println(id + " ended");
-            }
-        });
-        if (lead) {
-            watch(id, lock, began, lasts);
+    private void granted(String id, Locks.Lock lock, long began, boolean leads) {
+        Duration deadline = deadline(lock, began);
+        locks.put(id, lock);
+        say(id, "granted " + Long.toUnsignedString(lock.token()) + " " + seconds(deadline));
+        lock.ended().thenRun(() -> tellEnd(id));
+        if (leads) {
+            watch(id, lock, began, deadline);
+        }
+    }
+
+    private void tellEnd(String id) {
+        if (locks.containsKey(id) || jobs.containsKey(id)) {
+            say(id, "ended");
         }
     }
 
     /** Tells each later deadline of a lead. */
-    private void watch(String id, Locks.Lock lock, long began, long told) {
-        long lasts = lasts(lock, began);
-        boolean moved = lasts > told + TimeUnit.MILLISECONDS.toNanos(WATCH_MILLIS);
-        if (held.get(id) == lock && lasts > 0) {
+    private void watch(String id, Locks.Lock lock, long began, Duration told) {
+        Duration deadline = deadline(lock, began);
+        boolean moved = deadline.compareTo(told.plus(LEAST_EXTENSION)) > 0;
+        if (locks.get(id) == lock && !deadline.isZero()) {
             if (moved) {
-                out.println(id + " until " + seconds(lasts));
+                say(id, "until " + seconds(deadline));
             }
-            timer.schedule(() -> watch(id, lock, began, moved ? lasts : told), WATCH_MILLIS, TimeUnit.MILLISECONDS);
+            timer.schedule(() -> watch(id, lock, began, moved ? deadline : told), WATCH_MILLIS, TimeUnit.MILLISECONDS);
         }
     }
 
-    /** Returns the deadline in nanoseconds after began, or 0 if it has passed. It errs on the early side. */
-    private static long lasts(Locks.Lock lock, long began) {
+    private String once(Locks client, String[] words) throws IOException, InterruptedException {
+        String id = words[1];
+        OnceOptions options = new OnceOptions(duration(words[2]))
+                .noOverlap(words[5].contains("no-overlap"))
+                .releaseOnFailure(words[5].contains("release-on-failure"));
+        if (!words[3].equals("-")) {
+            options = options.window(duration(words[3]));
+        }
+        if (!words[4].equals("-")) {
+            options = options.scheduled(Instant.ofEpochSecond(Long.parseLong(words[4])));
+        }
+        boolean ran = client.once(URLDecoder.decode(words[6], StandardCharsets.UTF_8), options, run -> {
+            Job job = new Job(run, new CompletableFuture<>());
+            jobs.put(id, job);
+            say(id, "running " + run.token() + " " + run.round().getEpochSecond() + " " + run.name());
+            run.ended().thenRun(() -> tellEnd(id));
+            if (job.verdict().join().equals("fail")) {
+                throw JOB_FAILED;
+            }
+        });
+        return ran ? "ran" : "skipped";
+    }
+
+    /** Returns the deadline as the time after began, or 0 if it has passed. It errs on the early side. */
+    private static Duration deadline(Locks.Lock lock, long began) {
         long passed = System.nanoTime() - began;
         Duration left = lock.left();
-        return left.isZero() ? 0 : passed + left.toNanos();
-    }
-
-    private void release(String id) {
-        Locks.Lock lock = held.remove(id);
-        if (lock == null) {
-            out.println(id + " not-held");
-        } else {
-            lock.releaseAsync().whenComplete((none, error) ->
-                    out.println(id + " " + (error == null ? "released" : describe(error))));
-        }
+        return left.isZero() ? left : left.plusNanos(passed);
     }
 
     private static String describe(Throwable thrown) {
         Throwable error = thrown instanceof CompletionException ? thrown.getCause() : thrown;
-        if (error instanceof CancellationException) {
+        if (error instanceof CancellationException || error instanceof InterruptedException) {
             return "cancelled";
         } else if (error instanceof LockException.Timeout timeout) {
-            return "timeout " + seconds(timeout.left().toNanos());
+            return "timeout " + seconds(timeout.left());
         } else if (error instanceof LockException.Unknown unknown) {
-            return "unknown " + seconds(unknown.left().toNanos());
+            return "unknown " + seconds(unknown.left());
         } else if (error instanceof LockException.NotHeld) {
-            return "not-held";
+            return "not-held " + error.getMessage();
         } else if (error instanceof LockException.Unconfirmed) {
             return "unconfirmed";
+        } else if (error instanceof LockException.Invalid) {
+            return "invalid " + error.getMessage();
+        } else if (error instanceof LockException.Misconfigured) {
+            return "busy misconfigured " + error.getMessage();
+        } else if (error instanceof LockException.Busy) {
+            return "busy temporary " + error.getMessage();
         }
-        return (error instanceof LockException.Invalid ? "invalid " : "busy ") + error.getMessage();
+        return error == JOB_FAILED ? "failed" : "crashed " + error;
+    }
+
+    private void say(String id, String answer) {
+        out.println(id + " " + answer.replace("\n", "; "));
+    }
+
+    private static Thread daemon(Runnable work) {
+        Thread thread = new Thread(work);
+        thread.setDaemon(true);
+        return thread;
     }
 
     private static Duration duration(String seconds) {
         return Duration.ofNanos(Math.round(Double.parseDouble(seconds) * 1e9));
     }
 
-    private static String seconds(long nanos) {
-        long millis = TimeUnit.NANOSECONDS.toMillis(nanos);
-        return String.format(Locale.ROOT, "%d.%03d", millis / 1000, millis % 1000);
+    private static String seconds(Duration time) {
+        return String.format(Locale.ROOT, "%d.%03d", time.getSeconds(), time.toMillisPart());
     }
 }

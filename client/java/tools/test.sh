@@ -29,9 +29,3 @@ java() {
   have "${newest:-java-21-or-later}" || return 0
   (cd java && timeout 600 mvn -B -ntp -Djvm="$newest" surefire:test | grep -E 'Tests run|ERROR|BUILD')
 }
-
-together_java() {
-  have javac || return 0
-  javac -d "$scratch/classes" -sourcepath java/src/main/java together/Worker.java
-  on_both_transports java java -cp "$scratch/classes" Worker
-}

@@ -1,108 +1,160 @@
-// Speaks the lines of `ticketing pipe` (docs/reference/writing-a-client.md) over the native transport's public API.
+// The driver of the JavaScript client. docs/internals/client-suite.md describes its lines.
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Invalid, Locks, NotHeld, Timeout, Unknown } from '../index.js'
-
-/** @typedef {{ stop: AbortController, lock?: import('../index.js').Lock, isLeft?: boolean }} Entry */
+import { Busy, Invalid, Locks, MemoryLocks, Misconfigured, NotHeld, Timeout, Unconfirmed, Unknown } from '../index.js'
 
 /** How often a lead's deadline is looked at, and by how many seconds it must have moved. */
 const POLL_MS = 50
-const LEAST_EXTENSION = 0.1
+const LEAST_EXTENSION = 0.5
 
-const locks = new Locks({ TICKETING_TRANSPORT: 'native' })
-/** @type {Map<string, Entry>} By ID, until the lock is over or is being released. */
-const entries = new Map()
-/** @type {Set<Promise<void>>} */
-const releases = new Set()
+const CANCELLED = new Error('cancelled')
+const FAILED = new Error('failed')
 
-/** @param {string} line */
-const say = line => void process.stdout.write(`${line}\n`)
+const clients = new Map([['', new Locks({ transport: 'native' })]])
+/** @type {Map<string, AbortController>} */
+const waits = new Map()
+/** @type {Map<string, import('../index.js').Lock>} From the grant until the release. */
+const locks = new Map()
+/** @type {Map<string, { run: import('../index.js').Run, finish(): void, fail(): void }>} */
+const jobs = new Map()
+
+/** @param {unknown[]} words */
+const say = (...words) => void process.stdout.write(`${words.join(' ').replaceAll('\n', '; ')}\n`)
 /** @param {number} seconds */
 const roundDown = seconds => (Math.floor(seconds * 1000) / 1000).toFixed(3)
 
+/** @param {unknown} error */
+function describe(error) {
+  if (error === CANCELLED) return 'cancelled'
+  if (error === FAILED) return 'failed'
+  if (error instanceof Timeout) return `timeout ${error.left.toFixed(3)}`
+  if (error instanceof Unknown) return `unknown ${error.left.toFixed(3)}`
+  if (error instanceof NotHeld) return `not-held ${error.message}`
+  if (error instanceof Unconfirmed) return 'unconfirmed'
+  if (error instanceof Invalid) return `invalid ${error.message}`
+  if (error instanceof Busy) return `busy ${error instanceof Misconfigured ? 'misconfigured' : 'temporary'} ${error}`
+  return `crashed ${error}`
+}
+
 /**
- * @param {string} operation
- * @param {string[]} words ID, WAIT, LEASE, and those of the key
+ * @param {string} id
+ * @param {AbortSignal} signal
  */
-async function start(operation, [id, wait, lease, ...rest]) {
-  const limit = operation === 'lead' && rest.length === 2 ? Number(rest.pop()) : undefined
-  const key = rest.join(' ')
+function tellEnd(id, signal) {
+  const tell = () => {
+    if (locks.has(id) || jobs.has(id)) say(id, 'ended')
+  }
+  if (signal.aborted) tell()
+  else signal.addEventListener('abort', tell)
+}
+
+/** @param {string} id */
+function signalOf(id) {
+  const stop = new AbortController()
+  waits.set(id, stop)
+  return stop.signal
+}
+
+/**
+ * @param {Locks} client
+ * @param {boolean} leads
+ * @param {string} id
+ * @param {string[]} words
+ */
+async function acquire(client, leads, id, [wait, lease, encodedKey, limit]) {
   const began = performance.now()
-  /** @type {Entry} */
-  const entry = { stop: new AbortController() }
-  entries.set(id, entry)
+  const key = decodeURIComponent(encodedKey)
   const options = {
     wait: wait === 'forever' ? Infinity : Number(wait),
-    lease: lease === (operation === 'lead' ? '+30' : '+60') ? undefined : Number(lease),
-    signal: entry.stop.signal
+    lease: lease.startsWith('+') ? undefined : Number(lease),
+    signal: signalOf(id)
   }
-  try {
-    entry.lock = await (operation === 'lead' ? locks.lead(key, { ...options, limit }) : locks.acquire(key, options))
-  } catch (error) {
-    entries.delete(id)
-    return say(`${id} ${error === entry.stop.signal.reason ? 'cancelled' : refusal(/** @type {Error} */ (error))}`)
-  }
-  const { lock } = entry
+  const lock = await (leads
+    ? client.lead(key, { ...options, limit: limit ? Number(limit) : undefined })
+    : client.acquire(key, options))
+  locks.set(id, lock)
   // The clock is read first, so a pause between the two readings makes the lease shorter.
   const deadline = () => (performance.now() - began) / 1000 + lock.left
   let told = deadline()
-  say(`${id} granted ${lock.token} ${roundDown(told)}`)
-  const ended = () => {
-    if (entries.delete(id)) say(`${id} ended`)
-  }
-  if (lock.signal.aborted) ended()
-  lock.signal.addEventListener('abort', ended)
-  while (operation === 'lead' && entries.get(id) === entry) {
+  say(id, 'granted', lock.token, roundDown(told))
+  tellEnd(id, lock.signal)
+  while (leads && locks.get(id) === lock && !lock.signal.aborted) {
     const next = deadline()
-    if (next > told + LEAST_EXTENSION && lock.left > 0) say(`${id} until ${roundDown(told = next)}`)
-    await sleep(POLL_MS)
+    if (next > told + LEAST_EXTENSION && lock.left > 0) say(id, 'until', roundDown(told = next))
+    await sleep(POLL_MS, undefined, { ref: false })
   }
 }
 
-/** @param {Error} error */
-function refusal(error) {
-  if (error instanceof Timeout) return `timeout ${error.left.toFixed(3)}`
-  if (error instanceof Unknown) return `unknown ${error.left.toFixed(3)}`
-  return `${error instanceof Invalid ? 'invalid' : 'busy'} ${error.message.replaceAll('\n', '; ')}`
+/**
+ * @param {Locks} client
+ * @param {string} id
+ * @param {string[]} words
+ */
+function once(client, id, [round, window, scheduled, flags, name]) {
+  const options = {
+    round: Number(round),
+    window: window === '-' ? undefined : Number(window),
+    scheduled: scheduled === '-' ? undefined : new Date(Number(scheduled) * 1000),
+    noOverlap: flags.includes('no-overlap'),
+    releaseOnFailure: flags.includes('release-on-failure'),
+    signal: signalOf(id)
+  }
+  return client.once(decodeURIComponent(name), options, run => new Promise((resolve, reject) => {
+    jobs.set(id, { run, finish: () => resolve(undefined), fail: () => reject(FAILED) })
+    say(id, 'running', run.token, run.round.getTime() / 1000, run.name)
+    tellEnd(id, run.signal)
+  }))
 }
 
-/** @param {string} id */
-function release(id) {
-  const lock = entries.get(id)?.lock
-  if (!lock) return say(`${id} not-held`)
-  entries.delete(id)
-  const answered = lock.release()
-    .then(() => 'released', error => error instanceof NotHeld ? 'not-held' : 'unconfirmed')
-    .then(outcome => {
-      releases.delete(answered)
-      say(`${id} ${outcome}`)
-    })
-  releases.add(answered)
-}
-
-/** @param {string} id */
-function leave(id) {
-  const entry = entries.get(id)
-  if (!entry?.lock) return say(`${id} not-held`)
-  entry.lock.leaveToLease()
-  entry.isLeft = true
-  say(`${id} left`)
+/**
+ * Returns the answer, if the line has one.
+ * @param {string[]} line
+ * @returns {Promise<string | void>}
+ */
+async function perform([verb, id, ...words]) {
+  const clientName = id.slice(0, Math.max(0, id.indexOf('/')))
+  const client = /** @type {MemoryLocks} */ (clients.get(clientName))
+  const lock = locks.get(id)
+  switch (verb) {
+    case 'features':
+      return 'features leave limit'
+    case 'open': {
+      const settings = Object.fromEntries(words.map(word => word.split('=')))
+      clients.set(clientName, settings.TICKETING_TRANSPORT === 'memory' ? new MemoryLocks() : new Locks(settings))
+      return 'opened'
+    }
+    case 'close':
+      clients.delete(clientName)
+      await client.close()
+      return 'closed'
+    case 'expire':
+      return client.expire(words[0]) ? 'expired' : 'not-held'
+    case 'acquire':
+    case 'lead':
+      return acquire(client, verb === 'lead', id, words).finally(() => waits.delete(id))
+    case 'once':
+      return await once(client, id, words).finally(() => waits.delete(id)) ? 'ran' : 'skipped'
+    case 'finish':
+    case 'fail':
+      jobs.get(id)?.[verb]()
+      return void jobs.delete(id)
+    case 'cancel':
+      return waits.get(id)?.abort(CANCELLED)
+    case 'time':
+      return `time ${(lock ?? jobs.get(id)?.run)?.left}`
+    case 'release':
+      locks.delete(id)
+      return lock ? lock.release().then(() => 'released') : 'not-held'
+    case 'leave':
+      return lock ? lock.leaveToLease().then(() => 'left') : 'not-held'
+    default:
+      return 'invalid unknown verb'
+  }
 }
 
 say('ticketing 1')
 for await (const line of createInterface({ input: process.stdin })) {
-  const [operation, ...words] = line.split(' ')
-  const starts = operation === 'acquire' || operation === 'lead'
-  if (starts && words.length >= 4 && !entries.has(words[0])) start(operation, words)
-  else if (operation === 'release' && words.length === 1) release(words[0])
-  else if (operation === 'leave' && words.length === 1) leave(words[0])
-  else if (operation === 'features' && words.length === 1) say(`${words[0]} features leave limit`)
-  else if (operation === 'cancel' && words.length === 1) entries.get(words[0])?.stop.abort()
-  else say(`- invalid ${JSON.stringify(line.slice(0, 40))}`)
+  const words = line.split(' ')
+  perform(words).catch(describe).then(answer => answer && say(words[1], answer))
 }
-for (const [id, entry] of entries) {
-  if (entry.isLeft) entries.delete(id)
-  else if (entry.lock) release(id)
-  else entry.stop.abort()
-}
-await Promise.all(releases)
+for (const stop of waits.values()) stop.abort(CANCELLED)

@@ -10,8 +10,3 @@ javascript() {
     TICKETING_TRANSPORT=$transport example node javascript/example.js
   done
 }
-
-together_javascript() {
-  have node || return 0
-  on_both_transports javascript node "$PWD/together/worker.mjs"
-}

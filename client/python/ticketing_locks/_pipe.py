@@ -187,6 +187,7 @@ class Child:
         self.mutex = mutex
         self.exchanges: dict[str, PipeExchange] = {}  # by the ID of their acquire
         self.started = self.ended = False
+        self.is_other_program = False  # Its first line was not that of `ticketing pipe`.
         self.finished = Answer()  # It is done when the reader has told each claim of the end.
         self.features: list[str] = []  # the additions to the first version of the lines that the child knows
         self.features_known = Answer()
@@ -317,6 +318,7 @@ class Child:
                 self.started = True
                 self.events.log(logging.INFO, f"`ticketing pipe` (pid {self.process.pid}) has started")
             else:
+                self.is_other_program = True
                 self.process.kill()
                 chunk = b""
                 break
@@ -341,7 +343,7 @@ class Child:
         while self.process.poll() is None and clock() < limit:
             time.sleep(0.001)
         code = self.process.returncode
-        kind = Misconfigured if code == EXIT_CONFIGURATION else Busy
+        kind = Misconfigured if code == EXIT_CONFIGURATION or self.is_other_program else Busy
         with self.mutex:
             self.ended = True
             self.stdin.close()

@@ -1,4 +1,4 @@
-"""Speaks the lines of `ticketing pipe` (docs/reference/writing-a-client.md) over the native client's public API.
+"""The driver of the Python client. docs/internals/client-suite.md describes its lines.
 
 It uses asyncio. With --threads it uses the blocking calls, and then lines that come together may swap places.
 """
@@ -8,15 +8,25 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
-import signal
 import sys
 import threading
 import time
+from collections.abc import Callable, Coroutine
+from datetime import datetime, timezone
+from typing import Any, TypeVar
+from urllib.parse import unquote
 
 import ticketing_locks as tl
 
 CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 LOOK_AT_LEAD_EVERY = 0.05
+THREADS = "--threads" in sys.argv
+
+Result = TypeVar("Result")
+
+
+class JobError(Exception):
+    pass
 
 
 def say(*words: object) -> None:
@@ -24,117 +34,196 @@ def say(*words: object) -> None:
         print(*words, flush=True)
 
 
-def refusal(error: tl.Error) -> str:
-    if isinstance(error, tl.Timeout | tl.Unknown):
-        return f"{type(error).__name__.lower()} {error.left:.3f}"
-    if isinstance(error, tl.Cancelled):
-        return "cancelled"
-    return f"{'invalid' if isinstance(error, tl.Invalid) else 'busy'} {error}"
+def describe(error: BaseException) -> str:
+    match error:
+        case tl.Timeout() | tl.Unknown():
+            return f"{type(error).__name__.lower()} {error.left:.3f}"
+        case tl.Cancelled() | asyncio.CancelledError():
+            return "cancelled"
+        case tl.NotHeld():
+            return f"not-held {error}"
+        case tl.Unconfirmed():
+            return "unconfirmed"
+        case tl.Invalid():
+            return f"invalid {error}"
+        case tl.Busy():
+            return f"busy {'misconfigured' if isinstance(error, tl.Misconfigured) else 'temporary'} {error}"
+        case JobError():
+            return "failed"
+    return f"crashed {error!r}"
 
 
-class Pipe:
-    def __init__(self, threads: bool) -> None:
-        self._threads = threads
-        self._locks = tl.Locks({"TICKETING_TRANSPORT": "native"})
-        self._open: dict[str, tuple[tl.Lock, asyncio.Event]] = {}  # by ID; the event asks for the release
-        self._left: set[str] = set()  # the IDs that are left to their lease
+async def in_thread(call: Callable[[], Result]) -> Result:
+    """Is asyncio.to_thread with a thread that the exit does not wait for."""
+    future: concurrent.futures.Future[Result] = concurrent.futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(call())
+        except Exception as error:  # noqa: BLE001
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return await asyncio.wrap_future(future)
+
+
+def current_task() -> asyncio.Task[Any]:
+    task = asyncio.current_task()
+    assert task
+    return task
+
+
+class Driver:
+    def __init__(self) -> None:
+        self._clients = {"": tl.Locks(transport="native")}
+        self._cancels: dict[str, Callable[[], object]] = {}
+        self._locks: dict[str, tl.Lock] = {}  # from the grant until the release
+        self._runs: dict[str, tl.Run] = {}
+        self._verdicts: dict[str, concurrent.futures.Future[str]] = {}  # "finish" or "fail"
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self) -> None:
-        loop, ended = asyncio.get_running_loop(), asyncio.Event()
-        loop.set_default_executor(concurrent.futures.ThreadPoolExecutor(1024))
+        loop = asyncio.get_running_loop()
 
         def read() -> None:
             for line in sys.stdin.buffer:
-                loop.call_soon_threadsafe(self._take, line.decode(errors="surrogateescape").rstrip("\r\n"))
-            loop.call_soon_threadsafe(ended.set)
+                loop.call_soon_threadsafe(self._take, line.decode().rstrip("\r\n").split(" "))
 
-        threading.Thread(target=read, daemon=True).start()
         say("ticketing 1")
-        await ended.wait()
-        self._locks.close()
+        await in_thread(read)
 
-    def _take(self, line: str) -> None:
-        match line.split(" ", 4):
-            case ["acquire" | "lead" as kind, name, wait, lease, key] if name not in self._open:
-                self._start(kind == "lead", name, wait, lease, key)
-            case ["release", name] if name in self._open:
-                self._open[name][1].set()
-            case ["release", name]:
-                say(name, "not-held")
-            case ["features", name]:
-                say(name, "features leave limit")
-            case ["leave", name] if name in self._open and self._open[name][0].left:
-                self._open[name][0].leave_to_lease()
-                self._left.add(name)
-                say(name, "left")
-            case ["leave", name]:
-                say(name, "not-held")
-            case ["cancel", name]:
-                if name in self._open:  # after its task has begun
-                    asyncio.get_running_loop().call_soon(self._open[name][0].cancel)
-            case _:
-                say("- invalid", ascii(line[:40]))
+    def _take(self, words: list[str]) -> None:
+        if len(words) < 2:
+            say("- invalid want a verb and an ID")
+        else:
+            self._spawn(self._answer(words[0], words[1], words[2:]))
 
-    def _start(self, leads: bool, name: str, wait: str, lease: str, key: str) -> None:
-        try:
-            seconds = tl.FOREVER if wait == "forever" else float(wait)
-            if leads:
-                key, _, limit = key.partition(" ")
-                lasts = None if lease == "+30" else float(lease)
-                lock = self._locks.lead(key, wait=seconds, lease=lasts, limit=float(limit) if limit else None)
-            else:
-                lock = self._locks.lock(key, wait=seconds, lease=None if lease == "+60" else float(lease))
-        except ValueError as error:
-            say(name, "invalid", error)
-            return
-        self._open[name] = (lock, asyncio.Event())
-        task = asyncio.create_task(self._serve(name, leads, time.clock_gettime(CLOCK)))
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _serve(self, name: str, leads: bool, began: float) -> None:
-        lock, release = self._open[name]
+    async def _answer(self, verb: str, id_: str, arguments: list[str]) -> None:
         try:
-            await (asyncio.to_thread(lock.acquire) if self._threads else lock.acquire_async())
-        except tl.Error as error:
-            del self._open[name]
-            say(name, refusal(error))
-            return
-        told = _seconds_left(lock, began)
-        say(name, "granted", lock.token, f"{told:.3f}")
-        while not release.is_set() and (left := lock.left):
-            with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(release.wait(), min(left, LOOK_AT_LEAD_EVERY) if leads else left)
-            if leads and lock.left and (until := _seconds_left(lock, began)) > told + 0.5:
-                told = until
-                say(name, "until", f"{told:.3f}")
-        del self._open[name]
-        if release.is_set():
-            say(name, await self._release(lock))
-            return
-        say(name, "ended")
-        if name in self._left:
-            return
-        await asyncio.sleep(1)  # The program reads that before another one leads.
-        await self._release(lock)
+            answer = await self._perform(verb, id_, arguments)
+        except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001
+            answer = describe(error)
+        if answer:
+            say(id_, answer.replace("\n", "; "))
 
-    async def _release(self, lock: tl.Lock) -> str:
+    async def _perform(self, verb: str, id_: str, arguments: list[str]) -> str | None:
+        client = id_.rpartition("/")[0]
+        match verb, arguments:
+            case "features", []:
+                return "features leave limit"
+            case "open", _:
+                self._clients[client] = open_client(dict(word.split("=", 1) for word in arguments))
+                return "opened"
+            case "close", []:
+                await in_thread(self._clients.pop(client).close)
+                return "closed"
+            case "expire", [key]:
+                stand_in: Any = self._clients[client]
+                return "expired" if stand_in.end_lease(key) else "not-held"
+            case "acquire" | "lead", [wait, lease, key, *limit]:
+                lock = new_lock(self._clients[client], verb == "lead", wait, lease, unquote(key), limit)
+                return await self._acquire(id_, lock, verb == "lead")
+            case "once", _:
+                return await self._once(self._clients[client], id_, *arguments)
+        return await self._perform_on_request(verb, id_)
+
+    async def _perform_on_request(self, verb: str, id_: str) -> str | None:
+        match verb:
+            case "cancel":
+                self._cancels.get(id_, lambda: None)()
+                return None
+            case "finish" | "fail":
+                del self._runs[id_]
+                self._verdicts.pop(id_).set_result(verb)
+                return None
+            case "time":
+                return f"time {(self._locks.get(id_) or self._runs[id_]).left:.3f}"
+            case "release" if lock := self._locks.pop(id_, None):
+                await (in_thread(lock.release) if THREADS else lock.release_async())
+                return "released"
+            case "leave" if (lock := self._locks.get(id_)) and lock.left:
+                lock.leave_to_lease()
+                return "left"
+        return "not-held" if verb in ("release", "leave") else "invalid unknown verb"
+
+    async def _acquire(self, id_: str, lock: tl.Lock, leads: bool) -> None:
+        began = time.clock_gettime(CLOCK)
+        self._cancels[id_] = lock.cancel if THREADS else current_task().cancel
         try:
-            await (asyncio.to_thread(lock.release) if self._threads else lock.release_async())
-        except tl.NotHeld:
-            return "not-held"
-        except tl.Unconfirmed:
-            return "unconfirmed"
-        return "released"
+            await (in_thread(lock.acquire) if THREADS else lock.acquire_async())
+        finally:
+            del self._cancels[id_]
+        self._locks[id_] = lock
+        told = deadline(lock, began)
+        say(id_, "granted", lock.token, f"{told:.3f}")
+        self._spawn(self._tell_end(id_, lock))
+        while leads and self._locks.get(id_) is lock and lock.left:
+            if (later := deadline(lock, began)) > told + 0.5 and lock.left:
+                told = later
+                say(id_, "until", f"{told:.3f}")
+            await asyncio.sleep(LOOK_AT_LEAD_EVERY)
+
+    async def _tell_end(self, id_: str, held: tl.Lock | tl.Run) -> None:
+        await (in_thread(held.over.wait) if THREADS else held.wait_over())
+        if held in (self._locks.get(id_), self._runs.get(id_)):
+            say(id_, "ended")
+
+    async def _once(self, locks: tl.Locks, id_: str, *arguments: str) -> str:
+        round_, window, scheduled, flags, name = arguments
+        options: dict[str, Any] = {
+            "round": float(round_),
+            "window": None if window == "-" else float(window),
+            "scheduled": None if scheduled == "-" else datetime.fromtimestamp(int(scheduled), timezone.utc),
+            "no_overlap": "no-overlap" in flags,
+            "release_on_failure": "release-on-failure" in flags,
+        }
+        loop = asyncio.get_running_loop()
+        self._cancels[id_] = current_task().cancel
+        verdict = self._verdicts[id_] = concurrent.futures.Future()
+
+        async def job_async(run: tl.Run) -> None:
+            self._runs[id_] = run
+            say(id_, "running", run.token, int(run.round.timestamp()), run.name)
+            self._spawn(self._tell_end(id_, run))
+            if await asyncio.wrap_future(verdict) == "fail":
+                raise JobError
+
+        def job(run: tl.Run) -> None:
+            asyncio.run_coroutine_threadsafe(job_async(run), loop).result()
+
+        if THREADS:
+            ran = await in_thread(lambda: locks.once(unquote(name), job, **options))
+        else:
+            ran = await locks.once_async(unquote(name), job_async, **options)
+        return "ran" if ran else "skipped"
 
 
-def _seconds_left(lock: tl.Lock, began: float) -> float:
+def open_client(settings: dict[str, str]) -> tl.Locks:
+    if settings["TICKETING_TRANSPORT"] != "memory":
+        return tl.Locks(settings)
+    from ticketing_locks.testing import MemoryLocks  # noqa: PLC0415 - It takes long to import.
+
+    return MemoryLocks()
+
+
+def new_lock(locks: tl.Locks, leads: bool, wait: str, lease: str, key: str, limit: list[str]) -> tl.Lock:
+    seconds = tl.FOREVER if wait == "forever" else float(wait)
+    lasts = None if lease.startswith("+") else float(lease)
+    if leads:
+        return locks.lead(key, wait=seconds, lease=lasts, limit=float(limit[0]) if limit else None)
+    return locks.lock(key, wait=seconds, lease=lasts)
+
+
+def deadline(lock: tl.Lock, began: float) -> float:
     """Returns the deadline in seconds after `began`, rounded down. The clock is read first, to err early."""
     return int((time.clock_gettime(CLOCK) - began + lock.left) * 1000) / 1000
 
 
 if __name__ == "__main__":
-    for number in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM:
-        signal.signal(number, signal.SIG_IGN)
-    asyncio.run(Pipe(threads="--threads" in sys.argv).run())
+    asyncio.run(Driver().run())

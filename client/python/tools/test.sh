@@ -27,8 +27,3 @@ python() {
   cp -r python "$scratch"
   python3 -m pip wheel --quiet --no-deps --wheel-dir "$scratch" "$scratch/python"
 }
-
-together_python() {
-  have python3 || return 0
-  on_both_transports python env "PYTHONPATH=$PWD/python" python3 "$PWD/together/worker.py"
-}

@@ -1,158 +1,181 @@
 # frozen_string_literal: true
 
-# Speaks the lines of `ticketing pipe` (docs/reference/writing-a-client.md) over the native client's public API.
+# The driver of the Ruby client. docs/internals/client-suite.md describes its lines.
 require "ticketing_locks"
+require "ticketing_locks/testing"
+
+Cancelled = Class.new(StandardError)
+JobError = Class.new(StandardError)
 
 # Writes the answers.
 module Answers
   def self.say(*words)
-    $stdout.write("#{words.join(' ')}\n")
+    $stdout.write("#{words.join(' ').b.tr("\n", ';')}\n")
   rescue Errno::EPIPE
     nil # The end of the input follows.
   end
 
-  def self.refusal(error)
+  def self.describe(error)
     case error
     when Ticketing::Timeout then format("timeout %.3f", error.left)
     when Ticketing::Unknown then format("unknown %.3f", error.left)
-    when Ticketing::Invalid, ArgumentError then "invalid #{error.message}"
-    else "busy #{error.message}"
+    when Ticketing::NotHeld then "not-held #{error.message}"
+    when Ticketing::Unconfirmed then "unconfirmed"
+    when Ticketing::Invalid then "invalid #{error.message}"
+    when Ticketing::Misconfigured then "busy misconfigured #{error.message}"
+    when Ticketing::Busy then "busy temporary #{error.message}"
+    else { Cancelled => "cancelled", JobError => "failed" }.fetch(error.class) { "crashed #{error.inspect}" }
     end
   end
 end
 
-# One acquire or lead, from its line to its last answer. It has a thread of its own.
-class Claim
-  Cancelled = Class.new(StandardError)
+# One acquire, lead or once. Each public method performs the line of its name, and returns the answer if there is one.
+class Request
   CLOCK = Process.const_defined?(:CLOCK_BOOTTIME) ? Process::CLOCK_BOOTTIME : Process::CLOCK_MONOTONIC
   LOOK_AT_LEAD_EVERY = 0.05
 
-  # The block takes the lock. This returns when the request is on its way, so that requests keep their order.
-  def initialize(id, &take)
+  def initialize(id, client)
     @id = id
+    @client = client
     @began = Process.clock_gettime(CLOCK)
-    @orders = Queue.new
-    @over = false
-    # The client lets an exception through while it waits, and only then.
-    @thread = Thread.handle_interrupt(Cancelled => :never) { Thread.new { serve(take) } }
-    Thread.pass until @thread.stop?
+    @thread = Thread.current
+    @verdicts = Queue.new
   end
 
-  def over? = @over
-
-  def cancel
-    @thread.raise(Cancelled) unless @lock
+  def acquire(wait, lease, key)
+    hold(@client.lock(decode(key), **times(wait, lease)))
   end
 
-  def release
-    @lock ? @orders << :release : Answers.say(@id, "not-held")
-  end
-
-  def leave
-    return Answers.say(@id, "not-held") unless @lock&.left&.positive? && @orders.empty?
-
-    @lock.leave_to_lease
-    @left = true
-    Answers.say(@id, "left")
-  end
-
-  private
-
-  def serve(take)
-    @lock = take.call
-    @told = deadline
-    Answers.say(@id, "granted", @lock.token, format("%.3f", @told))
-    hold
-  rescue Cancelled
-    conclude("cancelled")
-  rescue Ticketing::Error, ArgumentError => e
-    conclude(Answers.refusal(e))
-  end
-
-  def hold
-    @lock.on_end { @orders << :ended }
-    watcher = Thread.new { tell_deadlines } if @lock.is_a?(Ticketing::Lead)
-    order = @orders.pop
-    @over = true
-    watcher&.join
-    return conclude(give_back) if order == :release
-
-    conclude("ended")
-    Answers.say(@id, "not-held") unless @orders.empty? # A release has crossed the end.
-    return if @left
-
-    sleep 1 # The program reads of the end before another one leads.
-    give_back
-  end
-
-  def tell_deadlines
-    until @over
-      later = deadline
-      Answers.say(@id, "until", format("%.3f", @told = later)) if later > @told + 0.5 && @lock.left.positive?
+  def lead(wait, lease, name, limit = nil)
+    hold(@client.lead(decode(name), **times(wait, lease), limit: limit && Float(limit)))
+    while @held&.left&.positive?
+      tell_deadline
       sleep LOOK_AT_LEAD_EVERY
     end
   end
 
-  def give_back
-    @lock.release
+  def once(round, window, scheduled, flags, name)
+    options = { round: Float(round), window: (Float(window) unless window == "-"),
+                scheduled: (Time.at(Integer(scheduled)) unless scheduled == "-"),
+                no_overlap: flags.include?("no-overlap"), release_on_failure: flags.include?("release-on-failure") }
+    @client.once(decode(name), **options) { |run| work(run) } ? "ran" : "skipped"
+  end
+
+  def finish = conclude(:finish)
+  def fail = conclude(:fail)
+  def time = "time #{@held.left}"
+
+  def cancel
+    @thread.raise(Cancelled) unless @held
+  end
+
+  def release
+    return "not-held" unless (lock = @held)
+
+    @held = nil
+    lock.release
     "released"
-  rescue Ticketing::NotHeld
-    "not-held"
-  rescue Ticketing::Unconfirmed
-    "unconfirmed"
   end
 
-  def conclude(answer)
-    @over = true
-    Answers.say(@id, answer)
-  end
+  def leave
+    return "not-held" unless @held&.left&.positive?
 
-  # Returns the deadline in seconds after the line was read, rounded down. The clock is read first, to err early.
-  def deadline
-    (Process.clock_gettime(CLOCK) - @began + @lock.left).floor(3)
-  end
-end
-
-# Reads the requests.
-class Pipe
-  def initialize
-    @locks = Ticketing::Locks.new(transport: :native)
-    @claims = {}
-  end
-
-  def run
-    Answers.say("ticketing 1")
-    $stdin.binmode.each_line(chomp: true) { |line| take(line) }
-    @locks.close
+    @held.leave_to_lease
+    "left"
   end
 
   private
 
-  def take(line)
-    @claims.delete_if { |_, claim| claim.over? }
-    request, id, *arguments = line.split(/ /, 5)
-    claim = @claims[id]
-    case [request, arguments.size]
-    in ["acquire", 3] unless claim then @claims[id] = Claim.new(id) { lock(*arguments) }
-    in ["lead", 3] unless claim then @claims[id] = Claim.new(id) { lead(*arguments) }
-    in ["release" | "leave", 0] if id then claim ? claim.public_send(request) : Answers.say(id, "not-held")
-    in ["cancel", 0] if id then claim&.cancel
-    in ["features", 0] if id then Answers.say(id, "features leave limit")
-    else Answers.say("- invalid", line[0, 40].dump)
-    end
+  def decode(text) = text.gsub(/%\h\h/) { |code| code[1, 2].hex.chr }
+
+  def times(wait, lease)
+    { wait: wait == "forever" ? :forever : Float(wait), lease: (Float(lease) unless lease.start_with?("+")) }
   end
 
-  def lock(wait, lease, key)
-    @locks.lock(key, wait: Float(wait), lease: lease == "+60" ? nil : Float(lease))
+  def hold(lock)
+    @held = lock
+    @told = deadline(lock)
+    Answers.say(@id, "granted", lock.token, format("%.3f", @told))
+    lock.on_end { Answers.say(@id, "ended") if @held }
+    nil
   end
 
-  def lead(wait, lease, rest)
-    name, limit = rest.split(/ /, 2)
-    @locks.lead(name.to_s, wait: wait == "forever" ? :forever : Float(wait),
-                           lease: lease == "+30" ? nil : Float(lease), limit: limit && Float(limit))
+  def work(run)
+    @held = run
+    Answers.say(@id, "running", run.token, run.round.to_i, run.name)
+    run.on_end { Answers.say(@id, "ended") if @held }
+    raise JobError if @verdicts.pop == :fail
+  end
+
+  def conclude(verdict)
+    @held = nil
+    @verdicts << verdict
+    nil
+  end
+
+  def tell_deadline
+    return unless (lead = @held)
+
+    later = deadline(lead)
+    Answers.say(@id, "until", format("%.3f", @told = later)) if later > @told + 0.5 && lead.left.positive?
+  end
+
+  # Returns the deadline in seconds after the line was read, rounded down. The clock is read first, to err early.
+  def deadline(lock)
+    (Process.clock_gettime(CLOCK) - @began + lock.left).floor(3)
   end
 end
 
-%w[HUP INT QUIT TERM].each { |signal| trap(signal, "IGNORE") }
+# Reads the lines, and gives each a thread.
+class Driver
+  def initialize
+    @clients = { "" => Ticketing::Locks.new(transport: :native) }
+    @requests = {}
+  end
+
+  def run
+    Answers.say("ticketing 1")
+    $stdin.set_encoding("UTF-8").each_line(chomp: true) do |line|
+      # The client lets an exception through while it waits, and only then.
+      thread = Thread.handle_interrupt(Cancelled => :never) { Thread.new { answer(*line.split(/ /, -1)) } }
+      Thread.pass until thread.stop? # The request is on its way, so requests keep their order.
+    end
+  end
+
+  private
+
+  def answer(verb, id, *arguments)
+    text = perform(verb, id, id.rpartition("/").first, arguments)
+    Answers.say(id, text) if text
+  rescue StandardError => e
+    Answers.say(id, Answers.describe(e))
+  end
+
+  def perform(verb, id, client, arguments)
+    case verb
+    when "features" then "features leave limit"
+    when "open" then open_client(client, arguments.to_h { |word| word.split("=", 2) })
+    when "close" then @clients.delete(client).close || "closed"
+    when "expire" then @clients[client].end_lease(*arguments) ? "expired" : "not-held"
+    when "acquire", "lead", "once" then (@requests[id] = Request.new(id, @clients[client])).send(verb, *arguments)
+    else perform_on_request(verb, id)
+    end
+  end
+
+  def perform_on_request(verb, id)
+    case verb
+    when "release", "leave" then @requests.key?(id) ? @requests[id].public_send(verb) : "not-held"
+    when "cancel", "finish", "fail", "time" then @requests[id]&.public_send(verb)
+    else "invalid unknown verb"
+    end
+  end
+
+  def open_client(name, settings)
+    in_memory = settings["TICKETING_TRANSPORT"] == "memory"
+    @clients[name] = in_memory ? Ticketing::MemoryLocks.new : Ticketing::Locks.new(settings)
+    "opened"
+  end
+end
+
 $stdout.sync = true
-Pipe.new.run
+Driver.new.run

@@ -26,8 +26,3 @@ ruby() {
   have "${NEWEST_RUBY:-ruby-3.2-or-later-in-NEWEST_RUBY}" || return 0
   ruby_tests "$NEWEST_RUBY"
 }
-
-together_ruby() {
-  have ruby || return 0
-  on_both_transports ruby ruby -w "-I$PWD/ruby/lib" "$PWD/together/worker.rb"
-}

@@ -65,11 +65,3 @@ rust() {
   PATH=$OLDEST_RUST:$PATH rust_without_dependencies
   PATH=$OLDEST_RUST:$PATH rust_with_older_dependencies
 }
-
-together_rust() {
-  have cargo cc || return 0
-  local rust_options
-  rust_libraries
-  rustc "${rust_options[@]}" -o "$scratch/rust-worker" together/worker.rs
-  on_both_transports rust "$scratch/rust-worker"
-}

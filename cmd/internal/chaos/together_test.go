@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,19 +15,18 @@ import (
 	"testing"
 	"time"
 
-	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/rig"
 )
 
-// worker is a program in one language. For each line that it reads, which says how long to wait, it takes the key `together`, and
-// gives it back at the next. It writes what it hears.
+// worker is the driver of a client, on one transport. docs/internals/client-suite.md describes its lines.
 type worker struct {
 	language string
 	input    io.Writer
-	heard    map[string]int // by the first word
+	heard    map[string]int // by the word behind the ID
 }
 
-func (w *worker) take(wait string) { fmt.Fprintln(w.input, wait) }
+// take asks for the key. A worker has one request at a time, so all have the same ID.
+func (w *worker) take(wait string) { fmt.Fprintf(w.input, "acquire 1/k %s 30 together\n", wait) }
 
 // said is a line that a worker has written.
 type said struct {
@@ -46,22 +44,23 @@ type queue struct {
 	token   uint64 // the last that was granted
 }
 
-// Workers in eight languages take turns with one key, while two leaders are killed. TOGETHER is the directory of the programs:
-// `client/test together` builds them and runs this test.
+// Workers in eight languages take turns with one key, while two leaders are killed. TOGETHER names the languages:
+// `client/test together` sets it to those whose tools are installed.
 func TestTogether(t *testing.T) {
-	dir := os.Getenv("TOGETHER")
-	if dir == "" {
-		t.Skip("needs programs in other languages: client/test together")
-	}
-	programs, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(programs) == 0 {
-		t.Fatalf("no programs in %s: %v", dir, err)
+	languages := strings.Fields(os.Getenv("TOGETHER"))
+	if len(languages) == 0 {
+		t.Skip("needs the tools of other languages: client/test together")
 	}
 	q := &queue{chaosCluster: newChaosCluster(t, 3), lines: make(chan said)}
 	q.startAll()
-	q.startGo()
-	for _, path := range programs {
-		q.startProgram(path)
+	for _, language := range languages {
+		if language == "go" {
+			q.startWorker(buildGoDriver(t), language, "native")
+			continue
+		}
+		for _, transport := range []string{"native", "pipe"} {
+			q.startWorker(filepath.Join(rig.Root(t), "client", language, "tools", "pipe"), language, transport)
+		}
 	}
 	for _, w := range q.workers { // on a busy machine some take long to start
 		w.take("60")
@@ -83,111 +82,61 @@ func TestTogether(t *testing.T) {
 	}
 }
 
-// startProgram starts the worker of a language.
-func (q *queue) startProgram(path string) {
+func buildGoDriver(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "driver")
+	build := exec.Command("go", "build", "-o", path, "ticketing.internal/client/internal/driver")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
+	}
+	return path
+}
+
+// startWorker starts a driver, and opens its client. The worker is heard until its output ends.
+func (q *queue) startWorker(path, language, transport string) {
 	q.T.Helper()
 	cmd := exec.CommandContext(q.T.Context(), path)
-	cmd.Env = rig.Environ(append(q.ClientEnv(), "TICKETING_BINARY="+rig.Binary(q.T))...)
+	cmd.Env = rig.Environ(q.ClientEnv()...)
 	cmd.Stderr = os.Stderr
-	input, err := cmd.StdinPipe()
-	if err != nil {
+	input, inErr := cmd.StdinPipe()
+	output, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
 		q.T.Fatal(err)
 	}
-	output, err := cmd.StdoutPipe()
-	if err != nil {
-		q.T.Fatal(err)
+	settings := append(q.ClientEnv(), "TICKETING_TRANSPORT="+transport, "TICKETING_BINARY="+rig.Binary(q.T))
+	fmt.Fprintln(input, "open 1/o", strings.Join(settings, " "))
+	lines := bufio.NewScanner(output)
+	for _, want := range []string{"ticketing 1", "1/o opened"} {
+		if lines.Scan(); lines.Text() != want {
+			q.T.Fatalf("the driver for %s says %q, want %q", language, lines.Text(), want)
+		}
 	}
-	if err := cmd.Start(); err != nil {
-		q.T.Fatal(err)
-	}
-	ended := q.add(filepath.Base(path), input, output)
+	w := &worker{language + "-" + transport, input, map[string]int{}}
+	q.workers = append(q.workers, w)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for lines.Scan() {
+			select {
+			case q.lines <- said{w, strings.TrimPrefix(lines.Text(), "1/k ")}:
+			case <-q.T.Context().Done():
+			}
+		}
+	}()
 	q.T.Cleanup(func() {
 		<-ended
 		cmd.Wait()
 	})
 }
 
-// refusal is the word that a worker says for an acquire that failed.
-func refusal(err error) string {
-	var timeout *client.TimeoutError
-	var unknown *client.IndeterminateError
-	switch {
-	case errors.As(err, &unknown): // also beside a timeout
-		return "unknown"
-	case errors.As(err, &timeout):
-		return "timeout"
-	case errors.Is(err, context.Canceled), errors.Is(err, client.ErrInvalid):
-		return "invalid"
-	}
-	return "busy"
-}
-
-// startGo starts the worker with the Go client.
-func (q *queue) startGo() {
-	q.T.Helper()
-	broker, err := client.New(client.Config{Addrs: q.ClientAddrs()})
-	if err != nil {
-		q.T.Fatal(err)
-	}
-	orders, input := io.Pipe()
-	output, answers := io.Pipe()
-	go func() {
-		defer answers.Close()
-		defer broker.Close()
-		for read := bufio.NewScanner(orders); read.Scan(); {
-			wait, _ := time.ParseDuration(read.Text() + "s")
-			ticket, err := broker.Lock(q.T.Context(), "together", wait, 30*time.Second)
-			if err != nil {
-				fmt.Fprintf(answers, "%s %q\n", refusal(err), err)
-				continue
-			}
-			fmt.Fprintln(answers, "granted", ticket.Token())
-			read.Scan()
-			switch err := ticket.Release(context.Background()); {
-			case err == nil:
-				fmt.Fprintln(answers, "released")
-			case errors.Is(err, client.ErrUnconfirmed):
-				fmt.Fprintln(answers, "unconfirmed")
-			default:
-				fmt.Fprintln(answers, err)
-			}
-		}
-	}()
-	ended := q.add("go", input, output)
-	q.T.Cleanup(func() {
-		input.Close()
-		<-ended
-	})
-}
-
-// add has a worker heard until its output ends.
-func (q *queue) add(language string, input io.Writer, output io.Reader) (ended chan struct{}) {
-	w := &worker{language, input, map[string]int{}}
-	q.workers = append(q.workers, w)
-	ended = make(chan struct{})
-	go func() {
-		defer close(ended)
-		for read := bufio.NewScanner(output); read.Scan(); {
-			if strings.HasPrefix(read.Text(), "mono_") {
-				continue // the runtime of C# warns on standard output, of a scheduling policy that it does not know
-			}
-			select {
-			case q.lines <- said{w, read.Text()}:
-			case <-q.T.Context().Done():
-			}
-		}
-	}()
-	return ended
-}
-
 // judge takes what a worker has heard, and returns its first word. It is an error if that must not happen.
 func (q *queue) judge(s said) (word string, err error) {
 	word, rest, _ := strings.Cut(s.line, " ")
-	word, _, _ = strings.Cut(strings.ToLower(word), "(") // Rust has details in brackets
 	s.by.heard[word]++
 	switch word {
 	case "granted":
-		token, err := strconv.ParseUint(rest, 10, 64)
+		number, _, _ := strings.Cut(rest, " ")
+		token, err := strconv.ParseUint(number, 10, 64)
 		if err != nil {
 			return word, err
 		}
@@ -240,7 +189,7 @@ func (q *queue) expect(n int, want string) {
 func (q *queue) giveBack() {
 	holder := q.holder
 	q.holder = nil
-	fmt.Fprintln(holder.input)
+	fmt.Fprintln(holder.input, "release 1/k")
 }
 
 // shuffled returns the workers in any order.
@@ -350,10 +299,10 @@ func TestQueueJudges(t *testing.T) {
 		{"granted 7,gives back,granted 8", ""},
 		{"granted 7,gives back,granted 7", "after token 7"},
 		{"granted 7,gives back,granted 6", "after token 7"},
-		{"Timeout(3s) somebody else holds the lock", ""},
+		{"timeout 3.000", ""},
 		{"busy no leader", ""},
 		{"unknown", `a hears "unknown"`},
-		{"NotHeld the lease ended", "a hears"},
+		{"not-held the lease ended", "a hears"},
 		{"", "a hears"},
 	} {
 		q := &queue{}

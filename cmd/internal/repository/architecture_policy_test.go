@@ -81,6 +81,7 @@ var mayImport = map[string][]string{
 	"server/servertest":          {"wire", "auth", "tlsconf/...", "client", "server/..."},
 	"cmd/internal/rig":           {"tlsconf/...", "server/servertest/freeport", "server/admin", "cmd/ticketing/fault"},
 	"cmd/internal/history":       {"wire", "client"},
+	"client/internal/driver":     {"client"},
 	"cmd/internal/chaos":         {},
 	"cmd/internal/commands":      {},
 	"cmd/internal/runtests":      {},
@@ -168,6 +169,8 @@ var clockFiles = map[string]string{
 	"cmd/internal/rig":    "",
 	"server/servertest":   "",
 
+	"client/internal/driver": "",
+
 	"cmd/ticketing/internal/cli":        "clock",
 	"cmd/ticketing/internal/job":        "",
 	"cmd/ticketing/internal/inspect":    "",
@@ -194,7 +197,7 @@ type ban struct {
 }
 
 // programs are the packages with a function main.
-var programs = []string{"cmd/ticketing", "cmd/internal/runtests"}
+var programs = []string{"cmd/ticketing", "cmd/internal/runtests", "client/internal/driver"}
 
 // readsEnvironment are the packages that may read the environment.
 var readsEnvironment = []string{"client", "cmd/ticketing", "cmd/internal/rig"}

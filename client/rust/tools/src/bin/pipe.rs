@@ -1,24 +1,25 @@
-//! Speaks the lines of `ticketing pipe` (writing-a-client.md) over the native client's public API.
+//! The driver of the Rust client. docs/internals/client-suite.md describes its lines.
 //!
 //! One thread polls all futures, so the requests keep the order of their lines.
 
+use std::cell::RefCell;
 use std::collections::HashMap;
-use std::future::Future;
+use std::future::{poll_fn, Future};
 use std::io::{stdin, stdout, BufRead, Write};
 use std::pin::Pin;
+use std::rc::Rc;
 use std::sync::mpsc::{channel, Sender};
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread;
-use std::time::{Duration, Instant};
-use ticketing_locks::{Ended, Error, Lock, Locks, Request, Transport, FOREVER};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use ticketing_locks::{Ended, Error, Lock, Locks, MemoryLocks, OnceOptions, Request, Run, FOREVER};
 
 const LOOK_AT_LEADS_EVERY: Duration = Duration::from_millis(50);
-/// A lost lead is kept for so long, so that the program reads of the loss before another one leads.
-const LOST_LEAD_GRACE: Duration = Duration::from_secs(1);
+const LEAST_EXTENSION: Duration = Duration::from_millis(500);
 
 macro_rules! say {
-    ($($argument:tt)*) => { drop(writeln!(stdout(), $($argument)*)) };
+    ($($argument:tt)*) => { drop(writeln!(stdout(), "{}", format!($($argument)*).replace('\n', "; "))) };
 }
 
 enum Input {
@@ -27,24 +28,39 @@ enum Input {
     End,
 }
 
-enum Phase {
-    Waiting(Request),
-    /// The duration is the last deadline that was told.
-    Held(Lock, Ended, Duration),
-    Releasing(Pin<Box<dyn Future<Output = Result<(), Error>>>>),
+/// What the lines about a request share with its task.
+#[derive(Default)]
+struct State {
+    lock: Option<Lock>,
+    run: Option<Run>,
+    /// The verb that ends the lock or the job: release, finish or fail.
+    verdict: Option<String>,
 }
 
-struct Entry {
-    phase: Phase,
+type Shared = Rc<RefCell<State>>;
+
+/// An acquire, lead or once. Its future returns its last answer.
+struct Task {
+    future: Pin<Box<dyn Future<Output = Result<&'static str, Failure>>>>,
+    state: Shared,
     is_lead: bool,
-    began: Instant,
 }
 
-struct Pipe {
-    locks: Locks,
-    entries: HashMap<String, Entry>,
-    lost_leads: Vec<(Instant, Lock)>,
-    inputs: Sender<Input>,
+/// The answer to a request that has failed.
+struct Failure(String);
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure(match &error {
+            Error::Timeout(left) => format!("timeout {}", show(*left)),
+            Error::Unknown(left) => format!("unknown {}", show(*left)),
+            Error::Busy(reason) if error.is_misconfigured() => format!("busy misconfigured {reason}"),
+            Error::Busy(reason) => format!("busy temporary {reason}"),
+            Error::Invalid(reason) => format!("invalid {reason}"),
+            Error::NotHeld => "not-held".into(),
+            Error::Unconfirmed => "unconfirmed".into(),
+        })
+    }
 }
 
 struct Notifier(Sender<Input>, String);
@@ -55,143 +71,194 @@ impl Wake for Notifier {
     }
 }
 
-impl Pipe {
-    fn take(&mut self, line: &str) {
-        match line.splitn(5, ' ').collect::<Vec<_>>()[..] {
-            [kind @ ("acquire" | "lead"), id, wait, lease, key] if !self.entries.contains_key(id) => {
-                let (began, is_lead) = (Instant::now(), kind == "lead");
-                match self.ask(is_lead, wait, lease, key) {
-                    Some(request) => self.advance(id, Entry { phase: Phase::Waiting(request), is_lead, began }),
-                    None => say!("{id} invalid a time is not a number of seconds"),
-                }
+struct Driver {
+    tasks: HashMap<String, Task>,
+    clients: HashMap<String, Locks>,
+    stand_in: MemoryLocks,
+    inputs: Sender<Input>,
+}
+
+impl Driver {
+    fn perform(&mut self, verb: &str, id: &str, words: &[&str]) -> Result<(), Failure> {
+        let client = id.split_once('/').map_or("", |(client, _)| client);
+        let state = Shared::default();
+        match (verb, words) {
+            ("features", []) => say!("{id} features leave limit"),
+            ("open", _) => {
+                let settings: Vec<_> = words.iter().filter_map(|word| word.split_once('=')).collect();
+                let in_memory = words.contains(&"TICKETING_TRANSPORT=memory");
+                let locks = if in_memory { self.stand_in.locks() } else { Locks::with_settings(&settings) };
+                self.clients.insert(client.into(), locks);
+                say!("{id} opened");
             }
-            ["release", id] => match self.entries.remove(id) {
-                Some(Entry { phase: Phase::Held(lock, ..), is_lead, began }) => {
-                    self.advance(id, Entry { phase: Phase::Releasing(Box::pin(lock.release_async())), is_lead, began });
-                }
-                other => {
-                    self.entries.extend(other.map(|entry| (id.into(), entry)));
-                    say!("{id} not-held");
-                }
-            },
-            ["cancel", id] => {
-                if let Some(Entry { phase: Phase::Waiting(_), .. }) = self.entries.get(id) {
-                    self.entries.remove(id);
-                    say!("{id} cancelled");
-                }
+            ("close", []) => self.close(client, id.into()),
+            ("expire", [key]) => say!("{id} {}", if self.stand_in.expire(key) { "expired" } else { "not-held" }),
+            ("acquire" | "lead", [wait, lease, key, limit @ ..]) => {
+                let (began, locks, is_lead) = (Instant::now(), &self.clients[client], verb == "lead");
+                let (wait, lease, key) = (seconds(wait)?, seconds(lease)?, decode(key));
+                let request = match limit {
+                    [limit] => locks.request_lead_with_limit(&key, wait, lease, seconds(limit)?),
+                    _ if is_lead => locks.request_lead(&key, wait, lease),
+                    _ => locks.request(&key, wait, lease),
+                };
+                let future = Box::pin(hold(id.into(), request, began, state.clone()));
+                self.tasks.insert(id.into(), Task { future, state, is_lead });
             }
-            ["leave", id] => match self.entries.get(id) {
-                Some(Entry { phase: Phase::Held(lock, ..), .. }) if lock.leave_to_lease().is_ok() => say!("{id} left"),
-                _ => say!("{id} not-held"),
-            },
-            ["features", id] => say!("{id} features leave limit"),
-            _ => say!("- invalid {:?}", line.chars().take(40).collect::<String>()),
+            ("once", [round, window, scheduled, flags, name]) => {
+                let options = once_options(round, window, scheduled, flags)?;
+                let locks = self.clients[client].clone();
+                let future = Box::pin(once(id.into(), locks, decode(name), options, state.clone()));
+                self.tasks.insert(id.into(), Task { future, state, is_lead: false });
+            }
+            _ => self.perform_on_request(verb, id)?,
         }
+        self.poll(id);
+        Ok(())
     }
 
-    fn ask(&self, is_lead: bool, wait: &str, lease: &str, key: &str) -> Option<Request> {
-        let seconds = |text: &str| Duration::try_from_secs_f64(text.parse().ok()?).ok();
-        let (wait, lease) = (if wait == "forever" { FOREVER } else { seconds(wait)? }, seconds(lease)?);
-        Some(match key.split_once(' ') {
-            _ if !is_lead => self.locks.request(key, wait, lease),
-            Some((name, limit)) => self.locks.request_lead_with_limit(name, wait, lease, seconds(limit)?),
-            None => self.locks.request_lead(key, wait, lease),
-        })
+    fn perform_on_request(&mut self, verb: &str, id: &str) -> Result<(), Failure> {
+        let shared = self.tasks.get(id).map(|task| task.state.clone()).unwrap_or_default();
+        let state = &mut *shared.borrow_mut();
+        match (verb, &state.lock, &state.run) {
+            ("cancel", None, None) if state.verdict.is_none() && self.tasks.remove(id).is_some() => {
+                say!("{id} cancelled");
+            }
+            ("cancel", ..) => {}
+            ("time", Some(lock), _) => say!("{id} time {}", show(lock.left())),
+            ("time", _, Some(run)) => say!("{id} time {}", show(run.left())),
+            ("leave", Some(lock), _) => lock.leave_to_lease().map(|()| say!("{id} left"))?,
+            ("release", Some(_), _) | ("finish" | "fail", _, Some(_)) => state.verdict = Some(verb.into()),
+            ("release" | "leave", ..) => say!("{id} not-held"),
+            _ => say!("{id} invalid unknown verb"),
+        }
+        Ok(())
+    }
+
+    /// Drops a client and its locks. The last drop may wait for the servers, so it gets a thread.
+    fn close(&mut self, client: &str, id: String) {
+        let (locks, prefix) = (self.clients.remove(client), format!("{client}/"));
+        self.tasks.retain(|id, _| !id.starts_with(&prefix));
+        thread::spawn(move || {
+            drop(locks);
+            say!("{id} closed");
+        });
     }
 
     fn poll(&mut self, id: &str) {
-        if let Some(entry) = self.entries.remove(id) {
-            self.advance(id, entry);
-        }
-    }
-
-    /// Says what has happened to an entry, and keeps the entry unless it has ended.
-    fn advance(&mut self, id: &str, mut entry: Entry) {
+        let Some(task) = self.tasks.get_mut(id) else { return };
         let waker = Waker::from(Arc::new(Notifier(self.inputs.clone(), id.into())));
-        let context = &mut Context::from_waker(&waker);
-        match &mut entry.phase {
-            Phase::Waiting(request) => match Pin::new(request).poll(context) {
-                Poll::Ready(Ok(lock)) => {
-                    let (deadline, ended) = (deadline_of(&lock, entry.began), lock.ended());
-                    say!("{id} granted {} {}", lock.token(), seconds(deadline));
-                    return self.advance(id, Entry { phase: Phase::Held(lock, ended, deadline), ..entry });
-                }
-                Poll::Ready(Err(error)) => return say!("{id} {}", describe(error)),
-                Poll::Pending => {}
-            },
-            Phase::Held(lock, ended, told) => {
-                let deadline = deadline_of(lock, entry.began);
-                if Pin::new(ended).poll(context).is_ready() {
-                    if let (true, Phase::Held(lock, ..)) = (entry.is_lead, entry.phase) {
-                        self.lost_leads.push((Instant::now(), lock));
-                    }
-                    return say!("{id} ended");
-                }
-                if deadline > *told + Duration::from_millis(10) {
-                    *told = deadline;
-                    say!("{id} until {}", seconds(deadline));
-                }
-            }
-            Phase::Releasing(release) => {
-                if let Poll::Ready(result) = release.as_mut().poll(context) {
-                    return say!("{id} {}", result.map_or_else(describe, |()| "released".into()));
-                }
-            }
+        if let Poll::Ready(result) = task.future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            self.tasks.remove(id);
+            say!("{id} {}", result.map_or_else(|failure| failure.0, String::from));
         }
-        self.entries.insert(id.into(), entry);
     }
 
     fn look_at_leads(&mut self) {
-        let leads: Vec<_> = self.entries.iter().filter(|(_, entry)| entry.is_lead).map(|(id, _)| id.clone()).collect();
+        let leads: Vec<_> = self.tasks.iter().filter(|(_, task)| task.is_lead).map(|(id, _)| id.clone()).collect();
         leads.iter().for_each(|id| self.poll(id));
-        self.lost_leads.retain(|(lost_at, _)| lost_at.elapsed() < LOST_LEAD_GRACE);
     }
 }
 
-/// Returns the deadline as the time after `began`. The clock is read first, to err early.
-fn deadline_of(lock: &Lock, began: Instant) -> Duration {
-    began.elapsed() + lock.left()
+async fn hold(id: String, request: Request, began: Instant, state: Shared) -> Result<&'static str, Failure> {
+    let deadline_of = |lock: &Lock| began.elapsed() + lock.left(); // The clock is read first, to err early.
+    let lock = request.await?;
+    let (mut told, ended) = (deadline_of(&lock), lock.ended());
+    say!("{id} granted {} {}", lock.token(), show(told));
+    state.borrow_mut().lock = Some(lock);
+    let tell_deadline = |state: &State| {
+        let Some(lock) = &state.lock else { return };
+        let deadline = deadline_of(lock);
+        if deadline > told + LEAST_EXTENSION && !lock.left().is_zero() {
+            told = deadline;
+            say!("{id} until {}", show(deadline));
+        }
+    };
+    await_verdict(&id, ended, &state, tell_deadline).await;
+    let lock = state.borrow_mut().lock.take().ok_or(Error::NotHeld)?;
+    lock.release_async().await?;
+    Ok("released")
+}
+
+async fn once(
+    id: String,
+    locks: Locks,
+    name: String,
+    options: OnceOptions,
+    state: Shared,
+) -> Result<&'static str, Failure> {
+    let job = |run: Run| async move {
+        let (round, ended) = (run.round().duration_since(UNIX_EPOCH).unwrap_or_default(), run.ended());
+        say!("{id} running {} {} {}", run.token(), round.as_secs(), run.name());
+        state.borrow_mut().run = Some(run);
+        match await_verdict(&id, ended, &state, |_| ()).await.as_str() {
+            "fail" => Err(Failure("failed".into())),
+            _ => Ok(()),
+        }
+    };
+    Ok(if locks.once_async(&name, options, job).await? { "ran" } else { "skipped" })
+}
+
+/// Waits for the line that ends a lock or a job. Until then it tells of the end, and calls `look` at each poll.
+async fn await_verdict(id: &str, ended: Ended, state: &Shared, mut look: impl FnMut(&State)) -> String {
+    let mut ended = Some(ended);
+    poll_fn(|context| {
+        let state = state.borrow();
+        if let Some(verdict) = &state.verdict {
+            return Poll::Ready(verdict.clone());
+        }
+        if ended.as_mut().is_some_and(|ended| Pin::new(ended).poll(context).is_ready()) {
+            ended = None;
+            say!("{id} ended");
+        }
+        look(&state);
+        Poll::Pending
+    })
+    .await
+}
+
+fn once_options(round: &str, window: &str, scheduled: &str, flags: &str) -> Result<OnceOptions, Error> {
+    let mut options = OnceOptions::new(seconds(round)?)
+        .no_overlap(flags.contains("no-overlap"))
+        .release_on_failure(flags.contains("release-on-failure"));
+    if window != "-" {
+        options = options.window(seconds(window)?);
+    }
+    Ok(match scheduled.strip_prefix('-') {
+        Some("") => options,
+        Some(before) => options.scheduled(UNIX_EPOCH - seconds(before)?),
+        None => options.scheduled(UNIX_EPOCH + seconds(scheduled)?),
+    })
+}
+
+fn seconds(text: &str) -> Result<Duration, Error> {
+    let parse = || Duration::try_from_secs_f64(text.parse().ok()?).ok();
+    let time = if text == "forever" { Some(FOREVER) } else { parse() };
+    time.ok_or_else(|| Error::Invalid(format!("{text} is no Duration")))
 }
 
 /// Rounds down.
-fn seconds(time: Duration) -> String {
+fn show(time: Duration) -> String {
     format!("{}.{:03}", time.as_secs(), time.subsec_millis())
 }
 
-fn describe(error: Error) -> String {
-    match error {
-        Error::Timeout(left) => format!("timeout {}", seconds(left)),
-        Error::Unknown(left) => format!("unknown {}", seconds(left)),
-        Error::Busy(reason) => format!("busy {reason}"),
-        Error::Invalid(reason) => format!("invalid {reason}"),
-        Error::NotHeld => "not-held".into(),
-        Error::Unconfirmed => "unconfirmed".into(),
+/// Replaces each %XX by its character.
+fn decode(text: &str) -> String {
+    let mut parts = text.split('%');
+    let mut decoded = String::from(parts.next().unwrap_or_default());
+    for (code, rest) in parts.map(|part| part.split_at(2)) {
+        decoded.extend(u8::from_str_radix(code, 16).map(char::from));
+        decoded.push_str(rest);
     }
-}
-
-fn ignore_signals() {
-    const HANG_UP_INTERRUPT_QUIT_TERMINATE: [i32; 4] = [1, 2, 3, 15];
-    const SIG_IGN: usize = 1;
-    extern "C" {
-        fn signal(number: i32, handler: usize) -> usize;
-    }
-    for number in HANG_UP_INTERRUPT_QUIT_TERMINATE {
-        // SAFETY: ignoring a signal installs no code.
-        unsafe { signal(number, SIG_IGN) };
-    }
+    decoded
 }
 
 fn main() {
-    ignore_signals();
-    let locks = Locks::builder().transport(Transport::Native).build().unwrap_or_else(|error| {
-        eprintln!("pipe: {error}");
-        std::process::exit(78);
-    });
     let (sender, inputs) = channel();
-    let mut pipe = Pipe { locks, entries: HashMap::new(), lost_leads: Vec::new(), inputs: sender.clone() };
+    let clients = HashMap::from([(String::new(), Locks::with_settings(&[("TICKETING_TRANSPORT", "native")]))]);
+    let mut driver = Driver { tasks: HashMap::new(), clients, stand_in: MemoryLocks::new(), inputs: sender.clone() };
     thread::spawn(move || {
-        for line in stdin().lock().split(b'\n').map_while(Result::ok) {
-            let _ = sender.send(Input::Line(String::from_utf8_lossy(&line).trim_end_matches('\r').into()));
+        for line in stdin().lock().lines().map_while(Result::ok) {
+            let _ = sender.send(Input::Line(line));
         }
         let _ = sender.send(Input::End);
     });
@@ -199,14 +266,19 @@ fn main() {
     let mut looked_at = Instant::now();
     loop {
         match inputs.recv_timeout(LOOK_AT_LEADS_EVERY) {
-            Ok(Input::Line(line)) => pipe.take(&line),
-            Ok(Input::Woken(id)) => pipe.poll(&id),
+            Ok(Input::Line(line)) => {
+                let words: Vec<_> = line.split(' ').collect();
+                if let Err(Failure(answer)) = driver.perform(words[0], words[1], &words[2..]) {
+                    say!("{} {answer}", words[1]);
+                }
+            }
+            Ok(Input::Woken(id)) => driver.poll(&id),
             Ok(Input::End) => return,
             Err(_) => {}
         }
         if looked_at.elapsed() >= LOOK_AT_LEADS_EVERY {
             looked_at = Instant::now();
-            pipe.look_at_leads();
+            driver.look_at_leads();
         }
     }
 }

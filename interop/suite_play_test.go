@@ -1,0 +1,265 @@
+package interop
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/server/servertest"
+)
+
+// play is one scenario on one transport.
+type play struct {
+	*testing.T
+	suite     *suite
+	transport string
+	step      step // the one that is being performed
+	endSetUp  func()
+
+	servers   *servertest.Server
+	killed    []*servertest.Node
+	reach     map[string]string // the variables with which a client reaches the servers
+	settings  map[string]string // the variables that only the client under test gets
+	variables map[string]string // of the scenario, without their $
+	child     *scriptedChild
+	longest   string // a lease that the servers grant
+	isCold    bool   // The client has not taken a lock before its first step.
+
+	process       *driverProcess
+	client, rival *drivenClient // nil until their first steps
+	owners        map[string]*drivenClient
+	isClosed      bool // The client was closed, or its process has ended.
+	lastToken     uint64
+}
+
+// actions has what each first word of a step does with the other words.
+var actions = map[string]func(*play, []string){
+	">":       func(p *play, words []string) { p.perform(p.ownClient(), words) },
+	"rival":   func(p *play, words []string) { p.perform(p.rivalClient(), words) },
+	"<":       func(p *play, words []string) { p.expect(words[0], words[1:]) },
+	"quiet":   (*play).expectQuiet,
+	"wait":    func(p *play, words []string) { <-time.After(p.seconds(words[0])) },
+	"near":    (*play).waitUntilNear,
+	"set":     (*play).set,
+	"servers": (*play).startServers,
+	"kill":    (*play).kill,
+	"restart": (*play).restart,
+	"force":   func(p *play, words []string) { p.servers.EndLease(words[0]) },
+	"process": (*play).actOnProcess,
+	"child":   (*play).actAsChild,
+}
+
+// settingUp bounds how many plays start their servers and clients at a time, which is nearly all of their work. If all
+// did so at once, a driver on a busy machine would leave the first plays unanswered for longer than their leases.
+var settingUp = make(chan bool, 4)
+
+func (p *play) run(steps []step) {
+	settingUp <- true
+	p.endSetUp = sync.OnceFunc(func() { <-settingUp })
+	defer p.closeClients()
+	defer p.endSetUp()
+	for _, p.step = range steps {
+		words := slices.Clone(p.step.words)
+		for i, word := range words {
+			words[i] = p.expand(word)
+		}
+		actions[words[0]](p, words[1:])
+	}
+}
+
+func (p *play) fail(format string, args ...any) {
+	p.Helper()
+	p.Fatalf("scenarios.txt:%d: %s\n%s", p.step.line, strings.Join(p.step.words, " "), fmt.Sprintf(format, args...))
+}
+
+func (p *play) must(err error) {
+	p.Helper()
+	if err != nil {
+		p.fail("%v", err)
+	}
+}
+
+var variableInStep = regexp.MustCompile(`\$([a-z]+)(?:\{(\d+)\})?`)
+
+func (p *play) expand(word string) string {
+	return variableInStep.ReplaceAllStringFunc(word, func(use string) string {
+		m := variableInStep.FindStringSubmatch(use)
+		value, isKnown := p.variables[m[1]]
+		if m[1] == "addrs" {
+			return p.reach["TICKETING_ADDRS"]
+		} else if !isKnown {
+			p.fail("there is no variable $%s", m[1])
+		}
+		length, _ := strconv.Atoi(m[2])
+		return value + strings.Repeat("x", max(0, length-len(value)))
+	})
+}
+
+func (p *play) seconds(word string) time.Duration {
+	d, err := time.ParseDuration(word + "s")
+	p.must(err)
+	return d
+}
+
+func (p *play) set(words []string) {
+	for _, word := range words {
+		name, value, _ := strings.Cut(word, "=")
+		p.settings["TICKETING_"+name] = value
+	}
+	p.isCold = true
+}
+
+// waitUntilNear waits until the next round of some length begins in half a second.
+func (p *play) waitUntilNear(words []string) {
+	const early = 500 * time.Millisecond
+	p.ownClient()
+	p.endSetUp()
+	round := int64(p.seconds(words[0]).Seconds())
+	next := time.Unix((time.Now().Add(early).Unix()/round+1)*round, 0)
+	p.variables["next"], p.variables["date"] = fmt.Sprint(next.Unix()), next.UTC().Format(time.RFC3339)
+	<-time.After(time.Until(next) - early)
+}
+
+func (p *play) ownClient() *drivenClient {
+	if p.client == nil {
+		variables := maps.Clone(p.reach)
+		maps.Copy(variables, p.settings)
+		p.client = p.open(p.process, variables, p.isCold)
+	}
+	return p.client
+}
+
+// rivalClient is a Go client. A stand-in shares its locks with nobody, so it is its own rival.
+func (p *play) rivalClient() *drivenClient {
+	if own := p.ownClient(); p.transport == "memory" {
+		return own
+	}
+	if p.rival == nil {
+		p.rival = p.open(p.suite.rivals, p.reach, false)
+	}
+	return p.rival
+}
+
+// open opens a client. Unless it is to stay cold, it takes a lock, so that a wait of 0 finds it connected.
+func (p *play) open(process *driverProcess, variables map[string]string, isCold bool) *drivenClient {
+	c := process.newClient()
+	words := []string{"open", "o"}
+	for name, value := range variables {
+		words = append(words, name+"="+value)
+	}
+	p.demand(c, words, "opened")
+	if !isCold {
+		p.demand(c, []string{"acquire", "o", "50", p.longest, p.variables["k"] + "-first"}, "granted")
+		p.demand(c, []string{"release", "o"}, "released")
+	}
+	return c
+}
+
+// demand makes a request that is no step of the scenario.
+func (p *play) demand(c *drivenClient, request []string, want string) {
+	c.write(request[0], request[1], request[2:]...)
+	if got := c.hear(request[1], false); got[0] != want {
+		p.fail("in preparation, the answer to %s is %q", request[0], strings.Join(got, " "))
+	}
+}
+
+// closeClients runs while the servers and the scripted child are still there.
+func (p *play) closeClients() {
+	if p.rival != nil {
+		p.rival.write("close", "end")
+	}
+	if p.client != nil && !p.isClosed {
+		p.client.write("close", "end")
+		if answer := p.client.hear("end", false); answer[0] != "closed" {
+			p.Errorf("the answer to the last close is %q", answer)
+		}
+	}
+}
+
+func cutAtArrow(words []string) (request, answer []string) {
+	if i := slices.Index(words, "->"); i >= 0 {
+		return words[:i], words[i+1:]
+	}
+	return words, nil
+}
+
+func (p *play) perform(c *drivenClient, words []string) {
+	request, answer := cutAtArrow(words)
+	p.owners[request[1]] = c
+	p.isClosed = p.isClosed || request[0] == "close"
+	c.write(request[0], request[1], request[2:]...)
+	if len(p.owners) == 1 { // The first request of a cold client starts its child process or its threads.
+		p.demand(c, []string{"features", "o"}, "features")
+	}
+	p.endSetUp()
+	if answer != nil {
+		p.expect(request[1], answer)
+	}
+}
+
+// expect demands the next answer about an ID.
+func (p *play) expect(id string, want []string) {
+	got := p.owners[id].hear(id, want[0] == "until")
+	mustRise := len(want) > 1 && want[1] == "rising"
+	if mustRise {
+		want = slices.Replace(slices.Clone(want), 1, 2, fmt.Sprint(p.lastToken+1, ".."))
+	}
+	if !matches(want, got) {
+		p.fail("the answer to %s is %q, want %q", id, strings.Join(got, " "), strings.Join(want, " "))
+	}
+	if got[0] == "granted" || got[0] == "running" {
+		p.lastToken, _ = strconv.ParseUint(got[1], 10, 64)
+	}
+}
+
+func (p *play) expectQuiet(ids []string) {
+	for _, id := range ids {
+		for answers := p.owners[id].answers(id); len(answers) > 0; {
+			if got := <-answers; got[0] != "until" {
+				p.fail("the answer to %s is %q, want none", id, strings.Join(got, " "))
+			}
+		}
+	}
+}
+
+// actOnProcess performs a step that begins with "process".
+func (p *play) actOnProcess(words []string) {
+	if words[0] == "starts" {
+		p.process = startDriver(p.T, p.suite.command, p.suite.environ)
+		return
+	}
+	if p.process == p.suite.process {
+		p.fail("the shared driver must stay: begin the scenario with `process starts`")
+	}
+	signals := map[string]os.Signal{
+		"stops": syscall.SIGSTOP, "continues": syscall.SIGCONT,
+		"is-killed": syscall.SIGKILL, "is-terminated": syscall.SIGTERM,
+	}
+	if words[0] == "exits" {
+		p.process.input.Close()
+	} else if signal := signals[words[0]]; signal != nil {
+		p.must(p.process.cmd.Process.Signal(signal))
+	} else {
+		p.fail("want process starts, exits, stops, continues, is-killed or is-terminated")
+	}
+	if words[0] == "stops" || words[0] == "continues" {
+		return
+	}
+	p.isClosed = true
+	select {
+	case <-p.process.exited:
+	case <-time.After(suitePatience):
+		p.fail("the process goes on")
+	}
+	if state := p.process.cmd.ProcessState; state.Success() != (words[0] == "exits") {
+		p.fail("the process ends with %v", state)
+	}
+}

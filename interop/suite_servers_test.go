@@ -1,0 +1,88 @@
+package interop
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"ticketing.internal/server/servertest"
+	"ticketing.internal/server/servertest/freeport"
+)
+
+// startServers gives a play servers of its own.
+func (p *play) startServers(words []string) {
+	var options []servertest.Option
+	for _, word := range words {
+		switch name, value, _ := strings.Cut(word, "="); name {
+		case "single": // These ports are still free at a restart.
+			addr, admin := freeport.Addr(p), freeport.Addr(p)
+			options = append(options, servertest.Env("TICKETING_LISTEN="+addr, "TICKETING_ADMIN_LISTEN="+admin))
+		case "cluster": // A busy machine is not to cause elections.
+			timers := servertest.Env("TICKETING_HEARTBEAT=100ms", "TICKETING_ELECTION_TIMEOUT=1s")
+			options = append(options, servertest.Nodes(3), timers)
+		case "tls":
+			options = append(options, servertest.TLS())
+		case "max-lease":
+			p.longest = value
+			options = append(options, p.withLongestLease(value)...)
+		default:
+			p.fail("want single, cluster, tls or max-lease=TIME")
+		}
+	}
+	p.useServers(servertest.Start(p, options...))
+}
+
+// withLongestLease returns the options of a cluster whose credential limits the leases.
+func (p *play) withLongestLease(longest string) (options []servertest.Option) {
+	secret := "TICKETING_CLUSTER_SECRET=" + rand.Text()
+	cmd := exec.Command(p.suite.binary, "cluster", "init", "--json", "--max-lease", longest+"s")
+	cmd.Env = []string{secret}
+	for seat := 1; seat <= 3; seat++ {
+		addr := freeport.Addr(p)
+		cmd.Args = append(cmd.Args, "--seat", fmt.Sprintf("%d=%s", seat, addr))
+		options = append(options, servertest.SeatEnv(seat, "TICKETING_PEER_LISTEN="+addr))
+	}
+	out, err := cmd.Output()
+	p.must(err)
+	var made struct{ Credential string }
+	p.must(json.Unmarshal(out, &made))
+	return append(options, servertest.Env(secret, "TICKETING_BOOTSTRAP="+made.Credential))
+}
+
+func (p *play) useServers(servers *servertest.Server) {
+	p.servers = servers
+	for _, variable := range servers.Environ() {
+		if name, value, _ := strings.Cut(variable, "="); !strings.Contains(name, "ADMIN") {
+			p.reach[name] = value
+		}
+	}
+}
+
+func (p *play) kill(words []string) {
+	switch {
+	case p.servers == p.suite.shared:
+		p.fail("the shared server must stay: begin the scenario with a step `servers`")
+	case slices.Equal(words, []string{"leader"}):
+		p.killed = append(p.killed, p.servers.StopLeader())
+	case slices.Equal(words, []string{"all"}):
+		for _, node := range p.servers.Nodes {
+			node.Kill()
+		}
+		p.killed = p.servers.Nodes
+	default:
+		p.fail("want kill leader or kill all")
+	}
+}
+
+func (p *play) restart([]string) {
+	for _, node := range p.killed {
+		node.Start()
+	}
+	for _, node := range p.killed {
+		node.AwaitReady()
+	}
+	p.killed = nil
+}

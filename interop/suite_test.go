@@ -1,0 +1,113 @@
+package interop
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"ticketing.internal/server/servertest"
+	"ticketing.internal/server/servertest/freeport"
+)
+
+// suite is what all scenarios of one driver share.
+type suite struct {
+	command []string // of the driver
+	environ []string // of the driver
+	binary  string   // ticketing
+
+	shared   *servertest.Server
+	stranger *servertest.Server // has another secret
+	process  *driverProcess
+	rivals   *driverProcess // of the Go client
+}
+
+// TestClient takes the drivers that CLIENTS names through the shared suite and the judge. client/test sets it.
+// Nearly all of that is waiting, so everything runs at the same time.
+func TestClient(t *testing.T) {
+	names := strings.Fields(os.Getenv("CLIENTS"))
+	if len(names) == 0 {
+		t.Skip("needs a client: client/test LANGUAGE")
+	}
+	if !allIn(names, drivers) {
+		t.Fatalf("CLIENTS=%s: choose from %s", names, drivers)
+	}
+	programs := t.TempDir()
+	build := exec.Command("go", "build", "-o", programs, "../cmd/ticketing", "../client/internal/driver")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	run := func(name string, test func(*testing.T)) { all.Go(func() { t.Run(name, test) }) }
+	for _, name := range names {
+		command := driverCommand(name, programs)
+		buildDriver(t, command)
+		run(name+"/suite", func(t *testing.T) { newSuite(t, command, programs).playAll(t, name) })
+		run(name+"/judge", func(t *testing.T) { judgeOurs(t, command...) })
+		if name == "go" { // The pipe is a part of every other client.
+			run("go/judge-pipe", func(t *testing.T) { judgeOurs(t, filepath.Join(programs, "ticketing"), "pipe") })
+		}
+	}
+}
+
+// driverCommand returns the command of a driver. The Go programs are in a folder.
+func driverCommand(name, programs string) []string {
+	if name == "go" {
+		return []string{filepath.Join(programs, "driver")}
+	}
+	if language, flag, hasFlag := strings.Cut(name, "-"); hasFlag {
+		return []string{driverScript(language), "--" + flag}
+	}
+	return []string{driverScript(name)}
+}
+
+func newSuite(t *testing.T, command []string, programs string) *suite {
+	s := &suite{command: command, binary: filepath.Join(programs, "ticketing")}
+	s.shared, s.stranger = servertest.Start(t), servertest.Start(t)
+	s.environ = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TICKETING_") })
+	s.environ = append(s.environ, "TICKETING_ADDRS="+freeport.Addr(t))
+	s.process = startDriver(t, command, s.environ)
+	s.rivals = startDriver(t, driverCommand("go", programs), s.environ)
+	return s
+}
+
+func (s *suite) playAll(t *testing.T, driver string) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	for i, scenario := range readTable(t) {
+		for _, transport := range scenario.transports {
+			all.Go(func() {
+				t.Run(scenario.name+"/"+transport, func(t *testing.T) {
+					if reason := scenario.excuse(driver, transport); reason != "" {
+						t.Skip(reason)
+					}
+					if scenario.isLong {
+						needsLong(t)
+					}
+					s.newPlay(t, transport, fmt.Sprintf("%s%d.", transport, i)).run(scenario.steps)
+				})
+			})
+		}
+	}
+}
+
+func (s *suite) newPlay(t *testing.T, transport, key string) *play {
+	p := &play{
+		T: t, suite: s, transport: transport, process: s.process, longest: "200",
+		reach:    map[string]string{},
+		owners:   map[string]*drivenClient{},
+		settings: map[string]string{"TICKETING_TRANSPORT": transport, "TICKETING_BINARY": s.binary},
+		variables: map[string]string{
+			"k": key, "empty": "", "future": "4102444800", "round": key + "@2100-01-01T00:00:00Z",
+			"stranger": s.stranger.Nodes[0].Addr(), "down": freeport.Addr(t),
+		},
+	}
+	p.useServers(s.shared)
+	return p
+}
