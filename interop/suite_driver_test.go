@@ -94,12 +94,12 @@ func (c *drivenClient) write(verb, id string, arguments ...string) {
 
 func (c *drivenClient) answers(id string) chan []string { return c.process.answersTo(c.prefix + id) }
 
-// hear returns the next answer about an ID. It passes over `until` unless that is wanted.
-func (c *drivenClient) hear(id string, wantsUntil bool) []string {
+// hear returns the next answer about an ID. It passes over each `until` that is not the wanted one.
+func (c *drivenClient) hear(id string, want ...string) []string {
 	for limit := time.After(suitePatience); ; {
 		select {
 		case words := <-c.answers(id):
-			if words[0] != "until" || wantsUntil {
+			if words[0] != "until" || matches(want, words) {
 				return words
 			}
 		case <-c.process.exited:

@@ -166,7 +166,7 @@ func (p *play) open(process *driverProcess, variables map[string]string, isCold 
 // demand makes a request that is no step of the scenario.
 func (p *play) demand(c *drivenClient, request []string, want string) {
 	c.write(request[0], request[1], request[2:]...)
-	if got := c.hear(request[1], false); got[0] != want {
+	if got := c.hear(request[1], want); got[0] != want {
 		p.fail("in preparation, the answer to %s is %q", request[0], strings.Join(got, " "))
 	}
 }
@@ -178,7 +178,7 @@ func (p *play) closeClients() {
 	}
 	if p.client != nil && !p.isClosed {
 		p.client.write("close", "end")
-		if answer := p.client.hear("end", false); answer[0] != "closed" {
+		if answer := p.client.hear("end", "closed"); answer[0] != "closed" {
 			p.Errorf("the answer to the last close is %q", answer)
 		}
 	}
@@ -207,7 +207,7 @@ func (p *play) perform(c *drivenClient, words []string) {
 
 // expect demands the next answer about an ID.
 func (p *play) expect(id string, want []string) {
-	got := p.owners[id].hear(id, want[0] == "until")
+	got := p.owners[id].hear(id, want...)
 	mustRise := len(want) > 1 && want[1] == "rising"
 	if mustRise {
 		want = slices.Replace(slices.Clone(want), 1, 2, fmt.Sprint(p.lastToken+1, ".."))

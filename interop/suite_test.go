@@ -36,12 +36,7 @@ func TestClient(t *testing.T) {
 	if !allIn(names, drivers) {
 		t.Fatalf("CLIENTS=%s: choose from %s", names, drivers)
 	}
-	programs := t.TempDir()
-	build := exec.Command("go", "build", "-o", programs, "../cmd/ticketing", "../client/internal/driver")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", build, err, out)
-	}
+	programs := buildGoPrograms(t)
 	var all sync.WaitGroup
 	defer all.Wait()
 	run := func(name string, test func(*testing.T)) { all.Go(func() { t.Run(name, test) }) }
@@ -54,6 +49,22 @@ func TestClient(t *testing.T) {
 			run("go/judge-pipe", func(t *testing.T) { judgeOurs(t, filepath.Join(programs, "ticketing"), "pipe") })
 		}
 	}
+}
+
+// buildGoPrograms returns a folder with the driver of Go, and with ticketing. TEST_BINARY may name the second.
+func buildGoPrograms(t *testing.T) string {
+	programs := t.TempDir()
+	build := exec.Command("go", "build", "-o", programs, "../client/internal/driver")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if binary := os.Getenv("TEST_BINARY"); binary == "" {
+		build.Args = append(build.Args, "../cmd/ticketing")
+	} else if err := os.Symlink(binary, filepath.Join(programs, "ticketing")); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
+	}
+	return programs
 }
 
 // driverCommand returns the command of a driver. The Go programs are in a folder.

@@ -44,8 +44,10 @@ function tellEnd(id, signal) {
   const tell = () => {
     if (locks.has(id) || jobs.has(id)) say(id, 'ended')
   }
-  if (signal.aborted) tell()
-  else signal.addEventListener('abort', tell)
+  if (signal.aborted) return tell()
+  signal.addEventListener('abort', tell)
+  // A program that listens for the end of a lead keeps running.
+  process.stdin.once('end', () => signal.removeEventListener('abort', tell))
 }
 
 /** @param {string} id */
@@ -152,6 +154,7 @@ async function perform([verb, id, ...words]) {
   }
 }
 
+process.stdin.setMaxListeners(0)
 say('ticketing 1')
 for await (const line of createInterface({ input: process.stdin })) {
   const words = line.split(' ')
