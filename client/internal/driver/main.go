@@ -25,7 +25,7 @@ type driver struct {
 
 func main() {
 	d := &driver{brokers: map[string]*client.Broker{}, requests: map[string]*request{}, out: os.Stdout}
-	if err := d.open("", os.Environ()); err != nil {
+	if err := d.open("", client.FromEnv); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(78)
 	}
@@ -36,8 +36,8 @@ func main() {
 	}
 }
 
-func (d *driver) open(name string, environ []string) error {
-	config, err := client.FromEnviron(environ)
+func (d *driver) open(name string, readConfig func() (client.Config, error)) error {
+	config, err := readConfig()
 	if err == nil {
 		d.brokers[name], err = client.New(config)
 	}
@@ -51,7 +51,8 @@ func (d *driver) perform(verb, id string, words []string) {
 	case "features":
 		d.say(id, "features leave limit")
 	case "open":
-		d.say(id, describe(d.open(name, words), "opened"))
+		err := d.open(name, func() (client.Config, error) { return client.FromEnviron(words) })
+		d.say(id, describe(err, "opened"))
 	case "close":
 		delete(d.brokers, name)
 		go func() { d.say(id, describe(broker.Close(), "closed")) }()
