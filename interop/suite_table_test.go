@@ -151,7 +151,8 @@ func TestTableIsWellFormed(t *testing.T) {
 		}
 	}
 	for _, wrong := range []string{
-		"> release 1", "= a\n= a", "= Two Words", "= a\nrelease 1", "= a\non tcp", "= a\nexcept c", "= a\nexcept d: why",
+		"> release 1", "= a\n= a", "= Two Words", "= a\nrelease 1", "= a\non tcp",
+		"= a\nexcept c", "= a\nexcept d: why",
 	} {
 		if _, err := parseTable(wrong); err == nil {
 			t.Errorf("%q is accepted", wrong)
