@@ -187,7 +187,7 @@ func TestStartTable(t *testing.T) {
 		"this domain's; nothing":                    {kept: same, want: rejoinOf3},
 		"this domain's; nothing, more peers":        {kept: same, env: []string{"TICKETING_PEERS=n9:1,n3:5325"}, want: "rejoin domain d1 seat 3 at n3:5325, looks at n1:5325 n2:5325 n9:1, mark 99"},
 		"this domain's; nothing, no rejoin":         {kept: same, env: []string{off}, refused: "has been in seat 3"},
-		"this domain's; another seat":               {kept: same, env: []string{seat2}, want: rejoinOf3, noted: []string{"TICKETING_SEAT=2 applies only to a bootstrap: the state file says that this node's seat is 3"}},
+		"this domain's; another seat":               {kept: same, env: []string{seat2}, want: rejoinOf3, noted: []string{"TICKETING_SEAT=2, but the state directory is that of seat 3"}},
 		"this domain's; a standalone's environment": {kept: same, env: []string{"-"}, refused: "holds the state file of a node of a cluster (seat 3)"},
 
 		"another domain's; bootstrap":            {kept: other, env: []string{seat2, bootstrap}, want: bootstrapOf2 + ", marker of another domain, mark 99"},

@@ -54,7 +54,16 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 			answer(m.reply(wire.ControlUnavailable, olderVersionText))
 			return
 		}
+		m.noteCopy(from, request)
 		m.change(now, request, answer)
+	}
+}
+
+// noteCopy names a process that asks to rejoin in the seat and under the address of this one.
+func (m *Node) noteCopy(from *peer.Introduction, r *wire.ControlRequest) {
+	if from != nil && r.Kind == wire.ControlRejoin && r.PeerAddr == m.Plan.PeerAddr {
+		m.engine.Log.Warn("another process asks for this node's seat, with a copy of this node's state directory: "+
+			"stop that process", "from", from.Remote(), "client_addr", r.ClientAddr)
 	}
 }
 
@@ -86,13 +95,19 @@ func (m *Node) change(now lock.Time, request *wire.ControlRequest, answer func(*
 func (m *Node) explain(c *raft.Control, err error) error {
 	under := m.registry().Replacement
 	switch {
+	case errors.Is(err, raft.ReasonTooSoon) && m.replica.raft.BackOff(c) > 0:
+		return fmt.Errorf("%w %d s; at the last attempt the leader could not reach this node at %s: check that this "+
+			"is its address, and that no firewall blocks it", err, wholeSeconds(m.replica.raft.BackOff(c)), c.PeerAddr)
 	case errors.Is(err, raft.ReasonTooSoon):
-		return fmt.Errorf("%w %d s", err, (m.replica.raft.RejoinPause(c.Seat)+time.Second-1)/time.Second)
+		return fmt.Errorf("%w %d s", err, wholeSeconds(m.replica.raft.RejoinPause(c.Seat)))
 	case errors.Is(err, raft.ReasonUnderWay) && under != nil:
 		return fmt.Errorf("%w: %s", err, replacementText(under))
 	}
 	return err
 }
+
+// wholeSeconds rounds d up.
+func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
 
 // controlOf translates a request.
 func (m *Node) controlOf(now lock.Time, r *wire.ControlRequest) (*raft.Control, error) {
@@ -172,6 +187,10 @@ func (m *Node) statusReply() *wire.ControlReply {
 		reply = m.reply(wire.ControlNotLeader, raft.ErrNotLeader.Error())
 	}
 	reply.Leader, reply.Data = m.leaderPeerAddr(), data
+	if under := m.registry().Replacement; under != nil && !under.Admitted() { // for an empty node at that address
+		reply.Member, reply.PeerAddr = peer.PairOf(under.Newcomer), under.PeerAddr
+		reply.ExpiresMillis = under.ExpiresMillis
+	}
 	return reply
 }
 

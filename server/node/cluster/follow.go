@@ -127,7 +127,7 @@ func abortText(c *raft.Control) string {
 	text := map[raft.AbortCause]string{
 		raft.AbortOperator: "ticketing cluster abort",
 		raft.AbortExpired:  "the join credential has expired unused",
-		raft.AbortSilent:   "the newcomer was silent for 60 s",
+		raft.AbortSilent:   "the newcomer was silent for 60 s, or for 5 s while another node waited for its seat",
 		raft.AbortSlow:     "the newcomer did not catch up in 10 min",
 		raft.AbortReturn:   fmt.Sprintf("the new node had not started, and the node of seat %d wants to rejoin", c.Seat),
 	}[c.Cause]

@@ -53,8 +53,8 @@ func TestAnswersToARejoin(t *testing.T) {
 		"no leader, and the domain is open":           {answer: &wire.ControlReply{Code: wire.ControlNotLeader, Reason: uint8(raft.ReasonAlreadyOpen)}},
 		"no leader, and nobody knows the domain open": {noLeader, false, "did not form before its credential expired", true},
 		"nobody, and the domain was open":             {opened: true},
-		"nobody, and the domain was not open":         {nil, false, "did not form before its credential expired", true},
-		"burned":                                      {rejected(raft.ReasonBurned), false, "did not form before its credential expired", true},
+		"nobody, and the marker has not seen it open": {},
+		"burned": {rejected(raft.ReasonBurned), false, "did not form before its credential expired", true},
 	} {
 		n := newReturning(t, test.opened)
 		var err error
@@ -69,42 +69,6 @@ func TestAnswersToARejoin(t *testing.T) {
 			}
 		case n.ended == nil || !strings.Contains(n.ended.Error(), test.says) || errors.Is(n.ended, restart.ErrLasting) != test.forGood:
 			t.Errorf("%s: %v; want %q, for good: %v", name, n.ended, test.says, test.forGood)
-		}
-	}
-}
-
-// A domain that has not been open may open until a minute after its credential's end.
-func TestRejoinToADomainThatMayOpen(t *testing.T) {
-	n := newReturning(t, false)
-	n.entry.Route.CredentialEnd = n.now.Wall - 30_000
-	n.round(nil, errors.New("nobody is there"))
-	if n.ended != nil {
-		t.Fatalf("half a minute after the end: %v", n.ended)
-	}
-	n.pass(minute)
-	n.round(nil, errors.New("nobody is there"))
-	if !errors.Is(n.ended, restart.ErrLasting) {
-		t.Errorf("more than a minute after the end: %v", n.ended)
-	}
-}
-
-// Who has heard from the leader that it has to wait asks the leader again, and nobody else: a member that is out of reach would hold
-// it up for seconds.
-func TestRejoinAsksTheLeaderAgain(t *testing.T) {
-	n := newReturning(t, true)
-	first := n.asked[0].addr
-	n.answer(&wire.ControlReply{Code: wire.ControlNotLeader, Leader: "leader:5325"}, nil)
-	if first == "leader:5325" || n.asked[0].addr != "leader:5325" {
-		t.Fatalf("%s names the leader, and %s is asked", first, n.asked[0].addr)
-	}
-	for range 3 {
-		n.answer(rejected(raft.ReasonStillHeard), nil)
-		if len(n.asked) > 0 {
-			t.Fatalf("the leader has answered, and %s is asked", n.asked[0].addr)
-		}
-		n.pass(5 * second)
-		if n.asked[0].addr != "leader:5325" {
-			t.Fatalf("%s is asked before the leader", n.asked[0].addr)
 		}
 	}
 }

@@ -40,6 +40,9 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 		return peer.Refusal{Reason: why, Text: "another bootstrap credential: " + entry.SameCredential}
 	case why == raft.RefuseDomain:
 		m.noteForeignCall(in)
+		if in.Role == wire.PeerRoleJoin && in.Credential != (raft.CredentialID{}) && m.entry.HasBeenIn(in.Domain) {
+			return peer.Refusal{Reason: why, Text: entry.SpentCredential}
+		}
 	}
 	if why != raft.RefuseNone {
 		return refusalOf(registry, in.Sender, why)

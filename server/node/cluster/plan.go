@@ -173,11 +173,17 @@ func (s *Start) usable(d *Plan) (given Credentials, err error) {
 		return given, restart.Lastingf("TICKETING_BOOTSTRAP and TICKETING_JOIN are both given: a node takes part in a bootstrap or joins a cluster that " +
 			"runs; remove one of them")
 	}
-	if c, m := given.Join, d.Marker; c != nil && m != nil && m.Domain == raft.Domain(c.Domain) && m.HasNodeID(raft.NodeID(c.NodeID)) {
+	if c, m := given.Join, d.Marker; c != nil && m != nil && m.Domain == raft.Domain(c.Domain) && isSpent(c, m) {
 		d.note("TICKETING_JOIN was used by an earlier process of this node, so it is ignored")
 		given.Join = nil
 	}
 	return given, nil
+}
+
+// isSpent reports whether the marker k of the credential's domain has its NodeID, or a later one. NodeIDs are issued in
+// order, and for one replacement at a time.
+func isSpent(c *auth.JoinCredential, k *restart.Marker) bool {
+	return slices.ContainsFunc(k.Incarnations, func(m raft.Member) bool { return m.NodeID >= raft.NodeID(c.NodeID) })
 }
 
 func (s *Start) bootstraps(d *Plan, c *auth.BootstrapCredential) error {
@@ -269,7 +275,11 @@ func (s *Start) compare(d *Plan) error {
 	} else if d.Mode == Empty {
 		source = "variable TICKETING_PEERS"
 	}
-	if s.Seat != 0 && s.Seat != d.Seat {
+	switch {
+	case s.Seat == 0 || s.Seat == d.Seat:
+	case d.Mode == Rejoin:
+		d.note("%s", entry.OtherSeatAdvice(s.Seat, d.Seat))
+	default:
 		d.note("TICKETING_SEAT=%d applies only to a bootstrap: the %s says that this node's seat is %d; remove the variable, "+
 			"or give the node what belongs to seat %d", s.Seat, source, d.Seat, s.Seat)
 	}

@@ -88,6 +88,9 @@ type Introduction struct {
 	remote     netip.AddrPort
 }
 
+// Remote returns the address and port of the other side of the connection.
+func (in *Introduction) Remote() netip.AddrPort { return in.remote }
+
 // Refusal is why a connection is refused.
 type Refusal struct {
 	Reason raft.Refusal

@@ -98,6 +98,14 @@ func (m *Marker) Succeed(roster raft.Roster) Succession {
 	return Succession{Home: roster.Seats[m.Seat-1].Home, Roster: roster, Earlier: earlier}
 }
 
+// NoteEarlier makes domain the first of the earlier ones, unless it is among them. The first is never forgotten.
+func (s *Succession) NoteEarlier(domain raft.Domain) {
+	if !slices.Contains(s.Earlier, domain) {
+		newest := s.Earlier[max(len(s.Earlier)-markerEarlier+1, 0):]
+		s.Earlier = append([]raft.Domain{domain}, newest...)
+	}
+}
+
 // DropSuccessor forgets a credential that this node will not use.
 func (s *Succession) DropSuccessor() { s.Successor, s.AbsentMillis = "", 0 }
 

@@ -128,24 +128,36 @@ func TestScheduleRetiredNodeWaits(t *testing.T) {
 	})
 }
 
+// Whatever the killed process has begun, the next one waits only for the silence of the old node in its seat.
 func TestScheduleEmptyNodeIsKilledWhileItJoins(t *testing.T) {
-	for name, reached := range map[string]func(*simHost) bool{
+	steps := map[string]func(*simHost) bool{
 		"prepared":       func(h *simHost) bool { return h.running.Member.Plan.Mode == cluster.Join },
 		"marker written": func(h *simHost) bool { return h.disk.marker != nil },
-		"admitted":       func(h *simHost) bool { return h.running.Member.Raft() != nil },
-	} {
-		t.Run(name, func(t *testing.T) {
-			playSeeds(t, 3, 2, func(s *schedule) {
-				s.opensByCommand(60_000)
-				h := s.others(s.leading())[0]
-				s.comesBackEmpty(h)
-				for end := s.now + 20*sec; !reached(h); s.pass(ms / 10) {
-					s.check(s.now < end, "the node does not get so far")
-				}
-				s.losesPower(h)
-				s.whole()
+		"admitted": func(h *simHost) bool {
+			under := h.w.leader().Member.Raft().Registry().Replacement
+			return under != nil && under.Admitted()
+		},
+		"learner": func(h *simHost) bool { return h.running.Member.Raft() != nil },
+		"joint":   func(h *simHost) bool { return h.w.leader().Member.Raft().Status().Configuration.Joint() },
+	}
+	restarts := map[string]func(*schedule, ...*simHost){
+		"with its disk": (*schedule).losesPower, "with an empty disk": (*schedule).comesBackEmpty,
+	}
+	for step, reached := range steps {
+		for how, restart := range restarts {
+			t.Run(step+", "+how, func(t *testing.T) {
+				playSeeds(t, 3, 2, func(s *schedule) {
+					s.opensByCommand(60_000)
+					h := s.others(s.leading())[0]
+					s.comesBackEmpty(h)
+					for end := s.now + 20*sec; !reached(h); s.pass(ms / 10) {
+						s.check(s.now < end, "the node does not get so far")
+					}
+					restart(s, h)
+					s.isBack(h, 12*sec)
+				})
 			})
-		})
+		}
 	}
 }
 

@@ -94,6 +94,38 @@ func TestScheduleMarkerOfADomainThatHadJustOpened(t *testing.T) {
 	})
 }
 
+// The marker does not know that the domain has opened, and the credential has long expired. Nobody answers the node, and
+// that does not show that the domain never opened.
+func TestScheduleSilenceDoesNotBurnADomain(t *testing.T) {
+	for name, hides := range map[string]func(*schedule, *simHost){
+		"it is cut off":        (*schedule).isolates,
+		"all ports are closed": func(_ *schedule, h *simHost) { h.tunnelClosed = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, func(s *schedule) {
+				for _, h := range s.hosts[:3] {
+					h.start()
+				}
+				back := s.hosts[2]
+				for !back.running.link.promises.accepted {
+					s.pass(ms / 10)
+				}
+				back.disk.hangs = true
+				s.whole()
+				back.crashes()
+				hides(s, back)
+				back.skew += 700_000
+				back.start()
+				back.disk.hangs = false
+				s.pass(30 * sec)
+				s.connect()
+				back.tunnelClosed = false
+				s.whole()
+			})
+		})
+	}
+}
+
 // A node comes back, and of the others only the leader answers it. The rest costs it a second each, and only once.
 func TestScheduleReturnBesideSilentNodes(t *testing.T) {
 	play(t, 5, func(s *schedule) {

@@ -46,9 +46,7 @@ func (h *simHost) isOwedReturn(l *simProcess) bool {
 		return false
 	}
 	// A replacement that an operator has prepared may stand for a minute.
-	under := leader.Registry().Replacement
-	isSeat := func(o *simHost) bool { return o.waits && o.peerAddr == under.PeerAddr }
-	if under != nil && !under.Admitted() && !slices.ContainsFunc(h.w.hosts, isSeat) {
+	if h.w.isPreparedByOperator(leader.Registry().Replacement) {
 		return false
 	}
 	// The node's own earlier attempts have earned it these pauses.
@@ -57,6 +55,15 @@ func (h *simHost) isOwedReturn(l *simProcess) bool {
 	}
 	cut := h.w.cut[h.index][l.h.index] || h.w.cut[l.h.index][h.index]
 	return !cut && h.isHealthy() && l.h.isHealthy()
+}
+
+// isPreparedByOperator reports whether under, which may be nil, awaits its newcomer and was not begun by an empty node.
+func (w *world) isPreparedByOperator(under *raft.Replacement) bool {
+	if under == nil || under.Admitted() {
+		return false
+	}
+	waitsThere := func(h *simHost) bool { return h.waits && h.peerAddr == under.PeerAddr }
+	return !slices.ContainsFunc(w.hosts, waitsThere) || under.ExpiresMillis > simEpoch+simLeftoverMillis/2
 }
 
 // isHealthy reports whether no fault lies on a machine that runs.

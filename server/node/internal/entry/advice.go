@@ -21,6 +21,8 @@ func (m *Machine) Waiting(v View) engine.NotReady {
 		return engine.NotReady{Code: engine.NotReadyBootstrap, Why: text}
 	case m.wasInRaft && v.Running:
 		return engine.NotReady{}
+	case m.isIn(Rejoining):
+		return m.waitingToRejoin(v, m.waiting)
 	}
 	return m.waiting
 }

@@ -30,6 +30,7 @@
 //	seat.go                     Seeking, Preparing, Reserving and Claiming
 //	founding.go                 Founding and Opening
 //	offers.go                   taking the credential of a new domain, and Leaving
+//	copy.go, leftover.go        a copy of a state directory, and a credential that was used before
 //	excluded.go                 what a process does when its domain has no place for it
 //	report.go, advice.go        what it tells a survey, and its operator
 package entry

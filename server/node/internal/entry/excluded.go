@@ -44,7 +44,7 @@ func (m *Machine) waitAgain(why string) {
 func (m *Machine) surveyed(e Surveyed) {
 	switch {
 	case m.Route.Path == Empty || m.AwaitsNewCluster(m.view):
-	case m.isIn(Rejoining) && m.cfg.Waits && e.Survey.LeadsElsewhere(m.Route.Domain):
+	case m.isIn(Joining|Rejoining) && m.cfg.Waits && e.Survey.LeadsElsewhere(m.Route.Domain):
 		m.waitAgain("the other seats have a cluster that this state directory does not know")
 	case e.Survey.Replaced(markerReport(m.Marker)):
 		m.retire(fmt.Sprintf("another machine has taken over seat %d", m.Route.Seat))

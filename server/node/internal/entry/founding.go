@@ -24,6 +24,7 @@ type founding struct {
 	boot      *raft.Bootstrap
 	prior     peer.PriorLeases    // what this process says in its handshakes
 	beganAt   int64               // mono ns at which this process began to take part
+	askedAt   int64               // mono ns at which it last asked whether its credential was used before
 	accepting *raft.InitialConfig // what it accepts when its marker is on the disk
 
 	otherCredential raft.Seat   // whose node has shown another credential than this bootstrap's; 0: none
@@ -102,6 +103,7 @@ func (m *Machine) foundingDue(Due) {
 	}
 	m.waiting = engine.NotReady{Code: engine.NotReadyBootstrap, Why: bootstrapWait(f.boot.Missing(), f.otherCredential)}
 	m.do(StillWaiting{})
+	m.askAboutCredential()
 	if m.isTooLate(m.view) {
 		m.neverOpened(f.missing)
 	}
@@ -117,7 +119,7 @@ func (m *Machine) accept(c *raft.InitialConfig) bool {
 		return false
 	}
 	f.accepting = c
-	m.write(m.Marker.Enter(m.firstMarker()))
+	m.write(m.enter(m.firstMarker()))
 	return true
 }
 
@@ -207,6 +209,9 @@ func (m *Machine) wake() {
 // peerRestarted notes that a first node has restarted. Its earlier process was named in the making of the domain.
 // Unless that opens at once it never will, and nobody should have to wait for the credential's end to hear of it.
 func (m *Machine) peerRestarted(e PeerRestarted) {
+	if m.dropLeftover(); !m.isIn(first) {
+		return
+	}
 	if f := m.state.founding; !m.view.Open && f.restarted != e.Seat {
 		f.restarted = e.Seat
 		m.log(slog.LevelWarn, m.restartedText(), "seat", e.Seat)

@@ -93,13 +93,16 @@ func (m *Machine) rejoinAnswered(e Answered) {
 	}
 }
 
-// mayNeverHaveOpened reports whether nothing says that the domain of a rejoin was ever open. Only an open domain makes
-// join credentials, and a first node is the only one whose NodeID is its seat.
-func (m *Machine) mayNeverHaveOpened() bool {
-	return isUnopened(m.Marker) && !m.state.question.sawOpen
+// hasNeverOpened reports, at the end of a round, whether the domain of a rejoin has failed to open. The marker alone
+// cannot show that: the last process may have ended before it wrote the opening down, or the newer slot may be damaged.
+// So another member must have said the same, and no address may be silent.
+func (m *Machine) hasNeverOpened() bool {
+	q := m.state.question
+	return isUnopened(m.Marker) && !q.sawOpen && q.sawMember && !q.unheard
 }
 
-// isUnopened reports whether k is the marker of a first node, and nothing in it says that its domain has opened.
+// isUnopened reports whether k is the marker of a first node, and nothing in it says that its domain has opened. Only
+// an open domain makes join credentials, and a first node is the only one whose NodeID is its seat.
 func isUnopened(k *restart.Marker) bool {
 	return !k.Opened && k.Roster.IsZero() && k.HasNodeID(raft.NodeID(k.Seat))
 }

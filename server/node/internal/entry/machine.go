@@ -61,6 +61,7 @@ type Machine struct {
 
 	cfg       Config
 	table     []transition
+	given     raft.Domain     // of the credential from the environment with which it began; zero: none
 	startedAt int64           // mono ns
 	wasInRaft bool            // at any time
 	waiting   engine.NotReady // what it waits for until Raft starts
@@ -83,8 +84,9 @@ type state struct {
 	query   uint64 // whose answer is awaited; 0: none
 	writing bool   // Written is awaited
 
-	question *question // in Seeking, Probing, Joining and Rejoining
-	attempt  *attempt  // in Preparing, Reserving and Claiming
+	question *question  // in Seeking, Probing, Joining and Rejoining
+	own      ownAddress // in Rejoining
+	attempt  *attempt   // in Preparing, Reserving and Claiming
 	admitted *wire.ControlReply
 	founding *founding // in Founding and Opening
 	leaving  *leaving
@@ -95,6 +97,9 @@ func New(cfg Config, route Route) *Machine {
 	m := &Machine{cfg: cfg, table: transitions(), Marker: route.Marker, allowed: anyPhase}
 	m.Self.Incarnation = m.freshIncarnation()
 	m.setRoute(route)
+	if route.Path == Join || route.Path == Bootstrap && !route.Succeeds() {
+		m.given = route.Domain
+	}
 	switch {
 	case route.Path == Empty:
 		m.become(Seeking)
@@ -113,16 +118,20 @@ func New(cfg Config, route Route) *Machine {
 // Handle takes an event, and returns what to do. An event that has no transition in the present phase changes nothing.
 func (m *Machine) Handle(view View, e Event) []Action {
 	m.view, m.actions = view, nil
-	switch e := e.(type) {
+	switch answer := e.(type) {
 	case Started:
 		m.startedAt = view.Now.Mono
 	case Due:
 		m.state.dueAt = engine.Never
 	case Answered:
-		if e.Query.id != m.state.query {
+		switch answer.Query.id {
+		case m.state.query:
+			m.state.query = 0
+		case m.state.own.query:
+			m.state.own.query, e = 0, ownAddressAnswered(answer)
+		default:
 			return nil
 		}
-		m.state.query = 0
 	case Written:
 		if !m.state.writing {
 			return nil
@@ -214,9 +223,14 @@ func (m *Machine) write(next *restart.Marker) {
 
 // query puts a request to one node, and awaits Answered.
 func (m *Machine) query(addr string, request *wire.ControlRequest, patience time.Duration) {
+	m.state.query = m.send(addr, request, patience)
+}
+
+// send puts a request to one node, and returns the id that its answer will have.
+func (m *Machine) send(addr string, request *wire.ControlRequest, patience time.Duration) (id uint64) {
 	m.queries++
-	m.state.query = m.queries
 	m.do(Query{Addr: addr, Request: request, Patience: patience, id: m.queries})
+	return m.queries
 }
 
 func (m *Machine) dueIn(span time.Duration) { m.state.dueAt = m.view.Now.Mono + int64(span) }

@@ -27,15 +27,17 @@ const (
 // question is a request that is put to one member after the other, and to the leader that they name, until the answer
 // is final: done, or rejected for a reason that does not pass by itself.
 type question struct {
-	request *wire.ControlRequest
-	pause   time.Duration // after this round
-	leader  string        // who has answered as the leader: it is asked first
-	sawOpen bool          // a member has answered that knows the domain to be open
+	request   *wire.ControlRequest
+	pause     time.Duration // after this round
+	leader    string        // who has answered as the leader: it is asked first
+	sawOpen   bool          // a member has answered that knows the domain to be open
+	sawMember bool          // any member has answered
 
 	// These fields belong to the present round.
 
 	queue    []string // addresses to be asked
 	asked    []string
+	unheard  bool // an address has neither answered nor refused the connection
 	answered bool // by somebody: from then on an address that is out of reach is not shown as the reason for waiting
 }
 
@@ -53,7 +55,7 @@ func (m *Machine) beginRound(Due) {
 	if q.leader != "" {
 		q.queue = slices.Insert(q.queue, 0, q.leader)
 	}
-	q.leader, q.asked, q.answered = "", nil, false
+	q.leader, q.asked, q.answered, q.unheard = "", nil, false, false
 	m.askNext()
 }
 
@@ -69,7 +71,7 @@ func (m *Machine) askNext() {
 			return
 		}
 	}
-	if m.isIn(Rejoining) && m.mayNeverHaveOpened() && m.isTooLate(m.view) {
+	if m.isIn(Rejoining) && m.hasNeverOpened() && m.isTooLate(m.view) {
 		m.neverOpened(nil)
 		return
 	}
@@ -87,10 +89,11 @@ func (m *Machine) finalAnswer(e Answered) *wire.ControlReply {
 		m.noteWaiting(addr, reply, err)
 	}
 	if err != nil {
+		q.unheard = q.unheard || !errors.Is(err, peer.ErrPortClosed)
 		m.askNext()
 		return nil
 	}
-	q.answered = true
+	q.answered, q.sawMember = true, true
 	reason := raft.Reason(reply.Reason)
 	switch reason {
 	case raft.ReasonUnderWay, raft.ReasonTooSoon, raft.ReasonStillHeard, raft.ReasonAlreadyOpen:

@@ -17,10 +17,11 @@ func (m *Machine) Report(v View) *succession.Report {
 	r.Domain, r.Self, r.WallMillis, r.HearsLeader = m.Route.Domain, m.Self, v.Now.Wall, v.HearsLeader
 	mayOpen := f != nil && f.restarted == 0 && v.Now.Wall <= m.Route.CredentialEnd
 	r.Founding = m.Route.Succeeds() && !v.Open && mayOpen
+	restartIsInVain := m.hasUnusedCredential() && v.Now.Wall <= m.Route.CredentialEnd
 	r.Busy = m.whyBusy(v)
 	r.Standing = &succession.Standing{
 		Waits: m.cfg.Waits, Spent: m.wasInRaft || f != nil,
-		Bootstrapping: m.AwaitsNewCluster(v) && (m.Route.IsHandedOver() || mayOpen),
+		Bootstrapping: m.AwaitsNewCluster(v) && (m.Route.IsHandedOver() || mayOpen || restartIsInVain),
 		Seat:          m.Route.Seat, PeerAddr: m.Route.PeerAddr, Peers: restart.MergeAddresses(m.cfg.Peers),
 	}
 	if k, s := m.Marker, r.Standing; k != nil {
@@ -38,7 +39,9 @@ func (m *Machine) whyBusy(v View) string {
 		return "cannot write its state file: repair its disk"
 	case m.isIn(Reserving|Claiming) || m.isIn(Admitted) && m.Route.Path == Join:
 		return "is taking its seat in a cluster that runs: wait"
-	case m.isIn(Probing | Joining):
+	case m.isCopy(v):
+		return "runs with a copy of another node's state directory: stop it"
+	case m.isIn(Probing|Joining) && !m.cfg.Waits:
 		return "waits to join: remove its TICKETING_JOIN, and start it again"
 	case m.AwaitsNewCluster(v):
 		return succession.AwaitsNewCluster + m.BootstrapAdvice()

@@ -48,8 +48,9 @@ type unheardMember struct {
 // attempt is one attempt to take the seat. Any other answer than a success ends it, because a request that is repeated
 // later would rest on an outdated look at the seat.
 type attempt struct {
-	leader     string // its peer address
-	credential string // of the replacement that the leader has prepared
+	leader     string                    // its peer address
+	credential string                    // of the replacement that the leader has prepared
+	behind     *engine.StatusReplacement // that was under way when the attempt began; nil: none was
 }
 
 func (m *Machine) startSeeking(Started) {
@@ -85,31 +86,48 @@ func (m *Machine) noteVacancy(why string) {
 
 // seekAnswered takes the status of a leader, and asks it to prepare the replacement if the seat is vacant.
 func (m *Machine) seekAnswered(e Answered) {
-	status := m.finalAnswer(e)
-	if status == nil {
+	reply := m.finalAnswer(e)
+	if reply == nil {
 		return
 	}
-	if why := m.whyOccupied(status); why != "" {
-		before := m.waiting
-		if m.noteVacancy("a cluster runs, and " + why); m.waiting != before {
-			m.log(slog.LevelInfo, "this node cannot take its seat yet", "why", why)
-		}
-		m.becomeSeeking(vacancyPoll)
-		return
+	status := readStatus(reply)
+	switch why := m.whyOccupied(status); {
+	case why != "":
+		m.awaitVacancy(why)
+	case reply.PeerAddr == m.Route.PeerAddr: // An earlier process has had the replacement prepared, and was killed.
+		m.becomeReserving(reply.Leader, reply)
+	default:
+		m.become(Preparing)
+		m.state.attempt = &attempt{leader: reply.Leader, behind: status.Replacement}
+		m.askLeader(&wire.ControlRequest{
+			Kind: wire.ControlPrepare, Seat: uint8(m.Route.Seat), PeerAddr: m.Route.PeerAddr,
+			ValidMillis: uint64(takingLimit.Milliseconds()),
+		})
 	}
-	m.become(Preparing)
-	m.state.attempt = &attempt{leader: status.Leader}
-	m.askLeader(&wire.ControlRequest{
-		Kind: wire.ControlPrepare, Seat: uint8(m.Route.Seat), PeerAddr: m.Route.PeerAddr,
-		ValidMillis: uint64(takingLimit.Milliseconds()),
-	})
+}
+
+// awaitVacancy says why the seat cannot be taken yet, and asks again after a pause.
+func (m *Machine) awaitVacancy(why string) {
+	before := m.waiting
+	if m.noteVacancy("a cluster runs, and " + why); m.waiting != before {
+		m.log(slog.LevelInfo, "this node cannot take its seat yet", "why", why)
+	}
+	m.becomeSeeking(vacancyPoll)
+}
+
+// readStatus returns the status in the reply of a leader, or nil if it cannot be read.
+func readStatus(reply *wire.ControlReply) *engine.Status {
+	status := new(engine.Status)
+	if err := json.Unmarshal(reply.Data, status); err != nil || status.Term == nil {
+		return nil
+	}
+	return status
 }
 
 // whyOccupied says why this node must not replace the member in its seat, by the status of a leader. It is "" if it
 // may.
-func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
-	var status engine.Status
-	if err := json.Unmarshal(reply.Data, &status); err != nil || status.Term == nil {
+func (m *Machine) whyOccupied(status *engine.Status) string {
+	if status == nil {
 		return "the status of its leader cannot be read"
 	}
 	seat := int(m.Route.Seat)
@@ -118,7 +136,7 @@ func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
 	if i < 0 {
 		return fmt.Sprintf("that cluster has no seat %d: correct TICKETING_SEAT and TICKETING_PEERS", seat)
 	}
-	member, under := &status.Members[i], status.Replacement
+	member := &status.Members[i]
 	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)
 	switch {
 	case member.PeerAddr != m.Route.PeerAddr:
@@ -127,9 +145,6 @@ func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
 	case silence < vacantAfter:
 		return fmt.Sprintf("this node takes seat %d when the old node in that seat has been silent for %v",
 			seat, vacantAfter)
-	case under != nil && under.NodeID != uint32(m.Self.NodeID):
-		return fmt.Sprintf("this node takes its seat when the replacement in seat %d has finished; if no node "+
-			"comes for that seat, cancel it with `ticketing cluster abort`", under.Seat)
 	}
 	return ""
 }
@@ -146,15 +161,23 @@ func (v *vacancy) silence(now int64, member *engine.StatusMember, term uint64) t
 	return time.Duration(now - v.unheardSince)
 }
 
-// prepareAnswered makes this process head for the replacement that the leader has prepared.
+// prepareAnswered takes the leader's answer. Behind another replacement a refusal is expected. The node asks all the
+// same, because that makes the leader give up a learner that does not answer.
 func (m *Machine) prepareAnswered(e Answered) {
-	if !m.attemptGoesOn(e) {
-		return
+	attempt := m.state.attempt
+	if attempt.behind != nil && e.Err == nil && e.Reply.Code != wire.ControlDone {
+		m.awaitVacancy(fmt.Sprintf("this node takes its seat when the replacement in seat %d has finished; if no "+
+			"node comes for that seat, cancel it with `ticketing cluster abort`", attempt.behind.Seat))
+	} else if m.attemptGoesOn(e) {
+		m.becomeReserving(attempt.leader, e.Reply)
 	}
-	prepared, leader := e.Reply, m.state.attempt.leader
+}
+
+// becomeReserving makes this process head for the replacement that the leader has prepared.
+func (m *Machine) becomeReserving(leader string, prepared *wire.ControlReply) {
 	join := &auth.JoinCredential{
-		Domain: prepared.Domain, Seat: prepared.Seat, NodeID: prepared.Member.NodeID, PeerAddr: prepared.PeerAddr,
-		NotAfterMillis: prepared.ExpiresMillis,
+		Domain: prepared.Domain, Seat: uint8(m.Route.Seat), NodeID: prepared.Member.NodeID,
+		PeerAddr: prepared.PeerAddr, NotAfterMillis: prepared.ExpiresMillis,
 	}
 	credential, err := join.Mint(m.cfg.Secrets)
 	if err != nil {
@@ -173,7 +196,7 @@ func (m *Machine) prepareAnswered(e Answered) {
 		fresh.Succession = m.Marker.Succeed(raft.Roster{})
 		fresh.Earlier = slices.DeleteFunc(fresh.Earlier, func(d raft.Domain) bool { return d == fresh.Domain })
 	}
-	m.write(m.Marker.Enter(fresh))
+	m.write(m.enter(fresh))
 }
 
 // lookAgain asks for the status once more. The member may have come back while the marker was written, and nothing but
@@ -184,7 +207,7 @@ func (m *Machine) lookAnswered(e Answered) {
 	if !m.attemptGoesOn(e) {
 		return
 	}
-	if why := m.whyOccupied(e.Reply); why != "" {
+	if why := m.whyOccupied(readStatus(e.Reply)); why != "" {
 		m.attemptFailed(why)
 		return
 	}
@@ -223,7 +246,7 @@ func (m *Machine) attemptFailed(why string) {
 	v := &m.vacancy
 	v.backOff = min(max(2*v.backOff, vacancyPoll), longestBackOff)
 	m.log(slog.LevelWarn, "an attempt to take this node's seat has failed: trying again", "why", why)
-	if m.isIn(Preparing) {
+	if m.isIn(Seeking | Preparing) {
 		m.becomeSeeking(v.backOff)
 		return
 	}

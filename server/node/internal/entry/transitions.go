@@ -31,11 +31,11 @@ func on[E Event](from Phase, handle func(*Machine, E), to Phase) transition {
 // may lead. The machine can always stay in its phase, and it panics at a transition that its row does not have.
 func transitions() []transition {
 	return []transition{
-		on[Due](Seeking|Probing|Joining|Rejoining, (*Machine).beginRound, excluded),
+		on[Due](Seeking|Probing|Joining, (*Machine).beginRound, stay),
 
 		// Taking a seat.
 		on[Started](Seeking, (*Machine).startSeeking, Seeking),
-		on[Answered](Seeking, (*Machine).seekAnswered, Seeking|Preparing),
+		on[Answered](Seeking, (*Machine).seekAnswered, Seeking|Preparing|Reserving),
 		on[Answered](Preparing, (*Machine).prepareAnswered, Seeking|Reserving),
 		on[Written](Reserving, (*Machine).lookAgain, stay),
 		on[Answered](Reserving, (*Machine).lookAnswered, Claiming|Rejoining),
@@ -49,6 +49,8 @@ func transitions() []transition {
 		on[Answered](Joining, (*Machine).joinAnswered, Admitted|Rejoining|excluded),
 		on[Started](Rejoining, (*Machine).startRejoining, Rejoining),
 		on[Written](Rejoining, (*Machine).askToRejoin, stay),
+		on[Due](Rejoining, (*Machine).beginRejoinRound, excluded),
+		on[ownAddressAnswered](Rejoining, (*Machine).checkOwnAddress, stay),
 		on[Answered](Rejoining, (*Machine).rejoinAnswered, Admitted|excluded),
 		on[Written](Admitted, (*Machine).becomeLearner, Member),
 
@@ -57,11 +59,12 @@ func transitions() []transition {
 		on[Proposed](Founding, (*Machine).proposed, stay),
 		on[Written](Founding, (*Machine).acceptanceWritten, Opening|excluded),
 		on[Due](Founding, (*Machine).foundingDue, Opening|excluded),
+		on[Answered](Founding, (*Machine).credentialAnswered, Seeking),
 		on[Due](Opening, (*Machine).openingDue, Member|excluded),
 		on[Connected](first, (*Machine).connected, stay),
 		on[PeerShown](first, (*Machine).peerShown, stay),
 		on[PeerGone](first, (*Machine).peerGone, stay),
-		on[PeerRestarted](first, (*Machine).peerRestarted, stay),
+		on[PeerRestarted](first, (*Machine).peerRestarted, Seeking),
 		on[OtherCredential](first, (*Machine).otherCredential, stay),
 		on[Accepted](first, (*Machine).accepted, stay),
 

@@ -1,0 +1,101 @@
+package entry
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/peer"
+	"ticketing.internal/wire"
+)
+
+func heardJustNow(s *engine.Status) { s.Members[2].LastHeardMs = new(int64(9999)) }
+
+func neverHeard(s *engine.Status) { s.Members[2].LastHeardMs = nil }
+
+func otherSeatIsReplaced(s *engine.Status) { s.Replacement = &engine.StatusReplacement{Seat: 3} }
+
+func TestSeatThatIsNotVacant(t *testing.T) {
+	for why, status := range map[string]*wire.ControlReply{
+		"cannot be read":      {Code: wire.ControlDone, Data: []byte(`{"term": 1, "members": 5}`)},
+		"of its leader":       leaderStatus(func(s *engine.Status) { s.Term = nil }),
+		"has no seat 2":       leaderStatus(func(s *engine.Status) { s.Members = s.Members[:2] }),
+		"is at n5:5325":       leaderStatus(func(s *engine.Status) { s.Members[2].PeerAddr = "n5:5325" }),
+		"has been silent for": leaderStatus(heardJustNow),
+	} {
+		t.Run(why, func(t *testing.T) {
+			p := seeking(t).due().answer(status).due().answer(status).expect(Seeking)
+			p.says(p.why(), why)
+			p.check(strings.Count(p.logged, why) == 1, "it logs %q", p.logged)
+		})
+	}
+}
+
+func TestSilenceOfAMemberThatTheLeaderHasNeverHeard(t *testing.T) {
+	nextTerm := func(s *engine.Status) { s.Term = new(uint64(2)) }
+	p := seeking(t).due().answer(leaderStatus(neverHeard)).expect(Seeking)
+	p.pass(vacantAfter).due().answer(leaderStatus(neverHeard, nextTerm)).expect(Seeking)
+	p.pass(vacantAfter).due().answer(leaderStatus(neverHeard, nextTerm)).expect(Preparing)
+}
+
+func TestSearchForALeader(t *testing.T) {
+	p := seeking(t).due().fails(errSilent).answer(notLeader(""))
+	p.says(p.logged, "")
+	p.says(p.why(), "this node is empty: it has found no leader")
+	p.due().fails(peer.ErrSecret).fails(&peer.UnprovedRefusal{})
+	p.check(strings.Count(p.logged, "refuses this node") == 2, "it logs %q", p.logged)
+
+	// One round without a leader may be an election, and so may the first answer of the next one.
+	p = seeking(t, withMarker(memberMarker(oldDomain))).due().answer(leaderStatus(heardJustNow))
+	p.due().fails(errSilent).fails(errSilent).due().fails(errSilent)
+	p.says(p.why(), "has no place in a cluster: a cluster runs")
+	p.says(p.fails(errSilent).why(), "found no leader")
+}
+
+func TestSeatBehindAnotherReplacement(t *testing.T) {
+	behind := func() *process { return seeking(t).due().answer(leaderStatus(otherSeatIsReplaced)).expect(Preparing) }
+	p := behind().answer(rejected(raft.ReasonUnderWay)).expect(Seeking)
+	p.says(p.why(), "when the replacement in seat 3 has finished")
+	behind().answer(done()).expect(Reserving)
+	p = behind().fails(errSilent).expect(Seeking)
+	p.says(p.logged, "has failed")
+}
+
+func TestReplacementThatIsPreparedAlready(t *testing.T) {
+	prepared := func(addr string, changes ...func(*engine.Status)) *wire.ControlReply {
+		status := leaderStatus(changes...)
+		status.Member.NodeID, status.PeerAddr, status.ExpiresMillis = 7, addr, credentialEnd
+		return status
+	}
+	p := seeking(t).due().answer(prepared(ownAddr)).expect(Reserving)
+	p.check(p.Self.NodeID == 7 && p.Route.Join.Seat == 2, "it joins as %v with %+v", p.Self, p.Route.Join)
+	seeking(t).due().answer(prepared("n4:5325")).expect(Preparing)
+	seeking(t).due().answer(prepared(ownAddr, heardJustNow)).expect(Seeking)
+}
+
+func TestAttemptFails(t *testing.T) {
+	p := preparing(t).answer(rejected(raft.ReasonAddressInUse)).expect(Seeking)
+	p.due().answer(leaderStatus()).fails(errSilent).expect(Seeking)
+	p.check(p.pause() == 2*time.Second, "it pauses for %v", p.pause())
+
+	unusable := done()
+	unusable.Member.NodeID = 0
+	preparing(t).answer(unusable).expect(Seeking)
+
+	// With its marker written, it may have been admitted without hearing of it.
+	reserving(t).written().fails(errSilent).expect(Rejoining)
+	reserving(t).written().answer(leaderStatus(heardJustNow)).expect(Rejoining)
+	claiming(t).answer(rejected(raft.ReasonNoReplacement)).expect(Rejoining)
+}
+
+func TestTakingASeatNotesTheDomainThatIsLeft(t *testing.T) {
+	k := memberMarker(oldDomain)
+	k.Earlier = []raft.Domain{ownDomain}
+	p := reserving(t, withMarker(k))
+	p.check(slices.Equal(p.Marker.Earlier, []raft.Domain{oldDomain}), "it has left %x", p.Marker.Earlier)
+	p = reserving(t)
+	p.check(p.Marker.Earlier == nil, "it has left %x", p.Marker.Earlier)
+}
