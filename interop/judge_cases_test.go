@@ -175,18 +175,18 @@ func silence(tr *trial) {
 	tr.await(back, "the grant that came when nobody waited any more is not given back")
 }
 
-// muteServer has a server that says nothing any more.
+// muteServer has a server that says nothing any more once it has read an acquire.
 func muteServer(tr *trial) {
-	h := tr.host(func(h *host) { h.mute, h.answer = true, func(*visitor, *wire.Request) {} })
+	h := tr.host()
+	acquires := h.intercept(isAcquire)
 	tr.start(h)
-	tr.acquire("1", 40, 30, "k")
-	select {
-	case lived := <-h.ended:
-		if lived < 14*time.Second {
-			tr.fault("the client gives up a silent connection after %v", lived)
-		}
-	case <-time.After(25 * time.Second):
-		tr.fault("the client keeps a connection on which nothing has come for 25 s")
+	tr.acquire("1", 60, 30, "k")
+	a := tr.receive(acquires, notAsked)
+	h.change(func() { h.mute = true })
+	tr.pause(7 * time.Second)
+	tr.until(func() bool { return !a.from.isOpen() }, "the client keeps a connection that has been silent for 27 s")
+	if lived := time.Since(a.from.began); lived < 14*time.Second {
+		tr.fault("the client gives up a silent connection after %v", lived)
 	}
 	h.change(func() {
 		if h.mute, h.answer = false, nil; h.pings == 0 {
@@ -194,7 +194,7 @@ func muteServer(tr *trial) {
 		}
 	})
 	h.drop() // Other connections have lost requests too, such as the ping for features. No server skips one.
-	tr.expect("1", testTime, "granted", "unknown")
+	tr.expect("1", testTime, "granted")
 }
 
 // refusal has a server that wants another token. To dial it again and again would only fill its log.

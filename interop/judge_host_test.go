@@ -47,8 +47,6 @@ type host struct {
 	features     wire.Features // 0: it is an older server
 	featurePings int           // the first of each connection
 	uninformed   int           // acquires on a connection that has not asked for features
-
-	ended chan time.Duration // how long each connection has lived
 }
 
 // cut ends the first connection that gets to a frame, after so many quarters of it.
@@ -65,6 +63,7 @@ type visitor struct {
 	in      *bufio.Reader
 	waiting map[uint64]string // keys of the acquires without an answer, by owner
 
+	began         time.Time
 	welcomed      bool
 	askedFeatures bool
 	features      wire.Features // that it was told
@@ -73,7 +72,7 @@ type visitor struct {
 // host starts a server that grants what is free, until it is told otherwise.
 func (tr *trial) host(change ...func(*host)) *host {
 	h := &host{
-		trial: tr, token: testToken, held: map[string]wire.Request{}, conns: map[*visitor]bool{}, ended: make(chan time.Duration, 1000),
+		trial: tr, token: testToken, held: map[string]wire.Request{}, conns: map[*visitor]bool{},
 		welcome: wire.Welcome{Role: wire.RoleServing, InFlight: 1000, Domain: [16]byte{1}},
 	}
 	for _, c := range change {
@@ -134,7 +133,7 @@ func (h *host) drop() {
 
 // serve talks to the client until the connection ends. What it was not told of its acquires is lost then.
 func (c *visitor) serve() {
-	began := time.Now()
+	c.began = time.Now()
 	defer func() {
 		c.host.trial.mu.Lock()
 		for owner, key := range c.waiting {
@@ -144,7 +143,6 @@ func (c *visitor) serve() {
 		}
 		inFlight := len(c.waiting) > 0
 		c.host.trial.mu.Unlock()
-		lived := time.Since(began)
 		if inFlight {
 			c.checkReset()
 		}
@@ -152,10 +150,6 @@ func (c *visitor) serve() {
 		c.host.mu.Lock()
 		delete(c.host.conns, c)
 		c.host.mu.Unlock()
-		select {
-		case c.host.ended <- lived:
-		default:
-		}
 	}()
 	if !c.greet() {
 		return
