@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"strings"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -52,6 +53,11 @@ type BootstrapCredential struct {
 	Generation     uint64     // of the roster that a successor inherits; 0: the domain is no successor
 	Homes          [][16]byte // of a successor: the only state directory that may take each seat
 
+	// Marked says that the inherited roster is marked. Only then may the successor have vacant seats.
+	Marked bool
+	// VacantSeats has bit i set if seat i+1 is no founder of the successor. A majority of the seats are founders.
+	VacantSeats uint8
+
 	// HandOver is set in a credential of `ticketing cluster bootstrap`, which has a longest lease and is no successor's.
 	// Nodes that speak peer protocol 3 at most refuse such a credential.
 	HandOver *CredentialHandOver
@@ -72,6 +78,9 @@ type JoinCredential struct {
 	PeerAddr       string // host:port, 1 to MaxCredentialAddr bytes
 	NotAfterMillis int64  // Unix milliseconds: from then on it counts as not given
 }
+
+// markedBit is the bit of the encoded generation that stands for BootstrapCredential.Marked, as in an encoded roster.
+const markedBit = 1 << 63
 
 // Expired reports whether c counts as not given any more at nowMillis, Unix milliseconds.
 func (c *BootstrapCredential) Expired(nowMillis int64) bool { return nowMillis >= c.NotAfterMillis }
@@ -96,10 +105,17 @@ func (c *BootstrapCredential) Mint(s *ClusterSecrets) (string, error) {
 		b, _ = binary.Append(b, binary.BigEndian, v)
 	}
 	if c.MaxLeaseMillis != 0 || c.Generation != 0 {
-		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, c.MaxLeaseMillis), c.Generation)
+		generation := c.Generation
+		if c.Marked {
+			generation |= markedBit
+		}
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, c.MaxLeaseMillis), generation)
 	}
 	for _, home := range c.Homes {
 		b = append(b, home[:]...)
+	}
+	if c.VacantSeats != 0 {
+		b = append(b, c.VacantSeats)
 	}
 	if h := c.HandOver; h != nil {
 		for _, v := range []any{h.Incarnations, h.PriorLeaseMillis, h.Overrides} {
@@ -143,6 +159,12 @@ func (c *BootstrapCredential) problem() string {
 	}
 	if c.Generation == 0 && len(c.Homes) != 0 || c.Generation != 0 && len(c.Homes) != len(c.Seats) {
 		return "a successor names the home of each seat, and no other domain names any"
+	}
+	if c.Marked && c.Generation == 0 || c.VacantSeats != 0 && !c.Marked {
+		return "only a successor has a marked roster, and only a marked roster allows vacant seats"
+	}
+	if c.VacantSeats>>len(c.Seats) != 0 || 2*bits.OnesCount8(c.VacantSeats) > len(c.Seats) {
+		return "the founders of a successor are a majority of its seats"
 	}
 	if h := c.HandOver; h != nil && (c.Generation != 0 || c.MaxLeaseMillis == 0 || len(h.Incarnations) != len(c.Seats)) {
 		return "a credential that is handed over names a longest lease and the process of each seat, and no roster"
@@ -193,12 +215,17 @@ func (c *BootstrapCredential) readSuccession(s *cryptobyte.String) bool {
 	if !s.ReadUint32(&c.MaxLeaseMillis) || !s.ReadUint64(&c.Generation) {
 		return false
 	}
+	c.Marked = c.Generation&markedBit != 0
+	c.Generation &^= markedBit
 	for i := 0; c.Generation != 0 && i < len(c.Seats); i++ {
 		var home [16]byte
 		if !s.CopyBytes(home[:]) {
 			return false
 		}
 		c.Homes = append(c.Homes, home)
+	}
+	if c.Marked && s.ReadUint8(&c.VacantSeats) && c.VacantSeats == 0 {
+		return false
 	}
 	return c.MaxLeaseMillis != 0 || c.Generation != 0
 }

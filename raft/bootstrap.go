@@ -6,7 +6,8 @@ import "slices"
 type BootstrapConfig struct {
 	// Initial is the InitialConfig as far as the credential has it: no seat has an incarnation or a client address.
 	Initial   InitialConfig
-	AfterLoss bool // of the credential
+	AfterLoss bool   // of the credential
+	Vacant    []Seat // that a successor opens without; all rules below are about the other seats, the founders
 
 	Self        MemberInfo // NodeID = seat
 	OtherDomain bool       // the process found a marker of another domain
@@ -50,6 +51,9 @@ type Start struct {
 // NewBootstrap returns the bootstrap of this process.
 func NewBootstrap(cfg BootstrapConfig) *Bootstrap {
 	b := &Bootstrap{cfg: cfg}
+	for _, seat := range cfg.Vacant {
+		b.cfg.Initial.Members[seat-1].Member.Incarnation = cfg.Initial.vacantIncarnation(seat)
+	}
 	b.PeerShown(cfg.Self)
 	return b
 }
@@ -57,6 +61,9 @@ func NewBootstrap(cfg BootstrapConfig) *Bootstrap {
 // PeerShown notes that a peer is connected, has shown the credential, and has had no earlier life in the domain. Its peer address is the
 // credential's.
 func (b *Bootstrap) PeerShown(info MemberInfo) {
+	if slices.Contains(b.cfg.Vacant, info.Seat) {
+		return
+	}
 	for i := range b.cfg.Initial.Members {
 		if m := &b.cfg.Initial.Members[i]; m.Seat == info.Seat && m.Member.NodeID == info.Member.NodeID {
 			m.Member, m.ClientAddr = info.Member, info.ClientAddr
@@ -71,10 +78,10 @@ func (b *Bootstrap) PeerGone(m Member) {
 	}
 }
 
-// Propose returns, on the node of seat 1, the InitialConfig to send to all, once every peer has been shown; else nil.
-// It returns the same one ever after.
+// Propose returns, on the founder in the lowest seat, the InitialConfig to send to all, once every peer has been
+// shown; else nil. It returns the same one ever after.
 func (b *Bootstrap) Propose() *InitialConfig {
-	if b.proposed == nil && b.cfg.Self.Seat == 1 && b.cfg.Initial.valid() {
+	if b.proposed == nil && b.cfg.Initial.founders()[0] == b.cfg.Self.Member && b.cfg.Initial.valid() {
 		c := b.cfg.Initial
 		c.Members = slices.Clone(c.Members)
 		b.proposed = &c
@@ -86,9 +93,10 @@ func (b *Bootstrap) Propose() *InitialConfig {
 // before. The driver writes the marker between Check and Accept.
 func (b *Bootstrap) Check(c *InitialConfig) bool {
 	given, own := &b.cfg.Initial, c.find(b.cfg.Self.Member)
+	sameSeat := func(x, y MemberInfo) bool { return x.PeerAddr == y.PeerAddr && c.isVacant(x) == given.isVacant(y) }
 	return c.valid() && c.Domain == given.Domain && c.TokenBase == given.TokenBase && c.NotAfterMillis == given.NotAfterMillis &&
 		c.Credential == given.Credential &&
-		slices.EqualFunc(c.Members, given.Members, func(x, y MemberInfo) bool { return x.PeerAddr == y.PeerAddr }) &&
+		slices.EqualFunc(c.Members, given.Members, sameSeat) &&
 		own != nil && *own == b.cfg.Self && (b.accepted == nil || b.accepted.Hash() == c.Hash())
 }
 
@@ -136,6 +144,9 @@ func (b *Bootstrap) Known() []Accepted { return slices.Clone(b.known) }
 func (b *Bootstrap) Missing() []Seat {
 	var away, undecided []Seat
 	for i, m := range b.cfg.Initial.Members {
+		if slices.Contains(b.cfg.Vacant, m.Seat) {
+			continue
+		}
 		if m.Member.Incarnation == (Incarnation{}) {
 			away = append(away, m.Seat)
 		}

@@ -26,6 +26,11 @@ type Config struct {
 	RosterRequired bool
 	// Keeper lets this node record and change a roster while it leads. Without one it records none.
 	Keeper RosterKeeper
+	// MayMark reports whether all of these voters want a marked roster. A leader calls it. Nil never marks a roster.
+	MayMark func(voters []MemberInfo) bool
+	// Headroom returns how many entries beyond the applied ones this node may help to commit. It is called for each
+	// acknowledgement, and must not call the Node. Nil sets no limit.
+	Headroom func() uint64
 
 	Tick            time.Duration // what one Tick stands for; 10 ms
 	Heartbeat       time.Duration // 100 ms; at most a third of ElectionTimeout

@@ -64,6 +64,7 @@ func (n *Node) handleAppendEntries(m *Message) {
 	if m.Index == 0 && len(m.Entries) == 0 { // see maybeTellBase
 		n.log.dropThrough(min(m.Commit, n.applied))
 	}
+	reply.Index = min(reply.Index, n.countable())
 	n.send(reply)
 }
 

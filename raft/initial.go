@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// InitialConfig names the first voters of a domain, pair by pair. It is made once, by the node of seat 1.
+// InitialConfig names the first voters of a domain, pair by pair. It is made once, by the founder in the lowest seat.
 type InitialConfig struct {
 	Domain Domain
 	// TokenBase, NotAfterMillis (Unix milliseconds) and Credential are the bootstrap credential's.
@@ -44,4 +44,25 @@ func (c *InitialConfig) configuration() Configuration {
 		conf.Voters = append(conf.Voters, c.Members[i].Member)
 	}
 	return conf
+}
+
+// vacantIncarnation is the incarnation of the voter in a seat that a successor opens without. No process has it, so
+// the voter never answers, and it is replaced like one that has ended.
+func (c *InitialConfig) vacantIncarnation(s Seat) Incarnation {
+	sum := sha256.Sum256(append([]byte{byte(s)}, c.Domain[:]...))
+	return Incarnation(sum[:len(Incarnation{})])
+}
+
+func (c *InitialConfig) isVacant(m MemberInfo) bool {
+	return m.Member.Incarnation == c.vacantIncarnation(m.Seat)
+}
+
+// founders returns the voters that are processes.
+func (c *InitialConfig) founders() (founders []Member) {
+	for _, m := range c.Members {
+		if !c.isVacant(m) {
+			founders = append(founders, m.Member)
+		}
+	}
+	return founders
 }

@@ -90,10 +90,10 @@ func (n *Node) peer(m Member) *progress {
 	return nil
 }
 
-// matchOf returns the last index that m is known to hold.
+// matchOf returns the last index that m is known to hold, and counts for.
 func (n *Node) matchOf(m Member) uint64 {
 	if m == n.self {
-		return n.log.last
+		return n.countable()
 	}
 	if p := n.peer(m); p != nil {
 		return p.match
@@ -132,6 +132,7 @@ func (n *Node) tickLeader() {
 			p.probed = false
 		}
 	}
+	n.maybeCommit() // Its own headroom may have grown.
 	n.tickTransfer()
 	n.tickSnapshot()
 	n.duties()

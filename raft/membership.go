@@ -82,7 +82,8 @@ func (n *Node) givesWayTo(c *Control) bool {
 }
 
 // replacedBy finds the pair that a rejoining process replaces: the seat's voter if that is one of the incarnations in
-// its marker, or its own learner that was never promoted.
+// its marker, or its own learner that was never promoted. With a marked roster the seat's home counts as the voter's
+// incarnation, so a node that has been in another domain gets its seat too.
 func (n *Node) replacedBy(c *Control) Member {
 	marked := func(m Member) bool {
 		return m.Incarnation != Incarnation{} && slices.ContainsFunc(c.Marker, func(own Member) bool { return own.Incarnation == m.Incarnation })
@@ -90,7 +91,12 @@ func (n *Node) replacedBy(c *Control) Member {
 	if rep := n.registry.Replacement; rep != nil && rep.Seat == c.Seat && marked(rep.Newcomer) {
 		return rep.Newcomer
 	}
-	if voter := n.registry.Voter(c.Seat); voter != nil && marked(voter.Member) {
+	voter := n.registry.Voter(c.Seat)
+	if voter == nil {
+		return Member{}
+	}
+	home := Member{Incarnation: Incarnation(n.registry.HomeOf(voter.Member))}
+	if marked(voter.Member) || n.registry.Roster.Marked && marked(home) {
 		return voter.Member
 	}
 	return Member{}
@@ -146,8 +152,8 @@ func (n *Node) duties() {
 	case !n.registry.Open:
 		n.openDomain()
 	case rep == nil:
-		if n.registry.Roster.IsZero() && n.hearsAll() {
-			n.maybeRecordRoster()
+		if !n.registry.Roster.Marked && n.hearsAll() {
+			n.maybeChangeRoster()
 		}
 	case conf.conf.Joint():
 		n.completeReplacement(conf.conf)
@@ -180,8 +186,8 @@ func (n *Node) openDomain() {
 	}
 }
 
-// allAcknowledged reports whether every initial voter, not a majority, has acknowledged the Bootstrap entry: so either
-// all took part in the domain, or it has never promised anything.
+// allAcknowledged reports whether every founder, not a majority of the voters, has acknowledged the Bootstrap entry:
+// so either all took part in the domain, or it has never promised anything.
 func (n *Node) allAcknowledged() bool {
 	have := 0
 	for _, m := range n.registry.Initial {

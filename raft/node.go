@@ -316,13 +316,16 @@ func (n *Node) Status() Status {
 }
 
 // bootstrapHeld reports whether the log holds, or held, a Bootstrap entry.
-func (n *Node) bootstrapHeld() bool {
-	held := n.registry.Bootstrapped
-	for i := n.applied + 1; i <= n.log.last && !held; i++ {
-		e := n.log.entry(i)
-		held = e.Kind == EntryControl && bytes.HasPrefix(e.Data, []byte{byte(ControlBootstrap)})
+func (n *Node) bootstrapHeld() bool { return n.registry.Bootstrapped || n.unappliedBootstrap() != 0 }
+
+// unappliedBootstrap returns the index of the first Bootstrap entry that is in the log and not applied, or 0.
+func (n *Node) unappliedBootstrap() uint64 {
+	for i := n.applied + 1; i <= n.log.last; i++ {
+		if e := n.log.entry(i); e.Kind == EntryControl && bytes.HasPrefix(e.Data, []byte{byte(ControlBootstrap)}) {
+			return i
+		}
 	}
-	return held
+	return 0
 }
 
 // Registry returns the applied registry. It must not be modified and is valid until the next input.

@@ -1,6 +1,9 @@
 package raft
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // MaxVoters bounds a half of a configuration.
 const MaxVoters = 5
@@ -32,6 +35,21 @@ func majority(c Configuration, is func(Member) bool) bool {
 		}
 		return 0
 	}) == 1
+}
+
+// countable returns the last index for which this node counts towards a commit. It holds its whole log, but says so
+// only as far as Config.Headroom allows. What is committed already needs nobody's help, and so has no limit.
+//
+// The driver measures the headroom from its applied state, and the Bootstrap entry makes that state jump. So nothing
+// behind that entry counts until it is applied.
+func (n *Node) countable() uint64 {
+	switch {
+	case n.cfg.Headroom == nil:
+		return n.log.last
+	case !n.registry.Bootstrapped:
+		return max(n.commit, cmp.Or(n.unappliedBootstrap(), n.log.last))
+	}
+	return max(n.commit, n.applied+min(n.cfg.Headroom(), n.log.last-n.applied))
 }
 
 // MajorityWithout reports whether the voters in force are still a majority, in each half, without those that are gone.

@@ -26,7 +26,8 @@ type Registry struct {
 	Consumed    []Consumed
 	Replacement *Replacement // the one under way, or nil
 
-	// Initial are the voters of the InitialConfig: every one of them acknowledges Bootstrap before ServiceOpen.
+	// Initial are the voters of the InitialConfig, without vacant seats. Every one of them acknowledges Bootstrap
+	// before ServiceOpen.
 	Initial []Member
 	// NotAfterMillis is the end of the bootstrap credential, Unix milliseconds.
 	NotAfterMillis int64
@@ -138,7 +139,7 @@ func newRegistry(initial *InitialConfig) Registry {
 		Domain:         initial.Domain,
 		Issued:         NodeID(len(initial.Members)),
 		Members:        slices.Clone(initial.Members),
-		Initial:        initial.configuration().Voters,
+		Initial:        initial.founders(),
 		NotAfterMillis: initial.NotAfterMillis,
 	}
 }

@@ -13,10 +13,14 @@ type RosterSeat struct {
 }
 
 // Roster lists the state directories of a cluster. After the loss of a majority they can found a successor of the
-// domain, if all of them agree. The zero value is no roster.
+// domain, if all of them agree, or a majority of a marked roster. The zero value is no roster.
 type Roster struct {
-	// Generation begins at 1. It rises by 1 with the final entry of each replacement that brings in another home.
+	// Generation begins at 1. It rises by 1 with the final entry of each replacement that brings in another home,
+	// and when the roster is marked.
 	Generation uint64
+	// Marked says that every leader has a majority of these homes note a replacement before it takes effect. It is
+	// never taken back.
+	Marked bool
 	// Seats has seat i+1 at index i. It is never modified once it is in use.
 	Seats []RosterSeat
 }
@@ -24,15 +28,15 @@ type Roster struct {
 // IsZero reports whether r is no roster.
 func (r Roster) IsZero() bool { return r.Generation == 0 }
 
-// Equal reports whether both have the same generation and the same seats.
+// Equal reports whether both have the same generation, mark and seats.
 func (r Roster) Equal(o Roster) bool {
-	return r.Generation == o.Generation && slices.Equal(r.Seats, o.Seats)
+	return r.Generation == o.Generation && r.Marked == o.Marked && slices.Equal(r.Seats, o.Seats)
 }
 
 // valid reports whether r is no roster, or has 3 or 5 seats with a home and an address each.
 func (r Roster) valid() bool {
 	if r.IsZero() {
-		return len(r.Seats) == 0
+		return len(r.Seats) == 0 && !r.Marked
 	}
 	incomplete := func(s RosterSeat) bool { return s.Home == Home{} || s.PeerAddr == "" || len(s.PeerAddr) > MaxAddr }
 	return ValidSize(len(r.Seats)) && !slices.ContainsFunc(r.Seats, incomplete)
@@ -42,7 +46,12 @@ func (r Roster) valid() bool {
 func (r Roster) next(seat Seat, newcomer RosterSeat) Roster {
 	seats := slices.Clone(r.Seats)
 	seats[seat-1] = newcomer
-	return Roster{Generation: r.Generation + 1, Seats: seats}
+	return Roster{Generation: r.Generation + 1, Marked: r.Marked, Seats: seats}
+}
+
+// marked returns the roster that follows r when the cluster switches to refounding by a majority.
+func (r Roster) marked() Roster {
+	return Roster{Generation: r.Generation + 1, Marked: true, Seats: r.Seats}
 }
 
 // Leases is what a domain records about leases together with its first roster. Raft only carries it.
@@ -57,8 +66,9 @@ type Leases struct {
 type RosterKeeper interface {
 	// Leases returns what to record with the first roster. ok is false unless all voters are known to decode rosters.
 	Leases(voters []MemberInfo) (leases Leases, ok bool)
-	// Changing asks that this node's disk says that newcomer may take a seat, and reports whether it does. The leader
-	// asks again until then. It hands over if there is an error.
+	// Changing asks that this node's disk says that newcomer may take a seat, and reports whether it does. With a
+	// marked roster, a majority of its homes must say so too. The leader asks again until then. It hands over if
+	// there is an error.
 	Changing(newcomer NodeID) (onDisk bool, err error)
 }
 
@@ -84,7 +94,8 @@ func (r *Registry) IsRestart() bool {
 	return predecessor != nil && predecessor.PeerAddr == rep.PeerAddr
 }
 
-// checkRoster checks the entry with the first roster. It is void if the members are others than the leader knew.
+// checkRoster checks the entry with the first roster, or with its mark. It is void if the members are others
+// than the leader knew.
 func (r *Registry) checkRoster(c *Control) Reason {
 	switch {
 	case r.Burned:
@@ -93,7 +104,9 @@ func (r *Registry) checkRoster(c *Control) Reason {
 		return ReasonNotBootstrapped
 	case r.Replacement != nil:
 		return ReasonUnderWay
-	case !r.Roster.IsZero() || !slices.Equal(c.Voters, r.voters()):
+	case !r.Roster.IsZero() && (r.Roster.Marked || !c.Roster.Equal(r.Roster.marked())):
+		return ReasonConfiguration
+	case !slices.Equal(c.Voters, r.voters()):
 		return ReasonConfiguration
 	case c.Roster.IsZero() || !r.fits(c.Roster):
 		return ReasonMalformed
@@ -121,7 +134,7 @@ func (n *Node) maybeRecordRoster() bool {
 	}
 	roster := n.cfg.Inherited
 	if roster.IsZero() {
-		roster = Roster{Generation: 1, Seats: make([]RosterSeat, len(r.Members))}
+		roster = Roster{Generation: 1, Marked: n.mayMark(), Seats: make([]RosterSeat, len(r.Members))}
 		for _, m := range r.Members {
 			roster.Seats[m.Seat-1] = RosterSeat{Home: Home(m.Member.Incarnation), PeerAddr: m.PeerAddr}
 		}
@@ -131,6 +144,19 @@ func (n *Node) maybeRecordRoster() bool {
 	})
 	return true
 }
+
+// maybeChangeRoster gives an open domain its first roster, or marks its roster if every voter wants that. No
+// replacement is under way.
+func (n *Node) maybeChangeRoster() {
+	switch r := &n.registry; {
+	case r.Roster.IsZero():
+		n.maybeRecordRoster()
+	case n.mayMark():
+		n.appendControl(Control{Kind: ControlRoster, Voters: r.voters(), Roster: r.Roster.marked(), Leases: r.Leases})
+	}
+}
+
+func (n *Node) mayMark() bool { return n.cfg.MayMark != nil && n.cfg.MayMark(n.registry.Members) }
 
 // HearsLeader reports whether this node leads, or has heard its leader within an election timeout. State.Leader does
 // not say so: a learner keeps its last leader for ever.
@@ -165,8 +191,19 @@ func AppendRoster(dst []byte, r *Roster) []byte { return encode(dst, r, (*form).
 // DecodeRoster decodes all of b. The error is ErrMalformed.
 func DecodeRoster(b []byte) (*Roster, error) { return decode(b, (*form).roster) }
 
+// markedBit is the bit of an encoded generation that stands for Roster.Marked. A command of an older version takes it
+// for a part of the number, and so passes it on to a successor unchanged.
+const markedBit = 1 << 63
+
 func (f *form) roster(r *Roster) {
-	number(f, &r.Generation, 8)
+	generation := r.Generation
+	if r.Marked {
+		generation |= markedBit
+	}
+	number(f, &generation, 8)
+	if f.reading {
+		r.Generation, r.Marked = generation&^markedBit, generation&markedBit != 0
+	}
 	list(f, &r.Seats, func(s *RosterSeat) {
 		f.bytes(s.Home[:])
 		f.text(&s.PeerAddr)

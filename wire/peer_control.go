@@ -22,6 +22,9 @@ const (
 
 	ControlBootstrap ControlKind = 11 // Self (the process that was surveyed), Credential of a new cluster
 	ControlRestart   ControlKind = 12 // Self: that process is to end, so that the next one can take a credential
+
+	ControlStartOver ControlKind = 13 // Self: like ControlRestart, but also obeyed by a node that hears a leader
+	ControlNote      ControlKind = 14 // Self: the newcomer whose replacement the node is to note on its disk
 )
 
 var controlNames = []string{
@@ -38,6 +41,9 @@ var controlNames = []string{
 
 	ControlBootstrap: "bootstrap",
 	ControlRestart:   "restart",
+
+	ControlStartOver: "start over",
+	ControlNote:      "note",
 }
 
 // String returns the kind's name.
@@ -49,7 +55,7 @@ func (k ControlKind) AllowedIn(role PeerRole) bool {
 	switch k {
 	case ControlStatus:
 		return role == PeerRoleControl || role == PeerRoleJoin
-	case ControlAdmit, ControlRejoin, ControlStop:
+	case ControlAdmit, ControlRejoin, ControlStop, ControlNote:
 		return role == PeerRoleJoin
 	}
 	return role == PeerRoleControl
@@ -57,6 +63,9 @@ func (k ControlKind) AllowedIn(role PeerRole) bool {
 
 // KnownIn reports whether a node that speaks that version of the peer protocol knows the kind.
 func (k ControlKind) KnownIn(version uint16) bool {
+	if k >= ControlStartOver {
+		return version >= PeerVersionMajority
+	}
 	if k >= ControlBootstrap {
 		return version >= PeerVersionBootstrap
 	}
@@ -94,7 +103,7 @@ func (r *ControlRequest) fill(f *form) {
 	case ControlCanStop:
 		f.values(&r.Seat)
 		f.flags(&r.TakeTurn, &r.Everybody, &r.AskAgain)
-	case ControlStop, ControlRestart:
+	case ControlStop, ControlRestart, ControlStartOver, ControlNote:
 		f.values(&r.Self)
 	case ControlAdmit:
 		f.values(&r.Self)

@@ -3,12 +3,14 @@ package wire
 // The versions of the protocol between nodes that this code speaks. The layout of Hello is the same in all of them. Version 1 was never
 // released.
 const (
-	PeerVersion       = 4 // the highest
+	PeerVersion       = 5 // the highest
 	PeerVersionLowest = 2
 	// PeerVersionRoster is the first with rosters, and with the requests survey and found.
 	PeerVersionRoster = 3
 	// PeerVersionBootstrap is the first with the requests bootstrap and restart, and with the longer answer to a survey.
 	PeerVersionBootstrap = 4
+	// PeerVersionMajority is the first with marked rosters, and with the requests note and start over.
+	PeerVersionMajority = 5
 )
 
 // PeerProofSize is the size of a proof, in bytes.
@@ -75,18 +77,28 @@ type PeerProof struct {
 
 	LongestLeaseMillis uint32 // the longest that its marker names; 0: it names none
 	AbsentMillis       uint32 // how long its state directory was out of Raft before the domain was founded
+
+	// RefoundsByMajority says that the sender has TICKETING_AFTER_LOSS=refound-majority. It is sent from version 5 on,
+	// and only if it is set. The two numbers before it are then sent even if they are zeros.
+	RefoundsByMajority bool
 }
 
 func (p *PeerProof) fill(f *form) {
 	f.values(&p.Term, &p.Seat, &p.Credential)
 	text[uint8](f, &p.ClientAddr)
 	if f.reading {
-		p.LongestLeaseMillis, p.AbsentMillis = 0, 0
+		p.LongestLeaseMillis, p.AbsentMillis, p.RefoundsByMajority = 0, 0, false
 	}
-	if p.LongestLeaseMillis|p.AbsentMillis != 0 || f.reading && len(f.b) > PeerProofSize {
-		f.values(&p.LongestLeaseMillis, &p.AbsentMillis)
-		f.require(p.LongestLeaseMillis|p.AbsentMillis != 0)
+	goesOn := func() bool { return f.reading && len(f.b) > PeerProofSize }
+	if p.LongestLeaseMillis|p.AbsentMillis == 0 && !p.RefoundsByMajority && !goesOn() {
+		return
 	}
+	f.values(&p.LongestLeaseMillis, &p.AbsentMillis)
+	if p.RefoundsByMajority || goesOn() {
+		f.flags(&p.RefoundsByMajority)
+		f.require(p.RefoundsByMajority)
+	}
+	f.require(p.LongestLeaseMillis|p.AbsentMillis != 0 || p.RefoundsByMajority)
 }
 
 // AppendPeerProof appends the body of p up to the proof, which covers it: the caller makes it and appends it.

@@ -16,7 +16,7 @@ import (
 const releaseNumber = "0.4.0-dev"
 
 // newestStateFormat is the highest format of docs/internals/state-file.md. A build reads every format up to its newest.
-const newestStateFormat = 3
+const newestStateFormat = 4
 
 // Set by the linker (-X main.version=...); empty in a plain go build.
 var version, commit string

@@ -162,7 +162,7 @@ func olderVersion(a *Answer) string {
 // underWay objects while a node takes part in a new cluster that may still open. A refounding cannot, once a state
 // directory that it needs is gone.
 func (s *Survey) underWay(a *Answer) string {
-	refounding := a.Report.Founding && s.hasAllHomes()
+	refounding := a.Report.Founding && s.homesSuffice(nil)
 	switch {
 	case refounding:
 		return "takes part in a refounding: wait, and check that the nodes reach each other"
@@ -207,9 +207,9 @@ func (b *Bootstrap) judgeState(s *Survey) Verdict {
 	}
 	switch {
 	case lost == "":
-	case s.hasAllHomes() && b.AfterLoss:
+	case s.homesSuffice(nil) && b.AfterLoss:
 		return Verdict{Step: Refuse, Why: refound}
-	case s.hasAllHomes(): // The nodes may refound it by themselves.
+	case s.homesSuffice(nil): // The nodes may refound it by themselves.
 		return Verdict{Step: Wait, Why: refound}
 	case !b.AfterLoss:
 		return Verdict{Step: Wait, Why: lost + ", which cannot be refounded; if that cluster runs nowhere else, run " +
@@ -224,18 +224,6 @@ func (s *Standing) lostState() string {
 		return "has the state of a lost cluster"
 	}
 	return ""
-}
-
-// hasAllHomes reports whether the state directory of every seat of the newest roster answers and accepts that roster.
-func (s *Survey) hasAllHomes() bool {
-	roster := s.Roster()
-	for i, seat := range roster.Seats {
-		a := s.At(seat.PeerAddr)
-		if a == nil || a.Report == nil || a.Report.Seat != raft.Seat(i+1) || a.Report.Refusal(roster) != "" {
-			return false
-		}
-	}
-	return !roster.IsZero()
 }
 
 func (b *Bootstrap) misplacement(a *Answer) string {

@@ -6,10 +6,15 @@
 // later roster. A leader notes on its disk that the roster may change before it lets another directory in. So each
 // outdated roster has a seat that refuses it, and the machines cannot found a cluster beside one that still serves.
 //
+// If the roster is marked, a majority of its seats is enough. That note is then on a majority of the disks, so each
+// majority of an outdated roster has a seat that refuses it.
+//
 // `ticketing cluster bootstrap` uses the same survey for another rule: a new cluster may start if the process in every
 // seat is empty, or has only the state of a bootstrap that it has not seen open.
 //
 //	report.go     what one node says, and which rosters it accepts
 //	survey.go     what the reports of all seats mean together
+//	founders.go   which seats found the successor of a marked roster
+//	trigger.go    when a node founds a successor without an operator
 //	bootstrap.go  whether a new cluster may start on the seats, and with which credential
 package succession

@@ -9,6 +9,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
+	"ticketing.internal/wire"
 )
 
 // Report is a node's answer to a survey.
@@ -22,7 +23,7 @@ type Report struct {
 	Configuration raft.Configuration // in force there
 	HearsLeader   bool               // of a domain that has opened
 	Founding      bool               // it is a first node of a successor that may still open
-	Automatic     bool               // it has TICKETING_AFTER_LOSS=refound
+	Automatic     bool               // it has TICKETING_AFTER_LOSS=refound or refound-majority
 	Busy          string             // why it cannot take a credential now; "": it can
 
 	// Of its marker.
@@ -36,6 +37,31 @@ type Report struct {
 	TokenMark      uint64
 
 	Standing *Standing // nil if the node or the asker speaks peer protocol 3
+	Outlook  *Outlook  // nil if the node or the asker speaks peer protocol 4 at most
+}
+
+// Outlook is the part of a report by which a majority chooses its founders, and its moment.
+type Outlook struct {
+	LeaderlessMillis uint32 // how long the process has had no leader, at least
+	// Avoids are the seats that did not answer its last survey, or have made its last attempt to found a successor fail.
+	Avoids SeatSet
+}
+
+func (r *Report) outlook() Outlook {
+	if r.Outlook == nil {
+		return Outlook{}
+	}
+	return *r.Outlook
+}
+
+// TrimFor leaves out what an asker of that peer protocol does not know. It would reject the whole report.
+func (r *Report) TrimFor(version uint16) {
+	if version < wire.PeerVersionMajority {
+		r.Outlook = nil
+	}
+	if version < wire.PeerVersionBootstrap {
+		r.Standing = nil
+	}
 }
 
 // Standing is the part of a report that `ticketing cluster bootstrap` needs beyond what refounding does.
@@ -76,7 +102,7 @@ var errMalformed = errors.New("its answer to the survey is malformed")
 
 // RosterOf returns the roster that the credential of a successor carries. It is zero for any other credential.
 func RosterOf(c *auth.BootstrapCredential) raft.Roster {
-	roster := raft.Roster{Generation: c.Generation}
+	roster := raft.Roster{Generation: c.Generation, Marked: c.Marked}
 	for i, home := range c.Homes {
 		roster.Seats = append(roster.Seats, raft.RosterSeat{Home: home, PeerAddr: c.Seats[i].PeerAddr})
 	}
@@ -139,6 +165,10 @@ func (r *Report) Encode() []byte {
 		b.AddBytes(s.Caller.Domain[:])
 		addText(&b, s.Caller.ClientAddr)
 	}
+	if o := r.Outlook; o != nil && r.Standing != nil {
+		b.AddUint32(o.LeaderlessMillis)
+		b.AddUint8(uint8(o.Avoids))
+	}
 	return b.BytesOrPanic()
 }
 
@@ -180,7 +210,11 @@ func DecodeReport(data []byte) (*Report, error) {
 		readList(&s, &r.LookAt, readText) && readRoster(&s, &r.Roster)
 	if ok && !s.Empty() {
 		r.Standing = new(Standing)
-		ok = readStanding(&s, r.Standing) && s.Empty()
+		ok = readStanding(&s, r.Standing)
+	}
+	if ok && !s.Empty() {
+		r.Outlook = new(Outlook)
+		ok = s.ReadUint32(&r.Outlook.LeaderlessMillis) && s.ReadUint8((*uint8)(&r.Outlook.Avoids)) && s.Empty()
 	}
 	if !ok {
 		return nil, errMalformed
@@ -205,7 +239,10 @@ func readRoster(s *cryptobyte.String, roster *raft.Roster) bool {
 	if !s.ReadUint64(&roster.Generation) || !readList(s, &roster.Seats, readSeat) {
 		return false
 	}
-	_, err := raft.DecodeRoster(whole[:len(whole)-len(*s)])
+	decoded, err := raft.DecodeRoster(whole[:len(whole)-len(*s)])
+	if err == nil {
+		*roster = *decoded
+	}
 	return err == nil
 }
 

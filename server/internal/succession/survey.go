@@ -34,6 +34,8 @@ type Answer struct {
 // Survey is one round of questions to all seats. The zero value has asked nobody.
 type Survey struct {
 	Answers []Answer
+
+	unsteady SeatSet // the seats that Confirms has not found in the earlier survey
 }
 
 // Obstacle is why a cluster cannot be refounded now.
@@ -43,7 +45,10 @@ type Obstacle struct {
 	Why   string    // and what to do
 
 	NewCluster bool // an operator has begun to make a new cluster in its place
+	Passes     bool // it passes by itself within seconds
 }
+
+const beingFounded = "the cluster is being refounded already: wait, and check that the nodes reach each other"
 
 // Unasked returns the addresses to be asked next: those of first and of the newest roster that have no answer yet. The
 // survey is complete when there are none. A node that had begun a replacement adds where its newcomer may be, for that
@@ -87,15 +92,35 @@ func (s *Survey) At(addr string) *Answer {
 // Roster returns the newest roster that a node has reported. It is zero if none has.
 func (s *Survey) Roster() raft.Roster { return s.newest().Roster }
 
-// newest returns the report with the newest roster, or an empty one.
+// newest returns the report with the newest roster, or an empty one. Rosters that share no home belong to different
+// clusters, so their generations say nothing. Of those it takes the one that lacks the fewest homes for a majority.
 func (s *Survey) newest() *Report {
-	newest := new(Report)
-	for _, r := range s.reports() {
-		if r.Roster.Generation > newest.Roster.Generation {
-			newest = r
+	newest, best := new(Report), 0
+	reports := s.reports()
+	for _, r := range reports {
+		outdated := slices.ContainsFunc(reports, func(o *Report) bool { return follows(o.Roster, r.Roster) })
+		if r.Roster.IsZero() || outdated {
+			continue
+		}
+		surplus := -len(r.Roster.Seats)
+		for _, seat := range r.Roster.Seats {
+			if a := s.At(seat.PeerAddr); a != nil && a.Report != nil && a.Report.isIn(r.Roster) {
+				surplus += 2
+			}
+		}
+		if newest.Roster.IsZero() || surplus > best {
+			newest, best = r, surplus
 		}
 	}
 	return newest
+}
+
+// follows reports whether later is a newer roster of the same cluster as earlier.
+func follows(later, earlier raft.Roster) bool {
+	shared := func(seat raft.RosterSeat) bool {
+		return slices.ContainsFunc(earlier.Seats, func(o raft.RosterSeat) bool { return o.Home == seat.Home })
+	}
+	return later.Generation > earlier.Generation && slices.ContainsFunc(later.Seats, shared)
 }
 
 func (s *Survey) reports() (reports []*Report) {
@@ -151,6 +176,9 @@ func (s *Survey) firstObstacle() *Obstacle {
 		return &Obstacle{Why: "no node that answers knows the cluster's machines: the cluster never formed, or not " +
 			"all of its nodes were upgraded; if it is lost, " + s.afterLoss()}
 	}
+	if roster.Marked {
+		return s.majorityObstacle()
+	}
 	for i, seat := range roster.Seats {
 		if why := s.At(seat.PeerAddr).obstacle(raft.Seat(i+1), roster, s.afterLoss()); why != "" {
 			return &Obstacle{Seat: raft.Seat(i + 1), Why: fmt.Sprintf("seat %d (%s) %s", i+1, seat.PeerAddr, why)}
@@ -158,7 +186,7 @@ func (s *Survey) firstObstacle() *Obstacle {
 	}
 	seats := s.Seats()
 	if !slices.ContainsFunc(seats, func(r *Report) bool { return !r.Founding || r.Domain != seats[0].Domain }) {
-		return &Obstacle{Why: "the cluster is being refounded already: wait, and check that the nodes reach each other"}
+		return &Obstacle{Why: beingFounded}
 	}
 	return nil
 }
@@ -186,6 +214,17 @@ func (s *Survey) LeadsElsewhere(own raft.Domain) bool {
 		!slices.ContainsFunc(s.reports(), func(r *Report) bool { return r.HearsLeader && r.Domain == own })
 }
 
+// SuccessorFor returns the report of a node that knows a leader of another domain than own's, whose marked roster
+// names own's home. It returns nil if there is none, or if own's domain has a leader too.
+func (s *Survey) SuccessorFor(own *Report) *Report {
+	for _, r := range s.reports() {
+		if r.HearsLeader && r.Roster.Marked && own.isIn(r.Roster) && s.LeadsElsewhere(own.Domain) {
+			return r
+		}
+	}
+	return nil
+}
+
 // signOfLife returns the obstacle of a cluster that has a leader, or enough processes to elect one.
 func (s *Survey) signOfLife() *Obstacle {
 	if a := s.leaderSeenAt(); a != nil {
@@ -208,21 +247,31 @@ func (s *Survey) signOfLife() *Obstacle {
 	return nil
 }
 
-// obstacle says why the answer keeps a seat of roster from taking part. It is "" if nothing does.
+// obstacle says why the answer keeps a seat of roster from taking part, if all seats must. It is "" if nothing does.
 func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster, afterLoss string) string {
-	const unless = "; if the cluster runs nowhere else, "
+	switch why := a.notHome(seat, roster); {
+	case why == "":
+		return a.hindrance()
+	case a != nil && a.Older:
+		return why
+	case a == nil || a.Report == nil:
+		return why + "; if its machine or disk is gone for good, and the cluster runs nowhere else, " + afterLoss
+	default:
+		return why + "; if the cluster runs nowhere else, " + afterLoss
+	}
+}
+
+// notHome says why the answer, which may be nil, is not that of a seat's home that accepts roster. It is "" if it is.
+func (a *Answer) notHome(seat raft.Seat, roster raft.Roster) string {
 	switch {
 	case a != nil && a.Older:
 		return "runs an older version: upgrade it"
 	case a == nil || a.Report == nil:
-		return "does not answer: start it; if its machine or disk is gone for good, and the cluster runs nowhere " +
-			"else, " + afterLoss
+		return "does not answer: start it"
 	case a.Report.Seat != seat:
-		return fmt.Sprintf("leads to the node of seat %d: correct the address", a.Report.Seat) + unless + afterLoss
-	case a.Report.Refusal(roster) != "":
-		return a.Report.Refusal(roster) + unless + afterLoss
+		return fmt.Sprintf("leads to the node of seat %d: correct the address", a.Report.Seat)
 	}
-	return a.hindrance()
+	return a.Report.Refusal(roster)
 }
 
 // hindrance says why the node that has answered cannot take any credential now. It is "" if it can.
@@ -243,18 +292,6 @@ func (s *Survey) Replaced(own *Report) bool {
 	})
 }
 
-// Confirms reports whether s and an earlier survey, neither of which has an obstacle, have found the same processes in
-// the same state. earlier may be nil.
-func (s *Survey) Confirms(earlier *Survey) bool {
-	return earlier != nil && s.Roster().Equal(earlier.Roster()) &&
-		slices.EqualFunc(s.Seats(), earlier.Seats(), sameProcess)
-}
-
-// sameProcess reports whether two reports are of one process, whose part in Raft has not changed in between.
-func sameProcess(a, b *Report) bool {
-	return a.Self == b.Self && a.InRaft == b.InRaft && a.Configuration.Equal(b.Configuration)
-}
-
 // Handover is the request that gives one seat the credential of a new domain, or has it restart for one.
 type Handover struct {
 	Seat    raft.Seat
@@ -271,25 +308,32 @@ func handover(index int, addr string, r *Report, kind wire.ControlKind, credenti
 
 // Found makes the credential of the successor, by a survey without an obstacle. domain is 16 random bytes, and
 // nowMillis the clock in Unix ms. The requests are to be sent in order, until one fails. Of two founders, only one
-// then gets beyond the first, for a process takes one credential. Seat 1 comes last, for it founds by itself.
+// then gets beyond the first, for a process takes one credential. The lowest seat comes last.
 func (s *Survey) Found(secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64) ([]Handover, error) {
-	newest, seats := s.newest(), s.Seats()
+	newest, founders := s.newest(), s.Founders()
 	c := auth.BootstrapCredential{
 		Domain: domain, TokenBase: raft.ClockTokenBase(nowMillis), AfterLoss: true,
 		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + Validity.Milliseconds(),
-		MaxLeaseMillis: newest.MaxLeaseMillis, Generation: newest.Roster.Generation,
+		MaxLeaseMillis: newest.MaxLeaseMillis, Generation: newest.Roster.Generation, Marked: newest.Roster.Marked,
 	}
 	for i, seat := range newest.Roster.Seats {
 		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: seat.PeerAddr})
 		c.Homes = append(c.Homes, seat.Home)
-		c.TokenBase = max(c.TokenBase, seats[i].TokenMark)
+		if !founders.Has(raft.Seat(i + 1)) {
+			c.VacantSeats |= uint8(SetOf(raft.Seat(i + 1)))
+		}
+	}
+	reports := s.founderReports()
+	for _, r := range reports {
+		c.TokenBase = max(c.TokenBase, r.TokenMark)
 	}
 	credential, err := c.Mint(secrets)
 	if err != nil {
 		return nil, fmt.Errorf("making the credential of the new cluster: %w", err)
 	}
 	var handovers []Handover
-	for i, r := range slices.Backward(seats) {
+	for _, r := range slices.Backward(reports) {
+		i := int(r.Seat) - 1
 		handovers = append(handovers, handover(i, c.Seats[i].PeerAddr, r, wire.ControlFound, credential))
 	}
 	return handovers, nil

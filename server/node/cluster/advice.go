@@ -15,6 +15,14 @@ const refoundAdvice = "if the other nodes still run, wait or repair the network;
 	"if a majority of them has ended, start them again and then run `ticketing cluster refound`, " +
 	"or `ticketing cluster init --after-loss` if a machine is gone for good"
 
+// These are what a node with a marked roster advises without a majority.
+const (
+	comebackAdvice = "start the missing nodes, or repair the network: when a majority of the machines runs, the " +
+		"cluster comes back by itself"
+	refoundMajorityAdvice = "if the other nodes still run, wait or repair the network; if a majority of them has " +
+		"ended, start a majority again and then run `ticketing cluster refound`"
+)
+
 // earlierClusterAdvice is for a node that was given a new cluster's credential while its own cluster is not lost.
 const earlierClusterAdvice = "the cluster that this node was in still runs: to return to it, start this node again " +
 	"without TICKETING_BOOTSTRAP; to replace it, first stop all of its nodes"
@@ -41,6 +49,12 @@ func (m *Node) advice(code engine.NotReadyCode) string {
 
 // majorityAdvice is what to do without a majority.
 func (m *Node) majorityAdvice() string {
+	switch {
+	case m.hasMarkedRoster() && m.cfg.Refound:
+		return comebackAdvice
+	case m.hasMarkedRoster():
+		return refoundMajorityAdvice
+	}
 	advice := engine.MajorityAdvice
 	if m.entry.HasRoster() {
 		advice = refoundAdvice

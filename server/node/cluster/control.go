@@ -36,12 +36,16 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 		}
 		m.onceHeard(func(lock.Time) { answer(m.letStop(peer.MemberOf(request.Self))) })
 	case wire.ControlSurvey:
-		answer(m.surveyReply(from != nil && from.Version == wire.PeerVersionRoster))
+		version := uint16(wire.PeerVersion)
+		if from != nil && from.Version != 0 {
+			version = from.Version
+		}
+		answer(m.surveyReply(version))
 	case wire.ControlFound:
 		m.handle(entry.SuccessorOffered{Request: request, Asker: answer})
 	case wire.ControlBootstrap:
 		m.handle(entry.BootstrapOffered{Request: request, Asker: answer})
-	case wire.ControlRestart:
+	case wire.ControlRestart, wire.ControlStartOver:
 		m.handle(entry.RestartAsked{Request: request, Asker: answer})
 	default:
 		// Its connection may have been let in while this process was in another domain.
@@ -51,7 +55,11 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 		}
 		// Its connection may have been let in before the roster was recorded.
 		if from != nil && from.Role == wire.PeerRoleJoin && m.isTooOld(from.Version) {
-			answer(m.reply(wire.ControlUnavailable, olderVersionText))
+			answer(m.reply(wire.ControlUnavailable, m.olderVersionText()))
+			return
+		}
+		if request.Kind == wire.ControlNote {
+			answer(m.noteReply(peer.MemberOf(request.Self)))
 			return
 		}
 		m.noteCopy(from, request)

@@ -12,6 +12,7 @@
 //	control.go, proposals.go         what operators and joiners ask for
 //	follow.go, peers.go              what the cluster decides about its members, and who is let in
 //	roster.go                        which state directories are the cluster's, and its longest lease
+//	note.go, slots.go                what must be on the disks before a replacement, and before a commit
 //	loss.go, report.go               whether a lost cluster can be refounded, and what a node answers to that question
 //	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
 package cluster

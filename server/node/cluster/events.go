@@ -44,6 +44,8 @@ func (m *Node) noteRole(e *raft.Event) {
 // noteRoster says that the domain has got its roster, and that it has opened as the successor of a lost one.
 func (m *Node) noteRoster(c *raft.Control) {
 	switch registry := m.registry(); {
+	case c.Kind == raft.ControlRoster && c.Roster.Marked:
+		m.engine.Log.Info("a majority of the nodes is enough to refound the cluster, and it refuses older versions")
 	case c.Kind == raft.ControlRoster:
 		m.engine.Log.Info("all nodes speak peer protocol 3: the cluster can be refounded, and refuses older versions")
 	case c.Kind == raft.ControlServiceOpen && registry.RefoundedMillis != 0:

@@ -19,9 +19,14 @@ import (
 // loss is what a node without a leader finds out about its cluster: whether it is lost, and can be refounded. All times
 // are mono ns.
 type loss struct {
-	lookAt  int64              // when to look again; never while a survey or a founding is under way
-	heardAt int64              // when a leader was last known to be heard, or the process began
-	earlier *succession.Survey // the last survey, if it had no obstacle
+	lookAt   int64 // when to look again
+	surveyAt int64 // when to survey again; never while a survey or a founding is under way
+	heardAt  int64 // when a leader was last known to be heard, or the process began
+
+	trigger  succession.Trigger
+	silent   succession.SeatSet // that did not answer the last survey
+	culprits succession.SeatSet // that did not take the last credential that this node has made
+
 	verdict *engine.StatusRefound
 	advice  string // the verdict, as it follows the reason why the node is not ready
 
@@ -29,16 +34,38 @@ type loss struct {
 }
 
 // forget drops what the surveys have found, because the node now heads for another domain or has a leader.
-func (l *loss) forget() { l.verdict, l.advice, l.earlier = nil, "", nil }
+func (l *loss) forget() {
+	l.verdict, l.advice, l.trigger, l.silent, l.culprits = nil, "", succession.Trigger{}, 0, 0
+}
 
-const (
-	// confirmPause is the time between the two surveys that must agree, in ns.
-	confirmPause = int64(5 * time.Second)
-	// surveyPause is the time after a survey that has found an obstacle, in ns.
-	surveyPause = int64(2 * time.Second)
-	// surveyPatience is how long a handshake of a survey may take.
-	surveyPatience = 2 * time.Second
-)
+// leaderless returns how long the process has had no leader, at least. It may have heard one until its next look.
+func (l *loss) leaderless(now int64) time.Duration {
+	return time.Duration(max(now-l.heardAt-chorePause, 0))
+}
+
+// surveyPatience is how long a handshake of a survey may take.
+const surveyPatience = 2 * time.Second
+
+// noLeaderText is what clients are told by a node that has given up waiting for a leader.
+const noLeaderText = "the node has had no cluster leader for 30 s: try the other nodes; `ticketing status` on the " +
+	"node says more"
+
+// watchLeader notes whether this node has a leader. If its roster is marked, the others may have founded a successor
+// without it. So after a while without a leader it sends its clients away, or they would stay in the lost domain.
+func (m *Node) watchLeader(now int64) {
+	l := &m.loss
+	if m.hearsLeader() {
+		l.heardAt = now
+		l.forget()
+	}
+	why := ""
+	if m.hasMarkedRoster() && l.leaderless(now) >= succession.SurvivorPatience {
+		why = noLeaderText
+	}
+	m.engine.SetLeaderless(why)
+}
+
+func (m *Node) hasMarkedRoster() bool { return m.entry.Marker != nil && m.entry.Marker.Roster.Marked }
 
 // watchLoss surveys the seats while this node has had no leader for longer than an election takes.
 func (m *Node) watchLoss(now lock.Time) {
@@ -47,21 +74,25 @@ func (m *Node) watchLoss(now lock.Time) {
 		return
 	}
 	l.lookAt = now.Mono + chorePause
-	if m.hearsLeader() {
-		l.heardAt = now.Mono
-		l.forget()
-	}
+	m.watchLeader(now.Mono)
 	if m.isEnding() || now.Mono-l.heardAt < m.replica.electionPatience {
+		return
+	}
+	if now.Mono < l.surveyAt {
+		l.lookAt = min(l.lookAt, l.surveyAt)
 		return
 	}
 	if m.entry.AwaitsNewCluster(m.view()) {
 		m.tellBootstrapAdvice(now.Mono)
 	}
 	if m.entry.HasRoster() || m.entry.Marker != nil && (m.cfg.Refound || m.Plan.waits) || m.mayHaveMissedRoster() {
-		l.lookAt = engine.Never
+		l.surveyAt = engine.Never
 		m.continueSurvey(now, new(succession.Survey))
 	}
 }
+
+// surveyAgainAt plans the next survey.
+func (l *loss) surveyAgainAt(at int64) { l.surveyAt, l.lookAt = at, min(l.lookAt, at) }
 
 // mayHaveMissedRoster reports whether the process before this one ended before it had noted that its domain is open.
 // The other seats may have a roster that names this directory.
@@ -70,7 +101,7 @@ func (m *Node) mayHaveMissedRoster() bool { return m.Plan.Mode == Rejoin && !m.e
 // continueSurvey asks all addresses that the survey still lacks at once, or judges it.
 func (m *Node) continueSurvey(now lock.Time, survey *succession.Survey) {
 	if survey.At(m.Plan.PeerAddr) == nil {
-		survey.Add(m.Plan.PeerAddr, m.surveyReply(false), nil, false, now.Wall)
+		survey.Add(m.Plan.PeerAddr, m.surveyReply(wire.PeerVersion), nil, false, now.Wall)
 	}
 	var first []string // beside the seats of the newest roster
 	if !m.entry.HasRoster() {
@@ -92,12 +123,12 @@ func (m *Node) continueSurvey(now lock.Time, survey *succession.Survey) {
 	}
 }
 
-// judgeSurvey says what a complete survey has found. In the automatic mode, seat 1 founds the successor when two
-// surveys agree.
+// judgeSurvey says what a complete survey has found. In the automatic mode, it founds the successor when it is this
+// node's turn.
 func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 	l := &m.loss
-	earlier := l.earlier
-	l.earlier, l.lookAt = nil, now.Mono+surveyPause
+	l.silent = survey.Silent()
+	l.surveyAgainAt(now.Mono + int64(succession.SurveyPause))
 	if m.entry.AwaitsNewCluster(m.view()) { // The roster is of the cluster before, which the operator has given up.
 		obstacle := survey.Obstacle()
 		l.earlierRuns = obstacle != nil && obstacle.Alive
@@ -109,13 +140,22 @@ func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 	if survey.Roster().IsZero() && !m.cfg.Refound {
 		return // nothing is known beyond what the node says already
 	}
-	if obstacle := survey.Obstacle(); obstacle != nil {
+	obstacle := survey.Obstacle()
+	found, next := l.trigger.Judge(survey, obstacle, m.Self, now.Mono)
+	if obstacle != nil {
 		m.noteObstacle(obstacle)
-		return
+	} else {
+		m.notePossible(survey.IsAutomatic())
 	}
-	l.earlier, l.lookAt = survey, now.Mono+confirmPause
-	seats := survey.Seats()
-	automatic := !slices.ContainsFunc(seats, func(r *succession.Report) bool { return !r.Automatic })
+	if found {
+		m.foundSuccessor(now, survey)
+	} else {
+		l.surveyAgainAt(next)
+	}
+}
+
+// notePossible says that the cluster can be refounded, and who does it.
+func (m *Node) notePossible(automatic bool) {
 	why := "the cluster is lost, and can be refounded: run `ticketing cluster refound`"
 	switch {
 	case automatic:
@@ -124,9 +164,6 @@ func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 		why += " (not all nodes have TICKETING_AFTER_LOSS=refound)"
 	}
 	m.noteVerdict(engine.StatusRefound{Possible: true, Why: why}, why)
-	if automatic && seats[0].Self == m.Self && survey.Confirms(earlier) {
-		m.foundSuccessor(now, survey)
-	}
 }
 
 // noteObstacle says why the cluster cannot be refounded.
@@ -140,6 +177,10 @@ func (m *Node) noteObstacle(obstacle *succession.Obstacle) {
 		return
 	}
 	why := "the cluster cannot be refounded now: " + obstacle.Why
+	if m.hasMarkedRoster() { // The obstacle has all the advice.
+		m.noteVerdict(engine.StatusRefound{Why: why}, why)
+		return
+	}
 	m.noteVerdict(engine.StatusRefound{Why: why}, why+"; if the other processes still run, wait. "+
 		"`ticketing cluster refound --ask` shows each seat")
 }
@@ -154,7 +195,8 @@ func (m *Node) noteVerdict(verdict engine.StatusRefound, advice string) {
 	l.verdict, l.advice = &verdict, advice
 }
 
-// foundSuccessor hands the credential of a successor to all seats.
+// foundSuccessor hands the credential of a successor to its founders. This node comes last, because it ends when it
+// has taken the credential.
 func (m *Node) foundSuccessor(now lock.Time, survey *succession.Survey) {
 	var domain raft.Domain
 	m.engine.Random.Read(domain[:])
@@ -163,8 +205,9 @@ func (m *Node) foundSuccessor(now lock.Time, survey *succession.Survey) {
 		m.foundingFailed(now, err)
 		return
 	}
-	m.loss.earlier, m.loss.lookAt = nil, engine.Never
-	m.handOverSuccessor(now, handovers)
+	own := slices.IndexFunc(handovers, func(h succession.Handover) bool { return h.Request.Self == peer.PairOf(m.Self) })
+	m.loss.surveyAt = engine.Never
+	m.handOverSuccessor(now, slices.Concat(handovers[:own], handovers[own+1:], handovers[own:own+1]))
 }
 
 // handOverSuccessor sends the first request, and the others after it has succeeded. The last one is for this node.
@@ -176,8 +219,9 @@ func (m *Node) handOverSuccessor(now lock.Time, handovers []succession.Handover)
 		}
 		switch {
 		case err != nil:
+			m.loss.culprits = succession.SetOf(next.Seat)
 			m.foundingFailed(now, fmt.Errorf("seat %d (%s): %w", next.Seat, next.Addr, err))
-		case len(handovers) > 1 && m.running:
+		case len(handovers) > 1 && !m.isEnding():
 			m.handOverSuccessor(now, handovers[1:])
 		}
 	}
@@ -190,7 +234,8 @@ func (m *Node) handOverSuccessor(now lock.Time, handovers []succession.Handover)
 
 func (m *Node) foundingFailed(now lock.Time, err error) {
 	m.engine.Log.Warn("an attempt to refound the cluster has failed: trying again", "why", err)
-	m.loss.lookAt = now.Mono + surveyPause
+	m.loss.trigger = succession.Trigger{}
+	m.loss.surveyAgainAt(now.Mono + int64(succession.SurveyPause))
 }
 
 // describeRefound fills in what /status says of refounding.

@@ -49,8 +49,10 @@ type Node struct {
 
 	// What lets the same machines refound the cluster.
 
-	keeper rosterKeeper
-	loss   loss
+	keeper            rosterKeeper
+	slots             stateSlots
+	handedOverForDisk bool // since its disk has failed
+	loss              loss
 
 	stop stopState
 }
@@ -82,7 +84,8 @@ func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, 
 	m := &Node{cfg: cfg, Plan: plan, shown: map[raft.Member]uint64{}, engine: e, random: random, choresAt: engine.Never}
 	m.Transport = peer.New(m, secrets, e.Log, rand.New(rand.NewPCG(random.Uint64(), random.Uint64())))
 	m.Link = m.Transport
-	m.keeper = rosterKeeper{node: m, capable: map[raft.Member]peer.PriorLeases{}}
+	m.keeper = rosterKeeper{node: m, capable: map[raft.Member]capability{}}
+	m.slots.guarded = cfg.RefoundMajority || plan.Marker != nil && plan.Marker.Roster.Marked
 	m.loss = loss{lookAt: engine.Never}
 	m.replica = replica{
 		node: m, engine: e, tickAt: engine.Never, giveUpAt: engine.Never,
@@ -90,7 +93,8 @@ func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, 
 	}
 	m.entry = entry.New(entry.Config{
 		ClientAddr: cfg.ClientAddr, Join: cfg.Join, ElseRejoin: plan.ElseRejoin,
-		Waits: plan.waits, Seat: plan.givenSeat, Peers: plan.givenPeers, Secrets: secrets, Random: random,
+		Automatic: cfg.Refound,
+		Waits:     plan.waits, Seat: plan.givenSeat, Peers: plan.givenPeers, Secrets: secrets, Random: random,
 	}, plan.route())
 	m.showEntry()
 	return m
@@ -139,7 +143,7 @@ func (m *Node) Decide(now lock.Time) {
 		m.writes.Wanted = true
 	}
 	if m.writes.Begin(now.Mono) {
-		m.keeper.writing = m.entry.Marker.Changing
+		m.slots.begun = factsOf(m.entry.Marker)
 		m.engine.Disk.Start(restart.EncodeMarker(m.entry.Marker))
 	}
 }
@@ -158,6 +162,7 @@ func (m *Node) chores(now lock.Time) {
 	}
 	m.choresAt = now.Mono + chorePause
 	m.noteMarker(now.Mono)
+	m.handOverAtDiskFailure()
 	m.noteSilence()
 	m.measureDistance(now)
 	if m.followRoster() {
@@ -186,8 +191,8 @@ func (m *Node) Written(now lock.Time, err error) {
 	if !m.running {
 		return
 	}
-	if err == nil {
-		m.keeper.noteWritten()
+	if err == nil && m.slots.noteWritten() {
+		m.writes.Wanted = true
 	}
 	switch {
 	case errors.Is(err, restart.ErrLasting) && m.entry.AwaitsWrite():

@@ -18,6 +18,7 @@ func (m *Node) Identity(other raft.Member) peer.Identity {
 	return peer.Identity{
 		Domain: m.Plan.Domain, Self: m.Self, Seat: m.Plan.Seat, Credential: m.Plan.Credential, ClientAddr: m.cfg.ClientAddr,
 		Term: m.replica.state.Term, Shown: m.shown[other], Prior: m.entry.PriorLeases(),
+		RefoundsByMajority: m.cfg.RefoundMajority,
 	}
 }
 
@@ -48,7 +49,7 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 		return refusalOf(registry, in.Sender, why)
 	}
 	if m.isTooOld(in.Version) {
-		return peer.Refusal{Reason: raft.RefuseVersion, Text: olderVersionText}
+		return peer.Refusal{Reason: raft.RefuseVersion, Text: m.olderVersionText()}
 	}
 	m.keeper.noteVersion(in)
 	m.noteTerm(in.Sender, in.Term)

@@ -3,6 +3,7 @@ package cluster
 // What a node answers to a survey.
 
 import (
+	"math"
 	"time"
 
 	"ticketing.internal/server/internal/succession"
@@ -35,6 +36,8 @@ func (m *Node) report() *succession.Report {
 	if r.InRaft = m.isInOpenDomain(); r.InRaft {
 		r.Configuration = m.replica.raft.Status().Configuration
 	}
+	r.Outlook.Avoids |= m.loss.silent | m.loss.culprits
+	r.Outlook.LeaderlessMillis = uint32(min(m.loss.leaderless(m.engine.Now.Mono).Milliseconds(), math.MaxUint32))
 	if m.engine.Now.Mono < m.called.until {
 		r.Standing.Caller = m.called.caller
 	}
@@ -49,12 +52,10 @@ func (m *Node) isInOpenDomain() bool {
 
 func (m *Node) hearsLeader() bool { return m.isInOpenDomain() && m.replica.raft.HearsLeader() }
 
-// surveyReply answers a survey. An asker of peer protocol 3 rejects a report that is longer than it knows.
-func (m *Node) surveyReply(short bool) *wire.ControlReply {
+// surveyReply answers a survey by an asker of that peer protocol.
+func (m *Node) surveyReply(version uint16) *wire.ControlReply {
 	reply, report := m.reply(wire.ControlDone, ""), m.report()
-	if short {
-		report.Standing = nil
-	}
+	report.TrimFor(version)
 	reply.Data = report.Encode()
 	return reply
 }

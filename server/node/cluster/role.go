@@ -28,6 +28,7 @@ func (r *replica) follow(now lock.Time, s *raft.State) {
 	begins := s.Serving && !r.state.Serving
 	r.state = *s
 	r.noteLeader(now.Mono)
+	r.node.watchLeader(now.Mono)
 	r.engine.SetLeadership(r.leadership())
 	if begins {
 		if _, left := r.engine.Manager.Oldest(); left || r.answered > 0 {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -15,41 +16,64 @@ import (
 type rosterKeeper struct {
 	node *Node
 
-	capable map[raft.Member]peer.PriorLeases // who speaks a protocol with rosters, and what it has said
-
-	writing raft.NodeID // Changing, as the write under way has it
-	copies  int         // slots of the state file that have the marker's Changing
+	capable map[raft.Member]capability // who speaks a protocol with rosters
+	noted   raft.NodeID                // the newcomer that this process has noted last; 0: none
+	round   *noteRound                 // of the last replacement for which it has asked the others; nil: none
 }
 
-// stateSlots is how many slots the state file has. They are written in turn.
-const stateSlots = 2
+// capability is what a member has said in its handshake.
+type capability struct {
+	prior    peer.PriorLeases
+	majority bool // it has TICKETING_AFTER_LOSS=refound-majority
+}
 
-// olderVersionText is what a node hears that comes with an older program than its cluster allows.
-const olderVersionText = "this cluster needs peer protocol 3: start this node with the version that the others run"
-
-// noteVersion remembers what a handshake has shown, for as long as the domain has no roster.
+// noteVersion remembers what a handshake has shown, for as long as the domain has no marked roster.
 func (k *rosterKeeper) noteVersion(in *peer.Introduction) {
 	registry := k.node.registry()
-	if in.Version < wire.PeerVersionRoster || in.Role != wire.PeerRolePeer || !registry.Roster.IsZero() {
+	if in.Version < wire.PeerVersionRoster || in.Role != wire.PeerRolePeer || registry.Roster.Marked {
 		return
 	}
 	if len(k.capable) >= mostShown {
-		maps.DeleteFunc(k.capable, func(m raft.Member, _ peer.PriorLeases) bool { return registry.Member(m) == nil })
+		maps.DeleteFunc(k.capable, func(m raft.Member, _ capability) bool { return registry.Member(m) == nil })
 	}
-	k.capable[in.Sender] = in.Prior
+	k.capable[in.Sender] = capability{in.Prior, in.RefoundsByMajority}
 }
 
-// isTooOld reports whether a process that speaks that version must stay out. As a leader it would replace a machine
-// without noting that on its disk, and grant leases above the domain's limit.
+// mayMark reports whether all of these voters run with the setting that marks the roster.
+func (k *rosterKeeper) mayMark(voters []raft.MemberInfo) bool {
+	lacks := func(v raft.MemberInfo) bool { return v.Member != k.node.Self && !k.capable[v.Member].majority }
+	return k.node.cfg.RefoundMajority && !slices.ContainsFunc(voters, lacks)
+}
+
+// oldestVersion returns the oldest peer protocol that a member may speak, or 0 for any. An older leader would replace a
+// machine without the notes that the roster needs, or grant leases above the domain's limit.
+func (m *Node) oldestVersion() uint16 {
+	switch roster, route := m.registry().Roster, &m.entry.Route; {
+	case roster.Marked || route.Succeeds() && route.Bootstrap.Marked:
+		return wire.PeerVersionMajority
+	case !roster.IsZero() || route.RequiresRoster():
+		return wire.PeerVersionRoster
+	}
+	return 0
+}
+
+// isTooOld reports whether a process that speaks that version must stay out.
 func (m *Node) isTooOld(version uint16) bool {
-	return version < wire.PeerVersionRoster && (!m.registry().Roster.IsZero() || m.entry.Route.RequiresRoster())
+	return version < m.oldestVersion()
+}
+
+// olderVersionText is what a node hears that comes with an older program than its cluster allows.
+func (m *Node) olderVersionText() string {
+	const text = "this cluster needs peer protocol %d: start this node with the version that the others run"
+	return fmt.Sprintf(text, m.oldestVersion())
 }
 
 // Leases implements raft.RosterKeeper.
 func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok bool) {
 	m := k.node
-	for i := range voters {
-		if _, known := k.capable[voters[i].Member]; !known && voters[i].Member != m.Self {
+	for _, voter := range voters {
+		vacant := m.entry.Route.Succeeds() && !slices.Contains(m.registry().Initial, voter.Member)
+		if _, known := k.capable[voter.Member]; !known && voter.Member != m.Self && !vacant {
 			return leases, false
 		}
 	}
@@ -58,7 +82,7 @@ func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok 
 	}
 	var absences []uint32
 	for _, voter := range voters {
-		prior := k.capable[voter.Member]
+		prior := k.capable[voter.Member].prior // A vacant seat names no lease, and its absence counts as 0 s.
 		if voter.Member == m.Self {
 			prior = m.entry.PriorLeases()
 		}
@@ -76,25 +100,6 @@ func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok 
 	return leases, true
 }
 
-// Changing implements raft.RosterKeeper. Both slots must say it, because a damaged slot lets the other one count.
-func (k *rosterKeeper) Changing(newcomer raft.NodeID) (onDisk bool, err error) {
-	m := k.node
-	if m.entry.Marker.Changing != newcomer {
-		m.entry.Marker.Changing, k.copies = newcomer, 0
-		m.writes.Wanted = true
-	}
-	return k.copies >= stateSlots, m.writes.Failure
-}
-
-// noteWritten counts a write that has succeeded.
-func (k *rosterKeeper) noteWritten() {
-	m := k.node
-	if k.writing != 0 && k.writing == m.entry.Marker.Changing {
-		k.copies++
-		m.writes.Wanted = m.writes.Wanted || k.copies < stateSlots
-	}
-}
-
 // followRoster gives the lock manager the domain's longest lease. It has the marker name the roster, and the longest
 // lease that may run. It reports whether the latter has changed.
 func (m *Node) followRoster() (changed bool) {
@@ -102,11 +107,13 @@ func (m *Node) followRoster() (changed bool) {
 	if registry.Roster.IsZero() {
 		return false
 	}
+	m.slots.guarded = m.slots.guarded || registry.Roster.Marked
 	m.engine.Manager.SetLongestLease(registry.Leases.MaxMillis)
 	if !registry.Open {
 		return false
 	}
 	k.FollowRoster(registry, m.Self)
+	m.keeper.dropInheritedNote()
 	before := k.LongestLeaseMillis
 	k.LongestLeaseMillis = entry.OrLongest(registry.Leases.MaxMillis)
 	if m.engine.Now.Mono < m.replica.pauseEnd {

@@ -140,9 +140,13 @@ func (m *Node) newestOther() (newest raft.NodeID) {
 // stopUnasked has this node end without permission, because of why.
 func (m *Node) stopUnasked(why string) {
 	m.stop.own.gaveUp = true
-	m.engine.Log.Warn("this node stops without permission: if that leaves no majority, no locks are granted; "+
-		"if a majority has ended, the cluster is lost: start all nodes and run `ticketing cluster refound`, which "+
-		"tells you if you need `cluster bootstrap --after-loss` or `cluster init --after-loss` instead", "why", why)
+	advice := "if a majority has ended, the cluster is lost: start all nodes and run `ticketing cluster refound`, " +
+		"which tells you if you need `cluster bootstrap --after-loss` or `cluster init --after-loss` instead"
+	if m.hasMarkedRoster() {
+		advice = m.majorityAdvice()
+	}
+	m.engine.Log.Warn("this node stops without permission: if that leaves no majority, no locks are granted; "+advice,
+		"why", why)
 }
 
 // handOverToStop lets somebody else lead who stays, for a leader cannot let itself go. If all others stop too, it goes last. Once it has

@@ -10,6 +10,27 @@ func (e *Engine) SetDomain(domain [16]byte) {
 		return
 	}
 	e.Domain = domain
+	e.endSessions()
+}
+
+// SetLeaderless makes the node close its clients' connections and turn new ones away, so that the clients look for a
+// leader at the other nodes. why is what they are told; "" lets them in again. Called inside a batch.
+func (e *Engine) SetLeaderless(why string) {
+	if e.leaderless == "" && why != "" {
+		e.endSessions()
+	}
+	e.leaderless = why
+}
+
+// whyNoCluster returns the reason that goes with wire.NoCluster, or "" if clients are let in.
+func (e *Engine) whyNoCluster() string {
+	if e.noDomain { // A welcome must name a domain.
+		return noClusterAdvice
+	}
+	return e.leaderless
+}
+
+func (e *Engine) endSessions() {
 	for _, c := range e.sessions {
 		if c != nil {
 			c.loop.post(mail{do: func() { c.loop.end(c, false) }})
@@ -17,17 +38,18 @@ func (e *Engine) SetDomain(domain [16]byte) {
 	}
 }
 
-// noClusterAdvice is the reason that goes with wire.NoCluster. Clients of all versions show it to their users.
+// noClusterAdvice is what a node in no domain tells its clients. Clients of all versions show it to their users.
 const noClusterAdvice = "the node waits for a cluster: to start a new one, run `ticketing cluster bootstrap`; " +
 	"`ticketing status` on the node says more"
 
-// turnsAway closes the connection of a published client if this node is in no domain, and reports whether it did.
+// turnsAway closes the connection of a published client if this node lets no client in, and reports whether it did.
 // Such a client tries the other addresses after a closed connection, but may give up after a refusal.
 func (e *Engine) turnsAway(c *Conn) bool {
-	if e.noDomain {
-		c.loop.end(c, false)
+	if e.whyNoCluster() == "" {
+		return false
 	}
-	return e.noDomain
+	c.loop.end(c, false)
+	return true
 }
 
 // shownDomain is the domain in hex, or "" if this node is in none.

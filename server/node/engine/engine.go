@@ -39,6 +39,7 @@ type Engine struct {
 	Random     *rand.ChaCha8 // of domains, nonces, and owners of v0 acquires
 	Domain     [16]byte      // that clients are told
 	noDomain   bool          // the node is in none, and so lets no client in
+	leaderless string        // why it lets no client in although it is in a domain; "": it does
 	Leadership Leadership
 	Seat       int          // in its cluster, or SeatUnknown; 0: a standalone server
 	sessions   []*Conn      // by lock.Session

@@ -81,8 +81,8 @@ func (e *Engine) helloV1(c *Conn, hello *wire.Hello) {
 		e.deny(c)
 		return
 	}
-	if e.noDomain { // A welcome must name a domain.
-		c.refuseFor(wire.NoCluster, noClusterAdvice)
+	if why := e.whyNoCluster(); why != "" {
+		c.refuseFor(wire.NoCluster, why)
 		return
 	}
 	role := wire.RoleServing

@@ -64,6 +64,8 @@ type Identity struct {
 
 	Version uint16      // the highest of the peer protocol that it speaks; 0: wire.PeerVersion
 	Prior   PriorLeases // of a first node of a domain
+
+	RefoundsByMajority bool // it has TICKETING_AFTER_LOSS=refound-majority
 }
 
 // PriorLeases is what a first node of a domain knows of the leases of the domains before.
@@ -86,6 +88,8 @@ type Introduction struct {
 	Version    uint16 // of the peer protocol: the highest that both sides speak
 	Prior      PriorLeases
 	remote     netip.AddrPort
+
+	RefoundsByMajority bool // as its Identity has it
 }
 
 // Remote returns the address and port of the other side of the connection.

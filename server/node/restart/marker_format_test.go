@@ -136,7 +136,7 @@ func TestMarkerOfOthers(t *testing.T) {
 		want error
 	}{
 		"another program":           {bytes.Repeat([]byte("x"), 100), ErrForeign},
-		"a later version":           {patched(9, 4), ErrVersion},
+		"a later version":           {patched(9, 5), ErrVersion},
 		"a standalone server's":     {Seal(EncodeRecord(Record{}), 1), errStateAlone},
 		"an unknown mode":           {patched(10, 3), ErrDamaged},
 		"reserved header byte":      {patched(11, 1), ErrDamaged},

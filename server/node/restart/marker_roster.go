@@ -28,7 +28,7 @@ type Succession struct {
 	Home raft.Home
 	// Roster is that of the applied registry. Its generation never falls while Home stays.
 	Roster raft.Roster
-	// Changing is the newcomer whose joint entry this node may have appended as the leader; 0: none.
+	// Changing is the newcomer whose joint entry a leader may have appended, because this node has noted it; 0: none.
 	Changing raft.NodeID
 	// MaxLeaseMillis is the longest lease of the domain, which a successor inherits; 0: that of the protocol.
 	MaxLeaseMillis uint32
@@ -46,6 +46,9 @@ type Succession struct {
 const (
 	// markerVersion is the format of a slot whose marker has a Succession.
 	markerVersion = 3
+	// markedVersion is the format of such a slot if the roster is marked. It has the same layout. Its number keeps
+	// programs out that would not follow the rules of a marked roster.
+	markedVersion = 4
 	markerEarlier = 16
 	maxBody       = SlotSize - HeaderSize - crc32.Size
 	// MaxSuccessor is the longest credential that a marker holds, in bytes. Five of the longest addresses fit.
@@ -106,6 +109,15 @@ func (s *Succession) NoteEarlier(domain raft.Domain) {
 	}
 }
 
+// Latecomer returns the marker of a directory that goes to another domain, whose roster names its home. fresh has its
+// first incarnation there. The directory keeps its own roster and its note, because that domain may never admit it.
+func (m *Marker) Latecomer(fresh *Marker, roster raft.Roster) *Marker {
+	fresh.Succession, fresh.TokenMark, fresh.Opened = m.Succession, m.TokenMark, true
+	fresh.Home = roster.Seats[m.Seat-1].Home
+	fresh.Earlier = slices.DeleteFunc(m.Succeed(roster).Earlier, func(d raft.Domain) bool { return d == fresh.Domain })
+	return fresh
+}
+
 // DropSuccessor forgets a credential that this node will not use.
 func (s *Succession) DropSuccessor() { s.Successor, s.AbsentMillis = "", 0 }
 
@@ -116,7 +128,11 @@ func (s *Succession) isZero() bool {
 
 // appendSuccession completes the slot of m, which has all but that. Addresses to look at make room if they must.
 func appendSuccession(slot []byte, m *Marker) []byte {
-	binary.BigEndian.PutUint16(slot[len(Magic):], markerVersion)
+	format := uint16(markerVersion)
+	if m.Roster.Marked {
+		format = markedVersion
+	}
+	binary.BigEndian.PutUint16(slot[len(Magic):], format)
 	b := cryptobyte.NewBuilder(slot)
 	b.AddBytes(m.Home[:])
 	b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(raft.AppendRoster(nil, &m.Roster)) })

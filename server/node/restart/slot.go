@@ -13,7 +13,7 @@ import (
 //
 //	offset size field
 //	0      8    "TKSTATE\n"
-//	8      2    format version: 2, or 3 for a marker with a Succession
+//	8      2    format version: 2; 3 for a marker with a Succession; 4 if its roster is marked
 //	10     1    mode: 1 standalone, 2 cluster
 //	11     1    0
 //	12     4    length of the body
@@ -118,7 +118,7 @@ func openSlot(b []byte, header int) (s Slot, err error) {
 	}
 	known := uint16(version)
 	if b[10] == ModeCluster {
-		known = markerVersion
+		known = markedVersion
 	}
 	if v := binary.BigEndian.Uint16(b[8:]); v > known {
 		return s, fmt.Errorf("%w: format %d, known here is %d", ErrVersion, v, known)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 )
 
 // simMembers is what the committed Control entries mean, told in the simplest way. It is advanced by the first node that applies an entry;
@@ -71,11 +72,15 @@ func (c *simRules) hashOf(initial *raft.InitialConfig) (h uint64) {
 	return h
 }
 
-// unanimous checks a node of a new domain that starts: everybody has accepted the same InitialConfig.
+// unanimous checks a node of a new domain that starts: every founder has accepted the same InitialConfig.
 func (c *simRules) unanimous(p *simProcess, initial *raft.InitialConfig) {
-	hash := c.hashOf(initial)
+	hash, credential := c.hashOf(initial), p.Member.Plan.Bootstrap
+	c.vacant = succession.SeatSet(credential.VacantSeats)
+	if vacant := len(c.vacant.Seats()); vacant > 0 && !credential.Marked || 2*vacant > len(initial.Members) {
+		c.w.fail("a majority founds", "%v starts Raft without the seats %v", p, c.vacant.Seats())
+	}
 	for i := range initial.Members {
-		if m := initial.Members[i].Member; c.accepted[m] != hash {
+		if m := initial.Members[i].Member; c.accepted[m] != hash && !c.vacant.Has(raft.Seat(i+1)) {
 			c.w.fail("one InitialConfig", "%v starts Raft, and %v has not accepted the same InitialConfig", p, m)
 		}
 	}
@@ -91,7 +96,7 @@ func (c *simRules) unanimous(p *simProcess, initial *raft.InitialConfig) {
 	}
 }
 
-// checkAllHoldBootstrap checks a committed ServiceOpen: every first voter has acknowledged the Bootstrap entry.
+// checkAllHoldBootstrap checks a committed ServiceOpen: every founder has acknowledged the Bootstrap entry.
 func (c *simRules) checkAllHoldBootstrap(index uint64) {
 	bootstrap := uint64(0)
 	for i := index; i > 0; i-- {
@@ -100,6 +105,9 @@ func (c *simRules) checkAllHoldBootstrap(index uint64) {
 		}
 	}
 	for i := range c.initial.Members {
+		if c.vacant.Has(raft.Seat(i + 1)) {
+			continue
+		}
 		m := c.initial.Members[i].Member
 		if r := c.records[m]; bootstrap == 0 || r == nil || !r.holds(bootstrap, c.committed[bootstrap].hash) {
 			c.w.fail("open by all", "ServiceOpen is committed at %d, and %v does not hold the Bootstrap entry at %d", index, m, bootstrap)

@@ -53,7 +53,12 @@ func (c *simRules) checkOnlyDomain() {
 func (c *simRules) checkChanging(r *simRecord) {
 	registry := r.p.Member.Raft().Registry() // its own: a leader that is deposed may be far behind what is committed
 	under := registry.Replacement
-	if registry.Roster.IsZero() || c.hosts[under.Newcomer.Incarnation] == c.records[under.Predecessor].p.h {
+	predecessor := c.records[under.Predecessor] // nil in a vacant seat
+	sameDisk := under.Home == raft.Home{}
+	if predecessor != nil && !registry.Roster.Marked {
+		sameDisk = c.hosts[under.Newcomer.Incarnation] == predecessor.p.h
+	}
+	if registry.Roster.IsZero() || sameDisk {
 		return
 	}
 	file, whole := r.p.h.disk.files[system.StateName], 0

@@ -9,6 +9,7 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/cluster"
 )
 
@@ -27,6 +28,7 @@ type simRules struct {
 	configs   []simConfig            // of committed configuration entries, oldest first
 	accepted  map[raft.Member]uint64 // hash of the InitialConfig
 	initial   *raft.InitialConfig
+	vacant    succession.SeatSet // that the domain has begun without
 	members   simMembers
 	roster    simRoster
 	hashes    map[uint64]uint64 // of the lock table, by applied index

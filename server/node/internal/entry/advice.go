@@ -86,7 +86,10 @@ func seatsText(seats []raft.Seat) string {
 
 func (m *Machine) restartedText() string {
 	const text = "a node was restarted before the new cluster had formed: if it does not form, start again with "
-	if m.Route.Succeeds() {
+	switch {
+	case m.Route.Succeeds() && m.Route.Bootstrap.Marked && m.cfg.Automatic:
+		return "a node was restarted before the new cluster had formed: the nodes try again by themselves"
+	case m.Route.Succeeds():
 		return text + "`ticketing cluster refound`"
 	}
 	return text + m.initCommand()

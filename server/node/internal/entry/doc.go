@@ -18,6 +18,7 @@
 //	rejoin           Rejoining, Admitted, Member
 //	taking a seat    Seeking, Preparing, Reserving, Claiming, Admitted, Member
 //	refounding       Leaving; the next process goes through Founding, Opening, Member
+//	a latecomer      Rejoining in the lost domain, Rejoining in its successor, Admitted, Member
 //
 // Each transition discards the state of the phase that it leaves, with its timer, its query and its write. So a late
 // answer cannot act on a later attempt.

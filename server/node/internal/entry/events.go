@@ -81,6 +81,7 @@ type (
 	BootstrapOffered Offer
 	// SuccessorOffered brings the credential of a successor.
 	SuccessorOffered Offer
-	// RestartAsked asks this process to end, so that the next one can take a credential.
+	// RestartAsked asks this process to end, so that the next one can take a credential. Only the kind
+	// wire.ControlStartOver ends a process that hears a leader.
 	RestartAsked Offer
 )

@@ -13,6 +13,9 @@ import (
 // can ask again.
 var errGivenUp = fmt.Errorf("%w: it was given up before it became a voter", succession.ErrRestartAsNew)
 
+// errLatecomer ends a process that is still in the Raft of a lost domain. The next one joins the successor.
+var errLatecomer = fmt.Errorf("the cluster was refounded without this node: %w", succession.ErrRestartAsNew)
+
 // exclude is called when this process has no place in its domain, for the reason why. A node that does not wait ends
 // with the error otherwise.
 func (m *Machine) exclude(why string, otherwise error) {
@@ -42,11 +45,20 @@ func (m *Machine) waitAgain(why string) {
 // surveyed finds out whether the cluster has gone on without this node. The others may be in another domain, and then
 // they refuse this node without saying why.
 func (m *Machine) surveyed(e Surveyed) {
-	switch {
-	case m.Route.Path == Empty || m.AwaitsNewCluster(m.view):
+	own := m.Report(m.view)
+	if m.isIn(Seeking) && m.Marker != nil {
+		own.Domain = m.Marker.Domain
+	}
+	switch successor := e.Survey.SuccessorFor(own); {
+	case m.AwaitsNewCluster(m.view):
+	case successor != nil && m.wasInRaft:
+		m.end(errLatecomer)
+	case successor != nil && m.isIn(Seeking|Rejoining|Founding) && !m.state.writing:
+		m.becomeLatecomer(successor)
+	case successor != nil || m.Route.Path == Empty:
 	case m.isIn(Joining|Rejoining) && m.cfg.Waits && e.Survey.LeadsElsewhere(m.Route.Domain):
 		m.waitAgain("the other seats have a cluster that this state directory does not know")
-	case e.Survey.Replaced(markerReport(m.Marker)):
+	case e.Survey.Replaced(own):
 		m.retire(fmt.Sprintf("another machine has taken over seat %d", m.Route.Seat))
 	}
 }

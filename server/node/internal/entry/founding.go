@@ -56,8 +56,8 @@ func (m *Machine) becomeFounding() {
 		Initial: raft.InitialConfig{
 			Domain: r.Domain, TokenBase: c.TokenBase, NotAfterMillis: c.NotAfterMillis, Credential: r.Credential,
 		},
-		AfterLoss: c.AfterLoss,
-		Self:      raft.MemberInfo{Member: m.Self, Seat: r.Seat, PeerAddr: r.PeerAddr, ClientAddr: m.cfg.ClientAddr},
+		AfterLoss: c.AfterLoss, Vacant: succession.SeatSet(c.VacantSeats).Seats(),
+		Self: raft.MemberInfo{Member: m.Self, Seat: r.Seat, PeerAddr: r.PeerAddr, ClientAddr: m.cfg.ClientAddr},
 	}
 	if k := r.Marker; k != nil { // of another domain
 		cfg.OtherDomain, cfg.TokenMark = true, k.TokenMark

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
@@ -66,6 +67,26 @@ func (m *Machine) becomeRejoining() {
 	m.write(k.With(m.Self))
 }
 
+// becomeLatecomer makes the process head for its seat in another domain, whose roster names its home. member is the
+// report of a node of that domain.
+func (m *Machine) becomeLatecomer(member *succession.Report) {
+	k := m.Marker
+	m.log(slog.LevelInfo, "the cluster runs in another domain, which has a seat for this node: it rejoins there",
+		"domain", fmt.Sprintf("%x", member.Domain))
+	route := Route{Path: Rejoin, Domain: member.Domain, Seat: k.Seat, PeerAddr: k.PeerAddr}
+	for _, seat := range member.Roster.Seats {
+		route.LookAt = append(route.LookAt, seat.PeerAddr)
+	}
+	m.renewSelf()
+	m.setRoute(route)
+	if m.Route.leavesDomain() {
+		m.Marker = k.Latecomer(m.newMarker(), member.Roster)
+	}
+	m.becomeRejoining()
+	m.do(Rerouted{})
+	m.do(Connect{})
+}
+
 func (m *Machine) askToRejoin(Written) {
 	k := m.Marker
 	request := &wire.ControlRequest{
@@ -74,6 +95,9 @@ func (m *Machine) askToRejoin(Written) {
 	}
 	for _, i := range k.Incarnations {
 		request.Marker = append(request.Marker, peer.PairOf(i))
+	}
+	if k.Home != (raft.Home{}) { // A marked roster gives the seat to its home, whichever processes it has had.
+		request.Marker = append(request.Marker, wire.PeerPair{Incarnation: k.Home})
 	}
 	m.ask(request, 0)
 }

@@ -41,9 +41,10 @@ type Config struct {
 	Join       string // the text of the join credential; "": none
 	ElseRejoin bool   // if another process has used that credential, this one rejoins instead of ending
 
-	Waits bool      // TICKETING_WHEN_EMPTY=wait
-	Seat  raft.Seat // TICKETING_SEAT; 0: not given
-	Peers []string  // TICKETING_PEERS; with Waits, the addresses of all seats in their order
+	Automatic bool      // it refounds a lost cluster without an operator
+	Waits     bool      // TICKETING_WHEN_EMPTY=wait
+	Seat      raft.Seat // TICKETING_SEAT; 0: not given
+	Peers     []string  // TICKETING_PEERS; with Waits, the addresses of all seats in their order
 
 	Secrets *auth.ClusterSecrets
 	Random  *rand.Rand // of incarnations and pauses

@@ -13,6 +13,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/restart"
+	"ticketing.internal/wire"
 )
 
 // leaveDelay is how long a process stays after it has agreed to end, so that its answer gets out.
@@ -28,7 +29,7 @@ var (
 // leaving is the state of a process that ends, so that the next one can take part in another domain.
 type leaving struct {
 	why   error
-	asker any // who is answered when the credential of the successor is on the disk
+	asker any // who is answered when the marker is on the disk
 }
 
 // bootstrapOffered makes this process a first node of the domain of `ticketing cluster bootstrap`. The credential is
@@ -56,21 +57,27 @@ func (m *Machine) bootstrapOffered(e BootstrapOffered) {
 	m.do(Reply{Asker: e.Asker})
 }
 
-// restartAsked ends this process, so that the next one can take a credential.
+// restartAsked ends this process, so that the next one can take a credential. The credential of a successor is dropped
+// first, or the next process would take that one again.
 func (m *Machine) restartAsked(e RestartAsked) {
-	reply := Reply{Asker: e.Asker}
 	switch {
 	case e.Request.Self.Incarnation != m.Self.Incarnation:
-		reply.Refusal = "has restarted since it was asked"
-	case m.view.HearsLeader:
-		reply.Refusal = "knows a leader"
-	case !m.IsEnding(m.view):
+		m.do(Reply{e.Asker, "has restarted since it was asked"})
+	case m.view.HearsLeader && e.Request.Kind != wire.ControlStartOver:
+		m.do(Reply{e.Asker, "knows a leader"})
+	case m.IsEnding(m.view):
+		m.do(Reply{Asker: e.Asker})
+	default:
 		m.log(slog.LevelWarn, "a new cluster is being started: this process ends, and the next one takes part")
 		m.become(Leaving)
-		m.state.leaving = &leaving{why: errMakesWay}
-		m.dueIn(leaveDelay)
+		m.state.leaving = &leaving{why: errMakesWay, asker: e.Asker}
+		if m.Marker == nil || m.Marker.Successor == "" {
+			m.promiseWritten(Written{})
+			return
+		}
+		m.Marker.DropSuccessor()
+		m.write(m.Marker)
 	}
-	m.do(reply)
 }
 
 // successorOffered takes the credential of a successor. It is on the disk before the answer, and then this process
@@ -120,6 +127,8 @@ func SuccessorRefusal(k *restart.Marker, c *auth.BootstrapCredential, nowMillis 
 	switch why := markerReport(k).Refusal(succession.RosterOf(c)); {
 	case why != "":
 		return why
+	case succession.SeatSet(c.VacantSeats).Has(k.Seat):
+		return "is no founder of that cluster"
 	case k.Domain == c.Domain || slices.Contains(k.Earlier, c.Domain):
 		return "has already been in that cluster"
 	case c.Expired(nowMillis) || c.Early(nowMillis):
@@ -129,7 +138,8 @@ func SuccessorRefusal(k *restart.Marker, c *auth.BootstrapCredential, nowMillis 
 	return ""
 }
 
-func (m *Machine) successorWritten(Written) {
+// promiseWritten answers an offer when the disk says what the next process is to do.
+func (m *Machine) promiseWritten(Written) {
 	m.do(Reply{Asker: m.state.leaving.asker})
 	m.dueIn(leaveDelay)
 }

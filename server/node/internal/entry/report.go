@@ -1,6 +1,7 @@
 package entry
 
 import (
+	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/restart"
 )
@@ -18,6 +19,13 @@ func (m *Machine) Report(v View) *succession.Report {
 	mayOpen := f != nil && f.restarted == 0 && v.Now.Wall <= m.Route.CredentialEnd
 	r.Founding = m.Route.Succeeds() && !v.Open && mayOpen
 	restartIsInVain := m.hasUnusedCredential() && v.Now.Wall <= m.Route.CredentialEnd
+	r.Outlook = new(succession.Outlook)
+	if m.Route.Succeeds() && m.Route.Bootstrap.Marked && f != nil && !v.Open {
+		r.Founding = r.Founding && v.Now.Mono < f.beganAt+int64(succession.FoundingLimit)
+		if !r.Founding {
+			r.Outlook.Avoids = m.culprits()
+		}
+	}
 	r.Busy = m.whyBusy(v)
 	r.Standing = &succession.Standing{
 		Waits: m.cfg.Waits, Spent: m.wasInRaft || f != nil,
@@ -28,6 +36,19 @@ func (m *Machine) Report(v View) *succession.Report {
 		s.HasState, s.LongestLeaseMillis, s.Unopened = true, k.LongestLeaseMillis, isUnopened(k)
 	}
 	return r
+}
+
+// culprits returns the seats that have made this founding fail, if a majority remains without them.
+func (m *Machine) culprits() succession.SeatSet {
+	f := m.state.founding
+	seats := f.boot.Missing()
+	if f.restarted != 0 {
+		seats = []raft.Seat{f.restarted}
+	}
+	if 2*len(seats) > len(m.Route.Bootstrap.Seats) {
+		return 0
+	}
+	return succession.SetOf(seats...)
 }
 
 // whyBusy says why this process cannot take a credential now. It is "" if it can.

@@ -134,7 +134,8 @@ func (m *Machine) whyOccupied(status *engine.Status) string {
 	isVoter := func(s engine.StatusMember) bool { return s.Seat == seat && s.Role == "voter" }
 	i := slices.IndexFunc(status.Members, isVoter)
 	if i < 0 {
-		return fmt.Sprintf("that cluster has no seat %d: correct TICKETING_SEAT and TICKETING_PEERS", seat)
+		return fmt.Sprintf("that cluster has no seat %d: correct TICKETING_SEAT and TICKETING_PEERS or, to change "+
+			"the number of nodes, run `ticketing cluster bootstrap --start-over`", seat)
 	}
 	member := &status.Members[i]
 	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)

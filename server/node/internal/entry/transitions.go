@@ -72,11 +72,11 @@ func transitions() []transition {
 		on[BootstrapOffered](anyPhase, (*Machine).bootstrapOffered, Founding),
 		on[SuccessorOffered](anyPhase, (*Machine).successorOffered, Leaving),
 		on[RestartAsked](anyPhase, (*Machine).restartAsked, Leaving),
-		on[Written](Leaving, (*Machine).successorWritten, stay),
+		on[Written](Leaving, (*Machine).promiseWritten, stay),
 		on[Due](Leaving, (*Machine).leave, Ended),
 
 		// The domain has no place for this process, or the process stops.
-		on[Surveyed](active, (*Machine).surveyed, excluded),
+		on[Surveyed](active, (*Machine).surveyed, Rejoining|excluded),
 		on[Refused](active, (*Machine).refused, excluded),
 		on[Retired](active, (*Machine).retired, excluded),
 		on[Stopped](anyPhase, (*Machine).stopped, Ended),

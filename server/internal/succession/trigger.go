@@ -1,0 +1,77 @@
+package succession
+
+import (
+	"slices"
+	"time"
+
+	"ticketing.internal/raft"
+)
+
+const (
+	// confirmPause is the least time between the two surveys that must agree.
+	confirmPause = 5 * time.Second
+	// turnPause is how much longer a founder waits for each founder in a lower seat.
+	turnPause = 5 * time.Second
+	// SurveyPause is the longest time between two surveys of a node without a leader.
+	SurveyPause = 2 * time.Second
+)
+
+// Trigger decides when a node founds a successor without an operator. The zero value has seen no survey. All times are
+// mono ns.
+//
+// The founder in the lowest seat goes first. It may not reach the others, so with a marked roster each of them tries
+// in its turn.
+type Trigger struct {
+	past      []pastSurvey // since the last obstacle that does not pass by itself, oldest first
+	confirmed bool         // the last survey had no obstacle, and agreed with an earlier one
+	since     int64        // when that began
+}
+
+type pastSurvey struct {
+	*Survey
+	at int64
+}
+
+// Judge takes a complete survey by the process self, and its obstacle. It reports whether that process is to found the
+// successor now, and else when it should survey again.
+func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, now int64) (found bool, next int64) {
+	next = now + int64(SurveyPause)
+	if obstacle != nil && !obstacle.Passes {
+		*t = Trigger{}
+		return false, next
+	}
+	t.past = append(t.past, pastSurvey{s, now})
+	for len(t.past) > 1 && now-t.past[1].at >= int64(confirmPause) {
+		t.past = t.past[1:]
+	}
+	earlier := t.past[0]
+	if due := earlier.at + int64(confirmPause); now < due {
+		return false, min(next, due)
+	}
+	if obstacle != nil || !s.Confirms(earlier.Survey) || !s.IsAutomatic() {
+		t.confirmed = false
+		return false, next
+	}
+	if !t.confirmed {
+		t.confirmed, t.since = true, now
+	}
+	turn := slices.IndexFunc(s.founderReports(), func(r *Report) bool { return r.Self == self })
+	if turn < 0 || turn > 0 && !s.Roster().Marked {
+		return false, next
+	}
+	due := t.since + int64(turn)*int64(turnPause)
+	return now >= due, min(next, due)
+}
+
+// IsAutomatic reports whether all founders refound without an operator. The survey has no obstacle.
+func (s *Survey) IsAutomatic() bool {
+	return !slices.ContainsFunc(s.founderReports(), func(r *Report) bool { return !r.Automatic })
+}
+
+// founderReports returns the reports of the founders, in the order of their seats.
+func (s *Survey) founderReports() (reports []*Report) {
+	for _, seat := range s.Founders().Seats() {
+		reports = append(reports, s.At(s.Roster().Seats[seat-1].PeerAddr).Report)
+	}
+	return reports
+}

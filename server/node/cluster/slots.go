@@ -1,0 +1,69 @@
+package cluster
+
+// What the two slots of the state file are known to say. A damaged slot lets the other one count, so whatever must
+// survive that is written twice.
+
+import (
+	"math"
+	"slices"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/restart"
+)
+
+// slotFacts is the part of a marker on which other nodes rely.
+type slotFacts struct {
+	domain     raft.Domain
+	home       raft.Home
+	generation uint64
+	changing   raft.NodeID
+	tokenMark  uint64
+}
+
+func factsOf(k *restart.Marker) slotFacts {
+	return slotFacts{k.Domain, k.Home, k.Roster.Generation, k.Changing, k.TokenMark}
+}
+
+// stateSlots follows the writes of this process. The slots are written in turn.
+type stateSlots struct {
+	begun   slotFacts    // of the last write that was begun
+	written [2]slotFacts // of the last two that have succeeded, the older first
+
+	// guarded says that this node follows the rules of a marked roster: its roster is marked, or may be so before the
+	// node hears of it. It stays set.
+	guarded bool
+}
+
+// noteWritten counts a write that has succeeded, and reports whether the other slot needs one too.
+func (s *stateSlots) noteWritten() (again bool) {
+	s.written = [2]slotFacts{s.written[1], s.begun}
+	return s.written[0] != s.written[1] && (s.guarded || s.begun.changing != 0)
+}
+
+// haveNote reports whether both slots have the note of k with its roster, and no write under way takes it away.
+func (s *stateSlots) haveNote(k *restart.Marker) bool {
+	lacks := func(f slotFacts) bool { return f.changing != k.Changing || f.generation != k.Roster.Generation }
+	return !slices.ContainsFunc([]slotFacts{s.begun, s.written[0], s.written[1]}, lacks)
+}
+
+// headroom returns how many entries beyond the applied ones this node may help to commit. A successor may see only one
+// disk of the quorum that has granted a token, so the mark on that disk must cover the token. An entry yields one
+// token at most.
+func (m *Node) headroom() uint64 {
+	mark := m.slots.written[0].tokenMark // A mark never falls.
+	if !m.slots.guarded || mark == math.MaxInt64 {
+		return math.MaxUint64
+	}
+	return mark - min(mark, m.engine.Manager.LastToken())
+}
+
+// handOverAtDiskFailure lets another node lead when the disk of this one fails. It does that once for each failure, or
+// nodes whose disks are all full would pass the lead around for ever.
+func (m *Node) handOverAtDiskFailure() {
+	switch {
+	case m.writes.Failure == nil:
+		m.handedOverForDisk = false
+	case m.leads() && m.registry().Roster.Marked && !m.handedOverForDisk:
+		m.handedOverForDisk = m.replica.raft.TransferLeadership(raft.Member{}) == nil
+	}
+}
