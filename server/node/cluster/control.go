@@ -86,7 +86,7 @@ func (m *Node) change(now lock.Time, request *wire.ControlRequest, answer func(*
 		m.handle(entry.PeerRestarted{Seat: c.Seat})
 	}
 	m.replica.proposeControl(now, c, func(o raft.Outcome, err error) {
-		if err == nil && o.Reason != 0 {
+		if o.Reason != 0 {
 			err = o.Reason
 		}
 		if err != nil {

@@ -3,12 +3,14 @@ package cluster
 // The checks with which a node meets other processes. Those of its own way in are tested in package entry.
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
@@ -30,6 +32,25 @@ func (n *loneNode) admits(in *peer.Introduction) (why peer.Refusal) {
 func (n *loneNode) answersAtOnce(from *peer.Introduction, r *wire.ControlRequest) (reply wire.ControlReply) {
 	n.batch(func(now lock.Time) { n.Control(now, from, r, func(answer *wire.ControlReply) { reply = *answer }) })
 	return reply
+}
+
+// receives brings the node a frame of a first voter.
+func (n *loneNode) receives(from int, kind wire.PeerType, body []byte) {
+	n.batch(func(now lock.Time) {
+		in, frame := n.caller(wire.PeerRolePeer, voter(from)), &wire.PeerFrame{Type: kind, Body: body}
+		if err := n.Receive(now, in, frame); err != nil {
+			n.t.Fatal(err)
+		}
+	})
+}
+
+// ticksWithoutSeat2 lets ticks pass in which only seat 3 answers this leader.
+func (n *loneNode) ticksWithoutSeat2(count int) {
+	for range count {
+		n.ticks(1)
+		s := n.Raft().Status()
+		n.step(3, raft.Message{Kind: raft.MsgAppendEntriesReply, Term: s.State.Term, Index: s.Last})
+	}
 }
 
 func rejoinRequest(seat int) *wire.ControlRequest {
@@ -221,16 +242,155 @@ func TestFramesThatDoNotDecode(t *testing.T) {
 func TestWhichTermsCountAsShown(t *testing.T) {
 	n := newLeader(t, 0, false)
 	for _, kind := range []raft.MessageKind{raft.MsgPreVote, raft.MsgPreVoteReply} {
-		body := raft.AppendMessage(nil, &raft.Message{Kind: kind, Term: 50})
-		frame := &wire.PeerFrame{Type: wire.PeerType(kind), Body: body}
-		n.batch(func(now lock.Time) {
-			if err := n.Receive(now, n.caller(wire.PeerRolePeer, voter(2)), frame); err != nil {
-				t.Fatal(err)
-			}
-		})
+		n.receives(2, wire.PeerType(kind), raft.AppendMessage(nil, &raft.Message{Kind: kind, Term: 50}))
 	}
 	n.noteTerm(raft.Member{Incarnation: raft.Incarnation{9}}, 50)
 	if len(n.shown) != 0 {
 		t.Errorf("it remembers %v", n.shown)
+	}
+	heartbeat := raft.Message{Kind: raft.MsgAppendEntries, Term: 9}
+	n.receives(2, wire.PeerType(heartbeat.Kind), raft.AppendMessage(nil, &heartbeat))
+	if n.shown[voter(2)] != 9 {
+		t.Errorf("after a heartbeat it remembers %v", n.shown)
+	}
+}
+
+func TestFirstNodeAcceptsAProposalThatArrives(t *testing.T) {
+	proposer := newFirstNode(t, Config{}, false)
+	plan := proposer.Plan
+	plan.Seat, plan.PeerAddr = 2, addrOf(2)
+	n := newNode(t, Config{}, plan)
+	n.batch(n.Enter)
+	proposer.introduce(2, voter(2))
+	proposer.introduce(3, voter(3))
+	initial := proposer.Boot.AcceptedConfig()
+	initial.Members[0].Member, initial.Members[1].Member = voter(1), n.Self
+	n.receives(1, wire.PeerTypeInitialConfig, raft.AppendInitialConfig(nil, initial))
+	for _, acceptor := range []raft.Member{voter(1), voter(3)} {
+		accepted := raft.Accepted{Hash: initial.Hash(), Acceptor: acceptor}
+		n.receives(1, wire.PeerTypeAccepted, raft.AppendAccepted(nil, &accepted))
+	}
+	if n.Raft() == nil {
+		t.Error("all have accepted, and Raft does not start")
+	}
+}
+
+func TestSecondProcessOfAFirstNode(t *testing.T) {
+	n := newFirstNode(t, Config{}, false)
+	n.introduce(2, voter(2))
+	n.introduce(3, voter(3))
+	second := n.caller(wire.PeerRolePeer, raft.Member{NodeID: 2, Incarnation: raft.Incarnation{22}})
+	second.Domain = otherDomain
+	if why := n.admits(second); why.Reason != raft.RefuseDomain {
+		t.Errorf("a process of another domain is told %+v", why)
+	}
+	second.Domain = ownDomain
+	if why := n.admits(second); why.Reason != raft.RefuseOtherIncarnation || !n.entry.FirstNodeRestarted() {
+		t.Errorf("it is told %+v; the restart is noted: %v", why, n.entry.FirstNodeRestarted())
+	}
+}
+
+func TestWhoIsLetIntoARejoiningNodeOrARoster(t *testing.T) {
+	n := newReturning(t, true)
+	if why := n.admits(n.caller(wire.PeerRolePeer, voter(2))); why.Reason != raft.RefuseNone {
+		t.Errorf("a member is told %+v", why)
+	}
+	n.batch(func(lock.Time) { // It has no Raft to tell of these.
+		bound := n.caller(wire.PeerRolePeer, voter(2))
+		bound.Bound = true
+		n.Connected(bound)
+		n.Node.Ended(bound)
+	})
+
+	n = newFirstNode(t, Config{}, false)
+	n.entry.Route.Bootstrap.MaxLeaseMillis = 5000
+	older := n.caller(wire.PeerRolePeer, voter(2))
+	older.Version = wire.PeerVersionLowest
+	if why := n.admits(older); why.Reason != raft.RefuseVersion {
+		t.Errorf("an older node is told %+v", why)
+	}
+}
+
+func TestWhatARetiredMemberIsTold(t *testing.T) {
+	registry := &raft.Registry{
+		Members:  []raft.MemberInfo{{Member: voter(5), Seat: 2}},
+		Retired:  []raft.RetiredMember{{Member: voter(2), Seat: 2}},
+		GivenWay: []raft.GivenWay{{NodeID: 4, Seat: 3}},
+	}
+	if why := refusalOf(registry, voter(2), raft.RefuseRetired); why.Voter != voter(5) || why.Text != "retired" {
+		t.Errorf("a replaced member is told %+v", why)
+	}
+	if why := refusalOf(registry, voter(4), raft.RefuseRetired); !strings.Contains(why.Text, "return of seat 3") {
+		t.Errorf("a newcomer that came too late is told %+v", why)
+	}
+}
+
+func TestWhyARejoinHasToWait(t *testing.T) {
+	n := newLeader(t, 0, false)
+	n.ticksWithoutSeat2(60)
+	request := rejoinRequest(2)
+	n.answersAtOnce(nil, request)
+	n.ticksWithoutSeat2(5)
+	request.Marker = append(request.Marker, request.Self)
+	request.Self.Incarnation[0]++
+	if text := n.answersAtOnce(nil, request).Text; !strings.HasSuffix(text, "wait 10 s") {
+		t.Errorf("a process that loops is told %q", text)
+	}
+	if text := n.answersAtOnce(nil, rejoinRequest(3)).Text; text != raft.ReasonStillHeard.Error() {
+		t.Errorf("the second process of a living member is told %q", text)
+	}
+	n.ticksWithoutSeat2(6000)
+	if text := n.answersAtOnce(nil, request).Text; !strings.Contains(text, "could not reach this node at n2:5325") {
+		t.Errorf("a node that was given up is told %q", text)
+	}
+}
+
+func TestAnswersOfANodeThatDoesNotLead(t *testing.T) {
+	n := newLeader(t, 0, false)
+	n.step(2, raft.Message{Kind: raft.MsgAppendEntries, Term: n.replica.state.Term + 1})
+	for _, request := range []*wire.ControlRequest{{Kind: wire.ControlStatus}, {Kind: wire.ControlTransfer, Seat: 1}} {
+		if reply := n.answersAtOnce(nil, request); reply.Code != wire.ControlNotLeader || reply.Leader != addrOf(2) {
+			t.Errorf("%v is answered with %v, leader %q", request.Kind, reply.Code, reply.Leader)
+		}
+	}
+	n = newReturning(t, true)
+	transfer := &wire.ControlRequest{Kind: wire.ControlTransfer}
+	if reply := n.answersAtOnce(nil, transfer); reply.Code != wire.ControlNotLeader {
+		t.Errorf("without Raft a transfer is answered with %v", reply.Code)
+	}
+	if reply := n.answersAtOnce(nil, &wire.ControlRequest{Kind: wire.ControlStop}); reply.Code != wire.ControlRejected {
+		t.Errorf("a ping is answered with %v", reply.Code)
+	}
+	if reply := n.refusalReply(fmt.Errorf("a snapshot came: %w", errFateUnknown)); reply.Code != wire.ControlUnknown {
+		t.Errorf("a request that may have taken effect is answered with %v", reply.Code)
+	}
+}
+
+// What the log rejects when it is applied must not be reported as done.
+func TestRequestThatIsRejectedAtApply(t *testing.T) {
+	n := newLeader(t, 0, false)
+	var reply *wire.ControlReply
+	n.batch(func(now lock.Time) {
+		prepare := &wire.ControlRequest{Kind: wire.ControlPrepare, Seat: 2, PeerAddr: "n4:5325"}
+		n.Control(now, nil, prepare, func(r *wire.ControlReply) { reply = r })
+	})
+	n.registry().Members[2].PeerAddr = "n4:5325"
+	n.acknowledge()
+	if reply == nil || raft.Reason(reply.Reason) != raft.ReasonAddressInUse {
+		t.Errorf("the answer is %+v", reply)
+	}
+}
+
+// An asker of peer protocol 3 rejects a report that is longer than it knows.
+func TestLengthOfAReport(t *testing.T) {
+	n := newReturning(t, true)
+	for from, long := range map[*peer.Introduction]bool{
+		nil: true, {Version: wire.PeerVersion}: true, {Version: wire.PeerVersionRoster}: false,
+	} {
+		reply := n.answersAtOnce(from, &wire.ControlRequest{Kind: wire.ControlSurvey})
+		report, err := succession.DecodeReport(reply.Data)
+		if err != nil || (report.Standing != nil) != long {
+			t.Errorf("%+v gets %+v, %v", from, report, err)
+		}
 	}
 }

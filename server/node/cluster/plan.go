@@ -52,9 +52,6 @@ type Plan struct {
 	givenPeers []string  // TICKETING_PEERS; with waits, the addresses of all seats in their order
 }
 
-// leavesDomain reports whether the marker is of another domain, which this start gives up.
-func (d *Plan) leavesDomain() bool { return d.Marker != nil && d.Marker.Domain != d.Domain }
-
 // Start is all that decides what a process does when it starts.
 type Start struct {
 	Variables []string // names of those in the environment that make this a node of a cluster
@@ -250,7 +247,7 @@ func (s *Start) joins(d *Plan, c *auth.JoinCredential) {
 	d.Mode, d.Join, d.Domain = Join, c, raft.Domain(c.Domain)
 	d.Seat, d.PeerAddr, d.CredentialEnd = raft.Seat(c.Seat), c.PeerAddr, c.NotAfterMillis
 	d.LookAt = restart.MergeAddresses(s.Peers)
-	if d.Marker != nil && !d.leavesDomain() {
+	if d.Marker != nil && d.Marker.Domain == d.Domain {
 		d.ElseRejoin, d.LookAt = s.Rejoin, restart.MergeAddresses(s.Peers, d.Marker.Peers)
 	}
 }

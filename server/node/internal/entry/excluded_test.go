@@ -91,6 +91,10 @@ func TestMarkerNotesALeftoverCredential(t *testing.T) {
 	p.check(slices.Equal(p.Marker.Earlier, []raft.Domain{ownDomain}), "it has left %x", p.Marker.Earlier)
 	p.check(p.HasBeenIn(ownDomain) && p.HasBeenIn(offeredDomain) && !p.HasBeenIn(oldDomain), "%+v", p.Marker)
 
+	p = rejoining(t, withMarker(firstMarker(ownDomain))).written()
+	p.on(BootstrapOffered(p.offer(p.handedCredential())))
+	p.check(p.given == raft.Domain{}, "a rejoin counts as a credential")
+
 	p = dropped()
 	p.check(!p.HasBeenIn(ownDomain), "an empty node has a past")
 	p.due().answer(leaderStatus()).answer(done())

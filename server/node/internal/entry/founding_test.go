@@ -70,7 +70,8 @@ func TestDomainDoesNotOpenInTime(t *testing.T) {
 			test.p.due().comesTo(test.want)
 		})
 	}
-	p := rejoining(t, withMarker(firstMarker(ownDomain))).written() // It does not wait, and its environment is old.
+	bySuccession(t, withMarker(firstMarker(ownDomain))).expired().due().comesTo(givesUp) // It has no roster.
+	p := rejoining(t, withMarker(firstMarker(ownDomain))).written()                      // It does not wait, and its environment is old.
 	p.on(BootstrapOffered(p.offer(p.handedCredential()))).pass(21 * time.Second).due().comesTo(restarts)
 }
 
@@ -79,6 +80,7 @@ func TestOpeningEnds(t *testing.T) {
 	p.view.Open = true
 	p.on(PeerRestarted{Seat: 3})
 	p.says(p.logged, "")
+	p.check(p.Boot() != nil, "it has no bootstrap")
 	p.due().expect(Member)
 	p.check(p.Boot() == nil && p.PriorLeases() == peer.PriorLeases{}, "a member still founds")
 

@@ -65,7 +65,7 @@ func TestRejoinEndsOnlyIfItsDomainHasNeverOpened(t *testing.T) {
 	}{
 		"both others say so":    {nil, []round{denies, denies}, givesUp},
 		"one has ended":         {nil, []round{denies, closed}, givesUp},
-		"one is silent":         {nil, []round{silent, closed, silent, denies}, stays},
+		"one is silent":         {nil, []round{denies, silent, silent, closed}, stays},
 		"nobody runs":           {nil, []round{closed, closed}, stays},
 		"both have ended since": {[]round{denies, silent}, []round{closed, closed}, givesUp},
 		"one has seen it open":  {[]round{knows, denies}, []round{denies, denies}, stays},
@@ -122,12 +122,16 @@ func TestWhyARejoinWaits(t *testing.T) {
 	p.says(p.why(), errSilent.Error())
 	p.answer(notLeader("")).due()
 	p.check(p.Waiting(p.view).Code == engine.NotReadyJoiningNoLeader, "it says %v", p.Waiting(p.view))
-	p.answer(notLeader("n4:5325")).answer(&wire.ControlReply{Code: wire.ControlUnavailable, Text: "raft: busy"})
+	p.check(len(did[NotAdmitted](p.answer(notLeader("n4:5325")))) == 1, "a redirect is not logged")
+	p.check(p.Waiting(p.view).Code == engine.NotReadyJoining, "it says %v", p.Waiting(p.view))
+	p.answer(&wire.ControlReply{Code: wire.ControlUnavailable, Text: "raft: busy"})
 	p.fails(errSilent)
 	p.says(p.why(), "admitted: busy")
 	p.due().answer(done())
 	p.check(len(did[NotAdmitted](p)) == 0, "an admission is logged as a refusal")
 	p.says(p.written().why(), "")
+	p.view.Running = false // It has left its Raft, and must not look ready.
+	p.says(p.why(), "rejoin")
 }
 
 // Each phase waits for its own query and its own write.
@@ -139,4 +143,10 @@ func TestLateEventsChangeNothing(t *testing.T) {
 	p = seeking(t).due()
 	late := p.asked[0]
 	p.answer(leaderStatus()).on(Answered{Query: late, Reply: done()}).expect(Preparing)
+}
+
+func TestTransitionOutsideTheTablePanics(t *testing.T) {
+	p := inRaft(t).on(Stopped{})
+	defer func() { p.check(recover() != nil, "an ended process becomes a member") }()
+	p.become(Member)
 }

@@ -85,6 +85,8 @@ func TestAttemptFails(t *testing.T) {
 	unusable.Member.NodeID = 0
 	preparing(t).answer(unusable).expect(Seeking)
 
+	claiming(t).answer(done()).expect(Admitted)
+
 	// With its marker written, it may have been admitted without hearing of it.
 	reserving(t).written().fails(errSilent).expect(Rejoining)
 	reserving(t).written().answer(leaderStatus(heardJustNow)).expect(Rejoining)
