@@ -80,7 +80,8 @@ func driverCommand(name, programs string) []string {
 
 func newSuite(t *testing.T, command []string, programs string) *suite {
 	s := &suite{command: command, binary: filepath.Join(programs, "ticketing")}
-	s.shared, s.stranger = servertest.Start(t), servertest.Start(t)
+	quiet := servertest.Env("TICKETING_LOG_LEVEL=error") // The log of all scenarios would bury a failure.
+	s.shared, s.stranger = servertest.Start(t, quiet), servertest.Start(t, quiet)
 	s.environ = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TICKETING_") })
 	s.environ = append(s.environ, "TICKETING_ADDRS="+freeport.Addr(t))
 	s.process = startDriver(t, command, s.environ)

@@ -122,7 +122,8 @@ final class Pipe {
                 if (locks.remove(id) == null) {
                     return "not-held";
                 }
-                lock.releaseAsync().whenComplete((none, error) -> say(id, error == null ? "released" : describe(error)));
+                lock.releaseAsync()
+                        .whenComplete((none, error) -> say(id, error == null ? "released" : describe(error)));
                 return null;
             case "leave":
                 if (lock == null || lock.left().isZero()) {

@@ -128,7 +128,8 @@ class Driver:
                 return "expired" if stand_in.end_lease(key) else "not-held"
             case "acquire" | "lead", [wait, lease, key, *limit]:
                 lock = new_lock(self._clients[client], verb == "lead", wait, lease, unquote(key), limit)
-                return await self._acquire(id_, lock, verb == "lead")
+                await self._acquire(id_, lock, verb == "lead")
+                return None
             case "once", _:
                 return await self._once(self._clients[client], id_, *arguments)
         return await self._perform_on_request(verb, id_)
