@@ -29,3 +29,27 @@ func TestBootstrapCredentialWithALimitOrARoster(t *testing.T) {
 		}
 	}
 }
+
+func TestSuccessorWithVacantSeats(t *testing.T) {
+	s := newSecrets(t, "the secret of these tests")
+	for _, test := range []struct {
+		marked bool
+		vacant uint8
+		valid  bool
+	}{{true, 0, true}, {true, 0b010, true}, {true, 0b011, false}, {true, 0b1000, false}, {false, 0b010, false}} {
+		want := sampleBootstrap()
+		want.Generation, want.Homes = 4, [][16]byte{{1}, {2}, {3}}
+		want.Marked, want.VacantSeats = test.marked, test.vacant
+		text, err := want.Mint(s)
+		if !test.valid {
+			if !errors.Is(err, ErrCredentialForm) {
+				t.Errorf("%+v is minted with the error %v", test, err)
+			}
+			continue
+		}
+		got, _, err := ParseBootstrap(s, text)
+		if err != nil || !got.Marked || got.Generation != 4 || got.VacantSeats != test.vacant {
+			t.Errorf("%+v is read as %+v, %v", test, got, err)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package succession
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+	"ticketing.internal/wire"
+)
+
+// seatReports are the reports of a cluster's nodes, by seat. A nil report is a node that does not answer.
+type seatReports map[raft.Seat]*Report
+
+// restartedMarked returns the reports of so many nodes with a marked roster, after a power cut.
+func restartedMarked(seats raft.Seat) seatReports {
+	roster, reports := raft.Roster{Generation: 2, Marked: true}, seatReports{}
+	for seat := range seats {
+		at := raft.RosterSeat{Home: raft.Home{byte(seat + 1)}, PeerAddr: addrOf(int(seat + 1))}
+		roster.Seats = append(roster.Seats, at)
+	}
+	for i, at := range roster.Seats {
+		reports[raft.Seat(i+1)] = &Report{
+			Self: raft.Member{Incarnation: raft.Incarnation{0xa0, byte(i)}}, WallMillis: testWall, Automatic: true,
+			Seat: raft.Seat(i + 1), Homes: []raft.Home{at.Home}, Roster: roster, TokenMark: 1<<60 + uint64(i),
+			Standing: &Standing{Waits: true, HasState: true}, Outlook: new(Outlook),
+		}
+	}
+	return reports
+}
+
+func (reports seatReports) survey() *Survey {
+	byAddress := map[string]*Report{}
+	for seat, r := range reports {
+		byAddress[addrOf(int(seat))] = r
+	}
+	return surveyOf(byAddress)
+}
+
+func TestFoundersOfAMarkedRoster(t *testing.T) {
+	type all = seatReports
+	empty := func(seat raft.Seat) *Report { return &Report{Seat: seat, WallMillis: testWall} }
+	for name, test := range map[string]struct {
+		change   func(all)
+		founders SeatSet
+		obstacle string // if there are no founders
+	}{
+		"all":             {func(all) {}, SetOf(1, 2, 3), ""},
+		"one is silent":   {func(a all) { a[2] = nil }, SetOf(1, 3), ""},
+		"one is empty":    {func(a all) { a[3] = empty(3) }, SetOf(1, 2), ""},
+		"one has a note":  {func(a all) { a[1].Changing = 7 }, SetOf(2, 3), ""},
+		"one is busy":     {func(a all) { a[2].Busy = "cannot write" }, SetOf(1, 3), ""},
+		"a clock is off":  {func(a all) { a[2].WallMillis += 51_000 }, SetOf(1, 3), ""},
+		"one is avoided":  {func(a all) { a[2].Outlook.Avoids = SetOf(1) }, SetOf(1, 3), ""},
+		"but is needed":   {func(a all) { a[2].Outlook.Avoids, a[3] = SetOf(1), nil }, SetOf(1, 2), ""},
+		"a lone founder":  {func(a all) { a[3].Founding = true }, SetOf(1, 2, 3), ""},
+		"two founders":    {func(a all) { a[2].Founding, a[3].Founding = true, true }, 0, "being refounded already"},
+		"one restarts":    {func(a all) { a[2].Founding, a[3] = true, nil }, 0, "being refounded already"},
+		"two are silent":  {func(a all) { a[2], a[3] = nil, nil }, 0, "does not answer: start it; if those"},
+		"two are empty":   {func(a all) { a[2], a[3] = empty(2), empty(3) }, 0, "cluster bootstrap --after-loss"},
+		"two have a note": {func(a all) { a[1].Changing, a[2].Changing = 7, 7 }, 0, "does not know how that ended"},
+		"a needed clock":  {func(a all) { a[2].WallMillis, a[3] = 0, nil }, 0, "set the clocks"},
+
+		"a survivor, and nobody silent": {func(a all) { a[1].InRaft = true }, SetOf(1, 2, 3), ""},
+		"a survivor that has not waited": {func(a all) {
+			a[1].InRaft, a[1].Outlook.LeaderlessMillis, a[3] = true, 29_999, nil
+		}, 0, "may only be cut off"},
+		"a survivor that has waited": {func(a all) {
+			a[1].InRaft, a[1].Outlook.LeaderlessMillis, a[3] = true, 30_000, nil
+		}, SetOf(1, 2), ""},
+		"a roster of another cluster": {func(a all) {
+			a[3].Homes, a[3].Roster = []raft.Home{{9}}, raft.Roster{Generation: 40, Seats: []raft.RosterSeat{
+				{Home: raft.Home{7}, PeerAddr: addrOf(1)}, {Home: raft.Home{8}, PeerAddr: addrOf(2)},
+				{Home: raft.Home{9}, PeerAddr: addrOf(3)},
+			}}
+		}, SetOf(1, 2), ""},
+	} {
+		reports := restartedMarked(3)
+		test.change(reports)
+		s := reports.survey()
+		switch o := s.Obstacle(); {
+		case (o == nil) != (test.obstacle == "") || o != nil && !strings.Contains(o.Why, test.obstacle):
+			t.Errorf("%s: the obstacle is %+v, want %q", name, o, test.obstacle)
+		case o == nil && s.Founders() != test.founders:
+			t.Errorf("%s: the founders are %v, want %v", name, s.Founders().Seats(), test.founders.Seats())
+		}
+	}
+}
+
+func TestNodeInACrashLoopIsNoFounder(t *testing.T) {
+	reports := restartedMarked(5)
+	earlier := reports.survey()
+	reports[2].Self.Incarnation[5]++
+	reports[5] = nil
+	s := reports.survey()
+	if !s.Confirms(earlier) || s.Founders() != SetOf(1, 3, 4) {
+		t.Fatalf("the founders are %v", s.Founders().Seats())
+	}
+	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
+	handovers, err := s.Found(secrets, raft.Domain{7}, testWall)
+	if err != nil || len(handovers) != 3 || handovers[0].Seat != 4 || handovers[2].Addr != addrOf(1) {
+		t.Fatalf("%+v, %v", handovers, err)
+	}
+	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Request.Credential)
+	if err != nil || SeatSet(c.VacantSeats) != SetOf(2, 5) || !RosterOf(c).Equal(s.Roster()) || c.TokenBase != 1<<60+3 {
+		t.Errorf("the credential is %+v, %v", c, err)
+	}
+	reports[3].Self.Incarnation[5]++
+	if reports.survey().Confirms(earlier) {
+		t.Error("two surveys agree, though only two of five processes are the same")
+	}
+}
+
+// foundsAfter returns how long after its first survey a node founds a successor, or 0 if it does not within a minute.
+func foundsAfter(reports seatReports, seat raft.Seat) time.Duration {
+	var trigger Trigger
+	for now := int64(0); now < int64(time.Minute); {
+		s := reports.survey()
+		found, next := trigger.Judge(s, s.Obstacle(), reports[seat].Self, now)
+		if found {
+			return time.Duration(now)
+		}
+		now = next
+	}
+	return 0
+}
+
+func TestFoundersTryInTurn(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*Report)
+		want   []time.Duration // by seat, in s
+	}{
+		"a marked roster": {func(*Report) {}, []time.Duration{5, 10, 15}},
+		"another roster":  {func(r *Report) { r.Roster.Marked = false }, []time.Duration{5, 0, 0}},
+		"seat 1 is avoided": {func(r *Report) {
+			r.Outlook.Avoids = SetOf(1) &^ SetOf(r.Seat)
+		}, []time.Duration{0, 5, 10}},
+		"by an operator": {func(r *Report) { r.Automatic = false }, []time.Duration{0, 0, 0}},
+	} {
+		reports := restartedMarked(3)
+		for _, r := range reports {
+			test.change(r)
+		}
+		var got []time.Duration
+		for seat := range raft.Seat(3) {
+			got = append(got, foundsAfter(reports, seat+1)/time.Second)
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: the seats try after %d s, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestReportGrowsAtItsEnd(t *testing.T) {
+	r := restartedMarked(3)[1]
+	r.Outlook = &Outlook{LeaderlessMillis: 258, Avoids: SetOf(2, 3)}
+	whole := r.Encode()
+	got, err := DecodeReport(whole)
+	if err != nil || *got.Outlook != *r.Outlook || !got.Roster.Equal(r.Roster) {
+		t.Errorf("it is read as %+v, %v", got, err)
+	}
+	r.TrimFor(wire.PeerVersionBootstrap)
+	if !bytes.Equal(whole, append(r.Encode(), 0, 0, 1, 2, 0b110)) {
+		t.Errorf("version 5 gets\n%x, and version 4\n%x", whole, r.Encode())
+	}
+}
