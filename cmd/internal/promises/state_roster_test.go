@@ -35,6 +35,9 @@ func describeRoster(dir string) (string, error) {
 	for _, seat := range m.Roster.Seats {
 		text += fmt.Sprintf(" %x=%s", seat.Home, seat.PeerAddr)
 	}
+	if m.Roster.Marked {
+		text += " marked"
+	}
 	return text, nil
 }
 
@@ -165,16 +168,22 @@ func TestALostClusterWithAJoiningNodeOfAnEarlierReleaseIsReplaced(t *testing.T) 
 	}
 }
 
-// startFromFixture starts three nodes on copies of the state directories of a cluster, at the addresses that they name.
-func startFromFixture(t *testing.T, fixture string, waiting bool) *rig.Cluster {
-	c := rig.NewCluster(t, 3)
-	for _, n := range c.Nodes {
+// clusterOfFixtures prepares a node on a copy of each state directory, at the addresses that the fixtures name.
+func clusterOfFixtures(t *testing.T, seats ...string) *rig.Cluster {
+	c := rig.NewCluster(t, len(seats))
+	for i, n := range c.Nodes {
 		n.Peer, n.Env = fmt.Sprint("127.0.0.1:", 15320+n.Seat), nil
-		state := copyOf(t, fmt.Sprint("format-3/", fixture, "/seat-", n.Seat))
-		if err := os.Rename(state, filepath.Join(n.Dir, "state")); err != nil {
+		if err := os.Rename(copyOf(t, seats[i]), filepath.Join(n.Dir, "state")); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return c
+}
+
+// startFromFixture starts the three nodes of a cluster of format 3.
+func startFromFixture(t *testing.T, fixture string, waiting bool) *rig.Cluster {
+	seat := "format-3/" + fixture + "/seat-"
+	c := clusterOfFixtures(t, seat+"1", seat+"2", seat+"3")
 	if waiting {
 		c.WaitWhenEmpty()
 	}

@@ -16,12 +16,14 @@ import (
 )
 
 // The folders in testdata/state are state directories as real processes left them: format 1 by commit 26a69c2,
-// format 2 by 0.1.0, and format 3, which only nodes write, by the first version that had it. Never write them anew.
-// Except in 0.3.0-bootstrapped, all tokens began above 2^61, far above those that a clock gives.
+// format 2 by 0.1.0, and formats 3 and 4, which only nodes write, by the first version that had each. Never write them
+// anew. Except in 0.3.0-bootstrapped, all tokens began above 2^61, far above those that a clock gives.
 //
 //	single-stopped  a single server, stopped by SIGTERM while no lock was held
 //	single-killed   a single server, killed while a lease of 200 s ran
 //	node            seat 2 of three, killed, restarted, and killed again; in format 3 after a refounding
+//	lost            all three seats of a marked roster with a longest lease of 1 s, killed at the same time
+//	successor       seat 2 of that cluster, after seats 2 and 3 have refounded it
 //
 // Those whose names begin with a number were written by that release:
 //

@@ -28,3 +28,29 @@ func (c *Cluster) WaitWhenEmpty() {
 	}
 	c.Env = append(c.Env, "TICKETING_PEERS="+strings.Join(peers, ","))
 }
+
+// RefoundMajority is the setting with which a majority of waiting nodes refounds a lost cluster.
+const RefoundMajority = "TICKETING_AFTER_LOSS=refound-majority"
+
+// StartLate starts nodes beside a cluster that serves. It waits until all nodes vote in that same cluster.
+func (c *Cluster) StartLate(nodes ...*Node) {
+	c.T.Helper()
+	before, _ := c.View(c.Leader())
+	for _, n := range nodes {
+		c.Start(n)
+	}
+	c.AwaitVoters()
+	if after, _ := c.View(c.Leader()); after.Domain != before.Domain {
+		c.T.Errorf("domain %s has become %s", before.Domain, after.Domain)
+	}
+}
+
+// AwaitVoters waits until all nodes are ready, and the leader counts on each of them.
+func (c *Cluster) AwaitVoters() {
+	c.T.Helper()
+	c.AwaitReady(c.Nodes...)
+	Eventually(c.T, "all nodes to vote", func() bool {
+		v, _ := c.View(c.Leader())
+		return v.Replacement == nil && v.FailuresTolerated != nil && *v.FailuresTolerated == len(c.Nodes)/2
+	})
+}
