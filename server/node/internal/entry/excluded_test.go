@@ -7,6 +7,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/wire"
 )
 
 func refused(reason raft.Refusal, voter raft.Member, text string) Refused {
@@ -79,6 +80,12 @@ func TestFirstNodeAsksWhetherItsCredentialWasUsed(t *testing.T) {
 	p.fails(errSilent).due().fails(refusal("another domain")).on(Connected{}).due()
 	p.check(len(p.asked) == 0, "it asks twice in a second")
 	p.due().fails(refusal(SpentCredential)).comesTo(waitsAnew)
+
+	for status, want := range map[string]outcome{
+		`{"node_id": 7}`: waitsAnew, `{"node_id": 1}`: stays, `{}`: stays, `{"node_id": 7, "seat": ""}`: stays,
+	} {
+		byInit(t, waits).due().due().answer(&wire.ControlReply{Seat: 1, Data: []byte(status)}).comesTo(want)
+	}
 
 	p = byInit(t).due().due()
 	p.check(len(p.asked) == 0, "a node asks that would not give its credential up")

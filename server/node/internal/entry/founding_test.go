@@ -71,7 +71,8 @@ func TestDomainDoesNotOpenInTime(t *testing.T) {
 		})
 	}
 	bySuccession(t, withMarker(firstMarker(ownDomain))).expired().due().comesTo(givesUp) // It has no roster.
-	p := rejoining(t, withMarker(firstMarker(ownDomain))).written()                      // It does not wait, and its environment is old.
+
+	p := rejoining(t, withMarker(firstMarker(ownDomain))).written() // It does not wait, and its environment is old.
 	p.on(BootstrapOffered(p.offer(p.handedCredential()))).pass(21 * time.Second).due().comesTo(restarts)
 }
 

@@ -4,10 +4,12 @@ package entry
 // ignored. After the disk was wiped only the other nodes know it, so a node that waits takes their word for it.
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
@@ -45,9 +47,17 @@ func (m *Machine) askAboutCredential() {
 }
 
 func (m *Machine) credentialAnswered(e Answered) {
-	if refusal, ok := errors.AsType[*peer.ProvedRefusal](e.Err); ok && refusal.Text == SpentCredential {
+	refusal, refused := errors.AsType[*peer.ProvedRefusal](e.Err)
+	if refused && refusal.Text == SpentCredential || e.Err == nil && isLaterProcess(e.Reply) {
 		m.dropLeftover()
 	}
+}
+
+// isLaterProcess reports whether a status is that of a process which joins or has joined its domain. Only a first node
+// has its seat as its NodeID.
+func isLaterProcess(reply *wire.ControlReply) bool {
+	var status engine.Status
+	return json.Unmarshal(reply.Data, &status) == nil && status.NodeID != nil && *status.NodeID != uint32(reply.Seat)
 }
 
 // dropLeftover is called when the domain of this process cannot open with it any more.
