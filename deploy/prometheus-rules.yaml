@@ -53,8 +53,7 @@ groups:
             {{- else -}}
             It cannot be refounded now: `ticketing cluster refound --ask` says why.
             If the missing processes still run, repair the network. If they have ended, start them.
-            If a machine is gone for good, set up a new one and run `ticketing cluster bootstrap --after-loss`
-            (without TICKETING_WHEN_EMPTY=wait: `ticketing cluster init --after-loss`).
+            If too many disks are gone for good, that command names the step that starts a new cluster.
             {{- end }}
           runbook: docs/operation/runbook.md#the-cluster-is-lost
 

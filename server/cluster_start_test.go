@@ -294,7 +294,7 @@ func TestStartAgainstTheEnvironment(t *testing.T) {
 		"rejoin at another address":       {env: []string{at2}, kept: marked, refused: `the state file says that the other nodes reach this one at "n3:5325"; remove the variable, or replace the seat under its new address (ticketing cluster replace --seat 3 --peer-addr n2:5325)`},
 		"join with a seat of a bootstrap": {env: []string{"TICKETING_SEAT=1", join, "TICKETING_PEERS=n1:5325"}, want: joinOf7, noted: []string{"TICKETING_SEAT=1 applies only to a bootstrap: the credential says that this node's seat is 3"}},
 		"join with its own seat":          {env: []string{"TICKETING_SEAT=3", join, "TICKETING_PEERS=n1:5325"}, want: joinOf7},
-		"a floor of a standalone server":  {env: []string{"TICKETING_TOKEN_FLOOR=9"}, kept: marked, want: rejoinOf3, noted: []string{"ticketing cluster init --token-floor"}},
+		"a floor of a standalone server":  {env: []string{"TICKETING_TOKEN_FLOOR=9"}, kept: marked, want: rejoinOf3, noted: []string{"ticketing cluster bootstrap --token-floor"}},
 
 		"a RAM file system":                        {env: []string{"TICKETING_SEAT=2", bootstrap}, ramDisk: "tmpfs", refused: "lies on a RAM file system (tmpfs)"},
 		"a RAM file system, and a marker":          {kept: marked, ramDisk: "ramfs", refused: "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"},

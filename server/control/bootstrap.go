@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"ticketing.internal/raft"
@@ -16,11 +18,12 @@ import (
 
 // BootstrapOptions says how Client.Bootstrap starts a cluster.
 type BootstrapOptions struct {
-	MaxLease   time.Duration // the longest lease, 1 s to 250 s; 0: 60 s, or with AfterLoss that of the lost cluster
+	MaxLease   time.Duration // the longest lease, 1 s to 250 s; 0: 60 s, or that of the cluster that it replaces
 	Wait       time.Duration // how long to wait for the seats; an attempt that has begun by then is finished
 	TokenFloor uint64        // every fencing token is larger; at most 2^62
 	NoPause    bool          // there was no earlier cluster; it counts only if no seat has a state file
 	AfterLoss  bool          // the cluster whose state the seats have is lost, and runs nowhere else
+	StartOver  bool          // end the cluster that the seats are in, even if it runs; its locks are lost
 	Progress   func(string)  // is told each new reason to wait, and each step; it may be nil
 }
 
@@ -56,22 +59,45 @@ type bootstrapRun struct {
 }
 
 // Bootstrap starts a new cluster on nodes that wait for one, and returns when it has opened. If a cluster has a leader
-// already, it changes nothing. The client's peers must be the addresses of all seats, in their order. The error is
-// ErrClusterUnreachable if a seat does not answer in the end.
+// already, it changes nothing, unless o.StartOver is set. The client's peers must be the addresses of all seats, in
+// their order. The error is ErrClusterUnreachable if a seat does not answer in the end.
 func (c *Client) Bootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrapped, error) {
-	err := errors.Join(config.CheckSeatAddresses(c.peers), checkMaxLease(o.MaxLease), checkTokenFloor(o.TokenFloor))
-	if err != nil {
+	if err := errors.Join(config.CheckSeatAddresses(c.peers), o.check()); err != nil {
 		return nil, err
 	}
 	run := bootstrapRun{client: c, progress: withoutRepeats(o.Progress), order: succession.Bootstrap{
 		Peers: c.peers, MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), TokenFloor: o.TokenFloor,
-		NoPause: o.NoPause, AfterLoss: o.AfterLoss,
+		NoPause: o.NoPause, AfterLoss: o.AfterLoss, StartOver: o.StartOver,
 	}}
+	result, err := run.untilOpen(ctx, o.Wait)
+	if err != nil && o.StartOver && run.acted {
+		err = fmt.Errorf("%w\n%s", err, unfinishedStartOver)
+	}
+	return result, err
+}
+
+// unfinishedStartOver follows an error that has come after the old cluster was asked to end.
+const unfinishedStartOver = "The old cluster may have ended. If --start-over now refuses because the nodes have " +
+	"given up their old state directories, finish with `ticketing cluster bootstrap --after-loss`, and give it the " +
+	"same --max-lease"
+
+var errInterrupted = errors.New("interrupted: run this command again")
+
+func (o *BootstrapOptions) check() error {
+	if o.StartOver && (o.AfterLoss || o.NoPause) {
+		return errors.New("StartOver goes with neither AfterLoss nor NoPause")
+	}
+	return errors.Join(checkMaxLease(o.MaxLease), checkTokenFloor(o.TokenFloor))
+}
+
+// untilOpen surveys the seats and follows the verdicts, until a cluster runs or the wait is over.
+func (r *bootstrapRun) untilOpen(ctx context.Context, wait time.Duration) (*Bootstrapped, error) {
+	c := r.client
 	for began := c.clock.Mono(); ; {
 		survey := c.askSeats(ctx)
-		verdict := run.order.Judge(survey)
+		verdict := r.order.Judge(survey)
 		if verdict.Step == succession.Runs {
-			return run.result(verdict.Domain), nil
+			return r.result(&verdict), nil
 		}
 		if ctx.Err() != nil {
 			return nil, errInterrupted
@@ -79,19 +105,17 @@ func (c *Client) Bootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrapp
 		if err := c.refusedAccess(survey); err != nil {
 			return nil, err
 		}
-		obstacle := run.follow(ctx, verdict, survey)
-		limit := o.Wait
-		if run.acted || verdict.Step == succession.Start || verdict.Step == succession.Restart {
+		obstacle := r.follow(ctx, verdict, survey)
+		limit := wait
+		if r.acted || verdict.Step == succession.Start || verdict.Step == succession.Restart {
 			limit += openingGrace
 		}
 		if verdict.Step == succession.Refuse || time.Duration(c.clock.Mono()-began) >= limit {
 			return nil, obstacle
 		}
-		pause(ctx, run.nextLook())
+		pause(ctx, r.nextLook())
 	}
 }
-
-var errInterrupted = errors.New("interrupted: run `ticketing cluster bootstrap` again")
 
 // follow does what a verdict asks for, and returns why no cluster runs yet.
 func (r *bootstrapRun) follow(ctx context.Context, v succession.Verdict, survey *succession.Survey) error {
@@ -127,13 +151,23 @@ func (r *bootstrapRun) follow(ctx context.Context, v succession.Verdict, survey 
 
 // restart ends the processes that can take no credential. Their next ones can.
 func (r *bootstrapRun) restart(ctx context.Context, v *succession.Verdict) error {
-	for _, h := range r.order.Restarts(v) {
-		if err := r.client.handOver(ctx, h); err != nil {
-			return err
-		}
-		r.progress(fmt.Sprintf("seat %d (%s) has been in another cluster, and restarts", h.Seat, h.Addr))
+	requests := r.order.Restarts(v)
+	problems := make([]error, len(requests))
+	var asking sync.WaitGroup
+	for i, h := range requests {
+		asking.Go(func() { problems[i] = r.client.handOver(ctx, h) })
 	}
-	return nil
+	asking.Wait()
+	why := "has been in another cluster"
+	if r.order.StartOver {
+		why = "leaves the old cluster"
+	}
+	for i, h := range slices.Backward(requests) {
+		if problems[i] == nil {
+			r.progress(fmt.Sprintf("seat %d (%s) %s, and restarts", h.Seat, h.Addr, why))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 // start hands the credential of a new domain to every seat.
@@ -166,12 +200,18 @@ func (r *bootstrapRun) nextLook() time.Duration {
 	return retryPause
 }
 
-// result describes the domain that has a leader.
-func (r *bootstrapRun) result(domain raft.Domain) *Bootstrapped {
-	if name := hex.EncodeToString(domain[:]); name != r.started.Domain {
-		return &Bootstrapped{Domain: name}
+// result describes the domain that has a leader. It warns if that was started with another longest lease.
+func (r *bootstrapRun) result(v *succession.Verdict) *Bootstrapped {
+	domain := hex.EncodeToString(v.Domain[:])
+	if domain == r.started.Domain {
+		return &r.started
 	}
-	return &r.started
+	if has, wanted := v.MaxLeaseMillis, r.order.MaxLeaseMillis; has != 0 && wanted != 0 && has != wanted {
+		r.progress(fmt.Sprintf("warning: the cluster's longest lease is %gs, not %gs. To change it, which loses the "+
+			"held locks, run `ticketing cluster bootstrap --start-over --max-lease %[2]gs`",
+			float64(has)/1000, float64(wanted)/1000))
+	}
+	return &Bootstrapped{Domain: domain}
 }
 
 // refusedAccess returns the error of a survey in which a seat has refused the secret or a certificate. Waiting does not

@@ -105,6 +105,7 @@ func TestBootstrapRefusesBadOptions(t *testing.T) {
 	s := newScriptedSeats(t)
 	for _, o := range []BootstrapOptions{
 		{MaxLease: time.Second - 1}, {MaxLease: 251 * time.Second}, {TokenFloor: 1<<62 + 1},
+		{StartOver: true, AfterLoss: true}, {StartOver: true, NoPause: true},
 	} {
 		if _, err := s.bootstrap(inTime(t), o); err == nil || len(s.surveys) > 0 {
 			t.Errorf("%+v: %v, after %d surveys", o, err, len(s.surveys))
@@ -208,5 +209,23 @@ func TestBootstrapWaitsUntilItsTimeIsUpOrItIsInterrupted(t *testing.T) {
 	s.addrs = []string{s.addrs[0], s.addrs[1], nobodyAt(t)}
 	if _, err := s.bootstrap(inTime(t), BootstrapOptions{}); !errors.Is(err, ErrClusterUnreachable) {
 		t.Errorf("a silent seat: %v", err)
+	}
+}
+
+func TestBootstrapWarnsOfAnotherLongestLease(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		hasMillis uint32
+		wanted    time.Duration
+		warnings  int
+	}{
+		{60_000, 2 * time.Minute, 1}, {60_000, time.Minute, 0}, {60_000, 0, 0}, {0, time.Minute, 0},
+	} {
+		s := newScriptedSeats(t)
+		s.reports[0].Domain, s.reports[0].HearsLeader, s.reports[0].MaxLeaseMillis = testDomain, true, test.hasMillis
+		_, err := s.bootstrap(inTime(t), BootstrapOptions{MaxLease: test.wanted})
+		if err != nil || s.said("--start-over") != test.warnings {
+			t.Errorf("%+v: %v, after %q", test, err, s.progress)
+		}
 	}
 }

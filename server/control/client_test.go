@@ -152,10 +152,9 @@ func TestControlTellsWhyNobodyLeads(t *testing.T) {
 	}
 	back := []string{restarted(1), restarted(2), restarted(3)}
 	const allForgot = "3 of 3 nodes answered, and none leads; all have restarted and forgotten their locks, so " +
-		"waiting does not help. If a node was moved or replaced, ask at its new address (--peer): the cluster may " +
-		"still run there. Otherwise the cluster is lost: make a new one with `ticketing cluster bootstrap " +
-		"--after-loss` if the nodes have TICKETING_WHEN_EMPTY=wait, or else with `ticketing cluster init " +
-		"--after-loss` (docs/operation/cluster.md, A majority is gone)"
+		"none can become the leader. If a node was moved or replaced, ask at its new address (--peer): the cluster " +
+		"may still run there. Otherwise the cluster is lost, and `ticketing cluster refound --ask` names the step " +
+		"that brings it back"
 	cutOff, alone := waits(1, engine.NotReadyWithoutMajority, "no leader is known; "+engine.MajorityAdvice), waits(2, engine.NotReadyBootstrap, "bootstrap: seat 3 is missing")
 	otherWords := waits(3, engine.NotReadyWithoutMajority, "nobody leads: do this and that")
 	noCode := answers(4, `{"why_not_ready":"no leader is known; do this and that"}`)

@@ -100,11 +100,10 @@ func leaderless(problems []error) error {
 	case advice != "" && len(answers) == len(problems):
 		found += "; " + advice
 	case len(forgot) >= majorityOfMost && len(forgot) == len(problems):
-		found += "; all have restarted and forgotten their locks, so waiting does not help. " +
+		found += "; all have restarted and forgotten their locks, so none can become the leader. " +
 			"If a node was moved or replaced, ask at its new address " +
-			"(--peer): the cluster may still run there. Otherwise the cluster is lost: make a new one with " +
-			"`ticketing cluster bootstrap --after-loss` if the nodes have TICKETING_WHEN_EMPTY=wait, or else with " +
-			"`ticketing cluster init --after-loss` (docs/operation/cluster.md, A majority is gone)"
+			"(--peer): the cluster may still run there. Otherwise the cluster is lost, and " +
+			"`ticketing cluster refound --ask` names the step that brings it back"
 	case len(answers) < len(problems):
 		found += "; the others may still run, so ask them from a machine that reaches them before you treat the cluster as lost"
 	default:

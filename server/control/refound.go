@@ -25,6 +25,8 @@ type Loss struct {
 	Why      string     `json:"why"`  // not, and what to do; empty if it is possible
 	Seat     int        `json:"seat"` // that stands in the way; 0: none in particular
 	Nodes    []LossNode `json:"nodes"`
+	// VacantSeats take no part in a refounding that is possible. Their nodes join the new cluster when they return.
+	VacantSeats []int `json:"vacant_seats,omitempty"`
 
 	survey *succession.Survey
 }
@@ -68,11 +70,23 @@ func (c *Client) SurveyLoss(ctx context.Context) (*Loss, error) {
 			return loss, nil
 		}
 		if loss.Possible = survey.Confirms(earlier); loss.Possible {
+			loss.VacantSeats = vacantSeats(survey)
 			return loss, nil
 		}
 		earlier = survey
 		pause(ctx, confirmPause)
 	}
+}
+
+// vacantSeats returns the seats that are not among the founders of a survey.
+func vacantSeats(survey *succession.Survey) (vacant []int) {
+	founders := survey.Founders()
+	for i := range survey.Roster().Seats {
+		if !founders.Has(raft.Seat(i + 1)) {
+			vacant = append(vacant, i+1)
+		}
+	}
+	return vacant
 }
 
 // pause waits for span, and reports false if ctx ends before.
@@ -170,8 +184,8 @@ func stateOf(a *succession.Answer) string {
 	return "restarted"
 }
 
-// Refound hands the credential of a new domain to every seat, and returns that domain in hex. loss is of SurveyLoss,
-// and says that it is possible. Each node then ends, and takes part when its supervisor has started it again. After an
+// Refound hands the credential of a new domain to every seat that is not vacant, and returns that domain in hex. loss
+// is of SurveyLoss, and says that it is possible. Each node then restarts, by itself or by its supervisor. After an
 // error some seats may have taken the credential: the next attempt mends that. A deadline of ctx does not cut it short.
 func (c *Client) Refound(ctx context.Context, loss *Loss) (domain string, err error) {
 	if !loss.Possible || loss.survey == nil {
@@ -211,9 +225,9 @@ func (c *Client) handOver(ctx context.Context, h succession.Handover) error {
 // false if ctx ends before.
 func (c *Client) AwaitDomain(ctx context.Context, loss *Loss, domain string) (status engine.Status, open bool) {
 	for loss.survey != nil && pause(ctx, retryPause) {
-		seats := loss.survey.Roster().Seats
-		for i, seat := range seats {
-			status = c.statusOf(ctx, seat.PeerAddr, len(seats)-i)
+		seats, founders := loss.survey.Roster().Seats, loss.survey.Founders().Seats()
+		for i, seat := range founders {
+			status = c.statusOf(ctx, seats[seat-1].PeerAddr, len(founders)-i)
 			serves := status.Ready || status.NotReadyCode == engine.NotReadyRecovering
 			if status.Domain == domain && status.Role == raft.RoleLeader.String() && serves {
 				return status, true

@@ -248,6 +248,8 @@ func TestClusterBootstrapRefusesBadInput(t *testing.T) {
 		"--max-lease 0s":                    "1s to 250s",
 		"--max-lease 251s":                  "1s to 250s",
 		"--token-floor 4611686018427387905": "2^62",
+		"--start-over --no-pause":           "leave out --no-pause",
+		"--start-over --after-loss":         "only one of them",
 		"--wait -1s":                        "0s to 24h",
 		"--no-pause --after-loss":           "only one of them",
 		"--peer 127.0.0.1:1":                "all 3 or 5 seats",

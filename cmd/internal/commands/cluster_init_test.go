@@ -35,7 +35,8 @@ func expectSettings(t *testing.T, file string, wanted ...string) {
 func TestInitWithHostsHasTheRecommendedSettings(t *testing.T) {
 	t.Parallel()
 	contrary := []string{"TICKETING_WHEN_EMPTY=exit", "TICKETING_AFTER_LOSS=wait", "TICKETING_MAX_KEYS=77"}
-	dir, said := initHosts(t, contrary, "a.test", "192.0.2.2:6325", "2001:db8::3", "[2001:db8::4]", "[2001:db8::5]:7325")
+	dir, said := initHosts(t, contrary,
+		"a.test", "192.0.2.2:6325", "2001:db8::3", "[2001:db8::4]", "[2001:db8::5]:7325")
 	said.Said(t, "five hosts", exitOK, "Next steps", "ticketing cluster bootstrap\n")
 	expectSettings(t, filepath.Join(dir, "seat-5", seatVariables),
 		waitWhenEmpty, byMajority, "TICKETING_MAX_KEYS=77", "TICKETING_SEAT=5", "TICKETING_LISTEN=[2001:db8::5]:7225",
@@ -157,7 +158,9 @@ func TestLaterFilesKeepRefoundingByAMajority(t *testing.T) {
 
 	out := filepath.Join(t.TempDir(), "new")
 	replace := []string{"cluster", "replace", "--seat", "2", "--peer-addr", freePeerAddr(t), "--out", out}
-	rig.Eventually(t, "the replacement to be prepared", func() bool { return rig.Run(t, operator, replace...).Code == 0 })
+	rig.Eventually(t, "the replacement to be prepared", func() bool {
+		return rig.Run(t, operator, replace...).Code == exitOK
+	})
 	expectSettings(t, filepath.Join(out, seatVariables), waitWhenEmpty, byMajority)
 
 	next, said := initFolder(t, operator, "--after-loss", "--tls")

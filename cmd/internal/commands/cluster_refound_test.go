@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/server/node/restart"
 )
 
 // startWithMaxLease starts three nodes whose cluster has a longest lease, and waits until their markers have a roster.
@@ -102,6 +104,46 @@ func TestClusterRefound(t *testing.T) {
 	}
 	c.Control("status").Said(t, "the status", exitOK, result.Domain, "at most 2s", "the locks from before are gone")
 	c.Run("events", "--admin", c.Leader().Admin).Said(t, "the events", exitOK, "refounded")
+}
+
+// The roster stays marked when the nodes come back with TICKETING_AFTER_LOSS=wait, so they wait for the command.
+func TestClusterRefoundByAMajority(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	c.Env = append(c.Env, byMajority)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause", "--max-lease", "2s").Expect(t, exitOK)
+	c.AwaitReady(c.Nodes...)
+	before := takeToken(t, c)
+	for _, n := range c.Nodes {
+		rig.Eventually(t, "the state file to have the format of a marked roster", func() bool {
+			file, _ := os.ReadFile(n.Dir + "/state/ticketing.state")
+			return strings.Contains(string(file), restart.Magic+"\x00\x04")
+		})
+	}
+	for _, n := range c.Nodes {
+		c.Kill(n)
+		n.Env = append(n.Env, "TICKETING_AFTER_LOSS=wait")
+	}
+	c.Start(c.Nodes[2])
+	rig.Eventually(t, "the command to say that one node is too few", func() bool {
+		o := c.Run("cluster", "refound")
+		return o.Code == exitNegative && strings.Contains(o.Stdout, "no: 2 of its 3 seats must take part")
+	})
+	c.Start(c.Nodes[1])
+	rig.Eventually(t, "the command to name the vacant seat", func() bool {
+		var loss struct {
+			Vacant []int `json:"vacant_seats"`
+		}
+		json.Unmarshal([]byte(c.Run("cluster", "refound", "--ask", "--json").Stdout), &loss)
+		return slices.Equal(loss.Vacant, []int{1})
+	})
+	c.Run("cluster", "refound", "--timeout", "1m").Said(t, "a majority", exitOK, "seat 1 stays vacant", "it is open")
+	if after := takeToken(t, c); after <= before {
+		t.Errorf("the token %d comes after %d", after, before)
+	}
+	c.Start(c.Nodes[0])
+	c.AwaitReady(c.Nodes...)
 }
 
 func TestClusterRefoundsItself(t *testing.T) {

@@ -91,7 +91,7 @@ tests:
           - exp_labels: {job: ticketing, severity: critical}
             exp_annotations:
               summary: ticketing has lost the majority of its nodes
-              description: 'It cannot be refounded now: `ticketing cluster refound --ask` says why. If the missing processes still run, repair the network. If they have ended, start them. If a machine is gone for good, set up a new one and run `ticketing cluster bootstrap --after-loss` (without TICKETING_WHEN_EMPTY=wait: `ticketing cluster init --after-loss`).'
+              description: 'It cannot be refounded now: `ticketing cluster refound --ask` says why. If the missing processes still run, repair the network. If they have ended, start them. If too many disks are gone for good, that command names the step that starts a new cluster.'
               runbook: docs/operation/runbook.md#the-cluster-is-lost
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}

@@ -26,6 +26,9 @@ type Bootstrap struct {
 	TokenFloor     uint64   // all fencing tokens of the new cluster are above it
 	NoPause        bool     // the operator states that there was no earlier cluster
 	AfterLoss      bool     // the operator states that the cluster whose state the seats have runs nowhere else
+	StartOver      bool     // the cluster that the seats are in is to end, even if it runs
+
+	founded raft.Domain // of the last credential that Found has made
 }
 
 // Step is what a bootstrap does about a survey.
@@ -46,7 +49,7 @@ type Verdict struct {
 	Step   Step
 	Why    string      // with Silent, Wait and Refuse: what stands in the way, and what to do
 	Domain raft.Domain // with Runs
-	// MaxLeaseMillis is the longest lease of the cluster that was found, with Runs; 0: not known.
+	// MaxLeaseMillis is the longest lease of the cluster that was found, with Runs or with StartOver; 0: not known.
 	MaxLeaseMillis uint32
 
 	seats []*Report // with Restart and Start: of all seats, in their order
@@ -54,6 +57,9 @@ type Verdict struct {
 
 // Judge decides what to do about a complete survey that has asked b.Peers. The first rule that fits decides.
 func (b *Bootstrap) Judge(s *Survey) Verdict {
+	if b.StartOver {
+		return b.judgeStartOver(s)
+	}
 	if a := s.leaderSeenAt(); a != nil {
 		return b.judgeRunning(s, a)
 	}
@@ -199,23 +205,30 @@ func (s *Survey) unseenCluster(a *Answer) string {
 // judgeState returns what the state of a lost cluster in a seat means. It is zero if no state stands in the way.
 func (b *Bootstrap) judgeState(s *Survey) Verdict {
 	lost := b.firstSeat(s, func(a *Answer) string { return a.Report.Standing.lostState() })
-	refound := "the cluster is lost, and every seat has its state directory: run `ticketing cluster refound`"
-	if had := len(s.Roster().Seats); had != len(b.Peers) {
-		refound = fmt.Sprintf("the lost cluster had %d seats, not %d, and they have their state directories: to keep "+
-			"%[1]d seats, run `ticketing cluster refound`; to change the number, stop the nodes, and use `ticketing "+
-			"cluster init --after-loss`", had, len(b.Peers))
-	}
 	switch {
 	case lost == "":
 	case s.homesSuffice(nil) && b.AfterLoss:
-		return Verdict{Step: Refuse, Why: refound}
+		return Verdict{Step: Refuse, Why: b.refoundAdvice(s)}
 	case s.homesSuffice(nil): // The nodes may refound it by themselves.
-		return Verdict{Step: Wait, Why: refound}
+		return Verdict{Step: Wait, Why: b.refoundAdvice(s)}
 	case !b.AfterLoss:
 		return Verdict{Step: Wait, Why: lost + ", which cannot be refounded; if that cluster runs nowhere else, run " +
 			"`ticketing cluster bootstrap --after-loss`"}
 	}
 	return Verdict{}
+}
+
+// refoundAdvice says what to do about a lost cluster that has the homes to be refounded.
+func (b *Bootstrap) refoundAdvice(s *Survey) string {
+	const lost = "the cluster is lost, but enough of its state directories are left"
+	if had := len(s.Roster().Seats); had != len(b.Peers) {
+		return fmt.Sprintf("%s, and it has %d seats, not %d: to change the number, run `ticketing cluster bootstrap "+
+			"--start-over`", lost, had, len(b.Peers))
+	}
+	if slices.ContainsFunc(s.Seats(), func(r *Report) bool { return !r.Automatic }) {
+		return lost + ": run `ticketing cluster refound`"
+	}
+	return lost + ", so the nodes refound it by themselves: wait, and `ticketing status` shows what they wait for"
 }
 
 // lostState says that a node has the state of a cluster that has opened, if it has.
@@ -274,11 +287,16 @@ func (v *Verdict) Confirms(earlier *Verdict) bool {
 	return v.Step == earlier.Step && slices.EqualFunc(v.seats, earlier.seats, sameProcess)
 }
 
-// Restarts returns the requests of the step Restart.
+// Restarts returns the requests of the step Restart. They are to be sent at the same time, or else a node could be back
+// in its cluster before the next one has left.
 func (b *Bootstrap) Restarts(v *Verdict) (requests []Handover) {
+	kind := wire.ControlRestart
+	if b.StartOver {
+		kind = wire.ControlStartOver
+	}
 	for i, r := range slices.Backward(v.seats) {
 		if r.Standing.Spent {
-			requests = append(requests, handover(i, b.Peers[i], r, wire.ControlRestart, ""))
+			requests = append(requests, handover(i, b.Peers[i], r, kind, ""))
 		}
 	}
 	return requests
@@ -298,8 +316,9 @@ type Founding struct {
 func (b *Bootstrap) Found(
 	v *Verdict, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64,
 ) (*Founding, error) {
-	f := &Founding{MaxLeaseMillis: b.maxLease(v.seats)}
-	h := &auth.CredentialHandOver{PriorLeaseMillis: f.MaxLeaseMillis, Overrides: b.AfterLoss}
+	b.founded = domain
+	f := &Founding{MaxLeaseMillis: b.maxLease(v)}
+	h := &auth.CredentialHandOver{PriorLeaseMillis: f.MaxLeaseMillis, Overrides: b.AfterLoss || b.StartOver}
 	c := auth.BootstrapCredential{
 		Domain: domain, MaxLeaseMillis: f.MaxLeaseMillis, HandOver: h, AfterLoss: !b.NoPause,
 		TokenBase: b.TokenFloor, NotBeforeMillis: nowMillis - clockSlack.Milliseconds(),
@@ -331,13 +350,17 @@ func (b *Bootstrap) Found(
 	return f, nil
 }
 
-// maxLease returns the longest lease of the new cluster, in ms. After a loss the default is that of the lost cluster.
-func (b *Bootstrap) maxLease(seats []*Report) uint32 {
+// maxLease returns the longest lease of the new cluster, in ms. In place of an old cluster, the default is that
+// cluster's limit.
+func (b *Bootstrap) maxLease(v *Verdict) uint32 {
+	if b.StartOver {
+		return cmp.Or(b.MaxLeaseMillis, v.MaxLeaseMillis)
+	}
 	if b.MaxLeaseMillis != 0 || !b.AfterLoss {
 		return cmp.Or(b.MaxLeaseMillis, usualMaxLeaseMillis)
 	}
 	var known uint32
-	for _, r := range seats {
+	for _, r := range v.seats {
 		known = max(known, r.knownMaxLease())
 	}
 	return cmp.Or(known, wire.MaxLeaseMillis)

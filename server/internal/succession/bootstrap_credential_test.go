@@ -104,7 +104,7 @@ func TestBootstrapRefusesANodeWithoutSurveys(t *testing.T) {
 }
 
 func TestBootstrapAsksTheRightProcessesInAFixedOrder(t *testing.T) {
-	reports := seatsOf("eue")
+	reports := seatsOf("euu")
 	f, _ := found(t, new(Bootstrap), reports)
 	if f.StateIn != 2 || len(f.Handovers) != 3 || f.Handovers[0].Seat != 3 || f.Handovers[2].Seat != 1 {
 		t.Errorf("the founding is %+v", f)
@@ -141,5 +141,14 @@ func TestNodeChecksTheCredentialOfABootstrap(t *testing.T) {
 		if why := reports[0].BootstrapRefusal(c); !strings.Contains(why, test.says) {
 			t.Errorf("the node says %q, and should say %q", why, test.says)
 		}
+	}
+}
+
+func TestNodeWithAnOutdatedListTakesTheCredentialAfterALoss(t *testing.T) {
+	reports := seatsOf("lle")
+	reports[0].Standing.Peers = []string{addrOf(1), addrOf(2), "moved:1"}
+	_, c := found(t, &Bootstrap{AfterLoss: true}, reports)
+	if why := reports[0].BootstrapRefusal(c); why != "" {
+		t.Errorf("the node %s", why)
 	}
 }

@@ -19,6 +19,7 @@ func seatsOf(letters string) (reports []*Report) {
 	for i, letter := range letters {
 		r := restarted()[addrOf(i+1)]
 		r.Standing = &Standing{Waits: true, Seat: r.Seat, PeerAddr: addrOf(i + 1), Peers: allSeats}
+		r.Outlook = new(Outlook)
 		if letter != 'l' {
 			r.Homes, r.Roster, r.MaxLeaseMillis, r.TokenMark = nil, raft.Roster{}, 0, 0
 		}
@@ -73,7 +74,7 @@ func TestBootstrapVerdicts(t *testing.T) {
 		"a refounding that has lost a disk": {seats: "lle", afterLoss: true, step: Restart,
 			change: func(r []*Report) { r[1].Founding, r[1].Standing.Spent = true, true }},
 		"a node of another cluster": {seats: "eel", step: Refuse, change: func(r []*Report) { leadsElsewhere(r[2]) },
-			says: "n3:5325 is a node of a running cluster whose seats are at x:1,y:1,n3:5325, and not at n1:5325,n2:5325"},
+			says: "n3:5325 is a node of a running cluster whose seats are at x:1,y:1,n3:5325, and not at n1:5325"},
 		"another cluster without a roster": {seats: "eel", step: Refuse, says: "seats are at x:1,y:1,n3:5325",
 			change: func(r []*Report) { leadsElsewhere(r[2]).Roster = raft.Roster{} }},
 		"a cluster that names no address": {seats: "eel", step: Runs, change: func(r []*Report) {
@@ -103,12 +104,19 @@ func TestBootstrapVerdicts(t *testing.T) {
 		}},
 		"lost":                  {seats: "lll", step: Wait, says: "run `ticketing cluster refound`"},
 		"lost, but refoundable": {seats: "lll", afterLoss: true, step: Refuse, says: "run `ticketing cluster refound`"},
-		"lost with a disk":      {seats: "ele", step: Wait, says: "seat 2 (n2:5325) has the state of a lost cluster"},
-		"given up":              {seats: "ele", afterLoss: true, step: Start},
+		"lost, and the nodes refound it": {seats: "lll", afterLoss: true, step: Refuse, says: "by themselves",
+			change: func(r []*Report) { r[0].Automatic, r[1].Automatic, r[2].Automatic = true, true, true }},
+		"lost with a disk": {seats: "ele", step: Wait, says: "seat 2 (n2:5325) has the state of a lost cluster"},
+		"given up":         {seats: "ele", afterLoss: true, step: Start},
 		"a survivor": {seats: "lle", afterLoss: true, step: Restart,
 			change: func(r []*Report) { r[0].Standing.Spent = true }},
 		"a call from a survivor": {seats: "lle", afterLoss: true, step: Start,
 			change: func(r []*Report) { r[0].Domain, r[2].Standing.Caller.Domain = raft.Domain{9}, raft.Domain{9} }},
+		"no call, and every node has been in a domain": {seats: "uuu", step: Start, change: func(r []*Report) {
+			r[0].Domain, r[1].Domain, r[2].Domain = raft.Domain{9}, raft.Domain{9}, raft.Domain{9}
+		}},
+		"state without a roster": {seats: "lee", afterLoss: true, step: Start,
+			change: func(r []*Report) { r[0].Roster = raft.Roster{} }},
 		"a call from elsewhere": {seats: "eee", step: Wait, says: "whose client address is n9:5225",
 			change: func(r []*Report) { r[2].Standing.Caller = Caller{raft.Domain{9}, "n9:5225"} }},
 		"another seat": {seats: "eee", step: Refuse, says: "leads to the node of seat 3",
@@ -179,6 +187,7 @@ func TestBootstrapLimitAndPause(t *testing.T) {
 
 func TestStandingIsDecodedWholeOrNotAtAll(t *testing.T) {
 	r := seatsOf("l")[0]
+	r.Outlook = nil
 	long := r.Encode()
 	if got, err := DecodeReport(long); err != nil || !reflect.DeepEqual(got, r) {
 		t.Fatalf("%+v, %v", got, err)

@@ -114,6 +114,9 @@ func (b *simBootstrapper) send(requests []succession.Handover) {
 		again()
 		return
 	}
+	if r := requests[0].Request; r.Kind == wire.ControlStartOver {
+		b.w.startsOver = append(b.w.startsOver, r.Self.Incarnation)
+	}
 	b.ask(requests[0].Addr, requests[0].Request, func(reply *wire.ControlReply, err error) {
 		if err == nil && reply.Code == wire.ControlDone {
 			b.send(requests[1:])

@@ -3,6 +3,8 @@
 package simulation
 
 import (
+	"slices"
+
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/cluster"
 )
@@ -43,6 +45,9 @@ func (c *simRules) checkVacant(r *simRecord, admit *raft.Control) {
 
 // checkNotEnded checks a process that restarts for a bootstrap: its cluster is lost, if the operator could see that.
 func (w *world) checkNotEnded(p *simProcess) {
+	if slices.Contains(w.startsOver, p.Member.Self.Incarnation) {
+		return
+	}
 	node := p.Member.Raft()
 	if node == nil || w.hosts[w.opt.voters].starts > 0 { // A spare machine may be out of the operator's reach.
 		return

@@ -50,6 +50,8 @@ type world struct {
 	parts     []string // that have taken place
 
 	operatorSkew int64 // ms by which the clock of commands is ahead
+
+	startsOver []raft.Incarnation // the processes that an operator has told to end although their cluster runs
 }
 
 const (

@@ -17,16 +17,22 @@ const (
 	highestTokenFloor = 1 << 62
 )
 
-const bootstrapDetails = `Start all 3 or 5 nodes with TICKETING_WHEN_EMPTY=wait, and run this command with the same
-TICKETING_PEERS as the nodes. The command starts a cluster only if every node answers, and no node has the state of an
+const bootstrapDetails = `Start all 3 or 5 nodes with the files of ticketing cluster init, and run this command with the
+same TICKETING_PEERS as the nodes. It starts a cluster only if every node answers, and no node has the state of an
 earlier cluster. If the cluster already runs, the command changes nothing, so it is safe to run it again.
 
 The new cluster grants no locks at first, because the disks of an earlier cluster may have been wiped while a client
 still holds a lock. This pause lasts for --max-lease, or for a longer limit that a node remembers.
 
-Use --after-loss if the cluster is lost and a machine or disk is gone too, so that ticketing cluster refound refuses.
-First start an empty node in place of each missing one. Make sure that the old nodes run nowhere else, or two clusters
-will grant the same locks. If all disks are gone, do not give a shorter --max-lease than the lost cluster had.
+Use --start-over to change the longest lease or the number of nodes. It ends the running cluster, and starts a new one
+on the seats of TICKETING_PEERS, so the held locks are lost. Each of these nodes must have the same list, and together
+they must include a majority of the old nodes (all of them, without TICKETING_AFTER_LOSS=refound-majority). The command
+checks that before it ends anything. Never put this flag into a script that may run again.
+
+Use --after-loss if a majority of the disks is gone, or if the nodes cannot refound their cluster for another reason.
+First start an empty node in place of each missing one. Make sure that the old nodes run nowhere else, and never start
+again with their old disks, or two clusters will grant the same locks. If all disks are gone, do not give a shorter
+--max-lease than the lost cluster had.
 
 Fencing tokens start from the clock, and above those that the nodes remember. If your tokens are ahead of the clock, as
 after a --token-floor, and a majority of the disks is gone, give a --token-floor above every token that was granted.`
@@ -35,8 +41,8 @@ after a --token-floor, and a majority of the disks is gone, give a --token-floor
 func BootstrapCommand() *cli.Command {
 	c := &cli.Command{
 		Name:    "cluster bootstrap",
-		Args:    "[--max-lease D] [--no-pause | --after-loss]",
-		Summary: "start a new cluster on nodes that are waiting for one",
+		Args:    "[--max-lease D] [--no-pause | --start-over | --after-loss]",
+		Summary: "start a new cluster, or start over with other limits or nodes",
 		Details: bootstrapDetails,
 		Environ: clusterEnviron("the peer addresses of all nodes, in the order of their seats (--peer)"),
 		Exits: []string{
@@ -50,11 +56,13 @@ func BootstrapCommand() *cli.Command {
 	var peers cli.ListFlag
 	c.Flags.Var(&peers, "peer", "the `HOST[:PORT]` of a node; repeat it for all seats, in their order")
 	c.Flags.DurationVar(&o.MaxLease, "max-lease", time.Minute,
-		"the longest lease, 1s to 250s; it cannot be changed later")
+		"the longest lease, 1s to 250s; only --start-over changes it later")
 	c.Flags.DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for all nodes to answer")
 	c.Flags.Uint64Var(&o.TokenFloor, "token-floor", 0, "all fencing tokens are above this `number`")
 	c.Flags.BoolVar(&o.NoPause, "no-pause", false, "grant locks at once; safe only if there was no earlier cluster")
 	c.Flags.BoolVar(&o.AfterLoss, "after-loss", false, "replace a lost cluster; --max-lease defaults to its limit")
+	c.Flags.BoolVar(&o.StartOver, "start-over", false,
+		"end the running cluster, and start a new one; --max-lease defaults to the old limit")
 	asJSON := c.Flags.Bool("json", false, "print JSON")
 	c.Run = func(p *cli.Process, _ []string) error {
 		if err := checkBootstrapFlags(&o); err != nil {
@@ -87,6 +95,11 @@ func checkBootstrapFlags(o *control.BootstrapOptions) error {
 	case o.NoPause && o.AfterLoss:
 		return cli.UsageError("--no-pause says that there was no earlier cluster, and --after-loss that there was " +
 			"one: give only one of them")
+	case o.StartOver && o.NoPause:
+		return cli.UsageError("--start-over must wait for the leases of the old cluster: leave out --no-pause")
+	case o.StartOver && o.AfterLoss:
+		return cli.UsageError("--start-over ends a cluster that has its disks, and --after-loss replaces one that " +
+			"has lost them: give only one of them")
 	}
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/ticketing/internal/cli"
-	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 )
@@ -75,7 +74,7 @@ func (f *initFolders) checkFlagsWithHosts(c *cli.Command) error {
 
 // peersOfHosts returns the peer addresses of the seats, in their order.
 func peersOfHosts(hosts []string) (peers []string, err error) {
-	if !raft.ValidSize(len(hosts)) {
+	if len(hosts) != 3 && len(hosts) != 5 {
 		return nil, cli.UsageError("a cluster has 3 or 5 nodes, but the folder is followed by %d hosts. Use: %s",
 			len(hosts), hostsUsage)
 	}

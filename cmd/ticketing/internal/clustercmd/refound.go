@@ -13,7 +13,7 @@ import (
 // refounding is what `cluster refound` prints as JSON.
 type refounding struct {
 	*control.Loss
-	Domain string `json:"domain,omitempty"` // of the new cluster, once every seat has taken it; hex
+	Domain string `json:"domain,omitempty"` // of the new cluster, once the founders have taken it; hex
 	Open   bool   `json:"open"`             // the new cluster has opened
 }
 
@@ -23,17 +23,21 @@ func RefoundCommand() *cli.Command {
 		Name:    "cluster refound",
 		Args:    "[--ask]",
 		Summary: "recover a lost cluster on the same machines, as after a power cut",
-		Details: `A cluster is lost when a majority of its processes has ended at the same time. Start all nodes
-again, and run this command. It goes ahead only if the cluster is lost, and every node answers and still has its state
-directory. If a machine or disk is gone, use ticketing cluster bootstrap --after-loss instead.
+		Details: `With TICKETING_AFTER_LOSS=refound-majority or refound, the nodes recover by themselves, and you need
+this command only with --ask, to see what they wait for.
+
+A cluster is lost when a majority of its processes has ended at the same time. Start the nodes again, and run this
+command. It goes ahead only if the cluster is lost, and enough nodes answer and still have their state directories. If
+all nodes have ever run with refound-majority, a majority is enough, and the other seats stay vacant until their nodes
+return. Otherwise every node is needed. If too many disks are gone, use ticketing cluster bootstrap --after-loss.
 
 Each node then restarts. With TICKETING_WHEN_EMPTY=wait, it does so by itself. Otherwise it exits with 1, and its
 supervisor must start it again within 2 min. You do not need to change any configuration.
 
 The locks that were held are gone, and fencing tokens keep growing. The new cluster grants locks as soon as the old
-leases have ended. With TICKETING_AFTER_LOSS=refound, the nodes recover without this command.`,
+leases have ended.`,
 		Exits: []string{
-			"0 every node has accepted the new cluster; with --ask: refounding is possible",
+			"0 the nodes have accepted the new cluster; with --ask: refounding is possible",
 			"1 refounding is not possible; the output says why", wrongUsage, unknownOutcome,
 		},
 		Example: "ticketing cluster refound",
@@ -68,8 +72,12 @@ func refound(ctx context.Context, client *control.Client, onlyAsk bool, w io.Wri
 	if result.Domain, err = client.Refound(ctx, result.Loss); err != nil {
 		return result, err
 	}
-	fmt.Fprintf(w, "all seats have taken the new cluster, domain %s; the locks of the old one are lost\n",
-		result.Domain)
+	founders := "all seats"
+	if len(result.VacantSeats) > 0 {
+		founders = "the other seats"
+	}
+	fmt.Fprintf(w, "%s have taken the new cluster, domain %s; the locks of the old one are lost\n",
+		founders, result.Domain)
 	status, open := client.AwaitDomain(ctx, result.Loss, result.Domain)
 	switch result.Open = open; {
 	case !open:
@@ -101,6 +109,9 @@ func printLoss(w io.Writer, loss *control.Loss) {
 		fmt.Fprintln(w, "yes: the cluster is lost, and can be refounded")
 	} else {
 		fmt.Fprintln(w, "no: "+cli.PlainText(loss.Why))
+	}
+	for _, seat := range loss.VacantSeats {
+		fmt.Fprintf(w, "seat %d stays vacant: start its node when you can, with its old disk or an empty one\n", seat)
 	}
 }
 
