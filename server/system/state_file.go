@@ -132,7 +132,11 @@ func (f *StateFile) Recover() (kept cluster.Kept, last restart.Record, warning s
 		return kept, alone.AfterDamage(last), warning, nil
 	}
 	kept.Marker.NoteToken(kept.Marker.TokenMark) // the lost write may have moved the mark
-	kept.Marker.LongestLeaseMillis = 0           // and it may have named a longer lease
+	// It may also have named a longer lease, but only of another cluster. A node with a marked roster writes both slots
+	// before it enters one.
+	if !kept.Marker.Roster.Marked {
+		kept.Marker.LongestLeaseMillis = 0
+	}
 	return kept, last, warning + "this node goes on with the other slot", nil
 }
 
