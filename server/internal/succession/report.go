@@ -43,7 +43,8 @@ type Report struct {
 // Outlook is the part of a report by which a majority chooses its founders, and its moment.
 type Outlook struct {
 	LeaderlessMillis uint32 // how long the process has had no leader, at least
-	// Avoids are the seats that did not answer its last survey, or have made its last attempt to found a successor fail.
+	// Avoids are the seats that did not answer its last survey, or have made its last attempt to found a successor
+	// fail.
 	Avoids SeatSet
 }
 

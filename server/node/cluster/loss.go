@@ -205,7 +205,8 @@ func (m *Node) foundSuccessor(now lock.Time, survey *succession.Survey) {
 		m.foundingFailed(now, err)
 		return
 	}
-	own := slices.IndexFunc(handovers, func(h succession.Handover) bool { return h.Request.Self == peer.PairOf(m.Self) })
+	isOwn := func(h succession.Handover) bool { return h.Request.Self == peer.PairOf(m.Self) }
+	own := slices.IndexFunc(handovers, isOwn)
 	m.loss.surveyAt = engine.Never
 	m.handOverSuccessor(now, slices.Concat(handovers[:own], handovers[own+1:], handovers[own:own+1]))
 }

@@ -171,6 +171,7 @@ func (m *Node) chores(now lock.Time) {
 	if now.Mono-m.writes.StartAt >= markerPeriod {
 		m.writes.Wanted = true
 	}
+	m.leaveIfInTheWay(now.Mono)
 }
 
 // isEnding reports whether this process has ended its work, or is about to.

@@ -4,10 +4,14 @@ package cluster
 // survive that is written twice.
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/restart"
 )
 
@@ -32,6 +36,9 @@ type stateSlots struct {
 	// guarded says that this node follows the rules of a marked roster: its roster is marked, or may be so before the
 	// node hears of it. It stays set.
 	guarded bool
+
+	stuckAt    uint64 // the commit index at which the cluster waits for this node's disk; 0: it does not
+	stuckSince int64  // mono ns
 }
 
 // noteWritten counts a write that has succeeded, and reports whether the other slot needs one too.
@@ -65,5 +72,26 @@ func (m *Node) handOverAtDiskFailure() {
 		m.handedOverForDisk = false
 	case m.leads() && m.registry().Roster.Marked && !m.handedOverForDisk:
 		m.handedOverForDisk = m.replica.raft.TransferLeadership(raft.Member{}) == nil
+	}
+}
+
+// stuckLimit is how long a node lets its cluster wait for a disk that has failed.
+const stuckLimit = 15 * time.Second
+
+// leaveIfInTheWay ends a process whose failed disk keeps the cluster from committing anything. Its vote would keep a
+// leader in office that can neither grant a lock nor let a restarted node in, and the others would never refound.
+func (m *Node) leaveIfInTheWay(now int64) {
+	s, status := &m.slots, raft.Status{}
+	if m.writes.Failure != nil && m.headroom() == 0 && m.hearsLeader() && m.registry().Roster.Marked {
+		status = m.replica.raft.Status()
+	}
+	switch {
+	case status.Commit == status.Last:
+		s.stuckAt = 0
+	case status.Commit != s.stuckAt:
+		s.stuckAt, s.stuckSince = status.Commit, now
+	case now-s.stuckSince >= int64(stuckLimit):
+		const text = "the cluster has waited %v for this node's state file (%v): repair the disk; %w"
+		m.carryOut(entry.End{Err: fmt.Errorf(text, stuckLimit, m.writes.Failure, succession.ErrRestartAsNew)})
 	}
 }
