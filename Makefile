@@ -9,7 +9,7 @@ FUZZJOBS  ?= 1
 SEEDS     ?= 10000
 RUNS      ?= 10
 # The tests of the simulation that run seeds. Each of them is a step of .ci/all.
-STORIES   := TestSim TestSimAlone TestSimLosses TestSimWaiting
+STORIES   := TestSim TestSimAlone TestSimLosses TestSimWaiting TestSimMajority
 OUT       := bin/ticketing
 TIME      := 1m
 VERSION   ?= $(shell deploy/package/version)

@@ -34,7 +34,7 @@ func (h *simHost) wipe() {
 		h.running.crash(h.w.chance(500))
 	}
 	h.starts++ // so that no write of an earlier process arrives
-	h.disk.files, h.disk.marker = map[string][]byte{}, nil
+	h.disk.files, h.disk.marker, h.disk.id = map[string][]byte{}, nil, 0
 }
 
 // simBootstrapper is an operator who runs `ticketing cluster bootstrap`. It takes the same steps as

@@ -23,9 +23,11 @@ type checks struct {
 	looks     int
 	lost      map[uint64]simLost // acquires whose grant no kernel has taken whole, by owner
 	keys      []lock.KeyInfo
-	rules     []*simRules  // of each domain
-	abandoned []*simSocket // that their clients left open
-	advice    string       // a node has said, without an if, that a new cluster is needed
+	rules     []*simRules                      // of each domain
+	abandoned []*simSocket                     // that their clients left open
+	processes map[raft.Incarnation]*simProcess // that has had each incarnation
+	latest    *simRules                        // of the domain that has opened last
+	advice    string                           // a node has said, without an if, that a new cluster is needed
 }
 
 // simLost is when and by whom a connection was closed.

@@ -130,11 +130,12 @@ func (f *simFounder) ask(addr string, request *wire.ControlRequest, then func(*w
 
 // foundRecklessly asks nobody. It hands a successor with the roster of a marker to some machines, whatever their state.
 // The nodes' own checks must keep that safe.
-func (w *world) foundRecklessly(of *simHost, to []*simHost) {
+func (w *world) foundRecklessly(of *simHost, to []*simHost, vacant ...raft.Seat) {
 	k := of.disk.marker
 	c := auth.BootstrapCredential{
 		Domain: w.freshDomain(), AfterLoss: true, NotBeforeMillis: w.wall() - 60_000, NotAfterMillis: w.wall() + 30_000,
 		Generation: k.Roster.Generation, MaxLeaseMillis: k.MaxLeaseMillis, TokenBase: raft.ClockTokenBase(w.wall()),
+		Marked: k.Roster.Marked, VacantSeats: uint8(succession.SetOf(vacant...)),
 	}
 	for i, seat := range k.Roster.Seats {
 		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: seat.PeerAddr})
@@ -154,17 +155,20 @@ func (w *world) foundRecklessly(of *simHost, to []*simHost) {
 	}
 }
 
-// olderDriver makes a node speak peer protocol 2.
-type olderDriver struct{ *cluster.Node }
+// olderDriver makes a node speak an older peer protocol.
+type olderDriver struct {
+	*cluster.Node
+	version uint16
+}
 
 func (d olderDriver) Identity(other raft.Member) peer.Identity {
 	id := d.Node.Identity(other)
-	id.Version = wire.PeerVersionRoster - 1
+	id.Version = d.version
 	return id
 }
 
-// speakOlderVersion makes a process that has not entered yet one of the last version, if its machine has that. Such a
-// program cannot read format 3: then the operator installs the new one.
+// speakOlderVersion makes a process that has not entered yet one of an older version, if its machine has that. When
+// such a program cannot read the format of the state file, the operator installs the new one.
 func (p *simProcess) speakOlderVersion() {
 	h, w := p.h, p.w
 	if h.older && h.disk.format() > 2 {
@@ -173,10 +177,16 @@ func (p *simProcess) speakOlderVersion() {
 		}
 		h.older = false
 	}
-	if p.older = h.older; p.older {
-		random := rand.New(rand.NewPCG(w.rng.Uint64(), 1))
-		p.Member.Transport = peer.New(olderDriver{p.Member}, w.secrets, p.Engine.Log, random)
+	h.lacksMajority = h.lacksMajority && h.disk.format() < 4
+	p.older, p.lacksMajority = h.older, h.lacksMajority
+	if !p.older && !p.lacksMajority {
+		return
 	}
+	driver := olderDriver{p.Member, wire.PeerVersionMajority - 1}
+	if p.older {
+		driver.version = wire.PeerVersionRoster - 1
+	}
+	p.Member.Transport = peer.New(driver, w.secrets, p.Engine.Log, rand.New(rand.NewPCG(w.rng.Uint64(), 1)))
 }
 
 // limitLeases gives the machines a bootstrap credential with a longest lease (ticketing cluster init --max-lease).

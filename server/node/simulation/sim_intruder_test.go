@@ -44,7 +44,7 @@ func (w *world) copyOf(h *simHost) *simHost {
 		w: w, index: simHosts, original: h, monoBase: h.monoBase, retiring: true,
 		peerAddr: fmt.Sprintf("10.0.0.%d:5325", simHosts+1), clientAddr: fmt.Sprintf("10.0.0.%d:5225", simHosts+1),
 		bootstrap: h.bootstrap, join: h.join, seat: h.seat, waits: h.waits, older: h.older, sets: h.sets,
-		disk: h.disk.clone(),
+		lacksMajority: h.lacksMajority, disk: h.disk.clone(),
 	}
 	w.copy.start()
 	return w.copy
@@ -56,7 +56,7 @@ func (d *simDisk) clone() simDisk {
 	for name, content := range d.files {
 		files[name] = slices.Clone(content)
 	}
-	return simDisk{files: files, marker: d.marker}
+	return simDisk{id: d.id, files: files, marker: d.marker}
 }
 
 // home is the machine whose state directory h has.

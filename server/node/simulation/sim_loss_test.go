@@ -137,9 +137,15 @@ func (l *simLosses) plan(end int64, mixed bool) {
 	if mixed {
 		w.often("upgrade", 1, 0, 3*sec, end, func() { l.changeVersion(anyHost()) })
 	}
+	l.aimOutages(simLossSteps)
+}
+
+// aimOutages draws outages that wait for some of these steps.
+func (l *simLosses) aimOutages(steps []string) {
+	w := l.w
 	for i := range w.rng.IntN(4) {
 		aim := simAim{
-			step: simPick(w.rng, simLossSteps...), nth: 1 + w.rng.IntN(3), whom: w.rng.IntN(2),
+			step: simPick(w.rng, steps...), nth: 1 + w.rng.IntN(3), whom: w.rng.IntN(2),
 			delay: simPick(w.rng, 0, 0, w.between(0, 50*ms), w.between(0, sec)),
 		}
 		if w.takes("aim", i) {

@@ -5,13 +5,32 @@ package simulation
 import (
 	"testing"
 
+	"ticketing.internal/auth"
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/internal/succession"
 )
 
-// refoundByMajority sets TICKETING_AFTER_LOSS=refound-majority on all machines.
+// refoundByMajority sets TICKETING_AFTER_LOSS=refound-majority on all machines, and checks its promise from now on.
 func (w *world) refoundByMajority() {
+	w.watchComeback()
 	for _, h := range w.hosts {
-		h.sets = func(c *config.Config) { c.Cluster.Refound, c.Cluster.RefoundMajority = true, true }
+		h.sets = setRefoundMajority
+	}
+}
+
+// These are values of TICKETING_AFTER_LOSS, for simHost.sets.
+func setRefound(c *config.Config)         { c.Cluster.Refound = true }
+func setRefoundMajority(c *config.Config) { c.Cluster.Refound, c.Cluster.RefoundMajority = true, true }
+
+// waitsInItsSeat gives a spare machine the variables that the setting needs, for the seat of its join credential.
+func (h *simHost) waitsInItsSeat(c *config.Config) {
+	seat := h.seat
+	if join, _, err := auth.ParseJoin(h.w.secrets, h.join); err == nil {
+		seat = int(join.Seat)
+	}
+	if seat != 0 {
+		c.Cluster.WaitWhenEmpty, c.Cluster.Seat, c.Cluster.Peers = true, seat, h.w.seatAddrs()
+		c.Cluster.Peers[seat-1] = h.peerAddr
 	}
 }
 
@@ -93,4 +112,102 @@ func TestScheduleSurvivorWaitsForASilentSeat(t *testing.T) {
 			})
 		})
 	}
+}
+
+// One founder has been out for long, while the two other nodes granted a lease. That must not shorten the pause.
+func TestScheduleVacantSeatHasNoAge(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensMarked()
+		long := s.others(s.leading())[0]
+		s.isolates(long)
+		s.losesPower(long)
+		s.pass(50 * sec)
+		hold := s.gets(s.client(s.leading()), "other", 60_000)
+		others := s.others(long)
+		others[0].vanishes()
+		s.losesPower(others[1])
+		s.connect()
+		s.grantsWithin(75*sec, hold)
+	})
+}
+
+func TestScheduleSurvivorSendsItsClientsAway(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensMarked()
+		survivor := s.leading()
+		s.isolates(survivor)
+		s.pass(25 * sec)
+		first := s.client(survivor).conn // No idle timeout ends this one.
+		s.pass(4 * sec)
+		s.check(!first.ended, "the client is sent away early")
+		s.pass(5 * sec)
+		s.check(first.ended, "the client stays")
+
+		late := newSimClient(s.world, survivor.index)
+		late.connect()
+		second := late.conn
+		s.pass(sec)
+		s.check(second.ended && !second.open, "a new client is welcome")
+		s.connect()
+		s.whole()
+		s.client(survivor)
+	})
+}
+
+// After a power cut, the first seat has a fault that lasts. The others need no second attempt.
+func TestScheduleFaultySeatBlocksNothing(t *testing.T) {
+	faults := map[string]func(s *schedule, h *simHost){
+		"it cannot be reached": func(_ *schedule, h *simHost) { h.dropsIncoming = true },
+		"it cannot dial":       func(_ *schedule, h *simHost) { h.dropsOutgoing = true },
+		"its disk fails":       func(_ *schedule, h *simHost) { h.disk.broken = true },
+		"its clock is wrong":   func(_ *schedule, h *simHost) { h.skew = simJump },
+		"it is in a crash loop": func(s *schedule, h *simHost) {
+			h.loops = true
+			for i := range int64(40) {
+				s.after(i*2*sec, func() { s.losesPower(h) })
+			}
+		},
+	}
+	for name, fault := range faults {
+		t.Run(name, func(t *testing.T) {
+			playSeeds(t, 3, 1, func(s *schedule) {
+				hold := s.opensMarked()
+				fault(s, s.hosts[0])
+				s.losesPower(s.seated()...)
+				s.grantsWithin(75*sec, hold)
+			})
+		})
+	}
+}
+
+// By the clocks, each node finds a founder in a lower seat than its own, except the first, which finds no majority.
+func TestScheduleNextFounderTriesInItsTurn(t *testing.T) {
+	playSeeds(t, 5, 1, func(s *schedule) {
+		hold := s.opensMarked()
+		for i, skew := range []int64{-40_000, 0, 40_000, 40_000, 40_000} {
+			s.hosts[i].skew = skew
+		}
+		s.losesPower(s.seated()...)
+		s.grantsWithin(75*sec, hold)
+	})
+}
+
+// A machine comes back with the disk of an earlier cluster, whose roster has a higher generation.
+func TestScheduleRosterOfAnotherCluster(t *testing.T) {
+	playSeeds(t, 3, 1, func(s *schedule) {
+		hold, stranger := s.opensMarked(), s.hosts[0]
+		s.comesBackEmpty(s.hosts[1])
+		s.whole()
+		s.pass(sec)
+		earlier := stranger.disk.clone()
+		s.comesBackEmpty(s.seated()...)
+		s.bootstraps(succession.Bootstrap{MaxLeaseMillis: 60_000, AfterLoss: true})
+		s.grantsWithin(65*sec, hold)
+
+		stranger.wipe()
+		stranger.disk = earlier
+		s.losesPower(s.others()...)
+		stranger.start()
+		s.grantsWithin(75*sec, hold)
+	})
 }

@@ -50,11 +50,15 @@ type simHost struct {
 	exits                []error
 	said                 []string // log lines, in a schedule
 	older                bool     // its program speaks peer protocol 2
+	lacksMajority        bool     // its program speaks peer protocol 4
 	waits                bool     // it has TICKETING_WHEN_EMPTY=wait, and the first machines as TICKETING_PEERS
 	retiring             bool     // its seat is being given to another host
 	monoBase, skew       int64    // ns, ms
 	astray               int64    // until when names lead elsewhere
 	starts               int
+	upSince              int64 // when it was started last, other than after an exit of its own
+	loops                bool  // it is in a crash loop
+	exited               bool  // its process has ended by itself, and the supervisor starts the next one
 	resolver             simResolver
 	rots                 bool                 // a slot of its state file is damaged before the next start
 	tunnelClosed         bool                 // new connections to other nodes are refused, and open ones stay
@@ -75,6 +79,7 @@ type simHost struct {
 
 // simDisk is a state directory in memory.
 type simDisk struct {
+	id      int // tells state directories apart, and a copy has its original's; 0: no process has used it
 	files   map[string][]byte
 	marker  *restart.Marker // what a restart would find, also after the machine has lost its power
 	writes  int             // of it
@@ -146,20 +151,24 @@ func (d *simDisk) Close() error             { return nil }
 
 // simProcess is one life of a server.
 type simProcess struct {
-	w        *world
-	h        *simHost
-	id       int
-	alive    bool
-	restarts bool // once it has stopped
-	paused   bool
-	older    bool   // it speaks peer protocol 2
-	woke     int64  // when a pause ended last
-	served   bool   // when it was looked at last
-	hash     uint64 // of the lock table, then
-	rules    *simRules
-	accepted *raft.InitialConfig
-	founds   raft.Member // as which it has taken the credential of its domain
-	held     []func()    // what waits for the end of the pause
+	w             *world
+	h             *simHost
+	id            int
+	alive         bool
+	restarts      bool // once it has stopped
+	paused        bool
+	older         bool   // it speaks peer protocol 2
+	woke          int64  // when a pause ended last
+	served        bool   // when it was looked at last
+	hash          uint64 // of the lock table, then
+	rules         *simRules
+	disk          simDisk // as at its start. Its files follow all writes, also of later processes, until the disk is wiped.
+	lacksMajority bool    // it speaks peer protocol 4
+	majority      bool    // it has TICKETING_AFTER_LOSS=refound-majority
+	ledAt         int64   // when it last led, heard a leader, or started
+	accepted      *raft.InitialConfig
+	founds        raft.Member // as which it has taken the credential of its domain
+	held          []func()    // what waits for the end of the pause
 	*node.Node
 	lines  []slog.Record // logged since it was looked at last
 	sealed bool          // its last write is made
@@ -205,6 +214,14 @@ func (h *simHost) start() {
 	}
 	w := h.w
 	h.starts++
+	if !h.exited {
+		h.upSince = w.now
+	}
+	h.exited = false
+	if h.disk.id == 0 {
+		w.disks++
+		h.disk.id = w.disks
+	}
 	cfg := config.Default()
 	cfg.Listen, cfg.StateDir, cfg.AllowVolatileStateDir = h.clientAddr, "/sim", true
 	cfg.Cluster.PeerListen, cfg.Cluster.Secrets = h.peerAddr, []config.Secret{testClusterSecret}
@@ -232,7 +249,11 @@ func (h *simHost) start() {
 	if h.sets != nil {
 		h.sets(&cfg)
 	}
-	p := &simProcess{w: w, h: h, id: h.starts, alive: true}
+	if cfg.Cluster.RefoundMajority && !cfg.Cluster.WaitWhenEmpty {
+		h.waitsInItsSeat(&cfg)
+	}
+	p := &simProcess{w: w, h: h, id: h.starts, alive: true, disk: h.disk, ledAt: w.now}
+	p.majority = cfg.Cluster.RefoundMajority
 	state := &system.StateFile{Dir: cfg.StateDir, Disk: &h.disk}
 	if h.rots {
 		h.rots = false
@@ -248,6 +269,10 @@ func (h *simHost) start() {
 		return
 	}
 	w.logf("%v starts: %v", p, plan.Mode)
+	if k := plan.Marker; k != nil && !k.Roster.IsZero() {
+		w.logf("%v finds generation %d, note %d, longest lease %d ms", p, k.Roster.Generation, k.Changing,
+			k.LongestLeaseMillis)
+	}
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], w.rng.Uint64())
 	choices := cfg.NodeConfig(cfg.MaxConnections)
@@ -327,6 +352,7 @@ func (h *simHost) ended(err error) {
 		return
 	}
 	h.w.cover["exit 1"]++
+	h.exited = true
 	h.w.after(sec, h.start)
 }
 

@@ -173,6 +173,7 @@ func (c *simRules) extend(r *simRecord, index uint64) {
 			c.w.fail("commit within the log", "%v commits %d and does not hold %d", r.p, index, i)
 		}
 		c.committed = append(c.committed, simCommit{hash: at.hash, term: at.term, by: r.term})
+		c.roster.committedBy = r.config()
 		v := c.entry(i, at.term)
 		if v.config != nil {
 			c.configs = append(c.configs, simConfig{i, *v.config})
@@ -181,6 +182,7 @@ func (c *simRules) extend(r *simRecord, index uint64) {
 		if v.control == raft.ControlServiceOpen {
 			c.checkAllHoldBootstrap(i)
 			c.checkOnlyDomain()
+			c.w.check.latest = c
 		}
 		c.roster.recorded = c.roster.recorded || v.control == raft.ControlRoster
 	}

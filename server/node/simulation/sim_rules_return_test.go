@@ -66,8 +66,9 @@ func (w *world) isPreparedByOperator(under *raft.Replacement) bool {
 	return !slices.ContainsFunc(w.hosts, waitsThere) || under.ExpiresMillis > simEpoch+simLeftoverMillis/2
 }
 
-// isHealthy reports whether no fault lies on a machine that runs.
+// isHealthy reports whether no fault lies on a machine.
 func (h *simHost) isHealthy() bool {
 	network := h.dropsIncoming || h.dropsOutgoing || h.resolver != resolverWorks || h.astray > h.w.now
-	return !network && !h.running.paused && !h.disk.full && !h.disk.broken && !h.disk.hangs
+	paused := h.running != nil && h.running.paused
+	return !network && !paused && !h.disk.full && !h.disk.broken && !h.disk.hangs
 }

@@ -18,6 +18,11 @@ type simRoster struct {
 	refounded bool                  // the domain has opened as a successor
 	granting  map[*simProcess]bool  // that have been ready to grant
 	steps     map[simFoundStep]bool // that were taken
+
+	newest      raft.Roster        // that any process has applied
+	leases      raft.Leases        // that were recorded with it
+	committedBy raft.Configuration // in which the last entry was committed
+	covered     uint64             // the token up to which a majority of the disks is known to have a mark
 }
 
 // simFoundStep is a step of one process towards a successor.
@@ -48,34 +53,45 @@ func (c *simRules) checkOnlyDomain() {
 	}
 }
 
-// checkChanging checks a leader that appends a joint entry. If that lets another machine in, both slots of its state
-// file say so.
+// checkChanging checks a leader that appends a joint entry. If that lets another state directory in, both slots of the
+// leader's state file say so. With a marked roster, so do those of a majority of its homes.
 func (c *simRules) checkChanging(r *simRecord) {
 	registry := r.p.Member.Raft().Registry() // its own: a leader that is deposed may be far behind what is committed
-	under := registry.Replacement
-	predecessor := c.records[under.Predecessor] // nil in a vacant seat
-	sameDisk := under.Home == raft.Home{}
-	if predecessor != nil && !registry.Roster.Marked {
-		sameDisk = c.hosts[under.Newcomer.Incarnation] == predecessor.p.h
-	}
-	if registry.Roster.IsZero() || sameDisk {
+	under, roster := registry.Replacement, registry.Roster
+	if roster.IsZero() {
 		return
 	}
-	file, whole := r.p.h.disk.files[system.StateName], 0
-	for at := 0; at < len(file); at += restart.SlotSize {
-		slot, err := restart.Open(file[at : at+restart.SlotSize])
+	newcomer := c.w.check.processes[under.Newcomer.Incarnation]
+	if under.Home == (raft.Home{}) && newcomer.disk.id == c.w.diskOf(roster.Seats[under.Seat-1].Home).id {
+		return
+	}
+	noted := func(k *restart.Marker) bool { return k.Changing == under.Newcomer.NodeID && k.Roster.Equal(roster) }
+	if !r.p.disk.says(noted) {
+		c.w.fail("changing", "%v lets %v in, and a slot of its marker does not say so", r.p, under.Newcomer)
+	}
+	if roster.Marked {
+		c.checkNotes(r, registry, noted)
+	}
+}
+
+// diskOf returns the state directory that a home names. If that was wiped, it has the files that were there before.
+func (w *world) diskOf(home raft.Home) *simDisk {
+	return &w.check.processes[raft.Incarnation(home)].disk
+}
+
+// says reports whether the state file has a whole slot, and whether it is so in each of them.
+func (d *simDisk) says(is func(*restart.Marker) bool) (says bool) {
+	for part := range slices.Chunk(d.files[system.StateName], restart.SlotSize) {
+		slot, err := restart.Open(part)
 		if err != nil {
 			continue // torn by a write that has failed
 		}
-		m, err := restart.DecodeMarker(slot)
-		if err != nil || m.Changing != under.Newcomer.NodeID || m.Roster.IsZero() {
-			c.w.fail("changing", "%v lets %v in, and a slot of its marker says %+v", r.p, under.Newcomer, m)
+		if k, err := restart.DecodeMarker(slot); err != nil || !is(k) {
+			return false
 		}
-		whole++
+		says = true
 	}
-	if whole == 0 {
-		c.w.fail("changing", "%v lets %v in, and has no marker", r.p, under.Newcomer)
-	}
+	return says
 }
 
 // lookAtRoster checks what shows of rosters between the steps of a process.
@@ -94,6 +110,7 @@ func (c *simRules) lookAtRoster(p *simProcess) {
 	if p.older && !registry.Roster.IsZero() {
 		c.w.fail("versions", "%v speaks peer protocol 2, and has applied a roster", p)
 	}
+	c.lookAtMark(p, registry)
 	if p.serves() && !c.roster.granting[p] && p.Member.Unready(p.local()).Code == "" {
 		c.roster.granting[p] = true
 		c.checkLeasesEnded(p, registry.TokenBase)
@@ -137,6 +154,11 @@ func (c *simRules) noteFoundStep(p *simProcess) {
 	default:
 		step = "successor open"
 	}
+	c.noteStep(p, step)
+}
+
+// noteStep tells the aims of a step, which may be "", once for each process.
+func (c *simRules) noteStep(p *simProcess, step string) {
 	if at := (simFoundStep{p, step}); step != "" && !c.roster.steps[at] {
 		c.roster.steps[at] = true
 		c.w.stepped(p, step)

@@ -111,6 +111,9 @@ func (c *simRules) traced(p *simProcess, e *raft.Event) {
 		r.tick++
 		r.commits[r.tick%uint64(len(r.commits))] = r.commit
 	}
+	if e.Role == raft.RoleLeader {
+		p.ledAt = c.w.now
+	}
 	switch e.Kind {
 	case raft.EventReceived:
 		c.received(r, e.Message)
@@ -161,11 +164,11 @@ func (c *simRules) look(p *simProcess) {
 	}
 	c.lookAtRoster(p)
 	if p.Member.Raft() == nil {
-		c.hosts[p.Member.Self.Incarnation] = p.h
+		c.hosts[p.Member.Self.Incarnation], c.w.check.processes[p.Member.Self.Incarnation] = p.h, p
 		return
 	}
-	r := c.records[p.Member.Self]
-	if p.serves() && !p.served && (r == nil || c.members.open == 0 || c.members.open > r.applied || r.noop != p.term()) {
+	r := c.record(p)
+	if p.serves() && !p.served && (c.members.open == 0 || c.members.open > r.applied || r.noop != p.term()) {
 		c.w.fail("served only when open", "%v serves in term %d; open since entry %d, applied is %+v", p, p.term(), c.members.open, r)
 	}
 }
@@ -186,7 +189,7 @@ func (c *simRules) received(r *simRecord, m *raft.Message) {
 			c.w.fail("election safety", "%v and %v both send as leader of term %d", l.sends, m.From, m.Term)
 		}
 		if m.Kind != raft.MsgTimeoutNow && m.Term >= r.term {
-			r.heardTick, r.hinted = r.tick, false
+			r.heardTick, r.hinted, r.p.ledAt = r.tick, false, c.w.now
 		}
 	case raft.MsgAppendEntriesReply, raft.MsgInstallSnapshotReply:
 		if r.role != raft.RoleLeader {

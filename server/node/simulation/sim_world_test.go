@@ -43,8 +43,10 @@ type world struct {
 	reading   int64 // ns that it takes to read the clock
 	check     checks
 	aims      []simAim
-	losses    *simLosses  // nil unless majorities are killed
-	waiting   *simWaiting // nil unless the run is one of TestSimWaiting
+	losses    *simLosses   // nil unless majorities are killed
+	waiting   *simWaiting  // nil unless the run is one of TestSimWaiting
+	comeback  *simComeback // nil unless nodes have TICKETING_AFTER_LOSS=refound-majority
+	disks     int          // how many state directories there have been
 	cover     map[string]int
 	only      []string // the parts that take place; nil: all
 	parts     []string // that have taken place
@@ -237,6 +239,7 @@ func newWorld(seed uint64, log io.Writer, options func(*rand.Rand) simOptions) *
 		h.bootstrap, h.seat = text, h.index+1
 	}
 	w.check.w = w
+	w.check.processes = map[raft.Incarnation]*simProcess{}
 	w.check.done = map[uint64]string{}
 	w.check.holders, w.check.lost, w.check.recalled = map[string]*simHold{}, map[uint64]simLost{}, map[uint64]bool{}
 	return w
@@ -391,11 +394,19 @@ func (w *world) leader() *simProcess {
 	for _, h := range w.hosts {
 		if p := h.running; p != nil && p.Alone != nil {
 			return p
-		} else if p != nil && p.Member.Raft() != nil && p.serves() && (found == nil || p.term() > found.term()) {
+		} else if p != nil && p.Member.Raft() != nil && p.serves() && (found == nil || p.supersedes(found)) {
 			found = p
 		}
 	}
 	return found
+}
+
+// supersedes reports whether p has become a leader later than another. Terms begin anew in each domain.
+func (p *simProcess) supersedes(other *simProcess) bool {
+	if p.rules != other.rules {
+		return p.rules == p.w.check.latest
+	}
+	return p.term() > other.term()
 }
 
 // whole says what is missing to three voters that are in service, "" if nothing is.
@@ -432,7 +443,11 @@ func (w *world) describe() string {
 			if !p.paused {
 				why = p.Member.Unready(p.local()).String()
 			}
-			fmt.Fprintf(&b, "%v: %v %q; ", p, p.Member.Raft(), why)
+			if node := p.Member.Raft(); node != nil {
+				st := node.Status()
+				fmt.Fprintf(&b, "%v of term %d, committed %d of %d, ", st.State.Role, st.State.Term, st.Commit, st.Last)
+			}
+			fmt.Fprintf(&b, "%v: %q; ", p, why)
 		} else if h.gone != "" {
 			fmt.Fprintf(&b, "host %d ended for good: %s; ", h.index+1, h.gone)
 		}

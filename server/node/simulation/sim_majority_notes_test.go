@@ -1,0 +1,195 @@
+//go:build linux
+
+package simulation
+
+// Schedules of a marked roster: the notes of a replacement, who may found a successor, and the switch to the setting.
+
+import (
+	"strings"
+	"testing"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/config"
+)
+
+// writesUntil lets a disk that hangs take one write after the other, until something is true.
+func (s *schedule) writesUntil(h *simHost, what string, is func() bool) {
+	for end := s.now + 60*sec; !is(); s.pass(10 * ms) {
+		s.check(s.now < end, "not in a minute: %s", what)
+		h.disk.after = 1
+	}
+	h.disk.after = 0
+}
+
+func (s *schedule) roster() raft.Roster { return s.leading().running.Member.Raft().Registry().Roster }
+
+// grantsNothing checks that no leader serves for so many ns.
+func (s *schedule) grantsNothing(span int64) {
+	for end := s.now + span; s.now < end; s.pass(sec) {
+		s.check(s.leader() == nil, "%v serves", s.leader())
+	}
+}
+
+// The leader and the newcomer have healthy disks. The replacement waits until a third has the note in both slots.
+func TestScheduleReplacementWaitsForAMajorityOfNotes(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensMarked()
+		others, spare := s.others(s.leading()), s.hosts[3]
+		old, witness := others[0], others[1]
+		old.disk.hangs, witness.disk.hangs = true, true
+		spare.joins(s.prepares(old.seat, spare, 60_000))
+		s.pass(2 * sec)
+		s.writesUntil(witness, "one slot has the note", func() bool { return witness.disk.marker.Changing != 0 })
+		s.pass(2 * sec)
+		s.check(s.roster().Generation == 1, "the replacement has not waited")
+		witness.disk.hangs = false
+		s.until("the newcomer has the seat", spare.votes)
+	})
+}
+
+// leavesBehind replaces a machine, and cuts it off together with a witness. The witness has noted the replacement, and
+// neither disk knows how it has ended. Both machines are off.
+func (s *schedule) leavesBehind() (old, witness *simHost) {
+	leader, spare := s.leading(), s.hosts[3]
+	old, witness = s.others(leader)[0], s.others(leader)[1]
+	old.disk.hangs = true
+	leader.changes(func(m *raft.Message) *raft.Message {
+		witness.disk.hangs = witness.disk.hangs || leader.running.Member.Raft().Status().Configuration.Joint()
+		return m
+	})
+	s.replaces(old, spare)
+	s.pass(3 * sec)
+	for _, h := range []*simHost{old, witness} {
+		h.vanishes()
+		h.starts++ // so that the write that hangs never arrives
+		h.disk.hangs = false
+		s.setCut(h.index, leader.index, true, true)
+		s.setCut(h.index, spare.index, true, true)
+	}
+	return old, witness
+}
+
+// foundNothing checks that a majority of an outdated roster founds no successor, also if somebody tells it to.
+func (s *schedule) foundNothing(old, witness *simHost) {
+	latest := s.world.check.latest
+	s.pass(20 * sec)
+	why := old.running.Status().WhyNotReady
+	s.check(strings.Contains(why, "had begun to replace a machine"), "the replaced node says %q", why)
+	s.foundRecklessly(old, []*simHost{old, witness}, raft.Seat(1+2+3-old.seat-witness.seat))
+	s.pass(10 * sec)
+	s.check(s.world.check.latest == latest, "another domain has opened")
+}
+
+func TestScheduleOutdatedMajorityFoundsNothing(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensMarked()
+		old, witness := s.leavesBehind()
+		old.start()
+		witness.start()
+		s.foundNothing(old, witness)
+	})
+}
+
+// The witness finds a successor, and is cut off again before that has admitted it.
+func TestScheduleLatecomerKeepsItsNote(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensMarked()
+		lost := s.leader().Domain
+		old, witness := s.leavesBehind()
+		s.losesPower(s.others()...)
+		successor, cut := s.opensAnew(lost).running.Domain, s.cut
+		s.connect()
+		witness.start()
+		for end := s.now + 10*sec; witness.running.Member.Plan.Domain != successor; s.pass(ms / 10) {
+			s.check(s.now < end, "the witness does not find the successor")
+		}
+		s.cut = cut
+		old.start()
+		s.foundNothing(old, witness)
+	})
+}
+
+func TestScheduleMinorityFoundsNothing(t *testing.T) {
+	playSeeds(t, 5, 1, func(s *schedule) {
+		s.opensMarked()
+		for _, h := range s.seated() {
+			h.vanishes()
+		}
+		s.hosts[0].start()
+		s.hosts[1].start()
+		s.grantsNothing(40 * sec)
+		why := s.hosts[0].running.Status().WhyNotReady
+		s.check(strings.Contains(why, "3 of its 5 seats must take part"), "the node says %q", why)
+	})
+}
+
+// One of four founders ends after its acceptance. The other three are a quorum, but they must found anew.
+func TestScheduleAcceptanceEndsWithItsProcess(t *testing.T) {
+	playSeeds(t, 5, 2, func(s *schedule) {
+		hold := s.opensMarked()
+		s.hosts[4].vanishes()
+		s.losesPower(s.hosts[:4]...)
+		last := s.hosts[3]
+		for end := s.now + 20*sec; last.running == nil || last.running.Member.Raft() == nil; s.pass(ms / 10) {
+			s.check(s.now < end, "no successor begins")
+		}
+		first := last.running.Domain
+		last.loses(raft.MsgAppendEntriesReply)
+		for _, h := range s.others(last) {
+			s.cuts(h, last)
+		}
+		s.pass(ms) // Its acceptance arrives.
+		last.vanishes()
+		s.connect()
+		s.grantsWithin(95*sec, hold)
+		s.check(s.leader().Domain != first, "the first attempt has opened")
+	})
+}
+
+// restartsWith restarts a node with another setting, and waits until it votes again.
+func (s *schedule) restartsWith(h *simHost, sets func(*config.Config)) {
+	h.sets = sets
+	s.losesPower(h)
+	s.whole()
+	s.pass(2 * sec)
+}
+
+func TestScheduleSwitchToTheSetting(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.refoundByMajority()
+		last := s.hosts[2]
+		last.sets, last.lacksMajority = setRefound, true
+		s.opensByCommand(2000)
+		s.handsOver(s.hosts[0])
+		s.pass(2 * sec)
+
+		last.lacksMajority = false
+		s.restartsWith(last, setRefound)
+		s.check(!s.roster().Marked, "the roster is marked before all nodes have the setting")
+		s.restartsWith(last, setRefoundMajority)
+		s.check(s.roster().Marked && s.roster().Generation == 2, "the roster is %+v", s.roster())
+
+		last.sets, last.lacksMajority = setRefound, true
+		s.comesBackEmpty(last)
+		s.pass(20 * sec)
+		s.check(last.running.Member.Raft() == nil, "the older version is let in")
+		s.check(last.says("needs peer protocol 5"), "the older version is not told why")
+	})
+}
+
+// Two nodes have the setting, but their leaders have not followed its rules.
+func TestScheduleUnmarkedRosterNeedsAllSeats(t *testing.T) {
+	playSeeds(t, 3, 1, func(s *schedule) {
+		s.refoundByMajority()
+		last := s.hosts[2]
+		last.sets = setRefound
+		s.opensByCommand(2000)
+		lost := s.leader().Domain
+		s.pass(sec)
+		last.vanishes()
+		s.losesPower(s.hosts[:2]...)
+		s.grantsNothing(40 * sec)
+		last.start()
+		s.opensAnew(lost)
+	})
+}

@@ -1,0 +1,348 @@
+//go:build linux
+
+package simulation
+
+import (
+	"io"
+	"os"
+	"slices"
+	"testing"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
+)
+
+// simMajority is a run of nodes that wait, and have TICKETING_AFTER_LOSS=refound-majority or switch to it. A storm of
+// faults is followed by trials. In each trial a minority stays faulty, and simComeback sees that the others come back.
+type simMajority struct {
+	*simWaiting
+	switches bool // the nodes get the setting one by one
+	trials   int  // that have ended; a lasting fault ends with its trial
+}
+
+const (
+	switched        = "a cluster switches to the setting"
+	cameBack        = "a majority comes back by itself"
+	cameBackAgain   = "a successor is lost, and a majority comes back again"
+	latecomerJoins  = "a latecomer joins with its disk"
+	latecomerEmpty  = "a latecomer has lost its disk"
+	floorAboveClock = "the token floor is above the clock"
+	majorityFounder = "a founder asks nobody, and leaves seats vacant"
+)
+
+// simMajoritySteps are the steps at which an outage may strike.
+var simMajoritySteps = append([]string{"noted", "noted"}, simLossSteps...)
+
+// TestSimMajority is TestSimWaiting with marked rosters, and without an operator wherever the promise holds.
+func TestSimMajority(t *testing.T) {
+	if os.Getenv("SIM_SEEDS") == "" {
+		t.Setenv("SIM_SEEDS", "4")
+	}
+	must := []string{
+		cameBack, cameBackAgain, latecomerJoins, latecomerEmpty, floorAboveClock, majorityFounder, switched,
+		exceptNote, exceptClocks, "a majority notes a replacement", "a node has had no leader for 30 s",
+		"a retired machine comes back", "an outage at the step noted", slotIsDamaged, copyRuns,
+	}
+	for _, fault := range simLastingFaults {
+		must = append(must, fault.name)
+	}
+	simulate(t, runMajority, must)
+}
+
+func runMajority(seed uint64, only []string, log io.Writer) (*world, *simFailure) {
+	w := newWorldOfLosses(seed, only, log)
+	w.hosts = w.hosts[:w.opt.voters+1]
+	w.losses.automatic = true
+	w.waiting = &simWaiting{simLosses: w.losses, taken: map[simFoundStep]bool{}}
+	m := &simMajority{simWaiting: w.waiting, switches: w.chance(200)}
+	return w, w.tell(m.live)
+}
+
+// live is the story of a run.
+func (m *simMajority) live() {
+	w := m.w
+	m.open()
+	for i := range w.opt.clients {
+		c := newSimClient(w, w.rng.IntN(len(w.hosts)))
+		c.quiet = !w.takes("client", i)
+		w.after(int64(i), c.act)
+	}
+	w.addCompatClients()
+	end := w.now + w.opt.chaos/2
+	m.plan(end)
+	w.often("lease", 1, 0, 4*sec, end+600*sec, m.takeLongLease)
+	w.run(end)
+	w.heal()
+	for i := range 1 + w.rng.IntN(2) {
+		if w.takes("trial", i) {
+			m.trial()
+		}
+	}
+	m.repair()
+	m.grantsAgain()
+}
+
+// open starts the first cluster.
+func (m *simMajority) open() {
+	w := m.w
+	w.refoundByMajority()
+	w.comeback.suspended = true
+	for _, h := range w.hosts {
+		if m.switches {
+			h.sets, h.lacksMajority = setRefound, w.chance(500)
+		}
+	}
+	w.waitWhenEmpty()
+	w.switchOn()
+	w.watchReturns()
+	order := succession.Bootstrap{MaxLeaseMillis: m.maxLease, NoPause: true}
+	if w.chance(500) {
+		w.cover[floorAboveClock]++
+		order.TokenFloor = 4 * raft.ClockTokenBase(w.wall())
+	}
+	healed := w.healed
+	w.healed = true // no write fails
+	w.bootstrap(order, 60*sec)
+	w.await("the domain opens", 60*sec, w.whole)
+	w.healed = healed
+}
+
+// plan draws what happens until end.
+func (m *simMajority) plan(end int64) {
+	w := m.w
+	anyHost := func() *simHost { return simPick(w.rng, w.hosts...) }
+	w.often("fault", 1, 0, 2*w.opt.faultEvery, end, w.fault)
+	w.often("outage", 1, 2*sec, 60*sec, end, func() { m.outage(anyHost()) })
+	w.often("wipe", 1, 0, 60*sec, end, func() { m.wipe(anyHost()) })
+	w.often("command", 1, sec, 10*sec, end, func() { m.operate(anyHost()) })
+	if w.chance(500) {
+		w.often("replacement", 1, 0, 8*sec, end, func() { w.replace(anyHost(), w.chance(200)) })
+	}
+	if m.switches {
+		w.often("upgrade", 1, 0, 2*sec, end, m.changeSetting)
+	}
+	m.aimOutages(simMajoritySteps)
+}
+
+// operate has an operator run a command that nobody needs.
+func (m *simMajority) operate(h *simHost) {
+	w := m.w
+	switch k := h.disk.marker; {
+	case w.chance(100) && h.waits:
+		w.comeback.overridden = true
+		m.simWaiting.operate(h)
+	case w.chance(300) && k != nil && k.Roster.Marked:
+		w.cover[majorityFounder]++
+		var vacant []raft.Seat
+		for _, i := range w.rng.Perm(w.opt.voters)[:w.opt.voters/2] {
+			vacant = append(vacant, raft.Seat(i+1))
+		}
+		w.foundRecklessly(h, w.hosts, vacant...)
+	default:
+		m.simLosses.operate(h)
+	}
+}
+
+// changeSetting restarts a node with the setting. Now and then one goes back, also to the older version.
+func (m *simMajority) changeSetting() {
+	w := m.w
+	h := simPick(w.rng, w.hosts...)
+	if w.chance(150) {
+		if w.stop(h) {
+			h.sets, h.lacksMajority = setRefound, w.chance(700)
+		}
+		return
+	}
+	for _, h := range w.hosts {
+		if h.running == nil || !h.running.majority && w.stop(h) {
+			h.sets, h.lacksMajority = setRefoundMajority, false
+		}
+	}
+}
+
+// trial ends the cluster, and leaves a minority of its seats faulty. Then it waits for what the promise says.
+func (m *simMajority) trial() {
+	w, c := m.w, m.w.comeback
+	w.logf("== trial %d", m.trials+1)
+	before := w.check.latest
+	minority := m.strikeMinority()
+	c.suspended = false
+	w.run(w.now + 7*sec) // All other machines have their power again.
+	for excusedUntil := w.now + simAdviceLimit + simSurvivorWait + sec; !c.granting; w.run(w.now + sec) {
+		if !c.isOwed() && (w.now > excusedUntil || !c.awaitsAdvice()) {
+			break
+		}
+	}
+	granted := c.granting
+	if granted {
+		m.grantsAgain()
+		if w.check.latest != before {
+			w.cover[cameBack]++
+			if before.roster.refounded {
+				w.cover[cameBackAgain]++
+			}
+		}
+	}
+	c.suspended = true
+	m.trials++
+	w.heal()
+	m.bringBack(minority)
+	if !granted {
+		m.repair()
+	} else if w.chance(700) {
+		m.awaitLatecomers()
+	}
+}
+
+// grantsAgain has a client take a key.
+func (m *simMajority) grantsAgain() {
+	w := m.w
+	w.clients[0].probe(0)
+	w.await("a key is granted again", 45*sec, w.clients[0].pending)
+}
+
+// bringBack switches the machines of the minority on again, some with empty disks.
+func (m *simMajority) bringBack(minority []*simHost) {
+	w := m.w
+	for _, h := range minority {
+		if h.gone != switchedOff {
+			continue
+		}
+		h.gone, h.exited = "", false
+		if w.chance(300) {
+			m.wipe(h)
+			w.cover[latecomerEmpty]++
+		}
+		h.start()
+	}
+}
+
+// awaitLatecomers waits until each home of a marked roster is a voter again.
+func (m *simMajority) awaitLatecomers() {
+	w, latest := m.w, m.w.check.latest
+	if !latest.roster.newest.Marked {
+		return
+	}
+	if latest.vacant != 0 {
+		w.cover[latecomerJoins]++
+	}
+	w.await("each home is a voter", 150*sec, func() string {
+		for _, seat := range w.check.latest.roster.newest.Seats {
+			h := w.comeback.hostOf(seat)
+			if h != nil && h.isAble() && (!h.votes() || h.running.rules != w.check.latest) {
+				return seat.PeerAddr + " is none"
+			}
+		}
+		return ""
+	})
+}
+
+// repair has the operator upgrade what is left of the older version, and do what the nodes say until all are voters.
+func (m *simMajority) repair() {
+	w := m.w
+	for _, h := range w.hosts {
+		if h.lacksMajority = false; h.running != nil && h.running.lacksMajority {
+			h.crashes()
+			h.start()
+		}
+	}
+	w.comeback.overridden = true
+	quiet := make([]bool, len(w.clients))
+	for i, c := range w.clients {
+		quiet[i] = c.quiet
+	}
+	m.comeBack()
+	for i, c := range w.clients {
+		c.quiet = quiet[i]
+	}
+}
+
+const switchedOff = "switched off"
+
+// simLastingFault lies on a machine for a whole trial. It is applied again and again, because the faults of the storm
+// end at times of their own.
+type simLastingFault struct {
+	name  string
+	apply func(w *world, h *simHost)
+}
+
+var simLastingFaults = []simLastingFault{
+	{"a machine stays off", func(_ *world, h *simHost) {
+		if h.gone = switchedOff; h.running != nil {
+			h.vanishes()
+		}
+	}},
+	{"a machine stays cut off", func(w *world, h *simHost) {
+		for i := range w.hosts {
+			w.cut[h.index][i], w.cut[i][h.index] = i != h.index, i != h.index
+		}
+	}},
+	{"a machine stays cut off from one other", func(w *world, h *simHost) {
+		other := (h.index + 1 + int(w.seed%2)) % w.opt.voters
+		w.cut[h.index][other], w.cut[other][h.index] = other != h.index, other != h.index
+	}},
+	{"a machine stays unreachable", func(_ *world, h *simHost) { h.dropsIncoming = true }},
+	{"a machine stays unable to dial", func(_ *world, h *simHost) { h.dropsOutgoing = true }},
+	{"a disk keeps failing", func(_ *world, h *simHost) { h.disk.broken = true }},
+	{"a disk keeps hanging", func(_ *world, h *simHost) { h.disk.hangs = true }},
+	{"a clock stays wrong", func(w *world, h *simHost) { h.skew = simJump * (int64(w.seed%2)*2 - 1) }},
+	{"a process stays stopped", func(_ *world, h *simHost) {
+		if h.running != nil {
+			h.pauses(3600 * sec)
+		}
+	}},
+	{"a node stays in a crash loop", func(w *world, h *simHost) {
+		h.loops = true
+		if life := int64(1+w.seed%4) * sec; h.running != nil && w.now-h.upSince > life {
+			h.crashes()
+			w.after(sec/2, h.start)
+		}
+	}},
+}
+
+// strikeMinority cuts the power of a majority or of all, and gives lasting faults to a minority, which it returns.
+func (m *simMajority) strikeMinority() []*simHost {
+	w := m.w
+	var seated []*simHost
+	for _, seat := range w.check.latest.roster.newest.Seats {
+		i := slices.IndexFunc(w.hosts, func(h *simHost) bool { return h.peerAddr == seat.PeerAddr })
+		seated = append(seated, w.hosts[i])
+	}
+	w.rng.Shuffle(len(seated), func(i, j int) { seated[i], seated[j] = seated[j], seated[i] })
+	minority := seated[:simPick(w.rng, 0, 1, len(seated)/2, len(seated)/2, len(seated)/2)]
+	everywhere := w.chance(500)
+	for _, h := range w.hosts {
+		if h.running != nil && (everywhere || w.chance(600)) {
+			w.logf("== machine %d loses its power", h.index+1)
+			h.running.crash(w.chance(500))
+			h.rots = w.chance(300)
+			if !slices.Contains(seated, h) {
+				w.cover["a retired machine comes back"]++
+			}
+			w.after(w.between(50*ms, simPick(w.rng, sec, 6*sec)), h.start)
+		}
+	}
+	if w.chance(200) {
+		most := simPick[int64](w.rng, 24_000, 24_000, simJump)
+		for _, h := range w.hosts {
+			h.skew = simPick(w.rng, -most, 0, most)
+		}
+	}
+	for _, h := range minority {
+		fault := simLastingFaults[max(w.rng.IntN(len(simLastingFaults)+3)-3, 0)]
+		w.cover[fault.name]++
+		w.logf("== %s (machine %d)", fault.name, h.index+1)
+		m.keep(fault, h, m.trials)
+	}
+	return minority
+}
+
+// keep applies a fault until its trial has ended.
+func (m *simMajority) keep(fault simLastingFault, h *simHost, trial int) {
+	if trial != m.trials {
+		h.loops = false
+		return
+	}
+	fault.apply(m.w, h)
+	m.w.after(100*ms, func() { m.keep(fault, h, trial) })
+}

@@ -1,0 +1,284 @@
+//go:build linux
+
+package simulation
+
+// The promise of a marked roster: when a majority of its homes runs and can talk, locks are granted in time, and nobody
+// has to type anything.
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/cluster"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/wire"
+)
+
+const (
+	simComebackPeriod = 250 * ms
+
+	// These are the times of the promise, which come on top of the longest lease.
+	simComebackLimit = 15 * sec
+	simSurvivorWait  = 30 * sec // if the silent seats could give a survivor a quorum
+	simFailedAttempt = 20 * sec // for each attempt that a fault has spoiled
+
+	// simAdviceLimit is how long the nodes may take to say that an exception holds.
+	simAdviceLimit = 20 * sec
+	// simNoteLimit is how long a voter with a healthy disk may keep the note of a replacement that is decided.
+	simNoteLimit = 10 * sec
+)
+
+// These are the exceptions of the promise.
+const (
+	exceptNote   = "the promise is excused by a replacement whose outcome a home has not learned"
+	exceptClocks = "the promise is excused by the clocks"
+)
+
+// simComeback watches the promise.
+type simComeback struct {
+	w *world
+
+	suspended  bool // new faults still strike, or an operator is at work
+	overridden bool // an operator may have told homes to make a new cluster
+
+	longest  int64                        // lease that may run, in ns
+	logEnd   uint64                       // of the leader, at the last look
+	granting bool                         // a leader grants locks
+	outages  [1 << raft.MaxVoters]*outage // by the set of seats that runs and can talk; nil: it does not
+	noteAge  [simHosts]int64              // for how long each machine has kept a note that it should have cleared
+}
+
+// outage is a time without locks, in all of which one majority has run and could talk.
+type outage struct {
+	since     int64
+	exception string        // that holds for this majority; "": none
+	advised   bool          // a status has said what to do about the exception
+	waits     bool          // it is the case in which survivors wait for the silent seats
+	attempts  []raft.Domain // that were being founded
+}
+
+// watchComeback checks the promise for the rest of a run, and what the nodes do meanwhile.
+func (w *world) watchComeback() {
+	w.comeback = &simComeback{w: w}
+	w.comeback.look()
+}
+
+func (c *simComeback) look() {
+	w := c.w
+	w.after(simComebackPeriod, c.look)
+	for _, h := range w.hosts {
+		if h.running != nil {
+			h.running.checkClientsFollow()
+		}
+		c.checkNoteIsCleared(h)
+	}
+	if w.check.latest == nil {
+		return
+	}
+	c.noteGrants()
+	roster := w.check.latest.roster.newest
+	for set := range uint(1) << len(roster.Seats) {
+		var homes []*simHost
+		if roster.Marked && !c.suspended && !c.granting && bits.OnesCount(set) == len(roster.Seats)/2+1 {
+			homes = c.homesThatTalk(roster, set)
+		}
+		c.outages[set] = c.follow(c.outages[set], homes)
+	}
+	c.checkAdvice(roster)
+}
+
+// noteGrants finds out whether a leader grants locks, and which leases may run. A leader whose entries are not
+// committed grants nothing, whatever it says.
+func (c *simComeback) noteGrants() {
+	latest, l := c.w.check.latest, c.w.leader()
+	limit := func(millis uint32) int64 { return int64(cmp.Or(millis, wire.MaxLeaseMillis)) * ms }
+	c.granting = false
+	if l != nil && l.rules == latest && !l.paused && l.Metrics().Recovery == 0 {
+		status := l.Member.Raft().Status()
+		c.granting, c.logEnd = status.Commit >= c.logEnd, status.Last
+	}
+	switch leases := latest.roster.leases; {
+	case c.granting:
+		c.longest = limit(leases.MaxMillis)
+	case !latest.roster.refounded && len(latest.roster.granting) == 0: // An operator has made it, and it still pauses.
+		c.longest = max(limit(leases.MaxMillis), limit(leases.PriorMillis))
+	}
+}
+
+// homesThatTalk returns the machines of a set of seats, if all of them run with their homes, are healthy, and can talk.
+// Otherwise it returns nil.
+func (c *simComeback) homesThatTalk(roster raft.Roster, set uint) (homes []*simHost) {
+	w := c.w
+	for i, seat := range roster.Seats {
+		if set>>i&1 == 0 {
+			continue
+		}
+		h := c.hostOf(seat)
+		cutOff := func(o *simHost) bool { return w.cut[h.index][o.index] || w.cut[o.index][h.index] }
+		if h == nil || !h.isAble() || slices.ContainsFunc(homes, cutOff) {
+			return nil
+		}
+		homes = append(homes, h)
+	}
+	// A roster is marked when a disk says so. It takes one write after the entry.
+	if !slices.ContainsFunc(homes, func(h *simHost) bool { return h.disk.marker.Roster.Marked }) {
+		return nil
+	}
+	return homes
+}
+
+// hostOf returns the machine that has the state directory of a seat, or nil. Only an operator may have made that
+// directory another home.
+func (c *simComeback) hostOf(seat raft.RosterSeat) *simHost {
+	for _, h := range c.w.hosts {
+		if h.peerAddr == seat.PeerAddr && h.disk.id == c.w.diskOf(seat.Home).id {
+			if slices.Contains(h.disk.marker.Homes(), seat.Home) || !c.overridden && h.join == "" {
+				return h
+			}
+		}
+	}
+	return nil
+}
+
+// isAble reports whether a machine is on, has no fault, and has a program that refounds by itself. It stays so while
+// its supervisor restarts a process that has ended by itself.
+func (h *simHost) isAble() bool {
+	p := h.running
+	if p == nil && (!h.exited || h.gone != "") || p != nil && p.StopStep != engine.StopNotTold {
+		return false
+	}
+	return h.isHealthy() && !h.lacksMajority && h.sets != nil
+}
+
+// follow returns the outage of a majority after one more look at it, and checks that it has not lasted too long.
+func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
+	w := c.w
+	if homes == nil {
+		return nil
+	}
+	exception := exceptionOf(homes, w.check.latest.roster.newest)
+	restarted := func(h *simHost) bool { return h.upSince > o.since }
+	if o == nil || o.exception != exception || slices.ContainsFunc(homes, restarted) {
+		o = &outage{since: w.now, exception: exception, waits: c.survivorsWait()}
+	}
+	faulty := 0
+	for _, h := range w.hosts {
+		if p := h.running; p != nil && p.isFounding() && !slices.Contains(o.attempts, p.Member.Plan.Domain) {
+			o.attempts = append(o.attempts, p.Member.Plan.Domain)
+		}
+		if h.disk.marker != nil && !slices.Contains(homes, h) {
+			faulty++
+		}
+	}
+	failed := len(o.attempts)
+	if slices.Contains(o.attempts, w.check.latest.domain) {
+		failed--
+	}
+	// One attempt may be left from the faults before, and each of the other machines may spoil one more.
+	limit := c.longest + simComebackLimit + int64(min(failed, 1+faulty))*simFailedAttempt
+	if o.waits {
+		limit += simSurvivorWait
+	}
+	if exception == "" && w.now-o.since > limit {
+		w.fail("comeback", "a majority has run for %d s, with %d failed attempts, and no locks are granted; %s",
+			limit/sec, failed, w.describe())
+	}
+	return o
+}
+
+func (p *simProcess) isFounding() bool {
+	m := p.Member
+	return m.Plan.Mode == cluster.Bootstrap && (m.Raft() == nil || !m.Raft().Registry().Open)
+}
+
+// survivorsWait reports whether a process is still in the Raft of a domain that has opened, and the seats that may be
+// silent could give it a quorum.
+func (c *simComeback) survivorsWait() bool {
+	seats := c.w.check.latest.roster.newest.Seats
+	survivors, silent := 0, 0
+	for _, seat := range seats {
+		i := slices.IndexFunc(c.w.hosts, func(h *simHost) bool { return h.peerAddr == seat.PeerAddr })
+		h := c.w.hosts[i]
+		survives := h.running != nil && h.running.Member.Raft() != nil && !h.running.isFounding()
+		if survives {
+			survivors++
+		}
+		if h.running == nil || !h.isHealthy() || h.loops || slices.Contains(c.w.cut[i][:], true) {
+			silent++
+		}
+	}
+	return survivors > 0 && silent > 0 && 2*(survivors+silent) > len(seats)
+}
+
+// exceptionOf says which exception holds for a majority of the roster, by its disks and clocks. It is "" if none does.
+//
+// A disk with a note for an older roster than another disk knows is no exception. A newcomer has no note, but it went
+// down during its replacement all the same if no disk has a roster that names it.
+func exceptionOf(homes []*simHost, roster raft.Roster) string {
+	var known raft.Roster
+	for _, h := range homes {
+		if r := h.disk.marker.Roster; r.Generation > known.Generation {
+			known = r
+		}
+	}
+	for _, h := range homes {
+		k := h.disk.marker
+		unnamed := known.Seats[k.Seat-1].Home != roster.Seats[k.Seat-1].Home
+		if unnamed || k.Changing != 0 && k.Roster.Generation == known.Generation {
+			return exceptNote
+		}
+		if slices.ContainsFunc(homes, func(o *simHost) bool { return h.skew-o.skew > 50_000 }) {
+			return exceptClocks
+		}
+	}
+	return ""
+}
+
+// isOwed reports whether the promise is running for some majority.
+func (c *simComeback) isOwed() bool {
+	return slices.ContainsFunc(c.outages[:], func(o *outage) bool { return o != nil && o.exception == "" })
+}
+
+// checkAdvice checks, while only exceptions keep the cluster down, that a node of each majority says what to do.
+func (c *simComeback) checkAdvice(roster raft.Roster) {
+	if c.isOwed() || c.w.leader() != nil {
+		return
+	}
+	for set, o := range c.outages {
+		if o == nil || o.advised || c.w.now-o.since < simAdviceLimit {
+			continue
+		}
+		advice := "`ticketing cluster bootstrap --after-loss`"
+		if o.exception == exceptClocks {
+			advice = "set the clocks"
+		}
+		o.advised = slices.ContainsFunc(c.homesThatTalk(roster, uint(set)), func(h *simHost) bool {
+			return h.running != nil && strings.Contains(h.running.Status().WhyNotReady, advice)
+		})
+		if o.advised {
+			c.w.cover[o.exception]++
+		} else if c.w.now-o.since > simAdviceLimit+simSurvivorWait {
+			c.w.fail("advice", "%s, and no status says %q; %s", o.exception, advice, c.w.describe())
+		}
+	}
+}
+
+// checkNoteIsCleared keeps the exception narrow: a voter that knows how a replacement has ended soon has no note of it.
+func (c *simComeback) checkNoteIsCleared(h *simHost) {
+	age := &c.noteAge[h.index]
+	decided := h.votes() && h.running.Member.Raft().Registry().Replacement == nil
+	if !decided || !h.isHealthy() || h.disk.fails || h.disk.marker.Changing == 0 {
+		*age = 0
+	} else if *age += simComebackPeriod; *age > simNoteLimit {
+		c.w.fail("a note is cleared", "%v is a voter, no replacement is under way, and it keeps its note", h.running)
+	}
+}
+
+// awaitsAdvice reports whether an exception holds, of which no status has said what to do yet.
+func (c *simComeback) awaitsAdvice() bool {
+	awaits := func(o *outage) bool { return o != nil && o.exception != "" && !o.advised }
+	return slices.ContainsFunc(c.outages[:], awaits)
+}

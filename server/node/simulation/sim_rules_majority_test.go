@@ -1,0 +1,100 @@
+//go:build linux
+
+package simulation
+
+// The rules of a marked roster. They are checked against the simulated disks, and not against what a node believes.
+
+import (
+	"slices"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/restart"
+)
+
+// checkNotes checks that a majority of a marked roster's homes has noted the replacement whose joint entry a leader
+// appends. A directory that an operator has made another home since can no longer found anything, and counts too.
+func (c *simRules) checkNotes(r *simRecord, registry *raft.Registry, noted func(*restart.Marker) bool) {
+	newcomer := registry.Replacement.Newcomer
+	if present := c.members.replacement; present == nil || present.newcomer != newcomer {
+		return // A later leader has decided the replacement, so this entry is never committed.
+	}
+	notes := 0
+	for _, seat := range registry.Roster.Seats {
+		refuses := func(k *restart.Marker) bool { return noted(k) || !slices.Contains(k.Homes(), seat.Home) }
+		if c.w.diskOf(seat.Home).says(refuses) {
+			notes++
+		}
+	}
+	if 2*notes <= len(registry.Roster.Seats) {
+		c.w.fail("a majority notes", "%v lets %v in, and only %d of the disks say so", r.p, newcomer, notes)
+	}
+	c.w.cover["a majority notes a replacement"]++
+}
+
+// checkSwitch checks a leader that appends a roster. It marks one only if the processes of all voters have the setting.
+func (c *simRules) checkSwitch(r *simRecord, entry *raft.Control) {
+	if !entry.Roster.Marked || entry.Refounded {
+		return
+	}
+	for _, voter := range entry.Voters {
+		if p := c.w.check.processes[voter.Incarnation]; !p.majority {
+			c.w.fail("the switch", "%v marks the roster, and %v does not have the setting", r.p, p)
+		}
+	}
+	if entry.Roster.Generation > 1 {
+		c.w.cover[switched]++
+	}
+}
+
+// lookAtMark checks a process in Raft between its steps.
+func (c *simRules) lookAtMark(p *simProcess, registry *raft.Registry) {
+	if registry.Roster.Generation > c.roster.newest.Generation {
+		c.roster.newest, c.roster.leases = registry.Roster, registry.Leases
+	}
+	if !registry.Roster.Marked {
+		return
+	}
+	if p.lacksMajority {
+		c.w.fail("versions", "%v speaks peer protocol 4, and has applied a marked roster", p)
+	}
+	if token := p.Engine.Manager.LastToken(); token > max(c.roster.covered, registry.TokenBase) {
+		c.checkCovered(p, token)
+	}
+	if k := p.h.disk.marker; k != nil && k.Changing != 0 && registry.Replacement != nil {
+		c.noteStep(p, "noted")
+	}
+}
+
+// checkCovered checks the first process that applies the grant of a token: on a majority of the disks, both slots have
+// a mark that covers it. Marks are far ahead, so one look at the disks serves for many tokens.
+func (c *simRules) checkCovered(p *simProcess, token uint64) {
+	const ahead = 1 << 16
+	covers := func(token uint64) bool {
+		return majorities(c.roster.committedBy, func(m raft.Member) bool {
+			voter := c.records[m]
+			return voter != nil && voter.p.disk.says(func(k *restart.Marker) bool { return k.TokenMark >= token })
+		})
+	}
+	switch {
+	case covers(token + ahead):
+		c.roster.covered = token + ahead
+	case covers(token):
+		c.roster.covered = token
+	default:
+		c.w.fail("marks cover tokens", "%v applies token %d, and no majority of the disks covers it", p, token)
+	}
+}
+
+// checkClientsFollow checks that a process which has had no leader for 30 s serves no client. It looks once a second,
+// and so needs up to 2 s more.
+func (p *simProcess) checkClientsFollow() {
+	if p.paused || p.w.now-max(p.ledAt, p.woke) < 33*sec || p.disk.format() < 4 {
+		return
+	}
+	p.w.cover["a node has had no leader for 30 s"] = 1
+	for _, s := range p.socks {
+		if s != nil && !s.closed && s.client.open && !s.client.ended && s.client.c.compat == nil {
+			p.w.fail("clients follow", "%v has had no leader for 33 s, and keeps client %d", p, s.client.c.index)
+		}
+	}
+}
