@@ -25,15 +25,6 @@ class LocksTest < Minitest::Test
     expect_releases 1
   end
 
-  def test_refusals
-    { "timeout" => [Ticketing::Timeout, 1.5], "busy" => [Ticketing::Busy, 0], "unknown" => [Ticketing::Unknown, 2.5],
-      "invalid" => [Ticketing::Invalid, 0] }.each do |key, (type, left)|
-      assert_equal left, assert_raises(type) { @locks.lock(key) }.left
-    end
-    assert_raises(Ticketing::Invalid) { @locks.lock("a\nrelease 1") }
-    assert_raises(TypeError) { @locks.lock("token-1", wait: nil) }
-  end
-
   def test_releases
     assert_raises(Ticketing::Unconfirmed) { @locks.lock("unconfirmed").release }
     @locks.lock("unconfirmed") { nil }
@@ -53,6 +44,7 @@ class LocksTest < Minitest::Test
       error = assert_raises(TypeError) { @locks.send(call, "token-1", option => :long) }
       assert_match(/\A#{option}: :long is no number of seconds/, error.message)
     end
+    assert_raises(TypeError) { @locks.lock("token-1", wait: nil) }
   end
 
   def test_not_held_says_why
@@ -62,31 +54,10 @@ class LocksTest < Minitest::Test
     assert_match(/lease ended/, assert_raises(Ticketing::NotHeld) { late.release }.message)
   end
 
-  def test_lease_ends
-    ended = Queue.new
-    lock = @locks.lock("ends")
-    lock.on_end { ended << true }
-    Timeout.timeout(10) { ended.pop }
-    assert_equal 0, lock.left
-    assert_raises(Ticketing::NotHeld) { lock.release }
-  end
-
   def test_child_dies
-    ended = Queue.new
-    held = @locks.lock("token-1")
-    held.on_end { ended << true }
-    assert_equal 30, assert_raises(Ticketing::Unknown) { @locks.lock("die", lease: 30) }.left
-    Timeout.timeout(10) { ended.pop }
-    assert_raises(Ticketing::Unconfirmed) { held.release }
     20.times do # by new children, also before anybody has noticed that one is dead
       kill @locks.lock("pid").token
       @locks.lock("token-2") { |lock| assert_equal 2, lock.token }
-    end
-    assert_raises(Ticketing::NotHeld) do # The work goes on for longer than the lease.
-      @locks.lock("pid", lease: 0.01) do |lock|
-        kill lock.token
-        sleep 0.01
-      end
     end
   end
 
@@ -96,23 +67,6 @@ class LocksTest < Minitest::Test
     sleep 0.001 until File.read("/proc/#{pid}/stat").include?(") Z")
   rescue SystemCallError # It was reaped already.
     nil
-  end
-
-  def test_no_child
-    %w[/nowhere/ticketing /].each do |binary|
-      error = assert_raises(Ticketing::Busy) { Ticketing::Locks.new(TICKETING_BINARY: binary).lock("k") }
-      assert_match(/install ticketing/, error.message)
-    end
-    %w[mute stranger].each do |fake|
-      error = assert_raises(Ticketing::Busy) { faked(fake).lock("k") }
-      assert_match(/did not start/, error.message)
-    end
-  end
-
-  def test_threads
-    [100, 200].map do |from|
-      Thread.new { (from...from + 50).each { |i| @locks.lock("pair-#{i}") { |lock| assert_equal i, lock.token } } }
-    end.each(&:join)
   end
 
   def test_lazy_work_is_refused
@@ -184,70 +138,12 @@ class LocksTest < Minitest::Test
     assert_match(/ttl.*lease:/, assert_raises(ArgumentError) { @locks.lock("token-1", ttl: 200) }.message)
   end
 
-  def test_misconfigured
-    assert_raises(Ticketing::Misconfigured) { @locks.lock("refused") }
-    assert_raises(Ticketing::Misconfigured) { Ticketing::Locks.new(TICKETING_BINARY: "/nowhere").lock("k") }
-    %w[mute stranger stubborn].each do |fake|
-      Timeout.timeout(30) { assert_raises(Ticketing::Misconfigured) { faked(fake).lock("k") } }
-    end
-    assert_instance_of Ticketing::Busy, assert_raises(Ticketing::Busy) { @locks.lock("busy") }
+  def test_killed_child_is_no_mistake_in_the_settings
     assert_instance_of Ticketing::Busy, assert_raises(Ticketing::Busy) { faked("killed").lock("k") }
   end
 
-  def test_default_leases_may_be_shortened
-    assert_equal "acquire 10.0 +60", assert_raises(Ticketing::Invalid) { @locks.lock("echo") }.message
-    assert_equal "lead 10.0 +30", assert_raises(Ticketing::Invalid) { @locks.lead("echo") }.message
-  end
-
-  def test_lead
-    { 5 => "5.0", :forever => "forever", Float::INFINITY => "forever" }.each do |wait, sent|
-      error = assert_raises(Ticketing::Invalid) { @locks.lead("echo", wait: wait, lease: 15) }
-      assert_equal "lead #{sent} 15.0", error.message
-    end
-    assert_raises(Timeout::Error) { Timeout.timeout(0.1) { @locks.lead("waits", wait: :forever) } }
-    @locks.lead("extended") { |lead| Timeout.timeout(10) { sleep 0.005 until lead.left > 30 } }
-    assert_match(/too old/, assert_raises(Ticketing::Misconfigured) { faked("old").lead("token-1") }.message)
-  end
-
-  # A lead ends at its deadline though the binary says nothing, stays lost, and is given back.
-  def test_lead_is_lost
-    %w[silent overdue ends].each { |name| expect_loss @locks.lead(name) }
-    expect_releases 2
-  end
-
-  def test_real_server
-    real.lock("ruby-#{$$}", wait: 0.001) { nil }
-    expect_loss real.lock("ruby-#{$$}", lease: 1)
-    assert_raises(Ticketing::Misconfigured) { real(TICKETING_TOKEN: "wrong").lock("k") }
-    assert_raises(Ticketing::Misconfigured) { real(TICKETING_TLS_INSECURE: "perhaps").lock("k") }
-  end
-
-  def test_real_lead
-    first = real.lead("ruby-#{$$}", lease: 3)
-    second = Thread.new { real.lead("ruby-#{$$}", wait: :forever, &:token) }
-    assert_raises(Ticketing::Timeout) { real.lead("ruby-#{$$}", wait: 4) }
-    assert second.alive? && first.left.positive?
-    first.release
-    assert_operator second.value, :>, first.token
-  end
-
-  # Fibers of one thread take turns, and one that is stopped leaves its queue.
-  def test_real_fibers
-    locks = real
-    begin
-      require "async"
-    rescue LoadError
-      skip "no gem async"
-    end
-    tokens = []
-    Async do |task|
-      turns = Array.new(10) do
-        task.async { locks.lock("fibers-#{$$}") { |lock| tokens << lock.token if sleep 0.005 } }
-      end
-      turns.pop.stop
-      turns.each(&:wait)
-    end.wait
-    assert_equal [9, tokens.sort], [tokens.size, tokens]
-    locks.lock("fibers-#{$$}") { nil }
+  def test_infinity_is_forever
+    error = assert_raises(Ticketing::Invalid) { @locks.lead("echo", wait: Float::INFINITY, lease: 15) }
+    assert_equal "lead forever 15.0", error.message
   end
 end

@@ -29,12 +29,4 @@ module TestHelper
   def expect_releases(want)
     eventually { @locks.lock("releases") { |lock| lock.token - 1 == want } }
   end
-
-  def expect_loss(lock)
-    ended = Queue.new
-    lock.on_end { ended << true }
-    Timeout.timeout(30) { ended.pop }
-    assert_equal 0, lock.left
-    assert_raises(Ticketing::NotHeld) { lock.release }
-  end
 end

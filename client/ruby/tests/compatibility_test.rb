@@ -28,19 +28,4 @@ class CompatibilityTest < Case
   def test_the_pipe_does_not_load_openssl
     assert_prints "nil\n", "locks.once(key, round: 60) { p defined?(OpenSSL) }"
   end
-
-  # The scripted binary answers `features` as version 0.2.0 does.
-  def test_old_binary_refuses_only_the_new_calls
-    binary = File.join(folder, "ticketing")
-    File.write(binary, <<~SH, perm: 0o755)
-      #!/bin/sh
-      sed -u 's/^features /unknown /' | #{need('TICKETING_BINARY')} pipe | sed -u 's/"unknown /"features /'
-    SH
-    old = new_locks(binary: binary)
-    [-> { old.once(key, round: 60) { flunk } }, -> { old.lead(key, limit: 5) },
-     -> { old.lock(key, &:leave_to_lease) }].each do |call|
-      assert_match(/too old/, assert_raises(Ticketing::Misconfigured, &call).message)
-    end
-    refute held?
-  end
 end

@@ -3,7 +3,7 @@
 require_relative "rig"
 
 # The table "Inside a process" of docs/reference/writing-a-client.md, on both transports and with a real server. Each
-# test is named after its row. ../test_process.rb has further cases for the pipe, with a scripted binary.
+# test is named after its row.
 module InsideAProcess
   def test_fork
     assert_prints "0.0 0.0 0.0 ended NotHeld NotHeld ok\nparent: true true true ok ok\n", <<~'RUBY'
@@ -16,6 +16,32 @@ module InsideAProcess
       end)
       seen = [ended.empty?, held?(key), held?(key, :lead), outcome { lock.release }, outcome { lead.release }]
       puts "parent: #{seen.join(" ")}"
+    RUBY
+  end
+
+  def test_fork_inside_a_block
+    assert_prints "NotHeld\nok\n", 'puts outcome { locks.lock(key) { Process.wait if fork } }'
+  end
+
+  # The block of on_end stops the program's work, so it must not run in a process that only prepares an exec.
+  def test_fork_and_exec
+    assert_prints "0 3\n", <<~'RUBY'
+      locks.lead(key).on_end { exit!(3) }
+      children = [fork { sleep 0.02 and exec "true" }, fork { sleep 20 }]
+      puts children.map { |pid| Process.wait2(pid).last.exitstatus }.join(" ")
+    RUBY
+  end
+
+  # Programs for version 0.2.0 expect Unconfirmed from a release in a forked process.
+  def test_fork_release_is_also_unconfirmed
+    assert_prints "Ticketing::NotHeld\nfalse\n", <<~'RUBY'
+      lock = locks.lock(key)
+      Process.wait(fork do
+        lock.release
+      rescue Ticketing::Unconfirmed => e
+        puts e.class
+      end)
+      p Ticketing::Unconfirmed === Ticketing::NotHeld.new("another cause")
     RUBY
   end
 
@@ -103,6 +129,38 @@ module InsideAProcess
         puts done.pop
       end
       puts lead.left
+    RUBY
+  end
+
+  # The handler interrupts the main thread at each line of the client in turn.
+  def test_signals_inside_the_client
+    assert_prints "[\"ok\"]\n", <<~'RUBY'
+      outcomes, other = [], nil
+      trap("USR1") { outcomes << outcome { other.release } }
+      (1..).each do |line|
+        other, lines = locks.lock(key), 0
+        trace = TracePoint.new(:line) do
+          Process.kill(:USR1, $$) if Thread.current == Thread.main && (lines += 1) == line
+        end
+        trace.enable { locks.lock("#{key}-2") { other.release } }
+        break if lines < line
+      end
+      p outcomes.uniq
+    RUBY
+  end
+
+  # Here the signal comes from another process, so it can also arrive during a system call.
+  def test_signals_close_at_any_moment
+    assert_prints "done\n", <<~'RUBY'
+      trap("USR1") { locks.close }
+      20.times do
+        locks = Ticketing::Locks.new
+        locks.lock(key) { nil }
+        sender = spawn("sh", "-c", "kill -USR1 #{$$}")
+        nil until outcome { locks.lock(key) { nil } } == "Misconfigured"
+        Process.wait(sender)
+      end
+      puts "done"
     RUBY
   end
 
@@ -269,4 +327,60 @@ module InsideAProcess
   end
 
   Case.on_transports(self, :native, :pipe)
+end
+
+# What only the pipe needs. The binary is played by client/testdata/pipe, which answers as the key says.
+class ChildProcessTest < Case
+  def transport = :pipe
+
+  # The waiting thread vanishes with Process.daemon. Its key is granted when its request is withdrawn.
+  def test_fork_by_daemon_withdraws_the_waits
+    assert_prints "true ok\n", <<~'RUBY'
+      lead = locks.lead("token-1")
+      waiter = Thread.new { locks.lead("late") }
+      Thread.pass until waiter.stop? && locks.lock("releases").token
+      Process.daemon(true, true)
+      sleep 0.01 until locks.lock("releases").token == 2
+      puts "#{lead.left.positive?} #{outcome { lead.release }}"
+    RUBY
+  end
+
+  # A shell would give up the effective group, which the binary may need to read the secret. So it is a direct child.
+  def test_fork_without_a_shell_in_a_setgid_program
+    skip "only root can change its group" unless Process.uid.zero?
+    assert_prints "ok\n", <<~'RUBY'
+      Process::Sys.setregid(65_534, 0)
+      puts outcome { Process.wait(locks.lock("pid").token, Process::WNOHANG) }
+    RUBY
+  end
+
+  # On Red Hat and macOS /bin/sh is bash, which takes its options from the environment.
+  def test_fork_through_bash_with_exported_options
+    skip "no bash" unless File.executable?("/bin/bash")
+    assert_prints "ok Misconfigured\n", <<~'RUBY'
+      $VERBOSE = nil
+      Ticketing.module_eval("PipeProcess::SHELL = '/bin/bash'")
+      ENV["SHELLOPTS"] = "errexit:nounset"
+      mute = Ticketing::Locks.new("FAKE" => "mute")
+      puts "#{outcome { locks.lock("token-1") }} #{outcome { mute.lock("token-1") }}"
+    RUBY
+  end
+
+  # The binary never reports the end of "silent", so the client has only its own clock.
+  def test_fake_clocks
+    frozen = "Process.singleton_class.prepend(Module.new { def clock_gettime(*) = 1.0 }); def Time.now = at(0)"
+    assert_prints "0.0 NotHeld\n", <<~'RUBY', before: frozen
+      ended = Queue.new
+      lead = locks.lead("silent")
+      lead.on_end { ended << true }
+      ended.pop
+      puts "#{lead.left} #{outcome { lead.release }}"
+    RUBY
+  end
+
+  private
+
+  def run_program(text, **options)
+    super(text, **options, environment: { "TICKETING_BINARY" => "#{REPOSITORY}/client/testdata/pipe" })
+  end
 end

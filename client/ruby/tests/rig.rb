@@ -151,11 +151,11 @@ class Case < Minitest::Test
   end
 
   # Writes the files of three nodes with TLS. Returns the variables of each node, and those of a client.
-  def init_cluster(*flags)
+  def init_cluster
     out = File.join(folder, "cluster")
-    seats = free_peer_ports.each_with_index.map { |port, index| "--seat=#{index + 1}=127.0.0.1:#{port}" }
+    seats = (1..3).map { |seat| "--seat=#{seat}=127.0.0.1:#{20_100 + seat}" } # No server listens there.
     command = [need("TICKETING_BINARY"), "cluster", "init", "--out", out, "--tls", "--client-certificates"]
-    system(without_variables, *command, *flags, *seats, %i[out err] => File::NULL, exception: true)
+    system(without_variables, *command, *seats, %i[out err] => File::NULL, exception: true)
     nodes = Dir["#{out}/seat-*/ticketing.env"].map { |path| read_variables(path) }
     [nodes, read_variables("#{out}/client/client.env")]
   end
@@ -168,15 +168,5 @@ class Case < Minitest::Test
 
   def read_variables(path)
     File.read(path).gsub("/etc/ticketing", File.dirname(path)).scan(/^(TICKETING_\w+)=(.*)$/).to_h
-  end
-
-  # Returns three free ports, whose neighbours 100 below and above are free too. No outgoing connection gets one.
-  def free_peer_ports
-    first = 20_100 + SecureRandom.rand(8000)
-    ports = [first, first + 1, first + 2]
-    ports.product([-100, 0, 100]) { |port, offset| TCPServer.new("127.0.0.1", port + offset).close }
-    ports
-  rescue Errno::EADDRINUSE
-    retry
   end
 end

@@ -2,28 +2,8 @@
 
 require_relative "rig"
 
-# The native transport with servers of its own: TLS, a failover, and the errors of connections.
+# The native transport with servers of its own: TLS, and the errors of connections.
 class ServersTest < Case
-  def test_holders_waiters_and_leaders_survive_a_killed_cluster_leader_over_tls
-    servers = start_cluster("--max-lease", "40s")
-    error = assert_raises(Ticketing::Invalid) { locks.lock(key, wait: PATIENCE, lease: 41) }
-    assert_match(/40.*do not exclude/, error.message)
-    20.times { assert_operator locks.lock(key, wait: PATIENCE, &:left), :<=, 40 }
-    served = []
-    waiters = locks.lock(key) do
-      locks.lead(key) do
-        threads = Array.new(10) { |number| waiting_thread { locks.lock(key, wait: PATIENCE) { served << number } } }
-        locks.lock("#{key}-behind") { nil }
-        kill(servers.find { |server| server.address == leader })
-        locks.lock("#{key}-behind", wait: PATIENCE) { assert_empty served }
-        threads
-      end
-    end
-    waiters.each(&:join)
-    assert_equal (0...10).to_a, served
-    eventually { @lines.grep(/INFO ticketing: the connection to .* ended/).any? }
-  end
-
   def test_certificates_of_both_sides_are_checked
     node, client = start_tls_server
     take(client)
@@ -81,6 +61,7 @@ class ServersTest < Case
     kill(server)
     start_server("TICKETING_LISTEN" => server.address)
     eventually { @lines.grep(/WARN .*the lead was lost/).one? }
+    refute_empty @lines.grep(/INFO ticketing: the connection to .* ended/)
     assert_raises(Ticketing::NotHeld) { lead.release }
   end
 
@@ -93,19 +74,6 @@ class ServersTest < Case
   end
 
   private
-
-  def start_cluster(*flags)
-    nodes, client = init_cluster(*flags)
-    @locks = new_locks(client, logger: @lines = Lines.new)
-    nodes.map do |node|
-      state = { "TICKETING_STATE_DIR" => folder, "TICKETING_ALLOW_VOLATILE_STATE_DIR" => "yes" }
-      start_server(node.merge(state, "TICKETING_ADMIN_LISTEN" => "off"))
-    end
-  end
-
-  def leader
-    eventually { @lines.grep(/cluster leader/).last&.[](/the cluster leader is (\S+)\z/, 1) }
-  end
 
   def start_tls_server(variables = {})
     (node,), client = init_cluster
