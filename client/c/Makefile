@@ -98,10 +98,8 @@ uninstall:
 example: example.c libticketing.a
 	$(CC) $(CFLAGS) -o $@ $^
 
-test: libticketing.a test.c test_process.c test.cpp
+test: libticketing.a test.c test.cpp
 	$(CC) $(CFLAGS) -o run-test test.c libticketing.a
-	./run-test
-	$(CC) $(CFLAGS) -o run-test test_process.c libticketing.a
 	./run-test
 	$(CXX) $(CXXFLAGS) -std=c++11 -Wpedantic -pthread -o run-test test.cpp libticketing.a
 	./run-test

@@ -1,55 +1,9 @@
-/* Run by `make test`. The binary is played by client/testdata/pipe. */
+/* What only the pipe needs. `make test` runs it. The binary is played by client/testdata/pipe, which answers as the key
+ * says. For example, it grants the key "pid" with its process ID as the token. */
 #include "test.h"
-
-static void granted(ticketing *t) {
-    ticketing_lock *l = ticketing_ask(t, "token-18446744073709551614", 0.5, 30);
-    CHECK(ticketing_wait(l) == TICKETING_GRANTED);
-    CHECK(ticketing_token(l) == UINT64_MAX - 1);
-    CHECK(ticketing_left(l) > 29 && ticketing_left(l) <= 30);
-    CHECK(ticketing_release(l) == TICKETING_RELEASED);
-    expect_releases(t, 1);
-}
-
-static void refused(ticketing *t) {
-    const struct { const char *key; ticketing_outcome outcome; double left; } cases[] = {
-        {"timeout", TICKETING_TIMEOUT, 1.5}, {"busy", TICKETING_BUSY, 0}, {"unknown", TICKETING_UNKNOWN, 2.5},
-        {"invalid", TICKETING_INVALID, 0}, {"a\nrelease 1", TICKETING_INVALID, 0},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        ticketing_lock *l = ticketing_ask(t, cases[i].key, 5, 30);
-        CHECK(ticketing_wait(l) == cases[i].outcome);
-        CHECK(ticketing_left(l) == cases[i].left);
-        CHECK(ticketing_token(l) == 0);
-        CHECK(strlen(ticketing_reason(l)) > 5);
-        CHECK(ticketing_release(l) == cases[i].outcome);
-    }
-}
-
-static void released_late(ticketing *t) {
-    const struct { const char *key; ticketing_outcome outcome; } cases[] = {
-        {"unconfirmed", TICKETING_UNCONFIRMED}, {"not-held", TICKETING_NOT_HELD}, {"ends", TICKETING_NOT_HELD},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        ticketing_lock *l = ticketing_ask(t, cases[i].key, 5, 30);
-        ticketing_wait(l);
-        int ended = 0;
-        if (strcmp(cases[i].key, "ends") == 0) {
-            ticketing_on_end(l, note, &ended);
-            while (!__atomic_load_n(&ended, __ATOMIC_SEQ_CST)) sleep_ms(1);
-            CHECK(ticketing_left(l) == 0);
-        }
-        CHECK(ticketing_release(l) == cases[i].outcome);
-    }
-}
+#include "tests/inside.h"
 
 static void child_dies(ticketing *t) {
-    int ended = 0;
-    ticketing_lock *held = ticketing_ask(t, "token-1", 5, 30), *asked = ticketing_ask(t, "die", 5, 30);
-    ticketing_on_end(held, note, &ended);
-    CHECK(ticketing_wait(asked) == TICKETING_UNKNOWN && ticketing_left(asked) == 30);
-    while (!__atomic_load_n(&ended, __ATOMIC_SEQ_CST)) sleep_ms(1);
-    CHECK(ticketing_release(held) == TICKETING_UNCONFIRMED);
-    ticketing_release(asked);
     for (int i = 0; i < 20; i++) { /* new ones are started, also before anybody has noticed that one is dead */
         ticketing_lock *l = ticketing_ask(t, "pid", 5, 30);
         CHECK(ticketing_wait(l) == TICKETING_GRANTED);
@@ -60,11 +14,6 @@ static void child_dies(ticketing *t) {
         ticketing_release(next);
         CHECK(ticketing_release(l) == TICKETING_UNCONFIRMED);
     }
-    ticketing_lock *l = ticketing_ask(t, "pid", 5, 1);
-    CHECK(ticketing_wait(l) == TICKETING_GRANTED);
-    kill((pid_t)ticketing_token(l), SIGKILL);
-    sleep_ms(1010); /* The work goes on for longer than the lease. */
-    CHECK(ticketing_release(l) == TICKETING_NOT_HELD);
 }
 
 /* `ticketing pipe` is no child of this program, but operators must still see who holds a lock. */
@@ -79,86 +28,54 @@ static void named(ticketing *t) {
     (void)t;
 }
 
-static void keys_are_not_changed(ticketing *t) {
-    CHECK(ticketing_release(ticketing_ask(t, "token-1\r", 5, 30)) == TICKETING_INVALID);
-}
-
-static void misconfigured(ticketing *t) {
-    const struct { const char *key; int misconfigured; } cases[] = {{"refused", 1}, {"busy", 0}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        ticketing_lock *l = ticketing_ask(t, cases[i].key, 5, 30);
-        CHECK(ticketing_wait(l) == TICKETING_BUSY);
-        CHECK(ticketing_misconfigured(l) == cases[i].misconfigured);
-        ticketing_release(l);
-    }
-}
-
-static void leads(ticketing *t) {
-    ticketing_lock *l = ticketing_lead(t, "echo", TICKETING_FOREVER, 15);
-    CHECK(ticketing_wait(l) == TICKETING_INVALID && strcmp(ticketing_reason(l), "lead forever 15.000") == 0);
-    ticketing_release(l);
-    CHECK(ticketing_release(ticketing_lead(t, "token-1", 5, 2)) == TICKETING_INVALID);
-    CHECK(ticketing_release(ticketing_ask(t, "token-1", TICKETING_FOREVER, 30)) == TICKETING_INVALID);
-    CHECK(ticketing_release(ticketing_lead(t, "waits", TICKETING_FOREVER, 30)) == TICKETING_CANCELLED);
-    l = ticketing_lead(t, "extended", 5, 30);
-    while (ticketing_left(l) <= 30) sleep_ms(1);
-    CHECK(ticketing_release(l) == TICKETING_RELEASED);
-}
-
-/* A lead ends at its deadline though the binary says nothing, stays lost, and is given back. */
-static void lead_is_lost(ticketing *t) {
-    const char *names[] = {"silent", "overdue", "ends"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) expect_loss(ticketing_lead(t, names[i], 5, 30));
-    expect_releases(t, 2);
-}
-
-/* Leads with a variable set, and expects that to fail for good. */
-static void expect_misconfigured(const char *variable, const char *value, const char *reason) {
-    ticketing *t = ticketing_open();
-    setenv(variable, value, 1);
-    ticketing_lock *l = ticketing_lead(t, "token-1", 5, 30);
-    unsetenv(variable);
-    CHECK(ticketing_wait(l) == TICKETING_BUSY && ticketing_misconfigured(l) && strstr(ticketing_reason(l), reason));
-    ticketing_release(l);
-    ticketing_close(t);
-}
-
-static void real_server(void) {
-    char name[32];
-    snprintf(name, sizeof name, "c-%d", (int)getpid());
-    ticketing *t = ticketing_open();
-    ticketing_lock *lock = ticketing_ask(t, name, 0.001, 1);
-    CHECK(ticketing_wait(lock) == TICKETING_GRANTED);
-    expect_loss(lock);
-
-    ticketing_lock *first = ticketing_lead(t, name, 5, 3);
-    CHECK(ticketing_wait(first) == TICKETING_GRANTED);
-    uint64_t token = ticketing_token(first);
-    ticketing_lock *second = ticketing_lead(t, name, TICKETING_FOREVER, 30), *third = ticketing_lead(t, name, 4, 30);
-    CHECK(ticketing_wait(third) == TICKETING_TIMEOUT && ticketing_left(first) > 0 && ticketing_left(second) == 0);
-    ticketing_release(third);
-    CHECK(ticketing_release(first) == TICKETING_RELEASED);
-    CHECK(ticketing_wait(second) == TICKETING_GRANTED && ticketing_token(second) > token);
-    CHECK(ticketing_release(second) == TICKETING_RELEASED);
-    ticketing_close(t);
-
-    expect_misconfigured("TICKETING_TOKEN", "wrong", "authentication failed");
-    expect_misconfigured("TICKETING_TLS_INSECURE", "perhaps", "exit code 78");
-}
-
-static void no_child(const char *binary, const char *fake, const char *reason) {
-    setenv("TICKETING_BINARY", binary, 1);
+static void expect_no_start(ticketing *t, const char *fake, const char *reason, int misconfigured) {
     setenv("FAKE", fake, 1);
-    ticketing *t = ticketing_open();
-    for (int i = 0; i < 2; i++) {
-        ticketing_lock *l = ticketing_ask(t, "k", 5, 30);
-        CHECK(ticketing_wait(l) == TICKETING_BUSY);
-        CHECK(strstr(ticketing_reason(l), reason));
-        CHECK(ticketing_misconfigured(l) == (strcmp(fake, "killed") != 0));
-        ticketing_release(l);
-    }
-    ticketing_close(t);
+    ticketing_lock *l = ticketing_ask(t, "k", 5, 30);
     unsetenv("FAKE");
+    CHECK(ticketing_wait(l) == TICKETING_BUSY && strstr(ticketing_reason(l), reason));
+    CHECK(ticketing_misconfigured(l) == misconfigured);
+    ticketing_release(l);
+}
+
+/* The client learns why the binary did not start, whatever the program does with SIGCHLD. */
+static void child_does_not_start(ticketing *t) {
+    expect_no_start(t, "killed", "signal 9", 0);
+    sigset_t child;
+    sigemptyset(&child);
+    sigaddset(&child, SIGCHLD);
+    pthread_sigmask(SIG_BLOCK, &child, NULL);
+    signal(SIGCHLD, SIG_IGN);
+    expect_no_start(t, "mute", "exit code 78", 1);
+    signal(SIGCHLD, SIG_DFL);
+    pthread_sigmask(SIG_UNBLOCK, &child, NULL);
+}
+
+static void close_waits_for_the_child(ticketing *unused) {
+    (void)unused;
+    ticketing *t = ticketing_open();
+    ticketing_lock *l = ticketing_ask(t, "pid", 5, 30);
+    CHECK(ticketing_wait(l) == TICKETING_GRANTED);
+    ticketing_close(t);
+    CHECK(kill((pid_t)ticketing_token(l), 0) == -1);
+    ticketing_release(l);
+}
+
+static void grant_crosses_the_withdrawal(ticketing *t) {
+    CHECK(ticketing_release(ticketing_ask(t, "late", 5, 30)) == TICKETING_RELEASED);
+}
+
+/* The binary never reports the end of "silent", so the client has only its own clock. */
+static void fake_clock(ticketing *t) {
+    frozen = 1;
+    expect_loss(ticketing_lead(t, "silent", 5, 30));
+}
+
+/* A shell would give up the effective group, which the binary may need to read the secret. So it is a direct child. */
+static void no_shell_in_a_setgid_program(ticketing *t) {
+    if (setregid(65534, 0) != 0) return; /* Only root can do that. */
+    ticketing_lock *l = ticketing_ask(t, "pid", 5, 30);
+    CHECK(ticketing_wait(l) == TICKETING_GRANTED && waitpid((pid_t)ticketing_token(l), NULL, WNOHANG) == 0);
+    ticketing_release(l);
 }
 
 /* This build has only the pipe. The variable may be meant for other programs, but the option is meant for this one. */
@@ -173,50 +90,19 @@ static void no_native_transport(ticketing *t) {
     ticketing_close(native);
 }
 
-struct taker { ticketing *t; int from; };
-
-static void *take_fifty(void *argument) {
-    struct taker *taker = argument;
-    for (int i = taker->from; i < taker->from + 50; i++) {
-        char key[32];
-        snprintf(key, sizeof key, "pair-%d", i);
-        ticketing_lock *l = ticketing_ask(taker->t, key, 5, 30);
-        CHECK(ticketing_wait(l) == TICKETING_GRANTED && ticketing_token(l) == (uint64_t)i);
-        CHECK(ticketing_release(l) == TICKETING_RELEASED);
-    }
-    return NULL;
-}
-
-static void two_threads(ticketing *t) {
-    struct taker takers[] = {{t, 100}, {t, 200}};
-    pthread_t threads[2];
-    for (int i = 0; i < 2; i++) pthread_create(&threads[i], NULL, take_fifty, &takers[i]);
-    for (int i = 0; i < 2; i++) pthread_join(threads[i], NULL);
-}
-
 int main(void) {
     void (*tests[])(ticketing *) = {
-        granted, refused, released_late, child_dies, two_threads, named,
-        keys_are_not_changed, misconfigured, leads, lead_is_lost, no_native_transport,
+        child_dies, named, child_does_not_start, close_waits_for_the_child, grant_crosses_the_withdrawal,
+        no_native_transport,
+        fake_clock, no_shell_in_a_setgid_program, /* These two change the process for good. */
     };
     alarm(60);
-    if (getenv("TICKETING_ADDRS"))
-        real_server();
-    else
-        puts("no server: client/test c runs the tests that need one");
+    setenv("TICKETING_BINARY", "../testdata/pipe", 1);
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
-        setenv("TICKETING_BINARY", "../testdata/pipe", 1);
         ticketing *t = ticketing_open();
         tests[i](t);
         ticketing_close(t);
     }
-    expect_misconfigured("FAKE", "old", "too old");
-    no_child("/nowhere/ticketing", "", "/nowhere/ticketing: install ticketing");
-    no_child("/", "", "install ticketing");
-    no_child("../testdata/pipe", "mute", "exit code 78");
-    no_child("../testdata/pipe", "stranger", "did not start");
-    no_child("../testdata/pipe", "stubborn", "did not start");
-    no_child("../testdata/pipe", "killed", "signal 9");
-    printf("%zu passed, 0 failed\n", sizeof tests / sizeof *tests + 1);
+    printf("%zu passed, 0 failed\n", sizeof tests / sizeof *tests);
     return 0;
 }

@@ -31,19 +31,6 @@ static inline void await_note(int *flag) {
     while (!noted(flag)) sleep_ms(1);
 }
 
-/* Waits until the binary has read so many releases. */
-static inline void expect_releases(ticketing *t, uint64_t want) {
-    uint64_t read = 0;
-    for (int i = 0; i < 2000 && read != want + 1; i++) {
-        ticketing_lock *l = ticketing_ask(t, "releases", 5, 30);
-        CHECK(ticketing_wait(l) == TICKETING_GRANTED);
-        read = ticketing_token(l);
-        CHECK(ticketing_release(l) == TICKETING_RELEASED);
-        sleep_ms(1);
-    }
-    CHECK(read == want + 1);
-}
-
 static inline void expect_loss(ticketing_lock *l) {
     int ended = 0;
     ticketing_on_end(l, note, &ended);

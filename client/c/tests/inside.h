@@ -1,4 +1,4 @@
-/* For the tests of the table "Inside a process", behind test.h: a clock that can be frozen, and a signal handler. */
+/* A clock that can be frozen. Include test.h first. */
 #include <sys/syscall.h>
 #include <time.h>
 
@@ -9,11 +9,4 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     if (!frozen) return (int)syscall(SYS_clock_gettime, clock, time);
     *time = (struct timespec){1, 0};
     return 0;
-}
-
-static int handled;
-
-static void handle(int number) {
-    (void)number;
-    note(&handled);
 }

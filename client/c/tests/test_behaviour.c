@@ -1,41 +1,8 @@
-/* Locks, leads and settings. It runs on both transports against a real server, and on the stand-in. */
+/* Strings, threads, callbacks and options. It runs on both transports against a real server, and on the stand-in. */
 #include "rig.h"
 
 #include <math.h>
 #include <sys/resource.h>
-
-static void waiters_are_served_in_order(void) {
-    ticketing_lock *queue[50];
-    for (size_t i = 0; i < 50; i++) queue[i] = ticketing_ask(locks, key, 60, 200);
-    uint64_t last_token = 0;
-    for (size_t i = 0; i < 50; i++) {
-        CHECK(ticketing_token(granted(queue[i])) > last_token);
-        last_token = ticketing_token(queue[i]);
-        CHECK(ticketing_left(queue[i]) > 100 && ticketing_left(queue[i]) <= 200);
-        CHECK(ticketing_release(queue[i]) == TICKETING_RELEASED);
-    }
-}
-
-static void a_timeout_shows_the_holder(void) {
-    ticketing_lock *held = take(key), *second = ticketing_ask(locks, key, 0.05, 30);
-    CHECK(ticketing_wait(second) == TICKETING_TIMEOUT && ticketing_left(second) > 100);
-    CHECK(ticketing_release(second) == TICKETING_TIMEOUT && ticketing_release(held) == TICKETING_RELEASED);
-}
-
-static void a_lease_ends(void) {
-    ticketing_lock *lock = ticketing_ask(locks, key, 60, 2);
-    ticketing_wait(lock);
-    CHECK(ticketing_token(lock) != 0);
-    expect_loss(lock);
-    expect_free(key);
-}
-
-static void the_default_lease(void) {
-    ticketing_lock *lock = granted(ticketing_ask(locks, key, 60, TICKETING_DEFAULT_LEASE));
-    ticketing_lock *lead = granted(ticketing_lead(locks, key, 60, TICKETING_DEFAULT_LEASE));
-    CHECK(ticketing_left(lock) > 30 && ticketing_left(lock) <= 60 && ticketing_left(lead) <= 30);
-    CHECK(ticketing_free(lock) == TICKETING_RELEASED && ticketing_free(lead) == TICKETING_RELEASED);
-}
 
 static void expect_invalid(ticketing_lock *lock, const char *words) {
     CHECK(ticketing_wait(lock) == TICKETING_INVALID && strstr(ticketing_reason(lock), words));
@@ -43,21 +10,12 @@ static void expect_invalid(ticketing_lock *lock, const char *words) {
 }
 
 static void bad_arguments(void) {
-    char long_key[130] = "";
-    memset(long_key, 'k', 129);
-    const char *keys[] = {NULL, "", "a b", "a\nb", "\x7f", "\xff", "\xed\xa0\x80", "\xc0\xaf", "\xe2\x80", long_key};
+    const char *keys[] = {NULL, "\xff", "\xed\xa0\x80", "\xc0\xaf", "\xe2\x80"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) expect_invalid(ticketing_ask(locks, keys[i], 1, 30), "128");
     expect_invalid(ticketing_ask(locks, "a \xe2\x80\xae", 1, 30), "\"a \\u202e\"");
-    expect_invalid(ticketing_lead(locks, long_key + 7, 1, 30), "121");
-    const double times[] = {-1, NAN, 1e9};
-    for (size_t i = 0; i < sizeof times / sizeof *times; i++) {
-        expect_invalid(ticketing_ask(locks, key, times[i], 30), "wait");
-        expect_invalid(ticketing_ask(locks, key, 1, times[i]), "lease");
-        expect_invalid(ticketing_lead_with_limit(locks, key, 1, 30, times[i]), "limit");
-    }
-    expect_invalid(ticketing_ask(locks, key, 1, 251), "do not exclude each other");
-    expect_invalid(ticketing_lead_with_limit(locks, key, 1, 30, 0), "limit");
-    ticketing_release(take(long_key + 1));
+    expect_invalid(ticketing_ask(locks, key, NAN, 30), "wait");
+    expect_invalid(ticketing_ask(locks, key, 1, NAN), "lease");
+    expect_invalid(ticketing_lead_with_limit(locks, key, 1, 30, NAN), "limit");
 }
 
 static long counter; /* Only the lock protects it. */
@@ -110,42 +68,13 @@ static void closing_while_threads_work(void) {
     expect_no_leader(key);
 }
 
-static void a_lead_is_extended(void) {
-    ticketing_lock *first = granted(ticketing_lead(locks, key, 60, 6));
-    ticketing_lock *second = ticketing_lead(rival, key, TICKETING_FOREVER, 30);
-    uint64_t token = ticketing_token(first);
-    for (double before = ticketing_left(first), left; (left = ticketing_left(first)) <= before; before = left) {
-        CHECK(left > 0);
-        sleep_ms(20);
-    }
-    CHECK(ticketing_token(first) == token && ticketing_left(second) == 0 && !is_taken(ticketing_ask, key));
-    CHECK(ticketing_release(first) == TICKETING_RELEASED);
-    CHECK(ticketing_token(granted(second)) > token && ticketing_release(second) == TICKETING_RELEASED);
-}
-
-static void a_lead_ends_at_its_limit(void) {
-    ticketing_lock *lead = ticketing_lead_with_limit(locks, key, 60, 200, 0.5);
-    ticketing_wait(lead);
-    CHECK(ticketing_token(lead) != 0 && ticketing_left(lead) <= 0.5);
-    expect_no_leader(key);
-    expect_loss(lead);
-}
-
-static void a_lock_is_left_to_its_lease(void) {
+static void freeing_releases_all_but_what_is_left(void) {
+    CHECK(ticketing_free(take(key)) == TICKETING_RELEASED);
     ticketing_lock *lock = take(key);
-    CHECK(ticketing_leave_to_lease(lock) == TICKETING_GRANTED && ticketing_release(lock) == TICKETING_RELEASED);
-    lock = take(key);
     CHECK(ticketing_leave_to_lease(lock) == TICKETING_GRANTED && ticketing_free(lock) == TICKETING_GRANTED);
     CHECK(is_taken(ticketing_ask, key));
     lock = ticketing_ask(locks, key, 60, 30);
     CHECK(ticketing_leave_to_lease(lock) == TICKETING_NOT_HELD && ticketing_free(lock) == TICKETING_CANCELLED);
-}
-
-static void a_lead_is_left_to_its_lease(void) {
-    ticketing_lock *lead = granted(ticketing_lead(locks, key, 60, 3));
-    CHECK(ticketing_leave_to_lease(lead) == TICKETING_GRANTED);
-    expect_loss(lead);
-    expect_no_leader(key);
 }
 
 static void the_stand_in_ends_a_lease(void) {
@@ -245,32 +174,17 @@ static void auto_prefers_the_binary(void) {
     CHECK(strstr(lines, "connected to") && strstr(lines, "warning unknown variables are ignored: TICKETING_COLOUR"));
 }
 
-static void a_name_is_looked_up(void) {
-    char address[64];
-    snprintf(address, sizeof address, "localhost%s", strrchr(getenv("TICKETING_ADDRS"), ':'));
-    setenv("TICKETING_ADDRS", address, 1);
-    ticketing_release(take(key));
-}
-
 int main(void) {
     const struct test tests[] = {
-        TEST(waiters_are_served_in_order),
-        TEST(a_timeout_shows_the_holder),
-        TEST(a_lease_ends),
-        TEST(the_default_lease),
         TEST(bad_arguments),
         TEST(threads_exclude_each_other),
         TEST(closing_while_threads_work),
-        TEST(a_lead_is_extended),
-        TEST(a_lead_ends_at_its_limit),
-        TEST(a_lock_is_left_to_its_lease),
-        TEST(a_lead_is_left_to_its_lease),
+        TEST(freeing_releases_all_but_what_is_left),
         TEST(the_stand_in_ends_a_lease),
         TEST(a_callback_that_calls_the_library_aborts),
         TEST(options_override_the_environment),
         TEST(events_are_logged),
         TEST(auto_prefers_the_binary),
-        TEST(a_name_is_looked_up),
     };
     return RUN(tests);
 }

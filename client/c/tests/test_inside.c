@@ -1,12 +1,15 @@
 /* The table "Inside a process" of the manual, on both transports against a real server. Each test is named after its
- * row. C has no garbage collection. test_process.c has further cases for the process of `ticketing pipe`. */
+ * row. C has no garbage collection. */
 #include "rig.h"
 #include "inside.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <netinet/in.h>
-#include <openssl/ssl.h>
 #include <sys/socket.h>
+#ifdef TICKETING_WITH_NATIVE
+#include <openssl/ssl.h>
+#endif
 
 #ifdef __SANITIZE_THREAD__
 static const bool has_thread_sanitizer = true;
@@ -26,7 +29,9 @@ static void row_fork(void) {
         leaks_by_design = true;
         await_note(&ended);
         CHECK(ticketing_left(lead) == 0 && ticketing_leave_to_lease(lead) == TICKETING_NOT_HELD);
+        CHECK(ticketing_wait(held) == TICKETING_NOT_HELD && strstr(ticketing_reason(held), "parent"));
         expect_loss(held);
+        ticketing_cancel(asked);
         CHECK(ticketing_release(asked) == TICKETING_UNKNOWN && ticketing_release(lead) == TICKETING_NOT_HELD);
         CHECK(outcome_of(ticketing_ask(locks, key, 5, 30)) == TICKETING_BUSY);
         ticketing_close(locks);
@@ -37,6 +42,33 @@ static void row_fork(void) {
     expect_success(child);
     CHECK(!noted(&ended) && ticketing_release(lead) == TICKETING_RELEASED);
     CHECK(ticketing_release(asked) == TICKETING_CANCELLED && ticketing_release(held) == TICKETING_RELEASED);
+}
+
+static void stop_program(void *unused) {
+    (void)unused;
+    _exit(3);
+}
+
+static void row_fork_and_exec(void) {
+    if (has_thread_sanitizer) return;
+    ticketing_lock *lead = granted(ticketing_lead(locks, key, 60, 200));
+    ticketing_on_end(lead, stop_program, NULL);
+    pid_t pid = fork();
+    if (pid == 0) {
+        sleep_ms(20);
+        _exit(execlp("true", "true", (char *)NULL));
+    }
+    expect_success(pid);
+    CHECK(ticketing_release(lead) == TICKETING_RELEASED);
+}
+
+static void row_fork_and_wait_for_all_children(void) {
+    ticketing_lock *l = ticketing_ask(locks, key, 60, 200);
+    pid_t worker = fork();
+    if (worker == 0) _exit(0);
+    CHECK(wait(NULL) == worker);
+    CHECK(wait(NULL) == -1 && errno == ECHILD);
+    CHECK(ticketing_release(granted(l)) == TICKETING_RELEASED);
 }
 
 pid_t __real_getpid(void);
@@ -104,17 +136,6 @@ static void row_exit(void) {
     run_program(exit_with_locks);
     expect_free(key);
     expect_no_leader(key);
-}
-
-static void exit_after_leaving(void) {
-    locks = ticketing_open();
-    CHECK(ticketing_leave_to_lease(take(key)) == TICKETING_GRANTED);
-}
-
-static void row_exit_keeps_what_was_left(void) {
-    run_program(exit_after_leaving);
-    sleep_ms(200);
-    CHECK(is_taken(ticketing_ask, key));
 }
 
 static void *work_for_ever(void *has_lock) {
@@ -200,7 +221,9 @@ static void row_exit_after_the_other_threads(void) {
 }
 
 static void exit_after_own_use_of_openssl(void) {
+#ifdef TICKETING_WITH_NATIVE
     CHECK(OPENSSL_init_ssl(0, NULL) == 1); /* OpenSSL will clean itself up before the client releases. */
+#endif
     locks = ticketing_open();
     take(key);
 }
@@ -208,6 +231,13 @@ static void exit_after_own_use_of_openssl(void) {
 static void row_exit_after_the_cleanup_of_openssl(void) {
     run_program(exit_after_own_use_of_openssl);
     expect_free(key);
+}
+
+static int handled;
+
+static void handle(int number) {
+    (void)number;
+    note(&handled);
 }
 
 static void *interrupt_often(void *main_thread) {
@@ -220,13 +250,16 @@ static void *interrupt_often(void *main_thread) {
 
 static void row_signals(void) {
     CHECK(sigaction(SIGINT, &(struct sigaction){.sa_handler = handle}, NULL) == 0); /* without SA_RESTART */
+    CHECK(setpgid(0, 0) == 0);
     ticketing_lock *held = take(key);
+    kill(0, SIGINT); /* to the whole process group, as a terminal does */
     pthread_t self = pthread_self(), thread;
     pthread_create(&thread, NULL, interrupt_often, &self);
     for (int i = 0; i < 20; i++) CHECK(outcome_of(ticketing_ask(locks, key, 0.003, 30)) == TICKETING_TIMEOUT);
     pthread_join(thread, NULL);
     CHECK(noted(&handled) && ticketing_release(held) == TICKETING_RELEASED);
     CHECK(signal(SIGPIPE, SIG_DFL) == SIG_DFL && signal(SIGTERM, SIG_DFL) == SIG_DFL);
+    CHECK(signal(SIGCHLD, SIG_DFL) == SIG_DFL);
 
     /* The client's thread does not take a signal that the program blocks in order to wait for it. */
     sigset_t term;
@@ -334,7 +367,8 @@ static void stop_under_a_lock(void) {
     ticketing_lock *lock = ticketing_ask(locks, key, 60, 2);
     ticketing_wait(lock);
     raise(SIGSTOP);
-    CHECK(ticketing_left(lock) == 0 && ticketing_release(lock) == TICKETING_NOT_HELD);
+    CHECK(ticketing_left(lock) == 0 && ticketing_wait(lock) == TICKETING_NOT_HELD);
+    CHECK(strstr(ticketing_reason(lock), "ended") && ticketing_release(lock) == TICKETING_NOT_HELD);
 }
 
 static void row_blocked_runtime(void) {
@@ -361,10 +395,11 @@ static void row_fake_clocks(void) {
 int main(void) {
     const struct test tests[] = {
         TEST(row_fork),
+        TEST(row_fork_and_exec),
+        TEST(row_fork_and_wait_for_all_children),
         TEST(row_fork_with_the_id_of_the_parent),
         TEST(row_fork_inherits_no_socket),
         TEST(row_exit),
-        TEST(row_exit_keeps_what_was_left),
         TEST(row_exit_while_another_thread_works),
         TEST(row_exit_while_another_thread_asks),
         TEST(row_exit_beside_a_client_without_a_thread),

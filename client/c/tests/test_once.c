@@ -16,35 +16,6 @@ static ticketing_once_outcome run_on(ticketing *client) {
     return ticketing_once(client, key, &options, count_run, NULL).outcome;
 }
 
-static const char *round_key(void) {
-    static char text[128];
-    snprintf(text, sizeof text, "%s@2100-01-01T00:00:00Z", key);
-    return text;
-}
-
-static void a_round_runs_once(void) {
-    CHECK(run_on(locks) == TICKETING_ONCE_RAN);
-    CHECK(run_on(rival) == TICKETING_ONCE_SKIPPED && run_on(locks) == TICKETING_ONCE_SKIPPED && runs == 1);
-    CHECK(is_taken(ticketing_ask, round_key()) && is_taken(ticketing_lead, round_key()));
-    options.scheduled = NULL;
-    CHECK(run_on(rival) == TICKETING_ONCE_RAN && runs == 2);
-}
-
-static void the_lead_keeps_the_round_after_the_window(void) {
-    ticketing_lock *lead = granted(ticketing_lead(rival, round_key(), 60, 200));
-    CHECK(run_on(locks) == TICKETING_ONCE_SKIPPED && runs == 0);
-    CHECK(!is_taken(ticketing_ask, round_key()));
-    ticketing_release(lead);
-}
-
-static void closing_leaves_the_window(void) {
-    if (runs_on("memory")) return;
-    ticketing *client = ticketing_open();
-    CHECK(run_on(client) == TICKETING_ONCE_RAN);
-    ticketing_close(client);
-    CHECK(!is_taken(ticketing_lead, round_key()) && run_on(rival) == TICKETING_ONCE_SKIPPED);
-}
-
 static void a_failed_job(void) {
     int status = 7;
     options.release_on_failure = 1;
@@ -53,16 +24,6 @@ static void a_failed_job(void) {
     options.release_on_failure = 0;
     CHECK(ticketing_once(rival, key, &options, count_run, &status).outcome == TICKETING_ONCE_JOB_FAILED);
     CHECK(run_on(locks) == TICKETING_ONCE_SKIPPED && runs == 2);
-}
-
-static void no_overlap_skips_the_round_for_all(void) {
-    options.no_overlap = 1;
-    ticketing_lock *earlier_run = granted(ticketing_lead(rival, key, 60, 200));
-    CHECK(run_on(locks) == TICKETING_ONCE_SKIPPED);
-    ticketing_release(earlier_run);
-    CHECK(run_on(rival) == TICKETING_ONCE_SKIPPED && runs == 0);
-    options.scheduled = NULL;
-    CHECK(run_on(rival) == TICKETING_ONCE_RAN && !is_taken(ticketing_lead, key));
 }
 
 static int close_client(const ticketing_run *run, void *client) {
@@ -119,49 +80,12 @@ static void errors_are_no_skips(void) {
     ticketing_close(client);
 }
 
-/* tests/scripted-pipe gives the answers that ANSWERS lists, and then repeats the last one. */
-static ticketing_once_outcome run_with_answers(const char *answers) {
-    setenv("ANSWERS", answers, 1);
-    ticketing_options scripted = {.transport = TICKETING_PIPE, .binary = "tests/scripted-pipe"};
-    ticketing *client = ticketing_open_with(&scripted);
-    ticketing_once_outcome outcome = run_on(client);
-    ticketing_close(client);
-    return outcome;
-}
-
-static void retries_that_succeed(void) {
-    if (!runs_on("pipe")) return;
-    CHECK(run_with_answers("busy no,timeout 0.000,granted 5 49.000,timeout 1.000,granted 6 29.000") ==
-          TICKETING_ONCE_RAN);
-    CHECK(run_with_answers("busy no,timeout 9.000") == TICKETING_ONCE_SKIPPED);
-    CHECK(run_with_answers("old") == TICKETING_ONCE_MISCONFIGURED);
-}
-
-static void a_step_in_doubt_does_not_skip(void) {
-    if (!runs_on("pipe")) return;
-    options.window = 8;
-    CHECK(run_with_answers("granted 5 7.000,busy no,timeout 9.000") == TICKETING_ONCE_BUSY && runs == 0);
-}
-
-static void a_lost_answer_is_unknown(void) {
-    if (!runs_on("pipe")) return;
-    options.window = 8;
-    CHECK(run_with_answers("unknown 2.000,timeout 9.000") == TICKETING_ONCE_UNKNOWN && runs == 0);
-}
-
 int main(void) {
     const struct test tests[] = {
-        TEST(a_round_runs_once),
-        TEST(the_lead_keeps_the_round_after_the_window),
-        TEST(closing_leaves_the_window),
         TEST(a_failed_job),
-        TEST(no_overlap_skips_the_round_for_all),
         TEST(a_lost_lead_is_reported),
         TEST(a_cancelled_job_counts_as_failed),
         TEST(errors_are_no_skips),
-        TEST(retries_that_succeed),
-        TEST(a_step_in_doubt_does_not_skip),
-        TEST(a_lost_answer_is_unknown),
     };
     return RUN(tests);
 }

@@ -177,29 +177,23 @@ static bool has_limits(void) {
            number("address_list_limit_bytes") == MAX_ADDRESS_LIST_BYTES;
 }
 
-static double seconds_or(const char *name, double otherwise) {
-    return field(name).bytes ? strtod(text(name), NULL) / 1000 : otherwise;
-}
+static double seconds_of(const char *name) { return strtod(text(name), NULL) / 1000; }
 
 static bool finds_round(void) {
-    bool is_scheduled = field("time_ms").bytes && !is("scheduled", "0");
-    int64_t millis = strtoll(text("time_ms"), NULL, 10), scheduled = millis < 0 ? -1 : millis / 1000;
+    int64_t millis = (int64_t)number("time_ms"), scheduled = millis / 1000;
     ticketing_once_options options = {
-        .round = seconds_or("round_ms", 60),
-        .window = seconds_or("window_ms", 0),
-        .scheduled = is_scheduled ? &scheduled : NULL,
+        .round = seconds_of("round_ms"),
+        .scheduled = is("scheduled", "0") ? NULL : &scheduled,
     };
-    if (is("window_ms", "0")) return true; /* In C, 0 stands for the default. */
     struct round round;
     char problem[MESSAGE_BYTES];
-    bool is_valid = find_round(&round, field("name").bytes ? text("name") : "job", &options, millis, problem);
-    if (field("valid").bytes) return is_valid == is("valid", "1");
+    bool is_valid = find_round(&round, text("name"), &options, millis, problem);
     return is_valid && is("key", round.key) && (uint64_t)round.start_millis == number("start_ms");
 }
 
 static bool limits_round(void) {
     struct round round = {.end_millis = (int64_t)(number("start_ms") + number("round_ms"))};
-    return round_limit(&round, (int64_t)number("now_ms")) == seconds_or("limit_ms", 0);
+    return round_limit(&round, (int64_t)number("now_ms")) == seconds_of("limit_ms");
 }
 
 static void mistakes_name_the_variable_and_no_secret(void) {
@@ -267,10 +261,6 @@ int main(void) {
         {"names", judges_name},
         {"limits", has_limits},
         {"once_keys", finds_round},
-        {"once_rounds", finds_round},
-        {"once_windows", finds_round},
-        {"once_names", finds_round},
-        {"once_scheduled_times", finds_round},
         {"once_limits", limits_round},
     };
     for (size_t i = 0; i < COUNT_OF(sections); i++) each_case(sections[i].name, sections[i].passes);

@@ -5,9 +5,10 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/ticketing/c
 mkdir -p "$cache"
 
 # compile prints the path of a program that is linked with the client. Several calls may run at once.
-compile() { # SOURCE [LIBRARY...]
-  local program fresh
-  program=$cache/$(basename "$1" .c)-$(cat "$1" "$tools"/../{ticketing.h,src/*.[ch],src/native/*} | cksum | tr ' ' -)
+compile() { # SOURCE [OPTION_OF_CC...]
+  local sum program fresh
+  sum=$(cat - "$1" "$tools"/../{ticketing.h,src/*.[ch],src/native/*} <<<"${*:2}" | cksum)
+  program=$cache/$(basename "$1" .c)-${sum// /-}
   if [ ! -x "$program" ]; then
     fresh=$(mktemp "$cache/fresh.XXXXXX")
     if ! cc -std=c11 -O2 -g -Wall -Wextra -pthread -o "$fresh" "$1" "$tools/../src/library.c" "${@:2}" \

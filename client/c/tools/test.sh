@@ -2,7 +2,7 @@
 
 # The builds that have only the pipe, and need no OpenSSL.
 c_without_openssl() {
-  local test copy=$scratch/c-copied
+  local copy=$scratch/c-copied
   c/tools/amalgamate | cmp - c/ticketing.c || {
     echo "client/c/ticketing.c is out of date: run tools/amalgamate >ticketing.c in client/c" >&2
     return 1
@@ -20,10 +20,10 @@ c_without_openssl() {
 
   if have musl-gcc; then
     musl-gcc -std=c11 -Wall -Wextra -Werror -c -o "$scratch/musl.o" c/ticketing.c
-    for test in test test_process; do
-      musl-gcc -std=c11 -Wall -Wextra -Werror -static -pthread -o "$scratch/musl" "c/$test.c" "$scratch/musl.o"
-      (cd c && "$scratch/musl")
-    done
+    musl-gcc -std=c11 -Wall -Wextra -Werror -static -pthread -o "$scratch/musl" c/test.c "$scratch/musl.o"
+    musl-gcc -std=c11 -Wall -Wextra -Werror -static -pthread -o "$scratch/musl-inside" c/tests/test_inside.c \
+      "$scratch/musl.o" -Wl,--wrap=recv,--wrap=getpid
+    (cd c && "$scratch/musl" && TICKETING_TRANSPORT=pipe "$scratch/musl-inside")
   fi
   make -s -C c CFLAGS='-Wall -Wextra -Werror' CXXFLAGS='-Wall -Wextra -Werror' test example
   example c/example
