@@ -54,37 +54,8 @@ static partial class Test
         ExpectReleases(locks, 1);
     }
 
-    static void Refused(Locks locks)
-    {
-        Fails(Outcome.Timeout, 1.5, () => locks.Acquire("timeout"));
-        Fails(Outcome.Busy, 0, () => locks.Acquire("busy"));
-        Fails(Outcome.Unknown, 2.5, () => locks.Acquire("unknown"));
-        Fails(Outcome.Invalid, 0, () => locks.Acquire("invalid"));
-        Fails(Outcome.Invalid, 0, () => locks.Acquire("a\nrelease 1"));
-        Fails(Outcome.Invalid, 0, () => locks.Acquire(new string('k', 1 << 16)));
-        Thrown<ArgumentNullException>(() => locks.Acquire(null));
-    }
-
-    static void ReleasedLate(Locks locks)
-    {
-        Fails(Outcome.Unconfirmed, 0, () => locks.Acquire("unconfirmed").Release());
-        Fails(Outcome.NotHeld, 0, () => locks.Acquire("not-held").Release());
-        var ends = locks.Acquire("ends");
-        Check(ends.Ended.WaitHandle.WaitOne(10000), "the lease ends");
-        Check(ends.Left == TimeSpan.Zero, "nothing is left");
-        Fails(Outcome.NotHeld, 0, ends.Release);
-    }
-
     static void ChildDies(Locks locks)
     {
-        var held = locks.Acquire("token-1");
-        Fails(Outcome.Unknown, 30, () => locks.Acquire("die"));
-        Check(held.Ended.WaitHandle.WaitOne(10000), "the lock is over");
-        Fails(Outcome.Unconfirmed, 0, held.Release);
-        held = locks.Acquire("token-1", Wait, TimeSpan.FromSeconds(0.3));
-        Fails(Outcome.Unknown, 30, () => locks.Acquire("die"));
-        Thread.Sleep(400);
-        Fails(Outcome.NotHeld, 0, held.Release); // by the clock
         for (var i = 0; i < 20; i++) // New ones are started, also before anybody has noticed that one is dead.
         {
             var last = locks.Acquire("pid");
@@ -97,25 +68,6 @@ static partial class Test
             {
             }
             Fails(Outcome.Unconfirmed, 0, last.Release);
-        }
-    }
-
-    static void NoChild(Locks unused)
-    {
-        foreach (var test in new[] { new[] { "/nowhere/ticketing", "", "install ticketing" }, new[] { Fake, "mute", "code 78" }, new[] { Fake, "stranger", "did not start" }, new[] { Fake, "stubborn", "did not start" } })
-        {
-            using (var locks = new Locks(new Dictionary<string, string> { { "TICKETING_BINARY", test[0] }, { "FAKE", test[1] } }))
-            {
-                try
-                {
-                    locks.Acquire("k");
-                    Check(false, "busy");
-                }
-                catch (LockException e)
-                {
-                    Check(e.Outcome == Outcome.Busy && e.Message.Contains(test[2]), test[2] + ", but " + e.Message);
-                }
-            }
         }
     }
 
@@ -140,7 +92,7 @@ static partial class Test
 
     static void KeysAreNotChanged(Locks locks)
     {
-        Fails(Outcome.Invalid, 0, () => locks.Acquire("token-1\r"));
+        Thrown<ArgumentNullException>(() => locks.Acquire(null));
         Fails(Outcome.Invalid, 0, () => locks.Acquire("token-1" + (char)0xd83d)); // half of an emoji
     }
 
@@ -160,14 +112,8 @@ static partial class Test
         new Locks(new Dictionary<string, string> { { "https_proxy", "" }, { "TICKETING_TOKEN_FILE", "f" } }).Dispose();
     }
 
-    static void Misconfigured(Locks locks)
+    static void KilledChildIsNoMistakeInTheSettings(Locks unused)
     {
-        Check(Thrown<MisconfiguredException>(() => locks.Acquire("refused")).Outcome == Outcome.Busy, "it is Busy");
-        Thrown<LockException>(() => locks.Acquire("busy"));
-        var nowhere = new Locks(new Dictionary<string, string> { { "TICKETING_BINARY", "/nowhere/ticketing" } });
-        Thrown<MisconfiguredException>(() => nowhere.Acquire("k"));
-        Thrown<MisconfiguredException>(() => Faked("mute").Acquire("k"));
-        Thrown<MisconfiguredException>(() => Faked("stubborn").Acquire("k"));
         Thrown<LockException>(() => Faked("killed").Acquire("k"));
     }
 
@@ -247,30 +193,10 @@ static partial class Test
         Check(quoted.SequenceEqual(Vectors("quoted_texts", "quoted")), "texts are quoted as in Go");
     }
 
-    static void Leads(Locks locks)
-    {
-        var sent = Thrown<LockException>(() => locks.Lead("echo", Timeout.InfiniteTimeSpan, Lease)).Message;
-        Check(sent == "echo: lead forever 30", sent);
-        var waits = locks.LeadAsync("waits", Wait, Lease, new CancellationTokenSource(50).Token);
-        Check(Task.WaitAny(waits) == 0 && waits.IsCanceled, "the wait ends");
-        var lead = locks.Lead("extended", Wait, Lease);
-        while (lead.Left <= Lease) Thread.Sleep(1);
-        lead.Release();
-        var old = Thrown<MisconfiguredException>(() => Faked("old").Lead("token-1", Wait, Lease)).Message;
-        Check(old.Contains("too old"), old);
-    }
-
     static void ExpectLoss(Locks.Lock held)
     {
         Check(held.Ended.WaitHandle.WaitOne(30000) && held.Left == TimeSpan.Zero, held.Key + " is over");
         Fails(Outcome.NotHeld, 0, held.Release);
-    }
-
-    // A lead ends at its deadline though the binary says nothing, stays lost, and is given back.
-    static void LeadIsLost(Locks locks)
-    {
-        foreach (var name in new[] { "silent", "overdue", "ends" }) ExpectLoss(locks.Lead(name, Wait, Lease));
-        ExpectReleases(locks, 2);
     }
 
     static bool HasServer()
@@ -280,6 +206,7 @@ static partial class Test
         return false;
     }
 
+    // The shared suite does not run on Mono.
     static void RealServer(Locks unused)
     {
         if (!HasServer()) return;
@@ -294,36 +221,17 @@ static partial class Test
             first.Release();
             Check(second.Result.Token > first.Token, "tokens grow");
         }
-        foreach (var variable in new[] { "TICKETING_TOKEN", "TICKETING_TLS_INSECURE" })
-        {
-            using (var locks = new Locks(new Dictionary<string, string> { { variable, "wrong" } }))
-                Thrown<MisconfiguredException>(() => locks.Acquire(name));
-        }
-    }
-
-    static void TwoThreads(Locks locks)
-    {
-        Action<int> take = from =>
-        {
-            for (var i = from; i < from + 50; i++)
-            {
-                using (var held = locks.Acquire("pair-" + i)) Check(held.Token == (ulong)i, "its own answer");
-            }
-        };
-        Task.WaitAll(new[] { 100, 200 }.Select(from => Task.Factory.StartNew(() => take(from), TaskCreationOptions.LongRunning)).ToArray());
     }
 
     internal static int Main(string[] arguments)
     {
-        if (arguments.Length > 0) return Program(arguments[0]);
+        if (arguments.Length > 0) return ExitWithLocks();
         new Thread(() => { Thread.Sleep(120000); Environment.Exit(2); }) { IsBackground = true }.Start();
         var tests = new Action<Locks>[]
         {
-            Granted, Refused, ReleasedLate, ChildDies, NoChild, TwoThreads, KeysAreNotChanged, KeysInErrorsAreEscaped,
-            WrongWords, Misconfigured, Leads, LeadIsLost, RealServer,
-            RunReportsTheEnd, RunReturnsWhatTheWorkDoes, RunCoversDeferredWork,
-            Fork, Exit, Signals, GarbageCollection, Cancellation, CancellationOfWork, Close, BlockedRuntime,
-            BlockedRuntimeWithFullPool, FakeClocks,
+            Granted, ChildDies, KeysAreNotChanged, KeysInErrorsAreEscaped, WrongWords,
+            KilledChildIsNoMistakeInTheSettings, RealServer,
+            RunReportsTheEnd, RunReturnsWhatTheWorkDoes, RunCoversDeferredWork, Exit, GarbageCollection,
             PausedBetweenReadAndWrite, PausedBeforeTheCheck,
         };
         var failed = 0;

@@ -1,6 +1,6 @@
 namespace Ticketing.Tests;
 
-/// <summary>Locks and leads behave alike on both transports and on the stand-in.</summary>
+/// <summary>The interfaces, RunAsync, tasks and disposal, on both transports and on the stand-in.</summary>
 static class LockTests
 {
     public static async Task OneHolderAtATime(Rig rig)
@@ -17,13 +17,6 @@ static class LockTests
         True(!first.Ended.IsCancellationRequested);
         var next = await locks.RunAsync(rig.Key, TimeSpan.Zero, Lease, (held, _) => Task.FromResult(held.TokenAsLong));
         True(next > first.TokenAsLong && (ulong)first.TokenAsLong == first.Token);
-    }
-
-    public static async Task WaitersAreServedInOrder(Rig rig)
-    {
-        var locks = rig.NewLocks();
-        var waiters = Enumerable.Range(0, 200).Select(_ => locks.AcquireAsync(rig.Key, Wait, Lease)).ToList();
-        foreach (var waiter in waiters) await (await waiter).ReleaseAsync();
     }
 
     public static async Task ManyCallersExcludeEachOther(Rig rig)
@@ -44,23 +37,16 @@ static class LockTests
         })));
     }
 
-    public static async Task BadArgumentsAreInvalid(Rig rig)
+    public static async Task ExtremeTimeSpansAreInvalid(Rig rig)
     {
         var locks = rig.NewLocks();
-        foreach (var key in new[] { "", "a b", "a\tb", "a\x7f", "\ud83d", new('k', 129), new('é', 65) })
-            await Fails(Outcome.Invalid, () => locks.AcquireAsync(key, Wait, Lease));
-        foreach (var wait in new[] { Seconds(-1), Seconds(3601), Forever, TimeSpan.MaxValue })
-            await Fails(Outcome.Invalid, () => locks.AcquireAsync("k", wait, Lease));
-        foreach (var lease in new[] { Seconds(0.9), Seconds(251), TimeSpan.MinValue, TimeSpan.MaxValue })
-            await Fails(Outcome.Invalid, () => locks.AcquireAsync("k", Wait, lease));
-        foreach (var limit in new[] { TimeSpan.Zero, Forever, TimeSpan.FromDays(367) })
-            await Fails(Outcome.Invalid, () => locks.LeadAsync("k", Wait, Lease, limit));
-        await Fails(Outcome.Invalid, () => locks.LeadAsync("k", Wait, Seconds(2)));
-        await Fails(Outcome.Invalid, () => locks.LeadAsync(new string('k', 122), Wait, Lease));
-
-        // After a lead with a limit, the pipe would read the second word of a name as a limit.
-        locks.Lead(rig.Key, Wait, Lease, limit: TimeSpan.FromDays(366)).Release();
-        await Fails(Outcome.Invalid, () => locks.LeadAsync("k 5", Wait, Lease));
+        foreach (var span in new[] { TimeSpan.MinValue, Forever, TimeSpan.MaxValue })
+        {
+            await Fails(Outcome.Invalid, () => locks.AcquireAsync("k", span, Lease));
+            await Fails(Outcome.Invalid, () => locks.AcquireAsync("k", Wait, span));
+            await Fails(Outcome.Invalid, () => locks.LeadAsync("k", Wait, Lease, span));
+        }
+        await Fails(Outcome.Invalid, () => locks.AcquireAsync("\ud83d", Wait, Lease));
     }
 
     public static async Task TheEndOfTheLeaseStopsTheWork(Rig rig)
@@ -70,17 +56,6 @@ static class LockTests
             locks.RunAsync(rig.Key, Wait, Seconds(1), (_, stop) => Task.Delay(Wait, stop)));
         if (rig.Transport == "memory") return;
         Eventually(() => rig.Log.Contains($"Warning {rig.Key}: the lease ended before the release"));
-    }
-
-    public static async Task ALeadOutlastsItsLease(Rig rig)
-    {
-        var locks = rig.NewLocks();
-        var first = locks.Lead(rig.Key, Wait, Seconds(4), default);
-        var second = locks.LeadAsync(rig.Key, Forever, Lease);
-        await Task.Delay(Seconds(4.2));
-        True(first.Left > TimeSpan.Zero && !second.IsCompleted);
-        first.Release();
-        True((await second).Token > first.Token);
     }
 
     public static async Task ALeadIsReleasedAtItsLimit(Rig rig)

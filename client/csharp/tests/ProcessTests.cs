@@ -62,13 +62,23 @@ static class ProcessTests
             else waits.Result.Release();
         }
         var stopper = new CancellationTokenSource();
-        await ThrowsAsync<OperationCanceledException>(() => locks.RunAsync(rig.Key, Wait, Lease, async (_, stop) =>
+        var error = await ThrowsAsync<OperationCanceledException>(() => locks.RunAsync(rig.Key, Wait, Lease, async (_, stop) =>
         {
             stopper.Cancel();
             await rig.IsHeld(rig.Key);
             stop.ThrowIfCancellationRequested();
         }, stopper.Token));
+        Equal(stopper.Token, error.CancellationToken);
         rig.IsReleased(rig.Key);
+    }
+
+    public static void CancellationOfABlockingWait(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        using var holder = locks.Acquire(rig.Key, Wait, Lease);
+        var soon = new CancellationTokenSource(50).Token;
+        var error = Throws<OperationCanceledException>(() => locks.Acquire(rig.Key, Wait, Lease, soon));
+        Equal(soon, error.CancellationToken);
     }
 
     public static async Task Close(Rig rig)

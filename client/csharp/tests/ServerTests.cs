@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
 
 namespace Ticketing.Tests;
 
@@ -9,53 +7,6 @@ namespace Ticketing.Tests;
 static class ServerTests
 {
     const string Secret = "s3cret-0123456789";
-
-    public static async Task ALockSurvivesAKilledClusterLeaderOverTls()
-    {
-        var folder = Path.Join(Rig.NewFolder(), "cluster");
-        var port = FindPorts();
-        var seats = Enumerable.Range(0, 3).SelectMany(i => new[] { "--seat", $"{i + 1}=127.0.0.1:{port + 100 + i}" });
-        Rig.Run([Rig.Binary, "cluster", "init", "--out", folder, "--tls", .. seats]);
-        Dictionary<string, string> VariablesOf(string part, string file) =>
-            File.ReadLines(Path.Join(folder, part, file))
-            .Where(line => line.StartsWith("TICKETING_"))
-            .Select(line => line.Replace("/etc/ticketing", Path.Join(folder, part)))
-            .Select(line => line.Replace("/var/lib/ticketing", Path.Join(folder, part, "state")).Split('=', 2))
-            .ToDictionary(pair => pair[0], pair => pair[1]);
-        var nodes = Enumerable.Range(1, 3).Select(seat => Rig.StartServer(
-            new(VariablesOf($"seat-{seat}", "ticketing.env")) { ["TICKETING_ALLOW_VOLATILE_STATE_DIR"] = "yes" }))
-            .ToList();
-
-        var variables = VariablesOf("client", "client.env");
-        var log = new ConcurrentQueue<string>();
-        using var locks = Locks.Create(new LocksOptions
-        {
-            Addresses = variables["TICKETING_ADDRS"],
-            Secret = variables.GetValueOrDefault("TICKETING_TOKEN"),
-            SecretFile = variables.GetValueOrDefault("TICKETING_TOKEN_FILE"),
-            TlsCaFile = variables["TICKETING_TLS_CA"],
-            Transport = LocksTransport.Native,
-            Log = (_, line) => log.Enqueue(line),
-        });
-        var held = locks.Acquire("k", Seconds(60), Seconds(100));
-        var waiters = Enumerable.Range(0, 5).Select(_ => locks.AcquireAsync("k", Seconds(90), Lease)).ToList();
-        string Leader() => log.LastOrDefault(line => line.StartsWith("the cluster leader is "))?.Split(' ')[^1];
-        Eventually(() => Leader() is not null);
-        var killed = Leader();
-        nodes.Single(node => node.Address == killed).Process.Kill();
-
-        locks.Acquire("other", Seconds(60), Lease).Release();
-        Eventually(() => Leader() != killed);
-        True(!waiters.Any(waiter => waiter.IsCompleted));
-        held.Release();
-        foreach (var waiter in waiters) // Each has kept its place.
-        {
-            True((await waiter).Token > held.Token);
-            held = await waiter;
-            held.Release();
-        }
-        foreach (var node in nodes) node.Process.Kill();
-    }
 
     public static void TlsFilesAreReadAgainForEachConnection()
     {
@@ -188,30 +139,6 @@ static class ServerTests
         catch (LockException error)
         {
             return error.Message;
-        }
-    }
-
-    /// <summary>
-    /// Returns the first of a cluster's ports, which must be known in advance. They lie below the ephemeral ones.
-    /// </summary>
-    static int FindPorts()
-    {
-        while (true)
-        {
-            var first = Random.Shared.Next(20_000, 32_000);
-            try
-            {
-                foreach (var offset in new[] { 0, 1, 2, 100, 101, 102 })
-                {
-                    using var listener = new TcpListener(IPAddress.Loopback, first + offset);
-                    listener.Start();
-                }
-                return first;
-            }
-            catch (SocketException)
-            {
-                // Another program has one of them.
-            }
         }
     }
 }

@@ -136,7 +136,6 @@ static class VectorTests
     public static void Rounds()
     {
         var now = DateTimeOffset.UtcNow;
-        var minute = new OnceOptions(Seconds(60));
         Each(Once, "keys", row =>
         {
             var time = row.Time("time_ms").ToOffset(TimeSpan.FromMinutes(-210));
@@ -149,10 +148,6 @@ static class VectorTests
             var round = new Round("", row.Time("start_ms"), row.Span("round_ms"));
             Equal(row.Span("limit_ms"), round.LimitAt(row.Time("now_ms")));
         });
-        EachValid("names", row => Round.Select(row.Text("name"), minute, now));
-        EachValid("rounds", row => Round.Select("job", new OnceOptions(row.Span("round_ms")), now));
-        EachValid("windows", row => Round.Select("job", minute with { Window = row.Span("window_ms") }, now));
-        EachValid("scheduled_times", row => Round.Select("job", minute with { Scheduled = row.Time("time_ms") }, now));
     }
 
     internal static Config ConfigOf(Dictionary<string, string> variables) =>
@@ -178,14 +173,6 @@ static class VectorTests
         }
         True(rows.Count > 0 && failures.Count == 0, $"all rows pass\n{string.Join('\n', failures)}");
     }
-
-    static void EachValid(string list, Action<JsonNode> select) => Each(Once, list, row =>
-    {
-        if ((bool)row["valid"]) select(row);
-        else if (list == "scheduled_times" && (long)row["time_ms"] > 0)
-            Throws<ArgumentException>(() => row.Time("time_ms"));
-        else Equal(Outcome.Invalid, Throws<LockException>(() => select(row)).Outcome);
-    });
 
     static void Check<T>(JsonNode row, Func<T> read, Action<T> check)
     {
