@@ -230,14 +230,14 @@ func TestKilledClient(t *testing.T) {
 	forEachClient(t, func(t *testing.T, p published) {
 		s := startServer(t)
 		own := newGoClient(t, s)
-		victim := p.startReady(t, s)
-		mustAcquire(t, victim, "held", 3)
+		victim, rival := p.startReady(t, s), p.startReady(t, s) // No start may use up the lease.
+		mustAcquire(t, victim, "held", 8)
 		taken := mustAcquire(t, own, "taken", 60)
 		go victim.acquire("taken", 60, 60)
 		s.domain.AwaitWaiters(1)
 		victim.cmd.Process.Kill()
 		s.domain.AwaitWaiters(0) // a waiter dies with its connection
-		if _, err := p.startReady(t, s).acquire("held", 1, 60); err != timedOut {
+		if _, err := rival.acquire("held", 1, 60); err != timedOut {
 			t.Errorf("a holder died with its connection: %v", err)
 		}
 		mustRelease(t, mustAcquire(t, own, "held", 60), true) // by the end of the lease

@@ -116,6 +116,8 @@ func TestLeaderKilled(t *testing.T) {
 		for _, l := range []locker{broker(), broker(), shared, shared, newGoClientOf(t, c.addrs()...)} {
 			run.all.Go(func() { run.compete(t, l) })
 		}
+		defer run.all.Wait() // Also after a failure, no caller may outlive the test.
+		defer run.stopped.Store(true)
 		const kills = 2
 		for range kills {
 			run.progress(t, 50)
