@@ -23,18 +23,19 @@ func clusterPageScript(t *testing.T) (script []string) {
 	const granted = "expect_larger_token"
 	type step struct{ command, before, after string }
 	steps := []step{
-		{command: "cluster init --out", after: "expect_no_credential"},
+		{command: "cluster init ~/cluster", after: "expect_no_credential"},
 		{command: "set_up() {"},
 		{command: "cluster bootstrap", after: granted},
-		{command: "set_up 2 10.0.0.2", before: "lose_machine 2", after: granted},
-		{command: "cluster refound", before: "cut_power; sleep 2", after: granted},
-		{command: "TICKETING_AFTER_LOSS=refound", after: "cut_power; " + granted},
-		{command: "bootstrap --after-loss", before: "cut_power 3", after: granted},
-		{command: "cluster bootstrap", before: "cut_power 1 2 3", after: granted},
+		{command: "set_up 2 10.0.0.2", before: "cut_power; " + granted + "; cut_power 2; " + granted, after: granted},
+		{command: "bootstrap --after-loss", before: "cut_power 2 3", after: granted},
+		{command: "bootstrap --after-loss --max-lease", before: "cut_power 1 2 3", after: granted},
 		{command: "cluster renew", after: granted},
 		{command: "cluster renew --new-ca", after: granted},
 		{command: "cluster renew", after: granted},
 		{command: "cluster renew --drop-old-ca", after: granted},
+		{command: "set_up 5 10.0.0.5", after: granted + "; expect_voters 5; expect_longest_lease 2"},
+		{command: "systemctl disable", after: granted + "; expect_voters 3; expect_wiped 4 5"},
+		{command: "--start-over --max-lease 120s", after: granted + "; expect_longest_lease 4"},
 		{command: "cluster replace", before: "lose_machine 2",
 			after: "expect_waiting cluster; await_whole; " + granted},
 		{command: "can-stop --all"},
@@ -50,7 +51,7 @@ func clusterPageScript(t *testing.T) (script []string) {
 			t.Fatalf("block %d does not have %q:\n%s", i+1, s.command, block)
 		}
 		// A shorter lease shortens the pauses. A failure inside a list with && would not end the script by itself.
-		block = strings.ReplaceAll(block, "60s", "2s") + "[ $? = 0 ]"
+		block = strings.NewReplacer("60s", "2s", "120s", "4s").Replace(block) + "[ $? = 0 ]"
 		script = append(script, s.before+"\n"+block+"\n"+s.after)
 	}
 	return script
@@ -82,7 +83,7 @@ func TestChaosTheCommandsOfTheClusterPage(t *testing.T) {
 	host.Do(func() { shell = rig.StartCommand(t, cmd) })
 	select {
 	case <-shell.Ended:
-	case <-time.After(8 * time.Minute):
+	case <-time.After(12 * time.Minute):
 		shell.Kill()
 	}
 	t.Log(output.String())

@@ -62,7 +62,7 @@ def follow_the_manual(release: Release) -> None:
     page.follow("A volume is lost")
     release.await_whole(replaced=[old_pod])
     lose_cluster_and_volume(release)
-    page.follow("The cluster and a volume are lost")
+    page.follow("A majority of the volumes is lost")
     release.await_whole()
     page.follow("Uninstall")
 

@@ -5,7 +5,7 @@
 set -Eeuo pipefail
 trap 'echo "FAILED: $BASH_COMMAND" >&2; tail -n 15 ~/*/log >&2' ERR
 
-for n in 1 2 3 9; do ip address add "10.0.0.$n/32" dev lo; done
+for n in 1 2 3 4 5 9; do ip address add "10.0.0.$n/32" dev lo; done
 mkdir dist && touch dist/ticketing_0_any.deb
 
 dpkg() { echo any; }
@@ -19,13 +19,14 @@ scp() {
 
 ssh() (
   machine=${1##*.} command=${*:2}
+  command=${command//\/var\/lib\/ticketing/~/$machine/state}
   eval "${command//\/etc\/ticketing/~/$machine/etc}"
 )
 
 systemctl() {
   case $1 in
   enable | start) runs "$machine" || start_node "$machine" ;;
-  stop) end_node TERM "$machine" ;;
+  stop | disable) end_node TERM "$machine" ;;
   restart) end_node TERM "$machine" && start_node "$machine" ;;
   *) return 1 ;;
   esac
@@ -55,6 +56,24 @@ expect_no_credential() {
 
 # expect_waiting FOLDER checks that all seats in that folder wait when they are empty.
 expect_waiting() { [[ $(cat ~/"$1"/seat-*/ticketing.env | grep -cx TICKETING_WHEN_EMPTY=wait) == 3 ]]; }
+
+expect_voters() { [[ $(ticketing cluster status | grep -cw voter) == "$1" ]]; }
+
+# expect_longest_lease SECONDS checks that the cluster grants such a lease, and refuses a longer one as invalid.
+expect_longest_lease() {
+  local status=0
+  ticketing lock --wait 1m --lease "$1s" longest -- true
+  ticketing lock --wait 1m --lease "$(($1 + 1))s" longest -- true || status=$?
+  ((status == 64))
+}
+
+# expect_wiped N... checks that these machines run no node, and have an empty state directory.
+expect_wiped() {
+  local n
+  for n in "$@"; do
+    if runs "$n" || [ -n "$(ls ~/"$n"/state)" ]; then return 1; fi
+  done
+}
 
 await_whole() {
   timeout 1m sh -c 'until ticketing status && ticketing cluster can-stop --seat 1 --ask; do sleep 0.2; done' >/dev/null
