@@ -62,7 +62,7 @@ func (m *Machine) whyBusy(v View) string {
 		return "is taking its seat in a cluster that runs: wait"
 	case m.isCopy(v):
 		return "runs with a copy of another node's state directory: stop it"
-	case m.isIn(Probing|Joining) && !m.cfg.Waits:
+	case m.isIn(Probing), m.isIn(Joining) && !m.cfg.Waits: // In Probing its old marker could still refound a cluster.
 		return "waits to join: remove its TICKETING_JOIN, and start it again"
 	case m.AwaitsNewCluster(v):
 		return succession.AwaitsNewCluster + m.BootstrapAdvice()
