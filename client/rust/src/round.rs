@@ -141,19 +141,4 @@ mod tests {
             assert_eq!(round.limit(time(&case, "now_ms")), span(&case, "limit_ms"), "{case}");
         }
     }
-
-    #[test]
-    fn arguments() {
-        let minute = OnceOptions::new(SECOND * 60);
-        let check = |case: &Value, name, options| {
-            assert_eq!(Round::new(name, &options, SystemTime::now()).is_ok(), case["valid"], "{case}");
-        };
-        let names = cases(FILE, "names");
-        names.iter().for_each(|case| check(case, text(case, "name"), minute));
-        cases(FILE, "rounds").iter().for_each(|case| check(case, "job", OnceOptions::new(span(case, "round_ms"))));
-        cases(FILE, "windows").iter().for_each(|case| check(case, "job", minute.window(span(case, "window_ms"))));
-        for case in cases(FILE, "scheduled_times") {
-            check(&case, "job", minute.scheduled(time(&case, "time_ms")));
-        }
-    }
 }

@@ -1,25 +1,27 @@
-//! The table "Inside a process" of docs/reference/writing-a-client.md. Each test is named after its row, and runs in a
-//! process of its own. The tests in this file have a scripted binary, which grants the key "pid" with its process ID as
-//! the token. Those in `real` have a real server, and run on both transports.
+//! The table "Inside a process" of docs/reference/writing-a-client.md, on both transports, against the server at
+//! TICKETING_ADDRS. Each test is named after its row, and runs in a process of its own.
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 
-mod common;
-#[path = "process/real.rs"]
-mod real;
-
-use common::{acquire, expect_loss, expect_releases, run, start, LEASE, WAIT};
 use std::ffi::{c_char, c_void};
-use std::io::{BufRead, BufReader, Read, Write};
-use std::os::unix::net::UnixStream;
+use std::future::Future;
+use std::io::Write;
 use std::os::unix::process::CommandExt;
+use std::pin::pin;
 use std::process::{self, Command};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{mpsc, Mutex, OnceLock};
-use std::time::Duration;
-use std::{fs, mem, panic, thread};
-use ticketing_locks::{Error, Lock, Locks};
+use std::sync::{mpsc, Arc, Mutex, OnceLock};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+use std::{fs, mem, panic};
+use ticketing_locks::{Error, Lock, Locks, OnceOptions, Transport, FOREVER};
+
+const SECOND: Duration = Duration::from_secs(1);
+const WAIT: Duration = Duration::from_secs(5);
+const LEASE: Duration = Duration::from_secs(30);
 
 const SIGINT: i32 = 2;
+const SIGPIPE: i32 = 13;
 const SIGTERM: i32 = 15;
 
 extern "C" {
@@ -50,61 +52,113 @@ fn forked(work: impl FnOnce()) {
     assert_eq!(status, 0);
 }
 
-fn running(pid: u64) -> bool {
-    fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z"))
-}
-
 fn eventually(condition: impl Fn() -> bool) {
     while !condition() {
         thread::sleep(Duration::from_millis(5));
     }
 }
 
+fn acquire(locks: &Locks, key: &str) -> Result<Lock, Error> {
+    locks.acquire(key, WAIT, LEASE)
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+/// Runs a future until it is done, or until the time is over.
+fn run<T>(future: impl Future<Output = T>, time: Duration) -> Option<T> {
+    let mut future = pin!(future);
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let limit = Instant::now() + time;
+    while Instant::now() < limit {
+        if let Poll::Ready(answer) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            return Some(answer);
+        }
+        thread::park_timeout(limit.saturating_duration_since(Instant::now()));
+    }
+    None
+}
+
+fn expect_loss(lock: Lock) {
+    let (tell, ended) = mpsc::channel();
+    lock.on_end(move || tell.send(()).unwrap());
+    ended.recv_timeout(Duration::from_secs(30)).unwrap();
+    assert_eq!(lock.left(), Duration::ZERO);
+    assert_eq!(lock.release(), Err(Error::NotHeld));
+}
+
+/// Runs a test in a process of its own for each transport, with a client and a key that nobody else uses.
+fn on_each_transport(test: impl Fn(Locks, &str, Transport)) {
+    for transport in [Transport::Pipe, Transport::Native] {
+        if transport == Transport::Pipe || cfg!(feature = "native") {
+            forked(|| test(connect(transport), &format!("rust-process-{}", process::id()), transport));
+        }
+    }
+}
+
+fn connect(transport: Transport) -> Locks {
+    Locks::builder().transport(transport).build().unwrap()
+}
+
+fn is_held(locks: &Locks, key: &str) -> bool {
+    matches!(locks.acquire(key, Duration::ZERO, SECOND), Err(Error::Timeout(_)))
+}
+
+fn count(folder: &str) -> usize {
+    fs::read_dir(folder).unwrap().count()
+}
+
+/// Returns the sockets and pipes that this process has open.
+fn channels() -> Vec<String> {
+    let targets = fs::read_dir("/proc/self/fd").unwrap().filter_map(|entry| fs::read_link(entry.unwrap().path()).ok());
+    targets.map(|target| target.display().to_string()).filter(|target| target.contains(":[")).collect()
+}
+
 #[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn fork_ends_the_locks_of_the_parent() {
-    forked(|| {
-        let locks = start();
-        let mut held = vec![acquire(&locks, "pid").unwrap(), locks.lead("token-1", WAIT, LEASE).unwrap()];
-        let (tell, ended) = mpsc::channel();
+    on_each_transport(|locks, key, _| {
+        let mut held = vec![acquire(&locks, key).unwrap(), locks.lead(key, WAIT, LEASE).unwrap()];
+        let mut ended = Some(held[1].ended());
+        let (tell, told) = mpsc::channel();
         held[1].on_end(move || tell.send(()).unwrap());
-        thread::sleep(Duration::from_millis(100)); // until the thread that watches the lead has unlocked its state
+        thread::sleep(SECOND / 10); // until the thread that watches the lead has unlocked its state
         forked(|| {
-            assert_ne!(acquire(&locks, "pid").unwrap().token(), held[0].token());
             assert!(held.iter().all(|lock| lock.left().is_zero()));
-            ended.recv().unwrap();
+            assert_eq!(run(ended.take().unwrap(), WAIT), Some(()));
+            told.recv().unwrap();
+            assert_eq!(held[0].leave_to_lease(), Err(Error::NotHeld));
             held.drain(..).for_each(expect_loss);
+            assert!(is_held(&locks, key));
+            acquire(&locks, &format!("{key}-child")).unwrap().release().unwrap();
         });
-        expect_releases(&locks, 0);
-        assert!(ended.try_recv().is_err() && !held[1].left().is_zero());
+        assert!(told.try_recv().is_err());
+        held.drain(..).for_each(|lock| lock.release().unwrap());
+    });
+}
+
+/// A connection that lived on in the forked process would keep the requests of a killed parent in their queues.
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn fork_keeps_no_connection() {
+    on_each_transport(|locks, key, transport| {
+        let _lock = acquire(&locks, key).unwrap();
+        let before = channels().len();
+        let closed = if transport == Transport::Pipe { 1 } else { 3 }; // the input; the connection and the bell
+        forked(|| assert_eq!(channels().len(), before - closed));
     });
 }
 
 #[test]
-fn fork_does_not_keep_locks_alive() {
-    forked(|| {
-        let (ours, mut theirs) = UnixStream::pair().unwrap();
-        forked(|| {
-            let lock = acquire(&start(), "pid").unwrap();
-            writeln!(theirs, "{}", lock.token()).unwrap();
-            // SAFETY: the new process only reads, and ends with _exit. Its parent ends as if it were killed.
-            unsafe {
-                if fork() == 0 {
-                    alarm(30);
-                    drop(theirs.read(&mut [0]));
-                }
-                _exit(0);
-            }
-        });
-        let pid = BufReader::new(&ours).lines().next().unwrap().unwrap().parse().unwrap();
-        eventually(|| !running(pid));
-        (&ours).write_all(b"x").unwrap();
-    });
-}
-
-#[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn fork_and_exec_calls_no_callback() {
-    forked(|| {
-        let lock = acquire(&start(), "token-1").unwrap();
+    on_each_transport(|locks, key, _| {
+        let lock = acquire(&locks, key).unwrap();
         lock.on_end(|| process::abort());
         let pause = || {
             thread::sleep(Duration::from_millis(20));
@@ -115,29 +169,44 @@ fn fork_and_exec_calls_no_callback() {
     });
 }
 
-static HELD_AT_EXIT: Mutex<Option<(Locks, Lock)>> = Mutex::new(None);
+static AT_EXIT: Mutex<Option<(Locks, Lock)>> = Mutex::new(None);
 
-extern "C" fn work_at_exit() {
-    let (locks, lock) = HELD_AT_EXIT.lock().unwrap().take().unwrap();
-    expect_releases(&locks, 0);
+extern "C" fn release_at_exit() {
+    let (locks, lock) = AT_EXIT.lock().unwrap().take().unwrap();
+    assert!(is_held(&locks, lock.key()));
     lock.release().unwrap();
 }
 
 #[test]
-fn exit() {
-    forked(|| {
-        let (ours, mut theirs) = UnixStream::pair().unwrap();
+#[ignore = "needs a server: client/test rust runs it"]
+fn exit_handlers_keep_their_locks() {
+    on_each_transport(|locks, key, _| {
         forked(|| {
             // SAFETY: the handler is an ordinary function.
-            unsafe { atexit(work_at_exit) };
-            let locks = start();
-            let (lock, lead) = (acquire(&locks, "token-1").unwrap(), locks.lead("pid", WAIT, LEASE).unwrap());
-            writeln!(theirs, "{}", lead.token()).unwrap();
-            *HELD_AT_EXIT.lock().unwrap() = Some((locks, lock));
+            unsafe { atexit(release_at_exit) };
+            *AT_EXIT.lock().unwrap() = Some((locks.clone(), acquire(&locks, key).unwrap()));
             process::exit(0);
         });
-        let pid = BufReader::new(&ours).lines().next().unwrap().unwrap().parse().unwrap();
-        eventually(|| !running(pid));
+        assert!(!is_held(&locks, key));
+    });
+}
+
+/// This is what happens when `main` returns. The request has probably been granted, and its answer not yet read.
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn exit_releases_what_was_dropped() {
+    on_each_transport(|locks, key, transport| {
+        let (asked, left) = (format!("{key}-asked"), format!("{key}-left"));
+        forked(|| {
+            let locks = connect(transport);
+            acquire(&locks, &left).unwrap().leave_to_lease().unwrap();
+            let held = (acquire(&locks, key).unwrap(), locks.lead(key, WAIT, LEASE).unwrap());
+            drop((held, locks.request(&asked, WAIT, LEASE), locks));
+            process::exit(0);
+        });
+        let _free = (acquire(&locks, key).unwrap(), acquire(&locks, &asked).unwrap());
+        let _lead = locks.lead(key, WAIT, LEASE).unwrap();
+        assert!(is_held(&locks, &left));
     });
 }
 
@@ -148,71 +217,96 @@ extern "C" fn handle(_: i32) {
 }
 
 #[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn signals() {
     // SAFETY: the handler only sets a flag.
-    forked(|| unsafe {
+    on_each_transport(|locks, key, _| unsafe {
         signal(SIGINT, Some(handle));
-        let lock = acquire(&start(), "token-1").unwrap();
+        signal(SIGPIPE, None);
+        let lock = acquire(&locks, key).unwrap();
         raise(SIGINT);
-        assert!(HANDLED.load(SeqCst));
+        assert!(HANDLED.load(SeqCst) && is_held(&locks, key));
         lock.release().unwrap();
-        assert_eq!(signal(SIGTERM, None), 0, "the client has installed a handler");
+        assert_eq!([SIGTERM, SIGPIPE].map(|number| signal(number, None)), [0, 0], "the client has changed a handler");
     });
 }
 
-/// Rust collects no garbage. What comes closest is a client that is dropped while its lock lives on.
 #[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn garbage_collection() {
-    forked(|| {
-        let lock = start().lead("extended", WAIT, LEASE).unwrap();
-        eventually(|| lock.left() > LEASE);
-        lock.release().unwrap();
+    on_each_transport(|locks, key, _| {
+        let lead = locks.lead(key, WAIT, 3 * SECOND).unwrap();
+        drop(locks);
+        let first_deadline = Instant::now() + lead.left();
+        eventually(|| Instant::now() + lead.left() > first_deadline + SECOND / 2);
+        lead.release().unwrap();
     });
 }
 
-/// What is granted to a caller who has gone is given back, and so is the lock of a future that is dropped.
 #[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn cancellation() {
-    forked(|| {
-        let (locks, briefly) = (start(), Duration::from_millis(50));
-        for (key, releases) in [("waits", 0), ("late", 1)] {
-            assert!(run(locks.request(key, WAIT, LEASE), briefly).is_none());
-            expect_releases(&locks, releases);
+    on_each_transport(|locks, key, _| {
+        let lock = acquire(&locks, key).unwrap();
+        assert!(run(locks.request(key, LEASE, LEASE), SECOND / 20).is_none());
+        drop(lock.release_async());
+        for _ in 0..20 {
+            drop(locks.request(key, WAIT, LEASE)); // The grant crosses the withdrawal.
         }
-        let lock = acquire(&locks, "token-1").unwrap();
-        let work = async move {
-            std::future::pending::<()>().await;
-            lock.release_async().await
-        };
-        assert!(run(work, briefly).is_none());
-        expect_releases(&locks, 2);
+        acquire(&locks, key).unwrap().release().unwrap();
     });
 }
 
-/// A client is closed when it, its locks and its requests are dropped.
 #[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn close() {
-    forked(|| {
-        let locks = start();
-        let lead = locks.lead("pid", WAIT, LEASE).unwrap();
-        let pid = lead.token();
-        drop((locks.request("waits", WAIT, LEASE), lead, locks));
-        eventually(|| fs::metadata(format!("/proc/{pid}")).is_err());
-        eventually(|| fs::read_dir("/proc/self/task").unwrap().count() == 1);
+    on_each_transport(|locks, key, transport| {
+        drop(locks);
+        eventually(|| count("/proc/self/task") == 1);
+        let files = count("/proc/self/fd");
+        let locks = Locks::builder().transport(transport).logger(|_, _| ()).build().unwrap();
+        assert_eq!(locks.once(key, OnceOptions::new(60 * SECOND), |_| Ok::<_, Error>(())), Ok(true));
+        let lead = locks.lead(key, WAIT, LEASE).unwrap();
+        let ended = lead.ended();
+        drop((locks.request_lead(key, FOREVER, LEASE), lead, locks));
+        assert_eq!(run(ended, WAIT), Some(()));
+        eventually(|| count("/proc/self/task") == 1 && count("/proc/self/fd") == files);
+        // SAFETY: the status may be null. The option is WNOHANG.
+        assert_eq!(unsafe { waitpid(-1, std::ptr::null_mut(), 1) }, -1, "a child process is left");
     });
 }
 
-/// "silent" is granted for 0.2 s, and the binary never reports its end.
+/// No future is polled while the lease ends.
 #[test]
+#[ignore = "needs a server: client/test rust runs it"]
 fn blocked_runtime() {
-    forked(|| {
-        let locks = start();
-        let (asked, released) = (acquire(&locks, "silent").unwrap(), acquire(&locks, "silent").unwrap());
-        thread::sleep(Duration::from_millis(250));
-        assert_eq!(run(released.release_async(), WAIT), Some(Err(Error::NotHeld)));
-        expect_loss(asked);
-        expect_releases(&locks, 2);
+    on_each_transport(|locks, key, _| {
+        let lock = acquire_briefly(&locks, key);
+        let ended = lock.ended();
+        thread::sleep(lock.left());
+        assert_eq!((lock.left(), run(ended, WAIT)), (Duration::ZERO, Some(())));
+        assert_eq!(run(lock.release_async(), WAIT), Some(Err(Error::NotHeld)));
     });
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn fake_clocks() {
+    on_each_transport(|locks, key, transport| {
+        drop(locks);
+        FROZEN.store(true, SeqCst);
+        let lock = acquire_briefly(&connect(transport), key);
+        let (tell, ended) = mpsc::channel();
+        lock.on_end(move || tell.send(()).unwrap());
+        thread::sleep(SECOND);
+        assert_eq!(lock.left(), Duration::ZERO);
+        ended.recv().unwrap();
+        assert_eq!(lock.release(), Err(Error::NotHeld));
+    });
+}
+
+fn acquire_briefly(locks: &Locks, key: &str) -> Lock {
+    locks.acquire(key, WAIT, SECOND).unwrap()
 }
 
 static FROZEN: AtomicBool = AtomicBool::new(false);

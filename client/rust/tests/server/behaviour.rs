@@ -1,8 +1,8 @@
-//! Locks and leads.
+//! The blocking calls, which read their answers in another way than futures do, and the dropping of a lock.
 
 use super::*;
 use std::sync::mpsc;
-use ticketing_locks::{Error, FOREVER};
+use ticketing_locks::Error;
 
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
@@ -50,28 +50,6 @@ fn threads_exclude_each_other() {
 
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
-fn arguments_are_checked() {
-    everywhere(|locks, key| {
-        let results = [
-            locks.acquire("", NOW, LEASE),
-            locks.acquire("a b", NOW, LEASE),
-            locks.acquire(&"k".repeat(129), NOW, LEASE),
-            locks.acquire(key, 3601 * SECOND, LEASE),
-            locks.acquire(key, FOREVER, LEASE),
-            locks.acquire(key, NOW, SECOND / 2),
-            locks.acquire(key, NOW, 251 * SECOND),
-            locks.lead(&"k".repeat(122), NOW, LEASE),
-            locks.lead("name 5", NOW, LEASE),
-            locks.lead(key, NOW, 2 * SECOND),
-            locks.lead_with_limit(key, NOW, LEASE, NOW),
-            locks.lead_with_limit(key, NOW, LEASE, FOREVER),
-        ];
-        assert!(results.iter().all(|result| matches!(result, Err(Error::Invalid(_)))), "{results:#?}");
-    });
-}
-
-#[test]
-#[ignore = "needs a server: client/test rust runs it"]
 fn a_lease_ends() {
     everywhere(|locks, key| {
         let (lock, (tell, ended)) = (locks.acquire(key, WAIT, SECOND).unwrap(), mpsc::channel());
@@ -80,29 +58,6 @@ fn a_lease_ends() {
         assert_eq!(lock.left(), NOW);
         ended.recv_timeout(WAIT).unwrap();
         assert_eq!((lock.leave_to_lease(), lock.release()), (Err(Error::NotHeld), Err(Error::NotHeld)));
-    });
-}
-
-#[test]
-#[ignore = "needs a server: client/test rust runs it"]
-fn a_lead_outlasts_its_lease() {
-    everywhere(|locks, name| {
-        let first = locks.lead(name, WAIT, 3 * SECOND).unwrap();
-        assert!(matches!(locks.lead(name, SECOND * 7 / 2, LEASE), Err(Error::Timeout(_))));
-        let (second, token) = (locks.request_lead(name, FOREVER, LEASE), first.token());
-        first.release().unwrap();
-        assert!(second.wait().unwrap().token() > token);
-    });
-}
-
-#[test]
-#[ignore = "needs a server: client/test rust runs it"]
-fn a_lead_is_released_at_its_limit() {
-    everywhere(|locks, name| {
-        let limited = locks.lead_with_limit(name, WAIT, 200 * SECOND, SECOND / 2).unwrap();
-        assert!(limited.left() <= SECOND / 2);
-        let _next = locks.lead(name, WAIT, LEASE).unwrap();
-        assert_eq!((limited.left(), limited.release()), (NOW, Err(Error::NotHeld)));
     });
 }
 
@@ -119,14 +74,4 @@ fn what_is_left_to_its_lease_is_released_only_on_request() {
         assert!(matches!(locks.lead(key, NOW, LEASE), Err(Error::Timeout(_))));
         let _after_its_lease = locks.lead(key, WAIT, LEASE).unwrap();
     });
-}
-
-#[test]
-fn the_stand_in_ends_a_lead_on_request() {
-    let locks = MemoryLocks::new();
-    assert!(!locks.expire("name"));
-    let (lead, next) = (locks.lead("name", NOW, LEASE).unwrap(), locks.request_lead("name", FOREVER, LEASE));
-    assert!(locks.expire("name"));
-    assert_eq!((lead.left(), lead.release()), (NOW, Err(Error::NotHeld)));
-    next.wait().unwrap().release().unwrap();
 }

@@ -3,11 +3,10 @@
 #![cfg(unix)]
 
 mod behaviour;
-#[cfg(feature = "native")]
-mod cluster;
-mod once;
 mod settings;
 mod tasks;
+#[cfg(feature = "native")]
+mod tls;
 
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::thread;

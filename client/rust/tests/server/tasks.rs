@@ -1,10 +1,11 @@
-//! The futures, under tokio.
+//! The futures under tokio, and jobs that are dropped or panic.
 
-use super::once::{round, succeed};
 use super::*;
 use std::future::pending;
+use std::panic::catch_unwind;
 use std::sync::Arc;
-use ticketing_locks::Error;
+use std::time::UNIX_EPOCH;
+use ticketing_locks::{Error, OnceOptions, Run};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
@@ -82,6 +83,25 @@ fn the_end_of_a_lease_wakes_every_task() {
             drop(lock);
             timeout(WAIT, watcher).await.unwrap().unwrap();
         });
+    });
+}
+
+/// Round 0 is 2100-01-01T00:00:00Z, so no test meets the end of its round.
+fn round(number: u32) -> OnceOptions {
+    OnceOptions::new(60 * SECOND).scheduled(UNIX_EPOCH + Duration::from_secs(4_102_444_800) + number * 60 * SECOND)
+}
+
+fn succeed(_: Run) -> Result<(), Error> {
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_panic_counts_as_a_failure() {
+    everywhere(|locks, name| {
+        let options = round(0).release_on_failure(true).no_overlap(true);
+        assert!(catch_unwind(|| locks.once::<Error>(name, options, |_| panic!("the job panics"))).is_err());
+        eventually(|| locks.once(name, options, succeed).unwrap());
     });
 }
 
