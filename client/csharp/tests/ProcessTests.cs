@@ -62,13 +62,13 @@ static class ProcessTests
             else waits.Result.Release();
         }
         var stopper = new CancellationTokenSource();
-        var error = await ThrowsAsync<OperationCanceledException>(() => locks.RunAsync(rig.Key, Wait, Lease, async (_, stop) =>
+        var run = locks.RunAsync(rig.Key, Wait, Lease, async (_, stop) =>
         {
             stopper.Cancel();
             await rig.IsHeld(rig.Key);
             stop.ThrowIfCancellationRequested();
-        }, stopper.Token));
-        Equal(stopper.Token, error.CancellationToken);
+        }, stopper.Token);
+        Equal(stopper.Token, (await ThrowsAsync<OperationCanceledException>(() => run)).CancellationToken);
         rig.IsReleased(rig.Key);
     }
 

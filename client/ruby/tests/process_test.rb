@@ -20,7 +20,7 @@ module InsideAProcess
   end
 
   def test_fork_inside_a_block
-    assert_prints "NotHeld\nok\n", 'puts outcome { locks.lock(key) { Process.wait if fork } }'
+    assert_prints "NotHeld\nok\n", "puts outcome { locks.lock(key) { Process.wait if fork } }"
   end
 
   # The block of on_end stops the program's work, so it must not run in a process that only prepares an exec.
