@@ -344,7 +344,7 @@ func TestChaosAnOlderNodeAmongWaitingNodes(t *testing.T) {
 	}
 }
 
-// These are the steps of "Change the number of nodes" in docs/operation/cluster.md.
+// A credential changes the number of nodes too, as the manual of 0.3.0 has it.
 func TestThreeNodesBecomeFive(t *testing.T) {
 	t.Parallel()
 	c := startWaiting(t, "60s")
@@ -354,7 +354,7 @@ func TestThreeNodesBecomeFive(t *testing.T) {
 	c.WaitWhenEmpty()
 	startEach(c, c.Nodes...)
 	awaitEmpty(c, c.Nodes[3:]...)
-	bootstrap(c, "--after-loss").Said(t, "five addresses", exitNegative, "had 3 seats, not 5", "init --after-loss")
+	bootstrap(c, "--after-loss").Said(t, "five addresses", exitNegative, "has 3 seats, not 5", "--start-over")
 
 	killAll(c)
 	initCluster(c, "--after-loss", "--max-lease", "60s")

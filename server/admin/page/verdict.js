@@ -93,7 +93,7 @@ function* emptyNode(status) {
 function* quorum(status) {
   if (status.not_ready_code !== 'no_majority' || status.refound?.possible) return
   // A node that has asked the other seats knows more, such as that they wait for a new cluster.
-  const advice = status.refound ? sentence(status.advice || status.refound.why)
+  const advice = status.advice || status.refound ? sentence(status.advice || status.refound.why)
     : 'If they still run, repair the network and restart none. ' +
       'If most have ended, start them, and run `ticketing cluster refound`.'
   yield problem('bad', 'No quorum: this node cannot reach a majority of the nodes',
@@ -103,8 +103,7 @@ function* quorum(status) {
 function* refounding(status) {
   if (status.refound?.possible) {
     yield problem('bad', 'The cluster is lost, and can be refounded',
-      'A majority of its nodes has restarted, and has forgotten the locks. All seats answer.',
-      'Run `ticketing cluster refound`. The nodes do that by themselves if all have TICKETING_AFTER_LOSS=refound.')
+      'A majority of its nodes has restarted, and has forgotten the locks.', sentence(status.refound.why))
   } else if (isRecent(status.refounded_at, status.now)) {
     yield problem('warn', 'The cluster was lost, and has been refounded',
       `The locks that were held before ${instant(status.refounded_at)} are gone.`,

@@ -21,7 +21,7 @@ func TokenBase(unixMillis int64, floor, reserved uint64) (uint64, error) {
 	switch {
 	case since < 0 && floor == 0:
 		return 0, restart.Lastingf("configuration: the clock says %s, which is before 2026: tokens start by the clock; "+
-			"set it, or give TICKETING_TOKEN_FLOOR (cluster init: --token-floor) above every token granted so far", time.UnixMilli(unixMillis).UTC().Format(time.RFC3339))
+			"set it, or give TICKETING_TOKEN_FLOOR (for a cluster: --token-floor) above every token granted so far", time.UnixMilli(unixMillis).UTC().Format(time.RFC3339))
 	case since >= MaxTokenBase>>tokenShift, floor > MaxTokenBase, reserved > MaxTokenBase:
 		return 0, restart.Lastingf("configuration: tokens would start above 2^62: by the clock (%s), by TICKETING_TOKEN_FLOOR (%d) "+
 			"or by the state file (%d)", time.UnixMilli(unixMillis).UTC().Format(time.RFC3339), floor, reserved)
