@@ -142,6 +142,9 @@ func (c *simRules) commits(r *simRecord, e *raft.Event) {
 	if len(e.Quorum) > 0 {
 		c.checkQuorum(r, e, "commit")
 		c.checkCounted(r, e, at)
+		if e.Index >= uint64(len(c.committed)) {
+			c.roster.committedBy, c.roster.counted = r.config(), append(c.roster.counted[:0], e.Quorum...)
+		}
 		c.extend(r, e.Index)
 	}
 	if e.Index >= uint64(len(c.committed)) {
@@ -173,7 +176,6 @@ func (c *simRules) extend(r *simRecord, index uint64) {
 			c.w.fail("commit within the log", "%v commits %d and does not hold %d", r.p, index, i)
 		}
 		c.committed = append(c.committed, simCommit{hash: at.hash, term: at.term, by: r.term})
-		c.roster.committedBy = r.config()
 		v := c.entry(i, at.term)
 		if v.config != nil {
 			c.configs = append(c.configs, simConfig{i, *v.config})

@@ -5,6 +5,7 @@ package simulation
 // The rules of a marked roster. They are checked against the simulated disks, and not against what a node believes.
 
 import (
+	"math"
 	"slices"
 
 	"ticketing.internal/raft"
@@ -65,24 +66,28 @@ func (c *simRules) lookAtMark(p *simProcess, registry *raft.Registry) {
 	}
 }
 
-// checkCovered checks the first process that applies the grant of a token: on a majority of the disks, both slots have
-// a mark that covers it. Marks are far ahead, so one look at the disks serves for many tokens.
+// checkCovered checks the first process that applies the grant of a token. Those who were counted for the commit are a
+// majority whose disks have a mark that covers it, in both slots.
 func (c *simRules) checkCovered(p *simProcess, token uint64) {
-	const ahead = 1 << 16
-	covers := func(token uint64) bool {
-		return majorities(c.roster.committedBy, func(m raft.Member) bool {
-			voter := c.records[m]
-			return voter != nil && voter.p.disk.says(func(k *restart.Marker) bool { return k.TokenMark >= token })
-		})
+	covers := func(m raft.Member) bool {
+		return slices.Contains(c.roster.counted, m) && c.records[m].covers(token)
 	}
-	switch {
-	case covers(token + ahead):
-		c.roster.covered = token + ahead
-	case covers(token):
-		c.roster.covered = token
-	default:
-		c.w.fail("marks cover tokens", "%v applies token %d, and no majority of the disks covers it", p, token)
+	if !majorities(c.roster.committedBy, covers) {
+		c.w.fail("marks cover tokens", "%v applies token %d, which the disks of %v do not cover", p, token,
+			c.roster.counted)
 	}
+	c.roster.covered = token
+}
+
+// covers reports whether both slots of the member's disk cover a token. Marks never fall, so it seldom reads them.
+func (r *simRecord) covers(token uint64) bool {
+	if token > r.tokenMark {
+		lowest := uint64(math.MaxUint64)
+		if r.p.disk.says(func(k *restart.Marker) bool { lowest = min(lowest, k.TokenMark); return true }) {
+			r.tokenMark = lowest
+		}
+	}
+	return token <= r.tokenMark
 }
 
 // checkClientsFollow checks that a process which has had no leader for 30 s serves no client. It looks once a second,

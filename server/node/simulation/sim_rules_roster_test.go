@@ -22,6 +22,7 @@ type simRoster struct {
 	newest      raft.Roster        // that any process has applied
 	leases      raft.Leases        // that were recorded with it
 	committedBy raft.Configuration // in which the last entry was committed
+	counted     []raft.Member      // for that commit
 	covered     uint64             // the token up to which a majority of the disks is known to have a mark
 }
 

@@ -45,13 +45,14 @@ type simRecord struct {
 	votedTerm uint64
 	votedFor  raft.Member
 
-	base    uint64     // the log begins after this index
-	log     []simPlace // entries base+1 ..
-	commit  uint64
-	applied uint64
-	noop    uint64      // the term of the last Noop applied here
-	configs []simConfig // in the log, oldest first; the first is the snapshot's or the bootstrap's
-	firstOf uint64      // the first entry of its own in the present reign
+	base      uint64     // the log begins after this index
+	log       []simPlace // entries base+1 ..
+	commit    uint64
+	applied   uint64
+	noop      uint64      // the term of the last Noop applied here
+	configs   []simConfig // in the log, oldest first; the first is the snapshot's or the bootstrap's
+	tokenMark uint64      // that both slots of its disk are known to have
+	firstOf   uint64      // the first entry of its own in the present reign
 
 	leader    raft.Member // that it follows
 	heardTick uint64      // of its leader
