@@ -16,8 +16,7 @@ import time
 import unittest
 
 from test_servers import needs
-from tests.rig import PACKAGE, clean_environment, needs_binary, takes_long
-from tests.test_cluster import ClusterCase
+from tests.rig import PACKAGE, ClusterCase, clean_environment, needs_binary, takes_long
 
 if importlib.util.find_spec("celery"):
     import celery

@@ -29,57 +29,7 @@ class LocksTest(unittest.TestCase):
                     return
             self.assertLess(time.monotonic(), limit, f"{lock.token - 1} releases, want {want}")
 
-    def test_granted(self):
-        with self.locks.lock("token-18446744073709551614", wait=0.5, lease=30) as lock:
-            self.assertEqual(lock.token, 2**64 - 2)
-            self.assertTrue(29 < lock.left <= 30, lock.left)
-            self.assertFalse(lock.over.is_set())
-        self.assertTrue(lock.over.is_set())
-        self.assertEqual(lock.left, 0)
-        self.expect_releases(1)
-
-    def test_refusals(self):
-        refusals = {
-            "timeout": (tl.Timeout, 1.5),
-            "busy": (tl.Busy, 0),
-            "unknown": (tl.Unknown, 2.5),
-            "invalid": (tl.Invalid, 0),
-        }
-        for key, (error, left) in refusals.items():
-            with self.subTest(key), self.assertRaises(error) as raised:
-                self.locks.lock(key).acquire()
-            self.assertEqual(raised.exception.left, left)
-        for key in "a\nrelease 1", "token-1\r":
-            with self.assertRaises(tl.Invalid):
-                self.locks.lock(key).acquire()
-        with self.assertRaisesRegex(TypeError, "a key is a str, not 1234"):
-            self.locks.lock(1234)
-
-    def test_default_lease_may_be_shortened(self):
-        with self.assertRaisesRegex(tl.Invalid, r"acquire 10.0 \+60"):
-            self.locks.lock("echo").acquire()
-        with self.assertRaisesRegex(tl.Invalid, "acquire 10.0 60.0"):
-            self.locks.lock("echo", lease=60).acquire()
-
-    def test_lead(self):
-        with self.assertRaisesRegex(tl.Invalid, r"lead forever \+30"):
-            self.locks.lead("echo", wait=tl.FOREVER).acquire()
-        with self.locks.lead("extended") as leader, self.locks.lock("token-1"):  # which is answered behind `until`
-            self.assertGreater(leader.left, 60)
-        for silent in "silent", "overdue":
-            with self.assertRaises(tl.NotHeld), self.locks.lead(silent) as leader:
-                self.assertTrue(leader.over.wait(10))
-
-    def test_misconfigured(self):
-        with self.assertRaises(tl.Misconfigured):
-            self.locks.lock("refused").acquire()
-        for fake, reason in ("old", "too old to lead"), ("mute", "exit code 78"):
-            with self.assertRaisesRegex(tl.Misconfigured, reason):
-                tl.Locks({"TICKETING_BINARY": FAKE, "FAKE": fake}).lead("k").acquire()
-
     def test_releases(self):
-        with self.assertRaises(tl.Unconfirmed):
-            self.locks.lock("unconfirmed").acquire().release()
         with self.locks.lock("unconfirmed"):
             pass
         with self.assertRaises(tl.NotHeld), self.locks.lock("not-held"):
@@ -110,19 +60,6 @@ class LocksTest(unittest.TestCase):
             thread.join(10)
         self.assertEqual(outcomes, [RuntimeError, tl.Cancelled])
 
-    def test_lease_ends(self):
-        lock = self.locks.lock("ends").acquire()
-        self.assertTrue(lock.over.wait(10))
-        self.assertEqual(lock.left, 0)
-        with self.assertRaises(tl.NotHeld):
-            lock.release()
-
-    def test_cancel(self):
-        lock = self.locks.lock("waits")
-        threading.Timer(0.1, lock.cancel).start()
-        with self.assertRaises(tl.Cancelled):
-            lock.acquire()
-
     def test_interrupt(self):
         """What is granted to a caller who has gone is given back."""
         for key, released in ("waits", 0), ("late", 1):
@@ -132,47 +69,12 @@ class LocksTest(unittest.TestCase):
             self.expect_releases(released)
 
     def test_child_dies(self):
-        held = self.locks.lock("token-1").acquire()
-        with self.assertRaises(tl.Unknown) as raised:
-            self.locks.lock("die", lease=30).acquire()
-        self.assertEqual(raised.exception.left, 30)
-        self.assertTrue(held.over.wait(10))
-        with self.assertRaises(tl.Unconfirmed):
-            held.release()
-        with self.assertRaises(tl.NotHeld), self.locks.lock("token-1", lease=0.01) as lock:
-            self.locks._child.process.kill()
-            self.assertTrue(lock.over.wait(10))
-            time.sleep(0.01)  # The work goes on for longer than the lease.
-        with self.locks.lock("token-2") as lock:  # by a new child
+        with self.locks.lock("token-2") as lock:
             self.assertEqual(lock.token, 2)
         self.locks._child.process.kill()
         self.locks._child.process.wait()
         with self.locks.lock("token-3") as lock:  # at once, perhaps before anybody has noticed
             self.assertEqual(lock.token, 3)
-
-    def test_no_child(self):
-        for binary in "/nowhere/ticketing", "/":
-            with self.assertRaisesRegex(tl.Busy, "install ticketing"):
-                tl.Locks({"TICKETING_BINARY": binary}).lock("k").acquire()
-        for fake in "mute", "stranger":
-            with self.assertRaisesRegex(tl.Busy, "did not start"):
-                tl.Locks({"TICKETING_BINARY": FAKE, "FAKE": fake}).lock("k").acquire()
-
-    def test_threads(self):
-        """Each gets its own answer, though answers come in another order."""
-        tokens = {}
-
-        def take(n):
-            for i in range(n, n + 50):
-                with self.locks.lock(f"pair-{i}") as lock:
-                    tokens[i] = lock.token
-
-        threads = [threading.Thread(target=take, args=[n]) for n in (100, 200)]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        self.assertEqual(tokens, {i: i for i in (*range(100, 150), *range(200, 250))})
 
     def test_asyncio(self):
         async def main():

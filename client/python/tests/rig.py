@@ -119,16 +119,37 @@ class Case(unittest.TestCase):
         return nodes, settings, read_variables(folder / "operator/operator.env")
 
 
+def operate(operator, *words):
+    done = subprocess.run([BINARY, *words], env={**clean_environment(), **operator}, capture_output=True, text=True)
+    return done.stdout
+
+
+class ClusterCase(Case):
+    def start(self, *flags):
+        self.nodes, self.settings, self.operator = self.start_cluster(*flags)
+        self.locks = self.new_locks(**self.settings)
+        self.locks.lock(self.key, wait=PATIENCE).acquire().release()
+
+    def leader(self):
+        def find():
+            for node in self.nodes:
+                scheme = self.operator["TICKETING_ADMIN_ADDRS"].partition(":")[0]
+                admin = f"{scheme}://127.0.0.1:{int(node.address.rpartition(':')[2]) + 200}"
+                if (
+                    json.loads(operate(self.operator, "status", "--json", "--admin", admin) or "{}").get("role")
+                    == "leader"
+                ):
+                    return node
+
+        return self.eventually("a leader", find)
+
+
 class Server:
     def __init__(self, case, variables):
         self._log = case.folder() / "log"
-        self._environment = {**clean_environment(), **variables}
-        self.start()
-        case.addCleanup(self.kill)
-
-    def start(self):
         with open(self._log, "a") as log:
-            self.process = subprocess.Popen([BINARY, "server"], env=self._environment, stderr=log)
+            self.process = subprocess.Popen([BINARY, "server"], env={**clean_environment(), **variables}, stderr=log)
+        case.addCleanup(self.kill)
 
     def log(self):
         return self._log.read_text()

@@ -1,4 +1,4 @@
-"""One suite of behaviour, for the native transport, the child process and the stand-in."""
+"""What is special to Python's API, on both transports and the stand-in. The shared suite has the rest."""
 
 import asyncio
 import concurrent.futures
@@ -6,13 +6,12 @@ import copy
 import enum
 import multiprocessing
 import pickle
-import threading
 import time
 from datetime import timedelta
 
 import ticketing_locks as tl
 
-from .rig import PATIENCE, Case, needs_server, takes_long
+from .rig import PATIENCE, Case, needs_server
 
 
 def take_and_release(locks, key):
@@ -25,42 +24,27 @@ class Behaviour:
         super().setUp()
         self.locks = self.new_locks()
 
-    def test_tokens_grow(self):
-        tokens = []
-        for _ in range(3):
-            with self.locks.lock(self.key, wait=0, lease=30) as lock:
-                self.assertEqual(lock.key, self.key)
-                self.assertTrue(0 < lock.left <= 30)
-                self.assertFalse(lock.over.is_set())
-                tokens.append(lock.token)
-            self.assertTrue(lock.over.is_set())
-            self.assertEqual(lock.left, 0)
-        self.assertEqual(tokens, sorted(set(tokens)))
+    def test_end_of_the_block_is_the_end_of_the_lock(self):
+        with self.locks.lock(self.key) as lock:
+            self.assertEqual((lock.key, lock.over.is_set()), (self.key, False))
+        self.assertEqual((lock.left, lock.over.is_set()), (0, True))
 
     def test_first_lock_with_a_tiny_wait(self):
         self.locks.lock(self.key, wait=0.001).acquire().release()
 
-    def test_timeout_tells_the_rest_of_the_lease(self):
-        with self.locks.lock(self.key, lease=timedelta(minutes=2)):
-            for wait in 0, timedelta(milliseconds=50):
-                with self.assertRaises(tl.Timeout) as raised:
-                    self.locks.lock(self.key, wait=wait).acquire()
-                self.assertTrue(60 < raised.exception.left <= 121, raised.exception.left)
+    def test_timeout_can_be_pickled(self):
+        with self.locks.lock(self.key, lease=timedelta(minutes=2)), self.assertRaises(tl.Timeout) as raised:
+            self.locks.lock(self.key, wait=timedelta(milliseconds=50)).acquire()
+        self.assertTrue(60 < raised.exception.left <= 121, raised.exception.left)
         loaded = pickle.loads(pickle.dumps(raised.exception))
         self.assertEqual((type(loaded), loaded.left), (tl.Timeout, raised.exception.left))
 
-    def test_invalid(self):
-        for key in "", "a b", "a\r", "a\nb", "a\0", "a\x7f", "\ud800", "k" * 129, "é" * 65:
-            with self.subTest(key), self.assertRaises(tl.Invalid):
-                self.locks.lock(key).acquire()
-        times = [{"wait": -1}, {"wait": 3601}, {"wait": tl.FOREVER}, {"wait": float("nan")}]
-        for options in *times, {"lease": 0}, {"lease": 0.999}, {"lease": 251}, {"lease": timedelta(days=1)}:
-            with self.subTest(options), self.assertRaises(tl.Invalid):
-                self.locks.lock(self.key, **options).acquire()
-        for name, lease in ("k" * 122, 3), (self.key, 2):
-            with self.assertRaises(tl.Invalid):
-                self.locks.lead(name, lease=lease).acquire()
-        self.assert_free((self.key + "鍵\u2028🔑").ljust(121, "k"))
+    def test_values_that_a_scenario_cannot_give(self):
+        self.assertRaises(tl.Invalid, self.locks.lock("\ud800").acquire)
+        self.assertRaises(tl.Invalid, self.locks.lock(self.key, wait=float("nan")).acquire)
+        for limit in tl.FOREVER, float("nan"):
+            self.assertRaisesRegex(tl.Invalid, "a limit of", self.locks.lead(self.key, limit=limit).acquire)
+        self.assert_free(self.key + "\u2028")  # str.splitlines() takes this for the end of a line.
 
     def test_wrong_types_and_options(self):
         for key in 1234, b"k", None:
@@ -103,17 +87,11 @@ class Behaviour:
 
     def test_taken_once(self):
         lock = self.locks.lock(self.key)
-        with self.assertRaises(RuntimeError):
-            lock.release()
+        for call in lock.release, lock.leave_to_lease:
+            self.assertRaises(RuntimeError, call)
         with lock, self.assertRaises(RuntimeError):
             lock.acquire()
         lock.release()
-
-    def test_lease_ends(self):
-        with self.assertRaises(tl.NotHeld), self.locks.lock(self.key, lease=1) as lock:
-            self.assertTrue(lock.over.wait(PATIENCE))
-            self.assertEqual(lock.left, 0)
-        self.assert_free()
 
     def test_error_of_the_work_releases(self):
         with self.assertRaises(KeyError), self.locks.lock(self.key):
@@ -133,19 +111,6 @@ class Behaviour:
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             list(pool.map(work, range(200)))
         self.assertEqual(tokens, sorted(set(tokens)))
-
-    def test_tasks_are_served_in_order(self):
-        async def main():
-            served = []
-
-            async def work(number):
-                async with self.locks.lock(self.key, wait=PATIENCE, lease=30):
-                    served.append(number)
-
-            await asyncio.gather(*map(work, range(300)))
-            return served
-
-        self.assertEqual(asyncio.run(main()), list(range(300)))
 
     def test_blocking_calls_and_loops_mix(self):
         async def release_blocking():
@@ -178,31 +143,41 @@ class Behaviour:
 
         asyncio.run(main())
 
-    def test_lead_excludes_and_hands_over(self):
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            with self.locks.lead(self.key) as leader:
-                self.assert_free()
-                for wait in 0, 0.05:
-                    with self.assertRaises(tl.Timeout):
-                        self.locks.lead(self.key, wait=wait).acquire()
-                successor = pool.submit(self.locks.lead(self.key, wait=tl.FOREVER).acquire)
-                with self.assertRaises(concurrent.futures.TimeoutError):
-                    successor.result(0.05)
-            self.assertTrue(leader.over.is_set())
-            self.assertGreater(successor.result(PATIENCE).token, leader.token)
-        successor.result().release()
+    def test_limit_is_named_in_the_error_and_the_log(self):
+        with self.assertLogs("ticketing_locks", "WARNING") as logs:
+            with self.assertRaisesRegex(tl.NotHeld, "limit of 0.2 s"):
+                with self.locks.lead(self.key, lease=250, limit=timedelta(seconds=0.2)) as lead:
+                    self.assertTrue(lead.over.wait(PATIENCE))
+                    self.locks.lead(self.key, wait=PATIENCE).acquire().release()
+            self.eventually("the warning", lambda: logs.output)
+        self.assertIn("limit of 0.2 s", logs.output[0])
 
-    @takes_long
-    def test_lead_outlasts_its_lease(self):
-        async def main():
-            async with self.locks.lead(self.key + "-task", lease=4) as leader:
-                await asyncio.sleep(5)
-                self.assertGreater(leader.left, 0)
+    def test_limit_in_asyncio_and_in_decorators(self):
+        async def work(*_):
+            async with self.locks.lead(self.key, wait=PATIENCE):
+                pass
 
-        with self.locks.lead(self.key, lease=4) as leader:
-            token = leader.token
-            asyncio.run(main())
-            self.assertEqual((leader.token, leader.over.is_set()), (token, False))
+        for name in self.key, lambda: self.key:
+            with self.assertRaisesRegex(tl.NotHeld, "limit"):
+                asyncio.run(self.locks.lead(name, lease=250, limit=0.05)(work)())
+
+    def test_neither_the_end_of_the_block_nor_close_releases(self):
+        async def leave(take):
+            async with take(self.key + "-async") as lock:
+                lock.leave_to_lease()
+            return lock
+
+        for take in "lock", "lead":
+            with getattr(self.locks, take)(self.key) as lock:
+                lock.leave_to_lease()
+            other = asyncio.run(leave(getattr(self.locks, take)))
+            self.locks.close()
+            for left in lock, other:
+                self.assertTrue(self.is_held(left.key, take))
+                self.assertGreater(left.left, 0)
+                self.assertFalse(left.over.is_set())
+            self.assertRaises(tl.Unconfirmed, lock.release)
+            self.assertTrue(lock.over.is_set())
 
 
 class WithServer(Behaviour):
@@ -210,21 +185,6 @@ class WithServer(Behaviour):
         server = self.start_server()
         with self.locks.lock(self.key):
             self.run_program(f"tl.Locks('{server.address}').lock(key, wait=0).acquire()")
-
-    def test_mistakes_are_not_plain_busy(self):
-        server = self.start_server(TOKEN="right-0123456789abcdef")
-        for take in "lock", "lead":
-            locks = self.new_locks(ADDRS=server.address, TOKEN="wrong-0123456789abcdef")
-            with self.assertRaisesRegex(tl.Misconfigured, "authentication failed"):
-                getattr(locks, take)(self.key, wait=3600).acquire()
-        one_is_down = self.new_locks(ADDRS=server.address + ",127.0.0.1:1", TOKEN="wrong-0123456789abcdef")
-        with self.assertRaisesRegex(tl.Misconfigured, "authentication failed"):
-            one_is_down.lock(self.key, wait=1).acquire()
-        with self.assertRaises(tl.Busy) as raised:
-            server.kill()
-            self.new_locks(ADDRS=server.address).lock(self.key, wait=0.05).acquire()
-        self.assertNotIsInstance(raised.exception, tl.Misconfigured)
-        self.assertIn(server.address, str(raised.exception))
 
 
 @needs_server
@@ -236,15 +196,17 @@ class NativeTest(WithServer, Case):
 class PipeTest(WithServer, Case):
     transport = "pipe"
 
+    def test_cancelled_before_the_features_are_known(self):
+        async def main():
+            task = asyncio.create_task(self.locks.lead(self.key, limit=100).acquire_async())
+            await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.wait([task])
+            async with self.locks.lead(self.key, wait=20, limit=100):
+                pass
+
+        asyncio.run(main())
+
 
 class MemoryTest(Behaviour, Case):
     transport = "memory"
-
-    def test_end_lease(self):
-        self.assertFalse(self.locks.end_lease(self.key))
-        for take in self.locks.lock, self.locks.lead:
-            with self.assertRaises(tl.NotHeld), take(self.key) as lock:
-                threading.Timer(0.01, self.locks.end_lease, [self.key]).start()
-                with take(self.key, wait=PATIENCE) as successor:
-                    self.assertTrue(lock.over.is_set())
-                    self.assertGreater(successor.token, lock.token)

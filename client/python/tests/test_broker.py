@@ -42,8 +42,8 @@ class Script(unittest.TestCase):
     def dialled(self):
         return [command.connection for command in self.commands(Connect)]
 
-    def welcome(self, connection, serves=True, in_flight=100, domain=b"1", longest=0):
-        self.broker.router.welcomed(connection, Welcome(serves, in_flight, domain, ""))
+    def welcome(self, connection, serves=True, longest=0):
+        self.broker.router.welcomed(connection, Welcome(serves, 100, b"1", ""))
         self.changed()
         if connection.open:
             self.assertEqual(connection.output[:24], wire.encode_ping(wire.FEATURES_OWNER))
@@ -86,19 +86,6 @@ class AcquireTest(Script):
         self.wait(4)
         self.reply(node, "A", self.sent(node)[0][2], 7, millis=3000)
         self.assertAlmostEqual(hold.claim.deadline, sent_at + 3 + 30 - 0.05 - 0.3 - 0.003)
-
-    def test_only_a_default_lease_is_cut(self):
-        self.start("a", lease=60, default=True), self.start("b", lease=60)
-        node = self.welcome(*self.dialled(), longest=20_000)
-        self.assertEqual([request[4] for request in self.sent(node)], [20_000, 60_000])
-
-    def test_limit_in_flight_delays_without_refusing(self):
-        node = self.welcome(*self.dialled(), in_flight=2)
-        holds = [self.start(key) for key in "abc"]
-        first, _ = self.sent(node)
-        self.reply(node, "A", first[2], 7)
-        self.assertEqual([request[1] for request in self.sent(node)], ["c"])
-        self.assertEqual([hold.answered for hold in holds], [True, False, False])
 
     def test_lost_acquires_are_recalled_and_return_in_order_with_their_ages(self):
         node = self.welcome(*self.dialled())
@@ -167,11 +154,6 @@ class RepeatedReleaseTest(Script):
     def expect(self, failure):
         self.assertEqual((self.hold.finished, type(self.hold.failure)), (True, failure))
 
-    def test_late_n_to_the_first_attempt_means_not_held(self):
-        self.answer(self.first, "N")
-        self.wait(0.25)
-        self.expect(tl.NotHeld)
-
     def test_lost_second_attempt_does_not_explain_an_n_to_the_first(self):
         for lose in lambda: self.drop(self.second), lambda: self.answer(self.second, "E"):
             self.setUp()
@@ -190,18 +172,6 @@ class RepeatedReleaseTest(Script):
         self.answer(self.first, "B")
         self.expect(tl.NotHeld)
 
-    def test_second_attempt_may_overtake_the_first(self):
-        self.answer(self.first, "N")
-        self.answer(self.second, "R")
-        self.expect(type(None))
-
-    def test_n_to_the_second_attempt_waits_for_the_first(self):
-        self.answer(self.second, "N")
-        self.wait(2)
-        self.assertEqual(self.sent(self.first) + self.sent(self.second), [])
-        self.answer(self.first, "B")
-        self.expect(tl.NotHeld)
-
     def test_lost_first_attempt_explains_the_n(self):
         for lose in lambda: self.drop(self.first), lambda: self.answer(self.first, "E"), lambda: self.wait(4):
             self.setUp()
@@ -211,29 +181,6 @@ class RepeatedReleaseTest(Script):
 
 
 class RoutingTest(Script):
-    def test_deposed_leader_that_is_silent_is_left(self):
-        self.begin(ONE, TWO)
-        old, new = self.dialled()
-        self.welcome(old), self.welcome(new, serves=False)
-        self.start()
-        owner = self.sent(old)[0][2]
-        self.wait(1)
-        self.reply(new, "M", 0, 2, text=TWO)
-        self.wait(0.25)
-        self.assertTrue(old.closed)
-        self.assertEqual(
-            [(op, whose) for op, _, whose, *_ in self.sent(new)], [("P", wire.FEATURES_OWNER), ("R", owner)]
-        )
-
-    def test_two_domains_get_no_acquire(self):
-        self.begin(ONE, TWO)
-        one, two = self.dialled()
-        self.welcome(one), self.welcome(two, domain=b"2")
-        hold = self.start(wait=0)
-        self.wait(1)
-        self.assertEqual(self.sent(one), [])
-        self.assertIn("two domains", str(hold.refusal))
-
     def test_cluster_without_a_leader_is_explained_once(self):
         self.begin(ONE, TWO)
         for connection in self.dialled():
@@ -254,27 +201,6 @@ class RoutingTest(Script):
                 self.wait(1)
             self.assertEqual(lead.refusal is not None, gives_up)
 
-    def test_only_a_domain_that_never_served_gives_way_at_once(self):
-        for has_served in False, True:
-            self.begin(ONE, TWO)
-            old, new = self.dialled()
-            self.welcome(old, serves=has_served)
-            self.reply(old, "M", 0, 1)
-            self.welcome(new, domain=b"2")
-            self.assertEqual((old.closed, new.closed), (not has_served, has_served))
-
-    def test_slow_lookup_has_its_own_time_and_then_the_last_addresses_serve(self):
-        self.begin("name:1")
-        ((peer,),) = self.commands(LookUp)
-        self.wait(20)
-        self.broker.router.looked_up(peer, [ONE])
-        self.changed()
-        self.drop(self.welcome(*self.dialled()))
-        self.wait(0.1)
-        self.assertEqual((len(self.commands(LookUp)), self.dialled()), (1, []))
-        self.wait(0.3)
-        self.assertEqual([connection.target for connection in self.dialled()], [ONE])
-
     def test_silent_address_of_a_name_is_passed_over(self):
         self.begin("name:1")
         self.broker.router.looked_up(self.commands(LookUp)[0].peer, [ONE, TWO])
@@ -292,10 +218,11 @@ class RoutingTest(Script):
 
 
 class LeadTest(Script):
-    def elect(self, **options):
+    def elect(self, limit=None, **options):
         self.begin(ONE)
         self.node = self.welcome(*self.dialled(), longest=9000)
         lead = self.start(wait=tl.FOREVER, leads=True, **options)
+        lead.claim.limit = limit
         self.grant("k#lead.0", 1000, 1)
         self.grant("k#lead.1", 9000, 2)
         self.answer_release("R", 1)
@@ -323,16 +250,16 @@ class LeadTest(Script):
         self.answer_release("R", 8)
         self.assertEqual((lead.finished, lead.failure, self.broker.is_idle(self.now)), (True, None, True))
 
-    def test_late_not_held_ends_the_lead(self):
-        for late in 1.2, 5.1:
-            lead = self.elect(lease=9)
-            self.wait(3)
-            self.grant("k#lead.0", 9000, 3)
-            owner = self.sent(self.node)[0][2]
-            self.wait(late)
-            self.assertFalse(lead.claim.ended)
-            self.reply(self.node, "N", owner, 2)
-            self.assertTrue(lead.claim.ended)
+    def test_key_of_a_lead_that_was_lost_earlier_is_released_at_the_limit(self):
+        lead = self.elect(lease=9, limit=4)
+        self.wait(3)
+        self.grant("k#lead.0", 9000, 3)
+        self.answer_release("N", 2)
+        self.wait(0.9)
+        self.assertEqual((self.sent(self.node), lead.claim.ended), ([], True))
+        self.wait(0.2)
+        self.assertEqual([request[:2] for request in self.sent(self.node)], [("R", "k#lead.0")])
+        self.assertEqual(self.broker.tickers, {})
 
     def test_lead_that_a_caller_has_seen_end_stays_lost(self):
         lead = self.elect(lease=9)

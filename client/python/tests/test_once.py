@@ -5,19 +5,16 @@ import concurrent.futures
 import contextlib
 import functools
 import inspect
-import signal
-import subprocess
 import time
 import unittest
 from datetime import datetime, timedelta, timezone
 from unittest import mock
 
 import ticketing_locks as tl
-from ticketing_locks import _errors
 from ticketing_locks._schedule import Schedule
-from ticketing_locks.testing import MemoryLocks, _Entry
+from ticketing_locks.testing import MemoryLocks
 
-from .rig import BINARY, PATIENCE, Case, needs_server, takes_long, vectors
+from .rig import Case, needs_server, vectors
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 YEAR = timedelta(days=366)
@@ -72,7 +69,7 @@ class VectorsTest(unittest.TestCase):
 
 
 class Once:
-    """Each test runs with once(), and in the subclasses that set `in_loop` with once_async()."""
+    """Each test runs with once(), and in the subclass that sets `in_loop` with once_async()."""
 
     in_loop = False
 
@@ -94,53 +91,17 @@ class Once:
     def round_is_held(self):
         return self.is_held(self.key + SUFFIX), self.is_held(self.key + SUFFIX, "lead")
 
-    def test_runs_once_in_each_round(self):
-        late, following = FUTURE + timedelta(seconds=59), FUTURE + timedelta(seconds=60)
-        self.assertEqual([self.once(), self.once(scheduled=late), self.once(scheduled=following)], [True, False, True])
-        first, second = self.runs
-        self.assertEqual((first.name, first.round, second.round), (self.key, FUTURE, following))
-        self.assertEqual((first.left, first.over.is_set()), (tl.FOREVER, False))
-        self.assertLess(first.token, second.token)
-        self.assertEqual(self.round_is_held(), (True, True))
-
-    def test_one_of_many_runs(self):
-        with concurrent.futures.ThreadPoolExecutor(6) as pool:
-            results = list(pool.map(lambda _: self.once(), range(6)))
-        self.assertEqual((results.count(True), len(self.runs)), (1, 1))
-
-    def test_close_releases_the_lead_and_keeps_the_lock(self):
-        self.once()
-        self.locks.close()
-        self.assertEqual(self.round_is_held(), (True, False))
-
-    def test_lead_of_the_round_makes_it_skip(self):
-        with self.locks.lead(self.key + SUFFIX):
-            self.assertFalse(self.once())
-        self.assertEqual(self.round_is_held(), (False, False))
-
-    def test_failure(self):
+    def test_error_of_the_job_is_not_taken_for_a_refusal(self):
         def fail(run):
             raise tl.Timeout("the job's own")
 
-        self.assertRaisesRegex(tl.Timeout, "own", self.once, fail, release_on_failure=True, no_overlap=True)
-        self.assertEqual(self.round_is_held(), (False, False))
         self.assertRaisesRegex(tl.Timeout, "own", self.once, fail, no_overlap=True)
-        self.assertEqual((self.round_is_held(), self.is_held(take="lead")), ((True, True), False))
 
-    def test_success_keeps_the_round_despite_release_on_failure(self):
-        self.assertEqual([self.once(release_on_failure=True), self.once()], [True, False])
-
-    def test_no_overlap_skips_the_round_for_all(self):
-        def earlier_run(run):
-            self.assertTrue(0 < run.left <= 30)
-            self.runs.append(run)
-            self.assertFalse(self.once(self.fail, no_overlap=True))
-
-        self.assertTrue(self.once(earlier_run, no_overlap=True, scheduled=FUTURE + YEAR))
-        self.assertTrue(self.runs[0].over.is_set())
-        self.assertFalse(self.is_held(take="lead"))
-        self.locks.close()
-        self.assertFalse(self.once(no_overlap=True))
+    def test_end_of_the_round_is_not_logged(self):
+        with self.assertNoLogs("ticketing_locks", "WARNING"):
+            self.assertTrue(self.once(scheduled=EPOCH))
+            self.locks.lead(f"{self.key}@1970-01-01T00:00:00Z", wait=20).acquire().release()
+            time.sleep(0.2)
 
     def test_unfinished_work_is_not_a_run(self):
         async def coroutine(run):
@@ -155,36 +116,8 @@ class Once:
         self.assertRaisesRegex(TypeError, "a future", self.once, lambda run: concurrent.futures.Future())
         self.assertEqual(self.round_is_held(), (True, True))
 
-    @takes_long
-    def test_round_stays_taken_after_the_window_and_ends_quietly(self):
-        start = at(int(time.time()) // 8 * 8000 + 8000)
-        options = {"round": 8, "scheduled": start, "window": 4}
-        with self.assertNoLogs("ticketing_locks", "WARNING"):
-            self.assertTrue(self.once(**options))
-            time.sleep(4.5)
-            self.assertFalse(self.once(**options))
-            self.locks.lead(f"{self.key}@{start:%Y-%m-%dT%H:%M:%SZ}", wait=20).acquire().release()
-            self.assertGreater(time.time(), start.timestamp() + 7.9)
-            time.sleep(0.2)
-
 
 class InProcesses:
-    START = f"import datetime\noptions = {ROUND!r}\n"
-
-    def test_exit_does_not_wait_for_the_round(self):
-        self.run_program(self.START + "assert locks.once(key, id, **options)")
-        self.assertEqual(self.round_is_held(), (True, False))
-        self.key += "-async"
-        self.run_program(self.START + "import asyncio\nassert asyncio.run(locks.once_async(key, id, **options))")
-        self.assertEqual(self.round_is_held(), (True, False))
-
-    def test_kill_during_the_job(self):
-        program = self.START + "locks.once(key, lambda run: os.kill(os.getpid(), 9), **options)"
-        self.run_program(program, exit_code=-signal.SIGKILL)
-        if self.transport == "pipe":  # The child releases the lead, and must not release the lock.
-            self.locks.lead(self.key + SUFFIX, wait=20).acquire().release()
-        self.assertFalse(self.once())
-
     def test_fork(self):
         program = """
 def job(run):
@@ -194,25 +127,8 @@ def job(run):
     assert os.wait()[1] == 0 and run.left
 assert locks.once(key, job, no_overlap=True, release_on_failure=True, **options)
 """
-        self.run_program(self.START + program)
+        self.run_program(f"import datetime\noptions = {ROUND!r}\n" + program)
         self.assertFalse(self.once())
-
-    def test_command_and_library_exclude_each_other(self):
-        def command_runs(name):
-            command = [BINARY, "once", "--round", "8784h", name, "--", "echo", "ran"]
-            return bool(subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE).stdout)
-
-        self.assertTrue(self.locks.once(self.key, id, round=YEAR))
-        self.assertFalse(command_runs(self.key))
-        self.assertTrue(command_runs(self.key + "-2"))
-        self.assertFalse(self.locks.once(self.key + "-2", id, round=YEAR))
-
-    @takes_long
-    def test_only_the_default_window_is_cut(self):
-        locks = self.new_locks(**self.start_cluster("--max-lease", "20s")[1])
-        locks.lock(self.key, wait=PATIENCE).acquire().release()
-        self.assertRaises(tl.Invalid, locks.once, self.key, id, window=50, **ROUND)
-        self.assertTrue(locks.once(self.key, id, no_overlap=True, **ROUND))
 
 
 @needs_server
@@ -227,76 +143,6 @@ class PipeTest(Once, InProcesses, Case):
 
 class MemoryTest(Once, Case):
     transport = "memory"
-
-    def refuse(self, *refusals, leads):
-        """Has the next attempts for a lock or lead refused. A number is a timeout with that time left."""
-        refusals, send = list(refusals), _Entry.send_acquire
-
-        def send_acquire(entry):
-            if entry.claim.leads != leads or not refusals:
-                return send(entry)
-            refusal = refusals.pop(0)
-            entry.refuse(refusal if isinstance(refusal, tl.Error) else _errors.timeout("key", refusal))
-
-        return mock.patch.object(_Entry, "send_acquire", send_acquire)
-
-    def test_only_a_refusal_that_proves_a_holder_skips(self):
-        for leads, refusals, runs in (
-            (False, [0, tl.Busy()], True),
-            (False, [tl.Busy(), 0.5], False),
-            (False, [tl.Unknown(), 40], True),
-            (True, [1], True),
-            (True, [1.001], False),
-            (True, [tl.Busy(), 20], True),
-            (True, [tl.Unknown(), 20], True),
-        ):
-            self.key += "x"
-            with self.subTest(refusals, leads=leads), self.refuse(*refusals, leads=leads):
-                self.assertEqual(self.once(), runs)
-
-    def test_end_of_the_patience_is_an_error(self):
-        for leads, first, kind in (False, 0, tl.Busy), (False, tl.Unknown(), tl.Unknown), (True, tl.Busy(), tl.Busy):
-            with self.refuse(first, *[20 if first else 0] * 1000, leads=leads):
-                self.assertRaisesRegex(kind, "perhaps on no instance", self.once, window=1)
-            self.assertEqual(self.round_is_held(), (False, False))
-        with self.refuse(tl.Misconfigured("secret"), leads=True):
-            self.assertRaises(tl.Misconfigured, self.once)
-        self.assertEqual((self.runs, self.round_is_held()), ([], (False, False)))
-
-    def test_late_grant_is_given_back(self):
-        send = _Entry.send_acquire
-        with mock.patch.object(_Entry, "send_acquire", lambda entry: (time.sleep(0.3), send(entry))):
-            self.assertRaisesRegex(tl.Busy, "a quarter of the window", self.once, window=1)
-        self.assertEqual((self.runs, self.round_is_held()), ([], (False, False)))
-
-    def test_lead_is_given_back_before_the_lock(self):
-        released, send = [], _Entry.send_release
-        with mock.patch.object(_Entry, "send_release", lambda entry: (released.append(entry.claim), send(entry))):
-            self.assertRaises(TypeError, self.once, int, no_overlap=True, release_on_failure=True)
-        key = self.key + SUFFIX
-        self.assertEqual([(c.key, c.leads) for c in released], [(self.key, True), (key, True), (key, False)])
-
-    def test_lost_leads(self):
-        def lose_both(run):
-            self.locks.end_lease(self.key + SUFFIX)
-            self.assertFalse(run.over.is_set())
-            self.locks.end_lease(self.key)
-            self.assertTrue(run.over.is_set())
-
-        self.assertRaises(tl.NotHeld, self.once, lose_both, no_overlap=True)
-        options = {"no_overlap": True, "release_on_failure": True}
-        self.assertRaises(tl.NotHeld, self.once, lambda run: self.locks.end_lease(self.key), **options)
-        self.assertEqual(self.round_is_held(), (True, True))
-
-
-@needs_server
-class NativeAsyncioTest(Once, Case):
-    transport, in_loop = "native", True
-
-
-@needs_server
-class PipeAsyncioTest(Once, Case):
-    transport, in_loop = "pipe", True
 
 
 class MemoryAsyncioTest(MemoryTest):

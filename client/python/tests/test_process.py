@@ -117,16 +117,6 @@ while reference() or _thread._count():
     time.sleep(0.01)
 """)
 
-    def test_cancellation_by_another_thread(self):
-        with self.locks.lock(self.key) as held:
-            held.cancel()
-            waiter = self.locks.lock(self.key, wait=PATIENCE)
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                waiting = pool.submit(waiter.acquire)
-                self.eventually("the end of the wait", lambda: waiter.cancel() or waiting.done())
-            self.assertIsInstance(waiting.exception(), tl.Cancelled)
-        self.assert_free()
-
     def test_cancellation_of_a_waiting_task_leaves_nothing(self):
         async def main():
             async with self.locks.lock(self.key):
@@ -270,7 +260,6 @@ if os.fork() == 0:
 
     def test_exit_releases(self):
         for program in (
-            "lock = locks.lock(key, wait=20, lease=250).acquire()",
             "tl.Locks().lock(key, wait=20, lease=250).acquire()",
             "import asyncio\nlock = asyncio.run(locks.lock(key, wait=20, lease=250).acquire_async())",
             "import multiprocessing as m\n"

@@ -1,0 +1,90 @@
+"""Real servers that demand a secret or certificates."""
+
+import importlib.util
+import ssl
+import subprocess
+import sys
+
+from test_servers import PATCH
+
+import ticketing_locks as tl
+
+from .rig import PATIENCE, Case, needs_binary, read_variables, takes_long
+
+
+@needs_binary
+class SecretTest(Case):
+    def test_changed_secret_file_is_used_for_the_next_connection(self):
+        server, path = self.start_server(TOKEN="new-0123456789abcdef"), self.folder() / "token"
+        path.write_text("old-0123456789abcdef")
+        locks = self.new_locks(ADDRS=server.address, TOKEN_FILE=path)
+        self.assertRaises(tl.Misconfigured, locks.lock(self.key).acquire)
+        path.write_text("# managed by Ansible\r\nnew-0123456789abcdef\r\n", encoding="utf-16")
+        self.eventually("a lock", lambda: try_lock(locks, self.key))
+
+
+@needs_binary
+class TlsTest(Case):
+    def start(self, **more):
+        folder = self.init_cluster("--tls", "--client-certificates")
+        node, client = read_variables(folder / "seat-1/ticketing.env"), read_variables(folder / "client/client.env")
+        names = ("TOKEN_FILE", "TLS_CERT", "TLS_KEY", "TLS_CLIENT_CA")
+        server = self.start_server(**{name: node[f"TICKETING_{name}"] for name in names}, **more)
+        self.other_ca = node["TICKETING_PEER_TLS_CA"]
+        self.settings = {name.removeprefix("TICKETING_"): value for name, value in client.items()}
+        self.settings["ADDRS"] = server.address
+
+    def take(self, **changes):
+        self.new_locks(**{**self.settings, **changes}).lock(self.key, wait=PATIENCE).acquire().release()
+
+    def test_certificates_of_both_sides_are_checked(self):
+        self.start()
+        self.take()
+        self.take(TLS_CA="", TLS_INSECURE="yes")
+        for changes, reason in (
+            ({"TLS_CLIENT_CERT": "", "TLS_CLIENT_KEY": ""}, "TICKETING_TLS_CLIENT_CERT"),
+            ({"TLS_CA": self.other_ca}, "the server's certificate"),
+            ({"ADDRS": self.settings["ADDRS"].replace("127.0.0.1", "localhost")}, "Hostname mismatch"),
+            ({"TLS_CLIENT_KEY": self.other_ca.replace("node-ca.crt", "node.key")}, "TICKETING_TLS_CLIENT_KEY"),
+        ):
+            with self.subTest(reason), self.assertRaisesRegex(tl.Misconfigured, reason):
+                self.take(**changes)
+
+    def test_error_of_tls_is_the_cause(self):
+        self.start()
+        with self.assertRaises(tl.Misconfigured) as raised:
+            self.take(TLS_CA=self.other_ca)
+        self.assertIsInstance(raised.exception.__cause__.__cause__, ssl.SSLCertVerificationError)
+
+    def test_files_as_people_save_them(self):
+        self.start()
+        for encoding in "utf-8-sig", "utf-16":
+            changes = {name: self.folder() / "file" for name in ("TLS_CA", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY")}
+            for name, path in changes.items():
+                with open(self.settings[name]) as file:
+                    path.write_text("Zürich\r\n" + "".join(f"  {line.strip()}\r\n" for line in file), encoding)
+            self.take(**changes)
+
+    @takes_long
+    def test_green_threads(self):
+        self.start()
+        variables = {f"TICKETING_{name}": value for name, value in self.settings.items()}
+        for module, patch in PATCH.items():
+            with self.subTest(module):
+                if not importlib.util.find_spec(module):
+                    self.skipTest(f"no {module}")
+                program = patch + "import ticketing_locks\nticketing_locks.Locks().lock('k').acquire()"
+                subprocess.run([sys.executable, "-c", program], env=self.environment(**variables), check=True)
+
+    def test_server_that_demands_the_exporter(self):
+        self.start(TLS_BINDING="exporter")
+        with self.assertRaisesRegex(tl.Misconfigured, "TICKETING_TRANSPORT=pipe"):
+            self.take()
+        self.take(TRANSPORT="pipe")
+
+
+def try_lock(locks, key):
+    try:
+        return locks.lock(key, wait=0).acquire()
+    except tl.Busy:
+        return None
