@@ -1,40 +1,21 @@
-// One suite of behaviour for both transports, against a real server, and for the stand-in.
+// What is special to the API in JavaScript, on both transports and the stand-in. The shared suite has the rest.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Invalid, Locks, MemoryLocks, NotHeld, Timeout } from 'ticketing-locks'
-import { aborted, binary, startServer } from './rig.js'
-
-const { address } = await startServer()
-const open = transport =>
-  new Locks({ TICKETING_ADDRS: address, TICKETING_BINARY: binary, TICKETING_TRANSPORT: transport })
+import { Invalid, Locks, NotHeld, Timeout, Unconfirmed } from 'ticketing-locks'
+import { Claim } from '../lib/claim.cjs'
+import { Claims } from '../lib/claims.cjs'
+import clock from '../lib/clock.cjs'
+import { makeRequest } from '../lib/request.cjs'
+import { aborted } from './rig.js'
+import { ALL, REAL, environmentOf, on, open } from './transports.js'
 
 const cases = {
-  async 'a lock is granted and released'(locks, key) {
-    const lock = await locks.acquire(key, { lease: 30 })
-    assert.equal(lock.key, key)
-    assert(lock.left > 10 && lock.left <= 30, `${lock.left} s left`)
+  async 'the end of the work releases, and does not abort the signal'(locks, key) {
+    const lock = await locks.request(key, held => held)
+    assert.deepEqual([lock.key, typeof lock.token, lock.left, lock.signal.aborted], [key, 'bigint', 0, false])
     await lock.release()
-    await lock.release()
-    assert.equal(lock.left, 0)
-    assert(!lock.signal.aborted)
-    assert(await locks.request(key, { wait: 0 }, next => next.token > lock.token))
-  },
-  async 'a held key times out, and tells the rest of its lease'(locks, key) {
-    await locks.request(key, { lease: 30 }, async () => {
-      for (const wait of [0, 0.05]) {
-        await assert.rejects(locks.acquire(key, { wait }), error => error instanceof Timeout && error.left > 10)
-      }
-    })
-  },
-  async 'waiters are served one at a time, in order'(locks, key) {
-    const steps = []
-    await Promise.all(Array.from({ length: 50 }, (_, index) => locks.request(key, { wait: 60 }, async () => {
-      steps.push(index)
-      await sleep(1)
-      steps.push(index)
-    })))
-    assert.deepEqual(steps, Array.from({ length: 100 }, (_, step) => step >> 1))
+    await locks.request(key, { wait: 0 }, () => {})
   },
   async 'thousands of callers share a client'(locks, key) {
     const tokens = await Promise.all(Array.from({ length: 2000 }, (_, index) =>
@@ -57,30 +38,22 @@ const cases = {
     const query = lock => ({ then: resolve => void sleep(10).then(() => resolve(lock.left > 0)) })
     assert.equal(await locks.request(key, query), true)
   },
-  async 'a lease that is too long advises a lead, which does not exclude a lock'(locks, key) {
-    await assert.rejects(locks.acquire(key, { lease: 600 }), /do not exclude each other.*switching-from-a-lock-to-a-lead/)
-  },
   async 'work that fails releases its lock'(locks, key) {
     await assert.rejects(locks.request(key, () => { throw new RangeError() }), RangeError)
     await locks.request(key, { wait: 0 }, () => {})
   },
-  async 'the end of a lease aborts the signal, and passes the key on'(locks, key) {
+  async 'the end of a lease aborts the signal, and fails the work'(locks, key) {
     await assert.rejects(locks.request(key, { lease: 2 }, async lock => {
-      const next = locks.request(key, { wait: 30 }, () => lock.left)
       await aborted(lock.signal)
       assert(lock.signal.reason instanceof NotHeld)
-      assert.equal(await next, 0)
     }), NotHeld)
   },
-  async 'keys and times that are not allowed are refused'(locks, key) {
-    for (const bad of ['', 'a b', 'a\r', 'a\n', 'a\0', '\x7f', '\ud83d', 'é'.repeat(65)]) {
-      await assert.rejects(locks.acquire(bad), Invalid)
-    }
-    for (const options of [{ wait: -1 }, { wait: 3601 }, { wait: Infinity }, { lease: 0.5 }, { lease: 30_000 }, { lease: NaN }]) {
-      await assert.rejects(locks.acquire(key, options), Invalid)
-    }
-    await assert.rejects(locks.lead(key, { lease: 2 }), Invalid)
-    await assert.rejects(locks.lead('n'.repeat(122)), Invalid)
+  async 'values that a scenario cannot give'(locks, key) {
+    await assert.rejects(locks.acquire('\ud83d'), Invalid)
+    await assert.rejects(locks.acquire(1234), /a key is a string, not 1234/)
+    await assert.rejects(locks.acquire(key, { lease: NaN }), Invalid)
+    await assert.rejects(locks.acquire(key, { signal: AbortSignal.abort() }), { name: 'AbortError' })
+    for (const limit of [NaN, null, Infinity]) await assert.rejects(locks.lead(key, { limit }), Invalid)
     await locks.request(`${key}-\ufeff\u00a0é🔑`, { wait: '5' }, () => {})
   },
   async 'an unknown option names the right one'(locks, key) {
@@ -89,30 +62,56 @@ const cases = {
     }
     for (const options of [30, AbortSignal.abort()]) await assert.rejects(locks.acquire(key, options), TypeError)
     await assert.rejects(locks.request(key, { wait: 5 }), /a function/)
+    await assert.rejects(locks.acquire(key, { limit: 5 }), TypeError)
+    await assert.rejects(locks.lead(key, { max: 5 }), /use "limit"/)
   },
-  async 'a lead outlasts its lease, and excludes other leaders alone'(locks, key) {
-    let successor
-    const token = await locks.lead(key, { lease: 4 }, async lead => {
-      await assert.rejects(locks.lead(key, { wait: 0 }), Timeout)
-      await assert.rejects(locks.lead(key, { wait: Infinity, signal: AbortSignal.timeout(50) }), { name: 'TimeoutError' })
-      await locks.request(key, { wait: 0 }, () => {})
-      let ended = false
-      successor = locks.lead(key, { wait: Infinity }, next => ended && next.token)
-      await sleep(4200, undefined, { signal: lead.signal })
-      assert(lead.left > 0 && lead.left <= 4)
-      ended = true
-      return lead.token
-    })
-    assert(await successor > token)
+  async 'a left lock outlasts its block and its client'(locks, key) {
+    const left = []
+    for (const method of ['request', 'lead']) {
+      await locks[method](key, { lease: 250 }, lock => {
+        left.push(lock)
+        lock.leaveToLease()
+      })
+      await left.at(-1)[Symbol.asyncDispose]()
+      await assert.rejects(locks[method](key, { wait: 0 }, assert.fail), Timeout)
+    }
+    await locks.close()
+    for (const lock of left) {
+      assert(lock.left > 0 && !lock.signal.aborted)
+      await assert.rejects(lock.release(), Unconfirmed)
+      assert(lock.left === 0 && lock.signal.aborted)
+    }
   }
 }
 
-describe('behaviour', { concurrency: true }, () => {
-  for (const [name, locks] of [['native', open('native')], ['pipe', open('pipe')], ['memory', new MemoryLocks()]]) {
-    for (const [index, [title, play]] of Object.entries(cases).entries()) {
-      test(`${name}: ${title}`, () => play(locks, `${name}-${index}`))
+describe('behaviour', { concurrency: 10 }, () => {
+  for (const [title, play] of Object.entries(cases)) on(ALL, title, ({ transport, key }) => play(open(transport), key))
+})
+
+on(REAL, 'a limit is named in the error and the log', async ({ transport, key }) => {
+  const warnings = []
+  const logger = { debug() {}, info() {}, warn: line => warnings.push(line) }
+  const locks = new Locks({ ...environmentOf(transport), logger })
+  await assert.rejects(locks.lead(key, { lease: 250, limit: 0.3 }, lead => aborted(lead.signal)),
+    { name: 'NotHeld', message: /limit of 0.3 s/ })
+  assert.deepEqual(warnings, [`ticketing: the lead ${key} has reached its limit of 0.3 s`])
+})
+
+// The pipe does not say when it granted a lead. After a long wait, the client knows the limit only roughly.
+test('a loss before the deadline is not taken for the limit', async () => {
+  const transport = {
+    start(request, listener) {
+      queueMicrotask(() => {
+        listener.granted(1n, clock.now() + 60_000, clock.now() - 100_000)
+        listener.ended('not-held')
+      })
+      return { release() {} }
     }
   }
+  const request = makeRequest('k', { limit: 100 }, true)
+  const claims = new Claims(() => {}, false)
+  const lead = await new Promise((resolve, reject) => new Claim({}, claims, transport, request, undefined, resolve, reject))
+  assert.match(lead.signal.reason.message, /the lead was lost/)
 })
 
 test('a first lock with a very short wait is granted', async () => {
@@ -124,20 +123,4 @@ test('a first lock is granted though the program then blocks for longer than its
   await sleep(0)
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)
   await (await acquired).release()
-})
-
-test('a test ends a lease or a lead of the stand-in', async () => {
-  const locks = new MemoryLocks()
-  assert(locks instanceof Locks)
-  assert(!locks.expire('k'))
-  for (const method of ['request', 'lead']) {
-    let next
-    await assert.rejects(locks[method]('k', lock => {
-      next = locks[method]('k', () => 'served')
-      assert(locks.expire('k'))
-      assert(lock.signal.aborted)
-      assert.equal(lock.left, 0)
-    }), NotHeld)
-    assert.equal(await next, 'served')
-  }
 })

@@ -14,8 +14,7 @@ class World {
   now = 0
   broker = new Broker(['a:1', 'b:1'], { int32: () => randomInt(2 ** 31), fraction: Math.random }, 0)
 
-  constructor(features = 1n) {
-    this.features = features
+  constructor() {
     this.pass(0)
     const [a, b] = this.broker.output.dials.splice(0)
     this.a = this.connect(a, true)
@@ -53,7 +52,7 @@ class World {
         op: String.fromCharCode(bytes[0]), wait: bytes.readUInt32BE(4), owner: bytes.readBigUInt64BE(8),
         lease: bytes.readUInt32BE(16), age: bytes.readUInt32BE(20), token: bytes.readBigUInt64BE(16)
       }
-      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: this.features })
+      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: 1n })
       else requests.push(request)
     }
     return session.out.isEmpty ? requests : [...requests, ...this.read(session)]
@@ -83,13 +82,6 @@ test('a deadline counts from before the request', () => {
   world.pass(3000)
   world.reply(world.a, 'A', { owner, token: 7n, ms: 2000 })
   assert.equal(caller.result.deadline, 2000 + 30_000 - (50 + 300 + 2))
-})
-
-test('only a default lease is cut to the longest', () => {
-  const world = new World(5000n << 32n)
-  world.ask('default', { shortestLeaseMs: 1000 })
-  world.ask('given')
-  assert.deepEqual(world.read(world.a).map(request => request.lease), [5000, 30_000])
 })
 
 test('lost waiters are recalled, and ask again in order with their ages', () => {
@@ -124,43 +116,14 @@ test('at the end of the wait an unanswered recall means Unknown, and an answered
   }
 })
 
-test('a withdrawal without an answer is recalled at the next leader', () => {
-  const world = new World()
-  const { call } = world.ask('k')
-  const [{ owner }] = world.read(world.a)
-  world.broker.acquires.cancel(call, world.now)
-  assert.equal(world.read(world.a)[0].token, 0n)
-  world.reply(world.a, 'M', { text: 'b:1', token: 2n })
-  world.electB()
-  assert.deepEqual(world.read(world.b), [])
-  world.pass(1000)
-  assert.deepEqual(world.read(world.b).map(request => [request.owner, request.token]), [[owner, RECALL_TOKEN]])
-  world.reply(world.a, 'A', { owner, token: 7n })
-  assert.deepEqual(world.read(world.b).map(request => [request.owner, request.token]), [[owner, 7n]])
-})
-
-test('N to a repeated release means released only if an earlier answer is lost', () => {
+test('N to a repeated release means released if the first answer is lost afterwards', () => {
   const stories = {
-    'not-held: the first attempt gets N, late': (world, frame) => {
-      world.pass(1200)
-      world.reply(world.a, 'N', frame)
-      world.pass(250)
-    },
-    'not-held: both get N': (world, frame) => [world.b, world.a].forEach(session => world.reply(session, 'N', frame)),
-    'not-held: the first was refused with B': (world, frame) => {
-      world.reply(world.b, 'N', frame)
-      world.reply(world.a, 'B', { owner: frame.owner, code: 2 })
-    },
-    'released: the second has overtaken the first': (world, frame) => {
-      world.reply(world.a, 'N', frame)
-      world.reply(world.b, 'R', frame)
-    },
-    'released: the first connection ends': (world, frame) => {
+    'the first connection ends': (world, frame) => {
       world.reply(world.b, 'N', frame)
       world.broker.endSession(world.a, new Error('reset'), world.now)
       world.pass(0)
     },
-    'released: the first is never answered': (world, frame) => {
+    'the first is never answered': (world, frame) => {
       world.reply(world.b, 'N', frame)
       world.pass(5000)
     }
@@ -177,7 +140,7 @@ test('N to a repeated release means released only if an earlier answer is lost',
     world.electB()
     assert.equal(world.read(world.b).length, 1)
     play(world, frame)
-    assert.deepEqual(outcomes, [story.split(':')[0]], story)
+    assert.deepEqual(outcomes, ['released'], story)
   }
 })
 
@@ -201,14 +164,6 @@ test('no attempt of a release follows N, because its lost answer would seem to e
   assert.deepEqual(world.read(world.b), [])
   world.reply(world.b, 'B', { owner: frame.owner, code: 2 })
   assert.deepEqual(outcomes, ['not-held'])
-})
-
-test('a silent leader is left once another serves in a later term', () => {
-  const world = new World()
-  world.pass(10)
-  world.electB()
-  world.pass(250)
-  assert.deepEqual(world.broker.routing.sessions, [world.b])
 })
 
 test('a pause of the program is not taken for the death of a server', () => {

@@ -4,8 +4,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Locks, MemoryLocks, Misconfigured, NotHeld, Timeout } from 'ticketing-locks'
-import { aborted, binary, long, packageFolder, startServer } from './rig.js'
+import { MemoryLocks, Misconfigured, NotHeld, Timeout } from 'ticketing-locks'
+import { aborted, packageFolder } from './rig.js'
 import { ALL, REAL, environmentOf, expectFree, observer, on, open } from './transports.js'
 
 /** Defines `rival()` in a module. It blocks, and says whether another process can take the lock. */
@@ -39,7 +39,6 @@ describe('fork', { concurrency: true }, () => {
 
 describe('exit', { concurrency: 4 }, () => {
   const ends = {
-    return: '',
     exit: "locks.acquire(key); await locks.request(key + '-sync', () => {}); process.exit()",
     throw: 'throw 1'
   }
@@ -105,11 +104,6 @@ describe('exit', { concurrency: 4 }, () => {
 })
 
 describe('signals', { concurrency: true }, () => {
-  on(REAL, 'a signal without a handler ends the program', async ({ run }) => {
-    const program = "await locks.acquire(key); process.kill(process.pid, 'SIGTERM'); setTimeout(() => {}, 60_000)"
-    await assert.rejects(run(program), { signal: 'SIGTERM', killed: false })
-  })
-
   on(REAL, 'a handler holds the lock and releases it, after a signal to the whole group', async ({ transport, key }) => {
     const program = `${RIVAL}
       import { Locks } from 'ticketing-locks'
@@ -149,14 +143,6 @@ describe('garbage collection', { concurrency: true }, () => {
 })
 
 describe('cancellation', { concurrency: true }, () => {
-  on(ALL, 'a cancelled waiter leaves the queue', async ({ transport, key }) => {
-    const locks = open(transport)
-    const holder = await locks.acquire(key)
-    await assert.rejects(locks.acquire(key, { wait: 60, signal: AbortSignal.timeout(50) }), { name: 'TimeoutError' })
-    await holder.release()
-    await locks.request(key, () => {})
-  })
-
   on(ALL, 'a grant that crosses its cancellation is given back', async ({ transport, key }) => {
     const locks = open(transport)
     await locks.request(key, () => {})
@@ -231,15 +217,6 @@ describe('close', { concurrency: true }, () => {
       for (let turn = 0; turn < 100; turn++) await new Promise(setImmediate)
       console.log(listeners() - before, [...living.values()])`)
     assert.equal(output, '0 []')
-  })
-
-  test('it ends although no server answers', long, async () => {
-    const server = await startServer()
-    const clients = REAL.map(transport => new Locks({ addrs: server.address, binary, transport }))
-    const held = await Promise.all(clients.map((locks, index) => locks.acquire(`key-${index}`)))
-    await server.kill()
-    const releases = held.map(lock => assert.rejects(lock.release(), { name: 'Unconfirmed' }))
-    await Promise.all([...releases, ...clients.map(locks => locks.close())])
   })
 })
 

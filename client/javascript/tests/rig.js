@@ -91,7 +91,7 @@ export async function startServer(env = {}) {
   return server
 }
 
-/** Makes and starts three nodes as an operator would. Returns them, and the variables of clients and operators. */
+/** Makes and starts three nodes as an operator would. Returns them, and the variables of a client. */
 export async function startCluster(flags, binding = flags.includes('--tls') && 'exporter') {
   const out = path.join(fs.mkdtempSync(path.join(scratch, 'cluster-')), 'files')
   const port = await freePorts()
@@ -105,7 +105,7 @@ export async function startCluster(flags, binding = flags.includes('--tls') && '
     TICKETING_ALLOW_VOLATILE_STATE_DIR: 'yes',
     ...binding && { TICKETING_TLS_BINDING: binding }
   })))
-  return { nodes, client: variables('client', 'client.env'), operator: variables('operator', 'operator.env'), out }
+  return { nodes, client: variables('client', 'client.env'), out }
 }
 
 /** Returns the first of the nine ports of a cluster. They lie below the range of ephemeral ports. */

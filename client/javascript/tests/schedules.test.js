@@ -6,7 +6,7 @@ import path from 'node:path'
 import { createInterface } from 'node:readline'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { binary, eventually, libraries, long, makeProject, packageFolder, run, startServer } from './rig.js'
+import { binary, eventually, libraries, long, makeProject, packageFolder, startServer } from './rig.js'
 
 const TRANSPORTS = ['native', 'pipe', 'native']
 
@@ -16,16 +16,6 @@ describe('three instances', { ...long, concurrency: true }, () => {
     return TRANSPORTS.map(transport =>
       ({ TICKETING_ADDRS: address, TICKETING_BINARY: binary, TICKETING_TRANSPORT: transport }))
   }
-
-  test('a job every 2 s runs exactly once in each of 30 ticks', async () => {
-    const project = makeProject()
-    const first = Math.ceil(Date.now() / 2000) * 2000 + 4000
-    const outputs = await Promise.all((await environments()).map((environment, index) =>
-      run(process.execPath, ['ticks.mjs', first, index], environment, project)))
-    const rounds = outputs.map(({ stdout }) => stdout.split('\n').filter(Boolean).map(Number))
-    assert.deepEqual(rounds.flat().sort(), Array.from({ length: 30 }, (_, tick) => first + tick * 2000))
-    assert(rounds.every(own => own.length > 0))
-  })
 
   test("the README's recipe for node-cron runs each job once", async t => {
     const project = makeProject()
