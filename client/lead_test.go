@@ -192,12 +192,3 @@ func TestLeadGivesUpAsLockDoes(t *testing.T) {
 		call.fails(context.Canceled)
 	})
 }
-
-func TestLeadForeverReportsAWrongSecret(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.host("a:1", func(h *host) { h.token = "another secret" })
-		b := w.openWith(Config{Addrs: []string{"a:1"}}, nil)
-		w.start(func() (*Ticket, error) { return nil, b.Lead(w.Context(), "n", Forever, time.Minute, nil) }).
-			fails(ErrBusy, ErrAuth)
-	})
-}

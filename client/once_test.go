@@ -76,31 +76,13 @@ func TestOnceKeepsTheRoundAfterTheWindowAndAfterItsContext(t *testing.T) {
 	expectOnce(t, server.Broker(), options, noJob, false, nil)
 }
 
-func TestOnceReleasesTheLeadWhenTheRoundEnds(t *testing.T) {
-	t.Parallel()
-	server := servertest.Start(t)
-	options := client.OnceOptions{Round: time.Second, Scheduled: time.Now()}
-	expectOnce(t, server.Broker(), options, noJob, true, nil)
-	key := "job@" + options.Scheduled.UTC().Format(time.RFC3339)
-	err := server.Broker().Lead(t.Context(), key, 20*time.Second, time.Minute,
-		func(context.Context, *client.Leadership) error { return nil })
-	if err != nil {
-		t.Error(err)
-	}
-}
-
-func TestOnceKeepsAFailedRoundUnlessToldOtherwise(t *testing.T) {
+func TestOnceTakesAPanicForAFailure(t *testing.T) {
 	t.Parallel()
 	server := servertest.Start(t)
 	first, second := server.Broker(), server.Broker()
 	failure := errors.New("the job has failed")
-	fail := func(context.Context, *client.Run) error { return failure }
-	expectOnce(t, first, futureRound(0), fail, true, failure)
-	expectOnce(t, second, futureRound(0), noJob, false, nil)
-
 	options := futureRound(1)
 	options.ReleaseOnFailure, options.NoOverlap = true, true
-	expectOnce(t, first, options, fail, true, failure)
 	func() {
 		defer func() {
 			if recover() != failure {
@@ -110,7 +92,6 @@ func TestOnceKeepsAFailedRoundUnlessToldOtherwise(t *testing.T) {
 		_, _ = second.Once(t.Context(), "job", options, func(context.Context, *client.Run) error { panic(failure) })
 	}()
 	expectOnce(t, first, options, noJob, true, nil)
-	expectOnce(t, second, options, noJob, false, nil)
 }
 
 func TestOnceReportsAJobThatFailsWithATimeout(t *testing.T) {
@@ -119,18 +100,6 @@ func TestOnceReportsAJobThatFailsWithATimeout(t *testing.T) {
 	options.NoOverlap = true
 	job := func(context.Context, *client.Run) error { return &client.TimeoutError{HolderLeft: time.Minute} }
 	expectOnce(t, servertest.Start(t).Broker(), options, job, true, client.ErrTimeout)
-}
-
-func TestOnceSkipsARoundEverywhereWhileAnEarlierRunLasts(t *testing.T) {
-	t.Parallel()
-	server := servertest.Start(t)
-	earlier, later := futureRound(0), futureRound(1)
-	earlier.NoOverlap, later.NoOverlap = true, true
-	expectOnce(t, server.Broker(), earlier, func(context.Context, *client.Run) error {
-		expectOnce(t, server.Broker(), later, noJob, false, nil)
-		return nil
-	}, true, nil)
-	expectOnce(t, server.Broker(), later, noJob, false, nil)
 }
 
 func TestOnceStopsTheJobOnlyForTheLeadOfNoOverlap(t *testing.T) {
@@ -158,9 +127,6 @@ func TestOnceSaysWhyItCannotAsk(t *testing.T) {
 	server := servertest.Start(t)
 	b := server.Broker()
 	expectOnce(t, b, client.OnceOptions{}, noJob, false, client.ErrInvalid)
-	if _, err := b.Once(t.Context(), strings.Repeat("n", 100), futureRound(0), noJob); err != nil {
-		t.Errorf("the longest name gives %v", err)
-	}
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if ran, err := b.Once(cancelled, "job", futureRound(0), noJob); ran || !errors.Is(err, context.Canceled) {

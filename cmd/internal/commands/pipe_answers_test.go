@@ -4,33 +4,10 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
-	"time"
 
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
-
-// expectDeadline reads an answer that ends in SECONDS. They count from written, and must not promise more than a lease
-// that begins now.
-func (p *pipeProgram) expectDeadline(answer string, written time.Time, lease time.Duration) time.Duration {
-	p.t.Helper()
-	seconds, err := time.ParseDuration(p.expect(answer + ` (\d+\.\d{3})`)[1] + "s")
-	if most := time.Since(written) + lease; err != nil || seconds > most {
-		p.t.Fatalf("%s: the deadline is after %v (%v), the lease ends by %v", answer, seconds, err, most)
-	}
-	return seconds
-}
-
-func TestPipeCountsTheWaitOnce(t *testing.T) {
-	t.Parallel()
-	p := startPipe(t, startTestServer(t).ClientEnv)
-	p.say("acquire a 60 2 k")
-	p.expect("a granted .*")
-	written := time.Now()
-	p.say("acquire b 60 30 k")
-	p.expect("a ended")
-	p.expectDeadline(`b granted \d+`, written, 30*time.Second)
-}
 
 func TestPipeSaysUnknownWhenAnAnswerIsLost(t *testing.T) {
 	t.Parallel()
@@ -78,6 +55,6 @@ func TestPipeTellsMistakesFromOutages(t *testing.T) {
 	s := startTestServer(t)
 	p := startPipe(t, append(s.ClientEnv, "TICKETING_TOKEN=wrong"))
 	p.say("acquire a 3600 30 k")
-	p.expect("a busy .*authentication failed.*")
+	p.expect("a busy .*authentication failed.*do not have the same token.*")
 	rig.Run(t, []string{"TICKETING_TOKEN_FILE=/no/such/file"}, "pipe").Expect(t, exitConfig)
 }

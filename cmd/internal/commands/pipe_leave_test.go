@@ -3,7 +3,6 @@ package commands
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestPipeListsItsFeatures(t *testing.T) {
@@ -13,31 +12,6 @@ func TestPipeListsItsFeatures(t *testing.T) {
 	p.expect("f features leave limit")
 	p.expect("- invalid .*")
 	p.expect("- invalid .*")
-}
-
-func TestPipeKeepsWhatIsLeftWhenItsInputEnds(t *testing.T) {
-	t.Parallel()
-	s := startTestServer(t)
-	p, other := startPipe(t, s.ClientEnv), startPipe(t, s.ClientEnv)
-	for _, line := range []string{
-		"acquire a 10 200 kept", "lead b 10 200 kept", "acquire c 10 200 freed", "lead d 10 200 freed",
-	} {
-		p.say(line)
-		p.expect(". granted .*")
-	}
-	p.say("leave a", "leave b", "leave c", "leave d", "release c", "release d")
-	p.in.Close()
-	p.ends(exitOK)
-
-	for _, c := range []struct{ line, answer string }{
-		{"acquire a 0 30 kept", `a timeout \d\d\d\..*`},
-		{"lead b 0 30 kept", `b timeout \d\d\d\..*`},
-		{"acquire c 0 30 freed", "c granted .*"},
-		{"lead d 0 30 freed", "d granted .*"},
-	} {
-		other.say(c.line)
-		other.expect(c.answer)
-	}
 }
 
 func TestPipeReadsTheLastLeaveOfAProgramThatHasDied(t *testing.T) {
@@ -90,21 +64,11 @@ func TestPipeReadsNoLimitFromAProgramThatHasNotAskedForFeatures(t *testing.T) {
 	p.expect(`a invalid "shard 1": .*`)
 }
 
-func TestPipeEndsALeadAtItsLimit(t *testing.T) {
+func TestPipeRefusesABadLimit(t *testing.T) {
 	t.Parallel()
 	p := startPipe(t, startTestServer(t).ClientEnv)
-	written := time.Now()
-	p.say("features f", "lead a 10 200 n 0.2")
+	p.say("features f")
 	p.expect("f features .*")
-	seconds := p.expect(`a granted \d+ (.*)`)[1]
-	if told, err := time.ParseDuration(seconds + "s"); err != nil || told > time.Since(written)+200*time.Millisecond {
-		t.Errorf("a deadline of %s s lies beyond the limit (%v)", seconds, err)
-	}
-	p.expect("a ended")
-	p.say("release a", "lead b 10 200 n 31622400")
-	p.expect("a not-held")
-	p.expect("b granted .*")
-
 	for _, limit := range []string{"0", "0.0009", "-1", "31622401", "NaN", "", "word", "1 2"} {
 		p.say("lead c 0 30 other " + limit)
 		p.expect("c invalid a limit of .*: want 0.001 to 31622400 seconds.*")

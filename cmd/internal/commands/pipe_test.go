@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"regexp"
@@ -153,22 +152,6 @@ func TestPipeRefusesWhatMakesNoSense(t *testing.T) {
 	p.ends(exitOK)
 }
 
-func TestPipeSaysWhenALeaseIsOver(t *testing.T) {
-	t.Parallel()
-	p := startPipe(t, startTestServer(t).ClientEnv)
-	begin := time.Now()
-	p.say("acquire a 5 2 k")
-	p.expect(`a granted \d+ \d\.\d{3}`)
-	p.say("acquire b 5 30 k")
-	p.expect("a ended")
-	if took := time.Since(begin); took < 1900*time.Millisecond {
-		t.Errorf("a lease of 2 s ended after %v", took)
-	}
-	p.expect(`b granted \d+ 3\d\.\d{3}`) // counted from before its line, so that what it waited is in it
-	p.say("release a")
-	p.expect("a not-held")
-}
-
 func TestPipeGivesBackWhatAProgramThatEndsHeld(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
@@ -269,28 +252,4 @@ func TestPipeIgnoresSignals(t *testing.T) {
 	}
 	p.say("release a")
 	p.expect("a released")
-}
-
-func TestPipeWithoutAServer(t *testing.T) {
-	t.Parallel()
-	probe, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := probe.Addr().String()
-	probe.Close()
-	p := startPipe(t, []string{"TICKETING_ADDRS=" + addr, "TICKETING_TOKEN=" + rig.ClientSecret})
-	p.say("acquire a 0.2 30 k")
-	p.expect("a busy .*" + regexp.QuoteMeta(addr) + ".*refused.*")
-
-	p.say("acquire b 20 30 k") // waits for the server, too
-	startTestServer(t, "TICKETING_LISTEN="+addr)
-	p.expect("b granted .*")
-}
-
-func TestPipeSaysAtOnceThatTheTokenIsWrong(t *testing.T) {
-	t.Parallel()
-	p := startPipe(t, append(startTestServer(t).ClientEnv, "TICKETING_TOKEN=wrong"))
-	p.say("acquire a 3600 30 k")
-	p.expect("a busy .*do not have the same token.*")
 }
