@@ -16,8 +16,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -26,7 +24,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 
-/** What every transport does, and the in-memory server too. */
+/** What is special to Java's API, on each transport and on the in-memory server. The shared suite has the rest. */
 @Timeout(90)
 @Execution(ExecutionMode.CONCURRENT)
 abstract class Behaviour {
@@ -58,18 +56,13 @@ abstract class Behaviour {
     }
 
     @Test
-    void aHolderExcludesOthers() throws Exception {
-        var first = locks.acquire(key, WAIT, LEASE);
-        assertEquals(key, first.key());
-        assertTrue(first.left().compareTo(LEASE) <= 0 && first.left().toSeconds() > 60, first.left()::toString);
-        var timeout = assertThrows(LockException.Timeout.class, () -> other.acquire(key, Duration.ofMillis(50), LEASE));
-        assertTrue(timeout.left().toSeconds() > 60, timeout.left()::toString);
-        assertThrows(LockException.Timeout.class, () -> locks.acquire(key, Duration.ZERO, LEASE));
-        first.release();
-        first.release();
-        assertEquals(Duration.ZERO, first.left());
-        assertFalse(first.ended().isDone());
-        assertTrue(other.acquire(key, Duration.ZERO, LEASE).token() > first.token());
+    void aReleaseMayBeRepeatedAndIsNoLoss() throws Exception {
+        var lock = locks.acquire(key, WAIT, LEASE);
+        assertEquals(key, lock.key());
+        lock.release();
+        lock.release();
+        assertEquals(Duration.ZERO, lock.left());
+        assertFalse(lock.ended().isDone());
     }
 
     @Test
@@ -78,38 +71,59 @@ abstract class Behaviour {
     }
 
     @Test
-    void defaultLeases() throws Exception {
+    void theBlockingCallsHaveDefaultLeases() throws Exception {
         long lock = locks.acquire(key, WAIT).left().toSeconds();
         long lead = locks.lead(key, WAIT).left().toSeconds();
         assertTrue(lock > 30 && lock <= 60 && lead > 10 && lead <= 30, lock + " and " + lead);
     }
 
     @Test
-    void aLeaseEnds() throws Exception {
-        var lock = locks.acquire(key, WAIT, Duration.ofSeconds(2));
-        var next = other.acquireAsync(key, WAIT, LEASE);
-        lock.ended().get();
-        assertEquals(Duration.ZERO, lock.left());
-        assertThrows(LockException.NotHeld.class, lock::close);
-        assertInstanceOf(LockException.NotHeld.class, failureOf(lock.releaseAsync()));
-        next.get().release();
+    void badInputThrowsOrFailsTheFuture() {
+        assertThrows(LockException.Invalid.class, () -> locks.acquire("a\ud83d", WAIT, LEASE));
+        assertInstanceOf(LockException.Invalid.class, failureOf(locks.acquireAsync("a\ud83d", WAIT, LEASE)));
+        for (Duration bad : List.of(Locks.FOREVER, Duration.ofSeconds(Long.MAX_VALUE).negated())) {
+            assertThrows(LockException.Invalid.class, () -> locks.acquire(key, bad, LEASE));
+            assertThrows(LockException.Invalid.class, () -> locks.acquire(key, WAIT, bad));
+            assertThrows(LockException.Invalid.class, () -> locks.lead(key, WAIT, LEASE, bad));
+        }
     }
 
     @Test
-    void badInputIsInvalid() throws Exception {
-        for (String bad : List.of("", "a b", " a", "a\r", "a\n", "a\0", "a\u007f", "a\ud83d", "\u00e9".repeat(65))) {
-            assertThrows(LockException.Invalid.class, () -> locks.acquire(bad, WAIT, LEASE), bad);
-            assertInstanceOf(LockException.Invalid.class, failureOf(locks.acquireAsync(bad, WAIT, LEASE)));
+    void theEndOfTheBlockNamesTheLimitThatWasReached() throws Exception {
+        var lead = locks.lead(key, WAIT, LEASE, Duration.ofSeconds(1));
+        lead.ended().get();
+        var error = assertThrows(LockException.NotHeld.class, lead::close);
+        assertTrue(error.getMessage().contains("limit of PT1S"), error::getMessage);
+    }
+
+    @Test
+    void whatIsLeftToItsLeaseSurvivesItsBlockAndItsClient() throws Exception {
+        var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key, WAIT, LEASE));
+        for (var lock : held) {
+            lock.leaveToLease();
+            lock.close();
+            assertFalse(lock.left().isZero() || lock.ended().isDone());
         }
-        for (Duration wait : List.of(Duration.ofMillis(-1), Duration.ofSeconds(3601), Locks.FOREVER)) {
-            assertThrows(LockException.Invalid.class, () -> locks.acquire(key, wait, LEASE), wait::toString);
+        locks.close();
+        assertThrows(LockException.Timeout.class, () -> other.acquire(key, Duration.ZERO, LEASE));
+        assertThrows(LockException.Timeout.class, () -> other.lead(key, Duration.ZERO, LEASE));
+        for (var lock : held) {
+            assertTrue(lock.left().isZero() && lock.ended().isDone());
+            lock.leaveToLease();
         }
-        for (Duration lease : List.of(Duration.ofMillis(999), Duration.ofSeconds(251), Locks.FOREVER)) {
-            assertThrows(LockException.Invalid.class, () -> locks.acquire(key, WAIT, lease), lease::toString);
+    }
+
+    @Test
+    void theEndOfARoundIsNotLogged() throws Exception {
+        try (var log = new LogRecords()) {
+            List<Run> runs = new ArrayList<>();
+            assertTrue(locks.once(key, Duration.ofSeconds(1), runs::add));
+            String roundKey = Once.key(key, runs.get(0).round());
+            other.lead(roundKey, WAIT, LEASE);
+            locks.lead(key + "-last", WAIT, LEASE, Duration.ofMillis(1));
+            log.await("lost the lead of " + key + "-last: it has reached its limit");
+            assertFalse(log.records.stream().anyMatch(record -> record.getMessage().contains(roundKey)));
         }
-        assertThrows(LockException.Invalid.class, () -> locks.lead(key, WAIT, Duration.ofSeconds(2)));
-        assertThrows(LockException.Invalid.class, () -> locks.lead("n".repeat(122), WAIT, LEASE));
-        locks.acquire("\ud83d\udd11".repeat(32), WAIT, LEASE).release();
     }
 
     @Test
@@ -142,21 +156,5 @@ abstract class Behaviour {
         }
         threads.shutdown();
         assertEquals(200, count[0]);
-    }
-
-    @Test
-    void aLeadOutlastsItsLease() throws Exception {
-        Duration lease = Duration.ofSeconds(4);
-        var leader = locks.lead(key, WAIT, lease);
-        long token = leader.token();
-        assertThrows(LockException.Timeout.class, () -> other.lead(key, Duration.ZERO, lease));
-        other.leadAsync(key, Locks.FOREVER, LEASE).cancel(false);
-        var successor = other.leadAsync(key, Locks.FOREVER, lease);
-        other.acquire(key, Duration.ZERO, LEASE).release();
-        assertThrows(TimeoutException.class, () -> successor.get(4500, TimeUnit.MILLISECONDS));
-        assertFalse(leader.left().isZero());
-        assertEquals(token, leader.token());
-        leader.release();
-        assertTrue(successor.get().token() > token);
     }
 }

@@ -12,7 +12,6 @@ import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -84,26 +83,6 @@ class ConnectTest {
             lock(server, Map.of("TICKETING_TOKEN", SECRET + "\r\n"));
             assertMisconfigured("set TICKETING_TOKEN", server, Map.of());
             assertMisconfigured("has quotes around it", server, Map.of("TICKETING_TOKEN", '"' + SECRET + '"'));
-        }
-    }
-
-    @Test
-    void aClientThatWasServedWaitsForItsSecretToBeRotated() throws Exception {
-        Path file = Files.writeString(folder.resolve("token"), SECRET);
-        try (var before = new Server(Map.of("TICKETING_TOKEN", SECRET));
-                var locks = new Locks(Map.of("TICKETING_ADDRS", before.address, "TICKETING_TRANSPORT", "native",
-                        "TICKETING_TOKEN_FILE", file.toString()))) {
-            locks.acquire("k", WAIT).release();
-            before.kill();
-            try (var after = new Server(Map.of("TICKETING_TOKEN", SECRET + "-2", "TICKETING_LISTEN", before.address))) {
-                var patient = locks.acquireAsync("k", WAIT);
-                LockException hasty;
-                do {
-                    hasty = assertThrows(LockException.Busy.class, () -> locks.acquire("k", Duration.ofMillis(100)));
-                } while (!hasty.getMessage().contains(after.address + ": authentication failed"));
-                Files.writeString(file, SECRET + "-2");
-                patient.get().release();
-            }
         }
     }
 

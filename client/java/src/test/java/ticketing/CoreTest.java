@@ -26,9 +26,9 @@ class CoreTest {
     private final Core core =
             new Core(List.of("a:1", "b:1"), () -> ++lastOwner, new SplittableRandom(1), message -> {}, now);
 
-    private Session connect(String address, String domain, long maxInFlight, long features) {
+    private Session connect(String address, String domain, long features) {
         pass(0);
-        Session session = core.connected(address, new Handshake.Welcome(true, maxInFlight, domain, ""), false, now);
+        Session session = core.connected(address, new Handshake.Welcome(true, 100, domain, ""), false, now);
         if (session != null) {
             reply(session, 'P', Wire.FEATURES_OWNER, features, 0);
         }
@@ -36,7 +36,7 @@ class CoreTest {
     }
 
     private Session connect(String address) {
-        return connect(address, "one", 100, AGE_FEATURE);
+        return connect(address, "one", AGE_FEATURE);
     }
 
     private Claim acquire(String key, long waitSeconds, boolean lead) {
@@ -157,51 +157,17 @@ class CoreTest {
 
     @Test
     void aDefaultLeaseFollowsTheDomain() {
-        Session a = connect("a:1", "one", 100, 20_000L << 32);
+        Session a = connect("a:1", "one", 20_000L << 32);
         acquire("k", 10, false);
         assertEquals(List.of("acquire k by 1 lease 20000 age 0"), sent(a));
         reply(a, 'A', 1, 7, 0);
         core.disconnected(a, new IOException("refounded"), now);
         acquire("other", 60, false);
-        assertNull(connect("b:1", "two", 100, 0), "a lock of the old domain is still held");
+        assertNull(connect("b:1", "two", 0), "a lock of the old domain is still held");
         pass(20_000);
-        Session next = connect("b:1", "two", 100, 5000L << 32);
+        Session next = connect("b:1", "two", 5000L << 32);
         assertNotNull(next);
         assertEquals(List.of("acquire other by 2 lease 5000 age 0"), sent(next));
-    }
-
-    @Test
-    void nothingIsAskedWhileTwoDomainsServe() {
-        Session a = connect("a:1");
-        assertNull(connect("b:1", "two", 100, 0));
-        Claim claim = acquire("k", 1, false);
-        pass(1010);
-        assertEquals(List.of(), sent(a));
-        assertTrue(claim.acquired.getNow(null).reason().contains("two domains"));
-    }
-
-    @Test
-    void acquiresBeyondTheLimitWaitForAnAnswer() {
-        Session a = connect("a:1", "one", 1, 0);
-        acquire("k", 10, false);
-        acquire("other", 10, false);
-        pass(100);
-        assertEquals(1, sent(a).size());
-        reply(a, 'T', 1, 0, 0);
-        assertEquals(List.of("acquire other by 2 lease 30000 age 0"), sent(a));
-    }
-
-    @Test
-    void aLateNotHeldToTheFirstAttemptIsBelieved() {
-        Session a = connect("a:1");
-        for (long delay : new long[] {0, 1200, 4500}) {
-            Claim claim = acquire("k", 10, false);
-            reply(a, 'A', lastOwner, 7, 0);
-            core.release(claim, now);
-            pass(delay);
-            reply(a, 'N', lastOwner, 7, 0);
-            assertEquals(Outcome.NOT_HELD, claim.released.getNow(null));
-        }
     }
 
     /** Returns a lock whose release was sent to the first session, and a second later to the other. */
@@ -258,26 +224,6 @@ class CoreTest {
         assertEquals(Outcome.NOT_HELD, claim.released.getNow(null));
     }
 
-    @Test
-    void aLeadThatIsLeftToItsLeaseWithdrawsItsNextKeyAndReleasesNothing() {
-        Session a = connect("a:1");
-        Claim lead = acquire("n", 10, true);
-        reply(a, 'A', 1, 7, 0);
-        reply(a, 'A', 2, 8, 0);
-        reply(a, 'R', 1, 7, 0);
-        pass(10_000);
-        sent(a);
-        core.leaveToLease(lead, now);
-        reply(a, 'A', 3, 9, 0);
-        reply(a, 'R', 3, 9, 0);
-        assertEquals(List.of("release n#lead.0 by 3 token 0", "release n#lead.0 by 3 token 9"), sent(a));
-        pass(19_000);
-        assertFalse(lead.ended.isDone());
-        pass(1000);
-        assertTrue(lead.ended.isDone() && core.isIdle());
-        assertEquals(List.of(), sent(a));
-    }
-
     @ParameterizedTest
     @CsvSource({"200, RELEASED", "300, NOT_HELD"})
     void notHeldToTheFirstAttemptWaitsBrieflyForOneThatOvertookIt(long delay, Outcome want) {
@@ -314,18 +260,6 @@ class CoreTest {
         assertEquals(ends, lead.ended.isDone());
     }
 
-    @ParameterizedTest
-    @CsvSource({"true, ''", "false, c:1"})
-    void aDomainThatHasNeverServedGivesWay(boolean serves, String leader) {
-        pass(0);
-        var leftover = new Handshake.Welcome(false, 100, "old", "");
-        Session old = core.connected("a:1", leftover, false, now);
-        assertNull(core.connected("b:1", new Handshake.Welcome(false, 100, "new", ""), false, now));
-        assertNotNull(core.connected("b:1", new Handshake.Welcome(serves, 100, "new", leader), false, now));
-        assertNotNull(old.endReason());
-        assertNull(core.connected("a:1", leftover, false, now));
-    }
-
     @Test
     void aCandidateThatWasServedOutwaitsARefusedSecret() {
         core.disconnected(connect("a:1"), new IOException("restarted"), now);
@@ -346,22 +280,6 @@ class CoreTest {
         Claim lead = acquire("n", 600, true);
         pass(599_000);
         assertFalse(lead.acquired.isDone());
-    }
-
-    @Test
-    void aDomainThatHasServedDoesNotGiveWayDuringAnElection() {
-        reply(connect("a:1"), 'M', 0, 2, 0);
-        assertNull(connect("b:1", "two", 100, 0));
-    }
-
-    @Test
-    void aStuckWithdrawalIsRecalledOnAnotherConnection() {
-        Session a = connect("a:1");
-        Session b = connect("b:1");
-        core.release(acquire("k", 10, false), now);
-        pass(1010);
-        assertEquals(List.of("acquire k by 1 lease 30000 age 0", "release k by 1 token 0"), sent(a));
-        assertEquals(List.of("release k by 1 token -1"), sent(b));
     }
 
     @Test

@@ -1,9 +1,9 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 class InMemoryServerTest extends Behaviour {
@@ -15,25 +15,22 @@ class InMemoryServerTest extends Behaviour {
     }
 
     @Test
-    void aTestEndsALease() throws Exception {
+    void aLockAndALeadOfOneNameAreToldApart() throws Exception {
+        locks.lead(key, WAIT, LEASE);
         assertFalse(server.endLease(key));
         var lock = locks.acquire(key, WAIT, LEASE);
-        var next = other.acquireAsync(key, WAIT, LEASE);
+        assertTrue(server.endLead(key));
+        assertTrue(server.isHeld(key));
         assertTrue(server.endLease(key));
         assertTrue(lock.ended().isDone() && lock.left().isZero());
-        assertThrows(LockException.NotHeld.class, lock::release);
-        assertTrue(server.isHeld(key));
-        next.get().release();
         assertFalse(server.isHeld(key));
     }
 
     @Test
-    void aTestEndsALead() throws Exception {
-        var lead = locks.lead(key, WAIT, LEASE);
-        var next = other.leadAsync(key, Locks.FOREVER);
-        assertFalse(server.endLease(key));
-        assertTrue(server.endLead(key));
-        assertThrows(LockException.NotHeld.class, lead::release);
-        assertTrue(next.get().token() > lead.token());
+    void aLeftLockEndsAfterItsClientIsClosed() throws Exception {
+        other.acquire(key, WAIT, Duration.ofSeconds(1)).leaveToLease();
+        var waiter = locks.acquireAsync(key, WAIT, LEASE);
+        other.close();
+        waiter.get().release();
     }
 }

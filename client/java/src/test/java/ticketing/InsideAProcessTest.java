@@ -96,10 +96,9 @@ class InsideAProcessTest {
         lock.release();
     }
 
-    @ParameterizedTest
-    @CsvSource({"returns, native", "exits, native", "returns, pipe"})
-    void exitReleases(String program, String transport) throws Exception {
-        assertEquals(List.of(), run(program, transport));
+    @Test
+    void exitReleasesAtSystemExit() throws Exception {
+        assertEquals(List.of(), run("exits", "native"));
         assertReleased(key);
     }
 

@@ -9,12 +9,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ForkJoinPool;
-import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -47,32 +45,7 @@ class LocksTest {
     }
 
     @Test
-    void granted() throws InterruptedException {
-        var lock = acquire("token-18446744073709551614");
-        try (lock) {
-            assertEquals("18446744073709551614", Long.toUnsignedString(lock.token()));
-            assertTrue(lock.left().toMillis() > 29_000 && lock.left().toMillis() <= 30_000, lock.left()::toString);
-        }
-        assertEquals(Duration.ZERO, lock.left());
-        lock.release();
-        expectReleases(1);
-    }
-
-    @Test
-    void refused() {
-        assertEquals(1500, assertThrows(LockException.Timeout.class, () -> acquire("timeout")).left().toMillis());
-        assertEquals(2500, assertThrows(LockException.Unknown.class, () -> acquire("unknown")).left().toMillis());
-        assertThrows(LockException.Busy.class, () -> acquire("busy"));
-        assertThrows(LockException.Invalid.class, () -> acquire("invalid"));
-        assertThrows(LockException.Invalid.class, () -> acquire("a\nrelease 1"));
-        assertThrows(LockException.Invalid.class, () -> acquire("k".repeat(1 << 16)));
-        var forEver = Duration.ofSeconds(Long.MAX_VALUE);
-        assertThrows(LockException.Invalid.class, () -> locks.acquire("invalid", forEver, forEver.negated()));
-    }
-
-    @Test
     void releasedLate() throws InterruptedException {
-        assertThrows(LockException.Unconfirmed.class, acquire("unconfirmed")::release);
         acquire("unconfirmed").close();
         assertThrows(LockException.NotHeld.class, acquire("not-held")::close);
         var work = assertThrows(IllegalStateException.class, () -> {
@@ -81,14 +54,6 @@ class LocksTest {
             }
         });
         assertEquals(LockException.NotHeld.class, work.getSuppressed()[0].getClass());
-    }
-
-    @Test
-    void leaseEnds() throws Exception {
-        var lock = acquire("ends");
-        lock.ended().get(10, TimeUnit.SECONDS);
-        assertEquals(Duration.ZERO, lock.left());
-        assertThrows(LockException.NotHeld.class, lock::release);
     }
 
     /** A pool of threads that all wait for locks keeps nobody from hearing that a lock is over. */
@@ -140,10 +105,6 @@ class LocksTest {
 
     @Test
     void childDies() throws Exception {
-        var held = acquire("token-1");
-        assertEquals(30_000, assertThrows(LockException.Unknown.class, () -> acquire("die")).left().toMillis());
-        held.ended().get(10, TimeUnit.SECONDS);
-        assertThrows(LockException.Unconfirmed.class, held::release);
         for (int i = 0; i < 20; i++) { // New ones are started, also before anybody has noticed that one is dead.
             var child = ProcessHandle.of(acquire("pid").token()).orElseThrow();
             child.destroyForcibly();
@@ -152,15 +113,6 @@ class LocksTest {
                 assertEquals(2, lock.token());
             }
         }
-    }
-
-    /** Without the child, the clock tells that the lease was over before the release. */
-    @Test
-    void childDiesBeforeTheLeaseEnds() throws Exception {
-        var held = locks.acquire("token-1", Duration.ofSeconds(5), Duration.ofMillis(300));
-        assertThrows(LockException.Unknown.class, () -> acquire("die"));
-        Thread.sleep(400);
-        assertThrows(LockException.NotHeld.class, held::close);
     }
 
     /** Locks that nobody can use any more have no child. */
@@ -181,37 +133,13 @@ class LocksTest {
 
     @Test
     void noChild() {
-        var tests = Map.of("/nowhere/ticketing", "install ticketing", "mute", "exit code 78", "stranger", "did not start", "stubborn", "did not start");
-        for (var test : tests.entrySet()) {
-            String binary = test.getKey().startsWith("/") ? test.getKey() : FAKE;
-            try (var none = new Locks(Map.of("TICKETING_BINARY", binary, "FAKE", test.getKey()))) {
-                var busy = assertThrows(LockException.Busy.class, () -> none.acquire("k", Duration.ZERO, Duration.ofSeconds(30)));
-                assertTrue(busy.getMessage().contains(test.getValue()), busy::getMessage);
-            }
+        try (var none = new Locks(Map.of("TICKETING_BINARY", FAKE, "FAKE", "stubborn"))) {
+            var busy = assertThrows(LockException.Busy.class, () -> none.acquire("k", Duration.ZERO, Duration.ofSeconds(30)));
+            assertTrue(busy.getMessage().contains("did not start"), busy::getMessage);
         }
         try (var installed = new Locks(Map.of("TICKETING_BINARY", "", "TICKETING_ADDRS", "127.0.0.1:1"))) {
             var busy = assertThrows(LockException.Busy.class, () -> installed.acquire("k", Duration.ZERO, Duration.ofSeconds(30)));
             assertTrue(busy.getMessage().matches(".*(127.0.0.1:1|\"ticketing\").*"), busy::getMessage);
         }
-    }
-
-    @Test
-    void twoThreads() throws Exception {
-        var threads = Executors.newFixedThreadPool(2);
-        for (Future<?> taker : threads.invokeAll(List.of(take(100), take(200)))) {
-            taker.get();
-        }
-        threads.shutdown();
-    }
-
-    private Callable<Void> take(int from) {
-        return () -> {
-            for (int i = from; i < from + 50; i++) {
-                try (var lock = acquire("pair-" + i)) {
-                    assertEquals(i, lock.token());
-                }
-            }
-            return null;
-        };
     }
 }

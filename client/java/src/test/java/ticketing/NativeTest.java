@@ -16,16 +16,6 @@ class NativeTest extends ServerBehaviour {
     }
 
     @Test
-    void aWrongSecretIsNamedWhileOneAddressIsDown() {
-        var settings = server.settings("native");
-        settings.merge("TICKETING_ADDRS", ",127.0.0.1:1", String::concat);
-        settings.put("TICKETING_TOKEN", "wrong");
-        try (var wrong = new Locks(settings)) {
-            assertThrows(LockException.Misconfigured.class, () -> wrong.acquire(key, Duration.ofSeconds(3)));
-        }
-    }
-
-    @Test
     void aFailureToConnectIsTheCause() {
         try (var lost = new Locks(Map.of("TICKETING_ADDRS", "127.0.0.1:1", "TICKETING_TRANSPORT", "native"))) {
             var error = assertThrows(LockException.Busy.class, () -> lost.acquire(key, Duration.ofMillis(1)));
@@ -41,12 +31,6 @@ class NativeTest extends ServerBehaviour {
         server.kill();
         var error = assertInstanceOf(LockException.Unknown.class, failureOf(waiting));
         assertInstanceOf(IOException.class, error.getCause());
-    }
-
-    @Test
-    void theAdviceToLeadWarnsThatALockDoesNotExcludeALead() {
-        var error = assertThrows(LockException.Invalid.class, () -> locks.acquire(key, WAIT, Duration.ofMinutes(10)));
-        assertTrue(error.getMessage().matches(".*lead\\(\\).*do not exclude each other.*"), error::getMessage);
     }
 
     @Test

@@ -24,8 +24,6 @@ final class Programs {
             case "builds" -> Locks.builder().token(SECRET).build().acquire(key, WAIT).release();
             case "drops" -> Deployments.dropClient(key);
             case "expires" -> awaitEndOfLease(key);
-            case "once-returns", "once-hangs", "leaves-returns", "leaves-hangs", "ticks" ->
-                    JobPrograms.run(arguments[0], key);
             default -> runWithLock(arguments[0], key);
         }
     }
@@ -114,7 +112,7 @@ final class Programs {
         lock.ended().join();
     }
 
-    static void awaitSignal() throws InterruptedException {
+    private static void awaitSignal() throws InterruptedException {
         System.out.println("ready");
         new CountDownLatch(1).await();
     }
