@@ -121,7 +121,7 @@ function* absentNodes(status) {
         'Stop no other node until it is done.')
     } else if (isSilent(member)) {
       yield problem('bad', `${node} is down or cut off`,
-        `${member.client_addr} has not answered for ${duration(member.last_heard_ms)}.`,
+        `${member.client_addr || member.peer_addr} has not answered for ${duration(member.last_heard_ms)}.`,
         'Start it again, or replace it with `ticketing cluster replace`. Stop no other node before that.')
     } else if (isBehind(member)) {
       yield problem('warn', `${node} is far behind`, `It lacks ${several(member.lag, 'change')}.`,

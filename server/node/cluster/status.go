@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"time"
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
@@ -75,6 +76,10 @@ func phaseName(r *raft.Replacement) string {
 	return "prepared"
 }
 
+// unheardPatience is how long a new leader waits for the first answer of a voter before it shows the voter as silent.
+// A vacant seat never answers.
+const unheardPatience = 2 * time.Second
+
 // memberStatus describes a member as this node sees it: only a leader knows how far another has come, or that it has itself come
 // furthest.
 func (m *Node) memberStatus(info *raft.MemberInfo, st *raft.Status) engine.StatusMember {
@@ -94,6 +99,8 @@ func (m *Node) memberStatus(info *raft.MemberInfo, st *raft.Status) engine.Statu
 		}
 	case leads && p != nil && (p.Match > 0 || p.Heard): // in this term: before, HeardTicks counts from its beginning
 		s.MatchIndex, s.Lag, s.LastHeardMs = new(p.Match), new(st.Last-min(p.Match, st.Last)), new(int64(p.HeardTicks)*raftTick.Milliseconds())
+	case leads && p != nil && !info.Learner && time.Duration(p.HeardTicks)*raftTick >= unheardPatience:
+		s.LastHeardMs = new(int64(p.HeardTicks) * raftTick.Milliseconds())
 	}
 	return s
 }

@@ -28,3 +28,14 @@ func TestLastHeardIsNullUntilTheFirstAcknowledgement(t *testing.T) {
 		}
 	}
 }
+
+// A vacant seat never answers, and must not look like a member whose first answer is on its way.
+func TestAVoterThatWasNeverHeardIsShownAsSilent(t *testing.T) {
+	m := &Node{Self: voter(1)}
+	peers := []raft.PeerStatus{{Member: voter(2), HeardTicks: 300}}
+	st := &raft.Status{State: raft.State{Role: raft.RoleLeader}, Last: 7, Peers: peers}
+	s := m.memberStatus(&raft.MemberInfo{Member: voter(2), Seat: 2}, st)
+	if s.LastHeardMs == nil || *s.LastHeardMs != 3000 || s.MatchIndex != nil || s.Lag != nil {
+		t.Errorf("%+v", s)
+	}
+}
