@@ -16,7 +16,7 @@ groups:
           severity: critical
         annotations:
           summary: 'Nobody gets a lock from {{ or $labels.job "any server: Prometheus has no job whose name begins with ticketing" }}'
-          description: 'Run `ticketing status` on each machine to see why its server grants no locks. Start any server that does not run.'
+          description: 'Run `ticketing status` on each machine to see why its server grants no locks. Start any server that does not run. A server that says `recovering` only waits for old leases to end: do not restart it.'
           runbook: docs/operation/runbook.md#nobody-gets-a-lock
 
       # Only the leader knows who is silent. Seats whose turn it is to stop are left out: somebody restarts them on purpose.
@@ -49,11 +49,14 @@ groups:
           summary: '{{ $labels.job }} has lost the majority of its nodes'
           description: >-
             {{ if printf "ticketing_refoundable{job=%q} == 1" $labels.job | query -}}
-            It can be refounded: run `ticketing cluster refound`.
+            It can be refounded. With TICKETING_AFTER_LOSS=refound-majority or refound, the nodes do that by themselves.
+            Otherwise run `ticketing cluster refound`.
             {{- else -}}
-            It cannot be refounded now: `ticketing cluster refound --ask` says why.
+            It cannot be refounded yet.
             If the missing processes still run, repair the network. If they have ended, start them.
-            If too many disks are gone for good, that command names the step that starts a new cluster.
+            With TICKETING_AFTER_LOSS=refound-majority, the cluster comes back by itself once a majority of its machines
+            runs with its disks. `ticketing cluster refound --ask` says what is missing, and what to do if it is gone
+            for good.
             {{- end }}
           runbook: docs/operation/runbook.md#the-cluster-is-lost
 

@@ -17,7 +17,7 @@ tests:
           - exp_labels: {job: ticketing, severity: critical}
             exp_annotations:
               summary: Nobody gets a lock from ticketing
-              description: 'Run `ticketing status` on each machine to see why its server grants no locks. Start any server that does not run.'
+              description: 'Run `ticketing status` on each machine to see why its server grants no locks. Start any server that does not run. A server that says `recovering` only waits for old leases to end: do not restart it.'
               runbook: docs/operation/runbook.md#nobody-gets-a-lock
 
   - name: a node of three is killed
@@ -56,7 +56,7 @@ tests:
           - exp_labels: {job: ticketing, severity: critical}
             exp_annotations:
               summary: ticketing has lost the majority of its nodes
-              description: 'It can be refounded: run `ticketing cluster refound`.'
+              description: 'It can be refounded. With TICKETING_AFTER_LOSS=refound-majority or refound, the nodes do that by themselves. Otherwise run `ticketing cluster refound`.'
               runbook: docs/operation/runbook.md#the-cluster-is-lost
       - {alertname: TicketingRefounded, eval_time: 3m}
       - alertname: TicketingRefounded
@@ -68,6 +68,27 @@ tests:
               description: 'The locks that were held are gone. Find out why a majority of the nodes ended.'
               runbook: docs/operation/runbook.md#the-cluster-was-refounded
       - {alertname: TicketingRefounded, eval_time: 65m}
+
+  - name: two nodes of three refound their cluster after a power cut, and the third seat stays vacant
+    interval: 15s
+    input_series:
+      - {series: 'up{job="ticketing", instance="a"}', values: '1x40'}
+      - {series: 'up{job="ticketing", instance="b"}', values: '1x40'}
+      - {series: 'up{job="ticketing", instance="c"}', values: '0x40'}
+      - {series: 'ticketing_ready{job="ticketing", instance="a"}', values: '0x4 1x35'}
+      - {series: 'ticketing_raft_role{job="ticketing", instance="a", role="leader"}', values: '0 1x39'}
+      - {series: 'ticketing_raft_role{job="ticketing", instance="b", role="follower"}', values: '0 1x39'}
+      - {series: 'ticketing_raft_failures_tolerated{job="ticketing", instance="a"}', values: '_ 0x39'}
+      - {series: 'ticketing_raft_peer_silent_seconds{job="ticketing", instance="a", seat="2"}', values: '_ 0x39'}
+      - {series: 'ticketing_raft_peer_silent_seconds{job="ticketing", instance="a", seat="3"}', values: '_ 5+15x39'}
+      - {series: 'ticketing_refounded_timestamp_seconds{job="ticketing", instance="a"}', values: '_ 10x39'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="TicketingClusterOver", alertstate="firing"}', eval_time: 1m}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="TicketingOneMoreFailureEndsCluster", alertstate="firing", job="ticketing", seat="3", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="TicketingRefounded", alertstate="firing", job="ticketing", severity="warning"}', value: 1}
 
   - name: two nodes of three are killed
     interval: 15s
@@ -91,7 +112,7 @@ tests:
           - exp_labels: {job: ticketing, severity: critical}
             exp_annotations:
               summary: ticketing has lost the majority of its nodes
-              description: 'It cannot be refounded now: `ticketing cluster refound --ask` says why. If the missing processes still run, repair the network. If they have ended, start them. If too many disks are gone for good, that command names the step that starts a new cluster.'
+              description: 'It cannot be refounded yet. If the missing processes still run, repair the network. If they have ended, start them. With TICKETING_AFTER_LOSS=refound-majority, the cluster comes back by itself once a majority of its machines runs with its disks. `ticketing cluster refound --ask` says what is missing, and what to do if it is gone for good.'
               runbook: docs/operation/runbook.md#the-cluster-is-lost
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
@@ -347,7 +368,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: 'Nobody gets a lock from any server: Prometheus has no job whose name begins with ticketing'
-              description: 'Run `ticketing status` on each machine to see why its server grants no locks. Start any server that does not run.'
+              description: 'Run `ticketing status` on each machine to see why its server grants no locks. Start any server that does not run. A server that says `recovering` only waits for old leases to end: do not restart it.'
               runbook: docs/operation/runbook.md#nobody-gets-a-lock
 
   # Each machine is away for a minute. The leader is the first: it does not tell the next one that it has its turn.
