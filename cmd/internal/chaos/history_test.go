@@ -11,7 +11,8 @@ import (
 
 // recorder collects what all clients saw, on the clock of the test process.
 type recorder struct {
-	start time.Time
+	start  time.Time
+	losses []time.Duration // when the cluster was lost; owned by the goroutine of the test
 
 	mu  sync.Mutex
 	ops []*history.Op
@@ -20,6 +21,9 @@ type recorder struct {
 func newRecorder() *recorder { return &recorder{start: time.Now()} }
 
 func (h *recorder) now() time.Duration { return time.Since(h.start) }
+
+// noteLoss says that the cluster is about to be lost, with all its locks.
+func (h *recorder) noteLoss() { h.losses = append(h.losses, h.now()) }
 
 func (h *recorder) add(o history.Op) {
 	h.mu.Lock()
@@ -64,6 +68,9 @@ func (h *recorder) expectNone(t testing.TB, name string, from, to time.Duration)
 func (h *recorder) check(t testing.TB, before, after uint64) {
 	t.Helper()
 	whole := history.History{Ops: h.all(), Strict: true, Floor: before, Ceiling: after}
+	if len(h.losses) > 0 { // Tokens jump at each loss. The checker can count them across one jump.
+		whole.Strict, whole.Lost, whole.HiddenRetries = false, h.losses[0], len(h.losses) > 1
+	}
 	for check, found := range whole.Problems() {
 		t.Errorf("%s: %q (%d in all)", check, found[:min(len(found), 5)], len(found))
 	}

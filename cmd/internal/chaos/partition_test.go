@@ -22,6 +22,15 @@ type networkedCluster struct {
 // startNetworkedCluster bootstraps a cluster of so many seats on a network with spare hosts beyond.
 func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedCluster {
 	t.Helper()
+	c := newNetworkedCluster(t, seats, spare, tls)
+	c.PrepareBootstrap(time.Minute)
+	c.startAll()
+	return c
+}
+
+// newNetworkedCluster makes the network and the nodes, and starts nothing.
+func newNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedCluster {
+	t.Helper()
 	requireChaos(t)
 	n := fault.NewNetwork(t, seats+spare+1)
 	c := &networkedCluster{network: n, clients: n.Hosts[len(n.Hosts)-1]}
@@ -39,8 +48,6 @@ func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedC
 	for seat := 1; seat <= seats; seat++ {
 		c.Nodes = append(c.Nodes, c.nodeAt(n.Hosts[seat-1], seat))
 	}
-	c.PrepareBootstrap(time.Minute)
-	c.startAll()
 	return c
 }
 
