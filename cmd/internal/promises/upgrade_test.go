@@ -90,8 +90,33 @@ func startEarlierCluster(t *testing.T, binary string) *rig.Cluster {
 	return c
 }
 
+// holdKeys has each of two callers take keys. The function verifies that they still hold them, and releases them.
+func holdKeys(t *testing.T, holders []*caller) (expectKept func()) {
+	const heldKeys = 100
+	for v, holder := range holders {
+		for id := range heldKeys {
+			if answer := holder.ask("acquire %d 60 250 held-%d-%d", id, v, id); answer[0] != "granted" {
+				t.Fatalf("an acquire was answered %s", answer)
+			}
+		}
+	}
+	return func() {
+		for v, holder := range holders {
+			other := holders[1-v]
+			for id := range heldKeys {
+				if answer := other.ask("acquire rival-%d 0 1 held-%d-%[1]d", id, v); answer[0] != "timeout" {
+					t.Fatalf("an acquire of a held key was answered %s", answer)
+				}
+				if answer := holder.ask("release %d", id); answer[0] != "released" {
+					t.Fatalf("the release of a held key was answered %s", answer)
+				}
+			}
+		}
+	}
+}
+
 // The steps are those of docs/operation/upgrades.md. Clients of both versions hold locks throughout, and contend for
-// another.
+// another. The cluster then gets the setting with which a majority refounds it, and is lost.
 func TestAClusterUpgradesNodeByNode(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" {
@@ -100,7 +125,6 @@ func TestAClusterUpgradesNodeByNode(t *testing.T) {
 	versions := []string{old, rig.Binary(t)}
 	c := startEarlierCluster(t, old)
 
-	const heldKeys = 100
 	var holders []*caller
 	var key contest
 	var load sync.WaitGroup
@@ -108,13 +132,7 @@ func TestAClusterUpgradesNodeByNode(t *testing.T) {
 	defer key.over.Store(true)
 	grants := make([]atomic.Int64, len(versions))
 	for v, binary := range versions {
-		holder := startCaller(t, binary, c.ClientEnv())
-		holders = append(holders, holder)
-		for id := range heldKeys {
-			if answer := holder.ask("acquire %d 60 250 held-%d-%d", id, v, id); answer[0] != "granted" {
-				t.Fatalf("an acquire was answered %s", answer)
-			}
-		}
+		holders = append(holders, startCaller(t, binary, c.ClientEnv()))
 		for range 4 {
 			rival := startCaller(t, binary, c.ClientEnv())
 			load.Go(func() { key.compete(t, rival, &grants[v]) })
@@ -129,32 +147,32 @@ func TestAClusterUpgradesNodeByNode(t *testing.T) {
 	restart := func(n *rig.Node) {
 		n.Process.Signal(syscall.SIGTERM)
 		n.Process.Await().Expect(t, 0)
-		n.Binary = rig.Binary(t)
 		c.Start(n)
 		c.AwaitReady(c.Nodes...)
 		awaitGrants()
-		if view, _ := c.View(n); view.Version != rig.Version {
+		if view, _ := c.View(n); (view.Version == rig.Version) == (n.Binary == old) {
 			t.Fatalf("seat %d runs version %q", n.Seat, view.Version)
 		}
 	}
 	awaitGrants()
+	expectKept := holdKeys(t, holders)
 	leader := c.Leader()
 	for _, n := range append(c.Others(leader), leader) {
+		n.Binary = rig.Binary(t)
 		restart(n)
 	}
 	restart(c.Leader()) // from a marker that this build has written
 	c.Control("status").Expect(t, 0)
+	expectKept()
 
-	for v, holder := range holders {
-		other := holders[1-v]
-		for id := range heldKeys {
-			if answer := other.ask("acquire rival-%d 0 1 held-%d-%[1]d", id, v); answer[0] != "timeout" {
-				t.Fatalf("an acquire of a held key was answered %s", answer)
-			}
-			if answer := holder.ask("release %d", id); answer[0] != "released" {
-				t.Fatalf("the release of a held key was answered %s", answer)
-			}
-		}
-	}
+	expectKept = holdKeys(t, holders)
+	upgraded := &upgradedCluster{c, old, restart}
+	upgraded.takeSetting()
+	expectKept()
 	t.Logf("grants: %d to the earlier client, %d to this one", grants[0].Load(), grants[1].Load())
+	key.over.Store(true)
+	load.Wait()
+
+	upgraded.expectOldRefused()
+	upgraded.survivePowerCuts(t)
 }
