@@ -76,6 +76,9 @@ func (t *torture) start(n *node) {
 	credential := slices.DeleteFunc(slices.Clone(n.credential), func(v string) bool {
 		return v == waiting && t.seat(n) == 0
 	})
+	if t.marked && t.seat(n) != 0 {
+		credential = append(credential, waiting, rig.RefoundMajority)
+	}
 	n.waits, n.restarts = slices.Contains(credential, waiting), 0
 	cmd.Env = append([]string{
 		"TICKETING_LISTEN=" + n.Addr() + clientPort, "TICKETING_TOKEN=" + clientToken,
@@ -177,8 +180,10 @@ func (t *torture) leader() *node {
 	return nil
 }
 
-func (t *torture) all(holds func(status) bool) bool {
-	return !slices.ContainsFunc(t.seats, func(n *node) bool { return n.stopping || !holds(n.status()) })
+func (t *torture) all(holds func(status) bool) bool { return allOf(t.seats, holds) }
+
+func allOf(nodes []*node, holds func(status) bool) bool {
+	return !slices.ContainsFunc(nodes, func(n *node) bool { return n.stopping || !holds(n.status()) })
 }
 
 // whole reports whether each seat has a voter that is ready, and nobody else runs.

@@ -30,6 +30,8 @@ const (
 	calm          // it talks to the leader, and comes before the other harms of its round
 	ownBuild      // every node runs this build, which has a fault.Clock
 	manyKeys      // a snapshot takes a while
+	marked        // every node has rig.RefoundMajority
+	unmarked
 )
 
 // blows end processes. A round has one at most, so that a majority is lost only on purpose.
@@ -38,8 +40,12 @@ var blows = []harm{
 	{"kill -9 of a minority", cluster, func(t *torture, n *node) func() { return t.crash(t.minority(n)...) }},
 	{"kill -9 of all", cluster | ownBuild, func(t *torture, _ *node) func() { return t.crash(t.seats...) }},
 	{"kill -9 of a majority", cluster | ownBuild, (*torture).killMajority},
-	{"kill -9 of all, which refound by themselves", cluster | ownBuild, (*torture).killAllToRefound},
-	{"kill -9 of all during a replacement", cluster | calm | ownBuild, (*torture).killAllInReplacement},
+	{"kill -9 of all, which refound by themselves", cluster | ownBuild | unmarked, (*torture).killAllToRefound},
+	{"kill -9 of all during a replacement", cluster | calm | ownBuild | unmarked, (*torture).killAllInReplacement},
+	{"kill -9 of all, and a majority comes back", marked, (*torture).killAllForAMajority},
+	{"kill -9 of all twice, and another majority comes back", marked, (*torture).killAllTwice},
+	{"kill -9 of a majority, of which one comes back", marked, (*torture).killMajorityForOne},
+	{"kill -9 of a majority, which comes back behind a cut", marked, (*torture).killMajorityBehindACut},
 	{"SIGTERM", 0, func(t *torture, n *node) func() { return t.terminate(n) }},
 	{"SIGTERM to all", cluster, func(t *torture, _ *node) func() { return t.terminate(t.seats...) }},
 	{"SIGTERM to all, and a pause", cluster | calm | ownBuild, (*torture).stallInReboot},
@@ -52,7 +58,7 @@ var blows = []harm{
 		return t.wipe(t.minority(n)...)
 	}},
 	{"a wiped disk, and kill -9 while it joins", cluster | calm | ownBuild, (*torture).killInJoin},
-	{"kill -9 of all, and a wiped disk", cluster | ownBuild, func(t *torture, n *node) func() {
+	{"kill -9 of all, and a wiped disk", cluster | ownBuild | unmarked, func(t *torture, n *node) func() {
 		return t.loseWithDisks([]*node{n}, "--after-loss")
 	}},
 	{"wiped disks of all", cluster | ownBuild, func(t *torture, _ *node) func() { return t.loseWithDisks(t.seats) }},
@@ -113,6 +119,9 @@ var troubles = []harm{
 
 // allows reports whether the harm can be done to these servers.
 func (t *torture) allows(h harm) bool {
+	if h.needs&marked != 0 && !t.marked || h.needs&unmarked != 0 && t.marked {
+		return false
+	}
 	return (h.needs&cluster == 0 || !t.alone()) && (h.needs&ownBuild == 0 || *other == "")
 }
 
@@ -166,7 +175,7 @@ func (t *torture) strike(plan []harm) {
 
 // minority is n and the seats behind it, as many as a cluster can do without.
 func (t *torture) minority(n *node) []*node {
-	return slices.Concat(t.seats, t.seats)[t.seat(n)-1:][:len(t.seats)/2]
+	return t.around(n)[:len(t.seats)/2]
 }
 
 // sides returns the hosts of some nodes, and all others. In a cluster the clients may be on neither side.
@@ -246,7 +255,7 @@ func (t *torture) recover() {
 		t.makeAnew()
 	}
 	if t.paused {
-		t.skipPause()
+		t.skipPause(t.seats)
 	}
 	t.await("all nodes to be ready", t.whole)
 	t.checkRestarts()
@@ -265,6 +274,10 @@ func (t *torture) makeAnew() {
 		t.runBootstrap()
 		return
 	}
+	if t.marked {
+		t.comeBack()
+		return
+	}
 	if t.random.IntN(5) > 0 && t.refound() {
 		return
 	}
@@ -272,11 +285,11 @@ func (t *torture) makeAnew() {
 	t.bootstrap()
 }
 
-// skipPause lets the pause for old leases begin, and has the clocks leap over the rest of it.
-func (t *torture) skipPause() {
+// skipPause lets the pause for old leases begin at these nodes, and has the clocks leap over the rest of it.
+func (t *torture) skipPause(members []*node) {
 	t.paused = false
 	t.await("the pause after a loss", func() bool {
-		return t.all(func(s status) bool { return s.Ready || s.NotReadyCode == "recovering" })
+		return allOf(members, func(s status) bool { return s.Ready || s.NotReadyCode == "recovering" })
 	})
 	t.pause(time.Second) // clients ask for the kept key meanwhile
 	for _, n := range t.seats {

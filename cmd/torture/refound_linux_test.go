@@ -15,7 +15,8 @@ const automatic = "TICKETING_AFTER_LOSS=refound"
 // killMajority leaves the rest running.
 func (t *torture) killMajority(n *node) (restart func()) {
 	t.loseLocks()
-	return t.crash(slices.Concat(t.seats, t.seats)[t.seat(n)-1:][:len(t.seats)/2+1]...)
+	majority, _ := t.split(n)
+	return t.crash(majority...)
 }
 
 // killAllToRefound has the nodes come back with the variable that lets them refound their cluster.

@@ -39,6 +39,7 @@ type torture struct {
 	clients, stranger *fault.Host
 	machines          []*node
 	operator          *resolver // of the clients' host, where commands run
+	marked            bool      // all nodes have rig.RefoundMajority, as in each cluster of an even seed
 
 	// Owned by the goroutine of the test.
 	seats   []*node
@@ -52,6 +53,7 @@ type torture struct {
 	slowest time.Duration // from the end of a round's harms until all is well
 
 	bootstrapFlags []string // of the `cluster bootstrap` that the lost cluster needs; nil: it needs none
+	comeback       func()   // what follows the loss of a marked cluster, when the other harms are over; nil: nothing
 }
 
 func TestTorture(t *testing.T) {
@@ -100,6 +102,7 @@ func newTorture(test *testing.T, binary string, size int) *torture {
 	t.clients, t.stranger = t.network.Hosts[size+1], t.network.Hosts[size+2]
 	t.operator = t.startResolver(t.clients)
 	t.resolvConf = t.writeResolvConf()
+	t.marked = *seed%2 == 0 && t.allows(harm{needs: cluster | ownBuild})
 	return t
 }
 
@@ -161,7 +164,8 @@ func (t *torture) suffer(plan []harm) (whole time.Duration) {
 	l := t.startLoad()
 	defer func() { // also when something did not come: the history may say why
 		l.stop()
-		t.history.Ops, t.history.HiddenRetries = l.ops, len(l.natives) > 0
+		t.history.Ops = l.ops
+		t.history.HiddenRetries = t.history.HiddenRetries || len(l.natives) > 0
 		for check, found := range problems(&t.history) {
 			t.Errorf("%s: %s (%d in all)", check, found[0], len(found))
 		}
