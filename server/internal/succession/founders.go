@@ -48,6 +48,16 @@ func (set SeatSet) Seats() (seats []raft.Seat) {
 
 func (set SeatSet) count() int { return bits.OnesCount8(uint8(set)) }
 
+// Blame returns the seats that the next attempt should leave out, in a roster of so many seats. These are the culprits
+// of the attempt that has failed, and the seats that were left out before if a majority remains without them too.
+// Otherwise two faulty seats could take turns for ever.
+func Blame(culprits, before SeatSet, seats int) SeatSet {
+	if both := culprits | before; 2*both.count() < seats {
+		return both
+	}
+	return culprits
+}
+
 // needed returns how many homes it takes to found a successor of roster.
 func needed(roster raft.Roster) int {
 	if roster.Marked {

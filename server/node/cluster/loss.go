@@ -25,7 +25,7 @@ type loss struct {
 
 	trigger  succession.Trigger
 	silent   succession.SeatSet // that did not answer the last survey
-	culprits succession.SeatSet // that did not take the last credential that this node has made
+	culprits succession.SeatSet // that did not take the last credentials that this node has made
 
 	verdict *engine.StatusRefound
 	advice  string // the verdict, as it follows the reason why the node is not ready
@@ -220,7 +220,8 @@ func (m *Node) handOverSuccessor(now lock.Time, handovers []succession.Handover)
 		}
 		switch {
 		case err != nil:
-			m.loss.culprits = succession.SetOf(next.Seat)
+			seats := len(m.entry.Marker.Roster.Seats)
+			m.loss.culprits = succession.Blame(succession.SetOf(next.Seat), m.loss.culprits, seats)
 			m.foundingFailed(now, fmt.Errorf("seat %d (%s): %w", next.Seat, next.Addr, err))
 		case len(handovers) > 1 && !m.isEnding():
 			m.handOverSuccessor(now, handovers[1:])

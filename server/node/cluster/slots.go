@@ -22,10 +22,11 @@ type slotFacts struct {
 	generation uint64
 	changing   raft.NodeID
 	tokenMark  uint64
+	longest    uint32 // lease that may run, in ms
 }
 
 func factsOf(k *restart.Marker) slotFacts {
-	return slotFacts{k.Domain, k.Home, k.Roster.Generation, k.Changing, k.TokenMark}
+	return slotFacts{k.Domain, k.Home, k.Roster.Generation, k.Changing, k.TokenMark, k.LongestLeaseMillis}
 }
 
 // stateSlots follows the writes of this process. The slots are written in turn.

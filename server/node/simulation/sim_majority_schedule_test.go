@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/internal/succession"
 )
@@ -209,5 +210,28 @@ func TestScheduleRosterOfAnotherCluster(t *testing.T) {
 		s.losesPower(s.others()...)
 		stranger.start()
 		s.grantsWithin(75*sec, hold)
+	})
+}
+
+// Two of five nodes crash whenever they have accepted a successor, but only one of them in each attempt. The third
+// attempt must leave out both.
+func TestScheduleTwoSeatsSpoilOneAttemptEach(t *testing.T) {
+	playSeeds(t, 5, 2, func(s *schedule) {
+		hold, spoiled := s.opensMarked(), map[raft.Domain]bool{}
+		var spoil func()
+		spoil = func() {
+			s.after(ms, spoil)
+			for _, h := range s.hosts[3:5] {
+				if p := h.running; p != nil && p.isFounding() && p.accepted != nil && !spoiled[p.Domain] {
+					spoiled[p.Domain], h.loops = true, true
+					h.crashes()
+					s.after(sec, h.start)
+				}
+			}
+		}
+		spoil()
+		s.losesPower(s.seated()...)
+		s.grantsWithin(115*sec, hold)
+		s.check(len(spoiled) == 2, "%d attempts have failed", len(spoiled))
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
 
@@ -102,10 +103,22 @@ func (c *simComeback) noteGrants() {
 	}
 	switch leases := latest.roster.leases; {
 	case c.granting:
-		c.longest = limit(leases.MaxMillis)
+		if own := limit(leases.MaxMillis); c.longest < own || c.longest > own && !c.remembersLongerLease(own) {
+			c.longest = own
+		}
 	case !latest.roster.refounded && len(latest.roster.granting) == 0: // An operator has made it, and it still pauses.
 		c.longest = max(limit(leases.MaxMillis), limit(leases.PriorMillis))
 	}
+}
+
+// remembersLongerLease reports whether a home has not written down yet that the leases of a cluster with a higher limit
+// have ended. Until it has, that limit is the longest lease of the promise.
+func (c *simComeback) remembersLongerLease(limit int64) bool {
+	knows := func(k *restart.Marker) bool { return int64(k.LongestLeaseMillis)*ms <= limit }
+	return slices.ContainsFunc(c.w.check.latest.roster.newest.Seats, func(seat raft.RosterSeat) bool {
+		h := c.hostOf(seat)
+		return h != nil && !h.disk.says(knows)
+	})
 }
 
 // homesThatTalk returns the machines of a set of seats, if all of them run with their homes, are healthy, and can talk.

@@ -48,7 +48,8 @@ func (m *Machine) culprits() succession.SeatSet {
 	if 2*len(seats) > len(m.Route.Bootstrap.Seats) {
 		return 0
 	}
-	return succession.SetOf(seats...)
+	c := m.Route.Bootstrap
+	return succession.Blame(succession.SetOf(seats...), succession.SeatSet(c.VacantSeats), len(c.Seats))
 }
 
 // whyBusy says why this process cannot take a credential now. It is "" if it can.
