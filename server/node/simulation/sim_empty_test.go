@@ -161,6 +161,23 @@ func TestScheduleEmptyNodeIsKilledWhileItJoins(t *testing.T) {
 	}
 }
 
+// The newcomer has applied nothing yet, so it knows the longest lease only from the leader's answer.
+func TestScheduleClusterIsLostWhileAnEmptyNodeTakesItsSeat(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensByCommand(20_000)
+		h := s.others(s.leading())[0]
+		s.comesBackEmpty(h)
+		held := s.gets(s.client(s.leading()), "job", 20_000)
+		for end := s.now + 20*sec; h.disk.marker == nil; s.pass(ms / 10) {
+			s.check(s.now < end, "the node writes no marker")
+		}
+		s.losesPower(s.seated()...)
+		s.bootstraps(afterLoss)
+		s.pausesFor(20 * sec)
+		s.grantsAbove(held)
+	})
+}
+
 // The credential of `cluster init` is still in the environment of the wiped node, and valid.
 func TestScheduleEmptyNodeWithAUsedCredential(t *testing.T) {
 	playSeeds(t, 3, 2, func(s *schedule) {

@@ -15,6 +15,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/server/node/restart"
 	"ticketing.internal/wire"
 )
 
@@ -141,8 +142,8 @@ func (m *Machine) whyOccupied(status *engine.Status) string {
 	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)
 	switch {
 	case member.PeerAddr != m.Route.PeerAddr:
-		return fmt.Sprintf("its seat %d is at %s, not at %s: %s", seat, member.PeerAddr, m.Route.PeerAddr,
-			m.retiredAdvice())
+		return fmt.Sprintf("its seat %d is at %s, not at %s: if that is another cluster, correct TICKETING_PEERS; "+
+			"otherwise %s", seat, member.PeerAddr, m.Route.PeerAddr, m.retiredAdvice())
 	case silence < vacantAfter:
 		return fmt.Sprintf("this node takes seat %d when the old node in that seat has been silent for %v",
 			seat, vacantAfter)
@@ -197,7 +198,20 @@ func (m *Machine) becomeReserving(leader string, prepared *wire.ControlReply) {
 		fresh.Succession = m.Marker.Succeed(raft.Roster{})
 		fresh.Earlier = slices.DeleteFunc(fresh.Earlier, func(d raft.Domain) bool { return d == fresh.Domain })
 	}
+	noteLeases(fresh, readStatus(prepared))
 	m.write(m.enter(fresh))
+}
+
+// noteLeases gives a newcomer's marker the limit in the status of its leader, which may be nil. Without that, a new
+// cluster that finds this marker has to assume the protocol's limit. While the leader pauses, longer leases may run.
+func noteLeases(k *restart.Marker, status *engine.Status) {
+	if status == nil || status.LongestLeaseMillis >= wire.MaxLeaseMillis {
+		return // Without a limit, the marker stays in the format that version 0.1.0 reads.
+	}
+	k.MaxLeaseMillis = status.LongestLeaseMillis
+	if status.Ready {
+		k.LongestLeaseMillis = status.LongestLeaseMillis
+	}
 }
 
 // lookAgain asks for the status once more. The member may have come back while the marker was written, and nothing but

@@ -23,7 +23,7 @@ func TestSeatThatIsNotVacant(t *testing.T) {
 		"cannot be read":      {Code: wire.ControlDone, Data: []byte(`{"term": 1, "members": 5}`)},
 		"of its leader":       leaderStatus(func(s *engine.Status) { s.Term = nil }),
 		"has no seat 2":       leaderStatus(func(s *engine.Status) { s.Members = s.Members[:2] }),
-		"is at n5:5325":       leaderStatus(func(s *engine.Status) { s.Members[2].PeerAddr = "n5:5325" }),
+		"another cluster":     leaderStatus(func(s *engine.Status) { s.Members[2].PeerAddr = "n5:5325" }),
 		"has been silent for": leaderStatus(heardJustNow),
 	} {
 		t.Run(why, func(t *testing.T) {
@@ -100,4 +100,24 @@ func TestTakingASeatNotesTheDomainThatIsLeft(t *testing.T) {
 	p.check(slices.Equal(p.Marker.Earlier, []raft.Domain{oldDomain}), "it has left %x", p.Marker.Earlier)
 	p = reserving(t)
 	p.check(p.Marker.Earlier == nil, "it has left %x", p.Marker.Earlier)
+}
+
+func TestTakingASeatNotesTheLeasesOfTheCluster(t *testing.T) {
+	for name, test := range map[string]struct {
+		ready                   bool
+		limit, wantMax, wantRun uint32
+	}{
+		"a leader that grants":      {true, 60_000, 60_000, 60_000},
+		"a leader that pauses":      {false, 60_000, 60_000, 0},
+		"a cluster without a limit": {true, wire.MaxLeaseMillis, 0, 0},
+	} {
+		prepared := done()
+		prepared.Data = leaderStatus(func(s *engine.Status) {
+			s.Ready, s.LongestLeaseMillis = test.ready, test.limit
+		}).Data
+		k := preparing(t).answer(prepared).expect(Reserving).Marker
+		if k.MaxLeaseMillis != test.wantMax || k.LongestLeaseMillis != test.wantRun {
+			t.Errorf("%s: the marker is %+v", name, k)
+		}
+	}
 }
