@@ -5,6 +5,7 @@ package simulation
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"ticketing.internal/lock"
 	"ticketing.internal/server/config"
@@ -78,6 +79,24 @@ func TestScheduleBootstrapAfterAllDisksAreWiped(t *testing.T) {
 			s.grantsAbove(held)
 		})
 	}
+}
+
+// No disk remembers a token, and the clocks would start the tokens at 1. The operator's clock agrees with them.
+func TestScheduleBootstrapWithClocksThatAreNotSet(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensByCommand(5000)
+		held := s.gets(s.client(s.leading()), "job", 5000)
+		s.operatorSkew = time.Date(2024, time.January, 1, 0, 0, 0, 0, time.UTC).UnixMilli() - simEpoch
+		for _, h := range s.hosts {
+			h.skew = s.operatorSkew
+		}
+		s.comesBackEmpty(s.seated()...)
+		for _, order := range []succession.Bootstrap{{}, afterLoss} {
+			s.startsNothing(s.bootstrap(order, 10*sec), "has a clock that says 2024-")
+		}
+		s.bootstraps(succession.Bootstrap{MaxLeaseMillis: 5000, TokenFloor: s.world.check.mostToken})
+		s.grantsAbove(held)
+	})
 }
 
 func TestScheduleBootstrapLeavesALiveClusterAlone(t *testing.T) {
