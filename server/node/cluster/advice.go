@@ -52,6 +52,8 @@ func (m *Node) majorityAdvice() string {
 	switch {
 	case m.hasMarkedRoster() && m.cfg.Refound:
 		return comebackAdvice
+	case m.cfg.RefoundMajority && !m.entry.HasRoster(): // A newcomer does not know the roster yet.
+		return comebackAdvice
 	case m.hasMarkedRoster():
 		return refoundMajorityAdvice
 	}
