@@ -43,8 +43,8 @@ func (k *rosterKeeper) Changing(newcomer raft.NodeID) (onDisk bool, err error) {
 // note has this node's disk say that newcomer may take a seat, and reports whether both slots do.
 func (k *rosterKeeper) note(newcomer raft.NodeID) bool {
 	m := k.node
-	if k.noted != newcomer {
-		k.noted, m.entry.Marker.Changing = newcomer, newcomer
+	if m.entry.Marker.Changing != newcomer {
+		m.entry.Marker.Changing = newcomer
 		m.writes.Wanted = true
 	}
 	return m.slots.haveNote(m.entry.Marker)
@@ -90,14 +90,4 @@ func (m *Node) noteReply(newcomer raft.Member) *wire.ControlReply {
 	reply := m.reply(wire.ControlDone, "")
 	reply.Member = peer.PairOf(m.Self)
 	return reply
-}
-
-// dropInheritedNote clears the note of an earlier process once this one has applied a registry that has it as a member.
-// It was admitted when no other replacement was under way, so that replacement is decided, in whichever domain it was,
-// and the roster that the marker takes with it shows the outcome.
-func (k *rosterKeeper) dropInheritedNote() {
-	m := k.node
-	if k.noted == 0 && m.registry().Member(m.Self) != nil {
-		m.entry.Marker.Changing = 0
-	}
 }

@@ -17,7 +17,6 @@ type rosterKeeper struct {
 	node *Node
 
 	capable map[raft.Member]capability // who speaks a protocol with rosters
-	noted   raft.NodeID                // the newcomer that this process has noted last; 0: none
 	round   *noteRound                 // of the last replacement for which it has asked the others; nil: none
 }
 
@@ -113,7 +112,6 @@ func (m *Node) followRoster() (changed bool) {
 		return false
 	}
 	k.FollowRoster(registry, m.Self)
-	m.keeper.dropInheritedNote()
 	before := k.LongestLeaseMillis
 	k.LongestLeaseMillis = entry.OrLongest(registry.Leases.MaxMillis)
 	if m.engine.Now.Mono < m.replica.pauseEnd {

@@ -68,14 +68,17 @@ func (m *Marker) Homes() (homes []raft.Home) {
 }
 
 // FollowRoster takes over the roster of an applied registry of the marker's domain, in which self is a member.
+//
+// It clears the note unless that registry has the noted replacement under way. That is also right for the note of an
+// earlier process, from whichever domain: self was admitted while no other replacement was under way, so the roster
+// shows the outcome.
 func (m *Marker) FollowRoster(registry *raft.Registry, self raft.Member) {
 	home, roster := registry.HomeOf(self), registry.Roster
 	if home == (raft.Home{}) || roster.Generation < m.Roster.Generation {
 		return
 	}
 	under := registry.Replacement
-	decided := m.Changing <= registry.Issued && (under == nil || under.Newcomer.NodeID != m.Changing)
-	if decided || roster.Generation > m.Roster.Generation {
+	if under == nil || under.Home == (raft.Home{}) || under.Newcomer.NodeID != m.Changing {
 		m.Changing = 0
 	}
 	m.Home, m.Roster, m.MaxLeaseMillis = home, roster, registry.Leases.MaxMillis

@@ -62,14 +62,16 @@ func TestLargestMarkerOfFormat3FitsItsSlot(t *testing.T) {
 func TestChangingIsClearedOnlyByARegistryThatKnowsItsEnd(t *testing.T) {
 	self := raft.Member{NodeID: 2, Incarnation: raft.Incarnation{2}}
 	under := func(id raft.NodeID) *raft.Replacement {
-		return &raft.Replacement{Seat: 1, Newcomer: raft.Member{NodeID: id}}
+		return &raft.Replacement{Seat: 1, Newcomer: raft.Member{NodeID: id}, Home: raft.Home{0xb4}}
 	}
+	rejoin := &raft.Replacement{Seat: 2, Newcomer: raft.Member{NodeID: 9}} // NodeIDs start anew in each domain.
 	for name, test := range map[string]struct {
 		registry   raft.Registry
 		changing   raft.NodeID
 		generation uint64
 	}{
-		"before it was issued":  {raft.Registry{Issued: 8, Roster: exampleRoster(4)}, 9, 4},
+		"in a successor":        {raft.Registry{Issued: 4, Roster: exampleRoster(4)}, 0, 4},
+		"a rejoin has its id":   {raft.Registry{Issued: 9, Roster: exampleRoster(4), Replacement: rejoin}, 0, 4},
 		"while it is under way": {raft.Registry{Issued: 9, Roster: exampleRoster(4), Replacement: under(9)}, 9, 4},
 		"an earlier generation": {raft.Registry{Issued: 9, Roster: exampleRoster(3)}, 9, 4},
 		"given up":              {raft.Registry{Issued: 9, Roster: exampleRoster(4)}, 0, 4},
@@ -81,6 +83,10 @@ func TestChangingIsClearedOnlyByARegistryThatKnowsItsEnd(t *testing.T) {
 		if m.FollowRoster(&test.registry, self); m.Changing != test.changing || m.Roster.Generation != test.generation {
 			t.Errorf("%s: changing is %d, the generation %d", name, m.Changing, m.Roster.Generation)
 		}
+	}
+	m := markerWithSuccession()
+	if m.FollowRoster(&raft.Registry{Issued: 9, Roster: exampleRoster(4)}, self); m.Changing != 9 {
+		t.Error("a registry clears the note, and does not have this process as a member")
 	}
 }
 
