@@ -174,10 +174,12 @@ func TestScheduleBootstrapPausesForWhatASeatRemembers(t *testing.T) {
 	})
 }
 
-// A node that was killed while it joined has a state file that names no limit.
+// A node that was killed while it joined a pausing cluster does not know which leases may run.
 func TestScheduleBootstrapPausesLongestForAnUnknownLimit(t *testing.T) {
 	playSeeds(t, 3, 2, func(s *schedule) {
-		s.opensByCommand(30_000)
+		s.startsEmpty()
+		s.bootstraps(succession.Bootstrap{MaxLeaseMillis: 30_000})
+		s.pass(sec)
 		h := s.others(s.leading())[0]
 		s.comesBackEmpty(h)
 		for h.disk.marker == nil {
