@@ -3,6 +3,7 @@ package cluster
 // The checks with which a node meets other processes. Those of its own way in are tested in package entry.
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -392,5 +393,33 @@ func TestLengthOfAReport(t *testing.T) {
 		if err != nil || (report.Standing != nil) != long {
 			t.Errorf("%+v gets %+v, %v", from, report, err)
 		}
+	}
+}
+
+// The question of a leader must not be taken for a request to change the members.
+func TestRequestToNoteAnUnknownReplacement(t *testing.T) {
+	n := newLeader(t, 0, false)
+	note := &wire.ControlRequest{Kind: wire.ControlNote, Self: peer.PairOf(voter(4))}
+	reply := n.answersAtOnce(nil, note)
+	if !strings.Contains(reply.Text, "no such replacement") || n.entry.Marker.Changing != 0 {
+		t.Errorf("the answer is %q, and the marker is %+v", reply.Text, n.entry.Marker)
+	}
+}
+
+// A request is refused when it is applied, and by then the replacement in its way may have ended.
+func TestRefusalForAReplacementThatHasEnded(t *testing.T) {
+	n := newLeader(t, 0, false)
+	err := n.explain(&raft.Control{Kind: raft.ControlPrepare}, raft.ReasonUnderWay)
+	if !errors.Is(err, raft.ReasonUnderWay) {
+		t.Errorf("the refusal is %v", err)
+	}
+}
+
+// The others may come back without this node, so it must not advise a new cluster.
+func TestAdviceOfANewcomerWithoutARoster(t *testing.T) {
+	n := newReturning(t, true)
+	n.cfg.Refound, n.cfg.RefoundMajority = true, true
+	if advice := n.majorityAdvice(); n.entry.HasRoster() || advice != comebackAdvice {
+		t.Errorf("it advises %q", advice)
 	}
 }
