@@ -37,7 +37,7 @@ func TestInitWithHostsHasTheRecommendedSettings(t *testing.T) {
 	contrary := []string{"TICKETING_WHEN_EMPTY=exit", "TICKETING_AFTER_LOSS=wait", "TICKETING_MAX_KEYS=77"}
 	dir, said := initHosts(t, contrary,
 		"a.test", "192.0.2.2:6325", "2001:db8::3", "[2001:db8::4]", "[2001:db8::5]:7325")
-	said.Said(t, "five hosts", exitOK, "Next steps", "ticketing cluster bootstrap\n")
+	said.Said(t, "five hosts", exitOK, "Next steps", "ticketing cluster bootstrap\n", "for clients 192.0.2.2:6225")
 	expectSettings(t, filepath.Join(dir, "seat-5", seatVariables),
 		waitWhenEmpty, byMajority, "TICKETING_MAX_KEYS=77", "TICKETING_SEAT=5", "TICKETING_LISTEN=[2001:db8::5]:7225",
 		"TICKETING_PEERS=a.test:5325,192.0.2.2:6325,[2001:db8::3]:5325,[2001:db8::4]:5325,[2001:db8::5]:7325",
@@ -59,8 +59,8 @@ func TestInitWithHostsHasTheRecommendedSettings(t *testing.T) {
 func TestInitWithHostsRefusesBadInput(t *testing.T) {
 	t.Parallel()
 	for args, says := range map[string]string{
-		"":                                     "followed by 0 hosts",
-		"a b c d":                              "followed by 4 hosts",
+		"":                                     "after the folder, not 0",
+		"a b c d":                              "after the folder, not 4",
 		"a b c,d":                              "an argument of its own",
 		"a b A:5325":                           "hosts 1 and 3 are both",
 		"a 2001:db8::1 [2001:DB8:0::1]:5325":   "hosts 2 and 3 are both",

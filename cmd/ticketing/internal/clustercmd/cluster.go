@@ -95,7 +95,8 @@ func peerAddresses(env auth.Environment, flagged cli.ListFlag) ([]string, error)
 	}
 	if list == "" {
 		return nil, cli.WithExit(cli.ExitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS, "+
-			"with TICKETING_CLUSTER_SECRET. For a single server, run `ticketing status`"))
+			"with TICKETING_CLUSTER_SECRET. If `ticketing cluster init` has written your files, load them: "+
+			"set -a; . FOLDER/operator/operator.env; set +a. For a single server, run `ticketing status`"))
 	}
 	peers, err := config.ParsePeers(list)
 	if err != nil {

@@ -75,8 +75,8 @@ func (f *initFolders) checkFlagsWithHosts(c *cli.Command) error {
 // peersOfHosts returns the peer addresses of the seats, in their order.
 func peersOfHosts(hosts []string) (peers []string, err error) {
 	if len(hosts) != 3 && len(hosts) != 5 {
-		return nil, cli.UsageError("a cluster has 3 or 5 nodes, but the folder is followed by %d hosts. Use: %s",
-			len(hosts), hostsUsage)
+		return nil, cli.UsageError("a cluster has 3 or 5 nodes, so name as many hosts after the folder, not %d. "+
+			"Use: %s", len(hosts), hostsUsage)
 	}
 	for i, host := range hosts {
 		parsed, err := config.ParsePeers(host)

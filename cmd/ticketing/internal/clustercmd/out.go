@@ -116,6 +116,9 @@ func (f *initFolders) run(
 	var text strings.Builder
 	for i, at := range seats {
 		fmt.Fprintf(&text, "%s: copy its files to %s on %s\n", folders[i], config.Folder, at.host)
+		if f.settings != nil { // A host's port is easily mistaken for that of the clients.
+			fmt.Fprintf(&text, "  for clients %s, peers %s, admin %s\n", at.client, at.peer, at.admin)
+		}
 	}
 	fmt.Fprintf(&text, "%s: copy its files to %s on the machines of clients\n", folders[len(seats)], config.Folder)
 	fmt.Fprintf(&text, "%s: keep it, and load %s for commands\n", folders[len(seats)+1], operatorVariables)
