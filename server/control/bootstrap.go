@@ -200,7 +200,7 @@ func (r *bootstrapRun) nextLook() time.Duration {
 	return retryPause
 }
 
-// result describes the domain that has a leader. It warns if that was started with another longest lease.
+// result describes the domain that has a leader. It warns if that has other seats or another longest lease.
 func (r *bootstrapRun) result(v *succession.Verdict) *Bootstrapped {
 	domain := hex.EncodeToString(v.Domain[:])
 	if domain == r.started.Domain {
@@ -210,6 +210,10 @@ func (r *bootstrapRun) result(v *succession.Verdict) *Bootstrapped {
 		r.progress(fmt.Sprintf("warning: the cluster's longest lease is %gs, not %gs. To change it, which loses the "+
 			"held locks, run `ticketing cluster bootstrap --start-over --max-lease %[2]gs`",
 			float64(has)/1000, float64(wanted)/1000))
+	}
+	if has, wanted := v.SeatCount, len(r.order.Peers); has != 0 && has != wanted {
+		r.progress(fmt.Sprintf("warning: the cluster has %d seats, not %d. To change the number, which loses the held "+
+			"locks, run `ticketing cluster bootstrap --start-over`", has, wanted))
 	}
 	return &Bootstrapped{Domain: domain}
 }

@@ -179,6 +179,11 @@ func TestBootstrapDoesNotWaitForWhatOnlyTheOperatorCanChange(t *testing.T) {
 	if _, err := s.bootstrap(inTime(t), patient); err == nil || !strings.Contains(err.Error(), "node of seat 2") {
 		t.Errorf("a wrong seat: %v", err)
 	}
+	s.reports[0].Standing.Seat, s.reports[0].Standing.HasState, s.surveys = 1, true, nil
+	_, err := s.bootstrap(inTime(t), patient)
+	if err == nil || !strings.Contains(err.Error(), "--after-loss") || len(s.surveys) != 2 {
+		t.Errorf("the state of a lost cluster: %v, after %d surveys", err, len(s.surveys))
+	}
 	if _, err := clientOf(t, secretB, s.addrs...).Bootstrap(inTime(t), patient); !errors.Is(err, ErrClusterSecret) {
 		t.Errorf("a wrong secret: %v", err)
 	}

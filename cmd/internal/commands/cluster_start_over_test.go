@@ -91,6 +91,8 @@ func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 		if plain := bootstrapJSON(t, m.operator); plain.Started || plain.Domain != before.Domain {
 			t.Fatalf("the cluster has not survived its new files for %d seats: %+v", seats, plain)
 		}
+		rig.Run(t, m.operator, "cluster", "bootstrap").Said(t, "another number of seats", exitOK,
+			fmt.Sprintf("seats, not %d", seats), "--start-over")
 		oldToken, oldLeaseEnd := m.hold(lease)
 		after := bootstrapJSON(t, m.operator, "--start-over")
 		want := bootstrapped{Domain: after.Domain, Started: true, MaxLeaseMillis: 5000, PauseMillis: 5000}

@@ -29,6 +29,7 @@ type Bootstrap struct {
 	StartOver      bool     // the cluster that the seats are in is to end, even if it runs
 
 	founded raft.Domain // of the last credential that Found has made
+	lastWhy string      // of the last verdict
 }
 
 // Step is what a bootstrap does about a survey.
@@ -51,12 +52,14 @@ type Verdict struct {
 	Domain raft.Domain // with Runs
 	// MaxLeaseMillis is the longest lease of the cluster that was found, with Runs or with StartOver; 0: not known.
 	MaxLeaseMillis uint32
+	SeatCount      int // of the cluster that was found, with Runs; 0: not known
 
 	seats []*Report // with Restart and Start: of all seats, in their order
 }
 
 // Judge decides what to do about a complete survey that has asked b.Peers. The first rule that fits decides.
-func (b *Bootstrap) Judge(s *Survey) Verdict {
+func (b *Bootstrap) Judge(s *Survey) (v Verdict) {
+	defer func() { b.lastWhy = v.Why }()
 	if b.StartOver {
 		return b.judgeStartOver(s)
 	}
@@ -75,8 +78,8 @@ func (b *Bootstrap) Judge(s *Survey) Verdict {
 	if life := s.signOfLife(); life != nil {
 		return Verdict{Step: Wait, Why: life.Why}
 	}
-	if v := b.judgeState(s); v.Step != 0 {
-		return v
+	if state := b.judgeState(s); state.Step != 0 {
+		return state
 	}
 	if why := b.firstSeat(s, s.unseenCluster); why != "" {
 		return Verdict{Step: Wait, Why: why}
@@ -130,7 +133,7 @@ func (b *Bootstrap) judgeRunning(s *Survey, a *Answer) Verdict {
 			"and not at %s: correct TICKETING_PEERS, for this command and on the nodes that have the same list",
 			a.Addr, strings.Join(addrs, ","), strings.Join(strangers, ","))}
 	}
-	return Verdict{Step: Runs, Domain: r.Domain, MaxLeaseMillis: r.knownMaxLease()}
+	return Verdict{Step: Runs, Domain: r.Domain, MaxLeaseMillis: r.knownMaxLease(), SeatCount: len(r.Roster.Seats)}
 }
 
 // knownMaxLease returns the longest lease of the node's cluster, in ms. It is 0 if the node does not know it.
@@ -212,8 +215,12 @@ func (b *Bootstrap) judgeState(s *Survey) Verdict {
 	case s.homesSuffice(nil): // The nodes may refound it by themselves.
 		return Verdict{Step: Wait, Why: b.refoundAdvice(s)}
 	case !b.AfterLoss:
-		return Verdict{Step: Wait, Why: lost + ", which cannot be refounded; if that cluster runs nowhere else, run " +
-			"`ticketing cluster bootstrap --after-loss`"}
+		why := lost + ", which cannot be refounded; if that cluster runs nowhere else, run " +
+			"`ticketing cluster bootstrap --after-loss`"
+		if why != b.lastWhy { // A cluster may have opened between the answers of one survey.
+			return Verdict{Step: Wait, Why: why}
+		}
+		return Verdict{Step: Refuse, Why: why}
 	}
 	return Verdict{}
 }

@@ -159,7 +159,7 @@ func (m *Node) notePossible(automatic bool) {
 	why := "the cluster is lost, and can be refounded: run `ticketing cluster refound`"
 	switch {
 	case automatic:
-		why = "the cluster is lost, and its nodes are about to refound it, as `ticketing cluster refound` would"
+		why = "the cluster is lost, and its nodes are about to refound it, unless an operator is starting a new one"
 	case m.cfg.Refound:
 		why += " (not all nodes have TICKETING_AFTER_LOSS=refound)"
 	}

@@ -39,8 +39,8 @@ func (e *Engine) endSessions() {
 }
 
 // noClusterAdvice is what a node in no domain tells its clients. Clients of all versions show it to their users.
-const noClusterAdvice = "the node waits for a cluster: to start a new one, run `ticketing cluster bootstrap`; " +
-	"`ticketing status` on the node says more"
+const noClusterAdvice = "the node waits for a cluster: to start a new one, run `ticketing cluster bootstrap`, " +
+	"with --after-loss if most disks were lost; `ticketing status` on the node says more"
 
 // turnsAway closes the connection of a published client if this node lets no client in, and reports whether it did.
 // Such a client tries the other addresses after a closed connection, but may give up after a refusal.

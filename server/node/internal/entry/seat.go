@@ -30,7 +30,7 @@ const (
 	longestBackOff = 30 * time.Second
 
 	noClusterFound = "it has found no leader at the other seats; to start a new cluster, run `ticketing cluster " +
-		"bootstrap` when all nodes run"
+		"bootstrap` when all nodes run; add --after-loss if an earlier cluster has lost a majority of its disks"
 )
 
 // vacancy is what an empty node knows of its seat in a cluster that runs.
