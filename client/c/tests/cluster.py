@@ -1,6 +1,6 @@
 """Runs a command beside three nodes that demand TLS and client certificates: cluster.py FOLDER COMMAND...
 
-The command gets the client's variables, and ADDRESS=PID of each node as further arguments.
+The command gets the client's variables.
 """
 
 import contextlib
@@ -38,15 +38,13 @@ def main():
     command = [BINARY, "cluster", "init", "--out", folder, *flags, *seats]
     subprocess.run(command, env=CLEAN, check=True, capture_output=True)
     with contextlib.ExitStack() as stack:
-        nodes = []
         for seat in folder.glob("seat-*"):
             (seat / "state").mkdir()
             variables = read_variables(seat / "ticketing.env")
             variables.update(TICKETING_STATE_DIR=str(seat / "state"), TICKETING_ALLOW_VOLATILE_STATE_DIR="yes")
             node = stack.enter_context(subprocess.Popen([BINARY, "server"], env=variables, stderr=subprocess.DEVNULL))
             stack.callback(node.kill)
-            nodes.append(f"{variables['TICKETING_LISTEN']}={node.pid}")
-        return subprocess.run([*sys.argv[2:], *nodes], env=read_variables(folder / "client/client.env")).returncode
+        return subprocess.run(sys.argv[2:], env=read_variables(folder / "client/client.env")).returncode
 
 
 sys.exit(main())
