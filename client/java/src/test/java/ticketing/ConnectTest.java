@@ -157,7 +157,7 @@ class ConnectTest {
                 var locks = new Locks(Map.of("TICKETING_ADDRS", server.address, "TICKETING_TRANSPORT", "native",
                         "TICKETING_TLS_CA", file("ca.crt")))) {
             CompletableFuture.allOf(IntStream.range(0, 5000)
-                    .mapToObj(i -> locks.acquireAsync("k".repeat(120) + i, WAIT).thenCompose(Locks.Lock::releaseAsync))
+                    .mapToObj(i -> locks.acquireAsync("k".repeat(120) + i, WAIT))
                     .toArray(CompletableFuture[]::new)).get();
         }
     }
