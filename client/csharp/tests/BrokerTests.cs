@@ -6,7 +6,7 @@ using Ticketing.Settings;
 
 namespace Ticketing.Tests;
 
-/// <summary>When calls and candidates give up while the client has no connection.</summary>
+/// <summary>What the client does while it has no connection, or loses one.</summary>
 static class BrokerTests
 {
     public static void AStandbyGivesUpOnlyIfEveryNodeRefusesIt()
@@ -26,6 +26,16 @@ static class BrokerTests
             });
             Equal(second is AuthException, world.Refusal is not null);
         }
+    }
+
+    public static void ANewClusterLeaderIsLogged()
+    {
+        var log = new List<string>();
+        var broker = new Broker(["a:1", "b:1"], new SecureRandom(), (_, line) => log.Add(line));
+        broker.Sweep(0, lateMs: 0);
+        var sessions = broker.Dials.Select(peer => broker.Routing.Connected(peer, new(true, 100, "d", ""), false, 0));
+        broker.EndSession(sessions.ToList()[0], new IOException("killed"), 1);
+        True(log.Contains("the cluster leader is b:1"));
     }
 
     public static void TheWorkOfAFirstDialDoesNotFailACall()

@@ -201,6 +201,12 @@ test('a leader with an ambiguous address is sought among the addresses of the cl
   assert.deepEqual(world.broker.output.dials.map(peer => peer.address).sort(), ['a:1', 'b:1'])
 })
 
+test('a new cluster leader is logged', () => {
+  const world = new World()
+  world.electB()
+  assert.equal(world.broker.output.notes.at(-1).message, 'the cluster leader is b:1')
+})
+
 test('a standby gives up only if every node refuses it', () => {
   for (const [second, givesUp] of [[new Error('it is down'), false], [new AuthError('expired'), true]]) {
     const world = new World()

@@ -181,6 +181,12 @@ class RepeatedReleaseTest(Script):
 
 
 class RoutingTest(Script):
+    def test_new_cluster_leader_is_logged(self):
+        self.begin(ONE, TWO)
+        first, _ = map(self.welcome, self.dialled())
+        self.reply(first, "M", 0, 2, text=TWO)
+        self.assertEqual(self.broker.router.events[-1][1], f"the cluster leader is {TWO}")
+
     def test_cluster_without_a_leader_is_explained_once(self):
         self.begin(ONE, TWO)
         for connection in self.dialled():

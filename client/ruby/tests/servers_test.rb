@@ -62,6 +62,7 @@ class ServersTest < Case
     start_server("TICKETING_LISTEN" => server.address)
     eventually { @lines.grep(/WARN .*the lead was lost/).one? }
     refute_empty @lines.grep(/INFO ticketing: the connection to .* ended/)
+    refute_empty @lines.grep(/INFO ticketing: the cluster leader is #{server.address}/)
     assert_raises(Ticketing::NotHeld) { lead.release }
   end
 

@@ -150,6 +150,15 @@ fn closing_releases_what_is_not_left_to_its_lease() {
 }
 
 #[test]
+fn a_new_cluster_leader_is_logged() {
+    let mut broker = Broker::new(&["a:1".into(), "b:1".into()], Box::new(|| 1));
+    let welcome = Welcome { serves: true, max_in_flight: 10, domain: 1, leader: String::new() };
+    let [first, _] = ["a:1", "b:1"].map(|address| broker.connected(address, &welcome, false, 0.0).unwrap());
+    broker.end_session(first, Failure::Other("killed".into()), 1.0);
+    assert!(broker.output.notes.iter().any(|(_, message)| message == "the cluster leader is b:1"));
+}
+
+#[test]
 fn status_is_advised_only_if_no_node_knows_a_cluster_leader() {
     for (leader, is_advised) in [("", true), ("c:1", false)] {
         let mut broker = Broker::new(&["a:1".into(), "b:1".into()], Box::new(|| 1));

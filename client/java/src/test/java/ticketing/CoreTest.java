@@ -23,8 +23,9 @@ class CoreTest {
 
     private long now = Clock.SECOND;
     private long lastOwner;
+    private final List<String> log = new ArrayList<>();
     private final Core core =
-            new Core(List.of("a:1", "b:1"), () -> ++lastOwner, new SplittableRandom(1), message -> {}, now);
+            new Core(List.of("a:1", "b:1"), () -> ++lastOwner, new SplittableRandom(1), log::add, now);
 
     private Session connect(String address, String domain, long features) {
         pass(0);
@@ -140,6 +141,13 @@ class CoreTest {
         core.disconnected(a, new IOException("killed"), now);
         pass(100_000);
         assertEquals(List.of("acquire k by 2 lease 30000 age 100"), sent(connect("b:1")));
+    }
+
+    @Test
+    void aNewClusterLeaderIsLogged() {
+        core.disconnected(connect("a:1"), new IOException("killed"), now);
+        connect("b:1");
+        assertTrue(log.contains("the cluster leader is b:1"), log::toString);
     }
 
     @Test

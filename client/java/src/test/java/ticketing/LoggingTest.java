@@ -22,7 +22,7 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What the client logs. ClusterTest checks the messages of a failover. */
+/** What the client logs. CoreTest checks the message of a failover. */
 @Timeout(90)
 class LoggingTest {
     private static final String SECRET = "s3cret-0123456789";
