@@ -185,6 +185,38 @@ func answeredAfterCancel(tr *trial) {
 	}
 }
 
+// grantAfterClose has a grant that is on its way while the client closes. A client that tells its caller that nothing
+// was granted must stay for the answer, and give the grant back. One that hangs up at once must say "unknown".
+func grantAfterClose(tr *trial) {
+	const secret = "a-secret-without-spaces" // It is a word of the line `open`.
+	tr.environ = append(tr.environ, "TICKETING_TOKEN="+secret)
+	h := tr.host(func(h *host) { h.token, h.newSecret = secret, secret })
+	acquires, withdrawals := h.intercept(isAcquire), h.intercept(isWithdrawal)
+	tr.start(h)
+	tr.write("open 1/o TICKETING_TRANSPORT=native TICKETING_ADDRS=%s TICKETING_TOKEN=%s", h.addr, secret)
+	isDriver := slices.Equal(tr.hear(testTime).words, []string{"1/o", "opened"})
+	tr.acquire("1/a", 60, 200, "k")
+	a := tr.receive(acquires, notAsked)
+	grant := h.granted(a.Request, 0)
+	if isDriver {
+		tr.write("close 1/c")
+	} else {
+		tr.stdin.Close()
+	}
+	var saidUnknown bool
+	tr.until(func() bool {
+		saidUnknown = saidUnknown || slices.Contains(tr.hear(10*time.Millisecond).words, "unknown")
+		return len(withdrawals) > 0 || saidUnknown && !a.from.isOpen()
+	}, "the client closes, and neither withdraws its acquire nor says that the outcome is unknown")
+	if len(withdrawals) == 0 {
+		return
+	}
+	w := <-withdrawals
+	tr.pause(200 * time.Millisecond)
+	a.from.send(grant, h.released(w.Request))
+	tr.until(func() bool { return !h.holds("k") }, "the client closes, and keeps a grant that crosses its withdrawal")
+}
+
 // neverSent has acquires that end while no server is there. Nothing may be asked for them later.
 func neverSent(tr *trial) {
 	h := tr.host(isDown, func(h *host) {

@@ -257,7 +257,8 @@ func timeout(tr *trial) {
 	}
 }
 
-// busyRelease refuses the first release. The lock is still held then.
+// busyRelease refuses the first release, and the lock is still held then. Next it refuses the release of a lock that
+// was taken away. That attempt had no effect, so it does not explain the N to the next one.
 func busyRelease(tr *trial) {
 	var refused atomic.Bool
 	h := tr.host()
@@ -274,6 +275,12 @@ func busyRelease(tr *trial) {
 	tr.acquire("1", 5, 30, "k")
 	tr.expect("1", testTime, "granted")
 	tr.release(h, "1")
+
+	tr.lock("2", "taken-away")
+	h.change(func() { clear(h.held) })
+	refused.Store(false)
+	tr.write("release 2")
+	tr.require("2", "not-held")
 }
 
 // eachBusy refuses the first acquire of each key with the B that the key names.

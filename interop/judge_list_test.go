@@ -83,6 +83,7 @@ func acquireCases() []trialCase {
 		{"a recall that gets B", busyRecall},
 		{"a cancelled acquire whose answer is lost", abandoned},
 		{"a cancelled acquire that is answered", answeredAfterCancel},
+		{"a grant that crosses the close", grantAfterClose},
 		{"an acquire that ends before it is sent", neverSent},
 		{"a withdrawal without an answer", stuckWithdrawal},
 		{"the age of a waiter", func(tr *trial) { returningWaiter(tr, wire.FeatureAge|1<<7|60_000<<32) }},
