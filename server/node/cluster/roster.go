@@ -85,7 +85,13 @@ func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok 
 		if voter.Member == m.Self {
 			prior = m.entry.PriorLeases()
 		}
-		if prior.LongestMillis != 0 || !m.entry.Route.Succeeds() {
+		switch route := &m.entry.Route; {
+		case route.Succeeds() && prior.LongestMillis == 0:
+		case route.Succeeds() && route.Bootstrap.Marked:
+			// These homes share one limit, and a marker names more only until its node has seen a longer pause end.
+			// So the founder that has seen the most is right, and one that was switched off meanwhile costs nothing.
+			leases.PriorMillis = min(entry.OrLongest(leases.PriorMillis), prior.LongestMillis)
+		default:
 			leases.PriorMillis = max(leases.PriorMillis, entry.OrLongest(prior.LongestMillis))
 		}
 		absences = append(absences, prior.AbsentMillis)

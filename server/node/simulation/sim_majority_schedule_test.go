@@ -235,3 +235,18 @@ func TestScheduleTwoSeatsSpoilOneAttemptEach(t *testing.T) {
 		s.check(len(spoiled) == 2, "%d attempts have failed", len(spoiled))
 	})
 }
+
+func TestScheduleFounderThatMissedTheEndOfALongerPause(t *testing.T) {
+	playSeeds(t, 3, 1, func(s *schedule) {
+		hold := s.opensMarked()
+		s.bootstraps(succession.Bootstrap{StartOver: true, MaxLeaseMillis: 5000})
+		s.pass(5 * sec)
+		s.hosts[0].vanishes()
+		hold = s.grantsWithin(60*sec, hold)
+		s.pass(3 * sec)
+		s.hosts[2].vanishes()
+		s.losesPower(s.hosts[1])
+		s.hosts[0].start()
+		s.grantsWithin(20*sec, hold)
+	})
+}

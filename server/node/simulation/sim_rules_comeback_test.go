@@ -111,14 +111,19 @@ func (c *simComeback) noteGrants() {
 	}
 }
 
-// remembersLongerLease reports whether a home has not written down yet that the leases of a cluster with a higher limit
-// have ended. Until it has, that limit is the longest lease of the promise.
+// remembersLongerLease reports whether some majority has no home that has written down that the leases of a cluster
+// with a higher limit have ended. Until then, that limit is the longest lease of the promise.
 func (c *simComeback) remembersLongerLease(limit int64) bool {
-	knows := func(k *restart.Marker) bool { return int64(k.LongestLeaseMillis)*ms <= limit }
-	return slices.ContainsFunc(c.w.check.latest.roster.newest.Seats, func(seat raft.RosterSeat) bool {
-		h := c.hostOf(seat)
-		return h != nil && !h.disk.says(knows)
-	})
+	seats, unaware := c.w.check.latest.roster.newest.Seats, 0
+	knows := func(k *restart.Marker) bool {
+		return !k.Roster.IsZero() && k.LongestLeaseMillis != 0 && int64(k.LongestLeaseMillis)*ms <= limit
+	}
+	for _, seat := range seats {
+		if h := c.hostOf(seat); h != nil && !h.disk.says(knows) {
+			unaware++
+		}
+	}
+	return 2*unaware > len(seats)
 }
 
 // homesThatTalk returns the machines of a set of seats, if all of them run with their homes, are healthy, and can talk.
