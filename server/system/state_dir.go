@@ -32,6 +32,7 @@ type stateDir struct {
 	self *os.File    // the directory itself; holds the lock
 	lock *os.File    // holds the lock for other machines; nil on a local disk
 	file fs.FileInfo // of the state file as it was read or made here; nil: there was none
+	left bool        // a directory that was at the path before may still exist
 }
 
 func openStateDir(dir string) (*stateDir, error) {
@@ -121,6 +122,7 @@ func (d *stateDir) Follow() (changed bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		other.left = d.left || !d.isRemoved()
 		d.Close()
 		*d = *other
 		return true, nil
@@ -128,6 +130,15 @@ func (d *stateDir) Follow() (changed bool, err error) {
 	file, err := d.stateInfo()
 	return file != d.file && !os.SameFile(file, d.file), err
 }
+
+// isRemoved reports whether the directory that is open is known to be deleted.
+func (d *stateDir) isRemoved() bool {
+	var info unix.Stat_t
+	return unix.Fstat(int(d.self.Fd()), &info) == nil && info.Nlink == 0
+}
+
+// LeftBehind implements stateDisk.
+func (d *stateDir) LeftBehind() bool { return d.left }
 
 // stateInfo identifies the state file, nil if there is none.
 func (d *stateDir) stateInfo() (fs.FileInfo, error) {

@@ -43,6 +43,8 @@ type stateDisk interface {
 	// Follow goes to the directory that is at the path now. It reports whether the state file there is another one than was read or made
 	// here last, or is gone.
 	Follow() (changed bool, err error)
+	// LeftBehind reports whether Follow has left a directory that may still exist, as on a disk that was unmounted.
+	LeftBehind() bool
 	// Read returns the content of a file; an error that is fs.ErrNotExist if there is none.
 	Read(name string) ([]byte, error)
 	// Write makes a file with this content and returns when it is on the disk. On an error the file may hold anything.
@@ -92,6 +94,7 @@ func (e *stateError) Is(target error) bool {
 var (
 	errStateLocked = errors.New("another process uses the directory")
 	errStateOther  = errors.New("its state file was written by another process")
+	errStateLeft   = errors.New("the directory that had it was moved or unmounted, and may come back")
 	errStateOnRAM  = errors.New("it is on a RAM file system, but a node's state file must survive a reboot")
 )
 
@@ -203,6 +206,12 @@ func covers(s, found restart.Slot) bool {
 	return err == nil && bad == nil && next.Covers(old)
 }
 
+// isMarked reports whether s is the marker of a node whose roster is marked.
+func isMarked(s restart.Slot) bool {
+	k, err := restart.DecodeMarker(s)
+	return err == nil && k.Roster.Marked
+}
+
 // follow makes sure that slot can be written to what is at the path now. What another process has promised there is not written over.
 func (f *StateFile) follow(slot []byte) error {
 	changed, err := f.Disk.Follow()
@@ -221,6 +230,10 @@ func (f *StateFile) follow(slot []byte) error {
 	found, size, err := f.read()
 	if err == nil && size > 0 && !covers(next, found) {
 		err = errStateOther
+	}
+	// A second file would be a copy of the home. The first could come back without what the node has promised since.
+	if err == nil && size == 0 && f.Disk.LeftBehind() && isMarked(next) {
+		err = errStateLeft
 	}
 	return newStateError(f.Dir, "replace "+StateName, err)
 }
@@ -272,6 +285,8 @@ func newStateError(dir, doing string, err error) error {
 		e.advice = "stop it, or give this server a directory of its own"
 	case errors.Is(err, errStateOther):
 		e.advice = "stop this server and start it again, or remove that file if nothing needs it"
+	case errors.Is(err, errStateLeft):
+		e.advice = "put it back; if it is lost, restart this node, which then takes its seat as an empty one"
 	case errors.Is(err, errStateOnRAM):
 		e.advice = "mount its disk again"
 	case errors.Is(err, restart.ErrDamaged), errors.Is(err, restart.ErrForeign):

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -162,6 +163,8 @@ func (d *memoryDisk) op(name string) bool {
 }
 
 func (d *memoryDisk) Follow() (changed bool, err error) { return false, nil }
+
+func (d *memoryDisk) LeftBehind() bool { return false }
 
 func (d *memoryDisk) Read(name string) ([]byte, error) {
 	b, ok := d.files[name]
@@ -331,6 +334,42 @@ func TestStateFileThatWasRemoved(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		os.Remove(filepath.Join(f.Dir, StateName))
+	}
+}
+
+// With a marked roster, a node makes its state file anew only if the first one cannot come back.
+func TestMarkedStateFileIsNotCopied(t *testing.T) {
+	seats := slices.Repeat([]raft.RosterSeat{{Home: raft.Home{1}, PeerAddr: "n1:5325"}}, 3)
+	marker := &restart.Marker{
+		Seat: 1, PeerAddr: "n1:5325", Incarnations: []raft.Member{{Incarnation: raft.Incarnation{1}}},
+		Succession: restart.Succession{Roster: raft.Roster{Generation: 1, Marked: true, Seats: seats}},
+	}
+	dir := filepath.Join(t.TempDir(), "state")
+	moved := dir + ".moved"
+	f := openTestState(t, dir)
+	writeAfter := func(steps ...error) error {
+		if err := errors.Join(steps...); err != nil {
+			t.Fatal(err)
+		}
+		return f.Write(restart.EncodeMarker(marker))
+	}
+	if _, err := f.RamDisk(); err != nil || writeAfter() != nil {
+		t.Fatalf("the first write fails: %v", err)
+	}
+	if err := writeAfter(os.Remove(filepath.Join(dir, StateName))); err != nil {
+		t.Errorf("after the file was removed: %v", err)
+	}
+	// Other systems do not show that a directory is deleted.
+	if runtime.GOOS == "linux" {
+		if err := writeAfter(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+			t.Errorf("after the directory was removed: %v", err)
+		}
+	}
+	if err := writeAfter(os.Rename(dir, moved), os.Mkdir(dir, 0o700)); !errors.Is(err, errStateLeft) {
+		t.Errorf("after the directory was moved: %v", err)
+	}
+	if err := writeAfter(os.Remove(dir), os.Rename(moved, dir)); err != nil {
+		t.Errorf("after the directory has come back: %v", err)
 	}
 }
 

@@ -109,6 +109,32 @@ func TestScheduleLatecomerKeepsItsNote(t *testing.T) {
 	})
 }
 
+// The witness's disk is unmounted, and an empty directory is in its place. A note in there would be gone when the disk
+// comes back at the next boot. The witness would then found a successor together with the replaced machine.
+func TestScheduleUnmountedDiskNotesNothing(t *testing.T) {
+	playSeeds(t, 3, 1, func(s *schedule) {
+		hold := s.opensMarked()
+		leader, spare := s.leading(), s.hosts[3]
+		old, witness := s.others(leader)[0], s.others(leader)[1]
+		unmounted := witness.disk.clone()
+		clear(witness.disk.files)
+		witness.disk.other, witness.disk.left = true, true
+		old.vanishes()
+		spare.joins(s.prepares(old.seat, spare, 60_000))
+		s.pass(3 * sec)
+
+		witness.vanishes()
+		witness.disk = unmounted
+		for _, h := range []*simHost{old, witness} {
+			s.setCut(h.index, leader.index, true, true)
+			s.setCut(h.index, spare.index, true, true)
+			h.start()
+		}
+		s.pass(20 * sec)
+		s.grantsWithin(55*sec, hold)
+	})
+}
+
 func TestScheduleMinorityFoundsNothing(t *testing.T) {
 	playSeeds(t, 5, 1, func(s *schedule) {
 		s.opensMarked()

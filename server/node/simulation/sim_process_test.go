@@ -91,6 +91,7 @@ type simDisk struct {
 	after   int
 	away    bool // the directory is not at its path
 	other   bool // the state file is not there, or another one is
+	left    bool // the directory that was at the path before still exists
 }
 
 func (d *simDisk) Follow() (changed bool, err error) {
@@ -99,6 +100,8 @@ func (d *simDisk) Follow() (changed bool, err error) {
 	}
 	return d.other, nil
 }
+
+func (d *simDisk) LeftBehind() bool { return d.left }
 
 func (d *simDisk) Read(name string) ([]byte, error) {
 	if b, ok := d.files[name]; ok {
