@@ -161,7 +161,6 @@ func (m *Node) chores(now lock.Time) {
 		return
 	}
 	m.choresAt = now.Mono + chorePause
-	m.noteMarker(now.Mono)
 	m.handOverAtDiskFailure()
 	m.noteSilence()
 	m.measureDistance(now)

@@ -273,15 +273,35 @@ func (c *simComeback) checkAdvice(roster raft.Roster) {
 		if o.exception == exceptClocks {
 			advice = "set the clocks"
 		}
-		o.advised = slices.ContainsFunc(c.homesThatTalk(roster, uint(set)), func(h *simHost) bool {
-			return h.running != nil && strings.Contains(h.running.Status().WhyNotReady, advice)
-		})
+		says := func(text string) bool {
+			return slices.ContainsFunc(c.homesThatTalk(roster, uint(set)), func(h *simHost) bool {
+				return h.running != nil && strings.Contains(h.running.Status().WhyNotReady, text)
+			})
+		}
+		o.advised = says(advice) || slices.ContainsFunc(c.repairs(roster), says)
 		if o.advised {
 			c.w.cover[o.exception]++
 		} else if c.w.now-o.since > simAdviceLimit+simSurvivorWait {
 			c.w.fail("advice", "%s, and no status says %q; %s", o.exception, advice, c.w.describe())
 		}
 	}
+}
+
+// repairs returns the advice about homes of the roster that run with a fault. Such a home may make a majority once it
+// is repaired, and then that is the step that fits.
+func (c *simComeback) repairs(roster raft.Roster) (advice []string) {
+	for _, seat := range roster.Seats {
+		switch h := c.hostOf(seat); {
+		case h == nil || h.running == nil && !h.loops:
+		case h.disk.broken || h.disk.hangs:
+			advice = append(advice, "repair its disk")
+		case !h.isAble() || slices.Contains(c.w.cut[h.index][:], true):
+			advice = append(advice, "check that the nodes reach each other")
+		case slices.ContainsFunc(c.w.hosts, func(o *simHost) bool { return h.skew-o.skew > 50_000 }):
+			advice = append(advice, "set the clocks")
+		}
+	}
+	return advice
 }
 
 // checkNoteIsCleared keeps the exception narrow: a voter that knows how a replacement has ended soon has no note of it.

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/restart"
 )
 
@@ -95,6 +96,10 @@ func (r *simRecord) covers(token uint64) bool {
 func (p *simProcess) checkClientsFollow() {
 	if p.paused || p.w.now-max(p.ledAt, p.woke) < 33*sec || p.disk.format() < 4 {
 		return
+	}
+	plan := &p.Member.Plan
+	if p.Member.Raft() == nil && plan.Mode == cluster.Join || p.isFounding() && plan.Bootstrap.HandOver != nil {
+		return // It has given up its home, and the roster with it.
 	}
 	p.w.cover["a node has had no leader for 30 s"] = 1
 	for _, s := range p.socks {

@@ -55,10 +55,10 @@ func (m *Machine) culprits() succession.SeatSet {
 // whyBusy says why this process cannot take a credential now. It is "" if it can.
 func (m *Machine) whyBusy(v View) string {
 	switch {
-	case m.IsEnding(v):
-		return "is about to end: wait until it has started again"
 	case v.DiskFailing:
 		return "cannot write its state file: repair its disk"
+	case m.IsEnding(v):
+		return "is about to end: wait until it has started again"
 	case m.isIn(Reserving|Claiming) || m.isIn(Admitted) && m.Route.Path == Join:
 		return "is taking its seat in a cluster that runs: wait"
 	case m.isCopy(v):
