@@ -101,7 +101,11 @@ func InitCommand() *cli.Command {
 		case len(args) > 0:
 			return folders.runWithHosts(c, p, &d, args, *asJSON)
 		case len(d.Seats) == 0 || folders.noTLS:
-			return cli.UsageError("name a new folder, and the 3 or 5 hosts of the cluster: %s", hostsUsage)
+			usage := "name a new folder, and the 3 or 5 hosts of the cluster: " + hostsUsage
+			if _, err := clusterSecrets(p); err != nil && !folders.wanted() && !folders.noTLS {
+				return fmt.Errorf("%s\nwith --seat instead: %w", usage, err) // A missing secret has its own exit code.
+			}
+			return cli.UsageError("%s", usage)
 		case folders.wanted():
 			return folders.run(c, p, p.Env(), &d, *asJSON)
 		}
