@@ -112,7 +112,7 @@ var testsMayImport = map[string][]string{
 		"cmd/internal/history",
 	},
 	"cmd/internal/repository": {"wire", "cmd/ticketing/fault", "cmd/internal/rig"},
-	"cmd/internal/promises":   {"tlsconf", "server/system", "cmd/internal/rig"},
+	"cmd/internal/promises":   {"tlsconf", "server/system", "cmd/internal/rig", "cmd/ticketing/fault"},
 	"interop":                 {"wire", "auth", "tlsconf", "client", "server", "cmd/ticketing/fault"},
 }
 
