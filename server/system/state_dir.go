@@ -137,7 +137,7 @@ func (d *stateDir) isRemoved() bool {
 	return unix.Fstat(int(d.self.Fd()), &info) == nil && info.Nlink == 0
 }
 
-// LeftBehind implements stateDisk.
+// LeftBehind is what hasLeftBehind asks.
 func (d *stateDir) LeftBehind() bool { return d.left }
 
 // stateInfo identifies the state file, nil if there is none.

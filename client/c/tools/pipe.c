@@ -168,6 +168,7 @@ static void *serve(void *argument) {
 }
 
 static ticketing_lock *ask(ticketing *client, char **words) {
+    if (!words[2] || !words[3] || !words[4]) abort();
     double wait = parse_seconds(words[2]);
     double lease = parse_seconds(words[3]);
     const char *key = decode(words[4]);

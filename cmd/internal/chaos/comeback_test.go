@@ -96,7 +96,7 @@ func (c *markedCluster) lose(nodes ...*rig.Node) {
 	c.lostDomain = domainOf(c.Cluster)
 	c.heldKey = "held-in-" + c.lostDomain
 	c.take(c.heldKey, c.Leader())
-	c.history.noteLoss()
+	c.history.losses = append(c.history.losses, c.history.now())
 	for _, n := range nodes {
 		c.Kill(n)
 	}

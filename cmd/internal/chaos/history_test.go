@@ -22,9 +22,6 @@ func newRecorder() *recorder { return &recorder{start: time.Now()} }
 
 func (h *recorder) now() time.Duration { return time.Since(h.start) }
 
-// noteLoss says that the cluster is about to be lost, with all its locks.
-func (h *recorder) noteLoss() { h.losses = append(h.losses, h.now()) }
-
 func (h *recorder) add(o history.Op) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
