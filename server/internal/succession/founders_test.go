@@ -119,7 +119,7 @@ func foundsAfter(reports seatReports, seat raft.Seat) time.Duration {
 	var trigger Trigger
 	for now := int64(0); now < int64(time.Minute); {
 		s := reports.survey()
-		found, next := trigger.Judge(s, s.Obstacle(), reports[seat].Self, now)
+		found, next := trigger.Judge(s, s.Obstacle(), reports[seat].Self, now, now)
 		if found {
 			return time.Duration(now)
 		}

@@ -225,6 +225,17 @@ func (s *Survey) SuccessorFor(own *Report) *Report {
 	return nil
 }
 
+// HasSeatElsewhere reports whether only another domain than own's has a leader, and its marked roster has own's seat at
+// own's address.
+func (s *Survey) HasSeatElsewhere(own *Report) bool {
+	hasSeat := func(r *Report) bool {
+		seats := r.Roster.Seats
+		return r.HearsLeader && r.Roster.Marked && int(own.Seat) <= len(seats) &&
+			seats[own.Seat-1].PeerAddr == own.Standing.PeerAddr
+	}
+	return s.LeadsElsewhere(own.Domain) && slices.ContainsFunc(s.reports(), hasSeat)
+}
+
 // signOfLife returns the obstacle of a cluster that has a leader, or enough processes to elect one.
 func (s *Survey) signOfLife() *Obstacle {
 	if a := s.leaderSeenAt(); a != nil {

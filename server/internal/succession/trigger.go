@@ -12,8 +12,10 @@ const (
 	confirmPause = 5 * time.Second
 	// turnPause is how much longer a founder waits for each founder in a lower seat.
 	turnPause = 5 * time.Second
-	// SurveyPause is the longest time between two surveys of a node without a leader.
+	// SurveyPause is the usual time between the beginnings of two surveys of a node without a leader.
 	SurveyPause = 2 * time.Second
+	// leastPause is the least time between the end of a survey and the next one.
+	leastPause = 100 * time.Millisecond
 )
 
 // Trigger decides when a node founds a successor without an operator. The zero value has seen no survey. All times are
@@ -29,24 +31,30 @@ type Trigger struct {
 
 type pastSurvey struct {
 	*Survey
-	at int64
+	at int64 // when it began
 }
 
 // Judge takes a complete survey by the process self, and its obstacle. It reports whether that process is to found the
 // successor now, and else when it should survey again.
-func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, now int64) (found bool, next int64) {
-	next = now + int64(SurveyPause)
+//
+// The seats that answer do so at once, and the rest of a survey waits for the silent ones. So all pauses count from
+// began, the beginning of the survey.
+func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, began, now int64) (found bool, next int64) {
+	next = max(began+int64(SurveyPause), now+int64(leastPause))
 	if obstacle != nil && !obstacle.Passes {
 		*t = Trigger{}
 		return false, next
 	}
-	t.past = append(t.past, pastSurvey{s, now})
-	for len(t.past) > 1 && now-t.past[1].at >= int64(confirmPause) {
+	t.past = append(t.past, pastSurvey{s, began})
+	for len(t.past) > 1 && began-t.past[1].at >= int64(confirmPause) {
 		t.past = t.past[1:]
 	}
 	earlier := t.past[0]
-	if due := earlier.at + int64(confirmPause); now < due {
-		return false, min(next, due)
+	if due := earlier.at + int64(confirmPause); began < due {
+		if due <= next+(now-began) { // Another survey would still be under way then.
+			next = max(due, now)
+		}
+		return false, next
 	}
 	if obstacle != nil || !s.Confirms(earlier.Survey) || !s.IsAutomatic() {
 		t.confirmed = false

@@ -42,7 +42,10 @@ func (m *Node) handle(e entry.Event) bool {
 
 // showEntry copies the state of the way in to the exported fields.
 func (m *Node) showEntry() {
-	m.Self, m.Boot = m.entry.Self, m.entry.Boot()
+	m.Self = m.entry.Self
+	if m.entry.Phase() != entry.Ended { // What a process has accepted in its last step stays visible.
+		m.Boot = m.entry.Boot()
+	}
 	m.Plan.follow(m.entry.Route)
 	m.Plan.Marker = m.entry.Route.Marker
 }

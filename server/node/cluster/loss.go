@@ -19,9 +19,10 @@ import (
 // loss is what a node without a leader finds out about its cluster: whether it is lost, and can be refounded. All times
 // are mono ns.
 type loss struct {
-	lookAt   int64 // when to look again
-	surveyAt int64 // when to survey again; never while a survey or a founding is under way
-	heardAt  int64 // when a leader was last known to be heard, or the process began
+	lookAt      int64 // when to look again
+	surveyAt    int64 // when to survey again; never while a survey or a founding is under way
+	surveyBegan int64 // of the last survey
+	heardAt     int64 // when a leader was last known to be heard, or the process began
 
 	trigger  succession.Trigger
 	silent   succession.SeatSet // that did not answer the last survey
@@ -87,7 +88,7 @@ func (m *Node) watchLoss(now lock.Time) {
 		m.tellBootstrapAdvice(now.Mono)
 	}
 	if m.entry.HasRoster() || m.entry.Marker != nil && (m.cfg.Refound || m.Plan.waits) || m.mayHaveMissedRoster() {
-		l.surveyAt = engine.Never
+		l.surveyAt, l.surveyBegan = engine.Never, now.Mono
 		m.continueSurvey(now, new(succession.Survey))
 	}
 }
@@ -142,7 +143,7 @@ func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
 		return // nothing is known beyond what the node says already
 	}
 	obstacle := survey.Obstacle()
-	found, next := l.trigger.Judge(survey, obstacle, m.Self, now.Mono)
+	found, next := l.trigger.Judge(survey, obstacle, m.Self, l.surveyBegan, now.Mono)
 	if obstacle != nil {
 		m.noteObstacle(obstacle)
 	} else {

@@ -250,3 +250,18 @@ func TestScheduleFounderThatMissedTheEndOfALongerPause(t *testing.T) {
 		s.grantsWithin(20*sec, hold)
 	})
 }
+
+// The newcomer is in no roster, and has entered the Raft of a domain that never sends it anything.
+func TestScheduleNewcomerOfALostDomainTakesItsSeatInTheSuccessor(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		hold := s.opensMarked()
+		newcomer := s.others(s.leading())[0]
+		s.comesBackEmpty(newcomer)
+		for end := s.now + 60*sec; newcomer.running.Member.Raft() == nil; s.pass(ms / 10) {
+			s.check(s.now < end, "it is not admitted")
+		}
+		s.losesPower(s.others(newcomer)...)
+		s.grantsWithin(75*sec, hold)
+		s.whole()
+	})
+}

@@ -180,8 +180,9 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	exception := exceptionOf(homes, w.check.latest.roster.newest)
 	restarted := func(h *simHost) bool { return h.upSince > o.since }
 	if o == nil || o.exception != exception || slices.ContainsFunc(homes, restarted) {
-		o = &outage{since: w.now, exception: exception, waits: c.survivorsWait()}
+		o = &outage{since: w.now, exception: exception}
 	}
+	o.waits = o.waits || c.survivorsWait() // A seat may fall silent at any time.
 	faulty := 0
 	for _, h := range w.hosts {
 		if p := h.running; p != nil && p.isFounding() && !slices.Contains(o.attempts, p.Member.Plan.Domain) {

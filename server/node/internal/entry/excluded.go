@@ -58,6 +58,8 @@ func (m *Machine) surveyed(e Surveyed) {
 	case successor != nil || m.Route.Path == Empty:
 	case m.isIn(Joining|Rejoining) && m.cfg.Waits && e.Survey.LeadsElsewhere(m.Route.Domain):
 		m.waitAgain("the other seats have a cluster that this state directory does not know")
+	case m.isIn(Member) && m.cfg.Waits && e.Survey.HasSeatElsewhere(own):
+		m.waitAgain("the cluster was refounded before this node had taken its seat")
 	case e.Survey.Replaced(own):
 		m.retire(fmt.Sprintf("another machine has taken over seat %d", m.Route.Seat))
 	}
