@@ -124,7 +124,8 @@ func sameProcess(a, b *Report) bool {
 }
 
 // Founders returns the seats that are to found the successor, by a survey without an obstacle. Of all sets that are
-// large enough, it is the one in which the fewest nodes avoid another. Among equals it is the largest, and then the one
+// large enough, it is the one in which the fewest nodes avoid another, and then the fewest blame another. Blame counts
+// less, because a seat may only have preferred another attempt. Among equals it is the largest set, and then the one
 // with the lowest seats.
 func (s *Survey) Founders() (best SeatSet) {
 	roster, candidates := s.Roster(), s.candidates()&^s.unsteady
@@ -135,7 +136,9 @@ func (s *Survey) Founders() (best SeatSet) {
 		}
 		complaints := 0
 		for _, seat := range set.Seats() {
-			complaints += (s.At(roster.Seats[seat-1].PeerAddr).Report.outlook().Avoids & set).count()
+			const weight = raft.MaxVoters * raft.MaxVoters // more than all blame together
+			o := s.At(roster.Seats[seat-1].PeerAddr).Report.outlook()
+			complaints += weight*(o.Avoids&set).count() + (o.Blames & set).count()
 		}
 		if best == 0 || complaints < fewest || complaints == fewest && set.count() > best.count() {
 			best, fewest = set, complaints

@@ -65,6 +65,10 @@ func TestFoundersOfAMarkedRoster(t *testing.T) {
 		"a needed clock":  {func(a all) { a[2].WallMillis, a[3] = 0, nil }, 0, "set the clocks"},
 
 		"a survivor, and nobody silent": {func(a all) { a[1].InRaft = true }, SetOf(1, 2, 3), ""},
+		"silence counts more than blame": {func(a all) {
+			a[2].Outlook.Avoids, a[3].Outlook.Avoids = SetOf(1), SetOf(1)
+			a[2].Outlook.Blames, a[3].Outlook.Blames = SetOf(3), SetOf(2)
+		}, SetOf(2, 3), ""},
 		"a survivor that has not waited": {func(a all) {
 			a[1].InRaft, a[1].Outlook.LeaderlessMillis, a[3] = true, 29_999, nil
 		}, 0, "may only be cut off"},
@@ -156,14 +160,14 @@ func TestFoundersTryInTurn(t *testing.T) {
 
 func TestReportGrowsAtItsEnd(t *testing.T) {
 	r := restartedMarked(3)[1]
-	r.Outlook = &Outlook{LeaderlessMillis: 258, Avoids: SetOf(2, 3)}
+	r.Outlook = &Outlook{LeaderlessMillis: 258, Avoids: SetOf(2, 3), Blames: SetOf(1)}
 	whole := r.Encode()
 	got, err := DecodeReport(whole)
 	if err != nil || *got.Outlook != *r.Outlook || !got.Roster.Equal(r.Roster) {
 		t.Errorf("it is read as %+v, %v", got, err)
 	}
 	r.TrimFor(wire.PeerVersionBootstrap)
-	if !bytes.Equal(whole, append(r.Encode(), 0, 0, 1, 2, 0b110)) {
+	if !bytes.Equal(whole, append(r.Encode(), 0, 0, 1, 2, 0b110, 1)) {
 		t.Errorf("version 5 gets\n%x, and version 4\n%x", whole, r.Encode())
 	}
 }

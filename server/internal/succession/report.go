@@ -42,10 +42,9 @@ type Report struct {
 
 // Outlook is the part of a report by which a majority chooses its founders, and its moment.
 type Outlook struct {
-	LeaderlessMillis uint32 // how long the process has had no leader, at least
-	// Avoids are the seats that did not answer its last survey, or have made its last attempt to found a successor
-	// fail.
-	Avoids SeatSet
+	LeaderlessMillis uint32  // how long the process has had no leader, at least
+	Avoids           SeatSet // did not answer its last survey
+	Blames           SeatSet // have made its last attempts to found a successor fail
 }
 
 func (r *Report) outlook() Outlook {
@@ -169,6 +168,7 @@ func (r *Report) Encode() []byte {
 	if o := r.Outlook; o != nil && r.Standing != nil {
 		b.AddUint32(o.LeaderlessMillis)
 		b.AddUint8(uint8(o.Avoids))
+		b.AddUint8(uint8(o.Blames))
 	}
 	return b.BytesOrPanic()
 }
@@ -215,7 +215,8 @@ func DecodeReport(data []byte) (*Report, error) {
 	}
 	if ok && !s.Empty() {
 		r.Outlook = new(Outlook)
-		ok = s.ReadUint32(&r.Outlook.LeaderlessMillis) && s.ReadUint8((*uint8)(&r.Outlook.Avoids)) && s.Empty()
+		ok = s.ReadUint32(&r.Outlook.LeaderlessMillis) && s.ReadUint8((*uint8)(&r.Outlook.Avoids)) &&
+			s.ReadUint8((*uint8)(&r.Outlook.Blames)) && s.Empty()
 	}
 	if !ok {
 		return nil, errMalformed

@@ -36,7 +36,8 @@ func (m *Node) report() *succession.Report {
 	if r.InRaft = m.isInOpenDomain(); r.InRaft {
 		r.Configuration = m.replica.raft.Status().Configuration
 	}
-	r.Outlook.Avoids |= m.loss.silent | m.loss.culprits
+	r.Outlook.Avoids = m.loss.silent
+	r.Outlook.Blames |= m.loss.culprits
 	r.Outlook.LeaderlessMillis = uint32(min(m.loss.leaderless(m.engine.Now.Mono).Milliseconds(), math.MaxUint32))
 	if m.engine.Now.Mono < m.called.until {
 		r.Standing.Caller = m.called.caller

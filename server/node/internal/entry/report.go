@@ -23,7 +23,7 @@ func (m *Machine) Report(v View) *succession.Report {
 	if m.Route.Succeeds() && m.Route.Bootstrap.Marked && f != nil && !v.Open {
 		r.Founding = r.Founding && v.Now.Mono < f.beganAt+int64(succession.FoundingLimit)
 		if !r.Founding {
-			r.Outlook.Avoids = m.culprits()
+			r.Outlook.Blames = m.culprits()
 		}
 	}
 	r.Busy = m.whyBusy(v)
