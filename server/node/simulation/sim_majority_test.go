@@ -196,6 +196,9 @@ func (m *simMajority) trial() {
 // grantsAgain has a client take a key.
 func (m *simMajority) grantsAgain() {
 	w := m.w
+	if k := w.clients[0].conn; k != nil && k.sock != nil && k.sock.p.paused {
+		k.lost("silence") // as a real client does when its pings get no answer
+	}
 	w.clients[0].probe(0)
 	w.await("a key is granted again", 45*sec, w.clients[0].pending)
 }
