@@ -268,7 +268,9 @@ func (n simNet) Dial(where netip.AddrPort, _ string, opened peer.Opened) (cancel
 			simNet{h.running}.batch(func(now lock.Time) {
 				remote := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(from + 1)}), uint16(own.fd))
 				switch opened := h.running.Member.Transport.Accept(now, remote, nothing); {
-				case opened == nil:
+				case opened == nil: // It has no place, and is closed at once.
+					other.end()
+					other.closed = true
 				case n.p.h.plaintext && !h.plaintext: // TLS has found out
 					other.carry(now, func(now lock.Time, s *ports.Socket, _ []byte, _ error) {
 						opened(now, &ports.Socket{Fd: s.Fd}, nil, ports.ErrPlaintext)
