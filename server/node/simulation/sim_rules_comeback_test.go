@@ -103,7 +103,10 @@ func (c *simComeback) noteGrants() {
 	}
 	switch leases := latest.roster.leases; {
 	case c.granting:
-		if own := limit(leases.MaxMillis); c.longest < own || c.longest > own && !c.remembersLongerLease(own) {
+		// A longer pause was judged when it was served. Here it may be one from before the roster was marked.
+		if own := limit(leases.MaxMillis); c.remembersLongerLease(own) {
+			c.longest = max(c.longest, own, limit(leases.PriorMillis))
+		} else {
 			c.longest = own
 		}
 	case !latest.roster.refounded && len(latest.roster.granting) == 0: // An operator has made it, and it still pauses.
