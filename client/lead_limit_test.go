@@ -95,8 +95,9 @@ func TestLeftLeadGivesBackTheKeyThatItWasWaitingFor(t *testing.T) {
 		l := elect(w.Context(), w, r)
 		next, deadline := r.acquire("n#lead.0"), l.Deadline()
 		l.LeaveToLease()
+		withdrawal := r.release("n#lead.0", 0) // The grant crosses it.
 		r.grant(next, 3)
-		r.released(r.release("n#lead.0", 3))
+		r.released(withdrawal)
 		synctest.Wait()
 		if !l.Deadline().Equal(deadline) || l.ctx.Err() != nil {
 			w.Errorf("the deadline is %v, and the context says %v", l.Deadline(), l.ctx.Err())
