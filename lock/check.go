@@ -232,8 +232,10 @@ func (c *checker) checkSessions() {
 			behind[p.session]++
 		}
 	}
+	notes := 0
 	for id := m.sessions.next(0); id != 0; id = m.sessions.next(id) {
 		s := m.sessions.at(id)
+		notes += len(s.notes)
 		c.want(s.held == holds[Session(id)], "session %d: %d keys held, %d counted", id, holds[Session(id)], s.held)
 		c.want(s.pending == pending[Session(id)], "session %d: %d releases pending, %d counted", id, pending[Session(id)], s.pending)
 		c.want(s.behind == behind[Session(id)], "session %d: %d releases behind others, %d counted", id, behind[Session(id)], s.behind)
@@ -252,6 +254,7 @@ func (c *checker) checkSessions() {
 		inFlight += int(n)
 	}
 	c.want(inFlight == m.owners.count, "%d acquires in flight, %d known by owner", inFlight, m.owners.count)
+	c.want(m.notes == notes, "%d releases at close, %d counted", notes, m.notes)
 	c.want(m.heldByOpen == open, "%d keys held by open sessions, %d counted", open, m.heldByOpen)
 }
 

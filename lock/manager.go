@@ -51,6 +51,7 @@ type Manager struct {
 	line
 	sessions   pool[session]
 	heldByOpen int // keys held that were granted to open sessions
+	notes      int // releases at close of all sessions; at most Limits.Keys
 
 	proposals proposals
 	leading   bool

@@ -27,7 +27,7 @@ type Reply struct {
 	LeaseMillis uint32 // A: the lease in ms, which starts at the EndBatch to come; else 0
 	Ref         uint32 // A: names the grant in TakeBack; else 0
 	Owner       uint64 // of the request that is answered
-	Token       uint64 // A: the grant's; R, N: the one that the release named; else 0
+	Token       uint64 // A: the grant's; R, N, C: the one that the release named; else 0
 	Key         []byte // of the request; valid during the call
 }
 
@@ -54,6 +54,7 @@ type session struct {
 	held     uint32 // keys held that were granted to it
 	pending  uint32 // its undecided and waiting releases
 	behind   uint32 // of them, those that end no grant that is known here, and so can be without number
+	notes    []note // its releases at close, while it is open
 }
 
 // maxBehind bounds session.behind, so that a connection cannot make the server hold more than 1 MiB for it: such a release takes about 100 bytes
@@ -83,6 +84,8 @@ func (m *Manager) CloseSession(now Time, s Session) {
 		m.settleQueue(now, m.leaveQueue(w).record)
 	}
 	ss.open = false
+	m.notes -= len(ss.notes)
+	ss.notes = nil
 	m.heldByOpen -= int(ss.held)
 	m.forgetSession(s, ss)
 }

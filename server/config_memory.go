@@ -17,6 +17,7 @@ import (
 const (
 	processBytes       = 12 << 20
 	keyBytes           = 240 // with the longest key
+	noteBytes          = 32  // in a slice that may be twice as large as what is in it
 	waiterBytes        = 96
 	connectionBytes    = 1 << 10
 	tlsConnectionBytes = 50 << 10
@@ -38,6 +39,7 @@ func memoryAtWorst(c *config.Config) []memoryItem {
 	return []memoryItem{
 		{true, "the process itself", 1, processBytes},
 		{true, "held keys", keys, keyBytes},
+		{true, "releases at close", keys, noteBytes},
 		{true, "waiters", waiters, waiterBytes},
 		{c.Legacy, "grants remembered for v0", engine.LegacyGrantsPerKey * keys, engine.LegacyGrantBytes},
 		{c.Legacy, "waiters, remembered for v0", waiters, engine.LegacyWaiterBytes},

@@ -24,6 +24,7 @@
 //	offset   0   1  2     4        8         16         20      24
 //	acquire  A   n  0[2]  wait[4]  owner[8]  lease[4]   age[4]  key[n]       ms; age: see FeatureAge
 //	release  R   n  0[2]  0[4]     owner[8]  token[8]           key[n]       token 0 withdraws, 2^64-1 recalls
+//	at close C   n  0[2]  0[4]     owner[8]  token[8]           key[n]       see FeatureReleaseAtClose
 //	ping     P   0  0[2]  0[4]     any[8]    0[8]                            owner 2^64-1 asks for Features
 //
 // A reply, 24 bytes and, for M and E, a text:
@@ -33,6 +34,7 @@
 //	timeout  T   0  0[2]     left[4]   owner[8]  0[8]                   ms of the holder's lease; 0: unknown
 //	released R   0  0[2]     0[4]      owner[8]  token[8]
 //	not held N   0  0[2]     0[4]      owner[8]  token[8]
+//	noted    C   0  0[2]     0[4]      owner[8]  token[8]
 //	busy     B   0  code[2]  hint[4]   owner[8]  0[8]                   ms; code: Busy
 //	error    E   n  code[2]  0[4]      owner[8]  0[8]      reason[n]    code: Failure; owner 0: answers no request
 //	moved    M   n  0[2]     0[4]      0[8]      term[8]   address[n]   n 0: unknown

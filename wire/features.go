@@ -11,6 +11,9 @@ type Features uint64
 // FeatureAge says that the server reads Request.Age. Any other server ends the connection if that is not 0.
 const FeatureAge Features = 1 << 0
 
+// FeatureReleaseAtClose says that the server knows OpReleaseAtClose. Any other server ends the connection on it.
+const FeatureReleaseAtClose Features = 1 << 1
+
 // LongestLease returns the longest lease that the server grants, in ms: MinLeaseMillis to MaxLeaseMillis.
 func (f Features) LongestLease() uint32 {
 	millis := uint32(f >> 32)

@@ -10,6 +10,9 @@ const (
 	MaxLeaseMillis = 250_000   // longest lease in ms
 )
 
+// MaxReleasesAtClose is how many releases the server notes for one connection. It answers more with BusyOverloaded.
+const MaxReleasesAtClose = 8192
+
 // Limits of version 0, where they differ.
 const (
 	MaxLegacyKey          = 192   // bytes of a line's key part; a longer one is malformed, 129..192 is a bad key

@@ -13,6 +13,10 @@ const (
 	OpAcquire Op = 'A'
 	OpRelease Op = 'R' // with token 0: a withdrawal
 	OpPing    Op = 'P'
+
+	// OpReleaseAtClose is a release that takes effect when the client ends the connection. It needs
+	// FeatureReleaseAtClose.
+	OpReleaseAtClose Op = 'C'
 )
 
 // Replies.
@@ -25,6 +29,7 @@ const (
 	OpError    Op = 'E'
 	OpMoved    Op = 'M'
 	OpPong     Op = 'P'
+	OpNoted    Op = 'C' // answers OpReleaseAtClose
 )
 
 // String returns the letter that stands for o in the protocol.
@@ -73,7 +78,7 @@ func DecodeRequest(b []byte, r *Request) (n int, err error) {
 		}
 		r.Wait, r.Lease, r.Token = uint32(head), uint32(tail>>32), 0
 		r.Age = uint32(tail)
-	case OpRelease:
+	case OpRelease, OpReleaseAtClose:
 		if h[1]-1 >= MaxKey || head&0x0000_ffff_ffff_ffff != 0 {
 			return 0, Malformed
 		}
@@ -101,7 +106,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	switch r.Op {
 	case OpAcquire:
 		wait, tail = uint64(r.Wait), uint64(r.Lease)<<32|uint64(r.Age)
-	case OpRelease:
+	case OpRelease, OpReleaseAtClose:
 		tail = r.Token
 	}
 	return appendFrame(dst, uint64(r.Op)<<56|uint64(len(r.Key))<<48|wait, r.Owner, tail, r.Key)
@@ -125,7 +130,7 @@ type Reply struct {
 	Code   uint16 // B: a Busy; E: a Failure
 	Millis uint32 // A: ms waited, rounded down; T: ms that the holder's lease may still run, or 0; B: ms after which a retry makes sense, or 0
 	Owner  uint64 // of the request that is answered; 0 for M and for an E that answers none
-	Token  uint64 // A, R, N: the lock's; M: the Raft term; P for FeaturesOwner: Features
+	Token  uint64 // A, R, N, C: the lock's; M: the Raft term; P for FeaturesOwner: Features
 	Text   []byte // M: the leader's address; E: the reason; at most MaxText bytes; aliases the buffer
 }
 
@@ -145,7 +150,7 @@ func DecodeReply(b []byte, r *Reply) (n int, err error) {
 	switch r.Op {
 	case OpGranted:
 		ok = h[1] == 0 && r.Code == 0
-	case OpReleased, OpNotHeld:
+	case OpReleased, OpNotHeld, OpNoted:
 		ok = h[1] == 0 && r.Code == 0 && r.Millis == 0
 	case OpTimeout:
 		ok = h[1] == 0 && r.Code == 0 && r.Token == 0

@@ -138,7 +138,7 @@ func TestReservedReplyBits(t *testing.T) {
 	fields := map[int]int{size: 1, code: 2, millis: 4, owner: 8, token: 8}
 	allowed := map[Op][]int{
 		OpGranted: {millis, owner, token}, OpTimeout: {millis, owner}, OpReleased: {owner, token}, OpNotHeld: {owner, token}, OpPong: {owner},
-		OpBusy: {code, millis, owner}, OpError: {size, code, owner}, OpMoved: {size, token},
+		OpBusy: {code, millis, owner}, OpError: {size, code, owner}, OpMoved: {size, token}, OpNoted: {owner, token},
 	}
 	for op := range 256 {
 		has, known := allowed[Op(op)]

@@ -42,7 +42,7 @@ func (kernel) Write(s *ports.Socket, b []byte) (int, error) {
 	}
 	n, errno := writeNow(s.Fd, b)
 	if errno != 0 && errno != unix.EAGAIN && errno != unix.EINTR {
-		return 0, errno
+		return 0, tellApart(errno)
 	}
 	return n, nil
 }

@@ -170,6 +170,9 @@ func (s *Session) Take(b []byte) (n int, err error) {
 	if n > 0 && err == ports.ErrNothing {
 		err = nil
 	}
+	if err == io.ErrUnexpectedEOF { // The other side has ended in the middle of a record.
+		err = tellApart(err)
+	}
 	return n, err
 }
 

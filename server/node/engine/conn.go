@@ -30,6 +30,7 @@ type Conn struct {
 	partial    []byte          // the beginning of a frame whose rest has not arrived
 	out        *outbox         // nil while there is nothing to send
 	doomed     bool            // no further byte may be written: the connection will be reset
+	hungUp     bool            // its client has ended or reset it, which silence does not prove
 
 	waitRead  ports.Wait[*Conn] // for something from its client
 	waitWrite ports.Wait[*Conn] // to get rid of something

@@ -295,7 +295,11 @@ func (e *Engine) closeSession(now lock.Time, c *Conn) {
 	}
 	e.count(c, -1)
 	e.sessions[c.session] = nil
-	e.Manager.CloseSession(now, c.session)
+	if c.hungUp {
+		e.Manager.HangUp(now, c.session)
+	} else {
+		e.Manager.CloseSession(now, c.session)
+	}
 	if c.compat != nil {
 		e.countCompat(c, -1)
 		c.compat.Close(now)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"hash/maphash"
 	"io"
 	"log/slog"
@@ -40,6 +41,9 @@ type client struct {
 	room     int    // of out, in bytes
 	ended    bool   // by the server
 	reset    bool
+
+	readError  error // The server reads it in place of EOF.
+	writeError error
 }
 
 func newHost(t testing.TB) *host {
@@ -226,13 +230,16 @@ func (h *host) Read(s *ports.Socket, b []byte) (int, error) {
 		c.in = c.in[n:]
 		return n, nil
 	case c.gone:
-		return 0, io.EOF
+		return 0, cmp.Or(c.readError, io.EOF)
 	}
 	return 0, ports.ErrNothing
 }
 
 func (h *host) Write(s *ports.Socket, b []byte) (int, error) {
 	c := h.clients[s.Fd]
+	if c.writeError != nil {
+		return 0, c.writeError
+	}
 	n := min(len(b), max(c.room-len(c.out), 0))
 	c.out = append(c.out, b[:n]...)
 	return n, nil

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"io"
 	"time"
 
@@ -153,7 +154,10 @@ func (l *Loop) readFrom(c *Conn, at int) (used int) {
 		return 0
 	}
 	l.moved.BytesIn += uint64(n)
-	c.doomed = c.doomed || err != nil && err != io.EOF
+	if err != nil {
+		c.doomed = c.doomed || err != io.EOF
+		c.hungUp = err == io.EOF || errors.Is(err, ports.ErrHungUp)
+	}
 	l.inputs = append(l.inputs, input{c: c, data: l.arena[at : at+held+n], ended: err != nil})
 	// The next connection's input starts on a cache line of its own.
 	return (held + n + 63) &^ 63

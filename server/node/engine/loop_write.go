@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"errors"
+
 	"ticketing.internal/lock"
 	"ticketing.internal/server/node/ports"
 )
@@ -53,6 +55,9 @@ func (l *Loop) send(c *Conn) bool {
 	c.out.sent += n
 	l.moved.BytesOut += uint64(n)
 	c.doomed = err != nil
+	if c.doomed {
+		c.hungUp = errors.Is(err, ports.ErrHungUp)
+	}
 	return n > 0
 }
 

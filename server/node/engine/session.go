@@ -54,6 +54,8 @@ func (e *Engine) consumeFrames(now lock.Time, c *Conn, data []byte) (rest []byte
 			e.Manager.Acquire(now, c.session, r)
 		case wire.OpRelease:
 			e.Manager.Release(now, c.session, r)
+		case wire.OpReleaseAtClose:
+			e.Manager.ReleaseAtClose(c.session, r)
 		default:
 			e.counters.Pings++
 			if r.Owner == wire.FeaturesOwner {
@@ -69,7 +71,7 @@ func (e *Engine) consumeFrames(now lock.Time, c *Conn, data []byte) (rest []byte
 
 // tellFeatures answers the ping that asks for the server's features.
 func (e *Engine) tellFeatures(c *Conn) {
-	features := wire.FeatureAge.WithLongestLease(e.Manager.LongestLease())
+	features := (wire.FeatureAge | wire.FeatureReleaseAtClose).WithLongestLease(e.Manager.LongestLease())
 	c.reply(&wire.Reply{Op: wire.OpPong, Owner: wire.FeaturesOwner, Token: uint64(features)})
 }
 

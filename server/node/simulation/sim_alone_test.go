@@ -160,7 +160,7 @@ func runAloneSeed(seed uint64, only []string, log io.Writer) (w *world, failure 
 		return o
 	})
 	w.only = only
-	w.opt.secondPort = hasSecondPort(seed)
+	w.opt.secondPort, w.opt.exits = hasSecondPort(seed), hasExits(seed)
 	w.alone()
 	return w, w.tell(w.liveAlone)
 }
@@ -168,7 +168,7 @@ func runAloneSeed(seed uint64, only []string, log io.Writer) (w *world, failure 
 // TestSimAlone does for single servers what TestSim does for clusters.
 func TestSimAlone(t *testing.T) {
 	must := []string{"a disk refuses a write", "a client hangs up", "a client recalls what it may have been granted", "a v0 client releases right behind its acquire",
-		"a batch that took too long is withheld", slotIsDamaged}
+		"a batch that took too long is withheld", slotIsDamaged, simExitNoted}
 	for _, f := range simAloneFaults {
 		must = append(must, f.name)
 	}

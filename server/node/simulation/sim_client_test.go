@@ -76,6 +76,7 @@ type simConn struct {
 	domain   [16]byte // of the welcome
 	asks     []*simAsk
 	releases []*simHold
+	exit     *simExit // nil until the client's process begins to exit
 	pings    int
 	atClient int64 // the last byte to the client arrives
 	atServer int64
@@ -108,6 +109,13 @@ func (c *simClient) act() {
 	}
 	if c.legacy {
 		c.actLegacy()
+		return
+	}
+	if k.exit != nil {
+		return
+	}
+	if w.opt.exits && !c.quiet && len(c.holds) > 0 && w.chance(30) {
+		k.beginExit()
 		return
 	}
 	if !c.quiet && (w.chance(5) || w.calm && w.chance(50)) {
@@ -289,6 +297,7 @@ func (k *simConn) toServer(b []byte, eof, reset bool) {
 
 // hangUp closes the connection, perhaps with replies on their way.
 func (k *simConn) hangUp(reset bool) {
+	k.endExit()
 	k.toServer(nil, !reset, reset)
 	k.lost("hung up")
 }
@@ -438,6 +447,9 @@ func (k *simConn) take(r *wire.Reply) {
 	c, w := k.c, k.c.w
 	if w.log != nil {
 		w.logf("client %d: %v owner %d token %d code %d %d ms %s", c.index, r.Op, r.Owner, r.Token, r.Code, r.Millis, r.Text)
+	}
+	if k.exit != nil && k.exit.take(r) {
+		return
 	}
 	i := slices.IndexFunc(k.asks, func(a *simAsk) bool { return a.owner == r.Owner })
 	wrong := func() {

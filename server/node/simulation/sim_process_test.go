@@ -683,7 +683,7 @@ func (p *simProcess) readRaw(fd int, b []byte) (int, error) {
 	s := p.socks[fd]
 	switch {
 	case s.reset:
-		return 0, unix.ECONNRESET
+		return 0, ports.ErrHungUp
 	case s.flood != nil:
 		return s.flood.read(b), nil
 	case len(s.in) == 0 && s.eof:
@@ -712,7 +712,7 @@ func (p *simProcess) writeRaw(fd int, b []byte) (int, error) {
 	}
 	s := p.socks[fd]
 	if s.reset {
-		return 0, unix.EPIPE
+		return 0, ports.ErrHungUp
 	}
 	n := max(min(len(b), p.w.opt.room-s.unread), 0)
 	if n == 0 {
@@ -751,6 +751,7 @@ func (p *simProcess) End(on *ports.Socket, reset bool) {
 			p.w.check.lost[a.owner] = simLost{p, p.term(), p.w.now}
 		}
 	}
+	s.expectReleasesAtClose()
 	s.client.fromServer(nil, reset)
 	p.socks[fd] = nil
 }

@@ -90,6 +90,7 @@ type simOptions struct {
 	secondPort      bool // servers have one, and there are clients of it
 	burns           bool // one node never comes, and the domain does not open
 	stops           bool // nodes are told to stop at any time
+	exits           bool // clients exit while they hold locks
 }
 
 func drawSimOptions(r *rand.Rand) simOptions {
@@ -279,7 +280,7 @@ func (w *world) switchOn() {
 // runSeed runs one simulation and returns what is wrong, nil if nothing is.
 func runSeed(seed uint64, only []string, log io.Writer) (w *world, failure *simFailure) {
 	w = newWorld(seed, log, drawSimOptions)
-	w.opt.secondPort = hasSecondPort(seed)
+	w.opt.secondPort, w.opt.exits = hasSecondPort(seed), hasExits(seed)
 	w.only = only
 	return w, w.tell(w.live)
 }
