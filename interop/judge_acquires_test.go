@@ -188,13 +188,10 @@ func answeredAfterCancel(tr *trial) {
 // grantAfterClose has a grant that is on its way while the client closes. A client that tells its caller that nothing
 // was granted must stay for the answer, and give the grant back. One that hangs up at once must say "unknown".
 func grantAfterClose(tr *trial) {
-	const secret = "a-secret-without-spaces" // It is a word of the line `open`.
-	tr.environ = append(tr.environ, "TICKETING_TOKEN="+secret)
-	h := tr.host(func(h *host) { h.token, h.newSecret = secret, secret })
+	h := tr.host(tr.withOneWordSecret())
 	acquires, withdrawals := h.intercept(isAcquire), h.intercept(isWithdrawal)
 	tr.start(h)
-	tr.write("open 1/o TICKETING_TRANSPORT=native TICKETING_ADDRS=%s TICKETING_TOKEN=%s", h.addr, secret)
-	isDriver := slices.Equal(tr.hear(testTime).words, []string{"1/o", "opened"})
+	isDriver := tr.openSecondClient(h)
 	tr.acquire("1/a", 60, 200, "k")
 	a := tr.receive(acquires, notAsked)
 	grant := h.granted(a.Request, 0)

@@ -57,7 +57,10 @@ func (c *visitor) checkRelease(r *wire.Request) {
 	_, waitsHere := c.waiting[r.Owner]
 	token := tr.tokens[r.Owner]
 	tr.mu.Unlock()
+	c.releasesAtClose = c.releasesAtClose || isReleaseAtClose(r)
 	switch {
+	case isReleaseAtClose(r) && c.features&wire.FeatureReleaseAtClose == 0:
+		tr.fault("the client sends a release at close to a server that has not said that it knows one")
 	case known && asked != key:
 		tr.fault("the client releases %q with the owner of %q", key, asked)
 	case isWithdrawal(r):

@@ -47,6 +47,7 @@ type host struct {
 	features     wire.Features // 0: it is an older server
 	featurePings int           // the first of each connection
 	uninformed   int           // acquires on a connection that has not asked for features
+	noted        int           // releases at close
 }
 
 // cut ends the first connection that gets to a frame, after so many quarters of it.
@@ -58,15 +59,16 @@ type cut struct {
 // visitor is a connection of the client.
 type visitor struct {
 	net.Conn
-	raw     net.Conn // what is below TLS
+	raw     *watchedConn // what is below TLS
 	host    *host
 	in      *bufio.Reader
 	waiting map[uint64]string // keys of the acquires without an answer, by owner
 
-	began         time.Time
-	welcomed      bool
-	askedFeatures bool
-	features      wire.Features // that it was told
+	began           time.Time
+	welcomed        bool
+	askedFeatures   bool
+	features        wire.Features // that it was told
+	releasesAtClose bool          // the client has sent that request here
 }
 
 // host starts a server that grants what is free, until it is told otherwise.
@@ -96,11 +98,12 @@ func (h *host) listen(addr string) string {
 	}()
 	go func() {
 		for {
-			raw, err := l.Accept()
+			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			conn := raw
+			raw := &watchedConn{Conn: conn}
+			conn = raw
 			if h.tls != nil {
 				conn = tls.Server(raw, h.tls)
 			}
@@ -143,7 +146,9 @@ func (c *visitor) serve() {
 		}
 		inFlight := len(c.waiting) > 0
 		c.host.trial.mu.Unlock()
-		if inFlight {
+		if c.releasesAtClose {
+			c.checkLastWord()
+		} else if inFlight {
 			c.checkReset()
 		}
 		c.Close()
@@ -306,7 +311,7 @@ func (c *visitor) send(replies ...wire.Reply) {
 	for _, r := range replies {
 		key, ok := c.waiting[r.Owner]
 		switch {
-		case !ok || strings.ContainsRune("RNMP", rune(r.Op)):
+		case !ok || strings.ContainsRune("RCNMP", rune(r.Op)):
 		case c.host.cut.frame == op && c.host.cut.quarters < 4, r.Op == wire.OpError && wire.Failure(r.Code) == wire.Indeterminate:
 			c.host.lost[key] = r.Owner
 			fallthrough
@@ -335,11 +340,14 @@ func (h *host) granted(r *wire.Request, millis uint32) wire.Reply {
 
 // grant is the script of a server that has nobody else to serve.
 func (c *visitor) grant(r *wire.Request) {
-	if r.Op == wire.OpAcquire {
+	switch r.Op {
+	case wire.OpAcquire:
 		c.send(c.host.granted(r, 0))
-		return
+	case wire.OpReleaseAtClose:
+		c.send(c.host.note(r))
+	default:
+		c.send(c.host.released(r))
 	}
-	c.send(c.host.released(r))
 }
 
 // released answers a release, a recall or a withdrawal.

@@ -17,7 +17,9 @@ type trialCase struct {
 
 // trialCases are the cases that every client must pass. The slowest come first, so that they start first.
 func trialCases() []trialCase {
-	all := slices.Concat(slowCases(), nameCases(), handshakeCases(), acquireCases(), releaseCases(), routingCases())
+	all := slices.Concat(
+		slowCases(), nameCases(), handshakeCases(), acquireCases(), releaseCases(), exitCases(), routingCases(),
+	)
 	if os.Getenv("LONG") != "" {
 		all = append(longCases(), all...)
 	}

@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -71,6 +72,19 @@ func nobodyLeads(term uint64) wire.Reply { return wire.Reply{Op: wire.OpMoved, T
 
 // alias returns a second address of the host, for start.
 func (h *host) alias() *host { return &host{addr: h.listen(anyPort)} }
+
+// withOneWordSecret gives the client and a host a secret that can be a word of the line `open`.
+func (tr *trial) withOneWordSecret() func(*host) {
+	const secret = "a-secret-without-spaces"
+	tr.environ = append(tr.environ, "TICKETING_TOKEN="+secret)
+	return func(h *host) { h.token, h.newSecret = secret, secret }
+}
+
+// openSecondClient opens the client with the number 1, and reports whether the program is a driver, which can do so.
+func (tr *trial) openSecondClient(h *host) bool {
+	tr.write("open 1/o TICKETING_TRANSPORT=native TICKETING_ADDRS=%s TICKETING_TOKEN=%s", h.addr, h.token)
+	return slices.Equal(tr.hear(testTime).words, []string{"1/o", "opened"})
+}
 
 func isDown(h *host) { h.down = true }
 

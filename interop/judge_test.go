@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -22,6 +23,7 @@ type trial struct {
 	over       context.Context
 	command    []string
 	environ    []string
+	pid        atomic.Int64 // of the client
 	stdin      io.WriteCloser
 	said       chan said
 	asked      map[string]time.Time // when the acquire of an ID was written
@@ -128,6 +130,7 @@ func (tr *trial) start(hosts ...*host) {
 		return
 	}
 	tr.stdin = stdin
+	tr.pid.Store(int64(cmd.Process.Pid))
 	go func() {
 		defer cmd.Wait()
 		defer close(tr.said)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,14 +30,18 @@ type driverProcess struct {
 	answers map[string]chan []string // by ID: the words behind it
 }
 
-// startDriver starts a driver, which is killed when the test ends.
-func startDriver(t *testing.T, command, environ []string) *driverProcess {
+// startDriver starts a driver in a folder, or in the current one. It is killed when the test ends.
+func startDriver(t *testing.T, command, environ []string, folder string) *driverProcess {
 	t.Helper()
 	starting <- true
 	defer func() { <-starting }()
 	d := &driverProcess{exited: make(chan struct{}), answers: map[string]chan []string{}}
-	d.cmd = exec.Command(command[0], command[1:]...)
-	d.cmd.Env = environ
+	program, err := filepath.Abs(command[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.cmd = exec.Command(program, command[1:]...)
+	d.cmd.Env, d.cmd.Dir = environ, folder
 	d.cmd.Stderr = os.Stderr
 	input, inErr := d.cmd.StdinPipe()
 	output, outErr := d.cmd.StdoutPipe()

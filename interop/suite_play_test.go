@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -49,6 +50,7 @@ var actions = map[string]func(*play, []string){
 	"wait":    func(p *play, words []string) { <-time.After(p.seconds(words[0])) },
 	"near":    (*play).waitUntilNear,
 	"set":     (*play).set,
+	"refused": (*play).expectRefusal,
 	"servers": (*play).startServers,
 	"kill":    (*play).kill,
 	"restart": (*play).restart,
@@ -130,11 +132,37 @@ func (p *play) waitUntilNear(words []string) {
 
 func (p *play) ownClient() *drivenClient {
 	if p.client == nil {
-		variables := maps.Clone(p.reach)
-		maps.Copy(variables, p.settings)
-		p.client = p.open(p.process, variables, p.isCold)
+		p.client = p.open(p.process, p.ownVariables(), p.isCold)
 	}
 	return p.client
+}
+
+func (p *play) ownVariables() map[string]string {
+	variables := maps.Clone(p.reach)
+	maps.Copy(variables, p.settings)
+	return variables
+}
+
+// expectRefusal demands that the client refuses its settings, or gets no lock with them.
+func (p *play) expectRefusal([]string) {
+	c := p.process.newClient()
+	c.write("open", "o", assignments(p.ownVariables())...)
+	got := c.hear("o", "opened")
+	p.endSetUp()
+	if got[0] == "opened" {
+		c.write("acquire", "o", "5", "30", p.variables["k"])
+		got = c.hear("o", "busy")
+	}
+	if got[0] != "busy" && got[0] != "invalid" {
+		p.fail("the answer is %q, want busy or invalid", strings.Join(got, " "))
+	}
+}
+
+func assignments(variables map[string]string) (words []string) {
+	for name, value := range variables {
+		words = append(words, name+"="+value)
+	}
+	return words
 }
 
 // rivalClient is a Go client. A stand-in shares its locks with nobody, so it is its own rival.
@@ -151,11 +179,7 @@ func (p *play) rivalClient() *drivenClient {
 // open opens a client. Unless it is to stay cold, it takes a lock, so that a wait of 0 finds it connected.
 func (p *play) open(process *driverProcess, variables map[string]string, isCold bool) *drivenClient {
 	c := process.newClient()
-	words := []string{"open", "o"}
-	for name, value := range variables {
-		words = append(words, name+"="+value)
-	}
-	p.demand(c, words, "opened")
+	p.demand(c, append([]string{"open", "o"}, assignments(variables)...), "opened")
 	if !isCold {
 		p.demand(c, []string{"acquire", "o", "50", p.longest, p.variables["k"] + "-first"}, "granted")
 		p.demand(c, []string{"release", "o"}, "released")
@@ -230,10 +254,29 @@ func (p *play) expectQuiet(ids []string) {
 	}
 }
 
+// startProcess gives the client a process of its own.
+func (p *play) startProcess(words []string) {
+	environ, folder := slices.Clone(p.suite.environ), ""
+	for _, word := range words {
+		switch word {
+		case "with-a-ca":
+			environ = append(environ, "TICKETING_TLS_CA="+newCertificates(p.T).ca)
+		case "beside-a-decoy":
+			folder = p.TempDir()
+			p.must(os.WriteFile(filepath.Join(folder, "ticketing"), []byte("#!/bin/sh\necho decoy\n"), 0o700))
+			environ = append(environ, "PATH=:"+filepath.Dir(p.suite.binary)+":"+os.Getenv("PATH"))
+			delete(p.settings, "TICKETING_BINARY")
+		default:
+			p.fail("want with-a-ca or beside-a-decoy")
+		}
+	}
+	p.process = startDriver(p.T, p.suite.command, environ, folder)
+}
+
 // actOnProcess performs a step that begins with "process".
 func (p *play) actOnProcess(words []string) {
 	if words[0] == "starts" {
-		p.process = startDriver(p.T, p.suite.command, p.suite.environ)
+		p.startProcess(words[1:])
 		return
 	}
 	if p.process == p.suite.process {

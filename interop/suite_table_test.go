@@ -108,9 +108,9 @@ func allIn(words, allowed []string) bool {
 // matches reports whether a line begins as the pattern says.
 func matches(pattern, line []string) bool {
 	for i, want := range pattern {
-		if want == "~" {
+		if want == "~" || want == "!~" {
 			rest := strings.Join(line[i:], " ")
-			return regexp.MustCompile(strings.Join(pattern[i+1:], " ")).MatchString(rest)
+			return regexp.MustCompile(strings.Join(pattern[i+1:], " ")).MatchString(rest) == (want == "~")
 		}
 		fits := func(choice string) bool { return matchesWord(choice, line[i]) }
 		if i >= len(line) || !slices.ContainsFunc(strings.Split(want, "|"), fits) {
@@ -178,6 +178,8 @@ func TestPatterns(t *testing.T) {
 		{"time 1000..", "time inf", true},
 		{"busy ~ too old", "busy the binary is too old", true},
 		{"busy ~ too old", "busy", false},
+		{"busy !~ too old", "busy the binary is too old", false},
+		{"busy !~ too old", "busy no leader", true},
 	} {
 		if got := matches(strings.Fields(test.pattern), strings.Fields(test.line)); got != test.want {
 			t.Errorf("%q matches %q: %v, want %v", test.pattern, test.line, got, test.want)

@@ -92,7 +92,7 @@ func describe(err error, success string) string {
 	case errors.As(err, &unknown): // also beside a timeout
 		return "unknown " + secondsUntil(unknown.Until)
 	case errors.As(err, &timeout):
-		return "timeout " + show(timeout.HolderLeft)
+		return "timeout " + show(timeout.HolderLeft) + " " + err.Error()
 	case errors.Is(err, client.ErrNotHeld), errors.Is(err, client.ErrLeadLost):
 		return "not-held " + err.Error()
 	case errors.Is(err, client.ErrUnconfirmed):
