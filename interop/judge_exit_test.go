@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"ticketing.internal/wire"
@@ -51,6 +52,9 @@ func answersNotes(answer func(*visitor, *wire.Request)) func(*host) {
 // no driver closes its client when its input ends, so that program may also release them.
 func exitWithLocks(tr *trial, change ...func(*host)) {
 	h := tr.host(append(change, tr.withOneWordSecret())...)
+	if h.tls != nil {
+		h.addr = strings.Replace(h.addr, "127.0.0.1", "localhost", 1)
+	}
 	tr.start(h)
 	isDriver := tr.openSecondClient(h)
 	keys := takeKeys(tr, h)

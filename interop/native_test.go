@@ -37,8 +37,15 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 		}
 	}, command...)
 	judge(t, func(tr *trial) { cases = append(cases, featureCases(askFeatures(tr))...) }, command...)
+	chosen, err := regexp.Compile(os.Getenv("CASES"))
+	if err != nil {
+		t.Fatalf("CASES: %v", err)
+	}
 	var all sync.WaitGroup
 	for _, c := range cases {
+		if !chosen.MatchString(c.name) {
+			continue
+		}
 		all.Go(func() {
 			found, _ := judge(t, c.play, command...)
 			mu.Lock()
