@@ -36,6 +36,10 @@ func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, of
 	if err := b.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	// A single address gets two connections, and the handshake of the second would be counted.
+	for b.Stats().Serving < 2 {
+		time.Sleep(time.Millisecond)
+	}
 	const key, wait, lease = "order-1234567890", time.Second, 10 * time.Second
 	ctx := t.Context() // one that can end, as most can
 	release := func(ticket *Ticket, err error) error {
