@@ -99,3 +99,11 @@ func TestPlanWarnsOnlyOfAnAddressThatIsSurelyAnother(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorWithoutNotesHasNoBrackets(t *testing.T) {
+	s := waitingStart()
+	s.WaitWhenEmpty = false
+	if _, err := s.Plan(); err == nil || !strings.HasSuffix(err.Error(), "no state file from an earlier start") {
+		t.Errorf("the error is %v", err)
+	}
+}
