@@ -18,13 +18,13 @@ module Ticketing
     # For so many seconds the key may still be held by somebody; 0: unknown.
     attr_reader :left
 
-    def initialize(message, left = 0.0)
+    def initialize(message = nil, left = 0.0)
       super(message)
       @left = left.to_f
     end
   end
 
-  # Somebody else held the lock for all of the wait.
+  # The key was held for all of the wait.
   class Timeout < Error; end
 
   # Not granted: no server, no leader, or a limit. The message says why.
@@ -33,7 +33,7 @@ module Ticketing
   # Not granted, and trying again will not help: the binary is missing, or a setting, secret or certificate is wrong.
   class Misconfigured < Busy; end
 
-  # Perhaps granted, and the answer was lost. Stay out, and ask again after +left+ seconds.
+  # Perhaps granted, but the answer was lost or came too late. Stay out, and ask again after +left+ seconds.
   class Unknown < Error; end
 
   # The key, the wait or the lease is not allowed.
@@ -87,6 +87,7 @@ module Ticketing
         tls_ca: tls_ca, tls_client_cert: tls_client_cert, tls_client_key: tls_client_key, tls_insecure: tls_insecure
       }
       @settings = @settings.merge(Settings.of_keywords(keywords.compact))
+      Settings.refuse_empty(@settings, keywords)
       @log = Log.new(logger)
       @monitor = TrapSafeMonitor.new
       prepare
@@ -129,7 +130,7 @@ module Ticketing
     #
     # +window+:: how long the round stays taken if this process ends: 1 to 250 seconds, by default 50
     # +no_overlap+:: skips the round if an earlier run has not finished
-    # +release_on_failure+:: lets the next call in this round run the job again if the block raises
+    # +release_on_failure+:: lets the next call in this round run the job again if the block raises or is cancelled
     # +scheduled+:: a Time that selects the round in place of the clock
     def once(name, round:, window: nil, no_overlap: false, release_on_failure: false, scheduled: nil, &job)
       raise Misconfigured, Settings.needs_folder("once") unless HAS_FOLDER
@@ -171,6 +172,7 @@ module Ticketing
     # An exception from another thread may also strike inside the ensure clause of #work_under, before the release.
     def hold(lock, &work)
       lock.await unless Thread.handle_interrupt(DEFER_INTERRUPTS) { ask(lock) }
+      lock.check_in_time(block_given?)
       result = block_given? ? work_under(lock, &work) : lock
       done = true
       result
@@ -179,13 +181,11 @@ module Ticketing
     end
 
     def work_under(lock)
-      earlier = $!
-      Work.check_finished(lock.key, yield(lock))
-    ensure
-      lock.end_block($!.equal?(earlier))
+      Work.run(->(succeeded) { lock.end_block(succeeded) }) { Work.check_finished(lock.key, yield(lock)) }
     end
 
     def refuse_keywords(unknown)
+      unknown.each_key { |keyword| Settings.refuse_namespace(keyword.to_s) }
       raise ArgumentError, "unknown keyword #{unknown.keys.first}: use wait: and lease:, in seconds"
     end
 
@@ -258,8 +258,24 @@ module Ticketing
     end
   end
 
-  # Finds work that would go on after its lock is released.
+  # Runs the block of a program, and finds work that would go on after its lock is released.
   module Work # :nodoc:
+    # Yields, and then calls +finish+ with whether the work has succeeded. It has, unless it has raised or its thread
+    # was killed, so +break+ and +return+ are no failures. $! cannot tell, because it is unreliable in +at_exit+.
+    def self.run(finish)
+      killed_before = killed?
+      yield
+    rescue Exception
+      raised = true
+      raise
+    ensure
+      finish.call(!raised && (killed_before || !killed?))
+    end
+
+    def self.killed?
+      Thread.current.status == "aborting"
+    end
+
     # Returns the result of a block, unless it stands for work that has not been done yet.
     def self.check_finished(key, result)
       case result
@@ -297,11 +313,13 @@ module Ticketing
     end
 
     # Calls the block, in a thread of its own, if the lock ends before the release: with its lease, by Locks#close,
-    # or by a fork. A forked process calls it after a second, or in #left if that comes first.
+    # or by a fork. A forked process calls it after a second, or in #left if that comes first. Each call adds a block.
     def on_end(&block)
+      return unless block
+
       @monitor.synchronize do
         expire
-        @ended ? Thread.new(&block) : @on_end = block
+        @ended ? in_thread(&block) : (@on_end ||= []) << block
         watch_alone if @alone
       end
       nil
@@ -376,15 +394,18 @@ module Ticketing
       @token && !@outcome
     end
 
-    # The fibers of a thread share one stack of masks. If a fiber put a mask on it for a long wait, another fiber would
-    # remove that mask in place of its own, and might leave the thread deaf to SIGINT and SIGTERM.
     def await # :nodoc:
-      @monitor.unlocked do
-        next @transport.wait_for(@answered) if Fiber.scheduler
-
-        Thread.handle_interrupt(ALLOW_INTERRUPTS) { @transport.wait_for(@answered) }
-      end
+      @monitor.unlocked { @transport.wait_for(@answered) }
       raise_error(refusal) unless @token && (!@outcome || @monitor.synchronize { @ended })
+    end
+
+    # Raises if the lock has ended before its caller could go on, for example because another fiber kept the thread.
+    # A caller without a block sees an end before the deadline in #left, as it would a moment later.
+    def check_in_time(starts_work) # :nodoc:
+      return if Ticketing.now < @ends && !(starts_work && @over)
+
+      raise Unknown, "#{Ticketing.escape(key)}: the grant came too late to be used: the lock had ended before this " \
+                     "program could go on"
     end
 
     # Withdraws the request, or gives back its grant, because nobody waits for the lock any more.
@@ -399,7 +420,8 @@ module Ticketing
       end
     end
 
-    # Ends a block. An error of the work goes before one of its lock, and an unconfirmed release does no harm.
+    # Ends a block. An error of the work goes before one of its lock, and an unconfirmed release does no harm,
+    # unless the work was told that its lock had ended.
     def end_block(succeeded) # :nodoc:
       return release unless @left_to_lease
 
@@ -407,7 +429,7 @@ module Ticketing
     rescue NotHeld
       raise if succeeded
     rescue Unconfirmed
-      nil
+      raise_error(loss) if succeeded && @ended
     end
 
     # Takes the grant. Only the thread that has asked for the lock may call this without the monitor.
@@ -490,6 +512,7 @@ module Ticketing
     def finish(outcome, detail, cause = nil)
       @outcome = outcome # comes first, so that a grant without the monitor is seen here, or sees the outcome
       @ended = @token && !@over && !@releasing
+      @cut_early = @ended && Ticketing.now < @ends
       @detail = detail
       @cause = cause
       @over = true
@@ -513,11 +536,11 @@ module Ticketing
       @watcher = in_thread { sleep [left, 1].min while left.positive? }
     end
 
-    # Calls the block of #on_end once, if the lock has ended. The monitor is held.
+    # Calls the blocks of #on_end once, if the lock has ended. The monitor is held.
     def tell_end
       return unless @ended && @on_end
 
-      in_thread(&@on_end)
+      @on_end.each { |block| in_thread(&block) }
       @on_end = nil
     end
 
@@ -542,6 +565,7 @@ module Ticketing
     def reason_of_loss
       return "the lock belongs to the parent of this forked process" if @outcome == "forked"
       return "the Locks were closed before the release" if @outcome == "closed"
+      return "#{@transport.runner} has ended before the release" if @outcome == "lost"
 
       reason_of_end
     end
@@ -556,10 +580,15 @@ module Ticketing
       !request.leads && request.lease > 1 && @detail.b.match?(/\Aa lease of |invalid_lease: /)
     end
 
+    def holder
+      held_here = @monitor.synchronize { @transport.holds?(request) }
+      held_here ? "this client holds the key itself, and locks are not reentrant" : "somebody else holds the lock"
+    end
+
     def refusal
       name = Ticketing.escape(key)
       case @outcome
-      when "timeout" then Timeout.new("#{name}: somebody else holds the lock", @detail)
+      when "timeout" then Timeout.new("#{name}: #{holder}", @detail)
       when "busy" then Busy.new("#{name}: #{@detail}")
       when "closed" then Busy.new("#{name}: the Locks were closed during the wait")
       when "misconfigured" then Misconfigured.new("#{name}: #{@detail}")
@@ -592,7 +621,9 @@ module Ticketing
 
     # The limit counts from the grant, which reaches this object a moment later.
     def at_limit?
-      !request.limit.nil? && @outcome == "ended" && !@detail && @ends >= @granted_at + request.limit - 1
+      return false if request.limit.nil? || @outcome != "ended" || @detail || @cut_early
+
+      @ends >= @granted_at + request.limit - 1
     end
   end
 
@@ -869,6 +900,17 @@ module Ticketing
     # Hears that the program has released a lock that had ended before.
     def release_ended(_id); end
 
+    # Returns whether one of the locks holds the key that +request+ asks for.
+    def holds?(request)
+      key = request.key.b
+      @locks.values.any? { |lock| lock.token && lock.request.leads == request.leads && lock.key.b == key && lock.expire }
+    end
+
+    # Names what keeps the locks, for the message that it has ended.
+    def runner
+      "the client's thread"
+    end
+
     private
 
     def disown; end
@@ -888,11 +930,11 @@ module Ticketing
     TOO_OLD = "this `ticketing` is too old to lead: install a newer one"
     LACKS_FEATURES = "this `ticketing` is too old for once, limit: and leave_to_lease: install one newer than 0.2.0, " \
                      "or set TICKETING_TRANSPORT=native"
+    DEFAULT_PATH = "/usr/local/bin:/usr/bin:/bin"
     END_SECONDS = 10 # `ticketing pipe` ends within 5 s after its input. After this time it is killed.
 
     def initialize(settings, monitor, log)
-      @program = settings["TICKETING_BINARY"] || ENV["TICKETING_BINARY"] || ""
-      @program = "ticketing" if @program.empty?
+      @program = find_program(settings)
       @leads = {} # those of @locks that are leads
       @ids = 0
       @features_known = Queue.new # is closed when the child has answered `features`, or has ended
@@ -948,7 +990,21 @@ module Ticketing
       raise Misconfigured, LACKS_FEATURES if @lacks_features
     end
 
+    def runner
+      "`ticketing pipe`"
+    end
+
     private
+
+    def find_program(settings)
+      name = settings["TICKETING_BINARY"] || ENV["TICKETING_BINARY"] || ""
+      name = "ticketing" if name.empty?
+      return name if name.include?("/")
+
+      path = settings.fetch("PATH") { ENV["PATH"] } || DEFAULT_PATH
+      Settings.find_in_path(name, path)&.force_encoding(Encoding::UTF_8) ||
+        raise(Misconfigured, "#{name} is in no absolute folder of the PATH: install ticketing, or set TICKETING_BINARY")
+    end
 
     def arguments_of(request)
       check_key(request.key.ascii_only? ? request.key : request.key.b, request.leads)
@@ -1130,11 +1186,14 @@ module Ticketing
       **%w[TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY]
         .to_h { |name| [name, /\A#{name.delete("_")}\z/] }
     }.freeze
+    SECRETS = %i[token token_file].freeze
+    TLS_FILES = %i[tls_ca tls_client_cert tls_client_key].freeze
 
     # Raises for a name that was meant to be one of ours. Other variables, such as PATH, pass.
     def self.check(name, value)
       return if ENV[name] == value
 
+      refuse_namespace(name)
       word = name.upcase.delete("^A-Z").delete_prefix("TICKETING")
       right, = NAMES.find { |_, pattern| pattern.match?(word) }
       return if right ? name == "TICKETING_#{right}" : name == name.upcase || name.end_with?("_proxy")
@@ -1144,9 +1203,44 @@ module Ticketing
       raise ArgumentError, "unknown setting #{name.inspect}: use #{advice}"
     end
 
+    # PREFIX and NAMESPACE in capitals are variables of other programs.
+    def self.refuse_namespace(name)
+      return unless name.match?(/\A(?:(?i:ticketing_.*(?:namespace|prefix))|\w*(?:name_?space|[pP]refix))\z/)
+
+      raise ArgumentError, "unknown setting #{name.inspect}: Ticketing has no namespaces. Put a prefix in the key, " \
+                           'such as "staging/", or run a separate server or cluster.'
+    end
+
+    # An empty text usually comes from a missing setting, and must not turn off TLS or the secret. An empty variable
+    # counts as not set, so it is refused only if it would hide one of the environment.
+    def self.refuse_empty(settings, keywords)
+      texts = (SECRETS + TLS_FILES).to_h { |keyword| [keyword, settings[variable_of(keyword)]] }
+      empty, filled = texts.compact.keys.partition { |keyword| word_of(texts[keyword].to_s).empty? }
+      empty -= SECRETS if (filled & SECRETS).any? # One way to give the secret replaces the other.
+      empty.each do |keyword|
+        raise ArgumentError, "#{keyword}: is empty: give a value, or leave the keyword out" if keywords[keyword]
+
+        name = variable_of(keyword)
+        next if word_of(ENV[name].to_s).empty?
+
+        raise ArgumentError, "#{name} is empty, and would hide that of the environment: give a value, or nil to unset it"
+      end
+    end
+
+    # Returns the path of a program, or nil. An empty or relative entry of +path+ is skipped, because whoever can write
+    # to the current folder would get the secret.
+    def self.find_in_path(name, path)
+      folders = path.b.split(File::PATH_SEPARATOR).select { |folder| File.absolute_path?(folder) }
+      folders.map { |folder| File.join(folder, name.b) }.find { |file| File.file?(file) && File.executable?(file) }
+    end
+
     # Returns the variables for the keyword arguments of Locks.new.
     def self.of_keywords(keywords)
-      keywords.to_h { |keyword, value| ["TICKETING_#{keyword.upcase}", text_of(keyword, value)] }
+      keywords.to_h { |keyword, value| [variable_of(keyword), text_of(keyword, value)] }
+    end
+
+    def self.variable_of(keyword)
+      "TICKETING_#{keyword.upcase}"
     end
 
     # Returns whether TICKETING_TRANSPORT chooses the native transport.
@@ -1191,7 +1285,7 @@ module Ticketing
       word = text.dup.force_encoding(Encoding::UTF_8).scrub.delete(" \t\r\n\v\f\u00a0\u200b\ufeff").downcase
       word[/\A(["'])(.*)\1\z/, 2] || word
     end
-    private_class_method :text_of, :addresses, :word_of
+    private_class_method :variable_of, :text_of, :addresses, :word_of
   end
 
   # Test libraries replace Process.clock_gettime, perhaps before this file is loaded. It is a module function, so the

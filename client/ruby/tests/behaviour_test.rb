@@ -38,11 +38,11 @@ module Behaviour
 
   def test_limit
     lines = Case::Lines.new
-    lead = new_locks(logger: lines).tap { |made| @locks = made }.lead(key, wait: PATIENCE, lease: 200, limit: 0.3)
-    assert_operator lead.left, :<=, 0.3
+    lead = new_locks(logger: lines).tap { |made| @locks = made }.lead(key, wait: PATIENCE, lease: 200, limit: 2)
+    assert_operator lead.left, :<=, 2
     await_end(lead)
     assert_free key, :lead
-    assert_match(/limit of 0.3 s/, assert_raises(Ticketing::NotHeld) { lead.release }.message)
+    assert_match(/limit of 2 s/, assert_raises(Ticketing::NotHeld) { lead.release }.message)
     eventually { lines.grep(/\AWARN ticketing: #{key}: the lead was lost.*limit/).one? }
   end
 
@@ -73,7 +73,7 @@ module Behaviour
     logger = Case::Lines.new
     logger.define_singleton_method(:push) { |_line| go_on.pop || raise("disk full") }
     @locks = new_locks(logger: logger)
-    await_end(locks.lead(key, wait: PATIENCE, limit: 0.01))
+    await_end(locks.lead(key, wait: PATIENCE, limit: 2))
     locks.lock(key) { nil }
     assert_output("", /the logger has failed: disk full/) do
       go_on.close

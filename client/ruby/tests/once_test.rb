@@ -18,6 +18,35 @@ module OnceSteps
     assert(rival.once(key, no_overlap: true, **ROUND) { nil })
   end
 
+  def test_timeout_is_a_failure
+    assert_raises(Timeout::Error) do
+      Timeout.timeout(0.05) do
+        Thread.handle_interrupt(Object => :never) do
+          locks.once(key, release_on_failure: true, **ROUND) { Thread.handle_interrupt(Object => :immediate) { sleep } }
+        end
+      end
+    end
+    assert(rival.once(key, **ROUND) { nil })
+  end
+
+  def test_kill_is_a_failure
+    Thread.new { locks.once(key, release_on_failure: true, **ROUND) { Thread.exit } }.join
+    assert(rival.once(key, **ROUND) { nil })
+  end
+
+  def test_break_is_no_failure
+    locks.once(key, release_on_failure: true, **ROUND) do
+      Timeout.timeout(0.01) { sleep }
+    rescue Timeout::Error
+      break
+    end
+    refute(rival.once(key, **ROUND) { nil })
+  end
+
+  def test_break_does_not_hide_a_lost_lead
+    assert_raises(Ticketing::NotHeld) { locks.once(key, no_overlap: true, **ROUND) { break locks.close } }
+  end
+
   Case.on_transports(self, :native, :pipe, :memory)
 end
 
@@ -47,6 +76,13 @@ class OnceRulesTest < Case
   def test_arguments
     assert_raises(ArgumentError) { locks.once(key, round: 60) }
     assert_raises(TypeError) { locks.once(key, round: 60, scheduled: "03:00") { nil } }
+  end
+
+  # These are 1.month, 3.months and 1.year of Rails.
+  def test_average_months_are_refused
+    [2_629_746, 7_889_238, 31_556_952].each do |round|
+      assert_match(/months/, assert_raises(Ticketing::Invalid) { locks.once(key, round: round) { nil } }.message)
+    end
   end
 
   private

@@ -160,6 +160,14 @@ class Case < Minitest::Test
     [nodes, read_variables("#{out}/client/client.env")]
   end
 
+  # Returns the variables of the server, and those of a client. @server is the server.
+  def start_tls_server(variables = {})
+    (node,), client = init_cluster
+    names = %w[TICKETING_TOKEN_FILE TICKETING_TLS_CERT TICKETING_TLS_KEY TICKETING_TLS_CLIENT_CA]
+    @server = start_server(node.slice(*names).merge(variables))
+    [node, client.merge("TICKETING_ADDRS" => @server.address)]
+  end
+
   private
 
   def without_variables

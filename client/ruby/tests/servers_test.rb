@@ -76,13 +76,6 @@ class ServersTest < Case
 
   private
 
-  def start_tls_server(variables = {})
-    (node,), client = init_cluster
-    names = %w[TICKETING_TOKEN_FILE TICKETING_TLS_CERT TICKETING_TLS_KEY TICKETING_TLS_CLIENT_CA]
-    @server = start_server(node.slice(*names).merge(variables))
-    [node, client.merge("TICKETING_ADDRS" => @server.address)]
-  end
-
   def take(settings, keep: false)
     client = new_locks(settings)
     @locks = client if keep

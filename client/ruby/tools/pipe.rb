@@ -43,11 +43,11 @@ class Request
   end
 
   def acquire(wait, lease, key)
-    hold(@client.lock(decode(key), **times(wait, lease)))
+    hold(cancellable { @client.lock(decode(key), **times(wait, lease)) })
   end
 
   def lead(wait, lease, name, limit = nil)
-    hold(@client.lead(decode(name), **times(wait, lease), limit: limit && Float(limit)))
+    hold(cancellable { @client.lead(decode(name), **times(wait, lease), limit: limit && Float(limit)) })
     while @held&.left&.positive?
       tell_deadline
       sleep LOOK_AT_LEAD_EVERY
@@ -58,7 +58,8 @@ class Request
     options = { round: Float(round), window: (Float(window) unless window == "-"),
                 scheduled: (Time.at(Integer(scheduled)) unless scheduled == "-"),
                 no_overlap: flags.include?("no-overlap"), release_on_failure: flags.include?("release-on-failure") }
-    @client.once(decode(name), **options) { |run| work(run) } ? "ran" : "skipped"
+    job = proc { |run| Thread.handle_interrupt(Cancelled => :never) { work(run) } }
+    cancellable { @client.once(decode(name), **options, &job) } ? "ran" : "skipped"
   end
 
   def finish = conclude(:finish)
@@ -85,6 +86,8 @@ class Request
   end
 
   private
+
+  def cancellable(&call) = Thread.handle_interrupt(Cancelled => :on_blocking, &call)
 
   def decode(text) = text.gsub(/%\h\h/) { |code| code[1, 2].hex.chr }
 
@@ -136,7 +139,7 @@ class Driver
   def run
     Answers.say("ticketing 1")
     $stdin.set_encoding("UTF-8").each_line(chomp: true) do |line|
-      # The client lets an exception through while it waits, and only then.
+      # A request can be cancelled only while the client waits.
       thread = Thread.handle_interrupt(Cancelled => :never) { Thread.new { answer(*line.split(/ /, -1)) } }
       Thread.pass until thread.stop? # The request is on its way, so requests keep their order.
     end

@@ -8,12 +8,7 @@ module Ticketing
       # Returns whether the pipe has a program to run. The native transport is the default only if it has none.
       def finds_binary?(settings)
         binary, path = %w[TICKETING_BINARY PATH].map { |name| settings.fetch(name) { ENV[name] }.to_s }
-        return true unless binary.empty?
-
-        path.b.split(File::PATH_SEPARATOR, -1).any? do |folder|
-          program = File.join(folder.empty? ? "." : folder, "ticketing")
-          File.file?(program) && File.executable?(program)
-        end
+        !binary.empty? || !Settings.find_in_path("ticketing", path).nil?
       end
 
       def load_files

@@ -3,6 +3,7 @@
 require_relative "limits"
 require_relative "schedule"
 require_relative "contest"
+require_relative "thrown_timeouts"
 
 module Ticketing
   # What Locks#once tells its job.
@@ -69,7 +70,7 @@ module Ticketing
 
       may_run = !@no_overlap || lead_name
       keep_round # If an earlier run has not finished, all instances skip this round.
-      finish_job(run_job(&job)) if may_run
+      run_job(&job) if may_run
       may_run
     ensure
       give_back
@@ -111,18 +112,22 @@ module Ticketing
       @keeps_round = true
     end
 
+    # A job that returns a lazy enumerator has not done its work, so it gives the round back.
     def run_job
-      yield Run.new(@schedule.name, @start, (@name_lead || @round_lock).token, @name_lead)
-    rescue Exception # rubocop:disable Lint/RescueException -- Any exception is a failure of the job.
-      @keeps_round = false if @release_on_failure
-      raise
+      ThrownTimeouts.watch if @release_on_failure
+      Work.run(method(:finish_job)) do
+        result = yield Run.new(@schedule.name, @start, (@name_lead || @round_lock).token, @name_lead)
+        @keeps_round = false if Enumerator::Lazy === result # rubocop:disable Style/CaseEquality -- for a BasicObject
+        Work.check_finished(@schedule.name, result)
+      end
     end
 
-    # A job that returns a lazy enumerator has not done its work, so it gives the round back.
-    def finish_job(result)
-      @keeps_round = false if Enumerator::Lazy === result # rubocop:disable Style/CaseEquality -- for a BasicObject
-      Work.check_finished(@schedule.name, result)
-      @name_lead&.end_block(true)
+    def finish_job(succeeded)
+      if @release_on_failure && (!succeeded || ThrownTimeouts.under_way?)
+        @keeps_round = false
+      elsif succeeded
+        @name_lead&.end_block(true)
+      end
     end
 
     # The last grant goes first. If the lock went before the lead of the round, the next instance could take the lock,

@@ -8,6 +8,7 @@ module Ticketing
     MAX_ALLOWANCE_MILLIS = 1000 # for a timer that fires early
     LATEST_MILLIS = 253_402_300_799_999 # the end of the year 9999
     MIN_ROUND_LIMIT = 1.0
+    AVERAGE_MONTH = 2_629_746 # seconds; 1.month and 1.year of Rails are multiples of it
 
     # +window+ is nil for the default.
     attr_reader :name, :window
@@ -19,9 +20,7 @@ module Ticketing
     # Raises Invalid or TypeError.
     def initialize(name, round:, window:, scheduled:)
       Limits.check_key(name, MAX_NAME_BYTES)
-      unless Limits.within?(round, 1, Limits::MAX_LIMIT) && round == round.floor
-        raise Invalid, "a round of #{round}: want whole seconds, from 1 second to 366 days"
-      end
+      check_round(round)
       unless window.nil? || Limits.within?(window, Limits::MIN_LEASE, Limits::MAX_LEASE)
         raise Invalid, "a window of #{window}: want #{Limits::MIN_LEASE} to #{Limits::MAX_LEASE} seconds"
       end
@@ -48,6 +47,16 @@ module Ticketing
     end
 
     private
+
+    def check_round(round)
+      unless Limits.within?(round, 1, Limits::MAX_LIMIT) && round == round.floor
+        raise Invalid, "a round of #{round}: want whole seconds, from 1 second to 366 days"
+      end
+      return unless (round % AVERAGE_MONTH).zero?
+
+      raise Invalid, "a round of #{round}: months and years differ in length, so some runs would be skipped: use a " \
+                     "round of one day or less"
+    end
 
     def scheduled_millis(time)
       raise TypeError, "scheduled: is a Time, not #{time.class}" unless time.is_a?(Time)

@@ -1,0 +1,39 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Notices that Timeout.timeout is ending a job. Before version 0.4 of its gem, which came with Ruby 3.3, it leaves its
+  # block by +throw+, and an ensure clause cannot tell that from a +break+ or a +return+. The gem throws in
+  # Timeout::Error#exception, and catches in Timeout::Error.catch. These hooks only watch the two methods.
+  module ThrownTimeouts
+    # Sets the mark of this fiber, and clears it again unless the method throws.
+    module Throw
+      def exception(*)
+        earlier = ThrownTimeouts.under_way?
+        ThrownTimeouts.mark(true)
+        super.tap { ThrownTimeouts.mark(earlier) }
+      end
+    end
+
+    # Clears the mark when the throw has arrived.
+    module Catch
+      def catch(*)
+        super.tap { ThrownTimeouts.mark(false) }
+      end
+    end
+
+    def self.watch
+      mark(false)
+      return unless defined?(::Timeout::Error) && ::Timeout::Error.respond_to?(:catch)
+
+      ::Timeout::Error.prepend(Throw)
+      ::Timeout::Error.singleton_class.prepend(Catch)
+    end
+
+    def self.under_way? = Thread.current[:ticketing_thrown_timeout] == true
+
+    def self.mark(under_way)
+      Thread.current[:ticketing_thrown_timeout] = under_way
+    end
+  end
+  private_constant :ThrownTimeouts
+end

@@ -1,0 +1,137 @@
+# frozen_string_literal: true
+
+require_relative "rig"
+
+# A program is told when its work has no protection, on both transports and with the stand-in.
+module Protection
+  def test_work_does_not_start_after_the_lock_has_ended
+    pause = TracePoint.new(:return) do |point|
+      lead = point.self
+      next unless point.method_id == :send_request && lead.is_a?(Ticketing::Lead)
+
+      sleep 0.01 until lead.token && lead.left.zero?
+    end
+    [proc { flunk }, nil].each do |work|
+      error = assert_raises(Ticketing::Unknown) { pause.enable { locks.lead(key, wait: 60, limit: 0.05, &work) } }
+      assert_match(/too late/, error.message)
+    end
+    assert_free key, :lead
+  end
+
+  def test_every_callback_is_called
+    calls = Queue.new
+    lock = locks.lock(key, wait: 60)
+    lock.on_end { sleep } # A callback that blocks holds up no other.
+    2.times { |number| lock.on_end { calls << number } }
+    locks.close
+    eventually { calls.size == 2 }
+    assert_equal [0, 1], [calls.pop, calls.pop].sort
+  end
+
+  def test_timeout_says_that_this_client_is_the_holder
+    %i[lock lead].each do |call|
+      error = locks.send(call, key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.send(call, key, wait: 0) } }
+      assert_includes error.message, "this client holds the key itself, and locks are not reentrant"
+    end
+    return if transport == :memory
+
+    rival.lock(key, wait: 60) do
+      error = locks.lead(key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.lock(key, wait: 0) } }
+      assert_includes error.message, "somebody else"
+    end
+  end
+
+  def test_mask_of_the_caller_holds_during_the_wait
+    holder = rival.lock(key, wait: 60)
+    worked = false
+    waiter = waiting_thread do
+      Thread.handle_interrupt(Object => :never) { locks.lock(key, wait: 60) { worked = true } }
+    end
+    waiter.raise(KeyError)
+    holder.release
+    assert_raises(KeyError) { waiter.join }
+    assert worked
+  end
+
+  def test_kill_is_not_replaced_by_the_loss_of_the_lock
+    working = Queue.new
+    worker = Thread.new { locks.lock(key, wait: 60) { sleep if working.close } }
+    working.pop
+    locks.close
+    assert_nil worker.kill.value
+  end
+
+  Case.on_transports(self, :native, :pipe, :memory)
+end
+
+# Losses and mistakes that do not depend on the transport, or exist only on the pipe.
+class LossesTest < Case
+  def transport = :pipe
+
+  def test_block_fails_if_the_pipe_has_died
+    fake = new_locks(binary: "#{REPOSITORY}/client/testdata/pipe")
+    %i[lock lead].each do |call|
+      error = assert_raises(Ticketing::NotHeld) do
+        fake.send(call, "pid", lease: 200) { |lock| Process.kill(:KILL, lock.token) && eventually { lock.left.zero? } }
+      end
+      assert_includes error.message, "`ticketing pipe`"
+    end
+  end
+
+  def test_block_fails_in_an_exit_handler_that_has_rescued_an_error
+    assert_prints "NotHeld\n", <<~RUBY
+      at_exit do
+        puts(outcome { locks.lock(key) { outcome { raise "its own" } && locks.close } })
+      end
+      exit
+    RUBY
+  end
+
+  def test_early_loss_is_not_taken_for_the_limit
+    memory = Ticketing::MemoryLocks.new
+    error = assert_raises(Ticketing::NotHeld) { memory.lead(key, lease: 200, limit: 100) { memory.end_lease(key) } }
+    refute_includes error.message, "limit"
+  end
+
+  def test_errors_can_be_raised_by_a_stub
+    %i[Error Timeout Busy Misconfigured Unknown Invalid NotHeld Unconfirmed].each do |name|
+      kind = Ticketing.const_get(name)
+      assert_equal 0, assert_raises(kind) { raise kind }.left
+    end
+  end
+
+  def test_empty_keywords_are_refused
+    %i[token token_file tls_ca tls_client_cert tls_client_key].product(["", " \n"]) do |keyword, text|
+      assert_match(/#{keyword}: is empty/, assert_raises(ArgumentError) { new_locks(keyword => text) }.message)
+    end
+    assert_raises(ArgumentError) { new_locks(tls_ca: '""') }
+    new_locks(token: "secret", token_file: "") # This replaces a file that the environment names.
+  end
+
+  def test_empty_variable_does_not_turn_off_that_of_the_environment
+    assert_prints "ArgumentError\nok\nok\n", <<~RUBY, environment: { "TICKETING_TLS_CA" => "ca.crt" }
+      [{ TICKETING_TLS_CA: "" }, { TICKETING_TLS_CA: nil }, { TICKETING_TOKEN: "" }].each do |settings|
+        puts outcome { Ticketing::Locks.new(settings) }
+      end
+    RUBY
+  end
+
+  def test_there_are_no_namespaces
+    %i[namespace prefix key_prefix TICKETING_NAMESPACE].each do |name|
+      assert_match(/no namespaces/, assert_raises(ArgumentError) { new_locks(name => "staging") }.message)
+    end
+    assert_match(/no namespaces/, assert_raises(ArgumentError) { locks.lock(key, namespace: "staging") }.message)
+    new_locks({ "PREFIX" => "/usr" })
+  end
+
+  def test_program_in_the_current_folder_is_not_run
+    File.write("#{project = folder}/ticketing", "#!/bin/sh\necho it runs >&2\n", perm: 0o755)
+    environment = { "TICKETING_BINARY" => nil, "PATH" => ":.:/nowhere:" }
+    assert_prints "ok\nMisconfigured\nMisconfigured\n", <<~RUBY, environment: environment
+      Dir.chdir(#{project.dump})
+      [{ transport: :auto }, { transport: :pipe }, { binary: "ticketing" }].each do |keywords|
+        puts outcome { Ticketing::Locks.new(**keywords).lock(key) { nil } }
+      end
+    RUBY
+  end
+end
