@@ -385,6 +385,7 @@ module Ticketing
     def asked(transport, id, began = nil) # :nodoc:
       @id = id # comes before the transport, because #abandon may follow any line
       @began = began
+      @asked_before_exit = Thread.main.alive?
       @transport = transport
     end
 
@@ -488,9 +489,9 @@ module Ticketing
       left.zero? && @outcome != "ended"
     end
 
-    # Returns whether somebody waits for an answer about this lock.
+    # Returns whether somebody may sleep until the transport's thread has an answer about this lock.
     def awaits_answer? # :nodoc:
-      !@token || @over
+      @token ? @over : @asked_before_exit
     end
 
     private
@@ -735,7 +736,7 @@ module Ticketing
     SH
     SHELL = "/bin/sh"
 
-    attr_reader :input, :output
+    attr_reader :output
 
     def initialize
       @pipes = []
@@ -787,8 +788,18 @@ module Ticketing
       status && (status.exitstatus || (128 + status.termsig))
     end
 
+    # The process releases its locks when its input ends, or when nobody reads its output. Ruby closes IO objects at
+    # the exit in no fixed order, perhaps before it flushes a file, so only the kernel may close these.
+    def leave_to_kernel
+      @pipes.reject(&:closed?).each { |io| io.autoclose = false }
+    end
+
+    def close_input
+      close_io(@input)
+    end
+
     def close
-      @pipes.each(&:close)
+      @pipes.each { |io| close_io(io) }
     end
 
     private
@@ -797,6 +808,13 @@ module Ticketing
     # back to the real ones, which would give `ticketing pipe` other rights than the program has.
     def can_detach?
       Process.pid != 1 && Process.uid == Process.euid && Process.gid == Process.egid && File.executable?(SHELL)
+    end
+
+    def close_io(io)
+      io.autoclose = true # Without this, the descriptor would stay open after #leave_to_kernel.
+      io.close
+    rescue IOError
+      nil # It is closed already.
     end
 
     def open_pipe
@@ -818,6 +836,7 @@ module Ticketing
   #   cancel(id)          withdraws a request
   #   leave(id)           leaves a grant to its lease
   #   shut_down           releases what is held and stops, without waiting for that
+  #   release_at_close    has what is held released when this process has ended; the monitor is not held
   class Transport # :nodoc:
     ALL = ObjectSpace::WeakMap.new
 
@@ -873,9 +892,14 @@ module Ticketing
       shut_down unless forked?
     end
 
-    # Is the finalizer of the Locks. The monitor is not held.
+    # Is the finalizer of the Locks. The monitor is not held. Ruby also runs finalizers at the exit, after all at_exit
+    # handlers and threads. Those of the program may still take locks or leave them to their lease. A finalizer that is
+    # defined now runs after them.
     def finish(_object_id)
-      shut_down unless forked?
+      return if forked?
+      return shut_down if Thread.main.alive?
+
+      ObjectSpace.define_finalizer(@locks, proc { release_at_close unless forked? })
     end
 
     # Waits until the transport has stopped. The monitor is not held.
@@ -906,6 +930,16 @@ module Ticketing
       @locks.values.any? { |lock| lock.token && lock.request.leads == request.leads && lock.key.b == key && lock.expire }
     end
 
+    # The program is exiting, and nobody will answer a thread that already sleeps. The monitor is not held.
+    def give_up_waits(releases_too: false)
+      @monitor.synchronize do
+        @locks.values.select { |lock| lock.awaits_answer? && (releases_too || !lock.token) }.each do |lock|
+          lock.abandon
+          lock.hear("lost", nil)
+        end
+      end
+    end
+
     # Names what keeps the locks, for the message that it has ended.
     def runner
       "the client's thread"
@@ -925,7 +959,8 @@ module Ticketing
     end
   end
 
-  # `ticketing pipe` as a transport. docs/reference/writing-a-client.md describes its lines.
+  # `ticketing pipe` as a transport. docs/reference/writing-a-client.md describes its lines. A thread reads them. At the
+  # exit Ruby kills that thread and starts no other, so from then on each caller reads for itself.
   class Child < Transport # :nodoc:
     TOO_OLD = "this `ticketing` is too old to lead: install a newer one"
     LACKS_FEATURES = "this `ticketing` is too old for once, limit: and leave_to_lease: install one newer than 0.2.0, " \
@@ -938,11 +973,13 @@ module Ticketing
       @leads = {} # those of @locks that are leads
       @ids = 0
       @features_known = Queue.new # is closed when the child has answered `features`, or has ended
+      @reading = Mutex.new # is held by whoever reads
       @pipe = PipeProcess.new
       super(monitor, log)
       @pipe.start(settings, @program)
       start_reader
-    rescue Errno::EAGAIN, Errno::ENOMEM, Errno::EMFILE, Errno::ENFILE => e
+    rescue Errno::EAGAIN, Errno::ENOMEM, Errno::EMFILE, Errno::ENFILE, ThreadError => e
+      @pipe.close
       raise Busy, "cannot start #{@program}: #{e.message}"
     rescue SystemCallError => e
       raise Misconfigured, "#{e.message}: install ticketing, or set TICKETING_BINARY"
@@ -950,10 +987,14 @@ module Ticketing
 
     # Waits until the child and its reader have ended.
     def join
-      return if forked? || @reader.join(END_SECONDS)
+      return if forked? || await_end(END_SECONDS)
 
       @pipe.kill
-      @reader.join(1)
+      await_end(1)
+    end
+
+    def wait_for(gate)
+      Thread.main.alive? ? gate.pop : read_at_exit { gate.closed? }
     end
 
     # Writes an acquire or a lead. Returns false if the child has ended without reading it.
@@ -965,7 +1006,7 @@ module Ticketing
       @locks[id] = lock
       @leads[id] = lock if request.leads
       # If the child did not start, `lose` tells the lock.
-      return true if say("#{request.leads ? "lead" : "acquire"} #{id} #{arguments}") || (!@started && !@deaf)
+      return true if say("#{request.leads ? "lead" : "acquire"} #{id} #{arguments}") || (!@started && !@stopped)
 
       forget(id)
       false
@@ -986,7 +1027,7 @@ module Ticketing
     # If the child ends without an answer, the request that follows tells why.
     def require_features
       @monitor.synchronize { ask_features }
-      @monitor.unlocked { @features_known.pop }
+      @monitor.unlocked { wait_for(@features_known) }
       raise Misconfigured, LACKS_FEATURES if @lacks_features
     end
 
@@ -1028,7 +1069,7 @@ module Ticketing
       return false if forked?
 
       @pipe.write("#{line}\n")
-      !@deaf
+      !@stopped
     rescue Errno::EPIPE, IOError
       @over = true
       false
@@ -1036,7 +1077,11 @@ module Ticketing
 
     # Ends the child, which releases what is held.
     def shut_down
-      @pipe.input.close
+      @pipe.close_input
+    end
+
+    def release_at_close
+      @pipe.leave_to_kernel
     end
 
     def disown
@@ -1045,16 +1090,58 @@ module Ticketing
     end
 
     def resume
+      @reading = Mutex.new
       start_reader if @reader && !@pipe.output.closed?
     end
 
     # The thread ends with the program, whoever started it.
     def start_reader
+      return unless Thread.main.alive?
+
       @reader = Ticketing.background("pipe", interrupts: :never) do
-        Thread.handle_interrupt(ALLOW_INTERRUPTS) { read }
-      ensure
-        @monitor.synchronize { stop_reading }
+        @reading.synchronize do
+          Thread.handle_interrupt(ALLOW_INTERRUPTS) { read_line until @stopped }
+        ensure
+          Thread.main.alive? ? stop : wake_sleepers
+        end
       end
+    end
+
+    # The ensure clauses of other threads may still work under their locks, so those stay held. But nobody may be left
+    # waiting for the reader. Releases get a moment for their answers.
+    def wake_sleepers
+      @features_known.close if @features_asked
+      give_up_waits
+      give_up_at = Ticketing.now + 1
+      read_if_ready until @stopped || @locks.values.none?(&:awaits_answer?) || Ticketing.now >= give_up_at
+      give_up_waits(releases_too: true)
+    end
+
+    def read_at_exit
+      until yield || @stopped || @reading.owned?
+        Thread.handle_interrupt(DEFER_INTERRUPTS) do
+          next sleep(0.001) unless @reading.try_lock
+
+          begin
+            read_if_ready unless @stopped
+          ensure
+            @reading.unlock
+          end
+        end
+      end
+    end
+
+    def read_if_ready
+      read_line if IO.select([@pipe.output], nil, nil, 0.05)
+    end
+
+    # Returns whether the child has ended in time.
+    def await_end(seconds)
+      return @reader.join(seconds) if Thread.main.alive?
+
+      give_up_at = Ticketing.now + seconds
+      read_at_exit { Ticketing.now >= give_up_at }
+      @stopped
     end
 
     def read_greeting
@@ -1065,17 +1152,18 @@ module Ticketing
       log.info("`ticketing pipe` has started") if @started
     end
 
-    def read
-      read_greeting unless @started
-      while @started && (line = next_line)
-        next take_features(line) if line.start_with?("0 features", '- invalid "features ')
-
-        id, outcome, detail = line.sub(/\A- invalid "lead (\d+) .*/, "\\1 misconfigured #{TOO_OLD}").split(" ", 3)
-        outcome = "misconfigured" if outcome == "busy" && detail.include?("authentication failed")
-        detail&.force_encoding(Encoding::UTF_8)
-        @monitor.synchronize { forget(id) unless @locks[id]&.hear(outcome, detail) }
+    def read_line
+      unless @started
+        read_greeting
+        return @started || lose
       end
-      lose
+      return lose unless (line = next_line)
+      return take_features(line) if line.start_with?("0 features", '- invalid "features ')
+
+      id, outcome, detail = line.sub(/\A- invalid "lead (\d+) .*/, "\\1 misconfigured #{TOO_OLD}").split(" ", 3)
+      outcome = "misconfigured" if outcome == "busy" && detail.include?("authentication failed")
+      detail&.force_encoding(Encoding::UTF_8)
+      @monitor.synchronize { forget(id) unless @locks[id]&.hear(outcome, detail) }
     end
 
     def take_features(line)
@@ -1098,10 +1186,10 @@ module Ticketing
     end
 
     def lose
-      @monitor.synchronize { @pipe.input.close }
+      @monitor.synchronize { @pipe.close_input }
       code = @pipe.wait
       log.info("`ticketing pipe` has ended#{" with exit code #{code}" if code}")
-      @monitor.synchronize { @started ? end_locks("lost") : end_locks(*failure_to_start(code)) }
+      @started ? stop : stop(*failure_to_start(code))
     end
 
     # Returns the outcome and the reason for the locks of a child that has ended with +code+ before its greeting.
@@ -1118,16 +1206,12 @@ module Ticketing
       [outcome, "`ticketing pipe` did not start (#{status}): see standard error"]
     end
 
-    # At the exit, Ruby kills the reader together with the program's threads. Their ensure clauses may still work
-    # under a lock, so the locks stay held, but no release can wait for its answer any more.
-    def stop_reading
-      @over = @deaf = true
-      @features_known.close
-      if Thread.main.alive?
-        end_locks("lost")
+    def stop(outcome = "lost", detail = nil)
+      @monitor.synchronize do
+        @stopped = true
+        @features_known.close
+        end_locks(outcome, detail)
         @pipe.close
-      else
-        @locks.values.select(&:awaits_answer?).each { |lock| lock.hear("lost", nil) }
       end
     end
 

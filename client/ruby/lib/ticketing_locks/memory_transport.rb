@@ -39,6 +39,8 @@ module Ticketing
       queue.one? ? grant(entry) : advance(entry, Ticketing.now)
       @timer = Ticketing.background("memory") { keep_time } unless @timer&.alive?
       true
+    rescue ThreadError => e # The program is exiting, or has too many threads.
+      lock.token ? true : raise(Busy, "cannot wait for #{Ticketing.escape(request.key)}: #{e.message}")
     end
 
     def release(entry)
@@ -109,6 +111,8 @@ module Ticketing
     def shut_down
       @over = true
     end
+
+    def release_at_close; end
 
     def resume
       @timer = Ticketing.background("memory") { keep_time }

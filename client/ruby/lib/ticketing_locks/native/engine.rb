@@ -21,11 +21,11 @@ module Ticketing
       REVOKE_PAUSE = 60.0 # without loans, so that frequent signals do not cost a connection each
       LONGEST_POLL = 1.0 # The time of IO.select stands still while the machine is suspended.
       CLOSE_TIME = 5.0 # for the last releases
-      EXIT_TIME = 1.0 # for the releases at the exit of the program
+      EXIT_TIME = 1.0 # for the answers at the exit of the program
 
       attr_reader :broker
 
-      # The +observer+ hears +interrupted+ when Ruby kills the background thread, and +stopped+ at the very end.
+      # The +observer+ hears +give_up_waits+ when Ruby kills the background thread, and +stopped+ at the very end.
       def initialize(config, log, observer)
         @log = log
         @observer = observer
@@ -72,11 +72,17 @@ module Ticketing
 
       # Gives everything back, and then stops. It does not wait for that.
       def close
-        patience = Thread.main.alive? ? CLOSE_TIME : EXIT_TIME
         post do |now|
-          @close_by ||= now + patience
+          @close_by ||= now + CLOSE_TIME
           @broker.close(now)
         end
+      end
+
+      # Has the server release the locks when this process has ended. The program is exiting.
+      def release_at_close
+        give_up_at = Ticketing.now + EXIT_TIME
+        post { |now| @broker.release_at_close(now) }
+        step_at_exit { @mailbox.empty? && (idle? || Ticketing.now >= give_up_at) } unless in_step?
       end
 
       def closing? = !@close_by.nil?
@@ -187,11 +193,11 @@ module Ticketing
       def killed
         return stop if Thread.main.alive?
 
-        @observer.interrupted
+        @observer.give_up_waits
         give_up_at = Ticketing.now + EXIT_TIME
         step(nil)
         step(poll(LOAN_TIME)) until @stopped || idle? || Ticketing.now >= give_up_at
-        @observer.interrupted(releases_too: true)
+        @observer.give_up_waits(releases_too: true)
       end
 
       def step_at_exit

@@ -52,6 +52,7 @@ module Ticketing
         output = connection.output
         return if output.empty? || @state != :ready
 
+        leave_to_kernel if connection.has_notes
         written = @stream.write_nonblock(output, exception: false)
         written = 0 if written.is_a?(Symbol)
         @blocked = written < output.bytesize
@@ -83,6 +84,13 @@ module Ticketing
       end
 
       private
+
+      # The end of the connection releases locks. Ruby closes its sockets at the exit in no fixed order, perhaps before
+      # it flushes a file, so a descriptor that Ruby never closes keeps the connection open.
+      def leave_to_kernel
+        @duplicate ||= @socket.dup
+        @duplicate.autoclose = false
+      end
 
       def shut_down
         @socket.shutdown

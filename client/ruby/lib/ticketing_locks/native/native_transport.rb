@@ -61,15 +61,6 @@ module Ticketing
         @engine.wait_for(gate)
       end
 
-      # Ruby also runs finalizers at the very end of the program: after all at_exit handlers, and after the ensure
-      # clauses of all threads. No work runs under a lock any more, so this is when the locks are released.
-      def finish(_object_id)
-        return super if Thread.main.alive? || forked?
-
-        @monitor.synchronize { close }
-        join
-      end
-
       def join
         @engine.join unless forked?
       end
@@ -94,16 +85,6 @@ module Ticketing
           next unless lock
 
           failure ? lock.hear(failure.outcome, explain(failure, lock), failure.cause) : lock.released
-        end
-      end
-
-      # The program is exiting, and nobody will answer a thread that already sleeps.
-      def interrupted(releases_too: false)
-        @monitor.synchronize do
-          @locks.values.select { |lock| releases_too ? lock.awaits_answer? : !lock.token }.each do |lock|
-            lock.abandon
-            lock.hear("lost", nil)
-          end
         end
       end
 
@@ -138,6 +119,10 @@ module Ticketing
 
       def shut_down
         @engine.close
+      end
+
+      def release_at_close
+        @engine.release_at_close
       end
 
       def resume

@@ -58,8 +58,17 @@ module Ticketing
 
       # Has all listeners give back what they have asked for.
       def close(now)
-        listeners = tickers.keys | (@unsettled.keys + @held.keys).map(&:listener)
         listeners.each { |listener| listener.close(now) }
+      end
+
+      # Has all listeners stop asking, and has the server note the release of their grants, which stay held.
+      def release_at_close(now)
+        listeners.filter_map { |listener| listener.stop_at_exit(now) }.each do |grant|
+          release = Release.new(nil, grant, grant.token, now + Releases::RELEASE_TIME)
+          release.at_close = true
+          @releases.start(release, now)
+        end
+        wake_by(now + Releases::RESEND_AFTER)
       end
 
       # Returns whether no request waits to be sent or answered.
@@ -101,6 +110,8 @@ module Ticketing
       end
 
       private
+
+      def listeners = tickers.keys | (@unsettled.keys + @held.keys).map(&:listener)
 
       def sweep(now)
         router.reprieve_until = now + STALL if now > @wake_at + STALL
@@ -192,6 +203,7 @@ module Ticketing
         case reply.op
         when Wire::GRANTED then handle_grant(connection, reply, now)
         when Wire::RELEASED, Wire::NOT_HELD then wake_by(now) if @releases.answered(connection, reply, now)
+        when Wire::NOTED then @releases.noted(reply)
         when Wire::TIMEOUT, Wire::BUSY, Wire::ERROR then handle_refusal(connection, reply, now)
         when Wire::PONG then handle_pong(connection, reply, now)
         when Wire::MOVED

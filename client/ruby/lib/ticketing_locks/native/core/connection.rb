@@ -53,7 +53,10 @@ module Ticketing
       attr_reader :acquires, :output
       # +longest_lease_millis+ is nil until the node has told it while it served. Acquires wait for that.
       attr_reader :opened_at, :reads_age, :longest_lease_millis
-      attr_accessor :welcome, :serves, :closed, :unread, :wrote_at, :read_at
+      # +takes_notes+ says whether the node knows the release at close, and is nil until its pong. +has_notes+ says that
+      # one has been sent, so that the end of this connection would release a lock.
+      attr_reader :takes_notes
+      attr_accessor :has_notes, :welcome, :serves, :closed, :unread, :wrote_at, :read_at
 
       def initialize(peer, target, written_secret)
         @peer = peer
@@ -76,6 +79,7 @@ module Ticketing
 
       def take_features(features)
         @reads_age = features.anybits?(Wire::FEATURE_AGE)
+        @takes_notes = features.anybits?(Wire::FEATURE_RELEASE_AT_CLOSE)
         # A node that is still joining may not know the longest lease.
         @longest_lease_millis = (features >> 32).nonzero? || Wire::MAX_LEASE_MILLIS if serves
       end

@@ -57,6 +57,12 @@ module Ticketing
         @acquire.token ? release(now) : cancel(now)
       end
 
+      # Stops asking. Returns the grant that the end of the process must release, or nil.
+      def stop_at_exit(now)
+        cancel(now)
+        @acquire if @acquire.token && !@left_to_lease
+      end
+
       def acquire_settled(acquire, _now)
         return finish(acquire.failure) if acquire.failure
 

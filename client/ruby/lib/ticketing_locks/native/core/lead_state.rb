@@ -58,6 +58,15 @@ module Ticketing
         @phase == :campaigning ? cancel(now) : release(now)
       end
 
+      # The lead is not extended any more, because its next key would have no release at close.
+      def stop_at_exit(now)
+        cancel(now)
+        return if @left_to_lease || @phase == :ending
+
+        leave_to_lease(now)
+        @held
+      end
+
       # Does what is due, and returns when to call it again.
       def tick(now)
         check_deadline(now)

@@ -8,6 +8,8 @@ module Ticketing
       attr_reader :listener, :acquire, :owner
       # +connection+ carries the current attempt. +earlier+ is nil until an attempt is left without an answer.
       attr_accessor :token, :give_up_at, :retry_at, :connection, :earlier, :settled, :failure
+      # The server only notes such a release, and carries it out when the connection ends.
+      attr_accessor :at_close
 
       def initialize(listener, acquire, token, give_up_at)
         @listener = listener
@@ -80,6 +82,12 @@ module Ticketing
         !release.settled
       end
 
+      # Takes "noted". An ordinary release may have replaced the release at close meanwhile.
+      def noted(reply)
+        release = @by_owner[reply.owner]
+        settle(release, nil) if release&.at_close
+      end
+
       # Takes a busy or error reply, which answers the oldest open attempt on its connection.
       def refused(connection, reply, now)
         release = @by_owner[reply.owner]
@@ -140,8 +148,12 @@ module Ticketing
         release.connection = route
         release.retry_at = route ? now + RESEND_AFTER : now
         return unless route
+        # With an older server, the lock is left to its lease.
+        return settle(release, nil) if release.at_close && !route.takes_notes
 
-        route.output << Wire.release(release.acquire.key, release.owner, release.token)
+        route.has_notes = true if release.at_close
+        operation = release.at_close ? Wire::RELEASE_AT_CLOSE : Wire::RELEASE
+        route.output << Wire.release(release.acquire.key, release.owner, release.token, operation)
         route.wrote_at = now
       end
 
@@ -150,7 +162,7 @@ module Ticketing
       def choose_route(release)
         chosen = nil
         @router.routes.each do |route|
-          next if route.acquires.key?(release.owner)
+          next if route.acquires.key?(release.owner) || (release.at_close && route.takes_notes.nil?)
 
           chosen = route if chosen.nil? || chosen == release.connection
         end

@@ -4,14 +4,15 @@ module Ticketing
   module Native
     # The frames of the client protocol, version 1. docs/reference/protocol.md has their layout.
     module Wire
-      ACQUIRE, RELEASE, PING = "ARP".bytes
-      GRANTED, TIMEOUT, RELEASED, NOT_HELD, BUSY, ERROR, MOVED, PONG = "ATRNBEMP".bytes
+      ACQUIRE, RELEASE, RELEASE_AT_CLOSE, PING = "ARCP".bytes
+      GRANTED, TIMEOUT, RELEASED, NOT_HELD, NOTED, BUSY, ERROR, MOVED, PONG = "ATRNCBEMP".bytes
 
       HEADER_BYTES = 24
       WITHDRAWAL_TOKEN = 0
       RECALL_TOKEN = (2**64) - 1
       FEATURES_OWNER = (2**64) - 1
       FEATURE_AGE = 1
+      FEATURE_RELEASE_AT_CLOSE = 2
       MAX_AGE_MILLIS = 3_600_000
       MAX_LEASE_MILLIS = 250_000
 
@@ -38,8 +39,8 @@ module Ticketing
         [ACQUIRE, key.bytesize, wait_millis, owner, lease_millis, age_millis, key].pack("CCxxNQ>NNa*")
       end
 
-      def self.release(key, owner, token)
-        [RELEASE, key.bytesize, owner, token, key].pack("CCx6Q>Q>a*")
+      def self.release(key, owner, token, operation = RELEASE)
+        [operation, key.bytesize, owner, token, key].pack("CCx6Q>Q>a*")
       end
 
       def self.ping(owner)
