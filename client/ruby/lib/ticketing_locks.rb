@@ -620,11 +620,12 @@ module Ticketing
       ["the lead was lost before the release", *reason].join(": ")
     end
 
-    # The limit counts from the grant, which reaches this object a moment later.
+    # The limit counts from the grant, which reaches this object a moment later, and never precedes the request. The
+    # pipe rounds its times down to milliseconds.
     def at_limit?
       return false if request.limit.nil? || @outcome != "ended" || @detail || @cut_early
 
-      @ends >= @granted_at + request.limit - 1
+      @ends + 0.001 >= [@granted_at - 1, *@began].max + request.limit
     end
   end
 

@@ -17,7 +17,7 @@ module Answers
 
   def self.describe(error)
     case error
-    when Ticketing::Timeout then format("timeout %.3f", error.left)
+    when Ticketing::Timeout then "timeout #{format('%.3f', error.left)} #{error.message}"
     when Ticketing::Unknown then format("unknown %.3f", error.left)
     when Ticketing::NotHeld then "not-held #{error.message}"
     when Ticketing::Unconfirmed then "unconfirmed"
@@ -64,7 +64,7 @@ class Request
 
   def finish = conclude(:finish)
   def fail = conclude(:fail)
-  def time = "time #{@held.left}"
+  def time = @lock ? "time #{@lock.left}" : "not-held"
 
   def cancel
     @thread.raise(Cancelled) unless @held
@@ -96,7 +96,7 @@ class Request
   end
 
   def hold(lock)
-    @held = lock
+    @lock = @held = lock
     @told = deadline(lock)
     Answers.say(@id, "granted", lock.token, format("%.3f", @told))
     lock.on_end { Answers.say(@id, "ended") if @held }
@@ -104,7 +104,7 @@ class Request
   end
 
   def work(run)
-    @held = run
+    @lock = @held = run
     Answers.say(@id, "running", run.token, run.round.to_i, run.name)
     run.on_end { Answers.say(@id, "ended") if @held }
     raise JobError if @verdicts.pop == :fail
@@ -177,6 +177,8 @@ class Driver
     in_memory = settings["TICKETING_TRANSPORT"] == "memory"
     @clients[name] = in_memory ? Ticketing::MemoryLocks.new : Ticketing::Locks.new(settings)
     "opened"
+  rescue ArgumentError => e
+    "invalid #{e.message}"
   end
 end
 
