@@ -50,7 +50,8 @@ class LocksTest < Minitest::Test
   def test_not_held_says_why
     assert_match(/released by force/, assert_raises(Ticketing::NotHeld) { @locks.lock("not-held") { nil } }.message)
     assert_match(/lead was lost/, assert_raises(Ticketing::NotHeld) { @locks.lead("not-held") { nil } }.message)
-    late = @locks.lock("not-held", lease: 0) # The fake grants it.
+    late = @locks.lock("not-held", lease: 3)
+    eventually { late.left.zero? }
     assert_match(/lease ended/, assert_raises(Ticketing::NotHeld) { late.release }.message)
   end
 

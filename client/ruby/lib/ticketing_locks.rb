@@ -928,7 +928,7 @@ module Ticketing
     # Returns whether one of the locks holds the key that +request+ asks for.
     def holds?(request)
       key = request.key.b
-      @locks.values.any? { |lock| lock.token && lock.request.leads == request.leads && lock.key.b == key && lock.expire }
+      @locks.values.any? { |lock| lock.request.leads == request.leads && lock.key.b == key && lock.expire }
     end
 
     # The program is exiting, and nobody will answer a thread that already sleeps. The monitor is not held.
@@ -1308,7 +1308,7 @@ module Ticketing
         name = variable_of(keyword)
         next if word_of(ENV[name].to_s).empty?
 
-        raise ArgumentError, "#{name} is empty, and would hide that of the environment: give a value, or nil to unset it"
+        raise ArgumentError, "#{name} is empty, and would hide the environment's: give a value, or nil to unset it"
       end
     end
 

@@ -30,7 +30,7 @@ module Behaviour
 
   def test_lease_ends
     3.times { locks.lock(key, wait: PATIENCE) { nil } } # The next lock goes through a loan.
-    lock = locks.lock(key, lease: 1)
+    lock = locks.lock(key, lease: 2)
     await_end(lock)
     assert_match(/lease ended/, assert_raises(Ticketing::NotHeld) { lock.release }.message)
     assert_free

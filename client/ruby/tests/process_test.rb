@@ -290,6 +290,7 @@ module InsideAProcess
 
   def test_blocked_runtime
     run_program(<<~'RUBY') do |output|
+      locks.lock("#{key}-connect") { nil }
       lead, lock = locks.lead(key, lease: 3), locks.lock(key, lease: 3)
       puts "holding"
       Process.kill(:STOP, $$)
@@ -307,7 +308,7 @@ module InsideAProcess
     assert_prints "0.0 NotHeld\n", <<~'RUBY', before: frozen
       ended = Queue.new
       locks.lock("#{key}-connect") { nil }
-      lock = locks.lock(key, lease: 1)
+      lock = locks.lock(key, lease: 2)
       lock.on_end { ended << true }
       ended.pop
       puts "#{lock.left} #{outcome { lock.release }}"
@@ -366,12 +367,13 @@ class ChildProcessTest < Case
     RUBY
   end
 
-  # The binary never reports the end of "silent", so the client has only its own clock.
+  # The binary never reports the end of a lead, so the client has only its own clock.
   def test_fake_clocks
     frozen = "Process.singleton_class.prepend(Module.new { def clock_gettime(*) = 1.0 }); def Time.now = at(0)"
     assert_prints "0.0 NotHeld\n", <<~'RUBY', before: frozen
       ended = Queue.new
-      lead = locks.lead("silent")
+      locks.lock("token-1") { nil }
+      lead = locks.lead("token-1", lease: 2)
       lead.on_end { ended << true }
       ended.pop
       puts "#{lead.left} #{outcome { lead.release }}"
