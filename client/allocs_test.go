@@ -28,18 +28,16 @@ func TestAllocations(t *testing.T) {
 const tlsAllocations = 4
 
 func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, ofTLS float64) {
-	b, err := New(Config{Addrs: []string{listen(t, serve)}, Token: testToken, TLS: config})
+	connected := make(chan struct{}, 2)
+	hooks := Hooks{Connect: func(string, time.Duration) { connected <- struct{}{} }}
+	b, err := New(Config{Addrs: []string{listen(t, serve)}, Token: testToken, TLS: config, Hooks: hooks})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	if err := b.WaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	// A single address gets two connections, and the handshake of the second would be counted.
-	for b.Stats().Serving < 2 {
-		time.Sleep(time.Millisecond)
-	}
+	// A single address gets two connections, and the handshake of the second must not be counted.
+	<-connected
+	<-connected
 	const key, wait, lease = "order-1234567890", time.Second, 10 * time.Second
 	ctx := t.Context() // one that can end, as most can
 	release := func(ticket *Ticket, err error) error {
