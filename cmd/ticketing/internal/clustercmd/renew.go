@@ -11,6 +11,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/ticketing/internal/cli"
+	"ticketing.internal/tlsconf"
 )
 
 // RenewCommand returns the command `ticketing cluster renew`.
@@ -23,7 +24,7 @@ func RenewCommand() *cli.Command {
 		Details: `FOLDER is the folder that ticketing cluster init wrote. Each certificate in it gets a new
 key and new dates, signed by the certificate authorities (CAs) in FOLDER/operator. The CAs, secrets and variables do not
 change, so old and new certificates work together. A certificate cannot outlast its CA, and the command warns if it has
-to shorten one.
+to shorten one. Each file keeps its owner, group and permissions, and symbolic links stay.
 
 This command contacts no node. Afterwards, copy the .crt and .key files to their machines, and restart the nodes one
 after another.
@@ -61,7 +62,7 @@ copy the files to all nodes and clients before you continue.`,
 		if err != nil {
 			return cli.WithExit(cli.ExitConfig, err)
 		}
-		if err := replaceFiles(r.changes); err != nil {
+		if err := replaceFiles(r.changes, &r.warnings); err != nil {
 			return err
 		}
 		err = p.Print(r.report.String())
@@ -132,6 +133,7 @@ func (r *renewal) authorityOf(f certificateFile) *authority {
 
 // planCertificates issues a successor for each certificate that the operator's CAs trust.
 func (r *renewal) planCertificates(now time.Time, lifetime time.Duration) error {
+	successors := map[string]tlsconf.KeyPair{} // by the old certificate, which links may show in several folders
 	for _, f := range r.certificates {
 		if f.first.IsCA {
 			continue
@@ -141,15 +143,19 @@ func (r *renewal) planCertificates(now time.Time, lifetime time.Duration) error 
 			fmt.Fprintf(&r.warnings, "%s is not renewed: it is from another CA\n", f.path)
 			continue
 		}
-		pair, err := ca.issue(subjectOf(f.first), now, lifetime)
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.path, err)
+		pair, known := successors[string(f.first.Raw)]
+		if !known {
+			var err error
+			if pair, err = ca.issue(subjectOf(f.first), now, lifetime); err != nil {
+				return fmt.Errorf("%s: %w", f.path, err)
+			}
+			successors[string(f.first.Raw)] = pair
 		}
 		issued, err := parseCertificates(pair.Cert)
 		if err != nil {
 			return err
 		}
-		r.changes = append(r.changes, changeOfKey(keyBeside(f.path), pair.Key), changeOfCertificate(f.path, pair.Cert))
+		r.changes = append(r.changes, fileChange{keyBeside(f.path), pair.Key}, fileChange{f.path, pair.Cert})
 		fmt.Fprintf(&r.report, "%s: valid until %s\n", f.path, formatTime(issued[0].NotAfter))
 	}
 	warnIfShortened(&r.warnings, now, lifetime, r.cas[serverCAFile], r.cas[nodeCAFile])

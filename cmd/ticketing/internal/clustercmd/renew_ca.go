@@ -22,6 +22,11 @@ func (r *renewal) planNewCAs(from string, now time.Time) error {
 		if next == nil {
 			continue
 		}
+		key := keyBeside(filepath.Join(r.dir, "operator", name))
+		if target := realPath(key); filepath.Dir(target) != realPath(filepath.Dir(key)) {
+			return fmt.Errorf("%s is a link to %s, and --new-ca would overwrite that key, which others may need: "+
+				"replace the link with a copy", key, target)
+		}
 		trusted := slices.Clone(next.trusted)
 		for _, old := range r.cas[name].trusted {
 			if !slices.ContainsFunc(trusted, old.Equal) {
@@ -30,7 +35,7 @@ func (r *renewal) planNewCAs(from string, now time.Time) error {
 		}
 		// The key is replaced last. If the command is interrupted before that, the old CA still issues.
 		r.planTrust(name, trusted)
-		r.changes = append(r.changes, changeOfKey(keyBeside(filepath.Join(r.dir, "operator", name)), next.key()))
+		r.changes = append(r.changes, fileChange{key, next.key()})
 		fmt.Fprintf(&r.report, "%s: added the CA %q, valid until %s\n",
 			name, next.certificate.Subject.CommonName, formatTime(next.firstToExpire().NotAfter))
 	}
@@ -98,7 +103,7 @@ func (r *renewal) planTrust(name string, trusted []*x509.Certificate) {
 		switch {
 		case filepath.Base(f.path) != name:
 		case slices.ContainsFunc(r.cas[name].trusted, f.first.Equal):
-			r.changes = append(r.changes, changeOfCertificate(f.path, encodeCertificates(trusted...)))
+			r.changes = append(r.changes, fileChange{f.path, encodeCertificates(trusted...)})
 		default:
 			fmt.Fprintf(&r.warnings, "%s is not changed: it has another CA than the operator's file\n", f.path)
 		}
