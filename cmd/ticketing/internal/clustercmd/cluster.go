@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ticketing.internal/auth"
@@ -107,10 +109,25 @@ func peerAddresses(env auth.Environment, flagged cli.ListFlag) ([]string, error)
 
 // clusterSecrets reads the cluster secrets of the environment.
 func clusterSecrets(p *cli.Process) (*auth.ClusterSecrets, error) {
-	secrets, err := config.ClusterSecretsFromEnv(p.Env(), auth.ReadSecretFile)
+	read := sync.OnceValues(func() ([]byte, error) { // A pipe can be read only once.
+		return auth.ReadSecretFile(auth.CleanPath(p.Env()["TICKETING_CLUSTER_SECRET_FILE"]))
+	})
+	files := func(string) ([]byte, error) { return read() }
+	list, _, _ := p.Env().Secrets("TICKETING_CLUSTER_SECRET", files)
+	warnOfSuspects(p.Stderr, "TICKETING_CLUSTER_SECRET", list)
+	secrets, err := config.ClusterSecretsFromEnv(p.Env(), files)
 	if secrets == nil && err == nil {
 		err = errors.New("TICKETING_CLUSTER_SECRET is not set: set it to the secret that the nodes have, " +
 			"or load operator.env. For a new cluster, ticketing gen-token makes one")
 	}
 	return secrets, cli.WithExit(cli.ExitConfig, err)
+}
+
+// warnOfSuspects names the secrets of a variable that were probably written with more than was meant.
+func warnOfSuspects(w io.Writer, variable string, secrets []string) {
+	for i, secret := range secrets {
+		if why := auth.SuspectSecret(secret); why != "" {
+			fmt.Fprintf(w, "warning: %s: secret %d of %d %s\n", variable, i+1, len(secrets), why)
+		}
+	}
 }

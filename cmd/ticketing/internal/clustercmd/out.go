@@ -63,7 +63,7 @@ func (f *initFolders) run(
 		return cli.UsageError("--tls goes with --out, and --client-certificates with both")
 	}
 	now := time.Now()
-	s, err := newSetup(env, f.tls, now)
+	s, err := newSetup(env, f.tls, now, p.Stderr)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ type replacementFolder struct {
 
 // run writes the folder first, and adds the credential last: a folder that cannot be written leaves the cluster alone.
 func (r *replacementFolder) run(ctx context.Context, p *cli.Process, client *control.Client, peerFlag string) error {
-	s, err := existingSetup(p.Env())
+	s, err := existingSetup(p.Env(), p.Stderr)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/netip"
@@ -53,7 +54,7 @@ func sharedSettings() []string {
 }
 
 // readSetup returns the secrets and settings that env has.
-func readSetup(env auth.Environment) (*clusterSetup, error) {
+func readSetup(env auth.Environment, warnings io.Writer) (*clusterSetup, error) {
 	s := &clusterSetup{secrets: map[string][]string{}, settings: map[string]string{}}
 	for _, name := range sharedSettings() {
 		if value := auth.CleanValue(env[name]); value != "" {
@@ -76,6 +77,7 @@ func readSetup(env auth.Environment) (*clusterSetup, error) {
 		if err != nil {
 			return nil, cli.WithExit(cli.ExitConfig, err)
 		}
+		warnOfSuspects(warnings, secret.variable, list)
 		if len(list) > 0 {
 			s.secrets[secret.file], s.reused = list, append(s.reused, secret.variable)
 		}
@@ -84,8 +86,8 @@ func readSetup(env auth.Environment) (*clusterSetup, error) {
 }
 
 // newSetup returns the setup of a new cluster. What env lacks is made.
-func newSetup(env auth.Environment, withTLS bool, now time.Time) (*clusterSetup, error) {
-	s, err := readSetup(env)
+func newSetup(env auth.Environment, withTLS bool, now time.Time, warnings io.Writer) (*clusterSetup, error) {
+	s, err := readSetup(env, warnings)
 	if err != nil {
 		return nil, err
 	}
@@ -116,8 +118,8 @@ func newSetup(env auth.Environment, withTLS bool, now time.Time) (*clusterSetup,
 }
 
 // existingSetup returns the setup of the cluster whose operator has env.
-func existingSetup(env auth.Environment) (*clusterSetup, error) {
-	s, err := readSetup(env)
+func existingSetup(env auth.Environment, warnings io.Writer) (*clusterSetup, error) {
+	s, err := readSetup(env, warnings)
 	if err != nil {
 		return nil, err
 	}
