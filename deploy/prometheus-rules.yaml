@@ -150,6 +150,16 @@ groups:
           description: 'The log of the server shows the addresses of these clients. Find out which programs they are.'
           runbook: docs/operation/runbook.md#failed-proofs-wrong-releases-or-full-handshakes
 
+      # The nodes themselves wait for 3 minutes before they report a difference.
+      - alert: TicketingSecretsDiffer
+        expr: max by (job) (ticketing_secrets_differ) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The nodes of {{ $labels.job }} accept different client secrets'
+          description: 'Run `ticketing status` to see which seats differ. Give all nodes the same TICKETING_TOKEN.'
+          runbook: docs/operation/runbook.md#the-nodes-accept-different-secrets
+
       # A certificate that is made for a day is renewed within the day: what counts is also the last quarter of its life.
       # For a CA, that exception holds only if it is made for a week or less.
       - alert: TicketingCertificateEnds

@@ -25,6 +25,8 @@ const (
 
 	ControlStartOver ControlKind = 13 // Self: like ControlRestart, but also obeyed by a node that hears a leader
 	ControlNote      ControlKind = 14 // Self: the newcomer whose replacement the node is to note on its disk
+
+	ControlCompareSecrets ControlKind = 15 // Question: does the node accept the same client secrets as the asker?
 )
 
 var controlNames = []string{
@@ -44,6 +46,8 @@ var controlNames = []string{
 
 	ControlStartOver: "start over",
 	ControlNote:      "note",
+
+	ControlCompareSecrets: "compare secrets",
 }
 
 // String returns the kind's name.
@@ -55,7 +59,7 @@ func (k ControlKind) AllowedIn(role PeerRole) bool {
 	switch k {
 	case ControlStatus:
 		return role == PeerRoleControl || role == PeerRoleJoin
-	case ControlAdmit, ControlRejoin, ControlStop, ControlNote:
+	case ControlAdmit, ControlRejoin, ControlStop, ControlNote, ControlCompareSecrets:
 		return role == PeerRoleJoin
 	}
 	return role == PeerRoleControl
@@ -85,6 +89,8 @@ type ControlRequest struct {
 	TakeTurn    bool // a yes is the seat's turn to stop
 	Everybody   bool // the node that is asked, and every other that is, may stop without asking
 	AskAgain    bool // takes Everybody back
+
+	Question string // the asker's part in a comparison of secrets, at most MaxText bytes
 }
 
 func (r *ControlRequest) fill(f *form) {
@@ -105,6 +111,8 @@ func (r *ControlRequest) fill(f *form) {
 		f.flags(&r.TakeTurn, &r.Everybody, &r.AskAgain)
 	case ControlStop, ControlRestart, ControlStartOver, ControlNote:
 		f.values(&r.Self)
+	case ControlCompareSecrets:
+		text[uint8](f, &r.Question)
 	case ControlAdmit:
 		f.values(&r.Self)
 		text[uint8](f, &r.PeerAddr)
@@ -158,7 +166,7 @@ type ControlReply struct {
 	Member        PeerPair // prepare: its NodeID; admit, rejoin: the newcomer's pair; stop: the leader that says yes, or who is waited for
 	PeerAddr      string   // that the newcomer is bound to
 	ExpiresMillis int64    // end of the join credential, Unix milliseconds
-	Data          []byte   // status: JSON; survey: the report; aliases the buffer that it was decoded from
+	Data          []byte   // status: JSON; survey, compare secrets: the answer; aliases the decoded buffer
 }
 
 func (r *ControlReply) fill(f *form) {

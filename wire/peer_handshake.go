@@ -9,7 +9,7 @@ const (
 	PeerVersionRoster = 3
 	// PeerVersionBootstrap is the first with the requests bootstrap and restart, and with the longer answer to a survey.
 	PeerVersionBootstrap = 4
-	// PeerVersionMajority is the first with marked rosters, and with the requests note and start over.
+	// PeerVersionMajority is the first with marked rosters, and with the requests note, start over and compare secrets.
 	PeerVersionMajority = 5
 )
 

@@ -12,8 +12,9 @@ func TestRequestsOfAMarkedRoster(t *testing.T) {
 	self := PeerPair{NodeID: 2, Incarnation: [16]byte{0xaa}}
 	const member = "00000002" + "aa000000000000000000000000000000"
 	for body, want := range map[string]*ControlRequest{
-		"0d" + member: {Kind: ControlStartOver, Self: self},
-		"0e" + member: {Kind: ControlNote, Self: self},
+		"0d" + member:   {Kind: ControlStartOver, Self: self},
+		"0e" + member:   {Kind: ControlNote, Self: self},
+		"0f" + "02abcd": {Kind: ControlCompareSecrets, Question: "\xab\xcd"},
 	} {
 		encoded := AppendControlRequest(nil, want)
 		got, err := DecodeControlRequest(encoded)

@@ -27,7 +27,7 @@ After SIGTERM or SIGINT, the server accepts no new connections or locks. It exit
 locks, or after TICKETING_DRAIN_TIMEOUT. A node of a cluster first keeps serving until the other nodes can do without
 it, for at most TICKETING_STOP_PATIENCE. Each further signal skips one of these waits.
 
-After SIGHUP, the server reads its certificates and secret files again.
+The server notices changed certificates and secret files by itself, within two seconds. SIGHUP makes it read them now.
 
 With TICKETING_WHEN_EMPTY=wait, a node that needs a new process restarts itself instead of exiting. It keeps its process
 id and its version.`,

@@ -263,6 +263,13 @@ var raftMetrics = []metric{
 		writeRefoundable},
 	{"ticketing_refounded_timestamp_seconds", "", "gauge", "when this cluster took the place of a lost cluster; 0 if it did not",
 		writeRefounded},
+	{"ticketing_secrets_differ", "seat", "gauge",
+		"1 for each seat that has accepted other client secrets than this node for 3 minutes or more",
+		func(x *exposition, s *scrape) {
+			for _, seat := range s.Raft.SecretsDifferFrom {
+				x.put(1, strconv.Itoa(seat))
+			}
+		}},
 }
 
 func writeRefoundable(x *exposition, s *scrape) {

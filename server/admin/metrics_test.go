@@ -32,6 +32,7 @@ func busySource() *quietSource {
 	m.Raft = &engine.RaftMetrics{
 		Role: "leader", Leads: true, StopTurn: 2, FailuresTolerated: 1, Peers: []engine.PeerMetrics{{Seat: 2, Lag: 5}, {Seat: 3, Silent: second / 2}},
 	}
+	m.Raft.SecretsDifferFrom = []int{3}
 	return s
 }
 

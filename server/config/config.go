@@ -61,7 +61,7 @@ type Config struct {
 	// calls it before it returns for that reason, and does not tell the service manager that the service stops.
 	OnRestart func() `json:"-"`
 
-	// Where the secrets came from; empty: from the environment itself. They are read again on SIGHUP.
+	// Where the secrets came from; empty: from the environment itself. They are read again while a server runs.
 	tokenFile, adminTokenFile string
 	writtenTokens             writtenForms
 

@@ -3,7 +3,7 @@
 //
 // What comes in is an environment and the files that it names. What goes out is a Config, all that
 // is wrong with it in one Error, and what a node is made of (node.Config, cluster.Start). Nothing
-// here outlives the start but the secrets, which are read again on SIGHUP.
+// here outlives the start but the secrets, whose files are read again while a server runs.
 //
 // Start with config.go, then variables.go, which has the table. env.go reads an environment by it,
 // check.go judges the whole, and node.go turns it into what a node needs.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"io"
@@ -81,6 +82,11 @@ func readCredentials(k *Cluster) (given cluster.Credentials) {
 		return given
 	}
 	unusable := func(name string, err error) {
+		if errors.Is(err, auth.ErrCredentialSecret) {
+			for _, line := range suspects("TICKETING_CLUSTER_SECRET", k.Secrets) {
+				err = fmt.Errorf("%w (%s)", err, line)
+			}
+		}
 		if err != nil {
 			given.Unusable = append(given.Unusable, fmt.Errorf("%s: %w", name, err))
 		}

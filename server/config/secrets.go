@@ -111,20 +111,39 @@ func (w writtenForms) accepted(secrets []Secret) [][]byte {
 // secretWarnings names the secrets that were probably written with more than was meant.
 func (c *Config) secretWarnings() (lines []string) {
 	for _, v := range c.variables() {
-		var secrets []Secret
-		switch s, _ := v.value.(secretValue); {
-		case s.list != nil:
-			secrets = *s.list
-		case s.one != nil:
-			secrets = []Secret{*s.one}
-		}
-		for i, secret := range secrets {
-			if why := auth.SuspectSecret(string(secret)); why != "" {
-				lines = append(lines, fmt.Sprintf("%s: secret %d of %d %s", v.name, i+1, len(secrets), why))
-			}
+		s, _ := v.value.(secretValue)
+		lines = append(lines, suspects(v.name, s.secrets())...)
+	}
+	return lines
+}
+
+func suspects(variable string, secrets []Secret) (lines []string) {
+	for i, secret := range secrets {
+		if why := auth.SuspectSecret(string(secret)); why != "" {
+			lines = append(lines, fmt.Sprintf("%s: secret %d of %d %s", variable, i+1, len(secrets), why))
 		}
 	}
 	return lines
+}
+
+// secrets returns the secrets in force. The zero value has none.
+func (v secretValue) secrets() []Secret {
+	switch {
+	case v.list != nil:
+		return *v.list
+	case v.one != nil:
+		return []Secret{*v.one}
+	}
+	return nil
+}
+
+// accepted returns the secrets in force, followed by their written forms.
+func (v secretValue) accepted() [][]byte {
+	var written writtenForms
+	if v.written != nil {
+		written = *v.written
+	}
+	return written.accepted(v.secrets())
 }
 
 // isCredential reports whether text has the form of a credential that begins with kind.
@@ -146,28 +165,4 @@ func (v secretValue) String() string {
 		text += fmt.Sprintf(" from %q", *v.file)
 	}
 	return text
-}
-
-// ReloadSecrets reads the secrets that came from files again. On an error, which names what is wrong, c stays as it is.
-func (c *Config) ReloadSecrets() error { return c.reloadSecrets(auth.ReadRegularSecretFile) }
-
-func (c *Config) reloadSecrets(files auth.FileReader) error {
-	fresh := *c
-	problems := &Error{}
-	for _, v := range fresh.variables() {
-		s, ok := v.value.(secretValue)
-		// A credential counts at the start alone, and its file may well be gone.
-		if !ok || *s.file == "" || s.credential != "" {
-			continue
-		}
-		if _, err := s.read(v.name, auth.Environment{v.name + "_FILE": *s.file}, files); err != nil {
-			problems.add("%v", err)
-		}
-	}
-	fresh.check(problems)
-	if err := problems.orNil(); err != nil {
-		return err
-	}
-	*c = fresh
-	return nil
 }

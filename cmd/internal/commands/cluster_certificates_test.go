@@ -150,9 +150,6 @@ func (m *machines) follow(commands string) {
 		case "restart":
 			m.restart(seat)
 			fmt.Fprintln(answers)
-		case "reload":
-			m.nodes[seat-1].Signal(syscall.SIGHUP)
-			fmt.Fprintln(answers)
 		}
 	}
 }

@@ -33,6 +33,8 @@ var mayImport = map[string][]string{
 		"server/node/restart", "server/node/peer", "server/node/engine",
 	},
 
+	"server/internal/comparison": {}, // it draws randomness, so the node gets it through an interface
+
 	// Around it: what waits.
 	"server/config":  {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
 	"server/network": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},

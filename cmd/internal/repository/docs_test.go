@@ -161,8 +161,8 @@ func TestEachAlertHasItsPartOfTheRunbook(t *testing.T) {
 		parts[anchors("## " + part)[0]] = part
 	}
 	alerts := strings.Split(rules, "- alert: ")[1:]
-	if len(alerts) != 11 {
-		t.Errorf("%d alerts, want 11", len(alerts))
+	if len(alerts) != 12 {
+		t.Errorf("%d alerts, want 12", len(alerts))
 	}
 	for _, alert := range alerts {
 		name, _, _ := strings.Cut(alert, "\n")

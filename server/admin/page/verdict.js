@@ -33,7 +33,7 @@ function clientsOf(top) {
 const problem = (tone, title, text, advice) => ({ tone, title, text, advice })
 
 function judge(status, top) {
-  const problems = [emptyNode, quorum, refounding, absentNodes, disks, limits, greedyClients, stalls]
+  const problems = [emptyNode, quorum, refounding, absentNodes, disks, secrets, limits, greedyClients, stalls]
     .flatMap(rule => [...rule(status, top)])
   const since = `${between(status.ready_since, status.now)}, since ${instant(status.ready_since)}`
 
@@ -142,6 +142,14 @@ function* disks(status) {
     if (!member.disk_failing || member.node_id === status.node_id) continue
     yield problem('bad', `The disk of seat ${member.seat} is full or cannot be written`,
       `${member.client_addr} still runs, but it may not come back after a restart.`, advice)
+  }
+}
+
+function* secrets(status) {
+  for (const seat of status.secrets_differ_from ?? []) {
+    yield problem('warn', `Seat ${seat} accepts different client secrets than this node`,
+      'After a failover, clients may be refused, or a retired secret may work again.',
+      'Give all nodes the same secrets in TICKETING_TOKEN.')
   }
 }
 

@@ -248,6 +248,23 @@ tests:
               description: *refused
               runbook: *refused_page
 
+  - name: seat 3 has another client secret for ten minutes
+    interval: 15s
+    input_series:
+      - {series: 'ticketing_secrets_differ{job="ticketing", instance="a", seat="3"}', values: '_x12 1x27 stale'}
+      - {series: 'ticketing_secrets_differ{job="ticketing", instance="c", seat="1"}', values: '_x12 1x27 stale'}
+    alert_rule_test:
+      - {alertname: TicketingSecretsDiffer, eval_time: 2m}
+      - alertname: TicketingSecretsDiffer
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: ticketing, severity: warning}
+            exp_annotations:
+              summary: The nodes of ticketing accept different client secrets
+              description: 'Run `ticketing status` to see which seats differ. Give all nodes the same TICKETING_TOKEN.'
+              runbook: docs/operation/runbook.md#the-nodes-accept-different-secrets
+      - {alertname: TicketingSecretsDiffer, eval_time: 11m}
+
   - name: disks that fail, hang or are full
     interval: 15s
     input_series:

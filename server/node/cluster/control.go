@@ -41,6 +41,8 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 			version = from.Version
 		}
 		answer(m.surveyReply(version))
+	case wire.ControlCompareSecrets:
+		answer(m.secretsReply(request.Question))
 	case wire.ControlFound:
 		m.handle(entry.SuccessorOffered{Request: request, Asker: answer})
 	case wire.ControlBootstrap:

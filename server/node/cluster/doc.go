@@ -15,4 +15,5 @@
 //	note.go, slots.go                what must be on the disks before a replacement, and before a commit
 //	loss.go, report.go               whether a lost cluster can be refounded, and what a node answers to that question
 //	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
+//	client_secrets.go                whether the other seats accept the same secrets from clients
 package cluster

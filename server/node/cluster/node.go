@@ -55,6 +55,9 @@ type Node struct {
 	loss              loss
 
 	stop stopState
+
+	SecretsPatience time.Duration // how long client secrets may differ between seats before that is reported
+	secrets         secretsWatch
 }
 
 // Config is what an operator chooses for a member.
@@ -84,6 +87,7 @@ func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, 
 	m := &Node{cfg: cfg, Plan: plan, shown: map[raft.Member]uint64{}, engine: e, random: random, choresAt: engine.Never}
 	m.Transport = peer.New(m, secrets, e.Log, rand.New(rand.NewPCG(random.Uint64(), random.Uint64())))
 	m.Link = m.Transport
+	m.SecretsPatience = secretsPatience
 	m.keeper = rosterKeeper{node: m, capable: map[raft.Member]capability{}}
 	m.slots.guarded = cfg.RefoundMajority || plan.Marker != nil && plan.Marker.Roster.Marked
 	m.loss = loss{lookAt: engine.Never}
@@ -98,6 +102,12 @@ func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, 
 	}, plan.route())
 	m.showEntry()
 	return m
+}
+
+// UseClusterSecrets has this node make and verify handshakes and credentials with secrets from now on.
+func (m *Node) UseClusterSecrets(secrets *auth.ClusterSecrets) {
+	m.Transport.Secrets = secrets
+	m.entry.UseSecrets(secrets)
 }
 
 // Raft is this node's part in Raft, for who watches it; nil before it takes part, and after its end.
@@ -164,6 +174,7 @@ func (m *Node) chores(now lock.Time) {
 	m.handOverAtDiskFailure()
 	m.noteSilence()
 	m.measureDistance(now)
+	m.askAboutSecrets(now)
 	if m.followRoster() {
 		m.writes.Wanted = true
 	}

@@ -22,6 +22,7 @@ func (m *Node) Describe(s *engine.Status) {
 	}
 	s.AllMayStopUntil = m.allMayStopUntil(m.engine.Clock.Now())
 	m.describeRefound(s)
+	s.SecretsDifferFrom = m.secrets.differingSeats()
 	if m.replica.raft == nil {
 		return
 	}

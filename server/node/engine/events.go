@@ -28,6 +28,7 @@ const (
 	EventReloadRefused
 	EventStateUnwritable
 	EventRefounded
+	EventSecretsDiffer
 )
 
 // eventKinds has the name of each kind, and its share of the journal: under 512 KiB in all.
@@ -52,6 +53,7 @@ var eventKinds = [...]struct {
 	EventReloadRefused:   {"reload_refused", 2},
 	EventStateUnwritable: {"state_unwritable", 2},
 	EventRefounded:       {"refounded", 2},
+	EventSecretsDiffer:   {"secrets_differ", 2},
 }
 
 var endingLines = [...]string{

@@ -60,6 +60,19 @@ func (t *Transport) RoundTrip(m raft.Member) (roundTrip time.Duration, ok bool) 
 	return 0, false
 }
 
+// CanAsk reports whether a control connection to m is open, and m knows requests of that kind.
+func (t *Transport) CanAsk(m raft.Member, kind wire.ControlKind) bool {
+	d := t.dialerOf(m)
+	return d != nil && d.control.carries(kind)
+}
+
+// Ask is Query over the open control connection to m. CanAsk must have said yes in the same batch.
+func (t *Transport) Ask(
+	now lock.Time, m raft.Member, r *wire.ControlRequest, answer func(lock.Time, *wire.ControlReply, error),
+) {
+	t.dialerOf(m).control.ask(now, r, answer)
+}
+
 // adopt keeps c if it leads to the member.
 func (k *controlConn) adopt(now lock.Time, c *conn, member raft.Member) {
 	if c.intro().Sender != member {

@@ -100,3 +100,13 @@ expect_larger_token() {
   token=$(ticketing lock --wait 1m ledger -- printenv TICKETING_LOCK_TOKEN)
   ((token > before))
 }
+
+log_in_with() { TICKETING_TOKEN_FILE='' TICKETING_TOKEN=$1 ticketing lock --wait 1m login -- true; }
+
+# expect_retired SECRET checks that the cluster refuses a client secret, and that no folder or machine still has it.
+expect_retired() {
+  local status=0
+  log_in_with "$1" || status=$?
+  ((status == 77))
+  [ -z "$(grep -lF -e "$1" ~/cluster/*/token ~/*/etc/token)" ]
+}

@@ -247,6 +247,12 @@ func notices(s admin.Status) (list []notice) {
 	if len(s.Members) == 0 && s.DiskFailing() {
 		list = append(list, notice{"disk", "the disk of TICKETING_STATE_DIR is full or cannot be written: repair it before the server restarts"})
 	}
+	for _, other := range s.SecretsDifferFrom {
+		const text = "seats %d and %d accept different client secrets: give all nodes the same TICKETING_TOKEN"
+		if s.Seat != nil {
+			list = append(list, notice{"secrets", fmt.Sprintf(text, min(*s.Seat, other), max(*s.Seat, other))})
+		}
+	}
 	if len(s.Refusing) > 0 {
 		list = append(list, notice{"refusing", "clients are refused at the limit of " + cli.PlainText(strings.Join(s.Refusing, ", "))})
 	}
@@ -277,7 +283,7 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 		}
 		for _, notice := range notices(s) {
 			text := n.Admin + ": " + notice.text
-			ofCluster := slices.Contains([]string{"replacement", "restart", "refounded"}, notice.title)
+			ofCluster := slices.Contains([]string{"replacement", "restart", "refounded", "secrets"}, notice.title)
 			if ofCluster || notice.title == "disk" && len(s.Members) > 0 { // all nodes say the same of it
 				text = notice.text
 			}
@@ -294,7 +300,8 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 			s.HeldKeys, waitersOf(s), s.Connections, uptime(s))
 	}
 	fmt.Fprint(w, g.Text(width))
-	for _, title := range []string{"not one cluster", "refusing", "disk", "replacement", "stopping", "slow", "not ready"} {
+	titles := []string{"not one cluster", "secrets", "refusing", "disk", "replacement", "stopping", "slow", "not ready"}
+	for _, title := range titles {
 		if len(below[title]) > 0 {
 			fmt.Fprintf(w, "\n%s:\n  %s\n", title, strings.Join(below[title], "\n  "))
 		}

@@ -116,6 +116,9 @@ func New(cfg Config, route Route) *Machine {
 	return m
 }
 
+// UseSecrets has credentials made and verified with secrets from now on.
+func (m *Machine) UseSecrets(secrets *auth.ClusterSecrets) { m.cfg.Secrets = secrets }
+
 // Handle takes an event, and returns what to do. An event that has no transition in the present phase changes nothing.
 func (m *Machine) Handle(view View, e Event) []Action {
 	m.view, m.actions = view, nil

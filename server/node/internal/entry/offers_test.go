@@ -55,6 +55,16 @@ func TestOfferThatCannotBeRead(t *testing.T) {
 	p.says(p.on(SuccessorOffered(p.offer(nil))).refusal(), "cannot read the credential")
 }
 
+func TestOfferIsReadWithTheReloadedSecrets(t *testing.T) {
+	p := seeking(t)
+	offer, before := BootstrapOffered(p.offer(p.handedCredential())), p.cfg.Secrets
+	other, _ := auth.NewClusterSecrets([]byte("the secret before the reload"))
+	p.UseSecrets(other)
+	p.says(p.on(offer).refusal(), "another cluster secret")
+	p.UseSecrets(before)
+	p.check(p.on(offer).refusal() == "", "the credential is refused")
+}
+
 func TestRestartIsAsked(t *testing.T) {
 	p := inRaft(t)
 	other := p.offer(nil)

@@ -1,0 +1,74 @@
+package config
+
+import (
+	"bytes"
+	"slices"
+
+	"ticketing.internal/auth"
+)
+
+// ReloadSecrets reads the secrets that came from files again. On an error, which names what is wrong, c stays as it is.
+func (c *Config) ReloadSecrets() error { return c.reloadSecrets(auth.ReadRegularSecretFile) }
+
+// WithFreshSecrets returns a copy of c with the secrets that its files hold now. A file that cannot be used keeps the
+// secrets that it has in c, and the error names it. The copy is valid even then.
+func (c *Config) WithFreshSecrets() (fresh Config, err error) {
+	fresh = *c
+	if err = fresh.ReloadSecrets(); err == nil {
+		return fresh, nil
+	}
+	for _, name := range c.reloadedVariables() {
+		_ = fresh.reloadSecrets(auth.ReadRegularSecretFile, name) // err names the problem already.
+	}
+	return fresh, err
+}
+
+// ChangedSecrets returns the names of the variables for which c has other secrets than before has.
+func (c *Config) ChangedSecrets(before *Config) (names []string) {
+	old := before.variables()
+	for i, v := range c.variables() {
+		s, ok := v.value.(secretValue)
+		if ok && !slices.EqualFunc(s.accepted(), old[i].value.(secretValue).accepted(), bytes.Equal) {
+			names = append(names, v.name)
+		}
+	}
+	return names
+}
+
+// reloadedVariables returns the names of the variables whose files are read again. A credential counts at the start
+// alone, and its file may well be gone.
+func (c *Config) reloadedVariables() (names []string) {
+	for _, v := range c.variables() {
+		if s, ok := v.value.(secretValue); ok && *s.file != "" && s.credential == "" {
+			names = append(names, v.name)
+		}
+	}
+	return names
+}
+
+// reloadSecrets reads the files of the named variables again, or those of all if none is named.
+func (c *Config) reloadSecrets(files auth.FileReader, names ...string) error {
+	if len(names) == 0 {
+		names = c.reloadedVariables()
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	fresh := *c
+	problems := &Error{}
+	for _, v := range fresh.variables() {
+		if !slices.Contains(names, v.name) {
+			continue
+		}
+		s := v.value.(secretValue)
+		if _, err := s.read(v.name, auth.Environment{v.name + "_FILE": *s.file}, files); err != nil {
+			problems.add("%v", err)
+		}
+	}
+	fresh.check(problems)
+	if err := problems.orNil(); err != nil {
+		return err
+	}
+	*c = fresh
+	return nil
+}

@@ -1,0 +1,140 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/lock"
+	"ticketing.internal/server/config"
+	"ticketing.internal/server/internal/comparison"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/tlsconf"
+)
+
+const (
+	// lookPeriod is how often a server looks at its certificates and secret files.
+	lookPeriod = time.Second
+	// settleTime is how long changed secret files must stay as they are. A file that is still being written can hold
+	// half of a secret, and unlike half of a certificate, that looks valid.
+	settleTime = 100 * time.Millisecond
+)
+
+// loadedSecrets is what a server has last read from its secret files.
+type loadedSecrets struct {
+	mu       sync.Mutex    // held while the files are read
+	inForce  config.Config // the server's configuration, with the secrets that it uses now
+	reported string        // what the log has last said to be wrong with the files
+}
+
+// Reload reads secrets and certificates again now. What cannot be read stays as it was; the error lists all of it.
+func (s *Server) Reload() error {
+	var problems []error
+	for _, certificate := range s.certificates() {
+		problems = append(problems, certificate.Reload())
+	}
+	s.secrets.mu.Lock()
+	fresh, err := s.secrets.inForce.WithFreshSecrets()
+	s.useSecrets(fresh)
+	s.secrets.reported = fmt.Sprint(err)
+	s.secrets.mu.Unlock()
+
+	if err = errors.Join(append(problems, err)...); err != nil {
+		s.note(engine.EventReloadRefused, slog.LevelError, "reload: what could not be read stays as it was",
+			"error", err)
+	} else {
+		s.note(engine.EventReloaded, slog.LevelInfo, "reloaded certificates and secrets")
+	}
+	return err
+}
+
+func (s *Server) certificates() []*tlsconf.Reloader {
+	both := []*tlsconf.Reloader{s.clientTLS, s.peerTLS}
+	return slices.DeleteFunc(both, func(r *tlsconf.Reloader) bool { return r == nil })
+}
+
+// followFiles has changed certificates and secret files put into force, until stop is called.
+func (s *Server) followFiles() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var following sync.WaitGroup
+	following.Go(func() {
+		for pause(ctx, lookPeriod) {
+			for _, certificate := range s.certificates() {
+				certificate.Present() // It looks at its files, and logs what has changed.
+			}
+			s.lookAtSecrets(ctx)
+		}
+	})
+	return func() {
+		cancel()
+		following.Wait()
+	}
+}
+
+// pause waits for d, and reports whether ctx has lasted that long.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// lookAtSecrets uses the secret files that have changed, and logs once what is wrong with the others.
+func (s *Server) lookAtSecrets(ctx context.Context) {
+	files := &s.secrets
+	files.mu.Lock()
+	defer files.mu.Unlock()
+	fresh, err := files.inForce.WithFreshSecrets()
+	trouble := fmt.Sprint(err)
+	if err == nil {
+		files.reported = trouble
+	}
+	if len(fresh.ChangedSecrets(&files.inForce)) == 0 && trouble == files.reported || !pause(ctx, settleTime) {
+		return
+	}
+	again, errAgain := files.inForce.WithFreshSecrets()
+	if len(again.ChangedSecrets(&fresh)) > 0 || fmt.Sprint(errAgain) != trouble {
+		return
+	}
+	for _, variable := range s.useSecrets(fresh) {
+		s.note(engine.EventReloaded, slog.LevelInfo, "reloaded a secret file", "variable", variable)
+	}
+	if trouble != files.reported {
+		files.reported = trouble
+		s.note(engine.EventReloadRefused, slog.LevelError,
+			"a secret file cannot be used: its previous secrets stay in force", "why", err)
+	}
+}
+
+// useSecrets puts the secrets of fresh into force, and returns the variables whose secrets have changed.
+func (s *Server) useSecrets(fresh config.Config) (changed []string) {
+	old := s.secrets.inForce
+	if changed = fresh.ChangedSecrets(&old); len(changed) == 0 {
+		return nil
+	}
+	s.secrets.inForce = fresh
+	s.admin.SetToken(fresh.AdminToken)
+	tokens := auth.NewTokens(fresh.ClientTokens()...)
+	s.node.Batch(func(lock.Time) { s.node.Engine.Accept(tokens) })
+	if keys, err := fresh.Cluster.Keys(); err == nil && s.node.Member != nil { // A single server has no keys.
+		compared := comparison.New(fresh.Tokens)
+		s.node.Batch(func(lock.Time) {
+			s.node.Member.UseClusterSecrets(keys)
+			s.node.Member.CompareClientSecrets(compared)
+		})
+	}
+	known := old.Warnings()
+	for _, warning := range fresh.Warnings() {
+		if !slices.Contains(known, warning) {
+			s.log.Warn(warning)
+		}
+	}
+	return changed
+}

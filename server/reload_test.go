@@ -1,0 +1,66 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/server/config"
+)
+
+func TestNodesNoticeDifferentClientSecrets(t *testing.T) {
+	t.Parallel()
+	c, dir := newCluster(t, 3), t.TempDir()
+	write := func(i int, secrets string) (path string) {
+		path = filepath.Join(dir, fmt.Sprint(i))
+		if err := os.WriteFile(path, []byte(secrets), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	files := []string{"current\nnext\n", "# another order\r\nnext \r\ncurrent\r\n", "current\nretired\n"}
+	for i, secrets := range files {
+		ts := c.start(i, func(cfg *config.Config) {
+			read, err := config.FromEnv([]string{"TICKETING_TOKEN_FILE=" + write(i, secrets)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			read.AdminListen = cfg.AdminListen
+			c.configure(i, &read)
+			*cfg = read
+		})
+		ts.Look(func() { ts.Member.SecretsPatience = time.Second })
+	}
+	awaitSeats := func(want [3][]int) {
+		for i, ts := range c.nodes {
+			await(t, fmt.Sprintf("seat %d to name the seats %v", i+1, want[i]), func() bool {
+				return slices.Equal(ts.fetchStatus(t).SecretsDifferFrom, want[i])
+			})
+		}
+	}
+	awaitSeats([3][]int{{3}, {3}, {1, 2}})
+	c.nodes[0].waitLog(t, "accepts different client secrets")
+	_, metrics := c.nodes[0].fetch(t, "/metrics")
+	if !strings.Contains(metrics, `ticketing_secrets_differ{seat="3"} 1`) {
+		t.Error(metrics)
+	}
+	write(2, "next\ncurrent\n")
+	awaitSeats([3][]int{})
+}
+
+func TestACertificateIsReplacedWithoutAHandshake(t *testing.T) {
+	t.Parallel()
+	cert, key, _ := writeCertificate(t)
+	ts := startServer(t, func(c *config.Config) { c.TLS.Cert, c.TLS.Key = cert, key })
+	freshCert, freshKey, _ := writeCertificate(t)
+	for from, to := range map[string]string{freshCert: cert, freshKey: key} {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ts.waitLog(t, "a certificate was replaced")
+}
