@@ -5,6 +5,7 @@ package gocronlock_test
 import (
 	"context"
 	"errors"
+	"log"
 	"strings"
 	"testing"
 	"time"
@@ -114,6 +115,56 @@ func TestMistakesAreFoundAtTheStart(t *testing.T) {
 	if _, err := gocronlock.NewElector(broker, "scheduler", time.Second); !errors.Is(err, client.ErrInvalid) {
 		t.Errorf("a lease of 1 s gives %v", err)
 	}
+}
+
+func TestAMistakeNamesItsJob(t *testing.T) {
+	t.Parallel()
+	_, err := gocronlock.NewLocker(servertest.Start(t).Broker(), client.OnceOptions{Round: time.Hour},
+		map[string]client.OnceOptions{"daily mail": {}})
+	if err == nil || !strings.Contains(err.Error(), "daily mail") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// logLines passes on each line of a logger.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+// This test replaces the default logger, so it is not parallel.
+func TestALostLeadIsLogged(t *testing.T) {
+	lines := make(logLines, 16)
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(lines)
+	expect := func(name string) {
+		t.Helper()
+		select {
+		case line := <-lines:
+			if !strings.Contains(line, "WARN") || !strings.Contains(line, name) {
+				t.Errorf("the log says %q, want a warning about %q", line, name)
+			}
+		case <-time.After(time.Minute):
+			t.Errorf("the log says nothing about %q", name)
+		}
+	}
+	server := servertest.Start(t)
+	broker := server.Broker()
+	locker := newLocker(t, broker, map[string]client.OnceOptions{"daily mail": {Round: longRound, NoOverlap: true}})
+	lock, err := locker.Lock(t.Context(), "daily mail")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Unlock(t.Context())
+	broker.Close() // A program does this when gocron's Shutdown has given up waiting for the job.
+	expect("daily mail")
+
+	broker = server.Broker()
+	newElector(t, broker, 250*time.Second)
+	broker.Close()
+	expect("scheduler")
 }
 
 func newElector(t *testing.T, b *client.Broker, lease time.Duration) *gocronlock.Elector {

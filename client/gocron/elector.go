@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -64,8 +65,9 @@ func (e *Elector) IsLeader(context.Context) error {
 	return ErrNotLeader
 }
 
-// Close gives up the lead, so that another instance takes over immediately. Call it after the scheduler has shut down,
-// and before the Broker is closed. If no server confirms the release within 5 s, the lead ends with its lease.
+// Close gives up the lead, so that another instance takes over immediately. Call it after the scheduler's Shutdown has
+// returned nil, and before the Broker is closed. After an error of Shutdown, jobs may still run, so leave the lead to
+// its lease. If no server confirms the release within 5 s, the lead ends with its lease too.
 func (e *Elector) Close() {
 	e.stop()
 	<-e.ended
@@ -85,6 +87,9 @@ func (e *Elector) campaign(
 			<-tenure.Done()
 			return nil
 		})
+		if errors.Is(err, client.ErrLeadLost) {
+			slog.Warn("ticketing: the scheduler has lost its lead, and its running jobs go on", "error", err)
+		}
 		e.endTenure(err)
 		report(err)
 		if errors.Is(err, client.ErrClosed) {

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
@@ -15,6 +17,9 @@ import (
 
 // maxName is the length of the longest name that Broker.Once takes, in bytes.
 const maxName = 100
+
+// lookAtLeadEvery is how late the warning about a lost lead can be.
+const lookAtLeadEvery = 100 * time.Millisecond
 
 // ErrSkipped says that a job does not run here because another instance has its round. Nothing is wrong.
 var ErrSkipped = errors.New("skipped: another instance has this round, or an earlier run has not finished")
@@ -61,9 +66,9 @@ func (l *Locker) Lock(ctx context.Context, name string) (gocron.Lock, error) {
 	run := &lock{finish: sync.OnceFunc(func() { close(unlocked) }), returned: returned}
 	go func() {
 		defer close(returned)
-		_, run.err = l.broker.Once(ctx, onceName(name), options, func(context.Context, *client.Run) error {
+		_, run.err = l.broker.Once(ctx, onceName(name), options, func(_ context.Context, r *client.Run) error {
 			close(started)
-			<-unlocked // gocron runs the job meanwhile, and the job may outlast ctx.
+			awaitUnlock(name, r.Lead, unlocked) // gocron runs the job meanwhile, and the job may outlast ctx.
 			return nil
 		})
 	}()
@@ -78,6 +83,29 @@ func (l *Locker) Lock(ctx context.Context, name string) (gocron.Lock, error) {
 	return nil, ErrSkipped
 }
 
+// awaitUnlock returns when the job has finished. It warns if the lead of NoOverlap is lost before, because gocron
+// neither stops the job nor looks at the error of Unlock. lead is nil without NoOverlap.
+func awaitUnlock(name string, lead *client.Leadership, unlocked <-chan struct{}) {
+	if lead == nil {
+		<-unlocked
+		return
+	}
+	look := time.NewTicker(lookAtLeadEvery) // The context of the job also ends at a shutdown, which is no loss.
+	defer look.Stop()
+	for isUnlocked := false; !isUnlocked; {
+		select {
+		case <-unlocked:
+			isUnlocked = true
+		case <-look.C:
+		}
+		if time.Until(lead.Deadline()) <= 0 {
+			slog.Warn("ticketing: a job has lost its lead while it ran, so its next run may overlap it", "job", name)
+			break
+		}
+	}
+	<-unlocked
+}
+
 // check finds a mistake in options when the program starts, and not at the first run of the job.
 func (l *Locker) check(name string, options client.OnceOptions) error {
 	if options.ReleaseOnFailure || !options.Scheduled.IsZero() {
@@ -88,7 +116,7 @@ func (l *Locker) check(name string, options client.OnceOptions) error {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := l.broker.Once(ended, onceName(name), options, nil); errors.Is(err, client.ErrInvalid) {
-		return err
+		return fmt.Errorf("options for %q: %w", name, err)
 	}
 	return nil
 }
