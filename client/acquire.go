@@ -71,6 +71,7 @@ type grant struct {
 	owner, token uint64
 	domain       domain
 	deadline     time.Duration // 0: not known
+	place        int           // in Broker.unreleased
 }
 
 // Acquire asks for key and returns the Ticket of its grant.
@@ -237,10 +238,10 @@ func (s *session) answer(c *call, r *wire.Reply, now time.Duration) error {
 			b.handBack(c, b.indeterminate(c, errLateGrant))
 			break
 		}
-		b.unreleased.count(c.deadline, 1)
+		b.unreleased.add(&c.grant)
 		b.handBack(c, nil)
 	case wire.OpTimeout:
-		b.handBack(c, &TimeoutError{Key: c.key, HolderLeft: millis})
+		b.handBack(c, &TimeoutError{Key: c.key, HolderLeft: millis, ownKey: b.unreleased.has(c.key, now)})
 	case wire.OpBusy:
 		b.handBack(c, newBusyError(c.key, wire.Busy(r.Code), millis, s.peer.addr, nil))
 	default:
@@ -309,6 +310,12 @@ func (b *Broker) outcome(c *call) (*Ticket, error) {
 	t.broker = b
 	t.release = release{ticket: t, grant: c.grant}
 	return t, nil
+}
+
+// giveBackLate releases a ticket whose caller has resumed only after its deadline, and returns the caller's error.
+func (b *Broker) giveBackLate(ctx context.Context, t *Ticket) error {
+	_ = t.Release(ctx) // If this fails, the lease is about to end on the server too.
+	return &IndeterminateError{Owner: t.Owner(), Key: t.Key(), Until: b.sys.clock.Wall(), Cause: errLateGrant}
 }
 
 // notSent is the error for an acquire that no server has heard of.

@@ -35,9 +35,9 @@ func (t *Ticket) contextName() string {
 	return fmt.Sprintf("lease of %q with token %d", t.Key(), t.Token())
 }
 
-// deadlineWithin returns the Deadline of t, or that of parent if it is earlier.
+// deadlineWithin returns the end of the lease of t, or that of parent if it is earlier.
 func (t *Ticket) deadlineWithin(parent context.Context) time.Time {
-	deadline := t.Deadline()
+	deadline := t.broker.wallTime(t.release.deadline)
 	if parents, ok := parent.Deadline(); ok && parents.Before(deadline) {
 		return parents
 	}

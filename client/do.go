@@ -21,6 +21,9 @@ func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, 
 	if err != nil {
 		return err
 	}
+	if t.expired() {
+		return b.giveBackLate(ctx, t)
+	}
 	held := b.beginWork(ctx, t)
 	defer func() { // also when work panics
 		if err != nil && held.Err() != nil && context.Cause(held) == ErrLeaseEnded && !errors.Is(err, ErrLeaseEnded) {

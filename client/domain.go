@@ -13,37 +13,6 @@ const domainQuiet = 250 * time.Second
 // errTwoDomains is why nothing is acquired while nodes of two domains serve.
 var errTwoDomains = errors.New("two domains serve at once: some addresses lead to another server or cluster; correct them")
 
-// unreleased counts the tickets for which Release has not been called, by the second in which their Deadline falls. A
-// deadline lies less than 251 s ahead, so no two seconds that matter share a slot.
-type unreleased struct {
-	slots [256]struct {
-		second int64
-		n      int
-	}
-}
-
-// count adds by to the tickets with this deadline.
-func (u *unreleased) count(deadline time.Duration, by int) {
-	second := int64(deadline / time.Second)
-	slot := &u.slots[second%int64(len(u.slots))]
-	if slot.second < second {
-		slot.second, slot.n = second, 0 // what it counted is over
-	}
-	if slot.second == second {
-		slot.n += by
-	}
-}
-
-// any reports whether a ticket may be before its Deadline. It errs by up to a second, on the safe side.
-func (u *unreleased) any(now time.Duration) bool {
-	for i := range u.slots {
-		if s := &u.slots[i]; s.n > 0 && time.Duration(s.second+1)*time.Second > now {
-			return true
-		}
-	}
-	return false
-}
-
 // admit refuses a node that has proved itself if it is of another domain than ours, unless that may take the place of ours. b.mu is
 // held.
 func (b *Broker) admit(p *peer, g *greeted, now time.Duration) error {

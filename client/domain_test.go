@@ -214,29 +214,3 @@ func TestPinnedDomain(t *testing.T) {
 		}
 	})
 }
-
-func TestUnreleased(t *testing.T) {
-	var u unreleased
-	for _, now := range []time.Duration{time.Hour, 3 * time.Hour} {
-		if u.any(now) {
-			t.Error("an empty one has some")
-		}
-		u.count(now+10*time.Second, 1)
-		u.count(now+10*time.Second+time.Millisecond, 1)
-		u.count(now+250*time.Second, 1)
-		u.count(now+250*time.Second, -1)
-		u.count(now+10*time.Second, -1)
-		if !u.any(now+10*time.Second) || u.any(now+11*time.Second) {
-			t.Error("one of three is left, until its second is over")
-		}
-		u.count(now+266*time.Second, 1) // the slot of the one that is over
-		u.count(now+10*time.Second+time.Millisecond, -1)
-		if !u.any(now + 266*time.Second) {
-			t.Error("a removal of what is over took another away")
-		}
-		u.count(now+266*time.Second, -1)
-		if u.any(now) {
-			t.Error("some are left")
-		}
-	}
-}

@@ -40,13 +40,20 @@ var (
 	ErrReleased = errors.New("lock was released")
 )
 
-// TimeoutError: somebody else held the key for all of the wait. It is ErrTimeout to errors.Is.
+// TimeoutError: the key was held for all of the wait. It is ErrTimeout to errors.Is. If the holder is the same Broker,
+// the message says so.
 type TimeoutError struct {
 	Key        string
 	HolderLeft time.Duration // how long the holder's lease may still run; 0: unknown
+
+	ownKey bool // the holder is the same Broker
 }
 
 func (e *TimeoutError) Error() string {
+	if e.ownKey {
+		return fmt.Sprintf("acquire %q: not granted within the wait: "+
+			"this client holds the key itself, and locks are not reentrant", e.Key)
+	}
 	text := fmt.Sprintf("acquire %q: %v", e.Key, ErrTimeout)
 	if e.HolderLeft > 0 {
 		text += fmt.Sprintf(", for another %v at most", e.HolderLeft)

@@ -150,8 +150,7 @@ func (l *Leadership) Token() uint64 {
 func (l *Leadership) Deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	clock := l.broker.sys.clock
-	return clock.Wall().Add(l.state.deadline - clock.Now())
+	return l.broker.wallTime(l.state.deadline)
 }
 
 // Extended returns a channel that is closed when Deadline next moves forward. To miss no move, call it before Deadline.
@@ -194,7 +193,10 @@ func (l *Leadership) campaign(ctx context.Context) error {
 	l.tick()
 	select {
 	case <-elected:
-		return nil
+		if l.confirmTenure() {
+			return nil
+		}
+		<-l.done
 	case <-l.done:
 	case <-ctx.Done():
 		over := inWords(ctx.Err(), l.broker.sys.clock.Now()-began)
@@ -206,10 +208,28 @@ func (l *Leadership) campaign(ctx context.Context) error {
 		})
 		<-l.done
 	}
-	if s := l.state; s.failure != nil {
-		return &campaignError{name: s.name, cause: s.failure, keyMayRemain: s.keyMayRemain}
+	s := l.state
+	if s.failure == nil {
+		return nil
 	}
-	return nil
+	if timeout, ok := s.failure.(*TimeoutError); ok { // The leader may have held the other key at that moment.
+		s.failure = &TimeoutError{Key: timeout.Key, HolderLeft: timeout.HolderLeft, ownKey: l.broker.leads(s.name)}
+	}
+	return &campaignError{name: s.name, cause: s.failure, keyMayRemain: s.keyMayRemain}
+}
+
+// confirmTenure reports whether the tenure still lasts when the caller resumes. If not, the campaign has failed.
+func (l *Leadership) confirmTenure() (lasts bool) {
+	l.step(func(now time.Duration) { lasts = l.state.confirm(now) })
+	return lasts
+}
+
+// leads reports whether this client holds a key of the lead name.
+func (b *Broker) leads(name string) bool {
+	b.mu.Lock()
+	defer b.unlock()
+	now := b.sys.clock.Now()
+	return b.unreleased.has(wire.LeadKey(name, 0), now) || b.unreleased.has(wire.LeadKey(name, 1), now)
 }
 
 // campaignError says why a candidate has not become the leader.

@@ -212,6 +212,21 @@ func (s *leadState) abort(now time.Duration, err error) {
 	}
 }
 
+// confirm reports whether the work may begin. A tenure that is lost before that is a campaign that has failed.
+func (s *leadState) confirm(now time.Duration) bool {
+	s.checkDeadline(now)
+	switch {
+	case s.loss == nil:
+		return true
+	case errors.Is(s.loss, ErrClosed):
+		s.failure = s.loss
+	default:
+		s.failure = unreached(s.name, fmt.Errorf("%w: %v", errLateGrant, s.loss))
+	}
+	s.end(now)
+	return false
+}
+
 // leave leaves the held key to its lease. The tenure goes on until its deadline, which no longer moves.
 func (s *leadState) leave(now time.Duration) {
 	s.checkDeadline(now)

@@ -56,6 +56,9 @@ func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duratio
 	return func() (*Ticket, error) {
 		finish()
 		<-done
+		if err == nil && ticket.expired() {
+			return nil, b.giveBackLate(ctx, ticket)
+		}
 		return ticket, err
 	}
 }

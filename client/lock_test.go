@@ -112,7 +112,7 @@ func TestLockGivesTheReasonThatStood(t *testing.T) {
 		q, _ = w.asked(r)
 		r.send(wire.Reply{Op: wire.OpTimeout, Owner: q.Owner, Millis: 47_300})
 		var timeout *TimeoutError
-		if o := call.fails(ErrTimeout); !errors.As(o.err, &timeout) || *timeout != (TimeoutError{"k", 47300 * time.Millisecond}) {
+		if o := call.fails(ErrTimeout); !errors.As(o.err, &timeout) || *timeout != (TimeoutError{Key: "k", HolderLeft: 47300 * time.Millisecond}) {
 			w.Errorf("got %#v", o.err)
 		}
 		r.silent()

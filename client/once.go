@@ -179,10 +179,13 @@ func (c *onceCall) runAlone(ctx context.Context) error {
 	return jobErr
 }
 
-// runJob calls the job, unless ctx has ended, and decides whether the round stays taken.
+// runJob calls the job, unless ctx has ended or the round is lost, and decides whether the round stays taken.
 func (c *onceCall) runJob(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	if c.ticket.expired() && !c.roundLead.Deadline().After(c.broker.sys.clock.Wall()) {
+		return unreached(c.ticket.Key(), errLateGrant) // Another instance may have taken the round meanwhile.
 	}
 	c.started, c.keep = true, !c.options.ReleaseOnFailure
 	run := c.run // The job may change its copy.

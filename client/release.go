@@ -77,7 +77,8 @@ func (b *Broker) awaitRelease(ctx context.Context, r *release, began time.Durati
 	b.mu.Lock()
 	if !r.called {
 		r.called = true
-		b.unreleased.count(r.deadline, -1)
+		r.ticket.releasedAt.Store(int64(began))
+		b.unreleased.remove(&r.grant)
 		b.unwatch(r.ticket)
 	}
 	var s *session

@@ -66,6 +66,7 @@ func (b *Broker) sweep(now time.Duration, stalled bool) {
 		}
 		s.sweep(now)
 	}
+	b.unreleased.prune(now)
 	b.sweepGroup(now)
 	if len(b.parked) > 0 && b.firstDialPending(now) {
 		b.sweepBy(now + minPause)

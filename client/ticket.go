@@ -17,9 +17,10 @@ import (
 // [Ticket.Token] that is lower than one it has seen: tokens grow with every grant. Package
 // client/fence does that for a database.
 type Ticket struct {
-	broker  *Broker
-	release release     // also holds what names the grant
-	left    atomic.Bool // LeaveToLease was called
+	broker     *Broker
+	release    release      // also holds what names the grant
+	left       atomic.Bool  // LeaveToLease was called
+	releasedAt atomic.Int64 // when Release was first called, on the clock of the Broker; 0: it was not
 
 	// guarded by broker.mu
 	context *leaseContext // nil until it was asked for
@@ -39,10 +40,17 @@ func (t *Ticket) Owner() uint64 { return t.release.owner }
 
 // Deadline returns the moment by which the critical section must be over. It lies before the end of the lease on the
 // server, whatever the two clocks say. It is worked out anew at each call, so that time.Until(t.Deadline()) is right
-// also after the machine was suspended: do not keep it.
+// also after the machine was suspended: do not keep it. Once Release has been called, it lies in the past.
 func (t *Ticket) Deadline() time.Time {
-	clock := t.broker.sys.clock
-	return clock.Wall().Add(t.release.deadline - clock.Now())
+	if released := time.Duration(t.releasedAt.Load()); released != 0 {
+		return t.broker.wallTime(min(released, t.release.deadline))
+	}
+	return t.broker.wallTime(t.release.deadline)
+}
+
+// wallTime converts a moment on the clock of the Broker.
+func (b *Broker) wallTime(moment time.Duration) time.Time {
+	return b.sys.clock.Wall().Add(moment - b.sys.clock.Now())
 }
 
 // Context returns a context that ends at the Deadline (its cause, see context.Cause, is then ErrLeaseEnded), at

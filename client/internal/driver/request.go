@@ -28,8 +28,9 @@ type request struct {
 	began   time.Time
 	waiting context.Context // ends at the line cancel
 	cancel  context.CancelFunc
-	holds   atomic.Bool // from the grant, or the start of the job, until the line that ends it
-	orders  chan string // the verbs that come while it holds
+	holds   atomic.Bool           // from the grant, or the start of the job, until the line that ends it
+	orders  chan string           // the verbs that come while it holds
+	granted atomic.Pointer[grant] // set at the grant of a lock or lead
 }
 
 func (d *driver) newRequest(id string) *request {
@@ -51,6 +52,8 @@ func (r *request) perform(verb string) {
 	case holds:
 		r.holds.Store(verb == "time" || verb == "leave")
 		r.orders <- verb
+	case verb == "time" && r.granted.Load() != nil:
+		r.say("time", secondsUntil((*r.granted.Load()).Deadline()))
 	default:
 		r.say("not-held")
 	}
@@ -116,6 +119,9 @@ func (r *request) hold(ctx context.Context, g grant, extended func() <-chan stru
 	var moved <-chan struct{}
 	if extended != nil {
 		moved = extended()
+	}
+	if g != nil {
+		r.granted.Store(&g)
 	}
 	r.holds.Store(true)
 	r.say(first...)

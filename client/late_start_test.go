@@ -1,0 +1,101 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ticketing.internal/wire"
+)
+
+// In these tests the caller resumes only after its lease has ended, so its work must not start.
+
+func TestDoStartsNoWorkAfterItsLease(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.host("a:1")
+		pause := func(_ context.Context, op wire.Op, _ error, _ time.Duration) {
+			if op == wire.OpAcquire {
+				w.clock.suspended.Add(int64(time.Second))
+			}
+		}
+		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Hooks: Hooks{Reply: pause}}, nil)
+		r := w.next(h)
+		call := w.start(func() (*Ticket, error) {
+			return nil, b.Do(w.Context(), "k", 0, time.Second, func(context.Context, *Ticket) error { return errJobRan })
+		})
+		r.grant(r.acquire("k"), 1)
+		r.notHeld(r.release("k", 1))
+		call.fails(ErrIndeterminate, errLateGrant)
+	})
+}
+
+func TestQueueReturnsNoTicketAfterItsLease(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		outcome := b.Queue(w.Context(), "k", 0, time.Second)
+		r.grant(r.acquire("k"), 1)
+		w.pass(time.Second)
+		call := w.start(outcome)
+		call.pending()
+		r.notHeld(r.release("k", 1))
+		call.fails(ErrIndeterminate, errLateGrant)
+	})
+}
+
+// pausingContext holds the caller of Lead up where it waits for its election, which is its second call of Done.
+type pausingContext struct {
+	context.Context
+	calls  atomic.Int32
+	resume chan struct{}
+}
+
+func (c *pausingContext) Done() <-chan struct{} {
+	if c.calls.Add(1) == 2 {
+		<-c.resume
+	}
+	return nil
+}
+
+func TestLeadStartsNoWorkAfterItsLoss(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		ctx := &pausingContext{Context: context.Background(), resume: make(chan struct{})}
+		call := w.start(func() (*Ticket, error) {
+			return nil, b.Lead(ctx, "n", 0, 3*time.Second, func(context.Context, *Leadership) error { return errJobRan })
+		})
+		r.grant(r.acquire("n#lead.0"), 1)
+		r.grant(r.acquire("n#lead.1"), 2)
+		r.released(r.release("n#lead.0", 1))
+		w.pass(time.Millisecond)
+		w.clock.suspended.Add(int64(3 * time.Second))
+		close(ctx.resume)
+		r.notHeld(r.release("n#lead.1", 2))
+		call.fails(ErrBusy, errLateGrant)
+	})
+}
+
+// The machine is suspended after the round was taken, until another instance could have run the job.
+func TestOnceStartsNoJobAfterItsRoundIsLost(t *testing.T) {
+	inWorld(t, func(w *world) {
+		call, r := startOnce(w, func(o *OnceOptions) { o.NoOverlap = true })
+		w.calls.Go(func() {
+			var token uint64
+			for q, err := r.next(); err == nil; q, err = r.next() {
+				if string(q.Key) == "n#lead.0" && w.clock.suspended.Load() == 0 {
+					w.clock.suspended.Add(int64(31 * time.Second))
+				}
+				switch token++; q.Op {
+				case wire.OpAcquire:
+					r.grant(q, token)
+				case wire.OpRelease:
+					r.released(q)
+				}
+			}
+		})
+		if err := call.fails(ErrBusy).err; errors.Is(err, errJobRan) {
+			w.Error(err)
+		}
+	})
+}

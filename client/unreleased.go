@@ -1,0 +1,67 @@
+package client
+
+import (
+	"slices"
+	"time"
+)
+
+// unreleased has the grants for which Release has not been called. A grant remembers its place, so that adding and
+// removing it need no search and no hash. Only a timeout and a change of the domain search. It is guarded by Broker.mu.
+type unreleased struct {
+	places  []heldKey // a free place is zero
+	free    []int
+	pruneAt time.Duration
+}
+
+type heldKey struct {
+	key      string
+	owner    uint64
+	deadline time.Duration
+}
+
+func (u *unreleased) add(g *grant) {
+	if last := len(u.free) - 1; last >= 0 {
+		g.place, u.free = u.free[last], u.free[:last]
+	} else {
+		g.place, u.places = len(u.places), append(u.places, heldKey{})
+	}
+	u.places[g.place] = heldKey{key: g.key, owner: g.owner, deadline: g.deadline}
+}
+
+// remove does nothing for a grant that was pruned, whose place another grant may have by now.
+func (u *unreleased) remove(g *grant) {
+	if g.place < len(u.places) && u.places[g.place].owner == g.owner {
+		u.vacate(g.place)
+	}
+}
+
+// prune forgets the grants whose deadline has passed. It searches at most once in each sweepInterval.
+func (u *unreleased) prune(now time.Duration) {
+	if now < u.pruneAt {
+		return
+	}
+	u.pruneAt = now + sweepInterval
+	for place := 0; place < len(u.places); place++ { // The last vacate empties places.
+		if held := u.places[place]; held.owner != 0 && held.deadline <= now {
+			u.vacate(place)
+		}
+	}
+}
+
+func (u *unreleased) vacate(place int) {
+	u.places[place] = heldKey{}
+	u.free = append(u.free, place)
+	if len(u.free) == len(u.places) { // Searches are short again after a burst.
+		u.places, u.free = u.places[:0], u.free[:0]
+	}
+}
+
+// any reports whether a grant is before its deadline.
+func (u *unreleased) any(now time.Duration) bool {
+	return slices.ContainsFunc(u.places, func(held heldKey) bool { return now < held.deadline })
+}
+
+// has reports whether a grant of key is before its deadline.
+func (u *unreleased) has(key string, now time.Duration) bool {
+	return slices.ContainsFunc(u.places, func(held heldKey) bool { return now < held.deadline && held.key == key })
+}
