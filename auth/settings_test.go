@@ -116,6 +116,14 @@ func TestSettingCases(t *testing.T) {
 	}
 }
 
+func TestThereAreNoNamespaces(t *testing.T) {
+	for _, name := range []string{"TICKETING_NAMESPACE", "TICKETING_KEY_PREFIX"} {
+		if warning := (Environment{name: "staging"}).UnknownVariables(); !strings.Contains(warning, NoNamespaces) {
+			t.Errorf("%s: %q", name, warning)
+		}
+	}
+}
+
 func TestServiceLinksAreNoMistakes(t *testing.T) {
 	env := Environment{"TICKETING_SERVICE_HOST": "10.0.0.1", "TICKETING_PORT": "tcp://10.0.0.1:5225"}
 	if warning := env.UnknownVariables(); warning != "" || len(env) != 2 {

@@ -34,7 +34,21 @@ func (e Environment) UnknownVariables() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("unknown variables are ignored: %q; docs/reference/reference.md lists all variables", names)
+	advice := "docs/reference/reference.md lists all variables"
+	if slices.ContainsFunc(names, AsksForNamespace) {
+		advice = NoNamespaces
+	}
+	return fmt.Sprintf("unknown variables are ignored: %q; %s", names, advice)
+}
+
+// NoNamespaces is the advice for a setting that AsksForNamespace.
+const NoNamespaces = `Ticketing has no namespaces. Put a prefix in the key, such as "staging/", ` +
+	"or run a separate server or cluster."
+
+// AsksForNamespace reports whether an unknown variable or flag was meant to keep some keys apart from others.
+func AsksForNamespace(name string) bool {
+	name = strings.ToUpper(name)
+	return strings.HasSuffix(name, "NAMESPACE") || strings.HasSuffix(name, "PREFIX")
 }
 
 // CheckMisspelled returns an error if name, which ends in ADDRS, is not set, but a variable is that was meant to be

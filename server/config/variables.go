@@ -121,6 +121,9 @@ func hint(unknown string, known []string) string {
 	if strings.HasPrefix(unknown, variablePrefix+"CLIENT_TOKEN") { // as the original server's examples have it
 		return "the secret of clients is TICKETING_TOKEN, or TICKETING_TOKEN_FILE"
 	}
+	if auth.AsksForNamespace(unknown) {
+		return auth.NoNamespaces
+	}
 	best := slices.MinFunc(known, func(a, b string) int { return Distance(unknown, a) - Distance(unknown, b) })
 	if 2*Distance(unknown, best) >= max(len(unknown), len(best))-len(variablePrefix) {
 		return "unset it; docs/reference/reference.md lists all variables"

@@ -44,6 +44,9 @@ func (c *Command) parse(args []string) (rest []string, err error) {
 				return rest, errHelp
 			}
 			typed, _, _ := strings.Cut(arg, "=")
+			if c.Flags.Lookup("addr") != nil && auth.AsksForNamespace(name) {
+				return rest, UsageError("unknown flag %q: %s", typed, auth.NoNamespaces)
+			}
 			return rest, UsageError("unknown flag %q%s: ticketing help %s lists them", typed, c.flagHint(name), c.Name)
 		}
 		switch b, ok := f.Value.(interface{ IsBoolFlag() bool }); {

@@ -68,9 +68,24 @@ func (f *lockFlags) acquire(ctx context.Context, p *cli.Process, key string) (*c
 		return nil, errInterrupted
 	}
 	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok && onlyTimeout(err) {
+		if isInsideLock(p, key) {
+			return nil, nestedError("lock", key)
+		}
 		return nil, heldByAnother{timeout}
 	}
 	return nil, err
+}
+
+// isInsideLock reports whether this process runs under ticketing lock or once, while that command holds key.
+func isInsideLock(p *cli.Process, key string) bool {
+	deadline, err := time.Parse(time.RFC3339, p.Env()["TICKETING_LOCK_DEADLINE"])
+	return p.Env()["TICKETING_LOCK_KEY"] == key && err == nil && time.Now().Before(deadline)
+}
+
+// nestedError is the timeout of a command that has waited for the command under which it runs.
+func nestedError(kind, key string) error {
+	return cli.WithExit(cli.ExitNotGranted, fmt.Errorf("not granted within the wait: this command runs under the %s "+
+		"of %q: this client holds the key itself, and locks are not reentrant", kind, key))
 }
 
 var errInterrupted = cli.WithExit(cli.ExitNotGranted, errors.New("interrupted before the lock was granted"))

@@ -96,6 +96,9 @@ func (f *leadFlags) lead(r *job.Job, name string) error {
 	wait = connect.WaitLeft(wait, time.Since(begin))
 	led, err := runAsLeader(ctx, stop, r, broker, name, wait, f.lease, job.Permit{Key: name, Max: f.max})
 	if !led && onlyTimeout(err) {
+		if env := r.Env(); env["TICKETING_LOCK_KEY"] == name && env["TICKETING_LOCK_DEADLINE"] == "" {
+			return nestedError("lead", name)
+		}
 		return cli.WithExit(cli.ExitNotGranted,
 			fmt.Errorf("another client leads %q, or is about to: `ticketing keys` shows who", name))
 	}
