@@ -23,7 +23,8 @@ func TestDoStartsNoWorkAfterItsLease(t *testing.T) {
 		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Hooks: Hooks{Reply: pause}}, nil)
 		r := w.next(h)
 		call := w.start(func() (*Ticket, error) {
-			return nil, b.Do(w.Context(), "k", 0, time.Second, func(context.Context, *Ticket) error { return errJobRan })
+			work := func(context.Context, *Ticket) error { return errJobRan }
+			return nil, b.Do(w.Context(), "k", 0, time.Second, work)
 		})
 		r.grant(r.acquire("k"), 1)
 		r.notHeld(r.release("k", 1))
@@ -63,7 +64,8 @@ func TestLeadStartsNoWorkAfterItsLoss(t *testing.T) {
 		b, r := w.one()
 		ctx := &pausingContext{Context: context.Background(), resume: make(chan struct{})}
 		call := w.start(func() (*Ticket, error) {
-			return nil, b.Lead(ctx, "n", 0, 3*time.Second, func(context.Context, *Leadership) error { return errJobRan })
+			work := func(context.Context, *Leadership) error { return errJobRan }
+			return nil, b.Lead(ctx, "n", 0, 3*time.Second, work)
 		})
 		r.grant(r.acquire("n#lead.0"), 1)
 		r.grant(r.acquire("n#lead.1"), 2)
