@@ -47,6 +47,13 @@ static class CertificateTests
         }
     }
 
+    // The shared cases lack this one, because Go cannot even parse the certificate.
+    public static void AnIntermediateOnAWeakCurveIsRefused()
+    {
+        var row = JsonNode.Parse("""{"ca": "{rsa_root}", "server": ["below_ec_112", "ec_112_intermediate"]}""");
+        Equal("distrusted", Connect(VectorTests.Load(Cases), row, StartServer()).Result);
+    }
+
     public static void WithoutACaFileAPrivateCaIsNotTrusted()
     {
         var row = JsonNode.Parse("""

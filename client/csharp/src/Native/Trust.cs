@@ -15,13 +15,6 @@ internal static class Trust
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
     private const X509ChainStatusFlags NoRoot = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
 
-    /// <summary>MD2, MD5 and SHA-1 with RSA, and SHA-1 with DSA and ECDSA.</summary>
-    private static readonly string[] WeakSignatures =
-    [
-        "1.2.840.113549.1.1.2", "1.2.840.113549.1.1.4", "1.2.840.113549.1.1.5", "1.3.14.3.2.29", "1.2.840.10040.4.3",
-        "1.2.840.10045.4.1",
-    ];
-
     /// <summary>Returns a policy that fetches nothing. Without authorities, those of the system are trusted.</summary>
     public static X509ChainPolicy PolicyFor(X509Certificate2[]? authorities)
     {
@@ -56,8 +49,10 @@ internal static class Trust
             // OpenSSL does not look at the dates of the last certificate of a chain that has no root.
             if (now < certificate.NotBefore.ToUniversalTime() || now > certificate.NotAfter.ToUniversalTime())
                 return $"is not valid: {Locks.Escape(certificate.Subject)} has expired, or is not valid yet";
-            if (i < anchor && WeakSignatures.Contains(certificate.SignatureAlgorithm.Value))
-                return "has a signature with SHA-1 or a weaker hash in its chain";
+            if (i < anchor && !Strength.HasStrongSignature(certificate))
+                return "has a signature with SHA-1, or another weak or unknown algorithm, in its chain: use SHA-256";
+            if (!Strength.HasStrongKey(certificate))
+                return $"has a weak or unknown key at {Locks.Escape(certificate.Subject)}: use P-256 or RSA-2048";
             // OpenSSL takes a root for a CA by its keyUsage alone.
             if (i > 0 && certificate.Version >= 3 && !IsAuthority(certificate))
                 return "has an issuer whose basicConstraints do not make it a CA";
