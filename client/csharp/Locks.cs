@@ -5,10 +5,12 @@ using System;
 using System.Collections.Generic;
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
 using System.Threading;
@@ -66,9 +68,13 @@ namespace Ticketing
     /// </summary>
     public sealed partial class Locks : IDisposable
     {
+        internal const string NoNamespaces = "Ticketing has no namespaces. Put a prefix in the key, such as " +
+            "\"staging/\", or run a separate server or cluster.";
+
         private readonly Dictionary<string, string> settings = new Dictionary<string, string>();
         private readonly Action<TraceLevel, string> log = null; // It never blocks, so it is called under the mutex.
         private readonly object mutex = new object(); // guards what follows, the transport, and the state of each lock
+        private readonly LinkedList<Lock> heldLocks = new LinkedList<Lock>();
         private Transport transport;
         private bool disposed;
 
@@ -82,11 +88,39 @@ namespace Ticketing
 
         /// <param name="settings">They go before environment variables of the same names, such as TICKETING_ADDRS and
         /// TICKETING_TOKEN.</param>
-        /// <exception cref="ArgumentException">A setting has a wrong name, such as "addrs".</exception>
+        /// <exception cref="ArgumentException">A setting has a wrong name, such as "addrs", or is empty and would hide
+        /// the secret or a TLS setting of the environment.</exception>
         public Locks(IDictionary<string, string> settings = null)
         {
             if (settings != null) this.settings = new Dictionary<string, string>(settings);
-            foreach (var setting in this.settings) CheckSetting(setting.Key, setting.Value);
+            foreach (var setting in this.settings)
+            {
+                CheckSetting(setting.Key, setting.Value);
+                if (!HidesProtection(setting.Key)) continue;
+                throw new ArgumentException(setting.Key + " is empty, and would hide the environment variable: " +
+                    "fill it in, or leave it out", nameof(settings));
+            }
+        }
+
+        // An empty value usually comes from a missing setting. One form of the secret may give way to the other.
+        private bool HidesProtection(string name)
+        {
+            if (IsFilled(name) || IsBlank(Environment.GetEnvironmentVariable(name))) return false;
+            if (name == "TICKETING_TOKEN") return !IsFilled("TICKETING_TOKEN_FILE");
+            if (name == "TICKETING_TOKEN_FILE") return !IsFilled("TICKETING_TOKEN");
+            return name.StartsWith("TICKETING_TLS_", StringComparison.Ordinal);
+        }
+
+        private bool IsFilled(string name) => settings.ContainsKey(name) && !IsBlank(settings[name]);
+
+        private static bool IsBlank(string value)
+        {
+            return value == null || value.All(c => char.IsWhiteSpace(c) || "\"'\u200b\ufeff".Contains(c));
+        }
+
+        internal static bool NamesANamespace(string name)
+        {
+            return Regex.IsMatch(name.ToUpperInvariant(), "^(TICKETING)?_?(KEY)?_?(NAME_?SPACE|PREFIX)$");
         }
 
         // The child would ignore a name that was meant to be one of ours. Other variables, such as PATH, pass.
@@ -100,6 +134,8 @@ namespace Ticketing
             var names = "ADDRS TOKEN TOKEN_FILE NAME BINARY TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY";
             var right = Array.Find(names.Split(' '), known => known.Replace("_", "") == word);
             var foreign = name == upper || name.EndsWith("_proxy", StringComparison.Ordinal);
+            if (NamesANamespace(name) && (!foreign || upper.StartsWith("TICKETING", StringComparison.Ordinal)))
+                throw new ArgumentException("unknown setting \"" + name + "\": " + NoNamespaces, nameof(settings));
             if (right == null ? foreign : name == "TICKETING_" + right) return;
             var advice = right == null ? "a variable such as TICKETING_ADDRS or TICKETING_TOKEN" : "TICKETING_" + right;
             throw new ArgumentException("unknown setting \"" + name + "\": use " + advice, nameof(settings));
@@ -117,7 +153,8 @@ namespace Ticketing
         /// <param name="wait">How long to wait at most: zero (one attempt) to an hour.</param>
         /// <param name="lease">When the lock ends by itself: 1 s to 250 s.</param>
         /// <param name="cancellation">Ends the wait. No lock is left behind.</param>
-        /// <exception cref="LockException">It is not granted: Timeout, Busy, Unknown or Invalid.</exception>
+        /// <exception cref="LockException">It is not granted: Timeout, Busy, Unknown or Invalid. NotHeld: the lease
+        /// ended before this call could return.</exception>
         public Task<Lock> AcquireAsync(string key, TimeSpan wait, TimeSpan lease,
             CancellationToken cancellation = default(CancellationToken))
         {
@@ -139,7 +176,7 @@ namespace Ticketing
         /// <param name="wait">How long to wait at most: zero to an hour, or Timeout.InfiniteTimeSpan.</param>
         /// <param name="lease">If this program dies, another leads within this time: 3 s to 250 s.</param>
         /// <param name="cancellation">Ends the wait, but not the lead.</param>
-        /// <exception cref="LockException">It is not granted: Timeout, Busy, Unknown or Invalid.</exception>
+        /// <exception cref="LockException">As for <see cref="AcquireAsync"/>.</exception>
         public Task<Lock> LeadAsync(string name, TimeSpan wait, TimeSpan lease,
             CancellationToken cancellation = default(CancellationToken))
         {
@@ -243,13 +280,20 @@ namespace Ticketing
             }
         }
 
-        // Iterators and most LINQ queries are their own enumerators. The names are of types that Mono may lack.
+        // No interface says whether a sequence is lazy, and programs have collections that are only an IEnumerable.
+        // So this knows the lazy types of the platform. It uses names, because Mono lacks some of the types.
         private static bool IsLazy(object result)
         {
             var type = result.GetType();
-            return result is System.Collections.IEnumerator || result is IQueryable
-                || type.Name == "ValueTask" || type.Name == "ValueTask`1"
-                || type.GetInterfaces().Any(i => i.Name == "IAsyncEnumerable`1" || i.Name == "IOrderedEnumerable`1");
+            if (type.GetMethods().Any(method => method.Name == "GetAwaiter" || method.Name == "GetAsyncEnumerator"))
+                return true;
+            if (result is System.Collections.IEnumerable && type.Namespace == "System.Linq")
+                return !Regex.IsMatch(type.Name, "^<?(Empty|Range|Repeat|Grouping|[A-Za-z]*Lookup)");
+            return result is System.Collections.IEnumerator || result is IQueryable || result is ParallelQuery
+                || type.Namespace == "System.IO.Enumeration" || type.Name.EndsWith("EnumerableRowCollection`1",
+                    StringComparison.Ordinal)
+                || type.GetInterfaces().Any(i => i.Name == "IAsyncEnumerable`1" || i.Name == "IAsyncEnumerator`1"
+                    || i.Name == "IOrderedEnumerable`1");
         }
 
         private Lock Take(Terms terms, CancellationToken cancellation)
@@ -258,11 +302,16 @@ namespace Ticketing
             using (asked.AbandonOn(cancellation))
             {
                 // It needs no other thread of the pool: all may wait here.
-                return asked.Acquired.Task.GetAwaiter().GetResult();
+                return asked.Acquired.Task.GetAwaiter().GetResult().OrThrowIfExpired();
             }
         }
 
         private async Task<Lock> TakeAsync(Terms terms, CancellationToken cancellation)
+        {
+            return (await AwaitGrant(terms, cancellation).ConfigureAwait(false)).OrThrowIfExpired();
+        }
+
+        private async Task<Lock> AwaitGrant(Terms terms, CancellationToken cancellation)
         {
             var asked = Ask(terms, cancellation);
             using (asked.AbandonOn(cancellation))
@@ -291,6 +340,23 @@ namespace Ticketing
 
         // Sets a transport other than the pipe. If this file is compiled alone, the method does nothing.
         partial void ChooseTransport(ref Transport chosen);
+
+        // Returns the full path of a program in the PATH, or null. Process.Start would also look in the current
+        // folder, where anybody may have put a file of that name. So would an empty or relative entry of the PATH.
+        private static string FindInPath(string name)
+        {
+            var isWindows = Path.DirectorySeparatorChar == '\\';
+            if (isWindows && !Path.HasExtension(name)) name += ".exe";
+            const int Execute = 1;
+            return (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
+                .Where(folder => Path.IsPathRooted(folder))
+                .Select(folder => Path.Combine(folder, name))
+                .Where(File.Exists)
+                .FirstOrDefault(file => isWindows || Access(Encoding.UTF8.GetBytes(file + "\0"), Execute) == 0);
+        }
+
+        [DllImport("libc", EntryPoint = "access")]
+        private static extern int Access(byte[] path, int mode);
 
         // Refuses the keys that would not arrive as they are.
         private static void CheckKey(string key)
@@ -340,7 +406,7 @@ namespace Ticketing
 
         /// <summary>
         /// Ends every lock and every wait, and returns when the locks are released. That takes about 5 s if no server
-        /// answers. A normal end of the program also releases every lock.
+        /// answers. After a normal exit, the locks are also released, once the process has ended.
         /// </summary>
         public void Dispose()
         {
@@ -425,6 +491,7 @@ namespace Ticketing
             private readonly TaskCompletionSource<Ending> released = new TaskCompletionSource<Ending>(Asynchronously);
             private readonly object mutex;
             private Locks owner; // keeps the transport running, until the lock is over
+            private LinkedListNode<Lock> place; // among the held locks of the owner
             private CancellationTokenSource ended; // made when the program first asks for its token
             private TaskCompletionSource<LockException> leaving; // Its result is null if the lock is left to its lease.
             private TimeSpan grantedAt, lasts; // Both count as Claim.Passed does.
@@ -585,6 +652,17 @@ namespace Ticketing
                     Escape(Key) + ": the release is not confirmed; the lease ends the lock");
             }
 
+            /// <summary>Starts no work if the deadline passed while the caller was paused, or had no thread.</summary>
+            internal Lock OrThrowIfExpired()
+            {
+                lock (mutex)
+                {
+                    if (StillHeld() || UntilEnd > TimeSpan.Zero) return this;
+                    throw new LockException(Outcome.NotHeld,
+                        Escape(Key) + ": " + (reason ?? "the lease ended before the work could begin"));
+                }
+            }
+
             /// <summary>Says why the lock has ended. Only for a lock that has.</summary>
             internal LockException NotHeld(Exception cause)
             {
@@ -643,13 +721,31 @@ namespace Ticketing
                 Token = token;
                 lasts = deadline;
                 if (Terms.Limit != null) grantedAt = Claim.Passed;
-                if (!Acquired.TrySetResult(this)) Claim.Release();
+                if (Acquired.TrySetResult(this)) place = owner.heldLocks.AddLast(this);
+                else Claim.Release();
             }
 
             internal void OnRefused(LockException refusal)
             {
+                if (refusal.Outcome == Outcome.Timeout && owner != null && owner.heldLocks.Any(IsBlockedBy))
+                {
+                    var message = Escape(Key) + ": this client holds the key itself, and locks are not reentrant";
+                    refusal = new LockException(Outcome.Timeout, message, refusal.Left);
+                }
                 owner = null;
                 Acquired.TrySetException(refusal);
+            }
+
+            private bool IsBlockedBy(Lock other)
+            {
+                return other.Key == Key && other.Terms.Leads == Terms.Leads
+                    && !other.unwanted && other.UntilEnd > TimeSpan.Zero;
+            }
+
+            private void LeaveOwner()
+            {
+                place?.List?.Remove(place);
+                owner = null;
             }
 
             internal void OnDeadlineMoved(TimeSpan deadline)
@@ -667,7 +763,7 @@ namespace Ticketing
             {
                 if (released.Task.IsCompleted) return;
                 var log = owner?.log;
-                owner = null;
+                LeaveOwner();
                 lost = !unwanted;
                 var atLimit = lost && ending == Ending.NotHeld && HasReachedLimit();
                 reason = atLimit ? "the lead has reached its limit" : why;
@@ -682,8 +778,11 @@ namespace Ticketing
                     TaskScheduler.Default);
             }
 
-            // The child counts the limit from a slightly earlier moment.
-            private bool HasReachedLimit() => Claim.Passed - grantedAt + TimeSpan.FromMilliseconds(100) >= Terms.Limit;
+            // The deadline has passed, and it was the limit. The child counts that from a slightly earlier moment.
+            private bool HasReachedLimit()
+            {
+                return UntilEnd <= TimeSpan.Zero && lasts - grantedAt + TimeSpan.FromMilliseconds(100) >= Terms.Limit;
+            }
 
             /// <summary>Ends the lock or its wait, unless a release awaits its answer.</summary>
             internal void OnClosed()
@@ -698,7 +797,7 @@ namespace Ticketing
             {
                 if (leaving == null || !leaving.Task.IsCompleted || !StillHeld()) return false;
                 detached = true;
-                owner = null;
+                LeaveOwner();
                 ended?.CancelAfter(Left);
                 return true;
             }
@@ -727,7 +826,11 @@ namespace Ticketing
                 if (!settings.TryGetValue("TICKETING_BINARY", out program))
                     program = Environment.GetEnvironmentVariable("TICKETING_BINARY");
                 if (string.IsNullOrEmpty(program)) program = "ticketing";
-                var start = new ProcessStartInfo(program, "pipe")
+                var problem = "cannot run " + program + ": ";
+                const string Advice = "install ticketing, or set TICKETING_BINARY";
+                var path = Path.GetFileName(program) == program ? FindInPath(program) : Path.GetFullPath(program);
+                if (path == null) throw new MisconfiguredException(problem + Advice);
+                var start = new ProcessStartInfo(path, "pipe")
                 {
                     UseShellExecute = false,
                     RedirectStandardInput = true,
@@ -740,15 +843,26 @@ namespace Ticketing
                 }
                 catch (Win32Exception e)
                 {
-                    var problem = "cannot run " + program + ": ";
                     var shortages = new[] { 11, 12, 23, 24, 35 }; // EAGAIN, ENOMEM, ENFILE, EMFILE, EAGAIN of macOS
                     if (Array.IndexOf(shortages, e.NativeErrorCode) >= 0)
                         throw new LockException(Outcome.Busy, problem + e.Message, cause: e);
-                    throw new MisconfiguredException(problem + "install ticketing, or set TICKETING_BINARY", e);
+                    throw new MisconfiguredException(problem + Advice, e);
                 }
                 input = process.StandardInput.BaseStream;
+                LeaveToKernel(input as FileStream);
+                LeaveToKernel(process.StandardOutput.BaseStream as FileStream);
                 reader = new Thread(Read) { IsBackground = true, Name = "ticketing" };
                 reader.Start();
+            }
+
+            // Mono finalizes its streams at an exit. The child would then release the locks while other finalizers
+            // still work, or flush their files.
+            [SuppressMessage("Usage", "CA1816", Justification = "Read and CloseInput dispose the streams.")]
+            private static void LeaveToKernel(FileStream pipe)
+            {
+                if (pipe == null) return;
+                GC.SuppressFinalize(pipe);
+                GC.SuppressFinalize(pipe.SafeFileHandle);
             }
 
             internal override bool TryStart(Lock asked)

@@ -112,6 +112,42 @@ static partial class Test
         new Locks(new Dictionary<string, string> { { "https_proxy", "" }, { "TICKETING_TOKEN_FILE", "f" } }).Dispose();
     }
 
+    static void ThereAreNoNamespaces(Locks unused)
+    {
+        foreach (var name in new[] { "namespace", "Prefix", "key_prefix", "TICKETING_NAMESPACE" })
+        {
+            var settings = new Dictionary<string, string> { { name, "staging" } };
+            var text = Thrown<ArgumentException>(() => new Locks(settings)).Message;
+            Check(text.Contains("no namespaces. Put a prefix in the key"), "advice on " + name + ", but " + text);
+        }
+    }
+
+    static void AnEmptySettingHidesNoProtection(Locks unused)
+    {
+        foreach (var word in "TLS_CA TLS_CLIENT_CERT TLS_CLIENT_KEY TLS_INSECURE TOKEN_FILE TOKEN".Split(' '))
+        {
+            var name = "TICKETING_" + word;
+            var settings = new Dictionary<string, string> { { name, "" } };
+            new Locks(settings).Dispose();
+            Environment.SetEnvironmentVariable(name, "set");
+            try
+            {
+                foreach (var empty in new[] { null, " ", "\"\"", "" })
+                {
+                    settings[name] = empty;
+                    Check(Thrown<ArgumentException>(() => new Locks(settings)).Message.Contains(name), name);
+                }
+                if (word.StartsWith("TLS")) continue;
+                settings[word == "TOKEN" ? "TICKETING_TOKEN_FILE" : "TICKETING_TOKEN"] = "in its place";
+                new Locks(settings).Dispose();
+            }
+            finally
+            {
+                Environment.SetEnvironmentVariable(name, null);
+            }
+        }
+    }
+
     static void KilledChildIsNoMistakeInTheSettings(Locks unused)
     {
         Thrown<LockException>(() => Faked("killed").Acquire("k"));
@@ -159,10 +195,20 @@ static partial class Test
         var rows = new[] { 2, 1 };
         Action<object> run = result =>
             Await(locks.RunAsync("token-1", Wait, Lease, (_, __) => Task.FromResult(result)));
-        foreach (var lazy in new[] { rows.Select(row => row), rows.OrderBy(row => row), rows.AsQueryable() })
-            Thrown<InvalidOperationException>(() => run(lazy));
-        foreach (var done in new object[] { rows, rows.ToList(), "text", null }) run(done);
-        ExpectReleases(locks, 8);
+        var lazy = new object[]
+        {
+            rows.Select(row => row), rows.OrderBy(row => row), rows.AsQueryable(), rows.GroupBy(row => row),
+            rows.GroupBy(row => row, (row, group) => row), rows.AsParallel().Select(row => row),
+            Directory.EnumerateFiles("."), File.ReadLines(Fake), Task.Delay(1).ConfigureAwait(false),
+        };
+        var done = new object[]
+        {
+            rows, rows.ToList(), "text", null, Enumerable.Empty<int>(), Enumerable.Range(0, 2), Enumerable.Repeat(0, 2),
+            rows.ToLookup(row => row), rows.GroupBy(row => row).First(),
+        };
+        foreach (var result in lazy) Thrown<InvalidOperationException>(() => run(result));
+        foreach (var result in done) run(result);
+        ExpectReleases(locks, (ulong)(1 + lazy.Length + done.Length));
     }
 
     static void Await(Task task) { task.GetAwaiter().GetResult(); }
@@ -213,6 +259,7 @@ static partial class Test
         var name = "csharp-" + Guid.NewGuid();
         using (var locks = new Locks())
         {
+            locks.Acquire(name).Release(); // The short lease need not outlast the start of the child.
             ExpectLoss(locks.Acquire(name, TimeSpan.FromMilliseconds(1), TimeSpan.FromSeconds(1)));
             var first = locks.Lead(name, Wait, TimeSpan.FromSeconds(3));
             var second = locks.LeadAsync(name, Timeout.InfiniteTimeSpan, Lease);
@@ -230,7 +277,7 @@ static partial class Test
         var tests = new Action<Locks>[]
         {
             Granted, ChildDies, KeysAreNotChanged, KeysInErrorsAreEscaped, WrongWords,
-            KilledChildIsNoMistakeInTheSettings, RealServer,
+            ThereAreNoNamespaces, AnEmptySettingHidesNoProtection, KilledChildIsNoMistakeInTheSettings, RealServer,
             RunReportsTheEnd, RunReturnsWhatTheWorkDoes, RunCoversDeferredWork, Exit, GarbageCollection,
             PausedBetweenReadAndWrite, PausedBeforeTheCheck,
         };

@@ -21,12 +21,27 @@ static partial class Test
         }
     }
 
+    // It notes in a file whether the binary still has its input, and so its locks. Mono has closed the console by then.
+    sealed class Finalized
+    {
+        internal static readonly Finalized[] Kept = new Finalized[8]; // They are finalized in any order.
+        internal static ulong Child;
+
+        ~Finalized()
+        {
+            Thread.Sleep(30);
+            File.AppendAllText(Environment.GetEnvironmentVariable("NOTES"), Running(Child) ? "+" : "-");
+        }
+    }
+
     // What Exit runs in a process of its own.
     static int ExitWithLocks()
     {
+        for (var i = 0; i < 4; i++) Finalized.Kept[i] = new Finalized();
         var locks = Faked("");
         var held = locks.Acquire("token-1");
-        locks.Lead("pid", Wait, Lease);
+        Finalized.Child = locks.Lead("pid", Wait, Lease).Token;
+        for (var i = 4; i < 8; i++) Finalized.Kept[i] = new Finalized();
         AppDomain.CurrentDomain.ProcessExit += (sender, e) =>
         {
             Console.Write("held={0} releases={1}", held.Left > TimeSpan.Zero, locks.Acquire("releases").Token - 1);
@@ -39,12 +54,16 @@ static partial class Test
     {
         var runtime = Type.GetType("Mono.Runtime") != null ? "mono" : "dotnet";
         var start = new ProcessStartInfo(runtime, "\"" + typeof(Test).Assembly.Location + "\" exit");
+        var notes = start.EnvironmentVariables["NOTES"] = Path.GetTempFileName();
         start.UseShellExecute = false;
         start.RedirectStandardOutput = true;
         var program = Process.Start(start);
         var output = program.StandardOutput.ReadToEnd();
         Check(output == "held=True releases=0", "the handler still holds its lock, but " + output);
         Check(program.WaitForExit(30000) && program.ExitCode == 0, "the program exits though it leads");
+        var noted = File.ReadAllText(notes);
+        File.Delete(notes);
+        Check(noted == (runtime == "mono" ? "++++++++" : ""), "finalizers work under the locks, but " + noted);
     }
 
     // Mono takes some stale words on a stack for references, so it may not collect each of the idle clients.

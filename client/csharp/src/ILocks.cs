@@ -33,7 +33,7 @@ public interface ILocks
     /// <param name="lease">If this program dies, another leads within this time: 3 s to 250 s.</param>
     /// <param name="limit">How long the lead lasts at most, counted from its grant: 1 ms to 366 days.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    /// <exception cref="LockException">It is not granted: Timeout, Busy, Unknown or Invalid.</exception>
+    /// <exception cref="LockException">As for <see cref="AcquireAsync"/>.</exception>
     Task<IHeldLock> LeadAsync(string name, TimeSpan wait, TimeSpan lease, TimeSpan limit,
         CancellationToken cancellation = default);
 

@@ -165,6 +165,7 @@ public sealed class InMemoryServer
         private void After(TimeSpan delay, Action action)
         {
             timer?.Dispose();
+            var due = Passed + delay;
             Timer? own = null;
             timer = own = new Timer(Fire, null, (long)Math.Max(0, delay.TotalMilliseconds + 1), Timeout.Infinite);
 
@@ -172,7 +173,9 @@ public sealed class InMemoryServer
             {
                 lock (server.mutex)
                 {
-                    if (timer == own) action();
+                    if (timer != own) return;
+                    if (Passed < due) After(due - Passed, action); // Timers use a coarser clock.
+                    else action();
                 }
             }
         }

@@ -37,24 +37,9 @@ public sealed partial class Locks
         {
             "native" => false,
             "pipe" => true,
-            "auto" or "" => variables[Variables.Binary] != "" || IsBinaryFound(),
+            "auto" or "" => variables[Variables.Binary] != "" || FindInPath("ticketing") is not null,
             _ => throw new FormatException($"{Variables.Transport}: use native, pipe or auto"),
         };
-
-    /// <summary>
-    /// Looks where Process.Start does: beside the program, in the current directory, and in the PATH.
-    /// </summary>
-    private static bool IsBinaryFound()
-    {
-        const UnixFileMode Executable =
-            UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
-        var name = OperatingSystem.IsWindows() ? "ticketing.exe" : "ticketing";
-        var path = Environment.GetEnvironmentVariable("PATH") ?? "";
-        string?[] folders = [Path.GetDirectoryName(Environment.ProcessPath), ".", .. path.Split(Path.PathSeparator)];
-        return folders
-            .Select(folder => new FileInfo(Path.Join(folder, name)))
-            .Any(file => file.Exists && (OperatingSystem.IsWindows() || (file.UnixFileMode & Executable) != 0));
-    }
 
     partial void ChooseTransport(ref Transport chosen)
     {
@@ -76,6 +61,7 @@ public sealed partial class Locks
     {
         if (unknownVariables.Length == 0) return;
         var warning = $"unknown variables are ignored: {Escape(string.Join(", ", unknownVariables))}";
+        if (unknownVariables.Any(NamesANamespace)) warning += $". {NoNamespaces}";
         if (log is not null) log(TraceLevel.Warning, warning);
         else if (Interlocked.Exchange(ref hasWarnedOfVariables, 1) == 0)
             Console.Error.WriteLine($"ticketing: {warning}");

@@ -1,3 +1,5 @@
+using System.Data;
+
 namespace Ticketing.Tests;
 
 /// <summary>The interfaces, RunAsync, tasks and disposal, on both transports and on the stand-in.</summary>
@@ -103,6 +105,24 @@ static class LockTests
         closed.Dispose();
         foreach (var ended in ends) await Cancelled(ended);
         foreach (var lead in leads) Eventually(() => lead.Left == TimeSpan.Zero);
+    }
+
+    // Test.cs has the results that Mono knows too.
+    public static async Task LazyResultsOfNewerRuntimesAreRefused()
+    {
+        using var locks = new Testing.InMemoryServer().CreateLocks();
+        Task Run(object result) => locks.RunAsync("k", Wait, Lease, (_, _) => Task.FromResult(result));
+        var rows = new List<int> { 2, 1 };
+        var stream = System.Threading.Channels.Channel.CreateUnbounded<int>().Reader.ReadAllAsync();
+        object[] lazy =
+        [
+            rows.Chunk(1), rows.Skip(1), rows.Order(), stream, stream.WithCancellation(default),
+            new ValueTask(Task.Delay(Wait)), new DataTable().AsEnumerable(),
+        ];
+        foreach (var result in lazy) await ThrowsAsync<InvalidOperationException>(() => Run(result));
+        IEnumerable<int> listed = [1, 2];
+        object[] done = [listed, System.Collections.Immutable.ImmutableList.Create(1), new System.Xml.XmlDocument()];
+        foreach (var result in done) await Run(result);
     }
 
     public static void TheStandInExpiresOnRequest()

@@ -17,6 +17,21 @@ static class OnceTests
         }));
     }
 
+    public static async Task AJobThatIsCancelledOrTimesOutHasFailed(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        var options = Hourly with { ReleaseOnFailure = true };
+        using var source = new CancellationTokenSource();
+        await ThrowsAsync<OperationCanceledException>(() => locks.OnceAsync(rig.Key, options, (_, stop) =>
+        {
+            source.Cancel();
+            return Task.Delay(Wait, stop);
+        }, source.Token));
+        await ThrowsAsync<TimeoutException>(() =>
+            locks.OnceAsync(rig.Key, options, (_, _) => Task.Delay(Wait).WaitAsync(Seconds(0.01))));
+        True(await locks.OnceAsync(rig.Key, options, (_, _) => Task.CompletedTask));
+    }
+
     public static async Task AJobThatThrowsBeforeItsFirstAwaitHasFailed(Rig rig)
     {
         ILocks locks = rig.NewLocks();

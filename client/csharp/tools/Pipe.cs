@@ -76,8 +76,8 @@ internal static class Pipe
             case "cancel":
                 Waits.GetValueOrDefault(id)?.Cancel();
                 return null;
-            case "time":
-                return $"time {Show(Held[id].Left)}";
+            case "time" when Held.TryGetValue(id, out var held):
+                return $"time {Show(held.Left)}";
             case "release" when Held.TryRemove(id, out var held):
                 await held.ReleaseAsync();
                 return "released";
@@ -85,7 +85,7 @@ internal static class Pipe
                 await held.LeaveToLeaseAsync();
                 return "left";
             default:
-                return verb is "release" or "leave" ? "not-held" : "invalid unknown verb";
+                return verb is "time" or "release" or "leave" ? "not-held" : "invalid unknown verb";
         }
     }
 
@@ -142,12 +142,13 @@ internal static class Pipe
     private static string Describe(Exception error) => error switch
     {
         MisconfiguredException => $"busy misconfigured {error.Message}",
-        LockException { Outcome: Outcome.Timeout } timeout => $"timeout {Show(timeout.Left)}",
+        LockException { Outcome: Outcome.Timeout } timeout => $"timeout {Show(timeout.Left)} {error.Message}",
         LockException { Outcome: Outcome.Unknown } unknown => $"unknown {Show(unknown.Left)}",
         LockException { Outcome: Outcome.NotHeld } => $"not-held {error.Message}",
         LockException { Outcome: Outcome.Unconfirmed } => "unconfirmed",
         LockException { Outcome: Outcome.Busy } => $"busy temporary {error.Message}",
         LockException { Outcome: Outcome.Invalid } => $"invalid {error.Message}",
+        ArgumentException => $"invalid {error.Message}",
         OperationCanceledException => "cancelled",
         JobException => "failed",
         _ => $"crashed {error}",
