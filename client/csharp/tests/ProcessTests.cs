@@ -9,7 +9,7 @@ namespace Ticketing.Tests;
 static class ProcessTests
 {
     // .NET cannot fork. A process that the program starts inherits no connection or pipe.
-    public static void Fork(Rig rig) => Finish(Start(rig, "fork"), "inherited from the client: 0");
+    public static void Fork(Rig rig) => Rig.Finish(Start(rig, "fork"), "inherited from the client: 0");
 
     public static async Task Exit(Rig rig)
     {
@@ -17,13 +17,13 @@ static class ProcessTests
         Equal("the handler holds: True", program.StandardOutput.ReadLine());
         await rig.IsHeld(rig.Key);
         program.StandardInput.Close();
-        Finish(program);
+        Rig.Finish(program);
         rig.IsReleased(rig.Key);
         rig.NewLocks().Lead(rig.Key, Wait, Lease).Release();
         await rig.IsHeld($"{rig.Key}-left");
     }
 
-    public static void ExitWhileThreadsWaitAndWork(Rig rig) => Finish(Start(rig, "busy-exit"));
+    public static void ExitWhileThreadsWaitAndWork(Rig rig) => Rig.Finish(Start(rig, "busy-exit"));
 
     public static void Signals(Rig rig)
     {
@@ -43,7 +43,7 @@ static class ProcessTests
         Equal("a holder's client lives: True", program.StandardOutput.ReadLine());
         await rig.IsHeld(rig.Key);
         program.StandardInput.Close();
-        Finish(program);
+        Rig.Finish(program);
     }
 
     public static async Task Cancellation(Rig rig)
@@ -98,14 +98,15 @@ static class ProcessTests
         rig.NewLocks().Lead(rig.Key, Wait, Lease).Release();
     }
 
-    public static void CloseLeavesNothingBehind(Rig rig) => Finish(Start(rig, "close"), "no thread, socket or child");
+    public static void CloseLeavesNothingBehind(Rig rig) =>
+        Rig.Finish(Start(rig, "close"), "no thread, socket or child");
 
     // While the test has the client's mutex, none of the client's threads can report the end.
     public static void BlockedRuntime(Rig rig)
     {
         var locks = rig.NewLocks();
         var held = Enumerable.Range(0, 3).Select(i => locks.Acquire($"{rig.Key}-{i}", Wait, Seconds(1))).ToList();
-        lock (typeof(Locks).GetField("mutex", BindingFlags.NonPublic | BindingFlags.Instance).GetValue(locks))
+        lock (MutexOf(locks))
         {
             Thread.Sleep(1000);
             Equal(TimeSpan.Zero, held[0].Left);
@@ -114,32 +115,54 @@ static class ProcessTests
         }
     }
 
-    public static void BlockedRuntimeWithFullPool(Rig rig) => Finish(Start(rig, "full-pool"), "ended: True");
+    public static void BlockedRuntimeLosesALeadBeforeItsLimit(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        var lead = locks.Lead(rig.Key, Wait, Seconds(3), limit: Seconds(7));
+        lock (MutexOf(locks))
+        {
+            Thread.Sleep(7000);
+            Equal(TimeSpan.Zero, lead.Left);
+        }
+        var message = Throws<LockException>(lead.Release).Message;
+        True(!message.Contains("limit"), message);
+    }
+
+    public static void BlockedRuntimeWithFullPool(Rig rig) => Rig.Finish(Start(rig, "full-pool"), "ended: True");
 
     // libfaketime freezes the time of day. client/test says so if it is not installed.
     public static void FakeClocks(Rig rig)
     {
         if (!File.Exists("/usr/bin/faketime")) return;
         var program = Start(rig, "lease", "faketime", "-m", "--exclude-monotonic", "-f", "2020-01-01 00:00:00");
-        Finish(program, "ended: True");
+        Rig.Finish(program, "ended: True");
     }
 
-    static Process Start(Rig rig, string name, params string[] launcher) => Rig.Start(
-        [.. launcher, "dotnet", typeof(Rig).Assembly.Location, "program", name],
-        new()
-        {
-            ["TICKETING_ADDRS"] = Rig.Address,
-            ["TICKETING_BINARY"] = Rig.Binary,
-            ["TICKETING_TRANSPORT"] = rig.Transport,
-            ["KEY"] = rig.Key,
-        },
-        readsErrors: true);
-
-    static void Finish(Process program, string output = "")
+    // The pipe would give the secret to a program that anybody may have put into the current folder.
+    public static void TheBinaryIsSoughtOnlyInAbsoluteFoldersOfThePath()
     {
-        Equal(output, program.StandardOutput.ReadToEnd().Trim());
-        Equal("", program.StandardError.ReadToEnd());
-        program.WaitForExit();
-        Equal(0, program.ExitCode);
+        var (folder, other, right) = (Rig.NewFolder(), Rig.NewFolder(), Rig.NewFolder());
+        File.CreateSymbolicLink(Path.Join(folder, "ticketing"), "/bin/false");
+        File.WriteAllText(Path.Join(other, "ticketing"), "It is not executable.");
+        File.CreateSymbolicLink(Path.Join(right, "ticketing"), Rig.Binary);
+        (string Transport, string Binary, string Path, string Output)[] cases =
+        [
+            ("auto", "", $":.:{other}", "granted"),
+            ("auto", "ticketing", $":.:{other}:{right}", "granted"),
+            ("pipe", "", "", "cannot run ticketing: install ticketing, or set TICKETING_BINARY"),
+            ("pipe", $"../{Path.GetFileName(right)}/ticketing", "", "granted"),
+        ];
+        foreach (var (transport, binary, path, output) in cases)
+        {
+            var variables = new Rig(transport).Variables;
+            variables["TICKETING_BINARY"] = binary;
+            Rig.Finish(Rig.StartProgram("lock", variables, "env", "-C", folder, $"PATH={path}"), output);
+        }
     }
+
+    static object MutexOf(Locks locks) =>
+        typeof(Locks).GetField("mutex", BindingFlags.NonPublic | BindingFlags.Instance).GetValue(locks);
+
+    static Process Start(Rig rig, string name, params string[] launcher) =>
+        Rig.StartProgram(name, rig.Variables, launcher);
 }

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Ticketing.Tests;
 
-/// <summary>What the tests of ProcessTests run in a process of its own.</summary>
+/// <summary>What the tests run in a process of its own.</summary>
 static class Programs
 {
     static readonly string Key = Environment.GetEnvironmentVariable("KEY");
@@ -15,6 +15,10 @@ static class Programs
             "fork" => StartChild,
             "exit" => Exit,
             "busy-exit" => BusyExit,
+            "last-handler" => ExitTests.WorkIntoTheLastHandler,
+            "late-calls" => ExitTests.CallInTheLastHandler,
+            "add-one" => ExitTests.AddOne,
+            "lock" => TakeOneLock,
             "signal" => HandleSignal,
             "collect" => Collect,
             "close" => Close,
@@ -23,6 +27,20 @@ static class Programs
         };
         program();
         return 0;
+    }
+
+    static void TakeOneLock()
+    {
+        try
+        {
+            var wait = Environment.GetEnvironmentVariable("WAIT") is { } seconds ? Seconds(int.Parse(seconds)) : Wait;
+            new Locks().Acquire(Key, wait, Lease);
+            Console.WriteLine("granted");
+        }
+        catch (LockException error)
+        {
+            Console.WriteLine(error.Message);
+        }
     }
 
     static void StartChild()
@@ -61,9 +79,7 @@ static class Programs
         }
         for (var i = 0; i < 8; i++) new Thread(Work) { IsBackground = true }.Start();
         Eventually(() => turns > 50);
-        // This handler runs after the client's own, and gives the threads time to die of an exception.
-        System.Runtime.Loader.AssemblyLoadContext.Default.Unloading +=
-            _ => AppDomain.CurrentDomain.ProcessExit += (_, _) => Thread.Sleep(200);
+        ExitTests.AddLastHandler(() => Thread.Sleep(200)); // The threads get time to die of an exception.
     }
 
     static void HandleSignal()

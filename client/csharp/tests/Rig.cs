@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
 using Ticketing.Testing;
 
@@ -8,6 +9,9 @@ namespace Ticketing.Tests;
 /// <summary>The clients of one test, all on one transport, and a key that no other test uses.</summary>
 sealed class Rig(string transport) : IDisposable
 {
+    public const int Terminate = 15, Continue = 18, Stop = 19;
+
+    public static readonly bool IsLong = Environment.GetEnvironmentVariable("LONG") is not (null or "");
     public static readonly string Binary = Environment.GetEnvironmentVariable("TICKETING_BINARY");
     public static readonly string Address = Environment.GetEnvironmentVariable("TICKETING_ADDRS");
     static readonly ConcurrentBag<Process> Processes = [];
@@ -21,6 +25,15 @@ sealed class Rig(string transport) : IDisposable
     public string Key { get; } = $"csharp-{Guid.NewGuid()}";
 
     public ConcurrentQueue<string> Log { get; } = new();
+
+    /// <summary>The environment of a program that uses this transport and this key.</summary>
+    public Dictionary<string, string> Variables => new()
+    {
+        ["TICKETING_ADDRS"] = Address,
+        ["TICKETING_BINARY"] = Binary,
+        ["TICKETING_TRANSPORT"] = transport,
+        ["KEY"] = Key,
+    };
 
     /// <summary>The tests say all that their clients and servers are to know.</summary>
     public static void Prepare()
@@ -59,6 +72,21 @@ sealed class Rig(string transport) : IDisposable
         return process;
     }
 
+    /// <summary>Starts one of <see cref="Programs"/>.</summary>
+    public static Process StartProgram(string name, Dictionary<string, string> variables, params string[] launcher) =>
+        Start([.. launcher, Environment.ProcessPath, typeof(Rig).Assembly.Location, "program", name], variables, true);
+
+    public static void Finish(Process program, string output = "", int exitCode = 0)
+    {
+        Equal(output, program.StandardOutput.ReadToEnd().Trim());
+        Equal("", program.StandardError.ReadToEnd());
+        program.WaitForExit();
+        Equal(exitCode, program.ExitCode);
+    }
+
+    [DllImport("libc", EntryPoint = "kill")]
+    public static extern int Signal(int process, int signal);
+
     public static string Run(params string[] command)
     {
         var process = Start(command, readsErrors: true);
@@ -83,6 +111,26 @@ sealed class Rig(string transport) : IDisposable
             return (server, found.Groups[1].Value);
         }
         throw new Exception($"the server has ended: {log}");
+    }
+
+    /// <summary>Returns the environment of a native client of the new server.</summary>
+    public static Dictionary<string, string> StartTlsServer()
+    {
+        var (folder, blocks) = (NewFolder(), VectorTests.Load("auth/testdata/certificates.json")["blocks"]);
+        string Save(string block)
+        {
+            File.WriteAllText(Path.Join(folder, block), (string)blocks[block]);
+            return Path.Join(folder, block);
+        }
+        var (_, address) =
+            StartServer(new() { ["TICKETING_TLS_CERT"] = Save("ip"), ["TICKETING_TLS_KEY"] = Save("server_key") });
+        return new()
+        {
+            ["TICKETING_ADDRS"] = address,
+            ["TICKETING_TLS_CA"] = Save("root"),
+            ["TICKETING_TRANSPORT"] = "native",
+            ["KEY"] = "k",
+        };
     }
 
     /// <summary>

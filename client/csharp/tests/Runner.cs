@@ -23,7 +23,7 @@ static class Runner
             var clock = Stopwatch.StartNew();
             try
             {
-                Task.Run(test.Run).WaitAsync(TimeSpan.FromSeconds(120)).GetAwaiter().GetResult();
+                Task.Run(test.Run).WaitAsync(Seconds(Rig.IsLong ? 900 : 120)).GetAwaiter().GetResult();
             }
             catch (Exception error)
             {
@@ -48,7 +48,8 @@ static class Runner
                     yield return (name, () => Call(method));
                     continue;
                 }
-                string[] transports = type == typeof(ProcessTests) ? ["native", "pipe"] : ["native", "pipe", "memory"];
+                var startsPrograms = type == typeof(ProcessTests) || type == typeof(ExitTests);
+                string[] transports = startsPrograms ? ["native", "pipe"] : ["native", "pipe", "memory"];
                 foreach (var transport in transports)
                     yield return ($"{name}/{transport}", () => CallOn(method, transport));
             }

@@ -40,13 +40,17 @@ internal sealed class Acquires(Broker broker)
         Finish(call);
     }
 
-    /// <summary>Withdraws and recalls every acquire, because the program ends.</summary>
-    public void AbandonAll(double now)
+    /// <summary>Withdraws and recalls every acquire. The calls go on if the process lasts long enough.</summary>
+    public void Exit(double now)
     {
-        unsent.Clear();
         foreach (var attempt in attempts.Values)
         {
-            if (attempt.Call is { } call) Cancel(call, now);
+            if (attempt.Call is { } call)
+            {
+                Withdraw(attempt, now);
+                call.Attempt = null;
+                Retry(call, "the program is exiting", address: "", hintMs: 0, now);
+            }
             attempt.Session.Out.Release(attempt.Owner, attempt.Key, Wire.RecallToken);
         }
     }

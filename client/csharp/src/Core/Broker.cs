@@ -31,6 +31,9 @@ internal sealed class Broker
 
     private const double MaxSweepIntervalMs = 5000;
 
+    /// <summary>The process is gone long before this time is over, unless a late exit handler keeps it.</summary>
+    private const double ExitPauseMs = 2000;
+
     // A sweep that is this late shows that the process stood still, so replies may be waiting unread. Time limits are
     // then not enforced for a while, but only a few times in a row.
     private const double StallMs = 250;
@@ -72,6 +75,9 @@ internal sealed class Broker
     /// <summary>When <see cref="Sweep"/> must be called next.</summary>
     public double SweepAt { get; private set; } = LongAgo;
 
+    /// <summary>Until this time, no acquire is sent and no call fails: see <see cref="Exit"/>.</summary>
+    public double PausedUntil { get; private set; } = LongAgo;
+
     /// <summary>Every request has its answer, so closing the connections leaves nothing behind at a server.</summary>
     public bool IsSettled => Releases.IsIdle && Routing.Sessions.All(session => session.InFlight == 0);
 
@@ -109,7 +115,7 @@ internal sealed class Broker
     {
         if (Routing.Route is not { } route) return;
         Releases.Dispatch(route, now);
-        Acquires.Dispatch(route, now);
+        if (IsDue(PausedUntil, now)) Acquires.Dispatch(route, now);
     }
 
     /// <summary>Does what is due because time has passed. lateMs says by how much the timer is overdue.</summary>
@@ -118,7 +124,7 @@ internal sealed class Broker
         if (lateMs > StallMs && reprieves < MaxReprieves)
         {
             reprieves++;
-            reprieveUntil = now + ReprieveMs;
+            reprieveUntil = Math.Max(reprieveUntil, now + ReprieveMs);
         }
         var mayJudge = now >= reprieveUntil;
         if (mayJudge) reprieves = 0;
@@ -130,11 +136,17 @@ internal sealed class Broker
         if (mayJudge) Acquires.Sweep(now);
     }
 
-    /// <summary>Encodes the release of everything, because the program ends and reads no more answers.</summary>
-    public void AbandonAll(double now)
+    /// <summary>
+    /// Prepares for the end of the process, whose threads may still work under their locks. Those stay held until the
+    /// kernel closes the connection. Acquires pause, because a grant that the process does not live to read would stand
+    /// for its whole lease, and a failure in a thread could change the exit code.
+    /// </summary>
+    public void Exit(double now)
     {
-        Acquires.AbandonAll(now);
-        Releases.StartAll(now);
+        PausedUntil = reprieveUntil = now + ExitPauseMs;
+        SweepBy(PausedUntil);
+        Acquires.Exit(now);
+        Releases.Exit(now);
         Dispatch(now);
     }
 
@@ -167,6 +179,8 @@ internal sealed class Broker
                 break;
             case Op.Released or Op.NotHeld:
                 Releases.Answer(session, reply, now);
+                break;
+            case Op.Noted:
                 break;
             case Op.Moved:
                 Routing.Moved(session, reply.Text, term: reply.Token, now);

@@ -50,6 +50,8 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
 
     public bool IsLeft => held is { IsLeft: true };
 
+    public bool IsNoted => held is { IsNoted: true };
+
     public void Start(double now)
     {
         waitUntil = now + terms.WaitMs;
@@ -144,6 +146,7 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
         if (!wasLeading) limitAt = now + limitMs;
         phase = Phase.Leading;
         Release(last, wasLeading ? Broker.Never : Broker.LongAgo, now);
+        if (last.IsNoted) broker.Releases.MaybeReleaseAtClose(next);
         held = next;
         index = 1 - index;
         askAt = next.Deadline - (next.LeaseMs * 2.0 / 3);

@@ -28,6 +28,9 @@ internal sealed class Grant(string key, ulong owner, ulong token, string domain,
     /// <summary>The grant is left to its lease, so the end of the program does not release it.</summary>
     public bool IsLeft { get; set; }
 
+    /// <summary>A release at close was sent for the grant. That cannot be withdrawn.</summary>
+    public bool IsNoted { get; set; }
+
     /// <summary>The attempts to release the grant that were left without an answer. They outlast one release.</summary>
     public ReleaseAttempts? Attempts { get; set; }
 

@@ -50,11 +50,20 @@ internal sealed class Releases(Broker broker)
         return release;
     }
 
-    /// <summary>Gives back every grant that is not left to its lease, because the program ends.</summary>
-    public void StartAll(double now)
+    /// <summary>Has every grant released with the end of the process, unless it is left to its lease.</summary>
+    public void Exit(double now)
     {
-        foreach (var grant in held.Values.Where(grant => !grant.IsLeft).ToArray()) Start(grant, done: null, now);
+        foreach (var grant in held.Values.Where(grant => !grant.IsLeft)) MaybeReleaseAtClose(grant);
         foreach (var release in unsent) release.RetryAt = now;
+    }
+
+    /// <summary>Without a cluster leader that takes the request, the lease ends the grant.</summary>
+    public void MaybeReleaseAtClose(Grant grant)
+    {
+        if (broker.Routing.Route is not { ReleasesAtClose: true } route) return;
+        route.Out.ReleaseAtClose(grant.Owner, grant.Key, grant.Token);
+        route.HasNotes = true;
+        grant.IsNoted = true;
     }
 
     /// <summary>Stops waiting for answers, because the client closes.</summary>

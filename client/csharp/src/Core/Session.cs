@@ -73,6 +73,11 @@ internal sealed class Session
 
     public bool ReadsAge { get; private set; }
 
+    public bool ReleasesAtClose { get; private set; }
+
+    /// <summary>A release at close was encoded, so the end of the connection would release a lock.</summary>
+    public bool HasNotes { get; set; }
+
     public uint LongestLeaseMs { get; private set; } = Wire.MaxLeaseMs;
 
     public bool IsOpen => Peer.Session == this;
@@ -89,6 +94,7 @@ internal sealed class Session
     {
         FeaturePings = Math.Max(0, FeaturePings - 1);
         ReadsAge = (features & 1) == 1;
+        ReleasesAtClose = (features & 2) == 2;
         var longest = (uint)(features >> 32);
         LongestLeaseMs = longest == 0 ? Wire.MaxLeaseMs : longest;
     }

@@ -24,6 +24,7 @@ internal enum Op : byte
     Timeout = (byte)'T',
     Released = (byte)'R',
     NotHeld = (byte)'N',
+    Noted = (byte)'C',
     Busy = (byte)'B',
     Error = (byte)'E',
     Moved = (byte)'M',
@@ -43,6 +44,8 @@ internal sealed class Requests
         Append('A', owner, key, waitMs, ((ulong)leaseMs << 32) | ageMs);
 
     public void Release(ulong owner, string key, ulong token) => Append('R', owner, key, 0, token);
+
+    public void ReleaseAtClose(ulong owner, string key, ulong token) => Append('C', owner, key, 0, token);
 
     public void Ping(ulong owner) => Append('P', owner, "", 0, 0);
 
@@ -106,7 +109,7 @@ internal readonly record struct Reply(Op Op, ushort Code, uint Ms, ulong Owner, 
         var code = BinaryPrimitives.ReadUInt16BigEndian(bytes[2..]);
         var isWellFormed = op switch
         {
-            Op.Granted or Op.Released or Op.Timeout or Op.NotHeld or Op.Pong => textBytes == 0 && code == 0,
+            Op.Granted or Op.Released or Op.Timeout or Op.NotHeld or Op.Noted or Op.Pong => textBytes == 0 && code == 0,
             Op.Busy => textBytes == 0,
             Op.Moved => code == 0,
             _ => op == Op.Error,

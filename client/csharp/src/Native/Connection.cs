@@ -32,6 +32,9 @@ internal sealed class Connection(IPEndPoint endpoint) : IDisposable
     /// <summary>What to check if the handshake gets no further.</summary>
     public string Advice { get; private set; } = " (is the address right, and a server running there?)";
 
+    /// <summary>While this is set, only the kernel ends the connection, because its end releases locks.</summary>
+    public bool IsKept { get; set; }
+
     /// <summary>The bytes that were read and not yet consumed.</summary>
     public ReadOnlySpan<byte> Received => inbox.AsSpan(0, received);
 
@@ -88,6 +91,7 @@ internal sealed class Connection(IPEndPoint endpoint) : IDisposable
     /// <summary>Closes the socket. With discard, the kernel drops what it has not sent yet.</summary>
     public void Close(bool discard)
     {
+        if (IsKept) return;
         try
         {
             if (discard) socket.LingerState = new LingerOption(enable: true, seconds: 0);

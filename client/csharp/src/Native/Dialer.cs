@@ -21,7 +21,18 @@ internal sealed class Dialer(string address, Config config)
 
     /// <summary>How long an IP address may be silent before the next one is tried beside it.</summary>
     private const double StaggerMs = 300;
+
+    /// <summary>
+    /// How long a handshake may wait for the network. The client's own work does not count: in the first handshake,
+    /// .NET compiles code and loads libraries, which takes many seconds with a small share of a processor.
+    /// </summary>
     private const double HandshakeMs = 5000;
+
+    /// <summary>How long an attempt may take with that work.</summary>
+    private const double AttemptMs = 60_000;
+
+    /// <summary>A longer time between two looks at the attempts shows that the process stood still.</summary>
+    private const double StallMs = 1000;
 
     private readonly (string Host, string Port) target = Addresses.Split(address);
     private readonly object gate = new(); // guards what follows, and each attempt
@@ -118,11 +129,13 @@ internal sealed class Dialer(string address, Config config)
     private Attempt? Race(IPAddress[] ips)
     {
         var nextAt = Broker.LongAgo;
+        var now = Clock.Now();
         while (!isCancelled)
         {
-            var now = Clock.Now();
-            foreach (var late in attempts.Where(attempt => attempt.IsRunning && now >= attempt.Deadline))
-                late.Fail($"no answer within 5 s{late.Connection?.Advice}");
+            var before = now;
+            now = Clock.Now();
+            foreach (var running in attempts.Where(attempt => attempt.IsRunning))
+                running.Pass(Math.Min(now - before, StallMs), now);
             var best = attempts.Find(attempt => attempt.Welcome is { Serves: true } or { Leader: not "" });
             if (best is not null) return best;
 
@@ -168,30 +181,37 @@ internal sealed class Dialer(string address, Config config)
     private Welcome OpenWithEitherForm(Attempt attempt)
     {
         var secret = config.ReadSecret();
-        for (var form = secret.Clean; ; form = secret.Written)
+        var tls = config.ReadTls();
+        var form = secret.Clean;
+        while (true)
         {
+            var began = Clock.Now();
             try
             {
-                return Open(attempt, form);
+                return Open(attempt, tls, form);
             }
             catch (AuthException error) when (error.IsSecretRefused)
             {
                 if (form.SequenceEqual(secret.Written))
                     throw new AuthException($"{error.Reason}; {secret.AdviceOnRefusal()}");
+                form = secret.Written;
+                lock (gate) attempt.WaitedMs = 0;
+            }
+            catch (Exception error) when (error is not AuthException && Clock.Now() - began >= HandshakeMs)
+            {
+                // The server allows a handshake only that time, whoever uses it up. The next one has less work to do.
             }
         }
     }
 
-    private Welcome Open(Attempt attempt, byte[] secret)
+    private Welcome Open(Attempt attempt, TlsFiles? tls, byte[] secret)
     {
-        var tls = config.ReadTls();
         Connection connection;
         lock (gate)
         {
             if (attempt.Error is not null) throw new IOException("closed by this client");
             attempt.Connection?.Dispose();
             attempt.Connection = connection = new Connection(attempt.Endpoint);
-            attempt.Deadline = Clock.Now() + HandshakeMs;
         }
         return connection.Open(target.Host, tls, secret, config.Name);
     }
@@ -199,9 +219,11 @@ internal sealed class Dialer(string address, Config config)
     /// <summary>The dial of one IP address.</summary>
     private sealed class Attempt(IPEndPoint endpoint)
     {
+        private readonly double giveUpAt = Clock.Now() + AttemptMs;
+
         public IPEndPoint Endpoint => endpoint;
 
-        public double Deadline { get; set; } = Clock.Now() + HandshakeMs;
+        public double WaitedMs { get; set; }
 
         public Thread? Thread { get; set; }
 
@@ -212,6 +234,14 @@ internal sealed class Dialer(string address, Config config)
         public Exception? Error { get; set; }
 
         public bool IsRunning => Welcome is null && Error is null;
+
+        /// <summary>Counts the time since the last look as waiting if the attempt is waiting now.</summary>
+        public void Pass(double ms, double now)
+        {
+            if (Connection?.WaitingSince < Broker.Never) WaitedMs += ms;
+            if (WaitedMs >= HandshakeMs) Fail($"no answer within 5 s{Connection?.Advice}");
+            else if (now >= giveUpAt) Fail("this process was too slow to connect within 60 s");
+        }
 
         public void Fail(string reason)
         {

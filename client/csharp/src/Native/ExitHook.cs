@@ -4,14 +4,14 @@ using System.Runtime.Loader;
 namespace Ticketing.Native;
 
 /// <summary>
-/// Releases the locks of all native transports at a normal exit, after the program's own ProcessExit handlers. Handlers
-/// run in the order in which they were added. The runtime raises Unloading just before, so a handler that is added
-/// there is the last one.
+/// Tells the native transports of a normal exit. That comes after the program's own ProcessExit handlers, because they
+/// may still take locks or leave them to their leases. Handlers run in the order in which they were added. The runtime
+/// raises Unloading just before, so a handler that is added there is the last one.
 /// </summary>
 internal static class ExitHook
 {
-    /// <summary>The process is gone long before this time is over, unless a later handler uses a lock.</summary>
-    private static readonly TimeSpan Freeze = TimeSpan.FromSeconds(2);
+    /// <summary>How long an exit waits for the servers' answers.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
     private static readonly HashSet<NativeTransport> Transports = [];
 
     public static void Add(NativeTransport transport)
@@ -33,18 +33,13 @@ internal static class ExitHook
         }
     }
 
-    private static void AddLastHandler(AssemblyLoadContext context) => AppDomain.CurrentDomain.ProcessExit += Release;
+    private static void AddLastHandler(AssemblyLoadContext context) => AppDomain.CurrentDomain.ProcessExit += Exit;
 
-    private static void Release(object? sender, EventArgs arguments)
+    private static void Exit(object? sender, EventArgs arguments)
     {
         NativeTransport[] transports;
         lock (Transports) transports = [.. Transports];
-        var done = transports.Select(transport =>
-        {
-            var released = new TaskCompletionSource();
-            Background.Start("exit", () => transport.Exit(released.SetResult, Freeze));
-            return released.Task;
-        });
-        Task.WaitAll([.. done], Freeze);
+        var answers = Array.ConvertAll(transports, transport => transport.Exit());
+        SpinWait.SpinUntil(() => Array.TrueForAll(answers, haveArrived => haveArrived()), Patience);
     }
 }

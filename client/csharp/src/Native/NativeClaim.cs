@@ -15,6 +15,8 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
 
     protected abstract bool IsLeft { get; }
 
+    protected abstract bool IsNoted { get; }
+
     /// <summary>Ends the lock because its client closes.</summary>
     public void Close()
     {
@@ -50,6 +52,13 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
 
     internal override void Leave()
     {
+        if (IsNoted)
+        {
+            transport.AwaitEndOfPause(); // An exception in a thread could change the exit code.
+            var message = $"{Locks.Escape(asked.Key)}: the program is exiting, and its end will release the lock";
+            asked.OnLeft(new LockException(Outcome.Busy, message));
+            return;
+        }
         var now = Clock.Now();
         LeaveToLease(now);
         asked.OnLeft(failure: null);
@@ -92,6 +101,8 @@ internal sealed class LockClaim : NativeClaim, ICaller
 
     protected override bool IsLeft => call.Grant is { IsLeft: true };
 
+    protected override bool IsNoted => call.Grant is { IsNoted: true };
+
     void ICaller.Granted(Grant grant, double now)
     {
         grant.Holder = (ending, _) => Finish(ending, reason: null, keepsKey: false);
@@ -126,6 +137,8 @@ internal sealed class LeadClaim : NativeClaim, ILeadListener
     }
 
     protected override bool IsLeft => lead.IsLeft;
+
+    protected override bool IsNoted => lead.IsNoted;
 
     void ILeadListener.Ended(Ending ending, string? reason) => Finish(ending, reason, Broker.Leads.Contains(lead));
 

@@ -28,6 +28,7 @@ internal sealed class NativeTransport : Locks.Transport
     private readonly ConditionalWeakTable<Peer, Dialer> dialers = [];
     private readonly Dictionary<Thread, Dialer> readers = [];
     private readonly Dictionary<Session, (Connection Connection, Writer Writer)> links = [];
+    private readonly List<Connection> kept = []; // ExitHook keeps this transport, and so these, from the finalizer.
     private readonly Thread timer;
     private readonly object alarm = new(); // The timer waits on it.
     private double timerAt = Broker.Never;
@@ -74,24 +75,26 @@ internal sealed class NativeTransport : Locks.Transport
         }
     }
 
-    /// <summary>
-    /// Releases everything because the program ends, and then keeps the mutex for the time of the freeze. So a thread
-    /// that still runs is not told that it holds a lock, and gets no exception that would change the exit code.
-    /// </summary>
-    public void Exit(Action released, TimeSpan freeze)
+    /// <summary>Has the locks released when the process ends. Returns a test for the arrival of the answers.</summary>
+    public Func<bool> Exit()
     {
         lock (mutex)
         {
             var now = Clock.Now();
-            Broker.AbandonAll(now);
-            Write(now);
-            foreach (var link in links.Values) link.Writer.Drain(TimeSpan.FromSeconds(1));
-            released();
-            Thread.Sleep(freeze);
-            closeAt = now;
-            foreach (var claim in Claims.ToArray()) claim.Close();
-            Flush(Clock.Now());
+            Broker.Exit(now);
+            var asked = links.Keys.Where(session => session.Out.Count > 0).ToList();
+            Flush(now);
+            return () =>
+            {
+                lock (mutex) return !asked.Exists(session => session.IsOpen && session.Unanswered > 0);
+            };
         }
+    }
+
+    /// <summary>Waits until the pause of an exit is over. The caller has the mutex, which is free meanwhile.</summary>
+    public void AwaitEndOfPause()
+    {
+        while (Clock.Now() < Broker.PausedUntil) Monitor.Wait(mutex, Clock.WaitFor(Broker.PausedUntil));
     }
 
     internal override bool TryStart(Locks.Lock asked)
@@ -144,6 +147,11 @@ internal sealed class NativeTransport : Locks.Transport
         foreach (var session in Broker.Routing.Sessions)
         {
             if (session.Out.Count == 0 || !links.TryGetValue(session, out var link)) continue;
+            if (session.HasNotes && !link.Connection.IsKept)
+            {
+                link.Connection.IsKept = true;
+                kept.Add(link.Connection);
+            }
             session.WroteAt = now;
             session.Unanswered += session.Out.Count;
             link.Writer.Send(session.Out.Bytes, isQuiet: session.Unanswered <= Few && Claims.Count <= Few);
@@ -254,6 +262,11 @@ internal sealed class NativeTransport : Locks.Transport
         Broker.Releases.GiveUpAll();
         DeliverResults(now);
         foreach (var dialer in readers.Values) dialer.Cancel();
+        foreach (var connection in kept) // The program has closed the client, which releases its locks at once.
+        {
+            connection.IsKept = false;
+            connection.Close(discard: false);
+        }
         foreach (var (session, link) in links) link.Connection.Close(discard: session.InFlight > 0);
         links.Clear();
         WakeTimer(now);

@@ -36,9 +36,6 @@ internal sealed class Writer(Connection connection)
         }
     }
 
-    /// <summary>Waits until the kernel has all bytes, but not longer than the patience.</summary>
-    public void Drain(TimeSpan patience) => SpinWait.SpinUntil(() => !Volatile.Read(ref isBusy), patience);
-
     /// <summary>Ends the thread. The connection must be closed, or the thread may be stuck in a write.</summary>
     public void Stop()
     {
