@@ -35,10 +35,11 @@ static void the_destructor_releases(const Locks &locks) {
 }
 
 static void a_loss_is_reported(const Locks &locks) {
-    bool ended = false;
+    int calls = 0;
     Lock lead = locks.lead("d", forever);
-    lead.on_end([&] { ended = true; });
-    CHECK(ticketing_end_lease(locks.get(), "d") && ended && lead.left() == seconds(0));
+    lead.on_end([&] { calls += 1; });
+    lead.on_end([&] { calls += 10; });
+    CHECK(ticketing_end_lease(locks.get(), "d") && calls == 11 && lead.left() == seconds(0));
     CHECK(error_of([&] { lead.release(); }).outcome() == TICKETING_NOT_HELD);
     lead.release();
     CHECK(error_of([&] { Lock cut = locks.lock(std::string("e\0f", 3), seconds(0)); }).outcome() == TICKETING_INVALID);
@@ -56,11 +57,26 @@ static void an_exception_fails_the_job(const Locks &locks) {
     CHECK(!locks.once("job", options, fail));
 }
 
+static void the_destructor_of_the_client_ends_its_locks() {
+    Lock lock = Locks(ticketing_open_memory()).lock("f", seconds(0));
+    CHECK(lock.left() == seconds(0));
+}
+
+// Its destructor runs after that of `static_locks`, and stands for a thread that still works, or for a flush of stdio.
+static struct LateWork {
+    std::unique_ptr<Lock> lock;
+    ~LateWork() { CHECK(lock->left() > seconds(0)); }
+} late_work;
+
+static Locks static_locks(ticketing_open_memory());
+
 int main() {
     alarm(60);
+    late_work.lock.reset(new Lock(static_locks.lead("g", forever)));
+    the_destructor_of_the_client_ends_its_locks();
     Locks locks(ticketing_open_memory());
     the_destructor_releases(locks);
     a_loss_is_reported(locks);
     an_exception_fails_the_job(locks);
-    puts("3 passed, 0 failed");
+    puts("4 passed, 0 failed");
 }

@@ -320,26 +320,33 @@ INTERNAL bool fail_with(char message[MESSAGE_BYTES], const char *format, ...) PR
 
 #endif
 
-enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12 };
+enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12, PATH_BYTES = 4096 };
 
 #define LONG_WORK_ADVICE                                                                                               \
     "For longer work use ticketing_lead. A lock and a lead of the same name do not exclude each other, so switch as "  \
     "docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
+
+/* A function of ticketing_on_end. */
+struct callback {
+    void (*call)(void *);
+    void *argument;
+    struct callback *next;
+};
 
 struct ticketing_lock {
     /* These do not change after the request. */
     ticketing *client;
     uint64_t id;
     struct terms terms;
-    double began;    /* when it was asked for */
-    pthread_t asker; /* the thread that has asked for it */
-    bool of_round;   /* It is the lead that keeps a round of ticketing_once, so reaching its limit is no loss. */
+    double began;  /* when it was asked for */
+    bool of_round; /* It is the lead that keeps a round of ticketing_once, so reaching its limit is no loss. */
 
     /* The transport reports these. */
     int outcome; /* WAITING, or a ticketing_outcome */
     uint64_t token;
     double end; /* the deadline of a grant; after a refusal, for how long somebody else may hold the key */
     bool misconfigured;
+    bool releases_at_close; /* The server was asked to release it when the process has ended. */
     const char *reason;
     char *detail; /* the memory of a reason that is no constant */
 
@@ -348,8 +355,7 @@ struct ticketing_lock {
     bool left_to_lease;
     bool abandoned; /* The thread that waited for it was cancelled. */
     bool detached;  /* The program no longer has it. The client frees it after it has ended. */
-    void (*on_end)(void *);
-    void *on_end_argument;
+    struct callback *callbacks; /* in the order in which they were added */
     size_t sleepers; /* threads that wait for its next outcome */
 
     ticketing_lock *next; /* in its bucket */
@@ -367,7 +373,7 @@ struct transport {
     bool (*check_features)(ticketing *);             /* Says whether leaving and limits work, or notes the problem. */
     void (*before_sleep)(ticketing_lock *, int old); /* It may wait briefly for another outcome than `old`. */
     void (*after_sleep)(ticketing *);
-    void (*at_exit)(ticketing *, bool alone); /* `alone` says that the program has no other thread. */
+    void (*at_exit)(ticketing *, bool only_over_tls);
 };
 
 struct ticketing {
@@ -449,6 +455,12 @@ INTERNAL char **merge_environment(const ticketing *);
 /* Returns the value of a variable, or the empty string. */
 INTERNAL const char *find_variable(char *const *environment, const char *name);
 
+/* Notes a problem if an empty option would turn off the TLS or the secret that a variable has set. */
+INTERNAL bool check_empty_options(ticketing *, char *const *environment);
+
+/* Writes the path of the program `ticketing`, or returns false and writes the name that is in no folder of the PATH. */
+INTERNAL bool find_binary(char *const *environment, char path[PATH_BYTES]);
+
 /* Stores TICKETING_NATIVE or TICKETING_PIPE, or notes the problem. */
 INTERNAL bool choose_transport(ticketing *, char *const *environment, ticketing_transport *choice);
 
@@ -456,6 +468,9 @@ INTERNAL bool choose_transport(ticketing *, char *const *environment, ticketing_
 
 INTERNAL void register_client(ticketing *);
 INTERNAL void unregister_client(ticketing *);
+
+/* Has the servers release the locks of all clients, or of those that use TLS, when this process has ended. */
+INTERNAL void release_all_at_exit(bool only_over_tls);
 
 /* Locks a mutex unless that takes 0.2 s. The thread that calls exit may hold it, if it is in a signal handler. */
 INTERNAL bool lock_at_exit(pthread_mutex_t *);
@@ -480,8 +495,9 @@ INTERNAL void end_lock(ticketing_lock *, ticketing_outcome, const char *detail);
 /* Refuses a lock with the client's `problem`. */
 INTERNAL void refuse_for_problem(ticketing_lock *);
 
-/* Calls the callback of a lock that has ended, once. */
+/* Calls the callbacks of a lock that has ended, once. */
 INTERNAL void tell_end(ticketing_lock *);
+INTERNAL void forget_callbacks(ticketing_lock *);
 
 /* Asks for the release of a lock that was granted, once. */
 INTERNAL void give_back(ticketing_lock *, double now);
@@ -586,7 +602,7 @@ INTERNAL void give_warning(ticketing *client) {
 
 static bool open_chosen_transport(ticketing *client, char *const *environment) {
     ticketing_transport choice = TICKETING_PIPE;
-    if (!choose_transport(client, environment, &choice)) return false;
+    if (!check_empty_options(client, environment) || !choose_transport(client, environment, &choice)) return false;
 #ifdef TICKETING_WITH_NATIVE
     if (choice == TICKETING_NATIVE) return open_native(client, environment);
 #endif
@@ -761,9 +777,7 @@ double ticketing_left(ticketing_lock *lock) {
     if (!lock) return 0;
     int cancel_state = enter(lock->client);
     double left = 0;
-    if (!lock->token)
-        left = lock->end;
-    else if (is_inherited(lock->client))
+    if (lock->token && is_inherited(lock->client))
         tell_end(lock);
     else if (lock->outcome == TICKETING_GRANTED && !lock->releasing)
         left = lock->end - read_clock();
@@ -771,13 +785,58 @@ double ticketing_left(ticketing_lock *lock) {
     return max_of(left, 0);
 }
 
-void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
+double ticketing_holder_left(ticketing_lock *lock) {
+    if (!lock) return 0;
+    int cancel_state = enter(lock->client);
+    double left = lock->token ? 0 : lock->end;
+    leave(lock->client, cancel_state);
+    return max_of(left, 0);
+}
+
+static void add_callback(ticketing_lock *lock, void (*call)(void *), void *argument) {
+    struct callback **link = &lock->callbacks;
+    for (; *link; link = &(*link)->next) {
+        if ((*link)->call == call && (*link)->argument == argument) return;
+    }
+    *link = (struct callback *)calloc(1, sizeof **link);
+    if (!*link) {
+        call(argument); /* It is safer to stop the work now than not to tell of the end. */
+        return;
+    }
+    (*link)->call = call;
+    (*link)->argument = argument;
+}
+
+void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
     if (!lock) return;
     int cancel_state = enter(lock->client);
-    lock->on_end = call;
-    lock->on_end_argument = argument;
+    if (call)
+        add_callback(lock, call, argument);
+    else
+        forget_callbacks(lock);
     if (lock->token && (lock->client->closed || current_outcome(lock) != TICKETING_GRANTED)) tell_end(lock);
     leave(lock->client, cancel_state);
+}
+
+/* Programs that were compiled with the headers of 0.3.0 call this. Their Lock::on_end frees the earlier callback. */
+#undef ticketing_on_end
+void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
+    ticketing_add_on_end(lock, NULL, NULL);
+    ticketing_add_on_end(lock, call, argument);
+}
+
+static bool is_held(const ticketing_lock *lock) {
+    return current_outcome(lock) == TICKETING_GRANTED && !lock->releasing;
+}
+
+/* Reports whether an earlier request of the same client holds the key. */
+static bool is_held_by_own_client(const ticketing_lock *lock) {
+    const ticketing *client = lock->client;
+    for (const ticketing_lock *other = next_lock(client, NULL); other; other = next_lock(client, other)) {
+        bool is_same_key = other->terms.leads == lock->terms.leads && strcmp(other->terms.key, lock->terms.key) == 0;
+        if (is_same_key && other->id < lock->id && is_held(other)) return true;
+    }
+    return false;
 }
 
 const char *ticketing_reason(const ticketing_lock *lock) {
@@ -787,6 +846,8 @@ const char *ticketing_reason(const ticketing_lock *lock) {
     if (current_outcome(lock) != lock->outcome)
         reason = is_inherited(lock->client) ? "the lock belongs to the parent of this forked process"
                                             : "the lease ended before the release";
+    else if (lock->outcome == TICKETING_TIMEOUT && is_held_by_own_client(lock))
+        reason = "this client holds the key itself, and locks are not reentrant";
     leave(lock->client, cancel_state);
     return reason;
 }
@@ -803,7 +864,7 @@ ticketing_outcome ticketing_release(ticketing_lock *lock) {
     if (!lock) return TICKETING_BUSY;
     ticketing *client = lock->client;
     int cancel_state = enter(client);
-    lock->on_end = NULL;
+    forget_callbacks(lock);
     withdraw(lock);
     await_change(lock, WAITING, false);
 
@@ -817,15 +878,12 @@ ticketing_outcome ticketing_release(ticketing_lock *lock) {
     return (ticketing_outcome)outcome;
 }
 
-static bool is_held(const ticketing_lock *lock) {
-    return current_outcome(lock) == TICKETING_GRANTED && !lock->releasing;
-}
-
 ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
     if (!lock) return TICKETING_BUSY;
     ticketing *client = lock->client;
     int cancel_state = enter(client);
-    if (is_held(lock) && !lock->left_to_lease && require_features(client) && is_held(lock)) {
+    bool can_leave = is_held(lock) && !lock->left_to_lease && !lock->releases_at_close;
+    if (can_leave && require_features(client) && is_held(lock)) {
         lock->left_to_lease = true;
         client->transport->leave(lock);
     }
@@ -838,7 +896,7 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
 INTERNAL void detach_lock(ticketing_lock *lock) {
     ticketing *client = lock->client;
     int cancel_state = enter(client);
-    lock->on_end = NULL;
+    forget_callbacks(lock);
     lock->detached = true;
     if (client->closed || lock->outcome != TICKETING_GRANTED) free_lock(lock);
     leave_for_good(client, cancel_state);
@@ -1113,7 +1171,7 @@ static bool judge_refusal(struct once *once, enum step step, struct contest *con
     if (ticketing_misconfigured(lock)) return conclude(once, TICKETING_ONCE_MISCONFIGURED, reason);
 
     if (outcome == TICKETING_TIMEOUT) {
-        bool shows_holder = ticketing_left(lock) > (step == ROUND_LOCK ? 0 : (int)CANDIDATE_LEASE);
+        bool shows_holder = ticketing_holder_left(lock) > (step == ROUND_LOCK ? 0 : (int)CANDIDATE_LEASE);
         if (shows_holder && !contest->in_doubt)
             return conclude(once, TICKETING_ONCE_SKIPPED,
                             step == NAME_LEAD ? "an earlier run has not finished" : "another instance has this round");
@@ -1159,7 +1217,7 @@ static bool take_round(struct once *once) {
     if (!may_start && once->result.outcome != TICKETING_ONCE_SKIPPED) return false;
     ticketing_lock *lock = once->held[ROUND_LOCK];
     if (ticketing_leave_to_lease(lock) != TICKETING_GRANTED && may_start && read_clock() < lock->end)
-        return conclude(once, TICKETING_ONCE_BUSY, "the client was closed, or its `ticketing pipe` has ended");
+        return conclude(once, TICKETING_ONCE_BUSY, "the client was closed or exits, or its `ticketing pipe` has ended");
     once->keeps_round = !may_start || !once->options.release_on_failure;
     return may_start;
 }
@@ -1169,7 +1227,9 @@ static bool take_round(struct once *once) {
 static void finish_once(void *argument) {
     struct once *once = (struct once *)argument;
     if (once->held[NAME_LEAD]) {
-        bool lost = ticketing_release(once->held[NAME_LEAD]) == TICKETING_NOT_HELD;
+        /* After the death of `ticketing pipe` the job was told to stop, although the release is only unconfirmed. */
+        bool was_stopped = ticketing_left(once->held[NAME_LEAD]) == 0;
+        bool lost = ticketing_release(once->held[NAME_LEAD]) == TICKETING_NOT_HELD || was_stopped;
         if (lost && once->result.outcome == TICKETING_ONCE_RAN)
             conclude(once, TICKETING_ONCE_LEAD_LOST, "the job ran, but its lead was lost before it returned");
     }
@@ -1318,17 +1378,53 @@ INTERNAL const char *find_variable(char *const *environment, const char *name) {
     return behind_mark ? behind_mark : "";
 }
 
-static bool has_binary(char *const *environment) {
-    if (*find_variable(environment, "TICKETING_BINARY")) return true;
-    for (struct span rest = span_of(find_variable(environment, "PATH")); rest.size > 0;) {
+static bool is_set(char *const *environment, const char *name) {
+    return environment && clean_value(span_of(find_variable(environment, name))).size > 0;
+}
+
+INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
+    static const struct {
+        const char *option, *variable;
+        const char *substitute; /* a variable that does the same job */
+    } protections[] = {
+        {"tls_ca", "TICKETING_TLS_CA", NULL},
+        {"tls_client_cert", "TICKETING_TLS_CLIENT_CERT", NULL},
+        {"tls_client_key", "TICKETING_TLS_CLIENT_KEY", NULL},
+        {"token or token_file", "TICKETING_TOKEN", "TICKETING_TOKEN_FILE"},
+        {"token or token_file", "TICKETING_TOKEN_FILE", "TICKETING_TOKEN"},
+    };
+    for (size_t i = 0; i < COUNT_OF(protections); i++) {
+        const char *variable = protections[i].variable, *substitute = protections[i].substitute;
+        if (!is_set(environ, variable) || is_set(environment, variable)) continue;
+        if (substitute && is_set(environment, substitute)) continue;
+        return note_problem(client, true, "the option %s is empty, and %s is set: fill it in, or use NULL",
+                            protections[i].option, variable);
+    }
+    return true;
+}
+
+/* An empty or relative entry of the PATH is skipped. Any file in the current folder could otherwise get the secret. */
+INTERNAL bool find_binary(char *const *environment, char path[PATH_BYTES]) {
+    const char *name = find_variable(environment, "TICKETING_BINARY");
+    const char *folders = find_variable(environment, "PATH");
+    if (!*name) name = "ticketing";
+    if (!*folders) folders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+    bool is_path = strchr(name, '/') != NULL;
+    for (struct span rest = span_of(folders); !is_path && rest.size > 0;) {
         struct span folder = cut(&rest, ":");
-        if (folder.size == 0) folder = span_of(".");
-        char path[4096];
+        if (!starts_with(folder, "/")) continue;
         struct stat status;
-        snprintf(path, sizeof path, "%.*s/ticketing", (int)folder.size, folder.bytes);
+        snprintf(path, PATH_BYTES, "%.*s/%s", (int)folder.size, folder.bytes, name);
         if (stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0) return true;
     }
-    return false;
+    snprintf(path, PATH_BYTES, "%s", name);
+    return is_path;
+}
+
+static bool has_binary(char *const *environment) {
+    char path[PATH_BYTES];
+    if (*find_variable(environment, "TICKETING_BINARY")) return true;
+    return *find_variable(environment, "PATH") && find_binary(environment, path);
 }
 
 static bool read_transport(ticketing *client, char *const *environment, ticketing_transport *choice) {
@@ -1482,9 +1578,20 @@ INTERNAL void end_lock(ticketing_lock *lock, ticketing_outcome outcome, const ch
 }
 
 INTERNAL void tell_end(ticketing_lock *lock) {
-    void (*call)(void *) = lock->on_end;
-    lock->on_end = NULL;
-    if (call) call(lock->on_end_argument);
+    while (lock->callbacks) {
+        struct callback first = *lock->callbacks;
+        free(lock->callbacks);
+        lock->callbacks = first.next;
+        first.call(first.argument);
+    }
+}
+
+INTERNAL void forget_callbacks(ticketing_lock *lock) {
+    while (lock->callbacks) {
+        struct callback *first = lock->callbacks;
+        lock->callbacks = first->next;
+        free(first);
+    }
 }
 
 INTERNAL void give_back(ticketing_lock *lock, double now) {
@@ -1512,7 +1619,7 @@ enum features { FEATURES_NOT_ASKED, FEATURES_ASKED, FEATURES_PRESENT, FEATURES_M
 struct pipe_transport {
     ticketing *client;
     struct child child;
-    char program[61]; /* the beginning of its path, for messages */
+    char program[PATH_BYTES];
     pthread_t reader;
     bool joinable;     /* There is, or was, a reader. */
     bool failed_start; /* The last process ended before its first line, and the client's `problem` says why. */
@@ -1556,10 +1663,8 @@ static bool start_process(struct pipe_transport *pipe) {
 
     char **environment = merge_environment(client);
     if (!environment) return note_problem(client, false, "no memory");
-    const char *program = find_variable(environment, "TICKETING_BINARY");
-    if (!*program) program = "ticketing";
-    snprintf(pipe->program, sizeof pipe->program, "%s", program);
-    int failed = start_child(&pipe->child, program, environment);
+    int failed = ENOENT;
+    if (find_binary(environment, pipe->program)) failed = start_child(&pipe->child, pipe->program, environment);
     free(environment);
     if (failed) {
         bool lasts = failed != EAGAIN && failed != ENOMEM && failed != EMFILE && failed != ENFILE;
@@ -1903,7 +2008,7 @@ static void unlock_clients(void) { pthread_mutex_unlock(&clients_mutex); }
 
 static bool has_callbacks(const ticketing *client) {
     for (const ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-        if (lock->token && lock->on_end) return true;
+        if (lock->token && lock->callbacks) return true;
     }
     return false;
 }
@@ -1972,44 +2077,20 @@ INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {
     return false;
 }
 
-/* Returns the number of threads in this process, or -1 if the system does not tell it. */
-static long count_threads_of_process(void) {
-    char status[4096];
-    int file = open("/proc/self/status", O_RDONLY | O_CLOEXEC);
-    if (file < 0) return -1;
-    ssize_t size = read(file, status, sizeof status - 1);
-    close(file);
-    status[size > 0 ? size : 0] = '\0';
-    const char *line = strstr(status, "\nThreads:");
-    return line ? strtol(line + strlen("\nThreads:"), NULL, 10) : -1;
-}
-
-/* Locks a client that has work to do at exit. Its transport has one thread until it is closed. Other transports may
- * have none, so their threads are counted as the program's. */
-static bool lock_running_client(ticketing *client) {
-    if (is_inherited(client) || !lock_at_exit(&client->mutex)) return false;
-    if (client->transport && client->transport->at_exit && !client->closed) return true;
-    pthread_mutex_unlock(&client->mutex);
-    return false;
-}
-
-/* Runs after the program's atexit handlers, C++ destructors and destructor functions, which may work under a lock.
- * Of the priorities that a program may use, 101 is the last to run. */
-__attribute__((destructor(101))) static void release_at_exit(void) {
+INTERNAL void release_all_at_exit(bool only_over_tls) {
     if (!lock_at_exit(&clients_mutex)) return;
-    long own_threads = 1;
     for (ticketing *client = all_clients; client; client = client->next) {
-        if (!lock_running_client(client)) continue;
-        own_threads++;
-        pthread_mutex_unlock(&client->mutex);
-    }
-    for (ticketing *client = all_clients; client; client = client->next) {
-        if (!lock_running_client(client)) continue;
-        client->transport->at_exit(client, count_threads_of_process() == own_threads);
+        if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
+        if (client->transport && client->transport->at_exit && !client->closed)
+            client->transport->at_exit(client, only_over_tls);
         pthread_mutex_unlock(&client->mutex);
     }
     unlock_clients();
 }
+
+/* Runs after the program's atexit handlers, C++ destructors and destructor functions, which may still wait for locks.
+ * Of the priorities that a program may use, 101 is the last to run. */
+__attribute__((destructor(101))) static void release_at_exit(void) { release_all_at_exit(false); }
 
 /* ---- src/request.c ---- */
 
@@ -2060,7 +2141,6 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
     if (!lock) return NULL;
     lock->terms = *terms;
     lock->of_round = of_round;
-    lock->asker = pthread_self();
     lock->outcome = WAITING;
     lock->reason = "not answered yet";
     char problem[MESSAGE_BYTES];
@@ -2114,12 +2194,16 @@ ticketing_lock *ticketing_lead_with_limit(ticketing *client, const char *name, d
 
 enum { MAX_JOB_NAME_BYTES = 100, MAX_ALLOWANCE_MILLIS = 1000 };
 
+static const int64_t average_month = 2629746;         /* the seconds of std::chrono::months, and a twelfth of years */
 static const int64_t latest_scheduled = 253402300799; /* the last second of the year 9999 */
 
 static bool check_once_options(const ticketing_once_options *options, char problem[MESSAGE_BYTES]) {
     double round = options ? options->round : 0;
     if (!options || !(round >= 1 && round <= (double)MAX_LIMIT) || round != (double)(int64_t)round)
         return fail_with(problem, "a round of %.12g: want whole seconds, from 1 s to 366 days", round);
+    if ((int64_t)round % average_month == 0)
+        return fail_with(problem, "months and years differ in length, so some runs would be skipped: use a round of "
+                                  "one day or less");
     if (options->window != 0 && !(options->window >= (double)MIN_LEASE && options->window <= (double)MAX_LEASE))
         return fail_with(problem, "a window of %g: want %d to %d s", options->window, MIN_LEASE, MAX_LEASE);
     for (size_t i = 0; i < COUNT_OF(options->reserved); i++) {

@@ -16,6 +16,16 @@
 
 #include <stdint.h>
 
+/* Has the compiler warn if a result is ignored, because the program would then work without its lock. A cast to void
+ * silences the warning. It would not silence GCC's warn_unused_result, so GCC gets the standard attribute. */
+#if defined(__clang__)
+#define TICKETING_NODISCARD __attribute__((__warn_unused_result__))
+#elif defined(__GNUC__) && __GNUC__ >= 11 && (!defined(__cplusplus) || __cplusplus >= 201103L)
+#define TICKETING_NODISCARD __extension__ [[__nodiscard__]]
+#else
+#define TICKETING_NODISCARD
+#endif
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -24,7 +34,7 @@ typedef enum {
     TICKETING_GRANTED,     /* the lock is held */
     TICKETING_TIMEOUT,     /* somebody else held it for all of the wait */
     TICKETING_BUSY,        /* not granted: no server, no leader, or a limit; ticketing_reason says why */
-    TICKETING_UNKNOWN,     /* perhaps granted, and the answer was lost: stay out, and ask again after ticketing_left */
+    TICKETING_UNKNOWN,     /* perhaps granted, and the answer was lost: ask again after ticketing_holder_left */
     TICKETING_INVALID,     /* the key, the wait or the lease is not allowed */
     TICKETING_CANCELLED,   /* ticketing_cancel was called in time */
     TICKETING_RELEASED,    /* the lock was held until its release */
@@ -52,7 +62,8 @@ typedef enum {
 } ticketing_log_level;
 
 /* Settings that override the environment. Fill the struct with zeros first: a zero field leaves its variable in force.
- * A field has the name of its variable, so `addrs` stands for TICKETING_ADDRS. */
+ * A field has the name of its variable, so `addrs` stands for TICKETING_ADDRS. An empty string is an error if it would
+ * turn off the secret or a TLS file that a variable has set. */
 typedef struct {
     const char *addrs;      /* host:port of each server, with commas between them; an empty string is an error */
     const char *token;      /* the secret */
@@ -82,6 +93,7 @@ void ticketing_close(ticketing *);
 /* Asks for a lock, and returns at once. It is waited for `wait` seconds at most (0 to 3600), and ends by itself after
  * `lease` seconds (1 to 250). Hand what it returns to ticketing_release, whatever the outcome. NULL: no memory, which
  * all functions below take for TICKETING_BUSY. */
+TICKETING_NODISCARD
 ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double lease);
 
 /* A lease of 60 s for a lock and of 30 s for a lead, or the longest lease of the cluster if that is shorter. */
@@ -94,13 +106,16 @@ ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double 
  * If this program dies, another leads within `lease` seconds (3 to 250). The deadline moves on until
  * ticketing_release. The work must stop when ticketing_left is 0, or when ticketing_on_end tells that the lead is
  * lost. */
+TICKETING_NODISCARD
 ticketing_lock *ticketing_lead(ticketing *, const char *name, double wait, double lease);
 
 /* Is ticketing_lead for work that may hang. The lead is lost `limit` seconds after its grant (0.001 s to 366 days),
  * and is then released even if the work still runs. */
+TICKETING_NODISCARD
 ticketing_lock *ticketing_lead_with_limit(ticketing *, const char *name, double wait, double lease, double limit);
 
 /* Returns when the lock is granted, or will not be. If pthread_cancel ends the wait, the request is withdrawn. */
+TICKETING_NODISCARD
 ticketing_outcome ticketing_wait(ticketing_lock *);
 
 /* Ends the wait, from any thread. It has no effect on a lock that has been granted. */
@@ -109,14 +124,23 @@ void ticketing_cancel(ticketing_lock *);
 /* The fencing token of a lock that was granted: larger than that of any lock before. */
 uint64_t ticketing_token(const ticketing_lock *);
 
-/* For how many seconds the lock is still held; after TICKETING_TIMEOUT and TICKETING_UNKNOWN, for how many seconds
- * somebody may still hold it, from the answer on (0: unknown). */
+/* For how many seconds the lock is still held. It is 0 before the grant, after a refusal, and after the end. */
 double ticketing_left(ticketing_lock *);
+
+/* After TICKETING_TIMEOUT and TICKETING_UNKNOWN: for how many seconds somebody may still hold the key, from the answer
+ * on. It does not count down, and 0 means unknown. */
+double ticketing_holder_left(ticketing_lock *);
 
 /* Has `call` called if the lock ends before the release: with its lease, by ticketing_close, or by a fork. A forked
  * process calls it after a second, or in ticketing_left if that comes first, so it is not called between a fork and
- * an exec. It may run in any thread. It must be short, and use nothing of this header. */
+ * an exec. It may run in any thread. It must be short, and use nothing of this header. Each pair of `call` and
+ * `argument` is added to the earlier ones, and NULL removes them all. */
+void ticketing_add_on_end(ticketing_lock *, void (*call)(void *), void *argument);
+
+/* Is ticketing_add_on_end. The function behind the macro replaces the earlier pairs, as programs need that were
+ * compiled with the headers of 0.3.0. */
 void ticketing_on_end(ticketing_lock *, void (*call)(void *), void *argument);
+#define ticketing_on_end ticketing_add_on_end
 
 /* The latest outcome, in words. Valid until ticketing_release. */
 const char *ticketing_reason(const ticketing_lock *);
@@ -131,7 +155,8 @@ ticketing_outcome ticketing_release(ticketing_lock *);
 
 /* Lets a lock stay until its lease ends, and stops extending a lead. Neither ticketing_free, ticketing_close nor the
  * end of the program releases it then, but ticketing_release does. Returns TICKETING_GRANTED, or TICKETING_NOT_HELD if
- * the lock is not held, or TICKETING_BUSY if the program `ticketing` of the pipe is too old for this. */
+ * the lock is not held, or TICKETING_BUSY if the program `ticketing` of the pipe is too old for this, or if the
+ * exit has already asked for the release. */
 ticketing_outcome ticketing_leave_to_lease(ticketing_lock *);
 
 /* Is ticketing_release, except that a lock that was left to its lease stays. It returns TICKETING_GRANTED for that. */

@@ -11,7 +11,9 @@
 
 #include "ticketing.h"
 
+#include <atomic>
 #include <chrono>
+#include <cstdlib>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -19,6 +21,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace ticketing_locks {
 
@@ -60,7 +63,7 @@ class Lock {
     Lock &operator=(Lock &&) noexcept = default;
     Lock(const Lock &) = delete;
     Lock &operator=(const Lock &) = delete;
-    ~Lock() { lock_.reset(); } // before the callback is destroyed
+    ~Lock() { lock_.reset(); } // before the callbacks are destroyed
 
     uint64_t token() const noexcept { return token_; }
 
@@ -68,11 +71,16 @@ class Lock {
     Seconds left() const noexcept { return Seconds(ticketing_left(lock_.get())); }
 
     // Has `call` called if the lock ends before its release. It may run in any thread. It must be short, must not
-    // throw, and must not use the client or its locks.
+    // throw, and must not use the client or its locks. It is added to the earlier ones, and nullptr removes them all.
     void on_end(std::function<void()> call) {
-        std::unique_ptr<std::function<void()>> next(new std::function<void()>(std::move(call)));
-        ticketing_on_end(lock_.get(), *next ? run_callback : nullptr, next.get());
-        callback_ = std::move(next);
+        if (!call) {
+            ticketing_on_end(lock_.get(), nullptr, nullptr);
+            callbacks_.clear();
+            return;
+        }
+        std::unique_ptr<std::function<void()>> added(new std::function<void()>(std::move(call)));
+        callbacks_.push_back(std::move(added));
+        ticketing_on_end(lock_.get(), run_callback, callbacks_.back().get());
     }
 
     // Throws Error with TICKETING_NOT_HELD if the lock had ended before, and with TICKETING_UNCONFIRMED if no server
@@ -90,7 +98,7 @@ class Lock {
         ticketing_outcome outcome = lock_ ? ticketing_leave_to_lease(lock_.get()) : TICKETING_NOT_HELD;
         if (outcome == TICKETING_NOT_HELD) throw Error(outcome, "the lock has ended");
         if (outcome != TICKETING_GRANTED)
-            throw Error(outcome, "this `ticketing` is too old to leave a lock: install a version after 0.2.0", true);
+            throw Error(outcome, "leaving a lock needs a `ticketing` after 0.2.0, and must come before the exit", true);
     }
 
   private:
@@ -101,21 +109,27 @@ class Lock {
     };
 
     // Waits for the grant of a request.
-    explicit Lock(ticketing_lock *request) : lock_(request) {
+    Lock(ticketing_lock *request, std::shared_ptr<void> client) : lock_(request), client_(std::move(client)) {
         ticketing_outcome outcome = ticketing_wait(request);
-        if (outcome != TICKETING_GRANTED)
-            throw Error(outcome, ticketing_reason(request), ticketing_misconfigured(request) != 0, left());
+        if (outcome != TICKETING_GRANTED) {
+            Seconds holder_left(ticketing_holder_left(request));
+            throw Error(outcome, ticketing_reason(request), ticketing_misconfigured(request) != 0, holder_left);
+        }
         token_ = ticketing_token(request);
     }
 
     static void run_callback(void *call) noexcept { (*static_cast<std::function<void()> *>(call))(); }
 
-    std::unique_ptr<ticketing_lock, Free> lock_; // first, so that an assignment frees it before its callback
-    std::unique_ptr<std::function<void()>> callback_;
+    std::unique_ptr<ticketing_lock, Free> lock_; // first, so that an assignment frees it before its callbacks
+    std::vector<std::unique_ptr<std::function<void()>>> callbacks_;
+    std::shared_ptr<void> client_; // keeps the client open during an exit
     uint64_t token_ = 0;
 };
 
 // A client. Its destructor is ticketing_close. A Lock may outlive it, and has then ended.
+//
+// During an exit, other threads may still work and files are yet to be flushed. So a static Locks then leaves the
+// closing to the last Lock or job that uses it, or else to the end of the process.
 class Locks {
   public:
     Locks() : Locks(ticketing_open()) {}
@@ -124,19 +138,23 @@ class Locks {
     // Takes over a client, such as that of ticketing_open_memory().
     explicit Locks(ticketing *client) : client_(client) {
         if (!client) throw std::bad_alloc();
+        client_.get_deleter().shared = std::make_shared<Owner>();
     }
 
     // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel.
     ticketing *get() const noexcept { return client_.get(); }
 
     // Waits at most `wait` for a lock that ends by itself after `lease`. Throws Error if it is not granted.
+    TICKETING_NODISCARD
     Lock lock(const std::string &key, Seconds wait, Seconds lease = default_lease) const {
-        return Lock(ticketing_ask(get(), checked(key), wait.count(), lease.count()));
+        return Lock(ticketing_ask(get(), checked(key), wait.count(), lease.count()), share());
     }
 
     // Is lock() for work of any length: the deadline moves on until the release, but not beyond `limit`.
+    TICKETING_NODISCARD
     Lock lead(const std::string &name, Seconds wait, Seconds lease = default_lease, Seconds limit = forever) const {
-        return Lock(ticketing_lead_with_limit(get(), checked(name), wait.count(), lease.count(), limit.count()));
+        return Lock(ticketing_lead_with_limit(get(), checked(name), wait.count(), lease.count(), limit.count()),
+                    share());
     }
 
     // Runs a scheduled job on one instance of many, and returns whether it ran here. An exception of the job counts as
@@ -144,6 +162,7 @@ class Locks {
     // run the job. TICKETING_NOT_HELD says that the job ran, and lost the lead of no_overlap.
     bool once(const std::string &name, const ticketing_once_options &options,
               const std::function<void(const ticketing_run &)> &job) const {
+        std::shared_ptr<void> client = share();
         Call call{job, nullptr};
         ticketing_once_result result = ticketing_once(get(), checked(name), &options, run_job, &call);
         switch (result.outcome) {
@@ -158,14 +177,39 @@ class Locks {
     }
 
   private:
+    // Closes the client that an exit has handed to it, when the last Lock or job lets go of it.
+    struct Owner {
+        ticketing *client = nullptr;
+        ~Owner() { ticketing_close(client); }
+    };
+
     struct Close {
-        void operator()(ticketing *client) const noexcept { ticketing_close(client); }
+        std::shared_ptr<Owner> shared;
+
+        void operator()(ticketing *client) const noexcept {
+            if (shared && is_exiting())
+                shared->client = client;
+            else
+                ticketing_close(client);
+        }
     };
 
     struct Call {
         const std::function<void(const ticketing_run &)> &job;
         std::exception_ptr failure;
     };
+
+    static std::atomic<bool> &is_exiting() noexcept {
+        static std::atomic<bool> flag{false};
+        return flag;
+    }
+
+    // The handler is registered at the first request, so it runs before the destructor of each Locks made until then.
+    std::shared_ptr<void> share() const noexcept {
+        static const int registered = std::atexit([] { is_exiting() = true; });
+        (void)registered;
+        return client_.get_deleter().shared;
+    }
 
     // C would stop reading at a NUL, and lock another key.
     static const char *checked(const std::string &key) {

@@ -75,7 +75,7 @@ INTERNAL void give_warning(ticketing *client) {
 
 static bool open_chosen_transport(ticketing *client, char *const *environment) {
     ticketing_transport choice = TICKETING_PIPE;
-    if (!choose_transport(client, environment, &choice)) return false;
+    if (!check_empty_options(client, environment) || !choose_transport(client, environment, &choice)) return false;
 #ifdef TICKETING_WITH_NATIVE
     if (choice == TICKETING_NATIVE) return open_native(client, environment);
 #endif

@@ -16,26 +16,33 @@
 #include "system.h"
 #include "text.h"
 
-enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12 };
+enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12, PATH_BYTES = 4096 };
 
 #define LONG_WORK_ADVICE                                                                                               \
     "For longer work use ticketing_lead. A lock and a lead of the same name do not exclude each other, so switch as "  \
     "docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
+
+/* A function of ticketing_on_end. */
+struct callback {
+    void (*call)(void *);
+    void *argument;
+    struct callback *next;
+};
 
 struct ticketing_lock {
     /* These do not change after the request. */
     ticketing *client;
     uint64_t id;
     struct terms terms;
-    double began;    /* when it was asked for */
-    pthread_t asker; /* the thread that has asked for it */
-    bool of_round;   /* It is the lead that keeps a round of ticketing_once, so reaching its limit is no loss. */
+    double began;  /* when it was asked for */
+    bool of_round; /* It is the lead that keeps a round of ticketing_once, so reaching its limit is no loss. */
 
     /* The transport reports these. */
     int outcome; /* WAITING, or a ticketing_outcome */
     uint64_t token;
     double end; /* the deadline of a grant; after a refusal, for how long somebody else may hold the key */
     bool misconfigured;
+    bool releases_at_close; /* The server was asked to release it when the process has ended. */
     const char *reason;
     char *detail; /* the memory of a reason that is no constant */
 
@@ -44,8 +51,7 @@ struct ticketing_lock {
     bool left_to_lease;
     bool abandoned; /* The thread that waited for it was cancelled. */
     bool detached;  /* The program no longer has it. The client frees it after it has ended. */
-    void (*on_end)(void *);
-    void *on_end_argument;
+    struct callback *callbacks; /* in the order in which they were added */
     size_t sleepers; /* threads that wait for its next outcome */
 
     ticketing_lock *next; /* in its bucket */
@@ -63,7 +69,7 @@ struct transport {
     bool (*check_features)(ticketing *);             /* Says whether leaving and limits work, or notes the problem. */
     void (*before_sleep)(ticketing_lock *, int old); /* It may wait briefly for another outcome than `old`. */
     void (*after_sleep)(ticketing *);
-    void (*at_exit)(ticketing *, bool alone); /* `alone` says that the program has no other thread. */
+    void (*at_exit)(ticketing *, bool only_over_tls);
 };
 
 struct ticketing {
@@ -145,6 +151,12 @@ INTERNAL char **merge_environment(const ticketing *);
 /* Returns the value of a variable, or the empty string. */
 INTERNAL const char *find_variable(char *const *environment, const char *name);
 
+/* Notes a problem if an empty option would turn off the TLS or the secret that a variable has set. */
+INTERNAL bool check_empty_options(ticketing *, char *const *environment);
+
+/* Writes the path of the program `ticketing`, or returns false and writes the name that is in no folder of the PATH. */
+INTERNAL bool find_binary(char *const *environment, char path[PATH_BYTES]);
+
 /* Stores TICKETING_NATIVE or TICKETING_PIPE, or notes the problem. */
 INTERNAL bool choose_transport(ticketing *, char *const *environment, ticketing_transport *choice);
 
@@ -152,6 +164,9 @@ INTERNAL bool choose_transport(ticketing *, char *const *environment, ticketing_
 
 INTERNAL void register_client(ticketing *);
 INTERNAL void unregister_client(ticketing *);
+
+/* Has the servers release the locks of all clients, or of those that use TLS, when this process has ended. */
+INTERNAL void release_all_at_exit(bool only_over_tls);
 
 /* Locks a mutex unless that takes 0.2 s. The thread that calls exit may hold it, if it is in a signal handler. */
 INTERNAL bool lock_at_exit(pthread_mutex_t *);
@@ -176,8 +191,9 @@ INTERNAL void end_lock(ticketing_lock *, ticketing_outcome, const char *detail);
 /* Refuses a lock with the client's `problem`. */
 INTERNAL void refuse_for_problem(ticketing_lock *);
 
-/* Calls the callback of a lock that has ended, once. */
+/* Calls the callbacks of a lock that has ended, once. */
 INTERNAL void tell_end(ticketing_lock *);
+INTERNAL void forget_callbacks(ticketing_lock *);
 
 /* Asks for the release of a lock that was granted, once. */
 INTERNAL void give_back(ticketing_lock *, double now);

@@ -89,9 +89,7 @@ double ticketing_left(ticketing_lock *lock) {
     if (!lock) return 0;
     int cancel_state = enter(lock->client);
     double left = 0;
-    if (!lock->token)
-        left = lock->end;
-    else if (is_inherited(lock->client))
+    if (lock->token && is_inherited(lock->client))
         tell_end(lock);
     else if (lock->outcome == TICKETING_GRANTED && !lock->releasing)
         left = lock->end - read_clock();
@@ -99,13 +97,58 @@ double ticketing_left(ticketing_lock *lock) {
     return max_of(left, 0);
 }
 
-void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
+double ticketing_holder_left(ticketing_lock *lock) {
+    if (!lock) return 0;
+    int cancel_state = enter(lock->client);
+    double left = lock->token ? 0 : lock->end;
+    leave(lock->client, cancel_state);
+    return max_of(left, 0);
+}
+
+static void add_callback(ticketing_lock *lock, void (*call)(void *), void *argument) {
+    struct callback **link = &lock->callbacks;
+    for (; *link; link = &(*link)->next) {
+        if ((*link)->call == call && (*link)->argument == argument) return;
+    }
+    *link = (struct callback *)calloc(1, sizeof **link);
+    if (!*link) {
+        call(argument); /* It is safer to stop the work now than not to tell of the end. */
+        return;
+    }
+    (*link)->call = call;
+    (*link)->argument = argument;
+}
+
+void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
     if (!lock) return;
     int cancel_state = enter(lock->client);
-    lock->on_end = call;
-    lock->on_end_argument = argument;
+    if (call)
+        add_callback(lock, call, argument);
+    else
+        forget_callbacks(lock);
     if (lock->token && (lock->client->closed || current_outcome(lock) != TICKETING_GRANTED)) tell_end(lock);
     leave(lock->client, cancel_state);
+}
+
+/* Programs that were compiled with the headers of 0.3.0 call this. Their Lock::on_end frees the earlier callback. */
+#undef ticketing_on_end
+void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
+    ticketing_add_on_end(lock, NULL, NULL);
+    ticketing_add_on_end(lock, call, argument);
+}
+
+static bool is_held(const ticketing_lock *lock) {
+    return current_outcome(lock) == TICKETING_GRANTED && !lock->releasing;
+}
+
+/* Reports whether an earlier request of the same client holds the key. */
+static bool is_held_by_own_client(const ticketing_lock *lock) {
+    const ticketing *client = lock->client;
+    for (const ticketing_lock *other = next_lock(client, NULL); other; other = next_lock(client, other)) {
+        bool is_same_key = other->terms.leads == lock->terms.leads && strcmp(other->terms.key, lock->terms.key) == 0;
+        if (is_same_key && other->id < lock->id && is_held(other)) return true;
+    }
+    return false;
 }
 
 const char *ticketing_reason(const ticketing_lock *lock) {
@@ -115,6 +158,8 @@ const char *ticketing_reason(const ticketing_lock *lock) {
     if (current_outcome(lock) != lock->outcome)
         reason = is_inherited(lock->client) ? "the lock belongs to the parent of this forked process"
                                             : "the lease ended before the release";
+    else if (lock->outcome == TICKETING_TIMEOUT && is_held_by_own_client(lock))
+        reason = "this client holds the key itself, and locks are not reentrant";
     leave(lock->client, cancel_state);
     return reason;
 }
@@ -131,7 +176,7 @@ ticketing_outcome ticketing_release(ticketing_lock *lock) {
     if (!lock) return TICKETING_BUSY;
     ticketing *client = lock->client;
     int cancel_state = enter(client);
-    lock->on_end = NULL;
+    forget_callbacks(lock);
     withdraw(lock);
     await_change(lock, WAITING, false);
 
@@ -145,15 +190,12 @@ ticketing_outcome ticketing_release(ticketing_lock *lock) {
     return (ticketing_outcome)outcome;
 }
 
-static bool is_held(const ticketing_lock *lock) {
-    return current_outcome(lock) == TICKETING_GRANTED && !lock->releasing;
-}
-
 ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
     if (!lock) return TICKETING_BUSY;
     ticketing *client = lock->client;
     int cancel_state = enter(client);
-    if (is_held(lock) && !lock->left_to_lease && require_features(client) && is_held(lock)) {
+    bool can_leave = is_held(lock) && !lock->left_to_lease && !lock->releases_at_close;
+    if (can_leave && require_features(client) && is_held(lock)) {
         lock->left_to_lease = true;
         client->transport->leave(lock);
     }
@@ -166,7 +208,7 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
 INTERNAL void detach_lock(ticketing_lock *lock) {
     ticketing *client = lock->client;
     int cancel_state = enter(client);
-    lock->on_end = NULL;
+    forget_callbacks(lock);
     lock->detached = true;
     if (client->closed || lock->outcome != TICKETING_GRANTED) free_lock(lock);
     leave_for_good(client, cancel_state);

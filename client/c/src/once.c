@@ -74,7 +74,7 @@ static bool judge_refusal(struct once *once, enum step step, struct contest *con
     if (ticketing_misconfigured(lock)) return conclude(once, TICKETING_ONCE_MISCONFIGURED, reason);
 
     if (outcome == TICKETING_TIMEOUT) {
-        bool shows_holder = ticketing_left(lock) > (step == ROUND_LOCK ? 0 : (int)CANDIDATE_LEASE);
+        bool shows_holder = ticketing_holder_left(lock) > (step == ROUND_LOCK ? 0 : (int)CANDIDATE_LEASE);
         if (shows_holder && !contest->in_doubt)
             return conclude(once, TICKETING_ONCE_SKIPPED,
                             step == NAME_LEAD ? "an earlier run has not finished" : "another instance has this round");
@@ -120,7 +120,7 @@ static bool take_round(struct once *once) {
     if (!may_start && once->result.outcome != TICKETING_ONCE_SKIPPED) return false;
     ticketing_lock *lock = once->held[ROUND_LOCK];
     if (ticketing_leave_to_lease(lock) != TICKETING_GRANTED && may_start && read_clock() < lock->end)
-        return conclude(once, TICKETING_ONCE_BUSY, "the client was closed, or its `ticketing pipe` has ended");
+        return conclude(once, TICKETING_ONCE_BUSY, "the client was closed or exits, or its `ticketing pipe` has ended");
     once->keeps_round = !may_start || !once->options.release_on_failure;
     return may_start;
 }
@@ -130,7 +130,9 @@ static bool take_round(struct once *once) {
 static void finish_once(void *argument) {
     struct once *once = (struct once *)argument;
     if (once->held[NAME_LEAD]) {
-        bool lost = ticketing_release(once->held[NAME_LEAD]) == TICKETING_NOT_HELD;
+        /* After the death of `ticketing pipe` the job was told to stop, although the release is only unconfirmed. */
+        bool was_stopped = ticketing_left(once->held[NAME_LEAD]) == 0;
+        bool lost = ticketing_release(once->held[NAME_LEAD]) == TICKETING_NOT_HELD || was_stopped;
         if (lost && once->result.outcome == TICKETING_ONCE_RAN)
             conclude(once, TICKETING_ONCE_LEAD_LOST, "the job ran, but its lead was lost before it returned");
     }

@@ -81,17 +81,53 @@ INTERNAL const char *find_variable(char *const *environment, const char *name) {
     return behind_mark ? behind_mark : "";
 }
 
-static bool has_binary(char *const *environment) {
-    if (*find_variable(environment, "TICKETING_BINARY")) return true;
-    for (struct span rest = span_of(find_variable(environment, "PATH")); rest.size > 0;) {
+static bool is_set(char *const *environment, const char *name) {
+    return environment && clean_value(span_of(find_variable(environment, name))).size > 0;
+}
+
+INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
+    static const struct {
+        const char *option, *variable;
+        const char *substitute; /* a variable that does the same job */
+    } protections[] = {
+        {"tls_ca", "TICKETING_TLS_CA", NULL},
+        {"tls_client_cert", "TICKETING_TLS_CLIENT_CERT", NULL},
+        {"tls_client_key", "TICKETING_TLS_CLIENT_KEY", NULL},
+        {"token or token_file", "TICKETING_TOKEN", "TICKETING_TOKEN_FILE"},
+        {"token or token_file", "TICKETING_TOKEN_FILE", "TICKETING_TOKEN"},
+    };
+    for (size_t i = 0; i < COUNT_OF(protections); i++) {
+        const char *variable = protections[i].variable, *substitute = protections[i].substitute;
+        if (!is_set(environ, variable) || is_set(environment, variable)) continue;
+        if (substitute && is_set(environment, substitute)) continue;
+        return note_problem(client, true, "the option %s is empty, and %s is set: fill it in, or use NULL",
+                            protections[i].option, variable);
+    }
+    return true;
+}
+
+/* An empty or relative entry of the PATH is skipped. Any file in the current folder could otherwise get the secret. */
+INTERNAL bool find_binary(char *const *environment, char path[PATH_BYTES]) {
+    const char *name = find_variable(environment, "TICKETING_BINARY");
+    const char *folders = find_variable(environment, "PATH");
+    if (!*name) name = "ticketing";
+    if (!*folders) folders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+    bool is_path = strchr(name, '/') != NULL;
+    for (struct span rest = span_of(folders); !is_path && rest.size > 0;) {
         struct span folder = cut(&rest, ":");
-        if (folder.size == 0) folder = span_of(".");
-        char path[4096];
+        if (!starts_with(folder, "/")) continue;
         struct stat status;
-        snprintf(path, sizeof path, "%.*s/ticketing", (int)folder.size, folder.bytes);
+        snprintf(path, PATH_BYTES, "%.*s/%s", (int)folder.size, folder.bytes, name);
         if (stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0) return true;
     }
-    return false;
+    snprintf(path, PATH_BYTES, "%s", name);
+    return is_path;
+}
+
+static bool has_binary(char *const *environment) {
+    char path[PATH_BYTES];
+    if (*find_variable(environment, "TICKETING_BINARY")) return true;
+    return *find_variable(environment, "PATH") && find_binary(environment, path);
 }
 
 static bool read_transport(ticketing *client, char *const *environment, ticketing_transport *choice) {

@@ -111,9 +111,20 @@ INTERNAL void end_lock(ticketing_lock *lock, ticketing_outcome outcome, const ch
 }
 
 INTERNAL void tell_end(ticketing_lock *lock) {
-    void (*call)(void *) = lock->on_end;
-    lock->on_end = NULL;
-    if (call) call(lock->on_end_argument);
+    while (lock->callbacks) {
+        struct callback first = *lock->callbacks;
+        free(lock->callbacks);
+        lock->callbacks = first.next;
+        first.call(first.argument);
+    }
+}
+
+INTERNAL void forget_callbacks(ticketing_lock *lock) {
+    while (lock->callbacks) {
+        struct callback *first = lock->callbacks;
+        lock->callbacks = first->next;
+        free(first);
+    }
 }
 
 INTERNAL void give_back(ticketing_lock *lock, double now) {

@@ -27,10 +27,8 @@ static bool start_process(struct pipe_transport *pipe) {
 
     char **environment = merge_environment(client);
     if (!environment) return note_problem(client, false, "no memory");
-    const char *program = find_variable(environment, "TICKETING_BINARY");
-    if (!*program) program = "ticketing";
-    snprintf(pipe->program, sizeof pipe->program, "%s", program);
-    int failed = start_child(&pipe->child, program, environment);
+    int failed = ENOENT;
+    if (find_binary(environment, pipe->program)) failed = start_child(&pipe->child, pipe->program, environment);
     free(environment);
     if (failed) {
         bool lasts = failed != EAGAIN && failed != ENOMEM && failed != EMFILE && failed != ENFILE;

@@ -12,7 +12,7 @@ enum features { FEATURES_NOT_ASKED, FEATURES_ASKED, FEATURES_PRESENT, FEATURES_M
 struct pipe_transport {
     ticketing *client;
     struct child child;
-    char program[61]; /* the beginning of its path, for messages */
+    char program[PATH_BYTES];
     pthread_t reader;
     bool joinable;     /* There is, or was, a reader. */
     bool failed_start; /* The last process ended before its first line, and the client's `problem` says why. */

@@ -10,7 +10,7 @@ static void unlock_clients(void) { pthread_mutex_unlock(&clients_mutex); }
 
 static bool has_callbacks(const ticketing *client) {
     for (const ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-        if (lock->token && lock->on_end) return true;
+        if (lock->token && lock->callbacks) return true;
     }
     return false;
 }
@@ -79,41 +79,17 @@ INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {
     return false;
 }
 
-/* Returns the number of threads in this process, or -1 if the system does not tell it. */
-static long count_threads_of_process(void) {
-    char status[4096];
-    int file = open("/proc/self/status", O_RDONLY | O_CLOEXEC);
-    if (file < 0) return -1;
-    ssize_t size = read(file, status, sizeof status - 1);
-    close(file);
-    status[size > 0 ? size : 0] = '\0';
-    const char *line = strstr(status, "\nThreads:");
-    return line ? strtol(line + strlen("\nThreads:"), NULL, 10) : -1;
-}
-
-/* Locks a client that has work to do at exit. Its transport has one thread until it is closed. Other transports may
- * have none, so their threads are counted as the program's. */
-static bool lock_running_client(ticketing *client) {
-    if (is_inherited(client) || !lock_at_exit(&client->mutex)) return false;
-    if (client->transport && client->transport->at_exit && !client->closed) return true;
-    pthread_mutex_unlock(&client->mutex);
-    return false;
-}
-
-/* Runs after the program's atexit handlers, C++ destructors and destructor functions, which may work under a lock.
- * Of the priorities that a program may use, 101 is the last to run. */
-__attribute__((destructor(101))) static void release_at_exit(void) {
+INTERNAL void release_all_at_exit(bool only_over_tls) {
     if (!lock_at_exit(&clients_mutex)) return;
-    long own_threads = 1;
     for (ticketing *client = all_clients; client; client = client->next) {
-        if (!lock_running_client(client)) continue;
-        own_threads++;
-        pthread_mutex_unlock(&client->mutex);
-    }
-    for (ticketing *client = all_clients; client; client = client->next) {
-        if (!lock_running_client(client)) continue;
-        client->transport->at_exit(client, count_threads_of_process() == own_threads);
+        if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
+        if (client->transport && client->transport->at_exit && !client->closed)
+            client->transport->at_exit(client, only_over_tls);
         pthread_mutex_unlock(&client->mutex);
     }
     unlock_clients();
 }
+
+/* Runs after the program's atexit handlers, C++ destructors and destructor functions, which may still wait for locks.
+ * Of the priorities that a program may use, 101 is the last to run. */
+__attribute__((destructor(101))) static void release_at_exit(void) { release_all_at_exit(false); }

@@ -46,7 +46,6 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
     if (!lock) return NULL;
     lock->terms = *terms;
     lock->of_round = of_round;
-    lock->asker = pthread_self();
     lock->outcome = WAITING;
     lock->reason = "not answered yet";
     char problem[MESSAGE_BYTES];

@@ -6,12 +6,16 @@
 
 enum { MAX_JOB_NAME_BYTES = 100, MAX_ALLOWANCE_MILLIS = 1000 };
 
+static const int64_t average_month = 2629746;         /* the seconds of std::chrono::months, and a twelfth of years */
 static const int64_t latest_scheduled = 253402300799; /* the last second of the year 9999 */
 
 static bool check_once_options(const ticketing_once_options *options, char problem[MESSAGE_BYTES]) {
     double round = options ? options->round : 0;
     if (!options || !(round >= 1 && round <= (double)MAX_LIMIT) || round != (double)(int64_t)round)
         return fail_with(problem, "a round of %.12g: want whole seconds, from 1 s to 366 days", round);
+    if ((int64_t)round % average_month == 0)
+        return fail_with(problem, "months and years differ in length, so some runs would be skipped: use a round of "
+                                  "one day or less");
     if (options->window != 0 && !(options->window >= (double)MIN_LEASE && options->window <= (double)MAX_LEASE))
         return fail_with(problem, "a window of %g: want %d to %d s", options->window, MIN_LEASE, MAX_LEASE);
     for (size_t i = 0; i < COUNT_OF(options->reserved); i++) {

@@ -3,6 +3,7 @@
 
 #include <math.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 static void expect_invalid(ticketing_lock *lock, const char *words) {
     CHECK(ticketing_wait(lock) == TICKETING_INVALID && strstr(ticketing_reason(lock), words));
@@ -84,6 +85,37 @@ static void the_stand_in_ends_a_lease(void) {
     ticketing_release(granted(next));
 }
 
+static void a_refused_lock_has_no_time_left(void) {
+    ticketing_lock *held = take(key), *refused = ticketing_ask(locks, key, 0.05, 30);
+    CHECK(ticketing_wait(refused) == TICKETING_TIMEOUT && ticketing_left(refused) == 0);
+    CHECK(ticketing_holder_left(refused) > 100 && ticketing_holder_left(held) == 0);
+    ticketing_release(refused);
+    ticketing_release(held);
+}
+
+static void count_call(void *calls) { ++*(int *)calls; }
+
+static void every_callback_is_called_once(void) {
+    int calls[4] = {0};
+    ticketing *client = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
+    ticketing_lock *lock = granted(ticketing_ask(client, key, 60, 200));
+    ticketing_lock *lead = granted(ticketing_lead(client, key, 60, 200));
+    ticketing_on_end(lock, count_call, &calls[0]);
+    ticketing_on_end(lock, NULL, NULL);
+    ticketing_on_end(lock, count_call, &calls[1]);
+    ticketing_on_end(lock, count_call, &calls[2]);
+    ticketing_on_end(lock, count_call, &calls[1]);
+#pragma push_macro("ticketing_on_end")
+#undef ticketing_on_end /* as in a program that was compiled with the headers of 0.3.0 */
+    ticketing_on_end(lead, count_call, &calls[0]);
+    ticketing_on_end(lead, count_call, &calls[3]);
+#pragma pop_macro("ticketing_on_end")
+    ticketing_close(client);
+    CHECK(calls[0] == 0 && calls[1] == 1 && calls[2] == 1 && calls[3] == 1);
+    ticketing_release(lock);
+    ticketing_release(lead);
+}
+
 static void release_lock(void *lock) { ticketing_release(lock); }
 
 static void a_callback_that_calls_the_library_aborts(void) {
@@ -125,13 +157,43 @@ static void options_override_the_environment(void) {
                          "install ticketing");
 
     setenv("TICKETING_ADDRS", "not an address", 1);
-    setenv("TICKETING_TOKEN_FILE", "/dev/null", 1);
-    ticketing *client = ticketing_open_with(&(ticketing_options){.addrs = addresses, .token = ""});
+    ticketing *client = ticketing_open_with(&(ticketing_options){.addrs = addresses, .token = "", .tls_ca = ""});
     free(addresses); /* The options were copied. */
     ticketing_release(granted(ticketing_ask(client, key, 60, 30)));
     ticketing_close(client);
     setenv("TICKETING_TRANSPORT", "quick", 1);
     expect_misconfigured((ticketing_options){0}, "use native, pipe or auto");
+}
+
+static void an_empty_option_turns_nothing_off(void) {
+    if (runs_on("memory")) return;
+    setenv("TICKETING_TOKEN_FILE", "/dev/null/secret", 1);
+    expect_misconfigured((ticketing_options){.token = ""}, "TICKETING_TOKEN_FILE is set");
+    expect_misconfigured((ticketing_options){.token = "s3cret"}, "authentication failed");
+    unsetenv("TICKETING_TOKEN_FILE");
+    setenv("TICKETING_TOKEN", "s3cret", 1);
+    expect_misconfigured((ticketing_options){.token_file = ""}, "TICKETING_TOKEN is set");
+    setenv("TICKETING_TLS_CLIENT_CERT", "cert.pem", 1);
+    expect_misconfigured((ticketing_options){.tls_client_cert = ""}, "TICKETING_TLS_CLIENT_CERT is set");
+    setenv("TICKETING_TLS_CA", "ca.pem", 1);
+    expect_misconfigured((ticketing_options){.tls_ca = " "}, "TICKETING_TLS_CA is set");
+}
+
+static void the_current_folder_is_not_searched(void) {
+    if (runs_on("memory")) return;
+    char folder[] = "/tmp/ticketing-decoy-XXXXXX";
+    CHECK(mkdtemp(folder) && chdir(folder) == 0);
+    FILE *decoy = fopen("ticketing", "w");
+    CHECK(decoy && fputs("#!/bin/sh\n: >ran\n", decoy) >= 0 && fclose(decoy) == 0 && chmod("ticketing", 0700) == 0);
+    unsetenv("TICKETING_BINARY");
+    const char *paths[] = {":/dev/null", "/dev/null:", ".", "./"};
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        setenv("PATH", paths[i], 1);
+        expect_misconfigured((ticketing_options){.transport = TICKETING_PIPE}, "install ticketing");
+    }
+    unsetenv("TICKETING_TRANSPORT");
+    ticketing_release(take(key));
+    CHECK(access("ran", F_OK) != 0 && unlink("ticketing") == 0 && rmdir(folder) == 0);
 }
 
 static void keep_line(void *lines, ticketing_log_level level, const char *line) {
@@ -181,8 +243,12 @@ int main(void) {
         TEST(closing_while_threads_work),
         TEST(freeing_releases_all_but_what_is_left),
         TEST(the_stand_in_ends_a_lease),
+        TEST(a_refused_lock_has_no_time_left),
+        TEST(every_callback_is_called_once),
         TEST(a_callback_that_calls_the_library_aborts),
         TEST(options_override_the_environment),
+        TEST(an_empty_option_turns_nothing_off),
+        TEST(the_current_folder_is_not_searched),
         TEST(events_are_logged),
         TEST(auto_prefers_the_binary),
     };

@@ -129,6 +129,57 @@ static void a_standby_gives_up_only_if_every_node_refuses_it(void) {
     }
 }
 
+/* Has a lock granted, and asks for its release at close. Returns its owner. */
+static uint64_t exit_with_a_lock(struct told *told, struct connection *connection) {
+    start_hold(told, lock_terms);
+    uint64_t owner = next_owner(connection);
+    answer(connection, OP_GRANTED, 0, 0, owner, 7);
+    hold_release_at_close(told->hold, now);
+    step();
+    return owner;
+}
+
+static void an_older_server_gets_no_release_at_close(void) {
+    struct told told;
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, FEATURE_AGE);
+    exit_with_a_lock(&told, connection);
+    CHECK(connection->output.size == 0 && !broker_has_requests(&broker) && told.outcome == TICKETING_GRANTED);
+    finish(&told);
+}
+
+static void a_release_overtakes_a_release_at_close(void) {
+    struct told told;
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, FEATURE_RELEASE_AT_CLOSE);
+    uint64_t owner = exit_with_a_lock(&told, connection);
+    hold_release(told.hold, now);
+    CHECK(*next_request(connection) == 'C' && *next_request(connection) == 'R');
+    answer(connection, OP_NOTED, 0, 0, owner, 7);
+    CHECK(told.outcome == TICKETING_GRANTED);
+    answer(connection, OP_RELEASED, 0, 0, owner, 7);
+    CHECK(told.outcome == TICKETING_RELEASED && !broker_has_requests(&broker));
+    finish(&told);
+}
+
+static void each_key_of_an_exiting_lead_is_released_at_close(void) {
+    struct told told;
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, FEATURE_RELEASE_AT_CLOSE);
+    start_hold(&told, (struct terms){.key = "k", .wait = 100, .lease = 6, .limit = NEVER, .leads = true});
+    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 7);
+    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 8);
+    answer(connection, OP_RELEASED, 0, 0, next_owner(connection), 7);
+    hold_release_at_close(told.hold, now);
+    answer(connection, OP_NOTED, 0, 0, next_owner(connection), 8);
+    pass(2);
+    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 9);
+    CHECK(*next_request(connection) == 'R');
+    const char *note = next_request(connection);
+    CHECK(*note == 'C' && read_big_endian(note + 16, 8) == 9 && told.outcome == TICKETING_GRANTED);
+    finish(&told);
+}
+
 int main(void) {
     alarm(60);
     the_deadline_counts_from_the_request();
@@ -139,5 +190,8 @@ int main(void) {
     a_held_lock_keeps_its_domain();
     a_process_that_stood_still_hears_its_server_first();
     a_standby_gives_up_only_if_every_node_refuses_it();
-    puts("8 passed, 0 failed");
+    an_older_server_gets_no_release_at_close();
+    a_release_overtakes_a_release_at_close();
+    each_key_of_an_exiting_lead_is_released_at_close();
+    puts("11 passed, 0 failed");
 }

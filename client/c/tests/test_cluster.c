@@ -1,20 +1,39 @@
 /* Exits and forks while OpenSSL is in use, and a missing client certificate. cluster.py runs it. */
 #include "rig.h"
+#include "exit.h"
 
 #include <openssl/ssl.h>
 
 static ticketing_lock *ask(const char *name) { return ticketing_ask(locks, name, 60, TICKETING_DEFAULT_LEASE); }
 
-/* Has a process exit with a lock. If OpenSSL cleans itself up first, the lock must be left to its lease. */
-static void exit_with_lock(const char *name, bool uses_openssl_first) {
+static int exit_has_flushed[2], rival_has_asked[2];
+
+static void let_the_rival_ask(void) {
+    char byte;
+    CHECK(write(exit_has_flushed[1], "", 1) == 1 && read(rival_has_asked[0], &byte, 1) == 1);
+}
+
+static void ask_during_the_exit(void) {
+    char byte;
+    rival = ticketing_open();
+    CHECK(read(exit_has_flushed[0], &byte, 1) == 1 && is_taken(ticketing_ask, "held-at-cleanup"));
+    CHECK(write(rival_has_asked[1], "", 1) == 1);
+}
+
+/* The program has used OpenSSL first, so OpenSSL cleans itself up before the client's destructor runs. */
+static void exit_after_own_use_of_openssl(void) {
+    CHECK(pipe(exit_has_flushed) == 0 && pipe(rival_has_asked) == 0);
     pid_t child = fork();
     if (child == 0) {
-        leaks_by_design = uses_openssl_first;
-        if (uses_openssl_first) OPENSSL_init_ssl(0, NULL);
+        alarm(60);
+        leaks_by_design = true;
+        OPENSSL_init_ssl(0, NULL);
         locks = ticketing_open();
-        granted(ask(name));
+        granted(ask("held-at-cleanup"));
+        work_last(let_the_rival_ask);
         exit(0);
     }
+    run_program(ask_during_the_exit);
     expect_success(child);
 }
 
@@ -51,14 +70,16 @@ static void exit_during_fork(const char *name) {
 int main(void) {
     alarm(120);
     setenv("TICKETING_TRANSPORT", "native", 1);
-    exit_with_lock("released-at-exit", false);
-    exit_with_lock("kept-at-exit", true);
+    expect_no_lost_update("counter");
+    exit_after_own_use_of_openssl();
     exit_during_fork("released-during-a-fork");
-    locks = rival = ticketing_open();
-    CHECK(!is_taken(ticketing_ask, "released-at-exit") && !is_taken(ticketing_ask, "released-during-a-fork"));
-    CHECK(is_taken(ticketing_ask, "kept-at-exit") == (OPENSSL_VERSION_NUMBER < 0x40000000L));
+    locks = ticketing_open();
+    ticketing_release(granted(ticketing_ask(locks, "held-at-cleanup", 20, 30)));
+    ticketing_release(granted(ticketing_ask(locks, "released-during-a-fork", 20, 30)));
 
-    ticketing *stranger = ticketing_open_with(&(ticketing_options){.tls_client_cert = "", .tls_client_key = ""});
+    unsetenv("TICKETING_TLS_CLIENT_CERT");
+    unsetenv("TICKETING_TLS_CLIENT_KEY");
+    ticketing *stranger = ticketing_open();
     ticketing_lock *refused = ticketing_ask(stranger, "refused", 60, 30);
     CHECK(ticketing_wait(refused) == TICKETING_BUSY && strstr(ticketing_reason(refused), "TICKETING_TLS_CLIENT_CERT"));
     ticketing_release(refused);

@@ -1,6 +1,7 @@
 /* The table "Inside a process" of the manual, on both transports against a real server. Each test is named after its
  * row. C has no garbage collection. */
 #include "rig.h"
+#include "exit.h"
 #include "inside.h"
 
 #include <dirent.h>
@@ -104,17 +105,6 @@ static void row_fork_inherits_no_socket(void) {
     CHECK(ticketing_release(held) == TICKETING_RELEASED);
 }
 
-/* Runs a program that ends with exit. */
-static void run_program(void (*program)(void)) {
-    pid_t child = fork();
-    if (child == 0) {
-        alarm(60);
-        program();
-        exit(0);
-    }
-    expect_success(child);
-}
-
 static ticketing_lock *held_at_exit;
 
 static void work_at_exit(void) { CHECK(ticketing_left(held_at_exit) > 0 && is_taken(ticketing_ask, key)); }
@@ -129,7 +119,7 @@ static void exit_with_locks(void) {
     rival = ticketing_open();
     held_at_exit = take(key);
     granted(ticketing_lead(locks, key, 60, 200));
-    ticketing_ask(locks, key, 60, 200); /* This waiter must not inherit the key. */
+    (void)ticketing_ask(locks, key, 60, 200); /* This waiter must not inherit the key. */
 }
 
 static void row_exit(void) {
@@ -138,8 +128,63 @@ static void row_exit(void) {
     expect_no_leader(key);
 }
 
-static void *work_for_ever(void *has_lock) {
+static void row_exit_flushes_files_first(void) { expect_no_lost_update(key); }
+
+static void release_last(void) {
+    work_at_exit();
+    CHECK(ticketing_release(held_at_exit) == TICKETING_RELEASED);
+    expect_free(key);
+    CHECK(ticketing_release(take(key)) == TICKETING_RELEASED);
     take(key);
+    ticketing_close(locks);
+    expect_free(key);
+}
+
+static void exit_and_release(void) {
+    locks = ticketing_open();
+    rival = ticketing_open();
+    held_at_exit = take(key);
+    work_last(release_last);
+}
+
+static void row_exit_with_a_later_release(void) { run_program(exit_and_release); }
+
+static ticketing_lock *lead_at_exit;
+
+static void lead_last(void) {
+    double before = ticketing_left(lead_at_exit);
+    for (double left; (left = ticketing_left(lead_at_exit)) <= before; before = left) { /* until it is extended */
+        CHECK(left > 0);
+        sleep_ms(5);
+    }
+    CHECK(is_taken(ticketing_lead, key));
+}
+
+static void exit_slowly_with_a_lead(void) {
+    locks = ticketing_open();
+    rival = ticketing_open();
+    lead_at_exit = granted(ticketing_lead(locks, key, 60, 9));
+    work_last(lead_last);
+}
+
+static void row_exit_extends_a_lead(void) { run_program(exit_slowly_with_a_lead); }
+
+static void leave_last(void) { CHECK(ticketing_leave_to_lease(held_at_exit) == TICKETING_BUSY); }
+
+static void exit_and_leave(void) {
+    locks = ticketing_open();
+    rival = ticketing_open();
+    held_at_exit = take(key);
+    work_last(leave_last);
+}
+
+/* The request to release at close cannot be withdrawn, so the client must not promise that the lock stays. */
+static void row_exit_cannot_be_undone(void) {
+    if (runs_on("native")) run_program(exit_and_leave);
+}
+
+static void *work_for_ever(void *has_lock) {
+    held_at_exit = take(key);
     note(has_lock);
     for (;;) pause();
     return NULL;
@@ -149,17 +194,15 @@ static void exit_while_a_thread_works(void) {
     static int has_lock;
     pthread_t thread;
     locks = ticketing_open();
+    rival = ticketing_open();
     pthread_create(&thread, NULL, work_for_ever, &has_lock);
     await_note(&has_lock);
+    work_last(work_at_exit);
 }
 
-/* `ticketing pipe` releases after the process has ended, but the native transport could only do so before. */
 static void row_exit_while_another_thread_works(void) {
     run_program(exit_while_a_thread_works);
-    if (runs_on("native"))
-        CHECK(is_taken(ticketing_ask, key));
-    else
-        expect_free(key);
+    expect_free(key);
 }
 
 static void *ask_until_granted(void *has_asked) {
@@ -184,39 +227,6 @@ static void exit_while_a_thread_asks(void) {
 /* The exit refuses the wait. If the next attempt got the key, nobody would release it. */
 static void row_exit_while_another_thread_asks(void) {
     run_program(exit_while_a_thread_asks);
-    expect_free(key);
-}
-
-static void exit_beside_a_failed_pipe(void) {
-    ticketing *failed = ticketing_open_with(&(ticketing_options){.transport = TICKETING_PIPE, .binary = "false"});
-    CHECK(outcome_of(ticketing_ask(failed, key, 60, 30)) == TICKETING_BUSY);
-    exit_while_a_thread_works();
-    EVENTUALLY(count_entries("/proc/self/task") == 3);
-}
-
-/* A client whose pipe has ended has no thread, so the working thread must not be taken for that client's. */
-static void row_exit_beside_a_client_without_a_thread(void) {
-    if (has_thread_sanitizer || !runs_on("native")) return;
-    run_program(exit_beside_a_failed_pipe);
-    CHECK(is_taken(ticketing_ask, key));
-}
-
-static void *take_and_return(void *unused) {
-    (void)unused;
-    return take(key);
-}
-
-static void exit_after_a_thread_has_ended(void) {
-    pthread_t thread;
-    locks = ticketing_open();
-    pthread_create(&thread, NULL, take_and_return, NULL);
-    pthread_join(thread, NULL);
-    EVENTUALLY(count_entries("/proc/self/task") == 2);
-}
-
-static void row_exit_after_the_other_threads(void) {
-    if (has_thread_sanitizer) return; /* It has a thread of its own. */
-    run_program(exit_after_a_thread_has_ended);
     expect_free(key);
 }
 
@@ -365,7 +375,7 @@ static void stop_under_a_lock(void) {
     locks = ticketing_open();
     ticketing_release(take(key));
     ticketing_lock *lock = ticketing_ask(locks, key, 60, 2);
-    ticketing_wait(lock);
+    (void)ticketing_wait(lock);
     raise(SIGSTOP);
     CHECK(ticketing_left(lock) == 0 && ticketing_wait(lock) == TICKETING_NOT_HELD);
     CHECK(strstr(ticketing_reason(lock), "ended") && ticketing_release(lock) == TICKETING_NOT_HELD);
@@ -387,7 +397,7 @@ static void row_blocked_runtime(void) {
 static void row_fake_clocks(void) {
     frozen = 1;
     ticketing_lock *lock = ticketing_ask(locks, key, 60, 2);
-    ticketing_wait(lock);
+    (void)ticketing_wait(lock);
     CHECK(ticketing_token(lock) != 0);
     expect_loss(lock);
 }
@@ -400,10 +410,12 @@ int main(void) {
         TEST(row_fork_with_the_id_of_the_parent),
         TEST(row_fork_inherits_no_socket),
         TEST(row_exit),
+        TEST(row_exit_flushes_files_first),
+        TEST(row_exit_with_a_later_release),
+        TEST(row_exit_extends_a_lead),
+        TEST(row_exit_cannot_be_undone),
         TEST(row_exit_while_another_thread_works),
         TEST(row_exit_while_another_thread_asks),
-        TEST(row_exit_beside_a_client_without_a_thread),
-        TEST(row_exit_after_the_other_threads),
         TEST(row_exit_after_the_cleanup_of_openssl),
         TEST(row_signals),
         TEST(row_signals_exit_in_a_handler),

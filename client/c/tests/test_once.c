@@ -40,6 +40,26 @@ static void a_lost_lead_is_reported(void) {
     CHECK(ticketing_once(client, key, &options, close_client, client).outcome == TICKETING_ONCE_LEAD_LOST);
 }
 
+static void keep_pid(void *pid, ticketing_log_level level, const char *line) {
+    (void)level;
+    sscanf(line, "`ticketing pipe` has started as process %d", (int *)pid);
+}
+
+static int kill_the_pipe(const ticketing_run *run, void *pid) {
+    CHECK(*(int *)pid > 0 && kill(*(int *)pid, SIGKILL) == 0);
+    EVENTUALLY(ticketing_run_left(run) == 0);
+    return 0;
+}
+
+static void a_job_that_its_pipe_has_stopped_is_no_success(void) {
+    if (!runs_on("pipe")) return;
+    int pid = 0;
+    ticketing *client = ticketing_open_with(&(ticketing_options){.log = keep_pid, .log_argument = &pid});
+    options.no_overlap = 1;
+    CHECK(ticketing_once(client, key, &options, kill_the_pipe, &pid).outcome == TICKETING_ONCE_LEAD_LOST);
+    ticketing_close(client);
+}
+
 static int hang(const ticketing_run *run, void *started) {
     (void)run;
     note(started);
@@ -73,6 +93,8 @@ static void a_cancelled_job_counts_as_failed(void) {
 static void errors_are_no_skips(void) {
     CHECK(ticketing_once(locks, key, NULL, count_run, NULL).outcome == TICKETING_ONCE_INVALID);
     CHECK(ticketing_once(locks, key, &options, NULL, NULL).outcome == TICKETING_ONCE_INVALID);
+    ticketing_once_options monthly = {.round = 2629746}; /* std::chrono::months(1) */
+    CHECK(strstr(ticketing_once(locks, key, &monthly, count_run, NULL).reason, "months and years differ"));
     if (runs_on("memory")) return;
     ticketing *client = ticketing_open_with(&(ticketing_options){.token = "wrong"});
     ticketing_once_result result = ticketing_once(client, key, &options, count_run, NULL);
@@ -84,6 +106,7 @@ int main(void) {
     const struct test tests[] = {
         TEST(a_failed_job),
         TEST(a_lost_lead_is_reported),
+        TEST(a_job_that_its_pipe_has_stopped_is_no_success),
         TEST(a_cancelled_job_counts_as_failed),
         TEST(errors_are_no_skips),
     };

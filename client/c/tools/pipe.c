@@ -37,6 +37,10 @@ static ticketing *clients[MAX_CLIENTS];
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the requests */
 static struct request *requests;
 
+/* The lock that was refused last is not freed yet, so that `time` can ask it. */
+static ticketing_lock *refused_lock;
+static char refused_id[64];
+
 static bool is(const char *word, const char *other) { return strcmp(word, other) == 0; }
 
 static double seconds_of(clockid_t clock) {
@@ -66,7 +70,7 @@ static void say_outcome(const char *id, ticketing_outcome outcome, ticketing_loc
         [TICKETING_RELEASED] = "released", [TICKETING_NOT_HELD] = "not-held", [TICKETING_UNCONFIRMED] = "unconfirmed",
     };
     if (outcome == TICKETING_TIMEOUT || outcome == TICKETING_UNKNOWN)
-        printf("%s %s %.3f\n", id, names[outcome], ticketing_left(lock));
+        printf("%s %s %.3f %s\n", id, names[outcome], ticketing_holder_left(lock), ticketing_reason(lock));
     else if (outcome == TICKETING_BUSY && ticketing_misconfigured(lock))
         printf("%s busy misconfigured %s\n", id, ticketing_reason(lock));
     else if (outcome == TICKETING_BUSY || outcome == TICKETING_INVALID)
@@ -107,12 +111,19 @@ static void follow(struct request *request) {
 static void hold(struct request *request) {
     ticketing_outcome outcome = ticketing_wait(request->lock);
     pthread_mutex_lock(&mutex);
-    if (ticketing_token(request->lock) != 0) follow(request);
+    if (outcome == TICKETING_GRANTED) follow(request);
     request->is_over = true;
+    if (outcome != TICKETING_GRANTED && ticketing_token(request->lock) == 0) {
+        say_outcome(request->words[1], outcome, request->lock);
+        ticketing_release(refused_lock);
+        refused_lock = request->lock;
+        snprintf(refused_id, sizeof refused_id, "%s", request->words[1]);
+        pthread_mutex_unlock(&mutex);
+        return;
+    }
     pthread_mutex_unlock(&mutex);
-    if (!request->is_granted) say_outcome(request->words[1], outcome, request->lock);
-    outcome = ticketing_release(request->lock);
-    if (request->is_granted) say_outcome(request->words[1], outcome, NULL);
+    ticketing_outcome released = ticketing_release(request->lock);
+    say_outcome(request->words[1], request->is_granted ? released : outcome, NULL);
 }
 
 static int work(const ticketing_run *run, void *argument) {
@@ -219,6 +230,8 @@ static void perform_on_request(const char *verb, const char *id) {
     while (request && (request->is_over || !is(request->words[1], id))) request = request->next;
     if (is(verb, "cancel")) {
         if (request && request->lock) ticketing_cancel(request->lock);
+    } else if (!request && is(verb, "time") && is(id, refused_id)) {
+        printf("%s time %.3f\n", id, ticketing_left(refused_lock));
     } else if (!request || !(request->is_granted || request->run)) {
         printf("%s not-held\n", id);
     } else if (is(verb, "time")) {

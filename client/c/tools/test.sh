@@ -1,5 +1,15 @@
 # shellcheck shell=bash disable=SC2154 # client/test sources this file, and sets the variables.
 
+# An ignored outcome is a warning in C and in C++, and a cast to void silences it.
+c_warns_of_ignored_results() {
+  local compiler program='#include "ticketing.h"
+    void work(ticketing_lock *lock) { CAST ticketing_wait(lock); }'
+  for compiler in 'cc -std=c11 -x c' 'c++ -std=c++11 -x c++'; do
+    $compiler -Ic -DCAST= -fsyntax-only - <<<"$program" 2>&1 | grep 'warning: ignoring return value'
+    $compiler -Ic -DCAST='(void)' -Wall -Wextra -Wpedantic -Werror -fsyntax-only - <<<"$program"
+  done
+}
+
 # The builds that have only the pipe, and need no OpenSSL.
 c_without_openssl() {
   local copy=$scratch/c-copied
@@ -17,6 +27,8 @@ c_without_openssl() {
   readme c cpp >"$scratch/first.cpp"
   c++ -Wall -Wextra -Wpedantic -Werror -Ic -o "$scratch/first" "$scratch/first.cpp" "$copy/ticketing.c" -pthread
   timeout 60 "$scratch/first" | grep '^holding'
+
+  c_warns_of_ignored_results
 
   if have musl-gcc; then
     musl-gcc -std=c11 -Wall -Wextra -Werror -c -o "$scratch/musl.o" c/ticketing.c

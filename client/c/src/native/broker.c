@@ -5,6 +5,7 @@ static const double stall = 1;
 
 static void take_features(struct connection *connection, uint64_t features) {
     connection->reads_age = (features & FEATURE_AGE) != 0;
+    connection->takes_notes = (features & FEATURE_RELEASE_AT_CLOSE) != 0;
     if (!connection->serves) return; /* A node that is still joining may not know the longest lease. */
     uint32_t longest = (uint32_t)(features >> 32);
     connection->longest_lease_millis = longest ? longest : MAX_LEASE * 1000;
@@ -20,7 +21,7 @@ static bool handle_reply(struct broker *broker, struct connection *connection, c
     } else if (operation == OP_MOVED) {
         router_moved(&broker->router, connection, reply->text, reply->token, now);
         broker_wake_by(broker, now);
-    } else if (operation == OP_RELEASED || operation == OP_NOT_HELD) {
+    } else if (operation == OP_RELEASED || operation == OP_NOT_HELD || operation == OP_NOTED) {
         release_answered(broker, connection, reply, now);
     } else if (operation == OP_ERROR && reply->owner == 0) {
         return set_failure(failure, false, "the server says: %.*s", (int)reply->text.size, reply->text.bytes);

@@ -82,6 +82,7 @@ struct release {
     struct node of_listener;
     struct entry by_owner;
     struct listener *listener;
+    bool at_close;       /* The server is only to note it, and to release when the connection ends. */
     bool shows_gap;      /* for the listener: "not held" means that it has lost its lock */
     bool is_repeat;      /* for the listener: "not held" means the same, but only before the grant's deadline */
     struct grant grant;  /* For a recall its token is RECALL_TOKEN. */
@@ -158,10 +159,13 @@ INTERNAL void maybe_free_acquire(struct broker *, struct acquire *);
 /* Gives a grant back. The listener may be NULL. Returns NULL without memory, and then the lease ends the grant. */
 INTERNAL struct release *broker_release(struct broker *, const struct grant *, struct listener *, double now);
 
+/* Has the server release a grant when this process has ended. Under an older server, the lease ends the grant. */
+INTERNAL void broker_release_at_close(struct broker *, const struct grant *, double now);
+
 /* Releases or recalls an attempt of an acquire, until that is answered or a grant has ended by itself. */
 INTERNAL void take_back(struct broker *, const struct grant *, uint64_t token, double may_stand, double now);
 
-/* Takes an R, N, B or E that answers no acquire. */
+/* Takes an R, N, C, B or E that answers no acquire. */
 INTERNAL void release_answered(struct broker *, const struct connection *, const struct reply *, double now);
 
 /* Sends again and gives up what is due. */

@@ -14,6 +14,7 @@ static void unlock_openssl(void) { pthread_mutex_unlock(&openssl_mutex); }
 
 #if OPENSSL_VERSION_NUMBER < 0x40000000L
 static void note_openssl_cleanup(void) {
+    release_all_at_exit(true); /* This is the last moment at which a request can be encrypted. */
     bool locked = lock_at_exit(&openssl_mutex);
     openssl_works = false;
     if (locked) unlock_openssl();

@@ -151,6 +151,11 @@ INTERNAL void hold_leave_to_lease(struct hold *hold, double now) {
     stop_asking(hold, now);
 }
 
+INTERNAL void hold_release_at_close(struct hold *hold, double now) {
+    hold->releases_at_close = true;
+    if (hold->held.token) broker_release_at_close(hold->broker, &hold->held, now);
+}
+
 INTERNAL void hold_free(struct hold *hold, double now) {
     stop_asking(hold, now);
     if (!hold->left_to_lease) hold_drop_key(hold, now);

@@ -33,6 +33,7 @@ struct hold {
     void *context;
     enum phase phase;
     bool left_to_lease;
+    bool releases_at_close;
     struct acquire *acquire; /* At most one is under way. */
     struct grant held;       /* Its token is 0 if no key is held. */
     struct list releases;    /* that are under way, and whose answers this hold wants */
@@ -57,6 +58,9 @@ INTERNAL struct hold *hold_start(struct broker *, const struct terms *, const st
 INTERNAL void hold_cancel(struct hold *, double now);
 INTERNAL void hold_release(struct hold *, double now);
 INTERNAL void hold_leave_to_lease(struct hold *, double now);
+
+/* Has the key released when this process has ended, and so each later key of a lead. The hold goes on as before. */
+INTERNAL void hold_release_at_close(struct hold *, double now);
 
 /* Gives back what the hold has or still gets, unless it was left to its lease. The holder is told nothing more. */
 INTERNAL void hold_free(struct hold *, double now);

@@ -71,6 +71,7 @@ static void retry_candidate(struct hold *hold, const struct result *refusal, dou
 static void change_keys(struct hold *hold, const struct grant *grant, double now) {
     hold_give_back(hold, &hold->held, hold->phase == HOLDING, now);
     hold_keep(hold, grant);
+    if (hold->releases_at_close) broker_release_at_close(hold->broker, grant, now);
     hold->index = 1 - hold->index;
     /* Keys are also changed just before the limit: a key with under a second left would look like a candidate's. */
     hold->ask_at = grant->deadline - grant->lease_millis / 1000.0 * 2 / 3;

@@ -164,7 +164,7 @@ INTERNAL void link_write(struct broker *broker, struct connection *connection, d
 INTERNAL void link_close(struct connection *connection) {
     struct link *link = connection->link;
     if (!link) return;
-    if (link->socket >= 0) {
+    if (link->socket >= 0 && !connection->has_notes) {
         /* Otherwise the kernel could deliver an acquire long after its recall. */
         struct linger discard = {.l_onoff = 1, .l_linger = 0};
         if (connection->discards_unsent || connection->in_flight > 0)

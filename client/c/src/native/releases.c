@@ -17,6 +17,14 @@ static void leave_attempt(struct release *release) {
     release->connection = 0;
 }
 
+static void settle_release(struct broker *broker, struct release *release, ticketing_outcome outcome) {
+    release->outcome = outcome;
+    table_remove(&broker->releases_by_owner, &release->by_owner);
+    list_remove(&broker->releases, &release->node);
+    broker->release_count--;
+    list_append(&broker->settled_releases, &release->node, release);
+}
+
 static void send_release(struct broker *broker, struct release *release, double now) {
     const struct acquire *in_flight = table_find(&broker->in_flight, release->grant.owner);
     struct connection *chosen = NULL;
@@ -27,17 +35,31 @@ static void send_release(struct broker *broker, struct release *release, double 
         if (route->id != release->connection) break;
     }
     leave_attempt(release);
-    release->retry_at = chosen ? now + resend_after : now;
+    release->retry_at = now;
     if (!chosen) return;
+    if (release->at_close && !chosen->takes_notes) {
+        bool has_told_features = chosen->longest_lease_millis != 0;
+        if (has_told_features) settle_release(broker, release, TICKETING_UNCONFIRMED);
+        return;
+    }
+    release->retry_at = now + resend_after;
     release->connection = chosen->id;
-    append_release(&chosen->output, release->grant.key, release->grant.owner, release->grant.token);
     chosen->wrote_at = now;
+    const struct grant *grant = &release->grant;
+    if (release->at_close) {
+        append_release_at_close(&chosen->output, grant->key, grant->owner, grant->token);
+        chosen->has_notes = true;
+    } else {
+        append_release(&chosen->output, grant->key, grant->owner, grant->token);
+    }
 }
 
-static struct release *start_release(struct broker *broker, const struct grant *grant, double give_up_at, double now) {
+static struct release *start_release(struct broker *broker, const struct grant *grant, bool at_close, double give_up_at,
+                                     double now) {
     struct release *release = calloc(1, sizeof *release);
     if (!release) return NULL;
     release->grant = *grant;
+    release->at_close = at_close;
     release->give_up_at = give_up_at;
     list_append(&broker->releases, &release->node, release);
     table_add(&broker->releases_by_owner, &release->by_owner, grant->owner, release);
@@ -49,9 +71,15 @@ static struct release *start_release(struct broker *broker, const struct grant *
 
 INTERNAL struct release *broker_release(struct broker *broker, const struct grant *grant, struct listener *listener,
                                         double now) {
-    struct release *release = start_release(broker, grant, now + release_time, now);
+    struct release *earlier = table_find(&broker->releases_by_owner, grant->owner);
+    if (earlier && earlier->at_close) settle_release(broker, earlier, TICKETING_UNCONFIRMED); /* It is needless now. */
+    struct release *release = start_release(broker, grant, false, now + release_time, now);
     if (release) release->listener = listener;
     return release;
+}
+
+INTERNAL void broker_release_at_close(struct broker *broker, const struct grant *grant, double now) {
+    start_release(broker, grant, true, now + release_time, now);
 }
 
 INTERNAL void take_back(struct broker *broker, const struct grant *attempt, uint64_t token, double may_stand,
@@ -60,19 +88,11 @@ INTERNAL void take_back(struct broker *broker, const struct grant *attempt, uint
     if (!release && broker->release_count < MAX_UNATTENDED) {
         struct grant grant = *attempt;
         grant.token = token;
-        start_release(broker, &grant, now + max_of(release_time, may_stand), now);
+        start_release(broker, &grant, false, now + max_of(release_time, may_stand), now);
     } else if (release && token != RECALL_TOKEN) { /* The recall may have overtaken the acquire. */
         release->grant.token = token;
         send_release(broker, release, now);
     }
-}
-
-static void settle_release(struct broker *broker, struct release *release, ticketing_outcome outcome) {
-    release->outcome = outcome;
-    table_remove(&broker->releases_by_owner, &release->by_owner);
-    list_remove(&broker->releases, &release->node);
-    broker->release_count--;
-    list_append(&broker->settled_releases, &release->node, release);
 }
 
 /* Settles a release that was answered N, unless it is worth waiting for the answers to its other attempts. */
@@ -119,9 +139,9 @@ INTERNAL void release_answered(struct broker *broker, const struct connection *c
     if (!release) return;
     if (reply->operation == OP_BUSY || reply->operation == OP_ERROR)
         handle_refused_release(broker, release, connection->id, reply, now);
-    else if (reply->token == release->grant.token && reply->operation == OP_RELEASED)
+    else if (reply->token == release->grant.token && reply->operation == (release->at_close ? OP_NOTED : OP_RELEASED))
         settle_release(broker, release, TICKETING_RELEASED);
-    else if (reply->token == release->grant.token)
+    else if (reply->token == release->grant.token && reply->operation == OP_NOT_HELD)
         handle_not_held(broker, release, connection->id, now);
 }
 

@@ -82,6 +82,8 @@ struct connection {
     bool serves;   /* as the node has said last */
     bool is_route; /* It leads to the leader, or no leader is known and the node says that it serves. */
     bool reads_age;
+    bool takes_notes; /* Its node knows the release at close. */
+    bool has_notes;   /* Its end releases locks, so its socket must stay open until the process has ended. */
     uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Acquires wait for that. */
     size_t in_flight;              /* acquires without an answer */
     bool discards_unsent;          /* It was closed with acquires in flight. */

@@ -36,7 +36,7 @@ static void hear_end(void *context, ticketing_outcome outcome, const char *reaso
 static void ask_native(ticketing_lock *lock) {
     static const struct holder holder = {hear_grant, hear_result, hear_end};
     struct engine *engine = engine_of(lock->client);
-    if (engine->is_exiting && !pthread_equal(lock->asker, engine->exiting_thread)) {
+    if (engine->is_exiting && !pthread_equal(pthread_self(), engine->exiting_thread)) {
         refuse_lock(lock, TICKETING_BUSY, exit_reason); /* The process would end before this thread could release. */
         return;
     }
@@ -134,21 +134,21 @@ static void drop_waits(ticketing *client, double now) {
     }
 }
 
-/* Other threads run on during an exit, and may still work under their locks. Those locks are left to their leases. */
-static void release_native_at_exit(ticketing *client, bool alone) {
+/* The locks stay held, because files are yet to be flushed, and other threads and destructors may still work. */
+static void release_native_at_exit(ticketing *client, bool only_over_tls) {
     struct engine *engine = engine_of(client);
+    if (engine->is_exiting || (only_over_tls && !engine->settings.tls)) return;
     double now = read_clock();
     engine->is_exiting = true;
     engine->exiting_thread = pthread_self();
     client->log = NULL; /* What the program's callbacks use may have been destroyed. */
     drop_waits(client, now);
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-        lock->on_end = NULL;
+        forget_callbacks(lock);
         refuse_lock(lock, TICKETING_BUSY, exit_reason);
-        bool is_unused = alone || lock->detached || pthread_equal(lock->asker, pthread_self());
-        if (!is_unused || lock->releasing || lock->left_to_lease) continue;
-        drop_hold(lock, now);
-        end_lock(lock, TICKETING_NOT_HELD, exit_reason);
+        if (!lock->state || lock->releasing || lock->left_to_lease) continue;
+        lock->releases_at_close = true;
+        hold_release_at_close(lock->state, now);
     }
     return_connection_for_good(engine);
     finish_step(engine, now);

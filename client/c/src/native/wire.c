@@ -32,6 +32,10 @@ INTERNAL void append_release(struct buffer *out, const char *key, uint64_t owner
     append_request(out, 'R', span_of(key), 0, owner, token);
 }
 
+INTERNAL void append_release_at_close(struct buffer *out, const char *key, uint64_t owner, uint64_t token) {
+    append_request(out, 'C', span_of(key), 0, owner, token);
+}
+
 INTERNAL void append_ping(struct buffer *out, uint64_t owner) { append_request(out, 'P', span_of(""), 0, owner, 0); }
 
 INTERNAL enum decoded decode_reply(struct span *rest, struct reply *reply) {
@@ -45,7 +49,7 @@ INTERNAL enum decoded decode_reply(struct span *rest, struct reply *reply) {
     reply->token = read_big_endian(header + 16, 8);
 
     bool may_have_text = reply->operation == OP_MOVED || reply->operation == OP_ERROR;
-    if (reply->operation == 0 || !strchr("ATRNBEMP", header[0])) return MALFORMED;
+    if (reply->operation == 0 || !strchr("ATRNCBEMP", header[0])) return MALFORMED;
     if (reply->text.size > 0 && !may_have_text) return MALFORMED;
     if (reply->operation == OP_GRANTED && reply->token == 0) return MALFORMED;
     if (rest->size < HEADER_BYTES + reply->text.size) return INCOMPLETE;

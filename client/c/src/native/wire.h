@@ -11,6 +11,7 @@ enum operation {
     OP_TIMEOUT = 'T',
     OP_RELEASED = 'R',
     OP_NOT_HELD = 'N',
+    OP_NOTED = 'C',
     OP_BUSY = 'B',
     OP_ERROR = 'E',
     OP_MOVED = 'M',
@@ -29,6 +30,7 @@ enum error_code {
 #define RECALL_TOKEN UINT64_MAX
 #define FEATURES_OWNER UINT64_MAX
 #define FEATURE_AGE UINT64_C(1)
+#define FEATURE_RELEASE_AT_CLOSE UINT64_C(2)
 
 struct reply {
     unsigned operation, code;
@@ -42,6 +44,7 @@ enum decoded { DECODED, INCOMPLETE, MALFORMED };
 INTERNAL void append_acquire(struct buffer *, const char *key, uint64_t owner, uint32_t wait_millis,
                              uint32_t lease_millis, uint32_t age_millis);
 INTERNAL void append_release(struct buffer *, const char *key, uint64_t owner, uint64_t token);
+INTERNAL void append_release_at_close(struct buffer *, const char *key, uint64_t owner, uint64_t token);
 INTERNAL void append_ping(struct buffer *, uint64_t owner);
 
 /* Removes the first reply from `rest`, if it is whole. The text of the reply points into the same bytes. */
