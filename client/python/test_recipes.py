@@ -212,6 +212,26 @@ class CeleryTest(RecipeCase):
         self.start_locked_tasks("prefork")
         self.assertEqual(self.results(self.send("locked_tasks.die_once", str(self.place / "died"))), ["done"])
 
+    @needs("flask")
+    def test_flask(self):
+        self.check_framework("flask")
+
+    @needs("django")
+    def test_django(self):
+        self.check_framework("django")
+
+    def check_framework(self, name):
+        self.variables["FRAMEWORK"] = name
+        self.start_workers("framework_tasks", "prefork")
+        self.app = celery.Celery(broker=self.url, backend=self.url, set_as_current=False)
+        self.addCleanup(self.app.close)
+        visits = sorted(self.results(*[self.send("framework_tasks.visit", number) for number in range(3)]))
+        times = [at for visit in visits for at in visit]
+        self.assertEqual(times, sorted(times))
+        reports = [self.send("framework_tasks.send_report") for _ in range(3)]
+        self.assertCountEqual(self.results(*reports), [True, False, False])
+        self.assertEqual(re.findall(r"attempt (\d) at the report", self.output()), ["0", "1", "2"])
+
     def send(self, name, *args):
         return self.app.send_task(name, args)
 

@@ -5,8 +5,11 @@ import concurrent.futures
 import contextlib
 import functools
 import io
+import itertools
 import threading
 import warnings
+
+import ticketing_locks as tl
 
 from .rig import PATIENCE, Case, needs_server
 
@@ -102,6 +105,9 @@ class Decorators:
                 (traced(generate), "a generator"),
                 (traced(generate_async), "a generator"),
                 (Generating(), "a generator"),
+                (lambda: map(ran.append, [1]), "a lazy iterator"),
+                (lambda: itertools.starmap(ran.append, [[1]]), "a lazy iterator"),
+                (lambda: enumerate(zip([1], generate(), strict=True)), "a lazy iterator"),
                 (contextlib.contextmanager(generate), "a context manager"),
                 (contextlib.asynccontextmanager(generate_async), "a context manager"),
             ):
@@ -137,6 +143,12 @@ class Decorators:
 
         self.assertIsInstance(self.locked(lambda: io.StringIO())(), io.StringIO)
         self.assertIsInstance(asyncio.run(self.locked(connect)()), Pool)
+        self.assertEqual(list(self.locked(lambda: enumerate(zip("a", [1], strict=True)))()), [(0, ("a", 1))])
+
+    def test_bad_arguments_are_refused_before_the_first_call(self):
+        for key, lease in ("import feed", 30), ("k", 3600), ("k", "30s"), (str, 3600):
+            with self.subTest(key=key, lease=lease), self.assertRaisesRegex(tl.Invalid, "key|lease"):
+                self.locks.lock(key, lease=lease)(print)
 
     def test_key_can_be_a_function_of_the_arguments(self):
         for take in "lock", "lead":

@@ -31,6 +31,30 @@ def schedule(name="job", round_ms=60000, window=None, scheduled=None):
     return Schedule(name, round_ms / 1000, window, False, False, scheduled)
 
 
+class MistakesTest(unittest.TestCase):
+    def test_months_are_no_round(self):
+        class Month(timedelta):  # as pendulum.duration(months=1)
+            months = 1
+
+        self.assertRaisesRegex(tl.Invalid, "months", MemoryLocks().once, "job", round=Month(days=30))
+
+    def test_repeated_cancellation_gives_the_round_back(self):
+        async def job(run):
+            task = asyncio.current_task()
+
+            def cancel():  # as in a cancel scope of anyio
+                if task.cancel():
+                    task.get_loop().call_soon(cancel)
+
+            cancel()
+            await asyncio.sleep(60)
+
+        locks = MemoryLocks()
+        with self.assertRaises(asyncio.CancelledError):
+            asyncio.run(locks.once_async("job", job, release_on_failure=True, no_overlap=True, **ROUND))
+        self.assertTrue(locks.once("job", id, **ROUND))
+
+
 class VectorsTest(unittest.TestCase):
     cases = vectors("client/testdata/once.json")
 

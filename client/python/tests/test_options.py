@@ -1,7 +1,9 @@
 """The keyword arguments of Locks."""
 
 import inspect
+import os
 import pathlib
+from unittest import mock
 
 import ticketing_locks as tl
 from ticketing_locks import _names
@@ -34,6 +36,44 @@ class KeywordsTest(Case):
         ):
             with self.subTest(keywords), self.assertRaisesRegex(kind, reason):
                 tl.Locks(**keywords)
+
+    def test_there_are_no_namespaces(self):
+        locks = tl.Locks()
+        for name in "namespace", "prefix", "key_prefix":
+            for call in (
+                tl.Locks,
+                lambda **option: tl.Locks({f"TICKETING_{name.upper()}": text for name, text in option.items()}),
+                lambda **option: locks.lock("k", **option),
+                lambda **option: locks.lead("k", **option),
+                lambda **option: locks.once("k", round=60, **option),
+                lambda **option: locks.once_async("k", print, round=60, **option).send(None),
+            ):
+                with self.assertRaisesRegex((TypeError, tl.Invalid), "has no namespaces.*separate server or cluster.$"):
+                    call(**{name: "staging"})
+
+    def test_empty_setting_does_not_hide_the_environment(self):
+        for keyword, variable in (
+            *(({name: blank}, name) for name in ("tls_ca", "tls_client_cert", "tls_client_key") for blank in ("", " ")),
+            *(({name: ""}, name) for name in ("token", "token_file")),
+            ({"tls_insecure": False}, "tls_insecure"),
+        ):
+            name = f"TICKETING_{variable.upper()}"
+            with self.subTest(keyword), mock.patch.dict(os.environ, {name: "yes"}, clear=True):
+                self.assertRaisesRegex(tl.Misconfigured, f"{name} is set", tl.Locks(**keyword)._transport)
+
+    def test_empty_setting_may_make_room_for_another(self):
+        with mock.patch.dict(os.environ, {"TICKETING_TOKEN": "a", "TICKETING_TLS_CA": "ca"}, clear=True):
+            self.assertTrue(tl.Locks(token="", token_file="file", tls_ca="", tls_insecure=True)._transport())
+
+    def test_binary_is_not_taken_from_the_current_folder(self):
+        folder = self.folder()
+        (folder / "ticketing").touch(0o755)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(folder)
+        for path in ":/nowhere", ".", "/nowhere:":
+            with self.subTest(path), mock.patch.dict(os.environ, {"PATH": path}, clear=True):
+                self.assertEqual(type(tl.Locks()._transport()).__name__, "NativeTransport")
+                self.assertRaisesRegex(tl.Misconfigured, "No such file", tl.Locks(transport="pipe").lock("k").acquire)
 
     @needs_binary
     def test_keywords_reach_a_server_with_tls(self):

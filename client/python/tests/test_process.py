@@ -199,6 +199,17 @@ while _thread._count():
 
         asyncio.run(main())
 
+    def test_blocked_runtime_starts_no_work_after_the_lease(self):
+        async def main():
+            lock = self.locks.lock(self.key, lease=1)
+            acquiring = lock.acquire_async()
+            if answer := acquiring.send(None):  # The task is run by hand, so that it can be late for its grant.
+                await asyncio.wait([answer])
+            time.sleep(lock.left + 0.001)
+            self.assertRaises((tl.Unknown, tl.Busy), acquiring.send, None)
+
+        asyncio.run(main())
+
     def test_fake_clocks(self):
         program = """
 import asyncio
@@ -345,6 +356,12 @@ class NativeTest(RowsWithServer, Case):
 @needs_server
 class PipeTest(RowsWithServer, Case):
     transport = "pipe"
+
+    def test_block_raises_if_the_child_has_died_during_the_work(self):
+        for take in self.locks.lock, self.locks.lead:
+            with self.assertRaisesRegex(tl.NotHeld, "before the end of the block"), take(self.key) as held:
+                self.locks._child.process.kill()
+                self.assertTrue(held.over.wait(PATIENCE))
 
 
 class MemoryTest(Rows, Case):

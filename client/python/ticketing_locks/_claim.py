@@ -43,6 +43,7 @@ class Claim:
     limit: float | None = None  # the longest time for which a lead is held
     limit_at = FOREVER  # A deadline at or after this time is the limit. It is set before the token.
     left_to_lease = False  # The client neither extends it nor releases it, unless the program calls release().
+    has_lost_child = False  # `ticketing pipe` has ended while the program held it.
     of_round = False  # once() has made it. It will be left to its lease, or is meant to reach its limit.
 
     def __init__(self, key: str, wait: float, lease: float, default_lease: bool, leads: bool) -> None:
@@ -148,6 +149,9 @@ class Transport(Protocol):
 
     def handle(self, claim: Claim, in_loop: bool) -> Handle:
         """Returns the handle of a claim. Nothing is sent yet. in_loop says that the caller is an asyncio task."""
+
+    def claims(self) -> list[Claim]:
+        """Returns the claims that are held, and perhaps others."""
 
     def close(self) -> None:
         """Gives everything back, and waits for that. A later claim begins anew."""

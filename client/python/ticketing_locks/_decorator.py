@@ -6,7 +6,9 @@ import asyncio
 import concurrent.futures
 import contextlib
 import functools
+import gc
 import inspect
+import itertools
 import types
 import warnings
 from collections.abc import Callable
@@ -18,11 +20,26 @@ _USE_WITH = "use `with locks.lock(...)` inside the function instead"
 _AWAIT_IT = "put the lock's decorator directly above an `async def` that awaits the work, below all other decorators"
 _ADVICE = {
     "a coroutine": _AWAIT_IT,
+    "a lazy iterator": "return a list instead",
     "a future": "wait for its result inside the function, or lock the function that it runs",
 }
 
 # What @contextmanager and @asynccontextmanager return. Other context managers, such as files, are ordinary results.
 _GENERATOR_CONTEXT = contextlib._GeneratorContextManagerBase
+
+# Iterators that call a function for each item, and iterators that only pass on the items of others.
+_CALLING_ITERATORS = (
+    types.GeneratorType,
+    map,
+    filter,
+    itertools.accumulate,
+    itertools.dropwhile,
+    itertools.filterfalse,
+    itertools.groupby,
+    itertools.starmap,
+    itertools.takewhile,
+)
+_PASSING_ITERATORS = (zip, enumerate, itertools.chain, itertools.islice, itertools.zip_longest)
 
 
 class Guard(Protocol):
@@ -129,7 +146,19 @@ def stop_unfinished_work(result: object) -> str | None:
     if isinstance(result, asyncio.Future | concurrent.futures.Future) and not result.done():
         result.cancel()  # Work that has not begun yet must not begin without the lock.
         return "a future"
+    if _is_lazy_iterator(result):
+        return "a lazy iterator"
     return None
+
+
+def _is_lazy_iterator(result: object) -> bool:
+    if not isinstance(result, _PASSING_ITERATORS):
+        return isinstance(result, _CALLING_ITERATORS)
+    sources = gc.get_referents(result)
+    if isinstance(result, itertools.chain):  # It has an iterator over the tuple of its sources.
+        sources += gc.get_referents(*(source for source in sources if type(source) is type(iter(()))))
+    sources += gc.get_referents(*(source for source in sources if type(source) is tuple))
+    return any(map(_is_lazy_iterator, sources))
 
 
 def _refuse_unfinished_work(function: Callable[..., Any], result: object) -> None:

@@ -12,7 +12,7 @@ from ._answer import Answer
 from ._claim import Claim
 from ._errors import Error
 from ._log import log
-from ._runtime import clock
+from ._runtime import clock, free_if_abandoned
 
 
 class Exchange(abc.ABC):
@@ -49,6 +49,9 @@ class Exchange(abc.ABC):
         answer.wait()
         return True
 
+    async def await_answer_async(self, answer: Answer) -> Error | None:
+        return await answer.wait_async()
+
     def acquire(self) -> None:
         self._ask()
         if not self.await_answer(self.acquired):
@@ -59,7 +62,7 @@ class Exchange(abc.ABC):
     async def acquire_async(self) -> None:
         self._ask()
         self.watch()
-        if refusal := await self.acquired.wait_async():
+        if refusal := await self.await_answer_async(self.acquired):
             raise refusal
 
     def release(self) -> Error | None:
@@ -71,7 +74,7 @@ class Exchange(abc.ABC):
     async def release_async(self) -> Error | None:
         self.watch()
         self.give_back()
-        return await self.released.wait_async()
+        return await self.await_answer_async(self.released)
 
     def cancel(self) -> None:
         if self.is_inherited():
@@ -90,6 +93,7 @@ class Exchange(abc.ABC):
             self.claim.ended = True
             self.released.give(_errors.inherited(self.claim.key))
             return
+        free_if_abandoned(self.mutex)
         with self.mutex:
             if self.released.done:
                 self.claim.end()  # A claim that was left to its lease outlasts the close of its client.
@@ -141,6 +145,7 @@ class Exchange(abc.ABC):
         return self.claim.pid != os.getpid()
 
     def _ask(self) -> None:
+        free_if_abandoned(self.mutex)
         with self.mutex:
             if self.cancelled:
                 raise _errors.cancelled(self.claim.key)

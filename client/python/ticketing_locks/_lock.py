@@ -10,7 +10,7 @@ from typing import Any, NoReturn, Protocol, cast
 from . import _options
 from ._claim import Claim, Handle, Transport
 from ._decorator import Function, decorate, warn_of_template
-from ._errors import Error, Invalid, NotHeld, not_held
+from ._errors import Error, Invalid, NotHeld, Timeout, Unknown, not_held
 from ._over import Over
 from ._runtime import RECHECK, call_later, clock, resolve
 
@@ -52,10 +52,10 @@ class Lock:
         if lease is None:
             seconds = DEFAULT_LEAD_LEASE if leads else DEFAULT_LEASE
         else:
-            seconds = to_seconds(lease)
-        self._claim = Claim(key, to_seconds(wait), seconds, lease is None, leads)
+            seconds = to_seconds(lease, "lease")
+        self._claim = Claim(key, to_seconds(wait, "wait"), seconds, lease is None, leads)
         if limit is not None:
-            self._claim.limit = to_seconds(limit)
+            self._claim.limit = to_seconds(limit, "limit")
 
     @property
     def over(self) -> threading.Event:
@@ -96,9 +96,10 @@ class Lock:
         handle = self._begin(in_loop=False)
         try:
             handle.acquire()
-            self.token = self._claim.token
-        except BaseException:  # also KeyboardInterrupt
+            self._accept_grant()
+        except BaseException as error:  # also KeyboardInterrupt
             handle.abandon()
+            self._explain_timeout(error)
             raise
         return self
 
@@ -109,9 +110,10 @@ class Lock:
         handle = self._begin(in_loop=True)
         try:
             await handle.acquire_async()
-            self.token = self._claim.token
-        except BaseException:
+            self._accept_grant()
+        except BaseException as error:
             handle.abandon()
+            self._explain_timeout(error)
             raise
         return self
 
@@ -147,13 +149,13 @@ class Lock:
         return self.acquire()
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
-        _end_block(error, self._lapse() if self._outlasts_block else self._granted().release())
+        self._end_block(error, self._lapse() if self._outlasts_block else self._granted().release())
 
     async def __aenter__(self) -> Lock:
         return await self.acquire_async()
 
     async def __aexit__(self, error: type[BaseException] | None, *_: object) -> None:
-        _end_block(error, self._lapse() if self._outlasts_block else await self._granted().release_async())
+        self._end_block(error, self._lapse() if self._outlasts_block else await self._granted().release_async())
 
     def __call__(self, function: Function) -> Function:
         """Decorates a function or a coroutine function. Each call runs under a new lock like this one."""
@@ -162,6 +164,7 @@ class Lock:
             "For a key that depends on the call, give a function of its arguments, as in "
             '`lambda order_id: f"order-{order_id}"`',
         )
+        self._claim.check()
         return decorate(function, self._copy)
 
     def __getstate__(self) -> dict[str, Any]:
@@ -196,17 +199,44 @@ class Lock:
             handle.watch()
         return handle
 
+    def _accept_grant(self) -> None:
+        """Raises an error if the lease has ended before the caller could go on, as in a blocked event loop."""
+        claim, now = self._claim, clock()
+        if now < claim.deadline:
+            self.token = claim.token
+        elif claim.has_reached_limit(now):
+            raise not_held(claim.key, f"the lead was lost: {claim.limit_reason()}")
+        else:
+            raise Unknown(f"{claim.key}: granted, but the lease ended before the work could start; ask again")
+
+    def _explain_timeout(self, error: BaseException) -> None:
+        if isinstance(error, Timeout):
+            claim, now = self._claim, clock()
+            for other in self._locks._transport().claims():
+                is_held = other.token and not other.ended and now < other.deadline
+                if is_held and other.key == claim.key and other.leads == claim.leads:
+                    error.args = (f"{claim.key}: this client holds the key itself, and locks are not reentrant",)
+
+    def _end_block(self, error: type[BaseException] | None, failure: Error | None) -> None:
+        """Ends a `with`. An error of the work goes before one of its lock, and an unconfirmed release does no harm."""
+        if error or not failure:
+            return
+        if isinstance(failure, NotHeld):
+            raise failure
+        if self._claim.has_lost_child:
+            raise not_held(self._claim.key, "`ticketing pipe` has ended before the end of the block") from failure
+
     def _granted(self) -> Handle:
         if not self._claim.token:
             raise RuntimeError("the lock was not acquired")
         return self._handles[0]
 
 
-def to_seconds(duration: float | timedelta) -> float:
-    return duration.total_seconds() if isinstance(duration, timedelta) else float(duration)
-
-
-def _end_block(error: type[BaseException] | None, failure: Error | None) -> None:
-    """Ends a `with`. An error of the work goes before one of its lock, and an unconfirmed release does no harm."""
-    if isinstance(failure, NotHeld) and not error:
-        raise failure
+def to_seconds(duration: float | timedelta, name: str) -> float:
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    try:
+        return float(duration)
+    except (TypeError, ValueError) as error:
+        kind = Invalid if isinstance(error, ValueError) else TypeError
+        raise kind(f"{name} is a number of seconds or a timedelta, not {duration!r}") from None

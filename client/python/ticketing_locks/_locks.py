@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-import shutil
+import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
@@ -19,7 +19,7 @@ from ._native.transport import NativeTransport
 from ._once import OnceCall, Run
 from ._once_decorator import OnceDecorator
 from ._options import Path
-from ._pipe import Child, PipeTransport
+from ._pipe import Child, PipeTransport, find_binary
 from ._schedule import Schedule
 from ._values import clean_value
 
@@ -165,6 +165,7 @@ class Locks:
         no_overlap: bool = False,
         release_on_failure: bool = False,
         scheduled: datetime | None = None,
+        **unknown: NoReturn,
     ) -> bool | OnceDecorator:
         """Calls `job` with a Run on one of the instances that call this in the same round, and returns whether here.
 
@@ -177,6 +178,8 @@ class Locks:
         release_on_failure: if the job raises, the next call in this round runs it again.
         scheduled: a datetime with a time zone, which selects the round instead of the clock.
         """
+        if unknown:
+            raise _options.unknown_option_of_once(unknown)
         schedule = Schedule(name, round, window, no_overlap, release_on_failure, scheduled)
         if isinstance(job, EllipsisType):
             return OnceDecorator(self, schedule)
@@ -192,8 +195,11 @@ class Locks:
         no_overlap: bool = False,
         release_on_failure: bool = False,
         scheduled: datetime | None = None,
+        **unknown: NoReturn,
     ) -> bool:
         """Is once() for asyncio. It awaits what `job` returns."""
+        if unknown:
+            raise _options.unknown_option_of_once(unknown)
         schedule = Schedule(name, round, window, no_overlap, release_on_failure, scheduled)
         return await OnceCall(self, schedule).run_async(job)
 
@@ -202,7 +208,9 @@ class Locks:
         for transport in _own(self._transports):
             transport.close()
 
-    def __del__(self) -> None:
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if is_finalizing():  # Python now drops a Locks that holds locks too, and other destructors may need them.
+            return
         for transport in _own(_all_transports.pop(id(self), {})):
             transport.close_soon()
 
@@ -226,6 +234,8 @@ class Locks:
         leads: bool,
         limit: Duration | None = None,
     ) -> KeyedDecorator:
+        Lock(self, "key", wait, lease, leads=leads, limit=limit)._claim.check()
+
         def new_lock(*args: object, **kwargs: object) -> Lock:
             return Lock(self, key_of(*args, **kwargs), wait, lease, leads=leads, limit=limit)
 
@@ -241,10 +251,10 @@ class Locks:
         return transport
 
     def _new_transport(self) -> Transport:
-        environ = {**os.environ, **self._settings}
+        environ = _options.merge_with_environment(self._settings)
         choice = clean_value(environ.get("TICKETING_TRANSPORT", "")).lower() or "auto"
         if choice == "auto":
-            found = environ.get("TICKETING_BINARY") or shutil.which("ticketing", path=environ.get("PATH"))
+            found = environ.get("TICKETING_BINARY") or find_binary("ticketing", environ)
             choice = "pipe" if found else "native"
         if choice not in ("native", "pipe"):
             raise Misconfigured(f"TICKETING_TRANSPORT={choice!r}: use native, pipe or auto")

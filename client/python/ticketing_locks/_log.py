@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 import threading
 
 from ._quoting import escape
@@ -27,7 +28,7 @@ class BackgroundLog:
         """Starts a thread for one line. That is affordable, because such lines are rare."""
         if not _logger.hasHandlers() or not _logger.isEnabledFor(level):
             return
-        if in_uwsgi_master():
+        if in_uwsgi_master() or sys.is_finalizing():
             log(level, message)
             return
         earlier = self._last
@@ -46,5 +47,5 @@ class BackgroundLog:
             self._last = thread
 
     def flush(self) -> None:
-        if self._last:
+        if self._last and not sys.is_finalizing():
             self._last.join()

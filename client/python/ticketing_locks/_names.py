@@ -40,6 +40,7 @@ _WORDS_FOR_OPTIONS = {
     "blocking": "wait",
     "blocking_timeout": "wait",
 }
+_WORDS_FOR_NAMESPACE = re.compile("NAME_?SPACE|PREFIX|(^|_)(NS|SCOPE|TENANT|DB|DATABASE)$")
 
 
 def check_settings(settings: Mapping[str, str]) -> None:
@@ -62,7 +63,18 @@ def require_address(addresses: str) -> str:
     return addresses
 
 
+def advise_namespace(name: str) -> str | None:
+    """Returns the advice for a setting or an option that is meant to keep two sets of keys apart."""
+    if not _WORDS_FOR_NAMESPACE.search(name.upper()):
+        return None
+    return (
+        'Ticketing has no namespaces. Put a prefix in the key, such as "staging/", or run a separate server or cluster.'
+    )
+
+
 def advise_setting(name: str) -> str:
+    if advice := advise_namespace(name):
+        return advice
     word = name.upper().replace("-", "_").removeprefix(PREFIX)
     word = "ADDRS" if _WORDS_FOR_ADDRS.fullmatch(word) else _WORDS_FOR_SETTINGS.get(word, word)
     if close := difflib.get_close_matches(word, CLIENT_VARIABLES, 1):

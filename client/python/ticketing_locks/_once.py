@@ -7,10 +7,11 @@ import contextlib
 import inspect
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
+from ._celery_retries import current_attempt
 from ._claim import FOREVER
 from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
@@ -56,7 +57,10 @@ class OnceCall:
         self._locks = locks
         self._schedule = schedule
         self._began = clock()
-        self._start = schedule.round_start(_wall_millis())
+        self._attempt = current_attempt()
+        unfinished = self._attempt.unfinished_round(schedule) if self._attempt else None
+        self._resumes = unfinished is not None  # The round belongs to this Celery task, which is being retried.
+        self._start = unfinished or schedule.round_start(_wall_millis())
         self._key = schedule.round_key(self._start)
         self._patience = (schedule.window or DEFAULT_WINDOW) / 4
         self._consequence = f"the job {schedule.name} was not run here, and perhaps on no instance"
@@ -72,14 +76,15 @@ class OnceCall:
             while contest := self._next_contest():
                 if not self._take(contest.enter()):
                     return False
-            self._finish_job(job(self._begin_job()), awaited=False)
+            with self._running_job() as run:
+                self._finish_job(job(run), awaited=False)
             for name_lead in self._held[2:]:
                 name_lead.__exit__(None)  # It raises if the lead was lost.
             return True
         finally:
-            for lock in self._to_release():
-                with contextlib.suppress(Error):
-                    lock.release()
+            with contextlib.ExitStack() as releases:  # It goes on after an interrupt.
+                for lock in self._to_release():
+                    releases.callback(_release, lock)
 
     async def run_async(self, job: Callable[[Run], object]) -> bool:
         check_job(job)
@@ -88,17 +93,18 @@ class OnceCall:
             while contest := self._next_contest():
                 if not self._take(await contest.enter_async()):
                     return False
-            result = job(self._begin_job())
-            if inspect.isawaitable(result):
-                result = await result
-            self._finish_job(result, awaited=True)
+            with self._running_job() as run:
+                result = job(run)
+                if inspect.isawaitable(result):
+                    result = await result
+                self._finish_job(result, awaited=True)
             for name_lead in self._held[2:]:
                 await name_lead.__aexit__(None)
             return True
         finally:
-            for lock in self._to_release():
-                with contextlib.suppress(Error):
-                    await lock.release_async()
+            async with contextlib.AsyncExitStack() as releases:  # It goes on if the task is cancelled again.
+                for lock in self._to_release():
+                    releases.push_async_callback(_release_async, lock)
 
     def _next_contest(self) -> Contest | None:
         """Returns the next of steps 1 to 3, or None if the job may start."""
@@ -111,23 +117,33 @@ class OnceCall:
 
     def _round_lock(self) -> Lock:
         window = self._schedule.window
-        lock = Lock(self._locks, self._key, 0, window or DEFAULT_WINDOW)
+        lock = Lock(self._locks, self._attempt_key(), 0, window or DEFAULT_WINDOW)
         lock._claim.default_lease = window is None
         lock._claim.of_round = True
         return lock
 
     def _round_lead(self) -> Lock:
         limit = self._schedule.round_limit(self._start, _wall_millis())
-        lead = Lock(self._locks, self._key, 0, None, leads=True, limit=limit)
+        lead = Lock(self._locks, self._attempt_key(), 0, None, leads=True, limit=limit)
         lead._claim.of_round = True
         return lead
 
     def _name_lead(self) -> Lock:
-        return Lock(self._locks, self._schedule.name, 0, None, leads=True)
+        wait = self._patience if self._resumes else 0  # The attempt that has sent the retry may still be ending.
+        return Lock(self._locks, self._schedule.name, wait, None, leads=True)
+
+    def _attempt_key(self) -> str:
+        """Returns the round key. A retry has a key of its own, which is no longer than the round key."""
+        if not self._attempt or not self._resumes:
+            return self._key
+        return f"{self._schedule.name}@{self._start.timestamp():.0f}#{self._attempt.retries % 10**7}"
 
     def _take(self, grant: Lock | None) -> bool:
         """Takes the result of a step, and returns whether the call goes on."""
         if not grant:
+            if self._resumes or self._attempt and self._attempt.may_have_crashed:
+                reason = "its round is taken, or it still runs, perhaps because of an earlier attempt of this task"
+                raise Busy(f"the job {self._schedule.name} was not run here, and may be unfinished: {reason}")
             if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
             return False
@@ -143,6 +159,22 @@ class OnceCall:
     def _keep_round(self) -> None:
         self._held[0].leave_to_lease()
         self._keeps_round = True
+
+    @contextlib.contextmanager
+    def _running_job(self) -> Iterator[Run]:
+        """Surrounds the job. If the job of a Celery task fails and the round stays taken, its retry may resume it."""
+        run, attempt = self._begin_job(), self._attempt
+        if not attempt:
+            yield run
+            return
+        attempt.set_unfinished(self._key, True)  # The job may call retry() itself.
+        try:
+            yield run
+        except BaseException as error:
+            self._keeps_round = self._keeps_round or self._resumes or attempt.has_sent_retry(error)
+            attempt.set_unfinished(self._key, self._keeps_round)
+            raise
+        attempt.set_unfinished(self._key, False)
 
     def _begin_job(self) -> Run:
         round_lock = self._held[0]
@@ -163,7 +195,7 @@ class OnceCall:
         if not kind:
             self._keeps_round = True
             return
-        if kind != "a future":  # The work of a future may have begun, and must not run a second time.
+        if kind not in ("a future", "a lazy iterator"):  # With those, the job may have done a part of its work.
             self._keeps_round = False
         raise TypeError(
             f"the job {self._schedule.name} has returned {kind} instead of doing its work. Finish the work inside "
@@ -171,12 +203,21 @@ class OnceCall:
         )
 
     def _to_release(self) -> list[Lock]:
-        """Returns what to release, last grant first.
+        """Returns what to release. The last grant must be released first.
 
         If the lock went before the lead of the round, the next instance could take it, find the lead held, and skip.
         """
-        grants = self._held[2:] if self._keeps_round else self._held
-        return grants[::-1]
+        return self._held[2:] if self._keeps_round else self._held
+
+
+def _release(lock: Lock) -> None:
+    with contextlib.suppress(Error):
+        lock.release()
+
+
+async def _release_async(lock: Lock) -> None:
+    with contextlib.suppress(Error):
+        await lock.release_async()
 
 
 def check_job(job: Callable[..., Any]) -> None:

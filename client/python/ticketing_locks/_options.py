@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Mapping, Sequence
 
 from . import _names
+from ._errors import Misconfigured
+from ._values import clean_value, parse_bool
 
 Path = str | os.PathLike[str]
 
@@ -14,6 +17,16 @@ _WORDS_FOR_NO_WAIT = frozenset(
     ["blocking", "block", "nonblocking", "non_blocking", "nowait", "no_wait", "try_lock", "fail_when_locked"]
 )
 _NO_WAIT_ADVICE = "to try once without waiting, give lock() or lead() `wait=0`, and catch Timeout"
+
+# The variables that protect a connection, without their prefix. Each has the one that may take its place, if any.
+_PROTECTIONS = {
+    "TOKEN": "TOKEN_FILE",
+    "TOKEN_FILE": "TOKEN",
+    "TLS_CA": "TLS_INSECURE",
+    "TLS_INSECURE": "TLS_CA",
+    "TLS_CLIENT_CERT": "",
+    "TLS_CLIENT_KEY": "",
+}
 
 
 def read_settings(settings: Mapping[str, Path] | str | None) -> dict[str, str]:
@@ -55,10 +68,24 @@ def flags(**keywords: bool | None) -> dict[str, str]:
     return {_variable(name): "yes" if flag else "no" for name, flag in keywords.items() if flag is not None}
 
 
+def merge_with_environment(settings: Mapping[str, str]) -> dict[str, str]:
+    """Returns all variables. Raises Misconfigured if an empty setting would turn off the environment's protection."""
+    merged = {**os.environ, **settings}
+    for name, replacement in _PROTECTIONS.items():
+        is_turned_off = _is_on(os.environ, name) and not _is_on(merged, name)
+        is_replaced = _is_on(merged if name == "TLS_INSECURE" else settings, replacement)
+        if is_turned_off and not is_replaced:
+            raise Misconfigured(
+                f"{_names.PREFIX}{name} is set in the environment, and the program's setting {name.lower()} would turn "
+                "it off: give that setting a value, leave it out, or unset the variable"
+            )
+    return merged
+
+
 def unknown_setting(keywords: Mapping[str, object]) -> TypeError:
     """Returns the error for keyword arguments that Locks() does not have."""
     name = next(iter(keywords))
-    return TypeError(
+    return _unknown_namespace(keywords) or TypeError(
         f"unknown option {name!r}: {_names.advise_setting(name)}. "
         "The keyword for a variable is its name in lower case without TICKETING_, as in addrs=... or token_file=..."
     )
@@ -69,12 +96,32 @@ def unknown_option(keywords: Mapping[str, object]) -> TypeError:
     for name in keywords:
         if name in _WORDS_FOR_NO_WAIT:
             return TypeError(f"unknown option {name!r}: {_NO_WAIT_ADVICE}")
-    return _names.unknown_option(keywords)
+    return _unknown_namespace(keywords) or _names.unknown_option(keywords)
+
+
+def unknown_option_of_once(keywords: Mapping[str, object]) -> TypeError:
+    options = "round, window, no_overlap, release_on_failure and scheduled"
+    return _unknown_namespace(keywords) or TypeError(f"unknown option {next(iter(keywords))!r}: once() has {options}")
 
 
 def arguments_of_acquire() -> TypeError:
     """Returns the error for acquire(blocking=False), acquire(timeout=5) and the like."""
     return TypeError(f"acquire() takes no arguments: {_NO_WAIT_ADVICE}. To wait for at most 5 s, give `wait=5`")
+
+
+def _unknown_namespace(keywords: Mapping[str, object]) -> TypeError | None:
+    for name in keywords:
+        if advice := _names.advise_namespace(name):
+            return TypeError(f"unknown option {name!r}: {advice}")
+    return None
+
+
+def _is_on(variables: Mapping[str, str], name: str) -> bool:
+    text = clean_value(variables.get(_names.PREFIX + name, ""))
+    if name == "TLS_INSECURE":
+        with contextlib.suppress(ValueError):
+            return parse_bool(text)
+    return bool(text)
 
 
 def _check_types(keywords: Mapping[str, object], allowed: tuple[type, ...], wanted: str) -> None:

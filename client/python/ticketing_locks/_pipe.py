@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import _thread
+import contextlib
+import errno
 import functools
 import io
 import itertools
 import logging
 import os
 import selectors
+import shutil
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Mapping
@@ -20,12 +24,25 @@ from ._claim import FOREVER, Claim
 from ._errors import Busy, Error, Invalid, Misconfigured
 from ._exchange import Exchange
 from ._log import BackgroundLog, log
-from ._runtime import clock, in_uwsgi_master
+from ._runtime import clock, free_if_abandoned, in_uwsgi_master, sleep
 
 EXIT_CONFIGURATION = 78
 FEATURES_ID = "0"  # The IDs of claims begin at 1.
 LONGEST_DELAY = 1.0  # that is assumed between a grant and the reading of its line
 ROUNDING = 0.002  # of a limit and of a deadline, which are written in whole milliseconds
+
+
+def find_binary(program: str, environ: Mapping[str, str]) -> str | None:
+    """Looks a name up in PATH, without the entries that depend on the current folder. The child gets the secret."""
+    folders = filter(os.path.isabs, os.get_exec_path(environ))
+    return program if os.sep in program else shutil.which(program, path=os.pathsep.join(folders))
+
+
+class _Input(io.FileIO):
+    """The child's input, at whose end the child releases all locks."""
+
+    def __del__(self) -> None:
+        """Leaves the pipe to the kernel, because the program's own destructors and files may come later."""
 
 
 class PipeTransport:
@@ -42,7 +59,12 @@ class PipeTransport:
             claim.check()  # The child would read a second word of the name as the limit.
         return PipeExchange(self, claim, str(next(self._ids)))
 
+    def claims(self) -> list[Claim]:
+        child = self.child
+        return [exchange.claim for exchange in list(child.exchanges.values())] if child else []
+
     def close(self) -> None:
+        free_if_abandoned(self.mutex)
         with self.mutex:
             child, self.child = self.child, None
             if not child:
@@ -99,6 +121,7 @@ class PipeExchange(Exchange):
     def leave_to_lease(self) -> None:
         child = self.child
         assert child
+        free_if_abandoned(self.mutex)
         with self.mutex:
             child.ask_for_features()
         if not self.await_answer(child.features_known):
@@ -116,6 +139,12 @@ class PipeExchange(Exchange):
     def await_answer(self, answer: Answer) -> bool:
         assert self.child
         return answer.done or self.child.await_answer(answer)
+
+    async def await_answer_async(self, answer: Answer) -> Error | None:
+        while self.child and not self.child.has_reader() and not answer.done:
+            self.child.read_in_place(0)
+            await sleep(0.001)
+        return await answer.wait_async()
 
     def log(self, level: int, message: str) -> None:
         assert self.child
@@ -154,6 +183,9 @@ class PipeExchange(Exchange):
         elif self.releasing:
             self.finish(self.unanswered())
         elif not self.claim.left_to_lease:  # The release will tell how long the work went on.
+            self.claim.has_lost_child = True
+            if self.claim.left(clock()):
+                self.claim.limit_at = FOREVER  # It was lost before its limit.
             self.claim.end()
             self.log_loss("`ticketing pipe` has ended")
 
@@ -168,9 +200,11 @@ class Child:
         # Pipes of our own, because gevent changes how those of Popen behave.
         their_input, requests = os.pipe()
         self.answers, their_output = os.pipe()
-        self.stdin = io.FileIO(requests, "w")  # Without a buffer, which a fork would copy with a line in it, or locked.
+        self.stdin = _Input(requests, "w")  # Without a buffer, which a fork would copy with a line in it, or locked.
         try:
-            self.process = subprocess.Popen([program, "pipe"], env=environ, stdin=their_input, stdout=their_output)
+            if not (path := find_binary(program, environ)):
+                raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
+            self.process = subprocess.Popen([path, "pipe"], env=environ, stdin=their_input, stdout=their_output)
         except BaseException as error:
             self.stdin.close()
             os.close(self.answers)
@@ -250,14 +284,23 @@ class Child:
             return False
 
     def start_reader(self) -> None:
-        """Has a thread read the answers from now on."""
-        if self.threaded:
+        """Has a thread read the answers from now on, unless there is none to be had, as while Python exits."""
+        if self.threaded or sys.is_finalizing():
             return
-        with self.mutex:
+        with self.mutex, contextlib.suppress(RuntimeError):
             if not self.threaded and not self.ended:
-                self.lock_type = threading.Lock
                 _thread.start_new_thread(self._read_all, ())  # Under gevent, a Thread fails if it ends after a fork.
+                self.lock_type = threading.Lock
                 self.threaded = True
+
+    def has_reader(self) -> bool:
+        return self.threaded and not sys.is_finalizing()  # Python stops the thread before it runs the destructors.
+
+    def read_in_place(self, timeout: float) -> None:
+        """Has the caller read the answers, because no thread does."""
+        with self.mutex, self._selector() as selector:
+            if not self.has_reader() and not self.ended:
+                self._read(selector, timeout)
 
     def close(self) -> None:
         """Has the process release everything and exit. The claims end first, so none is believed in after that."""
@@ -283,15 +326,15 @@ class Child:
 
     def _attend(self, answer: Answer) -> None:
         """Waits for the answer, unless the reader is sure to wake a caller who blocks."""
-        while self.lock_type is not threading.Lock and not answer.done:
-            if self.threaded:  # gevent came after it, and a real thread may not wake a greenlet.
+        while not answer.done:
+            if not self.has_reader():
+                self.read_in_place(0.01)
+                if not in_uwsgi_master():
+                    self.start_reader()
+            elif self.lock_type is threading.Lock:
+                return
+            else:  # gevent came after the reader, and a real thread may not wake a greenlet.
                 time.sleep(0.001)
-            elif in_uwsgi_master():
-                with self.mutex, self._selector() as selector:
-                    if not self.threaded and not self.ended:
-                        self._read(selector, 0.01)
-            else:
-                self.start_reader()
 
     def _selector(self) -> selectors.BaseSelector:
         """Returns what waits for answers. Under gevent, it lets other greenlets run meanwhile."""

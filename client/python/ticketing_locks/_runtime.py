@@ -86,6 +86,15 @@ def wake(sleep_lock: threading.Lock) -> None:
         pass
 
 
+def free_if_abandoned(mutex: threading.RLock) -> None:
+    """Is for destructors at the exit. Python has stopped the daemon threads by then, and one may have the mutex."""
+    if sys.is_finalizing():
+        if mutex.acquire(blocking=False):
+            mutex.release()
+        else:
+            mutex._at_fork_reinit()  # type: ignore[attr-defined]
+
+
 def in_uwsgi_master() -> bool:
     """Reports whether uWSGI may fork this process. If a thread runs or awaits the GIL then, the new worker hangs."""
     uwsgi = sys.modules.get("uwsgi")

@@ -34,7 +34,7 @@ class Schedule:
         self.name = str.__str__(name)  # The member of an Enum would be formatted as its name.
         check_key(self.name, MAX_NAME_BYTES)
         self.round_millis = _round_millis(round)
-        self.window = None if window is None else to_seconds(window)
+        self.window = None if window is None else to_seconds(window, "window")
         if self.window is not None and not MIN_LEASE <= self.window <= MAX_LEASE:
             raise Invalid(f"a window of {self.window:g}: want {MIN_LEASE} to {MAX_LEASE} seconds")
         self.no_overlap = no_overlap
@@ -57,7 +57,9 @@ class Schedule:
 
 
 def _round_millis(round: float | timedelta) -> int:
-    seconds = to_seconds(round)
+    if getattr(round, "months", 0) or getattr(round, "years", 0):  # as pendulum and dateutil have them
+        raise Invalid("a round cannot be months or years, whose lengths vary: use a day, or a shorter round")
+    seconds = to_seconds(round, "round")
     if not 1 <= seconds <= MAX_LIMIT or not seconds.is_integer():
         raise Invalid(f"a round of {seconds:.12g}: want whole seconds, from 1 second to 366 days")
     return int(seconds) * 1000

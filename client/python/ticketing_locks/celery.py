@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import functools
 import hashlib
 import inspect
 import json
 import logging
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import timedelta
 from typing import Any, Literal, NoReturn
 
@@ -21,10 +22,10 @@ from celery import Task  # type: ignore[import-not-found, import-untyped, unused
 from celery.exceptions import Reject, Retry  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from kombu.utils.json import dumps  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-from ._claim import MAX_WAIT
+from ._celery_options import check_options, read_lock_key
 from ._contest import Contest
-from ._decorator import looks_like_template, stop_unfinished_work
-from ._errors import Busy, Invalid, Misconfigured, Unknown
+from ._decorator import is_async, stop_unfinished_work
+from ._errors import Busy, Misconfigured, Unknown
 from ._lock import Lock, to_seconds
 from ._locks import Locks
 from ._log import log
@@ -38,6 +39,8 @@ _FIRST_DELAY = 0.5
 
 # The leads of the tasks that run in this thread or greenlet, by the name of the task.
 _leads: contextvars.ContextVar[Mapping[str, Lock]] = contextvars.ContextVar("ticketing_locks.celery")
+# The task whose lead LockedTask.__call__ has taken last.
+_called: contextvars.ContextVar[object] = contextvars.ContextVar("ticketing_locks.celery.called", default=None)
 
 
 class LockedTask(Task):  # type: ignore[misc, unused-ignore]
@@ -45,8 +48,8 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
 
     Give the options to `@app.task`, or set them in a subclass:
 
-    lock_key: the name of the lead, or a function that gets the task's arguments (without `self`) and returns it.
-        By default it is made from the name of the task and all its arguments.
+    lock_key: the name of the lead, or a function that gets the task's arguments and returns it. The function gets the
+        task too if its first parameter is `self`. By default the name is made from the task's name and its arguments.
     on_duplicate: "skip" ends a duplicate with the result None. "retry" sends it again until it has run.
     lock_retry_delay: the longest delay before a task that did not get its lead is tried again, up to 3600 seconds.
         The delay starts at 0.5 seconds, and doubles with each attempt.
@@ -60,15 +63,15 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
     lock_lease: float | timedelta | None = None
     locks: Locks = Locks()
 
-    def __init__(self) -> None:
-        super().__init__()
-        if self.on_duplicate not in ("skip", "retry"):
-            raise Invalid(f'{self.name}: on_duplicate is "skip" or "retry", not {self.on_duplicate!r}')
-        if not 0 < to_seconds(self.lock_retry_delay) <= MAX_WAIT:
-            raise Invalid(f"{self.name}: lock_retry_delay must be more than 0, and at most {MAX_WAIT} seconds")
-        key = self.lock_key
-        if isinstance(key, str) and looks_like_template(key):
-            raise Invalid(f"{self.name}: lock_key is not a template: give a function of the task's arguments")
+    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+        """Sets the task up. __init__ cannot, because the subclasses in Celery's manual do not call it."""
+        task = super().__new__(cls)
+        if task._is_built_in():
+            return task
+        check_options(task, gets_call_unchanged=sum("__call__" in vars(base) for base in cls.__mro__) == 2)
+        if cls.__call__ is not LockedTask.__call__:
+            task.run = task._guarded_run()
+        return task
 
     @property
     def lock(self) -> Lock:
@@ -79,22 +82,62 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
             raise AttributeError("a task has a lock only while it runs") from None
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        if self._is_built_in():
+            return super().__call__(*args, **kwargs)
+        with self._leading(args, kwargs) as leads:
+            earlier = _called.set(self)
+            try:
+                return self._finished(super().__call__(*args, **kwargs)) if leads else None
+            finally:
+                _called.reset(earlier)
+
+    def _is_built_in(self) -> bool:
+        """Celery derives its own tasks, such as those of a chord, from the app's `task_cls`. None may be skipped."""
+        return type(self).__module__ == "celery.app.builtins"
+
+    def _guarded_run(self) -> Callable[..., Any]:
+        """Returns a run() that takes the lead, for a __call__ like Flask's, which calls run() and not super()."""
+
+        def unguarded() -> Any:  # It is looked up late, because `task_annotations` can replace it.
+            run = inspect.getattr_static(type(self), "run")
+            return run.__get__(self, type(self)) if hasattr(run, "__get__") else run
+
+        def run(*args: Any, **kwargs: Any) -> Any:
+            if _called.get() is self:
+                return unguarded()(*args, **kwargs)
+            with self._leading(args, kwargs) as leads:
+                return self._finished(unguarded()(*args, **kwargs)) if leads else None
+
+        async def run_async(*args: Any, **kwargs: Any) -> Any:
+            if _called.get() is self:
+                return await unguarded()(*args, **kwargs)
+            with self._leading(args, kwargs) as leads:
+                return self._finished(await unguarded()(*args, **kwargs)) if leads else None
+
+        return functools.wraps(self.run)(run_async if is_async(self.run) else run)
+
+    @contextlib.contextmanager
+    def _leading(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Iterator[bool]:
+        """Holds the lead for a call. Yields False if the call is to be skipped."""
         key = self._key_for(args, kwargs)
         lead = self._lead_for_message(key) if self._has_message() else self._lead_in_place(key)
         if not lead:
             log(logging.INFO, f"{self.name}: skipped, because another task holds {key}")
-            return None
+            yield False
+            return
         with contextlib.ExitStack() as stack:
             stack.push(lead.__exit__)  # It raises NotHeld if the lead was lost.
             earlier = _leads.set({**_leads.get({}), self.name: lead})
             stack.callback(_leads.reset, earlier)
-            result = super().__call__(*args, **kwargs)
-            if kind := stop_unfinished_work(result):
-                raise TypeError(f"{self.name} has returned {kind}, whose work would run after the release of the lead")
-            return result
+            yield True
+
+    def _finished(self, result: object) -> object:
+        if kind := stop_unfinished_work(result):
+            raise TypeError(f"{self.name} has returned {kind}, whose work would run after the release of the lead")
+        return result
 
     def _key_for(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
-        key = type(self).lock_key  # On the instance, a function would be bound as a method.
+        key: str | Callable[..., str] | None = read_lock_key(self)
         if key is not None:
             return key(*args, **kwargs) if callable(key) else key
         try:
@@ -142,7 +185,7 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
         request = self.request
         headers = dict(request.headers or {})
         last_delay = headers.get(_LAST_DELAY_MS, 0) / 1000
-        delay = min(max(2 * last_delay, _FIRST_DELAY), to_seconds(self.lock_retry_delay))
+        delay = min(max(2 * last_delay, _FIRST_DELAY), to_seconds(self.lock_retry_delay, "lock_retry_delay"))
         headers.update({_NEVER_SKIP: never_skip, _LAST_DELAY_MS: round(delay * 1000)})
         signature = self.signature_from_request(request, countdown=delay, retries=request.retries, headers=headers)
         try:

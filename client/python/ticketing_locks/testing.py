@@ -63,6 +63,10 @@ class _Table:
         claim.check()
         return _Entry(self, claim)
 
+    def claims(self) -> list[Claim]:
+        with self.mutex:
+            return [queue[0].claim for queue in self.queues.values()]
+
     def close(self) -> None:
         with self.mutex:
             for queue in list(self.queues.values()):
@@ -170,7 +174,11 @@ class _Entry(Exchange):
         if seconds != FOREVER:
             self._timer = timer = threading.Timer(seconds, ring)
             timer.daemon = True
-            timer.start()
+            try:
+                timer.start()
+            except RuntimeError:  # Python is exiting. A grant still ends by the clock, but a wait would not.
+                if self._table.queues[self._place][0] is not self:
+                    self._time_out()
 
     def _stop_timer(self) -> None:
         if self._timer:

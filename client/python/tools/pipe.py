@@ -36,8 +36,10 @@ def say(*words: object) -> None:
 
 def describe(error: BaseException) -> str:
     match error:
-        case tl.Timeout() | tl.Unknown():
-            return f"{type(error).__name__.lower()} {error.left:.3f}"
+        case tl.Timeout():
+            return f"timeout {error.left:.3f} {error}"
+        case tl.Unknown():
+            return f"unknown {error.left:.3f}"
         case tl.Cancelled() | asyncio.CancelledError():
             return "cancelled"
         case tl.NotHeld():
@@ -79,6 +81,7 @@ class Driver:
         self._clients = {"": tl.Locks(transport="native")}
         self._cancels: dict[str, Callable[[], object]] = {}
         self._locks: dict[str, tl.Lock] = {}  # from the grant until the release
+        self._asked: dict[str, tl.Lock] = {}  # also after a refusal or the release
         self._runs: dict[str, tl.Run] = {}
         self._verdicts: dict[str, concurrent.futures.Future[str]] = {}  # "finish" or "fail"
         self._tasks: set[asyncio.Task[None]] = set()
@@ -144,7 +147,7 @@ class Driver:
                 self._verdicts.pop(id_).set_result(verb)
                 return None
             case "time":
-                return f"time {(self._locks.get(id_) or self._runs[id_]).left:.3f}"
+                return f"time {(self._runs.get(id_) or self._asked[id_]).left:.3f}"
             case "release" if lock := self._locks.pop(id_, None):
                 await (in_thread(lock.release) if THREADS else lock.release_async())
                 return "released"
@@ -155,6 +158,7 @@ class Driver:
 
     async def _acquire(self, id_: str, lock: tl.Lock, leads: bool) -> None:
         began = time.clock_gettime(CLOCK)
+        self._asked[id_] = lock
         self._cancels[id_] = lock.cancel if THREADS else current_task().cancel
         try:
             await (in_thread(lock.acquire) if THREADS else lock.acquire_async())

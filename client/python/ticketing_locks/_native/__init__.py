@@ -10,6 +10,7 @@ These modules decide. They have no socket, clock or thread: the time and the byt
     requests    an acquire and a release
     broker      the retries and withdrawals of acquires
     releases    the retries of releases and recalls
+    notes       the releases at close, which an exit sends
     attempts    what "not held" means after a release was repeated
     hold, lead  one claim, from its acquire to its release
 
@@ -23,6 +24,6 @@ These read settings and wait.
     stepper     one step of an engine: it reads, lets the broker decide, and writes
     engine      waits in threads; it has the theory of operation
     loop        waits in an event loop
-    exit        closes the engines at the end of the process
+    exit        tells the engines that the process is about to end
     transport   an engine for the threads, and one for each loop
 """

@@ -9,10 +9,12 @@ from collections.abc import Iterable
 from typing import Protocol
 
 from .. import _errors
+from .._claim import Claim
 from .._errors import Busy, Error, Invalid, Misconfigured
 from . import wire
 from .connection import NEVER, Connection
 from .handshake import ConnectError
+from .notes import Notes
 from .releases import RELEASE_TIME, RESEND_AFTER, Releases
 from .requests import MIN_PAUSE, REPLY_PATIENCE, TRY_FOR, Acquire, Listener, Release
 from .router import Router
@@ -43,6 +45,7 @@ class Broker:
         self._randomness = randomness  # Owners come from it, so outside of tests it must not be predictable.
         self._news: collections.deque[Acquire | Release] = collections.deque()  # for the listeners
         self._releases = Releases(self.router, self._news.append)
+        self._notes = Notes(self.router)
         self._unsettled: dict[Acquire, None] = {}  # in the order in which they were made
         self._held: dict[int, Acquire] = {}  # by owner, until their release or deadline
         self._any_parked = False
@@ -72,14 +75,27 @@ class Broker:
 
     def close(self, now: float) -> None:
         """Has all listeners give back what they have asked for."""
-        listeners = [*self.tickers, *(acquire.listener for acquire in [*self._unsettled, *self._held.values()])]
-        for listener in listeners:
+        self._notes.unanswered.clear()
+        for listener in self._listeners():
             listener.close(now)
+
+    def prepare_exit(self, now: float) -> None:
+        """Withdraws all acquires, and asks for the release of all grants at the end of the process."""
+        self.advance(now)  # A grant that has been read may make a lead ask for its other key.
+        for listener in self._listeners():
+            listener.prepare_exit(now)
+        grants = [grant for grant in self._held.values() if now < grant.deadline]
+        self._notes.start(grant for grant in grants if not grant.listener.claim.left_to_lease)
+        self.wake_by(now)
+
+    def claims(self) -> list[Claim]:
+        """Returns the claims that have a grant. Any thread may call it."""
+        return [grant.listener.claim for grant in list(self._held.values())]
 
     def has_requests(self) -> bool:
         """Reports whether any request is waiting to be sent or answered."""
         in_flight = any(connection.acquires for connection in self.router.connections)
-        return in_flight or bool(self._unsettled or self._releases.by_owner or self._news)
+        return in_flight or bool(self._unsettled or self._releases.by_owner or self._notes.unanswered or self._news)
 
     def is_idle(self, now: float) -> bool:
         return not (self.has_requests() or self.tickers or self._holds(now))
@@ -155,6 +171,7 @@ class Broker:
             for acquire in list(connection.acquires.values()):
                 self._watch_reply(acquire, now)
         self.wake_by(self._releases.advance(now))
+        self._notes.advance()
         self._unpark(now)
         for ticker in list(self.tickers):
             self.wake_by(ticker.tick(now))
@@ -247,6 +264,8 @@ class Broker:
         elif op == wire.MOVED:
             self.router.moved(connection, text.decode(errors="replace"), token, now)
             self.wake_by(now)
+        elif op == wire.NOTED:
+            self._notes.answered(connection, op, code, owner)
         elif op not in (wire.TIMEOUT, wire.BUSY, wire.ERROR):
             if op != wire.GRANTED or not token:
                 raise wire.Malformed(f"the server sends a malformed reply: operation {op}, token {token}")
@@ -255,6 +274,7 @@ class Broker:
         elif op == wire.ERROR and not owner:
             raise wire.Malformed(f"the server says: {text.decode(errors='replace') or code}")
         elif op != wire.TIMEOUT:
+            self._notes.answered(connection, op, code, owner)
             self._releases.refused(connection, op == wire.BUSY, owner, millis, now)
             self.wake_by(now + MIN_PAUSE)
 
@@ -317,6 +337,9 @@ class Broker:
         acquire.error, acquire.settled = error, True
         self._news.append(acquire)
         self._unsettled.pop(acquire, None)
+
+    def _listeners(self) -> list[Listener]:
+        return [*self.tickers, *(acquire.listener for acquire in [*self._unsettled, *self._held.values()])]
 
     def _holds(self, now: float) -> bool:
         return any(now < grant.deadline for grant in self._held.values())

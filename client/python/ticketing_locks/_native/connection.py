@@ -45,6 +45,8 @@ class Connection:
         self.closed = False
         self.serves = False  # as the node has said last
         self.reads_age = False
+        self.releases_at_close = False  # The node knows that request.
+        self.has_notes = False  # The node may release locks when this connection ends, so only the kernel may end it.
         self.longest_lease_millis = 0  # 0 until the node has told it while it served. Acquires wait for that.
         self.acquires: dict[int, Acquire] = {}  # without an answer, by owner
         self.output = bytearray()  # What is in here counts as sent.
@@ -62,6 +64,7 @@ class Connection:
 
     def take_features(self, features: int) -> None:
         self.reads_age = bool(features & wire.FEATURE_AGE)
+        self.releases_at_close = bool(features & wire.FEATURE_RELEASE_AT_CLOSE)
         if self.serves:  # A node that is still joining may not know it.
             self.longest_lease_millis = wire.longest_lease_millis(features)
 

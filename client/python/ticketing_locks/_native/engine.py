@@ -64,6 +64,9 @@ States of the engine
     closing    closing           all is released, or 5 s have passed       stopped
     any                          disown(), in a forked process             stopped
     stopped    Stepper.stopped   none: every wait returns at once
+
+An exit does not close the engine. After prepare_exit(), the server releases the locks when the process has ended.
+Python then stops all other threads wherever they are, and runs the destructors, which may still use the engine.
 """
 
 from __future__ import annotations
@@ -71,14 +74,16 @@ from __future__ import annotations
 import _socket
 import functools
 import os
+import sys
 import threading
 from collections.abc import Callable, Sequence
 
 from .._log import log
-from .._runtime import RECHECK, clock, in_uwsgi_master, wake
+from .._runtime import RECHECK, clock, free_if_abandoned, in_uwsgi_master, wake
 from .broker import STALL
 from .connection import Peer
 from .network import Link, look_up
+from .releases import RELEASE_TIME
 from .settings import Settings
 from .stepper import Action, Stepper
 from .threads import Threads
@@ -100,6 +105,8 @@ class Engine:
         self._events = self.broker.router.events
         self.pid = os.getpid()
         self.closing = False  # The engine takes no new claims.
+        self.exiting_thread = 0  # Once it is set, only that thread may begin a claim.
+        self._is_last_thread = False  # Python has stopped the others, and the engine has forgotten them.
         self._mutex = threading.RLock()  # It guards the stepper and everything below.
         self._is_logging = False
 
@@ -126,6 +133,8 @@ class Engine:
         Returns False if the caller cannot wait. Either it has interrupted a step of its own thread, and the action
         runs after that step, or the process has been forked.
         """
+        if sys.is_finalizing():
+            self._forget_other_threads()
         thread = self._threads.identify()
         if action and not self._waiting_threads and self._try_fast_path(action, thread):
             if done():
@@ -163,6 +172,8 @@ class Engine:
 
     def run(self, action: Action) -> None:
         """Runs an action and writes its requests, without waiting for a reply."""
+        if sys.is_finalizing():
+            self._forget_other_threads()
         with self._mutex:
             if self._stepper.in_step:
                 self.defer(action)
@@ -178,7 +189,7 @@ class Engine:
         self._stepper.wakeup.wake()
 
     def start_background_thread(self, even_before_fork: bool) -> None:
-        if not even_before_fork and in_uwsgi_master():
+        if sys.is_finalizing() or not even_before_fork and in_uwsgi_master():
             return
         with self._mutex:
             if not self.has_background_thread:
@@ -197,12 +208,39 @@ class Engine:
             if self._background_running.acquire(timeout=STALL):
                 self._background_running.release()
 
+    def prepare_exit(self) -> None:
+        """Withdraws all waits, and has the locks released when the process has ended. It waits at most 5 s."""
+        if self.closing:
+            self.close()
+            return
+        self.exiting_thread = self._threads.identify()
+        give_up_at = clock() + RELEASE_TIME
+        self.wait(self.broker.prepare_exit, [], lambda: not self.broker.has_requests() or clock() >= give_up_at)
+
+    def refuses_caller(self) -> bool:
+        """Reports whether this thread may not begin a claim, because it could be stopped before it hears its grant."""
+        return bool(self.exiting_thread) and self.exiting_thread != self._threads.identify()
+
     def close_soon(self) -> None:
         self.closing = True
         self.defer(self._stepper.begin_close)
 
     def disown(self) -> None:
         self._stepper.disown()
+
+    def _forget_other_threads(self) -> None:
+        """Is for destructors at the exit. A thread that Python has stopped may have been polling, or in a step."""
+        if self._is_last_thread:
+            return
+        self._is_last_thread = True
+        free_if_abandoned(self._mutex)
+        self._stepper.damaged |= self._stepper.in_step
+        self._stepper.in_step = self.has_background_thread = False
+        self._stepper.polling_until = self._stepper.fast_path_until = 0.0
+        self._waiting_threads.clear()
+        self._sleepers.clear()
+        self._woken = WakeQueue()
+        self._poller = None
 
     # The fast path.
 

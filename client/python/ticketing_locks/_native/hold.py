@@ -71,6 +71,10 @@ class Hold:
         if not self.claim.left_to_lease:
             self.abandon(now)
 
+    def prepare_exit(self, now: float) -> None:
+        if not self.answered:
+            self.cancel(now)
+
     def acquire_settled(self, acquire: Acquire, now: float) -> None:
         if not acquire.error:
             self.claim.deadline = acquire.deadline

@@ -41,6 +41,7 @@ class Lead(Hold):
         self._repeats: list[Release] = []  # of unconfirmed releases; "not held" shows a gap until the key's deadline
         self._loss: Error | None = None
         self._unconfirmed: Error | None = None
+        self._is_exiting = False  # The key that it holds is released at close, and the next one would not be.
 
     def start(self, now: float) -> None:
         if not self.answered:
@@ -63,6 +64,11 @@ class Lead(Hold):
 
     def leave_to_lease(self, now: float) -> None:
         super().leave_to_lease(now)
+        self._withdraw(now)
+
+    def prepare_exit(self, now: float) -> None:
+        super().prepare_exit(now)
+        self._is_exiting = True
         self._withdraw(now)
 
     def tick(self, now: float) -> float:
@@ -144,7 +150,7 @@ class Lead(Hold):
         if self._phase is Phase.LEADING:
             if isinstance(error, Invalid):
                 self._lose(str(error), now)
-            elif not self.claim.left_to_lease:
+            elif not self.claim.left_to_lease and not self._is_exiting:
                 self._ask_at = now + CANDIDATE_PAUSE
         elif self._phase is Phase.CAMPAIGNING:
             # If only some nodes refuse this client, another node may still come back and serve it.

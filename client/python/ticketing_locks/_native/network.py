@@ -17,6 +17,7 @@ from .broker import Broker
 from .connection import Close, Connect, Connection, Peer
 from .handshake import NONCE_BYTES, ConnectError, Handshake, SecretRefused, certificate_binding
 from .settings import Settings
+from .threads import Socket
 
 READ_BYTES = 16384
 _NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)  # A program may have restored the signal's default action.
@@ -40,6 +41,19 @@ def _caused(error: ConnectError, cause: BaseException) -> ConnectError:
     return error
 
 
+class _LinkSocket(Socket):
+    def __init__(self, family: int, connection: Connection) -> None:
+        self._connection = connection
+        super().__init__(family, socket.SOCK_STREAM)
+
+    def close(self) -> None:
+        """Leaves the descriptor to the kernel if its end would release locks. No finalizer finds it afterwards."""
+        if self._connection.has_notes:
+            self.detach()
+        else:
+            super().close()
+
+
 class Link:
     """The socket of a connection, with its TLS session and its handshake."""
 
@@ -57,7 +71,7 @@ class Link:
             self._tls.decrypt(b"")
         host, port = split_address(connection.target)
         family, _, _, _, address = _socket.getaddrinfo(host.encode(), port, 0, 0, 0, socket.AI_NUMERICHOST)[0]
-        self.socket = _socket.socket(family, socket.SOCK_STREAM)
+        self.socket = _LinkSocket(family, connection)
         self.descriptor = self.socket.fileno()
         try:
             self.socket.setblocking(False)

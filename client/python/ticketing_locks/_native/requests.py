@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from .._claim import Claim
 from .._errors import Error
 from .attempts import Attempts
 
@@ -17,12 +18,17 @@ DEADLINE_MARGIN = 0.05
 class Listener(Protocol):
     """The maker of requests."""
 
+    claim: Claim
+
     def acquire_settled(self, acquire: Acquire, now: float) -> None: ...
 
     def release_settled(self, release: Release, now: float) -> None: ...
 
     def close(self, now: float) -> None:
         """Gives back all that it has asked for."""
+
+    def prepare_exit(self, now: float) -> None:
+        """Stops asking, and keeps what it holds."""
 
 
 class Carrier(Protocol):

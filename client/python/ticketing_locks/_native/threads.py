@@ -27,6 +27,8 @@ class Threads:
 
     def start(self, function: Callable[[], None]) -> bool:
         """Runs a function in a new thread. Returns False if there is none to be had, as while Python exits."""
+        if sys.is_finalizing():  # Older versions start a thread then, and stop it at once.
+            return False
         try:
             self._start(function, ())
         except RuntimeError:
@@ -63,11 +65,20 @@ class Threads:
         return [descriptor for descriptor, _ in poll.poll(math.ceil(timeout * 1000))]
 
 
+class Socket(_socket.socket):
+    """A socket that stays open while Python exits, because the program's destructors may still use the client."""
+
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if not is_finalizing():
+            self.close()
+
+
 class WakeupSocket:
     """A descriptor that any thread can make readable, to end a poll."""
 
     def __init__(self) -> None:
-        self.sockets = self._inside, self._outside = _socket.socketpair()
+        self.sockets = [Socket(fileno=end.detach()) for end in _socket.socketpair()]
+        self._inside, self._outside = self.sockets
         for end in self.sockets:
             end.setblocking(False)
         self.descriptor = self._inside.fileno()

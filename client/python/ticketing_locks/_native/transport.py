@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import os
 import threading
@@ -13,7 +14,7 @@ from .._claim import Claim
 from .._errors import Busy, Error, Misconfigured
 from .._runtime import clock, resolve
 from .engine import Engine
-from .exit import close_at_exit
+from .exit import prepare_at_exit
 from .hold import Hold
 from .lead import Lead
 from .loop import LoopEngine
@@ -36,6 +37,9 @@ class NativeTransport:
         if loop and engine.closing:  # The loop has been shut down, and runs once more.
             engine = self._new_engine(None)
         return NativeHandle(engine, claim)
+
+    def claims(self) -> list[Claim]:
+        return [claim for engine in [*self._engines.values(), *self._leftovers] for claim in engine.broker.claims()]
 
     def close(self) -> None:
         self._settings = None
@@ -64,7 +68,7 @@ class NativeTransport:
                 raise Misconfigured(str(error)) from error
             except OSError as error:
                 raise Busy(f"cannot make a socket: {error.strerror}") from error
-            close_at_exit(engine)
+            prepare_at_exit(engine)
             self._engines[loop] = engine
             return engine
 
@@ -129,7 +133,7 @@ class NativeHandle:
         """Does nothing. A lock ends by the clock, and a lead is always attended."""
 
     def _start(self, now: float) -> None:
-        if self._engine.closing:
+        if self._engine.closing or self._engine.exiting_thread and self._engine.refuses_caller():
             self._hold.cancel(now)
         else:
             self._hold.start(now)
@@ -142,10 +146,15 @@ class NativeHandle:
             engine.submit(action)
         elif isinstance(engine, LoopEngine) and engine.loop and not engine.loop.is_running():
             engine.run(action)  # The thread may never start if this task is cancelled.
-            await asyncio.to_thread(engine.wait, None, self._hold.wakers, done)  # Nobody else polls.
+            with contextlib.suppress(RuntimeError):  # Python is exiting, and starts no thread.
+                await asyncio.to_thread(engine.wait, None, self._hold.wakers, done)  # Nobody else polls.
+            if not done():
+                engine.wait(None, self._hold.wakers, done)
         else:
             engine.start_background_thread(even_before_fork=True)
             engine.run(action)
+            if not engine.has_background_thread and not (isinstance(engine, LoopEngine) and engine.loop):
+                engine.wait(None, self._hold.wakers, done)  # Python is exiting, and starts no thread.
         if not done():
             await future
 

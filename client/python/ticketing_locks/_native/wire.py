@@ -5,13 +5,14 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable
 
-ACQUIRE, RELEASE, PING = b"ARP"
-GRANTED, TIMEOUT, RELEASED, NOT_HELD, BUSY, ERROR, MOVED, PONG = b"ATRNBEMP"
+ACQUIRE, RELEASE, RELEASE_AT_CLOSE, PING = b"ARCP"
+GRANTED, TIMEOUT, RELEASED, NOT_HELD, NOTED, BUSY, ERROR, MOVED, PONG = b"ATRNCBEMP"
 
 WITHDRAWAL_TOKEN = 0
 RECALL_TOKEN = 2**64 - 1
 FEATURES_OWNER = 2**64 - 1
 FEATURE_AGE = 1
+FEATURE_RELEASE_AT_CLOSE = 2
 
 MAX_AGE_MILLIS = 3_600_000
 MAX_LEASE_MILLIS = 250_000
@@ -19,6 +20,7 @@ MAX_LEASE_MILLIS = 250_000
 AUTH_FAILED = 6
 UNSUPPORTED_VERSION = 7
 INVALID_CODES = range(2, 6)  # of E: the key, the wait, the lease, the owner
+LEADERSHIP_CODES = range(1, 4)  # of B: no leader, not the leader, shutting down
 
 BUSY_REASONS = {
     1: "no_leader: the node knows no leader",
@@ -51,6 +53,10 @@ def encode_acquire(key: bytes, owner: int, wait_millis: int, lease_millis: int, 
 
 def encode_release(key: bytes, owner: int, token: int) -> bytes:
     return _RELEASE.pack(RELEASE, len(key), owner, token) + key
+
+
+def encode_release_at_close(key: bytes, owner: int, token: int) -> bytes:
+    return _RELEASE.pack(RELEASE_AT_CLOSE, len(key), owner, token) + key
 
 
 def encode_ping(owner: int) -> bytes:

@@ -1,0 +1,235 @@
+"""The set-ups that the manuals of Celery, Flask and Django teach. Tasks run eagerly, or through Celery's tracer."""
+
+import asyncio
+import contextlib
+import importlib.util
+import unittest
+from unittest import mock
+
+import ticketing_locks as tl
+
+from .rig import Case
+
+HAS_FRAMEWORKS = all(map(importlib.util.find_spec, ["celery", "flask", "django"]))
+if HAS_FRAMEWORKS:
+    import celery
+    import flask
+    from celery.app.trace import build_tracer
+    from celery.contrib.django.task import DjangoTask
+
+    from ticketing_locks.celery import LockedTask
+
+YEAR = 366 * 24 * 3600
+
+
+@unittest.skipUnless(HAS_FRAMEWORKS, "no Celery, Flask or Django: LONG=1 client/test python installs them")
+class CeleryCase(Case):
+    transport = "memory"
+
+    def setUp(self):
+        super().setUp()
+        self.locks = self.new_locks()
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        stack.enter_context(self.locks.stand_in_for(LockedTask.locks))
+        self.app = self.new_app()
+
+    def new_app(self, **options):
+        return celery.Celery(broker="memory://", backend="cache+memory://", set_as_current=False, **options)
+
+    def task(self, function, **options):
+        function.__name__ = "task"  # Celery writes source code with this name.
+        self.app.tasks.pop("task", None)
+        return self.app.task(function, **{"name": "task", "bind": True, "shared": False, "lazy": False, **options})
+
+    def deliver(self, task, sent=None, **request):
+        """Runs a message as a worker does. Returns its state or result, and the message that it has sent again."""
+        if sent:
+            request.update(retries=sent["retries"], headers=dict(sent["headers"] or {}))
+        with mock.patch.object(task, "apply_async") as send:
+            outcome = build_tracer(task.name, task, app=self.app)("id", (), {}, {"id": "id", **request})
+        return outcome.info.state if outcome.info else outcome.retval, send.call_args and send.call_args.kwargs
+
+
+class BaseClassTest(CeleryCase):
+    def flask_task(self, base):
+        application = flask.Flask("shop")
+
+        class FlaskTask(base):
+            def __call__(self, *args, **kwargs):
+                with application.app_context():
+                    return self.run(*args, **kwargs)
+
+        return FlaskTask
+
+    def test_every_base_class_takes_the_lead(self):
+        class CallsSuper(LockedTask):
+            def __call__(self, *args, **kwargs):
+                return super().__call__(*args, **kwargs)
+
+        class OwnInit(self.flask_task(LockedTask)):
+            def __init__(self):
+                self.users = {}
+
+        plain = self.flask_task(celery.Task)
+        for bases in (
+            (self.flask_task(LockedTask),),
+            (plain, LockedTask),
+            (LockedTask, plain),
+            (CallsSuper, plain),
+            (OwnInit,),
+            (DjangoTask, LockedTask),
+            (LockedTask, DjangoTask),
+        ):
+            with self.subTest(bases):
+                options = {"base": type("Base", bases, {}), "lock_key": self.key, "autoretry_for": (Exception,)}
+                task = self.task(lambda task: (task.lock.key, flask.has_app_context()), **options)
+                self.assertEqual(self.deliver(task), ((self.key, DjangoTask not in bases), None))
+                with self.locks.lead(self.key):
+                    self.assertEqual((self.deliver(task), task()), ((None, None), None))
+                    state, sent = self.deliver(task, retries=1)
+                    self.assertEqual((state, sent["retries"]), ("RETRY", 1))
+
+    def test_task_that_calls_itself_takes_the_other_key(self):
+        def work(task, order):
+            return task.lock.key if order else task(1)
+
+        task = self.task(work, base=self.flask_task(LockedTask), lock_key=lambda order: f"order-{order}")
+        self.assertEqual(task(0), "order-1")
+
+    def test_base_class_that_runs_a_coroutine(self):
+        class AsyncTask(LockedTask):
+            def __call__(self, *args, **kwargs):
+                return asyncio.run(self.run(*args, **kwargs))
+
+        async def work(task):
+            await asyncio.sleep(0)
+            return self.is_held(take="lead")
+
+        self.assertTrue(self.task(work, base=AsyncTask, lock_key=self.key)())
+
+    def test_tasks_of_celery_itself_take_no_lead(self):
+        class Base(self.flask_task(LockedTask)):
+            lock_key = self.key
+
+        accumulate = self.new_app(task_cls=Base).tasks["celery.accumulate"]
+        with self.locks.lead(self.key):
+            self.assertEqual(accumulate(1, 2, index=0), 1)
+
+
+class OptionsTest(CeleryCase):
+    def test_all_forms_of_a_key_function(self):
+        for lock_key in (
+            lambda self, order, amount: f"order-{order}",
+            lambda self, order, amount=0: f"order-{order}",
+            lambda self, *args, **kwargs: f"order-{args[0]}",
+            lambda order, amount: f"order-{order}",
+            staticmethod(lambda order, amount: f"order-{order}"),
+            classmethod(lambda cls, order, amount: f"order-{order}"),
+            property(lambda self: "order-7"),
+        ):
+            base = type("Base", (LockedTask,), {"lock_key": lock_key})
+            with self.subTest(lock_key):
+                self.assertEqual(self.task(lambda task, order, amount: task.lock.key, base=base)(7, 50), "order-7")
+
+    def test_key_that_is_set_on_the_instance(self):
+        class Base(LockedTask):
+            def __init__(self):
+                self.lock_key = "stock"
+
+        self.assertEqual(self.task(lambda task: task.lock.key, base=Base)(), "stock")
+
+    def test_bad_options_are_named_at_set_up(self):
+        class OwnInit(LockedTask):
+            def __init__(self):
+                pass
+
+        for name, values in {
+            "lock_lease": ["30s", 3600, 0, float("nan"), [30]],
+            "lock_retry_delay": ["10s", None, 3601],
+            "lock_key": ["import feed", "", "k" * 122, 7, lambda task, order, amount=0: "k", lambda order: "k"],
+            "locks": [tl.Locks, "10.0.0.1", None],
+        }.items():
+            for value in values:
+                for base in LockedTask, OwnInit:
+                    with self.subTest(name=name, value=value), self.assertRaisesRegex(tl.Invalid, f"^task: {name}"):
+                        self.task(lambda task, order, amount: None, base=base, **{name: value})
+
+    def test_unknown_options_give_a_warning(self):
+        for name, advice in ("lock_prefix", "has no namespaces"), ("lock_timeout", "lock_lease"):
+            with self.assertWarnsRegex(UserWarning, f"{name}.*{advice}"):
+                self.task(lambda task: None, base=LockedTask, **{name: "x"})
+
+
+class OnceTest(CeleryCase):
+    def setUp(self):
+        super().setUp()
+        self.runs = []
+
+    def fail_twice(self, run):
+        self.runs.append(run)
+        if len(self.runs) <= 2:
+            raise OSError
+
+    def report_tasks(self, **options):
+        """Yields a task for each way to retry. Each has a round of its own."""
+
+        def retries_inside(task, run):
+            try:
+                self.fail_twice(run)
+            except OSError as error:
+                raise task.retry(exc=error) from error
+
+        def retries_outside(task):
+            try:
+                return self.locks.once(self.key + "-outside", self.fail_twice, round=YEAR, **options)
+            except OSError as error:
+                raise task.retry(exc=error) from error
+
+        automatic = self.locks.once(self.key, round=YEAR, **options)(lambda task, run: self.fail_twice(run))
+        yield self.task(automatic, autoretry_for=(OSError,))
+        yield self.task(self.locks.once(self.key + "-inside", round=YEAR, **options)(retries_inside))
+        yield self.task(retries_outside)
+
+    def test_retry_runs_in_its_own_round(self):
+        for task in self.report_tasks():
+            self.runs.clear()
+            state, sent = self.deliver(task)
+            self.assertEqual((state, self.deliver(task)), ("RETRY", (False, None)))  # The other message is skipped.
+            with mock.patch("time.time_ns", return_value=4 * 10**18):
+                state, sent = self.deliver(task, sent)
+            self.assertEqual((state, self.deliver(task, sent)), ("RETRY", (True, None)))
+            self.assertEqual(len({run.round for run in self.runs}), 1)
+            self.assertEqual(sorted({run.token for run in self.runs}), [run.token for run in self.runs])
+            self.assertEqual(self.deliver(task, sent)[0], "FAILURE")  # The broker has repeated the message.
+
+    def test_eager_retry_runs(self):
+        for number, options in enumerate([{}, {"release_on_failure": True}, {"no_overlap": True}]):
+            self.key += str(number)
+            for task in self.report_tasks(**options):
+                self.runs.clear()
+                self.assertEqual((task.apply().get(), len(self.runs), task.apply().get()), (True, 3, False))
+
+    def test_retry_does_not_repeat_a_job_that_another_message_has_run(self):
+        task = next(self.report_tasks(release_on_failure=True))
+        self.runs.append(None)
+        _, sent = self.deliver(task)
+        self.assertEqual([self.deliver(task)[0], self.deliver(task, sent)[0]], [True, False])
+
+    def test_retry_for_a_later_step_does_not_repeat_the_job(self):
+        def work(task):
+            self.locks.once(self.key, self.runs.append, round=YEAR)
+            raise OSError
+
+        self.assertEqual((self.task(work, autoretry_for=(OSError,)).apply().state, len(self.runs)), ("FAILURE", 1))
+
+    def test_retry_that_meets_a_running_job_is_not_skipped(self):
+        task = next(self.report_tasks(no_overlap=True, window=1))
+        _, sent = self.deliver(task)
+        with self.locks.lead(self.key):
+            self.assertEqual(self.deliver(task, sent)[0], "FAILURE")
+
+    def test_message_of_a_killed_worker_is_not_skipped(self):
+        task = self.task(self.locks.once(self.key, round=YEAR)(lambda task: None), acks_late=True)
+        self.assertEqual([self.deliver(task)[0], self.deliver(task)[0]], [True, False])
+        self.assertEqual(self.deliver(task, delivery_info={"redelivered": True})[0], "FAILURE")
