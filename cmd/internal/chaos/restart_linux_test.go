@@ -73,7 +73,7 @@ func TestAWaitingNodeRestartsItself(t *testing.T) {
 
 	awaitRefounding(c)
 	c.AwaitReady(c.Nodes...) // It fails if a process has ended.
-	rig.Run(t, c.ClientEnv(), "lock", "--wait", "30s", "--lease", "1s", "job", "--", "true").Expect(t, exitOK)
+	rig.Run(t, c.ClientEnv(), "acquire", "--wait", "30s", "--lease", "1s", "job").Expect(t, exitOK)
 	for _, n := range c.Nodes {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", n.Process.Process.Pid))
 		if !strings.Contains(n.Process.Log.String(), restartsItself) || string(name) != "ticketing\n" {

@@ -4,6 +4,7 @@ package commands
 
 import (
 	"encoding/json"
+	"encoding/json"
 	"net"
 	"net/http"
 	"os"
@@ -40,10 +41,14 @@ func wipe(c *rig.Cluster, n *rig.Node) {
 	}
 }
 
-// takeToken takes a lock for a moment, and returns its fencing token.
+// takeToken takes a lock for a second, and returns its fencing token.
 func takeToken(t *testing.T, c *rig.Cluster) uint64 {
-	o := rig.Run(t, c.ClientEnv(), "lock", "--wait", "1m", "job", "--", "sh", "-c", "echo $TICKETING_LOCK_TOKEN")
-	token, err := strconv.ParseUint(strings.TrimSpace(o.Expect(t, exitOK).Stdout), 10, 64)
+	o := rig.Run(t, c.ClientEnv(), "acquire", "--json", "--wait", "1m", "--lease", "1s", "job")
+	var g grant
+	if err := json.Unmarshal([]byte(o.Expect(t, exitOK).Stdout), &g); err != nil {
+		t.Fatal(err)
+	}
+	token, err := strconv.ParseUint(g.Token, 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}

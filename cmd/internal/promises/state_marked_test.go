@@ -3,9 +3,8 @@
 package promises
 
 import (
+	"encoding/json"
 	"os"
-	"strconv"
-	"strings"
 	"testing"
 
 	"ticketing.internal/cmd/internal/rig"
@@ -56,10 +55,12 @@ func TestAMajorityOfALostClusterOfFormat4IsRefounded(t *testing.T) {
 	c.Env = append(c.Env, rig.RefoundMajority)
 	c.Start(c.Nodes[0])
 	c.Start(c.Nodes[1])
-	out := rig.Run(t, c.ClientEnv(), "lock", "--wait", "1m", "--lease", "1s", "key", "--",
-		"printenv", "TICKETING_LOCK_TOKEN").Expect(t, 0)
-	if token, _ := strconv.ParseUint(strings.TrimSpace(out.Stdout), 10, 64); token <= successorMark {
-		t.Errorf("the token %d is not above %d, the mark of the lost cluster", token, successorMark)
+	out := rig.Run(t, c.ClientEnv(), "acquire", "--json", "--wait", "1m", "--lease", "1s", "key").Expect(t, 0)
+	var grant struct {
+		Token uint64 `json:",string"`
+	}
+	if err := json.Unmarshal([]byte(out.Stdout), &grant); err != nil || grant.Token <= successorMark {
+		t.Errorf("the token of %s is not above %d, the mark of the lost cluster (%v)", out.Stdout, successorMark, err)
 	}
 	c.StartLate(c.Nodes[2])
 }

@@ -97,7 +97,8 @@ func TestWhyAVoterIsAbsent(t *testing.T) {
 func TestStatusThatCannotBeEncoded(t *testing.T) {
 	n := newLeader(t, 0, false)
 	n.now.Wall = time.Date(10_001, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-	if reply := n.answersAtOnce(nil, &wire.ControlRequest{Kind: wire.ControlStatus}); reply.Code != wire.ControlUnavailable {
+	reply := n.answersAtOnce(nil, &wire.ControlRequest{Kind: wire.ControlStatus})
+	if reply.Code != wire.ControlUnavailable {
 		t.Errorf("the answer is %v, %q", reply.Code, reply.Data)
 	}
 }

@@ -12,7 +12,8 @@ import (
 )
 
 func releaseAtClose(owner, token uint64, key string) []byte {
-	return wire.AppendRequest(nil, &wire.Request{Op: wire.OpReleaseAtClose, Owner: owner, Token: token, Key: []byte(key)})
+	r := wire.Request{Op: wire.OpReleaseAtClose, Owner: owner, Token: token, Key: []byte(key)}
+	return wire.AppendRequest(nil, &r)
 }
 
 // exiting returns a client that holds "k" as owner 1 with token 1, and has sent a release at close for it.
