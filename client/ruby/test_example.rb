@@ -11,6 +11,7 @@ class ExampleTest < Minitest::Test
 
   def setup
     @locks = real
+    @locks.lock("seats-connect", wait: 60) { nil } # A short lease must not have to outlast the start of the pipe.
     @stock = Stock.new(1)
     @lines = []
     @resume = Queue.new
@@ -37,7 +38,7 @@ class ExampleTest < Minitest::Test
 
   def start_paused_at(line)
     @pause = line
-    Thread.new { buy(@locks, @stock, "A", lease: 1) }.tap { eventually { printed?(line) } }
+    Thread.new { buy(@locks, @stock, "A", lease: 2) }.tap { eventually { printed?(line) } }
   end
 
   # Takes the place of Kernel#puts in the example. A buyer B that has read stale data writes after A.
