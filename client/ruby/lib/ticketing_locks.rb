@@ -172,7 +172,7 @@ module Ticketing
     # An exception from another thread may also strike inside the ensure clause of #work_under, before the release.
     def hold(lock, &work)
       lock.await unless Thread.handle_interrupt(DEFER_INTERRUPTS) { ask(lock) }
-      lock.check_in_time(block_given?)
+      lock.check_in_time
       result = block_given? ? work_under(lock, &work) : lock
       done = true
       result
@@ -401,9 +401,8 @@ module Ticketing
     end
 
     # Raises if the lock has ended before its caller could go on, for example because another fiber kept the thread.
-    # A caller without a block sees an end before the deadline in #left, as it would a moment later.
-    def check_in_time(starts_work) # :nodoc:
-      return if Ticketing.now < @ends && !(starts_work && @over)
+    def check_in_time # :nodoc:
+      return if Ticketing.now < @ends && !@over
 
       raise Unknown, "#{Ticketing.escape(key)}: the grant came too late to be used: the lock had ended before this " \
                      "program could go on"
