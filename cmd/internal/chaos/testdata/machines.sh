@@ -108,5 +108,5 @@ expect_retired() {
   local status=0
   log_in_with "$1" || status=$?
   ((status == 77))
-  [ -z "$(grep -lF -e "$1" ~/cluster/*/token ~/*/etc/token)" ]
+  if grep -lF -e "$1" ~/cluster/*/token ~/*/etc/token; then return 1; fi
 }
