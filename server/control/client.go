@@ -172,7 +172,7 @@ func (c *Client) do(ctx context.Context, request *wire.ControlRequest) (reply wi
 		switch {
 		case errors.Is(err, ErrRejected) && raft.Reason(reply.Reason) == raft.ReasonUnknownSeat:
 			return reply, c.unknownSeat(ctx, request.Seat)
-		case leaderless != nil && ctx.Err() != nil && (errors.Is(err, ErrClusterUnreachable) || errors.Is(err, ErrNoLeader)):
+		case leaderless != nil && endsSoon(ctx) && (errors.Is(err, ErrClusterUnreachable) || errors.Is(err, ErrNoLeader)):
 			return reply, leaderless // ctx has cut this round short: it knows less
 		case err == nil || !errors.Is(err, ErrNoLeader) && !errors.Is(err, errLookupRuns):
 			return reply, err
@@ -184,6 +184,13 @@ func (c *Client) do(ctx context.Context, request *wire.ControlRequest) (reply wi
 		case <-time.After(retryPause):
 		}
 	}
+}
+
+// endsSoon reports whether ctx has ended, or leaves no time for another round. Each node gets only a share of the time
+// that is left, so a round can run out of time shortly before ctx does.
+func endsSoon(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && system.UntilDeadline(deadline) < retryPause
 }
 
 // unknownSeat returns the error about a seat that the cluster does not have. It names those that it has.

@@ -347,3 +347,32 @@ func TestControlTriesEveryAddressOfAName(t *testing.T) {
 		t.Errorf("%v; want what each address said", err)
 	}
 }
+
+// nearlyOver is a context whose deadline is a millisecond away from the moment at which now is closed.
+type nearlyOver struct {
+	context.Context
+	now chan struct{}
+}
+
+func (c nearlyOver) Deadline() (time.Time, bool) {
+	select {
+	case <-c.now:
+		return time.Now().Add(time.Millisecond), true
+	default:
+		return c.Context.Deadline()
+	}
+}
+
+// The last round has so little time that the nodes seem to be unreachable, although the context has not ended yet.
+func TestControlKeepsWhatItKnewBeforeItsLastRound(t *testing.T) {
+	ctx, l := nearlyOver{inTime(t), make(chan struct{})}, listen(t, "127.0.0.1:0")
+	answerAt(t, l, func(*wire.ControlRequest) *wire.ControlReply {
+		l.Close()
+		close(ctx.now)
+		return &wire.ControlReply{Code: wire.ControlNotLeader, Text: "raft: not the leader"}
+	})
+	_, err := clientOf(t, secretA, l.Addr().String()).do(ctx, &wire.ControlRequest{Kind: wire.ControlStatus})
+	if !errors.Is(err, ErrNoLeader) {
+		t.Errorf("the error is %v", err)
+	}
+}

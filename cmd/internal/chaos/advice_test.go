@@ -91,7 +91,7 @@ func TestAdviceNamesTheNodeThatANewClusterWaitsFor(t *testing.T) {
 					t.Errorf("seat %d advises against the new cluster", n.Seat)
 				}
 			}
-			c.Control("status", "--timeout", "3s").Said(t, "cluster status", exitUnreachable, want)
+			c.Control("status", "--timeout", "2s").Said(t, "cluster status", exitUnreachable, want)
 			awaitSurvey(c, want)
 
 			seat, _ := strconv.Atoi(awaitAdvice(c, running[0], `start seat (\d)`)[1])

@@ -4,7 +4,6 @@ package commands
 
 import (
 	"encoding/json"
-	"encoding/json"
 	"net"
 	"net/http"
 	"os"
