@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -29,7 +28,7 @@ const (
 type loadedSecrets struct {
 	mu       sync.Mutex    // held while the files are read
 	inForce  config.Config // the server's configuration, with the secrets that it uses now
-	reported string        // what the log has last said to be wrong with the files
+	contents []string      // of the files, when they were last judged; nil before that
 }
 
 // Reload reads secrets and certificates again now. What cannot be read stays as it was; the error lists all of it.
@@ -39,9 +38,9 @@ func (s *Server) Reload() error {
 		problems = append(problems, certificate.Reload())
 	}
 	s.secrets.mu.Lock()
+	s.secrets.contents = readAll(s.cfg.SecretFiles())
 	fresh, err := s.secrets.inForce.WithFreshSecrets()
 	s.useSecrets(fresh)
-	s.secrets.reported = fmt.Sprint(err)
 	s.secrets.mu.Unlock()
 
 	if err = errors.Join(append(problems, err)...); err != nil {
@@ -62,12 +61,13 @@ func (s *Server) certificates() []*tlsconf.Reloader {
 func (s *Server) followFiles() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var following sync.WaitGroup
+	certificates, paths := s.certificates(), s.cfg.SecretFiles()
 	following.Go(func() {
-		for pause(ctx, lookPeriod) {
-			for _, certificate := range s.certificates() {
+		for len(certificates)+len(paths) > 0 && pause(ctx, lookPeriod) {
+			for _, certificate := range certificates {
 				certificate.Present() // It looks at its files, and logs what has changed.
 			}
-			s.lookAtSecrets(ctx)
+			s.lookAtSecrets(ctx, paths)
 		}
 	})
 	return func() {
@@ -86,31 +86,38 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// lookAtSecrets uses the secret files that have changed, and logs once what is wrong with the others.
-func (s *Server) lookAtSecrets(ctx context.Context) {
-	files := &s.secrets
-	files.mu.Lock()
-	defer files.mu.Unlock()
-	fresh, err := files.inForce.WithFreshSecrets()
-	trouble := fmt.Sprint(err)
-	if err == nil {
-		files.reported = trouble
-	}
-	if len(fresh.ChangedSecrets(&files.inForce)) == 0 && trouble == files.reported || !pause(ctx, settleTime) {
+// lookAtSecrets uses the secret files if one of them has changed, and logs what is wrong with them.
+func (s *Server) lookAtSecrets(ctx context.Context, paths []string) {
+	s.secrets.mu.Lock()
+	defer s.secrets.mu.Unlock()
+	contents := readAll(paths)
+	if slices.Equal(contents, s.secrets.contents) || !pause(ctx, settleTime) {
 		return
 	}
-	again, errAgain := files.inForce.WithFreshSecrets()
-	if len(again.ChangedSecrets(&fresh)) > 0 || fmt.Sprint(errAgain) != trouble {
+	fresh, err := s.secrets.inForce.WithFreshSecrets()
+	if !slices.Equal(contents, readAll(paths)) {
 		return
 	}
+	s.secrets.contents = contents
 	for _, variable := range s.useSecrets(fresh) {
 		s.note(engine.EventReloaded, slog.LevelInfo, "reloaded a secret file", "variable", variable)
 	}
-	if trouble != files.reported {
-		files.reported = trouble
+	if err != nil {
 		s.note(engine.EventReloadRefused, slog.LevelError,
 			"a secret file cannot be used: its previous secrets stay in force", "why", err)
 	}
+}
+
+// readAll returns the content of each secret file, or why it cannot be read.
+func readAll(paths []string) (contents []string) {
+	for _, path := range paths {
+		content, err := auth.ReadRegularSecretFile(path)
+		if err != nil {
+			content = []byte(err.Error())
+		}
+		contents = append(contents, string(content))
+	}
+	return contents
 }
 
 // useSecrets puts the secrets of fresh into force, and returns the variables whose secrets have changed.

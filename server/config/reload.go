@@ -17,8 +17,8 @@ func (c *Config) WithFreshSecrets() (fresh Config, err error) {
 	if err = fresh.ReloadSecrets(); err == nil {
 		return fresh, nil
 	}
-	for _, name := range c.reloadedVariables() {
-		_ = fresh.reloadSecrets(auth.ReadRegularSecretFile, name) // err names the problem already.
+	for _, path := range c.SecretFiles() {
+		_ = fresh.reloadSecrets(auth.ReadRegularSecretFile, path) // err names the problem already.
 	}
 	return fresh, err
 }
@@ -35,32 +35,29 @@ func (c *Config) ChangedSecrets(before *Config) (names []string) {
 	return names
 }
 
-// reloadedVariables returns the names of the variables whose files are read again. A credential counts at the start
-// alone, and its file may well be gone.
-func (c *Config) reloadedVariables() (names []string) {
+// SecretFiles returns the paths of the files that ReloadSecrets reads. A credential counts at the start alone, and its
+// file may well be gone.
+func (c *Config) SecretFiles() (paths []string) {
 	for _, v := range c.variables() {
 		if s, ok := v.value.(secretValue); ok && *s.file != "" && s.credential == "" {
-			names = append(names, v.name)
+			paths = append(paths, *s.file)
 		}
 	}
-	return names
+	return paths
 }
 
-// reloadSecrets reads the files of the named variables again, or those of all if none is named.
-func (c *Config) reloadSecrets(files auth.FileReader, names ...string) error {
-	if len(names) == 0 {
-		names = c.reloadedVariables()
-	}
-	if len(names) == 0 {
-		return nil
+// reloadSecrets reads the secret files at paths again, or all of them if there is no path.
+func (c *Config) reloadSecrets(files auth.FileReader, paths ...string) error {
+	if len(paths) == 0 {
+		paths = c.SecretFiles()
 	}
 	fresh := *c
 	problems := &Error{}
 	for _, v := range fresh.variables() {
-		if !slices.Contains(names, v.name) {
+		s, ok := v.value.(secretValue)
+		if !ok || !slices.Contains(paths, *s.file) {
 			continue
 		}
-		s := v.value.(secretValue)
 		if _, err := s.read(v.name, auth.Environment{v.name + "_FILE": *s.file}, files); err != nil {
 			problems.add("%v", err)
 		}

@@ -49,8 +49,9 @@ func TestServerFollowsItsSecretFiles(t *testing.T) {
 	logIn(second).Expect(t, exitNegative)
 	logIn(first).Expect(t, exitAuth)
 
+	// The empty file is reported when it becomes empty, and again when the other file changes.
 	log := s.Log.String()
-	if n := strings.Count(log, "0 lines that are not blank"); n != 1 || strings.Contains(log, "secret of this test") {
+	if n := strings.Count(log, "0 lines that are not blank"); n != 2 || strings.Contains(log, "secret of this test") {
 		t.Errorf("the log reports the empty file %d times, or shows a secret:\n%s", n, log)
 	}
 }
