@@ -47,6 +47,9 @@ func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
 // grant. A lower one is ErrStale, and the transaction must be rolled back. Keys are compared as bytes. A token of 2^63
 // or more is an error, and so is a key of more than 255 bytes on MySQL: no server grants either.
 //
+// If other schemas, databases or attached files have a table of marks too, Check raises the mark in each one that the
+// session may write. README.md has the details.
+//
 // If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is
 // the database's, and the transaction must be rolled back too. A concurrent transaction with the same key can cause a
 // serialization failure or a deadlock (SQLSTATE 40001 or 40P01), or SQLITE_BUSY: run the whole transaction again then.
@@ -54,11 +57,11 @@ func (d Dialect) Check(ctx context.Context, tx *sql.Tx, key string, token uint64
 	return check(ctx, key, token, func(token int64) (bool, error) {
 		switch d {
 		case PostgreSQL:
-			return upsert(ctx, tx, postgresRaise, key, token)
+			return raiseInPostgres(transaction{ctx, tx}.exec, key, token)
 		case MySQL:
-			return raiseInMySQL(ctx, tx, key, token)
+			return raiseInMySQL(transaction{ctx, tx}, key, token)
 		case SQLite:
-			return upsert(ctx, tx, sqliteRaise, key, token)
+			return raiseInSQLite(transaction{ctx, tx}, key, token)
 		}
 		return false, fmt.Errorf("unknown dialect %d: use fence.PostgreSQL, fence.MySQL or fence.SQLite", d)
 	})
@@ -75,10 +78,14 @@ type PgxTx[Tag interface{ RowsAffected() int64 }] interface {
 func CheckPgx[Tag interface{ RowsAffected() int64 }](
 	ctx context.Context, tx PgxTx[Tag], key string, token uint64,
 ) error {
-	return check(ctx, key, token, func(token int64) (bool, error) {
-		tag, err := tx.Exec(ctx, postgresRaise, key, token)
-		return err == nil && tag.RowsAffected() > 0, err
-	})
+	exec := func(statement string, arguments ...any) (int64, error) {
+		tag, err := tx.Exec(ctx, statement, arguments...)
+		if err != nil {
+			return 0, err
+		}
+		return tag.RowsAffected(), nil
+	}
+	return check(ctx, key, token, func(token int64) (bool, error) { return raiseInPostgres(exec, key, token) })
 }
 
 // check turns the result of raise, which reports whether the database accepted the token, into that of a Check.
@@ -94,30 +101,6 @@ func check(ctx context.Context, key string, token uint64, raise func(token int64
 		return fmt.Errorf("fence %q with token %d: %w", key, token, ErrStale)
 	}
 	return nil
-}
-
-// upsert runs a statement that affects a row unless the token is stale.
-func upsert(ctx context.Context, tx *sql.Tx, statement, key string, token int64) (accepted bool, err error) {
-	result, err := tx.ExecContext(ctx, statement, key, token)
-	if err != nil {
-		return false, err
-	}
-	rows, err := result.RowsAffected()
-	return rows > 0, err
-}
-
-// raiseInMySQL reads the mark back. The count of rows cannot tell: by default it is 0 for the same token again, as for
-// a stale one, and with the connection's flag CLIENT_FOUND_ROWS it is 1 for both.
-func raiseInMySQL(ctx context.Context, tx *sql.Tx, key string, token int64) (accepted bool, err error) {
-	if len(key) > mysqlMaxKeyBytes { // Outside of strict mode MySQL would cut it, and raise the mark of another key.
-		return false, fmt.Errorf("the key has %d bytes, and the table takes %d", len(key), mysqlMaxKeyBytes)
-	}
-	if _, err := tx.ExecContext(ctx, mysqlRaise, []byte(key), token); err != nil {
-		return false, err
-	}
-	var mark int64
-	err = tx.QueryRowContext(ctx, mysqlRead, []byte(key)).Scan(&mark)
-	return mark == token, err
 }
 
 // failed wraps an error of the database. If ctx has ended, the driver says only that it was interrupted, and the cause says why.

@@ -5,6 +5,7 @@
 //   lib/once.cjs, round.cjs    scheduled jobs, built from locks and leads
 //   lib/options.cjs, log.cjs   the argument of `new Locks`, and the log
 //   lib/fence.cjs              the check of a fencing token in a database
+//   lib/fence-statements.cjs   the SQL of that check
 //   lib/pipe.cjs               the transport through the child process `ticketing pipe`
 //   lib/memory.cjs             the transport of the stand-in
 //   lib/native.cjs, dial.cjs   the native transport's sockets and timer: they wait, and decide nothing

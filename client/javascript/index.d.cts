@@ -209,7 +209,7 @@ export namespace fence {
    * as the first statement of a transaction, and then read and write on the same connection. It never commits or rolls
    * back: roll back after any error. It refuses a pool, and a connection on which no transaction is open.
    *
-   * @param connection a client of `pg`, or a connection of `mysql2` with promises or callbacks
+   * @param connection a client of `pg`, a connection of `mysql2`, or a connection of `mariadb` with promises
    */
   function check(
     connection: { escapeIdentifier: unknown } | { beginTransaction: unknown, getConnection?: undefined },

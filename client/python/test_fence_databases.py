@@ -9,6 +9,7 @@ import subprocess
 import sys
 import unittest
 
+import pg8000.dbapi
 import psycopg
 import psycopg2.pool
 import pymysql.cursors
@@ -56,7 +57,29 @@ def url_of(dialect, driver):
     return f"{dialect}+{driver}://fence:{server['password']}@127.0.0.1:{server['port']}/fence"
 
 
-class PsycopgTest(FenceBehaviour, Case):
+class ServerBehaviour(FenceBehaviour):
+    """What holds for every driver of a database server."""
+
+    def test_a_mark_in_another_schema_counts(self):
+        schema = "other_" + self.key[-12:]
+        other = self.open(autocommit=True)
+        self.execute(other, f"CREATE SCHEMA {schema}")
+        self.addCleanup(self.execute, other, f"DROP SCHEMA {schema}" + (" CASCADE" if self.dialect != "mysql" else ""))
+        self.addCleanup(self.connection.rollback)
+        self.execute(other, f"USE {schema}" if self.dialect == "mysql" else f"SET search_path = {schema}")
+        self.execute(other, fence.schema(self.dialect))
+        self.execute(other, f"INSERT INTO ticketing_fence VALUES ('{self.key}', 42, now())")
+        self.assertEqual([self.accepts(41), self.accepts(42), self.accepts(43)], [False, True, True])
+
+    def test_a_temporary_table_is_refused(self):
+        columns = "(LIKE ticketing_fence INCLUDING ALL)"
+        if self.dialect == "mysql":
+            columns = fence.schema("mysql").partition("ticketing_fence")[2]
+        self.execute(self.connection, f"CREATE TEMPORARY TABLE ticketing_fence {columns}")
+        self.assertRaisesRegex(Exception, "temporary table", self.accepts, 9)
+
+
+class PsycopgTest(ServerBehaviour, Case):
     dialect = "postgresql"
 
     def connect(self, autocommit):
@@ -86,7 +109,7 @@ class PsycopgTest(FenceBehaviour, Case):
         self.assertFalse(self.accepts(8))
 
 
-class Psycopg2Test(FenceBehaviour, Case):
+class Psycopg2Test(ServerBehaviour, Case):
     dialect = "postgresql"
 
     def connect(self, autocommit):
@@ -99,7 +122,17 @@ class Psycopg2Test(FenceBehaviour, Case):
         self.assertRaisesRegex(TypeError, "take a connection from it", fence.check, pool, self.key, 9)
 
 
-class PyMySqlTest(FenceBehaviour, Case):
+class Pg8000Test(ServerBehaviour, Case):
+    dialect = "postgresql"
+
+    def connect(self, autocommit):
+        arguments = dict(SERVERS["postgresql"])
+        connection = pg8000.dbapi.connect(database=arguments.pop("dbname"), **arguments)
+        connection.autocommit = autocommit
+        return connection
+
+
+class PyMySqlTest(ServerBehaviour, Case):
     dialect = "mysql"
 
     def connect(self, autocommit):
@@ -119,9 +152,16 @@ class PyMySqlTest(FenceBehaviour, Case):
         self.assertEqual([self.accepts(8), self.accepts(9)], [False, True])
         self.assertRaisesRegex(ValueError, "256 bytes", self.accepts, 9, "é" * 128)
 
+    def test_a_character_set_in_which_a_backslash_can_end_a_character(self):
+        self.key += "李's-cart 两'"
+        self.assertTrue(self.accepts(9))
+        for charset in "gbk", "big5", "sjis":
+            with self.subTest(charset), pymysql.connect(**SERVERS["mysql"], charset=charset) as self.connection:
+                self.assertEqual([self.accepts(8), self.accepts(9)], [False, True])
+
 
 @unittest.skipUnless(importlib.util.find_spec("MySQLdb"), "no mysqlclient: Debian has it in python3-mysqldb")
-class MysqlclientTest(FenceBehaviour, Case):
+class MysqlclientTest(ServerBehaviour, Case):
     dialect = "mysql"
 
     def connect(self, autocommit):
@@ -161,8 +201,8 @@ class EachDatabaseTest(Case):
         self.assertEqual(cursor.fetchone(), ("second",))
 
     def test_sqlalchemy(self):
-        urls = [url_of("postgresql", "psycopg"), url_of("postgresql", "psycopg2"), url_of("mysql", "pymysql")]
-        for url in [*urls, f"sqlite:///{self.folder()}/fence.db"]:
+        urls = [url_of("postgresql", driver) for driver in ("psycopg", "psycopg2", "pg8000")]
+        for url in [*urls, url_of("mysql", "pymysql"), f"sqlite:///{self.folder()}/fence.db"]:
             engine = sqlalchemy.create_engine(url)
             self.addCleanup(engine.dispose)
             with self.subTest(engine.driver):
@@ -179,6 +219,25 @@ class EachDatabaseTest(Case):
         with engine.execution_options(isolation_level="AUTOCOMMIT").begin() as connection:
             self.assertRaisesRegex(RuntimeError, "would protect nothing", fence.check, connection, key, 9)
         self.assertRaisesRegex(TypeError, "take a connection from it", fence.check, engine, key, 9)
+
+    def test_aiosqlite_with_a_begin_that_an_event_sends(self):
+        async def check():
+            url = f"sqlite+aiosqlite:///{self.folder()}/fence.db"
+            engine = create_async_engine(url, connect_args={"isolation_level": None})
+            try:
+                async with engine.begin() as connection:
+                    await connection.exec_driver_sql(fence.schema("sqlite"))
+                    with self.assertRaisesRegex(RuntimeError, "would protect nothing"):
+                        await connection.run_sync(fence.check, self.key, 99)
+                sqlalchemy.event.listen(engine.sync_engine, "begin", lambda opened: opened.exec_driver_sql("BEGIN"))
+                async with AsyncSession(engine) as session, session.begin():
+                    await session.run_sync(fence.check, self.key, 9)
+                    with self.assertRaises(fence.StaleToken):
+                        await session.run_sync(fence.check, self.key, 8)
+            finally:
+                await engine.dispose()
+
+        asyncio.run(check())
 
     def test_django(self):
         for dialect in "postgresql", "mysql", "sqlite3":

@@ -3,6 +3,8 @@ package fencetest
 import (
 	"context"
 	"database/sql"
+	"encoding/hex"
+	"errors"
 	"os"
 	"regexp"
 	"strconv"
@@ -115,15 +117,30 @@ func documentedCheck(t *testing.T, heading string, dialect fence.Dialect) checkF
 		t.Errorf("the README has the table\n%s\nbut fence.Schema returns\n%s", statements[0], fence.Schema(dialect))
 	}
 	return func(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
-		result, err := tx.ExecContext(ctx, statements[1], key, strconv.FormatUint(token, 10))
+		digits := strconv.FormatUint(token, 10)
+		if dialect == fence.MySQL {
+			key = hex.EncodeToString([]byte(key))
+		}
+		result, err := tx.ExecContext(ctx, statements[1], key, digits)
 		if err != nil {
 			return err
 		}
-		if len(statements) > 2 {
+		if dialect == fence.MySQL {
 			return expectMark(tx.QueryRowContext(ctx, statements[2], key), token)
 		}
-		rows, err := result.RowsAffected()
-		if err == nil && rows == 0 {
+		if rows, err := result.RowsAffected(); err != nil || rows > 0 {
+			return err
+		}
+		if dialect == fence.SQLite {
+			return fence.ErrStale
+		}
+		if _, err := tx.ExecContext(ctx, statements[2], key, digits); err != nil {
+			return err
+		}
+		if _, err := tx.ExecContext(ctx, statements[3]); err != nil {
+			return err
+		}
+		if err = tx.QueryRowContext(ctx, statements[4]).Scan(new(int)); errors.Is(err, sql.ErrNoRows) {
 			return fence.ErrStale
 		}
 		return err

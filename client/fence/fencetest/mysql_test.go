@@ -44,6 +44,7 @@ func TestMySQL(t *testing.T) {
 	}
 	d.run(t)
 
+	t.Run("several tables", func(t *testing.T) { mysqlTables(t, &d, source) })
 	t.Run("connections agree on a key", func(t *testing.T) {
 		h := holders{T: t, database: &d, key: "clé-🔑", beginAt: d.drivers["default"]}
 		tx := h.begin()

@@ -54,6 +54,7 @@ func TestPostgreSQL(t *testing.T) {
 		awaitWaiter: func(t *testing.T) { awaitWaiter(t, db, postgresWaiters) },
 	}
 	d.run(t)
+	t.Run("several tables", func(t *testing.T) { postgresTables(t, &d, source) })
 	t.Run("a million keys", func(t *testing.T) { millionKeys(t, db) })
 }
 

@@ -1,34 +1,9 @@
-// Fencing on PostgreSQL through `pg`, and on MySQL through `mysql2`. index.d.cts describes the exported names.
+// Fencing on PostgreSQL through `pg`, and on MySQL through `mysql2` or `mariadb`.
+// index.d.cts describes the exported names.
 'use strict'
 
 const { LockError } = require('./errors.cjs')
-
-// The statements equal those of client/fence/README.md, which explains them, and a test compares the two.
-const POSTGRES_SCHEMA = `DO $$ BEGIN
-    PERFORM pg_advisory_xact_lock(hashtext('ticketing_fence'));
-    IF to_regclass('ticketing_fence') IS NULL THEN
-        CREATE TABLE IF NOT EXISTS ticketing_fence (
-            key       text COLLATE "C" PRIMARY KEY,
-            token     bigint NOT NULL,
-            raised_at timestamptz NOT NULL DEFAULT now()
-        );
-    END IF;
-END $$`
-
-const POSTGRES_RAISE = `INSERT INTO ticketing_fence AS mark (key, token) VALUES ($1, CAST($2 AS bigint))
-ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
-WHERE mark.token <= excluded.token`
-
-const MYSQL_SCHEMA = `CREATE TABLE IF NOT EXISTS ticketing_fence (
-    lock_key  VARBINARY(255) PRIMARY KEY,
-    token     BIGINT NOT NULL,
-    raised_at DATETIME NOT NULL
-) ENGINE = InnoDB`
-
-const MYSQL_RAISE = `INSERT INTO ticketing_fence (lock_key, token, raised_at) VALUES (?, ?, UTC_TIMESTAMP())
-ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), raised_at = VALUES(raised_at)`
-
-const MYSQL_READ = 'SELECT token FROM ticketing_fence WHERE lock_key = ? FOR UPDATE'
+const sql = require('./fence-statements.cjs')
 
 const MAX_TOKEN = 2n ** 63n - 1n
 const MYSQL_MAX_KEY_BYTES = 255
@@ -36,11 +11,14 @@ const MYSQL_MAX_KEY_BYTES = 255
 // The SQLSTATE with which PostgreSQL refuses a savepoint outside of a transaction.
 const NO_ACTIVE_TRANSACTION = '25P01'
 
+// The number of MySQL's error for a table that the user may not write.
+const NO_PRIVILEGE = 1142
+
 // Bits of the status that MySQL sends with each result.
 const IN_TRANSACTION = 1
 const AUTOCOMMIT = 2
 
-/** @typedef {{ query(...args: unknown[]): Promise<any> }} Connection */
+/** @typedef {{ query(...args: unknown[]): Promise<any>, info?: { status?: number } }} Connection */
 
 class StaleToken extends LockError {
   static name = 'StaleToken'
@@ -49,8 +27,8 @@ class StaleToken extends LockError {
 
 /** @param {string} dialect */
 function schema(dialect) {
-  if (dialect === 'postgresql') return POSTGRES_SCHEMA
-  if (dialect === 'mysql') return MYSQL_SCHEMA
+  if (dialect === 'postgresql') return sql.POSTGRES_SCHEMA
+  if (dialect === 'mysql') return sql.MYSQL_SCHEMA
   throw new TypeError(`fence.schema takes 'postgresql' or 'mysql' (also for MariaDB), not ${String(dialect)}`)
 }
 
@@ -66,10 +44,7 @@ async function check(connection, key, token) {
   }
   if (token < 1n || token > MAX_TOKEN) throw new RangeError(`no server grants the token ${token}: pass lock.token`)
 
-  if (!await raiseMark(connection, key, token)) {
-    throw new StaleToken(`${key}: the fencing token ${token} is stale: ` +
-      'the lock has been granted to somebody else since; roll back and stop')
-  }
+  if (!await raiseMark(connection, key, token)) throw staleToken(key, token)
 }
 
 /**
@@ -82,11 +57,12 @@ function raiseMark(connection, key, token) {
   const has = (/** @type {string} */ method) => typeof connection?.[method] === 'function'
   if (has('getConnection') || typeof connection?.idleCount === 'number') {
     throw new TypeError('fence.check would protect nothing on a pool, which spreads queries over its connections. ' +
-      'Take one connection with pool.connect() in pg or pool.getConnection() in mysql2, and begin a transaction on it.')
+      'Take one connection with pool.connect() in pg or pool.getConnection() in mysql2 and mariadb, ' +
+      'and begin a transaction on it.')
   }
   if (has('beginTransaction')) return raiseInMySql(has('promise') ? connection.promise() : connection, key, token)
   if (has('query') && has('escapeIdentifier')) return raiseInPostgres(connection, key, token)
-  throw new TypeError('fence.check takes a client of pg or a connection of mysql2. If you have a promise, await it.')
+  throw unknownDriver()
 }
 
 /**
@@ -102,31 +78,94 @@ async function raiseInPostgres(client, key, token) {
     const { code } = /** @type {{ code?: string }} */ (error)
     throw code === NO_ACTIVE_TRANSACTION ? noTransaction("client.query('BEGIN')") : error
   }
-  const { rowCount } = await client.query(POSTGRES_RAISE, [key, String(token)])
-  return rowCount > 0
+  const parameters = [key, String(token)]
+  if ((await client.query(sql.POSTGRES_RAISE, parameters)).rowCount > 0) return true
+
+  // Either the token is stale, or the database has several tables of marks.
+  await client.query(sql.POSTGRES_PASS_PARAMETERS, parameters)
+  await client.query(sql.POSTGRES_RAISE_ALL)
+  return (await client.query(sql.POSTGRES_ACCEPTED)).rowCount > 0
 }
 
 /**
- * Reads the mark back, because MySQL's count of rows is the same for a stale token and for a repeated one.
+ * Raises the mark in the default database, and then in each other database that has a table of marks.
  * @param {Connection} connection
  * @param {string} key
  * @param {bigint} token
  */
 async function raiseInMySql(connection, key, token) {
-  const bytes = Buffer.from(key)
-  if (bytes.length > MYSQL_MAX_KEY_BYTES) { // Outside of strict mode, MySQL would cut it to another key.
-    throw new RangeError(`the key has ${bytes.length} bytes, and MySQL's table takes ${MYSQL_MAX_KEY_BYTES}`)
+  const size = Buffer.byteLength(key)
+  if (size > MYSQL_MAX_KEY_BYTES) { // Outside of strict mode, MySQL would cut it to another key.
+    throw new RangeError(`the key has ${size} bytes, and MySQL's table takes ${MYSQL_MAX_KEY_BYTES}`)
   }
-  const [{ serverStatus }] = await connection.query('DO 0')
-  if ((serverStatus & AUTOCOMMIT) && !(serverStatus & IN_TRANSACTION)) {
-    throw noTransaction('connection.beginTransaction()')
-  }
-  await connection.query(MYSQL_RAISE, [bytes, String(token)])
+  const result = await connection.query('DO 0')
+  if (result?.[0]?.affectedRows !== 0 && result?.affectedRows !== 0) throw unknownDriver() // It wants a callback.
+  const status = result[0]?.serverStatus ?? connection.info?.status // mysql2 has the first, and mariadb the second.
+  if (status === undefined) throw unknownDriver()
+  if ((status & AUTOCOMMIT) && !(status & IN_TRANSACTION)) throw noTransaction('connection.beginTransaction()')
 
-  // These options override those of the connection. By default mysql2 would round the mark to a Number.
-  const typeCast = (/** @type {{ string(encoding: string): string }} */ field) => field.string('ascii')
-  const [rows] = await connection.query({ sql: MYSQL_READ, rowsAsArray: true, nestTables: false, typeCast }, [bytes])
-  return rows[0][0] === String(token)
+  if (!await raiseInMySqlTable(connection, 'ticketing_fence', key, token)) return false
+  const [[, definition]] = await readFromMySql(connection, sql.MYSQL_SHOW_TABLE)
+  if (definition.startsWith('CREATE TEMPORARY')) {
+    throw new Error('ticketing_fence is a temporary table, which fences no other session: drop it')
+  }
+  for (const [name] of await readFromMySql(connection, sql.MYSQL_OTHER_DATABASES)) {
+    const table = `\`${name.replaceAll('`', '``')}\`.ticketing_fence`
+    try {
+      if (await raiseInMySqlTable(connection, table, key, token)) continue
+    } catch (error) {
+      if (/** @type {{ errno?: number }} */ (error).errno === NO_PRIVILEGE) continue
+      throw error
+    }
+    throw staleToken(key, token, ` (the database ${name} has a higher mark)`)
+  }
+  return true
+}
+
+/**
+ * Reads the mark back, because MySQL's count of rows is the same for a stale token and for a repeated one.
+ * @param {Connection} connection
+ * @param {string} table
+ * @param {string} key
+ * @param {bigint} token
+ */
+async function raiseInMySqlTable(connection, table, key, token) {
+  // Both values are only digits, so they go into the text, where no option for placeholders can affect them.
+  const fill = (/** @type {string} */ statement) => statement
+    .replace('?', `'${Buffer.from(key).toString('hex')}'`)
+    .replace('?', String(token))
+    .replace('ticketing_fence', () => table)
+  await connection.query(fill(sql.MYSQL_RAISE))
+  const [[mark]] = await readFromMySql(connection, fill(sql.MYSQL_READ))
+  return mark === String(token)
+}
+
+/**
+ * Returns the rows of a statement as text. The options override those of the connection, with which mysql2 would round
+ * a mark to a Number. metaAsArray makes mariadb return what mysql2 returns.
+ * @param {Connection} connection
+ * @param {string} statement
+ * @returns {Promise<string[][]>}
+ */
+async function readFromMySql(connection, statement) {
+  const typeCast = (/** @type {{ string(): string }} */ field) => field.string()
+  const options = { sql: statement, rowsAsArray: true, metaAsArray: true, nestTables: false, typeCast }
+  const [rows] = await connection.query(options)
+  return rows
+}
+
+/**
+ * @param {string} key
+ * @param {bigint} token
+ */
+function staleToken(key, token, detail = '') {
+  return new StaleToken(`${key}: the fencing token ${token} is stale${detail}: ` +
+    'the lock has been granted to somebody else since; roll back and stop')
+}
+
+function unknownDriver() {
+  return new TypeError('fence.check takes a client of pg, a connection of mysql2, or a connection of mariadb with ' +
+    'promises. If you have a promise, await it.')
 }
 
 /** @param {string} begin the call that begins a transaction */

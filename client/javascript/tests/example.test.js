@@ -65,7 +65,7 @@ function testPausedBuyers(poolWithOneSeat) {
     assert.equal(await buy(locks, pool), true)
     a.wake()
     await assert.rejects(purchaseOfA, fence.StaleToken)
-    assert.deepEqual(a.statements, ['BEGIN', 'SAVEPOINT', 'INSERT', 'ROLLBACK'])
+    assert.deepEqual(a.statements, ['BEGIN', 'SAVEPOINT', 'INSERT', 'SELECT', 'DO', 'SELECT', 'ROLLBACK'])
   })
 }
 

@@ -1,4 +1,4 @@
-// The fence. With LONG=1 it runs through pg and mysql2 on real databases.
+// The fence. With LONG=1 it runs through pg, mysql2 and mariadb on real databases.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -7,24 +7,17 @@ import path from 'node:path'
 import { createInterface } from 'node:readline'
 import { before, describe, test } from 'node:test'
 import { LockError, fence } from 'ticketing-locks'
+import statements from '../lib/fence-statements.cjs'
 import { startDatabases } from './databases.js'
 import { libraries, long, makeProject, packageFolder, run, startServer } from './rig.js'
 
-test('the statements are those of the manual', async () => {
+test('the statements are those of the manual', () => {
   const page = fs.readFileSync(path.join(packageFolder, '../fence/README.md'), 'utf8').replaceAll('\t', '    ')
   const documented = heading =>
     [...page.split(`\n### ${heading}\n`)[1].split('\n##')[0].matchAll(/```sql\n(.*?)\n```/gs)].map(match => match[1])
-  async function statementsOf(dialect, method, result) {
-    const sent = []
-    const query = async statement => {
-      sent.push(statement.sql ?? statement)
-      return result
-    }
-    await fence.check({ query, [method]() {} }, 'key', 9n)
-    return [fence.schema(dialect), ...sent.slice(1)] // The first one asks whether a transaction is open.
-  }
-  assert.deepEqual(await statementsOf('postgresql', 'escapeIdentifier', { rowCount: 1 }), documented('PostgreSQL'))
-  assert.deepEqual(await statementsOf('mysql', 'beginTransaction', [[['9']]]), documented('MySQL and MariaDB'))
+  const own = prefix => Object.entries(statements).filter(([name]) => name.startsWith(prefix)).map(([, text]) => text)
+  assert.deepEqual(own('POSTGRES'), documented('PostgreSQL'))
+  assert.deepEqual(own('MYSQL'), documented('MySQL and MariaDB'))
 })
 
 test('bad arguments', async () => {
@@ -107,6 +100,23 @@ describe('on real databases', long, () => {
       assert(await accepts(connection, key, 8n))
     })
 
+    test(`${dialect}: a mark in another schema counts, and a temporary table is refused`, async t => {
+      const [connection, other, key] = [await open(t, dialect), await open(t, dialect), randomUUID()]
+      const mysql = dialect === 'mysql'
+      const schema = mysql ? '`other?$&`' : '"other?$&"'
+      await other.query(`CREATE SCHEMA ${schema}`)
+      await other.query(mysql ? `USE ${schema}` : `SET search_path = ${schema}`)
+      await other.query(fence.schema(dialect))
+      await other.query(`INSERT INTO ticketing_fence VALUES ('${key}', 42, now())`)
+      assert(!await accepts(connection, key, 41n))
+      assert(await accepts(connection, key, 43n))
+      assert(!await accepts(other, key, 42n))
+
+      const like = mysql ? 'LIKE fence.ticketing_fence' : '(LIKE ticketing_fence INCLUDING ALL)'
+      await other.query(`CREATE TEMPORARY TABLE ticketing_fence ${like}`)
+      await assert.rejects(accepts(other, key, 43n), /temporary table/)
+    })
+
     test(`${dialect}: a holder that is paused past its lease is refused`, async t => {
       const [connection, { address }] = [await open(t, dialect), await startServer()]
       await connection.query("CREATE TABLE seat AS SELECT 'nobody yet' AS buyer")
@@ -144,6 +154,30 @@ describe('on real databases', long, () => {
       assert(!await accepts(connection, key, 2n ** 60n), options)
       assert(await accepts(connection, key, 2n ** 60n + 1n), options)
     }
+  })
+
+  test('the driver mariadb works with any options, but not as a pool or with callbacks', async t => {
+    const { port, password } = new URL(databases.mysqlUrl)
+    const server = { host: '127.0.0.1', port, user: 'fence', password, database: 'fence' }
+    const key = `é🔑${randomUUID()}`
+    assert(await accepts(await open(t, 'mysql'), key, 2n ** 60n + 1n))
+    const variants = [{}, { metaAsArray: true }, { rowsAsArray: true }, { nestTables: true }, { typeCast: () => 0 },
+      { namedPlaceholders: true }, { bigIntAsNumber: true }, { charset: 'gbk' }]
+    for (const options of variants) {
+      const connection = await databases.mariadb.createConnection({ ...server, ...options })
+      t.after(() => connection.end())
+      await assert.rejects(fence.check(connection, key, 2n ** 61n), /no transaction is open/)
+      assert(!await accepts(connection, key, 2n ** 60n), options)
+      assert(await accepts(connection, key, 2n ** 60n + 1n), options)
+    }
+
+    const pool = databases.mariadb.createPool({ ...server, connectionLimit: 1 })
+    const callbacks = databases.mariadbWithCallbacks.createConnection(server)
+    t.after(() => Promise.all([pool.end(), new Promise(resolve => callbacks.end(resolve))]))
+    await assert.rejects(fence.check(pool, key, 9n), /on a pool/)
+    const pooled = await pool.getConnection()
+    assert(!await accepts(pooled, key, 9n).finally(() => pooled.release()))
+    await assert.rejects(fence.check(callbacks, key, 9n), /with promises/)
   })
 
   test("mysql2's connection with callbacks works with autocommit off, and a long key is not cut", async t => {

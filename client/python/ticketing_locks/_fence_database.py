@@ -6,14 +6,17 @@ import inspect
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
+
+_TABLE = "ticketing_fence"
 
 _DIALECTS = {"postgresql": "postgresql", "mysql": "mysql", "mariadb": "mysql", "sqlite": "sqlite"}
 
 # The dialect of each known driver, by the name of its top-level package.
 _DRIVERS = {
+    "pg8000": "postgresql",
     "psycopg": "postgresql",
     "psycopg2": "postgresql",
     "pymysql": "mysql",
@@ -42,19 +45,27 @@ class Database:
     dialect: str
     paramstyle: str
     driver_connection: Any
-    # Runs a statement with its parameters, and gives an object that has `rowcount` and `fetchone`.
+    # Runs a statement with its parameters, and gives an object that has `rowcount` and `fetchall`.
     run: Callable[[str, tuple[object, ...]], AbstractContextManager[Any]]
+    table: str = _TABLE
+
+    def using(self, name: str) -> Database:
+        """Returns a view whose statements go to the table of marks in the named database of MySQL or SQLite."""
+        quoted = name.replace("`", "``")
+        if _PLACEHOLDERS[self.paramstyle] == "%s":
+            quoted = quoted.replace("%", "%%")
+        return replace(self, table=f"`{quoted}`.{_TABLE}")
 
     def execute(self, statement: str, *parameters: object) -> int:
         """Runs a statement whose placeholders are question marks, and returns the count of affected rows."""
-        with self.run(self._with_placeholders(statement), parameters) as result:
+        with self.run(self._adapt(statement), parameters) as result:
             return int(result.rowcount)
 
-    def read_integer(self, statement: str, *parameters: object) -> int:
-        with self.run(self._with_placeholders(statement), parameters) as result:
-            row = result.fetchone()
-        (value,) = row.values() if isinstance(row, Mapping) else row
-        return int(value)
+    def read(self, statement: str, *parameters: object) -> list[list[str]]:
+        """Returns the rows of a statement as text, whatever kind of rows and strings the driver is set to make."""
+        with self.run(self._adapt(statement), parameters) as result:
+            rows = [row.values() if isinstance(row, Mapping) else row for row in result.fetchall()]
+        return [[_text(value) for value in row] for row in rows]
 
     def is_in_transaction(self) -> bool:
         """Reports whether the next write will be part of a transaction that lasts until the caller ends it."""
@@ -67,7 +78,7 @@ class Database:
             self.execute("SAVEPOINT ticketing_fence")
             self.execute("RELEASE SAVEPOINT ticketing_fence")
         except Exception as error:
-            if _means_no_transaction(error):
+            if has_code(error, _NO_ACTIVE_TRANSACTION, _NO_SUCH_SAVEPOINT):
                 return False
             raise
         return True
@@ -78,16 +89,16 @@ class Database:
         return getattr(self.driver_connection, "autocommit", None)
 
     def _is_in_sqlite_transaction(self) -> bool:
-        self.read_integer("SELECT 1")  # SQLAlchemy sends its BEGIN, if it has one, just before the first statement.
+        self.read("SELECT 1")  # SQLAlchemy sends its BEGIN, if it has one, just before the first statement.
         if getattr(self.driver_connection, "in_transaction", False):
             return True
         # In its default mode, sqlite3 begins a transaction before an INSERT.
         return self._autocommit() is not True and getattr(self.driver_connection, "isolation_level", "") is not None
 
-    def _with_placeholders(self, statement: str) -> str:
+    def _adapt(self, statement: str) -> str:
         for n in range(1, statement.count("?") + 1):
             statement = statement.replace("?", _PLACEHOLDERS[self.paramstyle].format(n=n), 1)
-        return statement
+        return statement.replace(_TABLE, self.table, 1)
 
 
 def dialect_named(name: str) -> str:
@@ -125,7 +136,10 @@ def _of_sqlalchemy(connection: Any, dialect: str | None) -> Database:
         return closing(connection.exec_driver_sql(statement, parameters))
 
     name = dialect_named(dialect or connection.dialect.name)
-    return Database(name, _supported(connection.dialect.paramstyle), connection.connection.dbapi_connection, run)
+    # SQLAlchemy's adapter for aiosqlite does not tell whether a transaction is open, but aiosqlite itself does.
+    pooled = connection.connection
+    driver_connection = pooled.driver_connection if name == "sqlite" else pooled.dbapi_connection
+    return Database(name, _supported(connection.dialect.paramstyle), driver_connection, run)
 
 
 def _of_django(connection: Any, dialect: str | None) -> Database:
@@ -169,10 +183,22 @@ def _run_on_cursor(connection: Any, statement: str, parameters: tuple[object, ..
         yield cursor
 
 
-def _means_no_transaction(error: BaseException) -> bool:
+def _text(value: object) -> str:
+    return value.decode(errors="replace") if isinstance(value, (bytes, bytearray)) else str(value)
+
+
+def has_code(error: BaseException, *wanted: str | int) -> bool:
+    """Reports whether a server's error has one of these SQLSTATEs or numbers."""
     for candidate in error, error.__cause__:  # Django and SQLAlchemy wrap the driver's error.
         codes = [getattr(candidate, name, None) for name in ("sqlstate", "pgcode", "errno")]
-        codes.extend(getattr(candidate, "args", ()))
-        if _NO_ACTIVE_TRANSACTION in codes or _NO_SUCH_SAVEPOINT in codes:
+        for argument in getattr(candidate, "args", ()):
+            # pg8000 passes on the fields of the server's message, where C is the SQLSTATE.
+            codes.append(argument.get("C") if isinstance(argument, Mapping) else argument)
+        if any(code in wanted for code in codes):
             return True
     return False
+
+
+def has_text(error: BaseException, text: str) -> bool:
+    """Looks in the driver's own message, because that of SQLAlchemy also quotes the key."""
+    return text in str(getattr(error, "orig", error))

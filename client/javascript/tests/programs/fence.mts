@@ -1,10 +1,12 @@
 // This is only compiled, against the types of the real drivers.
+import type * as mariadb from 'mariadb'
 import type * as callbacks from 'mysql2'
 import type * as promises from 'mysql2/promise'
 import type * as pg from 'pg'
 import { type Lock, type LockError, fence } from 'ticketing-locks'
 
-type One = pg.Client | pg.PoolClient | promises.Connection | promises.PoolConnection | callbacks.Connection
+type One = pg.Client | pg.PoolClient | promises.Connection | promises.PoolConnection | callbacks.Connection |
+  mariadb.Connection
 type Pools = [pg.Pool, promises.Pool, callbacks.Pool]
 
 export const forms = (lock: Lock, one: One, pools: Pools, error: fence.StaleToken) => [

@@ -1,9 +1,6 @@
 package ticketing;
 
-import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
-import java.sql.PreparedStatement;
-import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.Objects;
 
@@ -21,56 +18,21 @@ import java.util.Objects;
  * Go, Python and JavaScript.
  */
 public final class Fence {
-    private static final int MYSQL_MAX_KEY_BYTES = 255;
-    private static final String READ_MARK_IN_MYSQL = "SELECT token FROM ticketing_fence WHERE lock_key = ? FOR UPDATE";
-
     /** A kind of database. */
     public enum Dialect {
-        // The statements equal those of client/fence/README.md, which explains them, and a test compares the two.
-
         /** PostgreSQL. */
-        POSTGRESQL("""
-                DO $$ BEGIN
-                    PERFORM pg_advisory_xact_lock(hashtext('ticketing_fence'));
-                    IF to_regclass('ticketing_fence') IS NULL THEN
-                        CREATE TABLE IF NOT EXISTS ticketing_fence (
-                            key       text COLLATE "C" PRIMARY KEY,
-                            token     bigint NOT NULL,
-                            raised_at timestamptz NOT NULL DEFAULT now()
-                        );
-                    END IF;
-                END $$""", """
-                INSERT INTO ticketing_fence AS mark (key, token) VALUES (?, CAST(? AS bigint))
-                ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
-                WHERE mark.token <= excluded.token"""),
+        POSTGRESQL(FenceStatements.POSTGRES_SCHEMA),
 
         /** MySQL and MariaDB. The tables that the lock guards must be InnoDB. */
-        MYSQL("""
-                CREATE TABLE IF NOT EXISTS ticketing_fence (
-                    lock_key  VARBINARY(255) PRIMARY KEY,
-                    token     BIGINT NOT NULL,
-                    raised_at DATETIME NOT NULL
-                ) ENGINE = InnoDB""", """
-                INSERT INTO ticketing_fence (lock_key, token, raised_at) VALUES (?, ?, UTC_TIMESTAMP())
-                ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), raised_at = VALUES(raised_at)"""),
+        MYSQL(FenceStatements.MYSQL_SCHEMA),
 
         /** SQLite 3.24 or newer. */
-        SQLITE("""
-                CREATE TABLE IF NOT EXISTS ticketing_fence (
-                    key       TEXT PRIMARY KEY,
-                    token     INTEGER NOT NULL,
-                    raised_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP
-                ) WITHOUT ROWID""", """
-                INSERT INTO ticketing_fence AS mark (key, token) VALUES (CAST(? AS TEXT), ?)
-                ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
-                WHERE mark.token <= excluded.token""");
+        SQLITE(FenceStatements.SQLITE_SCHEMA);
 
         private final String schema;
-        private final String raiseMark;
 
-        Dialect(String schema, String raiseMark) {
+        Dialect(String schema) {
             this.schema = schema;
-            this.raiseMark = raiseMark;
         }
     }
 
@@ -80,9 +42,9 @@ public final class Fence {
      */
     @SuppressWarnings("serial")
     public static final class StaleToken extends RuntimeException {
-        private StaleToken(String key, long token) {
-            super(Quoting.escape(key) + ": the fencing token " + token
-                    + " is stale: the lock has been granted to somebody else since; roll back and stop");
+        StaleToken(String key, long token, String detail) {
+            super(Quoting.escape(key) + ": the fencing token " + token + " is stale" + detail
+                    + ": the lock has been granted to somebody else since; roll back and stop");
         }
     }
 
@@ -102,7 +64,8 @@ public final class Fence {
     /**
      * Raises the mark of the key to the token, or throws if the mark is higher. Call it as the first statement of a
      * transaction. The next holder then waits at its own check until this transaction ends. The same token may be
-     * checked again. This method never commits or rolls back.
+     * checked again. This method never commits or rolls back. If other schemas, databases or attached files have a
+     * table of marks too, their marks count as well.
      *
      * @param connection the connection on which the transaction also reads and writes, with auto-commit off
      * @param key the key of the lock, or the name of the lead or job; at most 255 bytes on MySQL
@@ -124,11 +87,11 @@ public final class Fence {
                     + "setAutoCommit(false) first, and write on the same connection. In Spring, call it inside "
                     + "@Transactional, with DataSourceUtils.getConnection(dataSource).");
         }
-        boolean accepted = dialect == Dialect.MYSQL
-                ? raiseInMySql(connection, key, token)
-                : raiseMark(connection, dialect, key, token) > 0;
-        if (!accepted) {
-            throw new StaleToken(key, token);
+        var check = new FenceCheck(connection, key, token);
+        switch (dialect) {
+            case POSTGRESQL -> check.inPostgres();
+            case MYSQL -> check.inMySql();
+            case SQLITE -> check.inSqlite();
         }
     }
 
@@ -141,30 +104,5 @@ public final class Fence {
             default -> throw new IllegalArgumentException(
                     "Fence.check works on PostgreSQL, MySQL, MariaDB and SQLite, but this database is " + product);
         };
-    }
-
-    /** Returns the count of affected rows. */
-    private static int raiseMark(Connection connection, Dialect dialect, Object key, long token) throws SQLException {
-        try (PreparedStatement statement = connection.prepareStatement(dialect.raiseMark)) {
-            statement.setObject(1, key);
-            statement.setLong(2, token);
-            return statement.executeUpdate();
-        }
-    }
-
-    /** Reads the mark back, because MySQL's count of rows is the same for a stale token and for a repeated one. */
-    private static boolean raiseInMySql(Connection connection, String key, long token) throws SQLException {
-        byte[] bytes = key.getBytes(StandardCharsets.UTF_8);
-        if (bytes.length > MYSQL_MAX_KEY_BYTES) { // Outside of strict mode, MySQL would cut it to another key.
-            throw new IllegalArgumentException(
-                    "the key has " + bytes.length + " bytes, and MySQL's table takes " + MYSQL_MAX_KEY_BYTES);
-        }
-        raiseMark(connection, Dialect.MYSQL, bytes, token);
-        try (PreparedStatement statement = connection.prepareStatement(READ_MARK_IN_MYSQL)) {
-            statement.setBytes(1, bytes);
-            try (ResultSet mark = statement.executeQuery()) {
-                return mark.next() && mark.getLong(1) == token;
-            }
-        }
     }
 }
