@@ -210,6 +210,16 @@ while _thread._count():
 
         asyncio.run(main())
 
+    def test_blocked_runtime_starts_no_work_after_a_close(self):
+        async def main():
+            acquiring = self.locks.lock(self.key).acquire_async()
+            if answer := acquiring.send(None):
+                await asyncio.wait([answer])
+            self.locks.close()
+            self.assertRaises(tl.NotHeld, acquiring.send, None)
+
+        asyncio.run(main())
+
     def test_fake_clocks(self):
         program = """
 import asyncio

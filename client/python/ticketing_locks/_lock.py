@@ -200,12 +200,14 @@ class Lock:
         return handle
 
     def _accept_grant(self) -> None:
-        """Raises an error if the lease has ended before the caller could go on, as in a blocked event loop."""
+        """Raises an error if the lock has ended before its caller could go on, as in a blocked event loop."""
         claim, now = self._claim, clock()
-        if now < claim.deadline:
+        if claim.left(now):
             self.token = claim.token
         elif claim.has_reached_limit(now):
             raise not_held(claim.key, f"the lead was lost: {claim.limit_reason()}")
+        elif now < claim.deadline:
+            raise not_held(claim.key, "the lock has ended before the work could start")
         else:
             raise Unknown(f"{claim.key}: granted, but the lease ended before the work could start; ask again")
 
