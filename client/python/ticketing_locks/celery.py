@@ -64,14 +64,17 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
     locks: Locks = Locks()
 
     def __new__(cls, *args: Any, **kwargs: Any) -> Any:
-        """Sets the task up. __init__ cannot, because the subclasses in Celery's manual do not call it."""
+        """Does what must happen even if a subclass's __init__ does not call super(), as in Celery's manual."""
         task = super().__new__(cls)
-        if task._is_built_in():
-            return task
-        check_options(task, gets_call_unchanged=sum("__call__" in vars(base) for base in cls.__mro__) == 2)
-        if cls.__call__ is not LockedTask.__call__:
+        if cls.__init__ is not LockedTask.__init__:
+            task._check_options()
+        if cls.__call__ is not LockedTask.__call__ and not task._is_built_in():
             task.run = task._guarded_run()
         return task
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._check_options()
 
     @property
     def lock(self) -> Lock:
@@ -90,6 +93,11 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
                 return self._finished(super().__call__(*args, **kwargs)) if leads else None
             finally:
                 _called.reset(earlier)
+
+    def _check_options(self) -> None:
+        if not self._is_built_in():
+            callers = [base for base in type(self).__mro__ if "__call__" in vars(base)]
+            check_options(self, gets_call_unchanged=callers == [LockedTask, Task])
 
     def _is_built_in(self) -> bool:
         """Celery derives its own tasks, such as those of a chord, from the app's `task_cls`. None may be skipped."""
