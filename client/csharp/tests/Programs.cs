@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
@@ -34,13 +35,18 @@ static class Programs
         try
         {
             var wait = Environment.GetEnvironmentVariable("WAIT") is { } seconds ? Seconds(int.Parse(seconds)) : Wait;
-            new Locks().Acquire(Key, wait, Lease);
+            Locks.Create(new LocksOptions { Log = PrintWarning }).Acquire(Key, wait, Lease);
             Console.WriteLine("granted");
         }
         catch (LockException error)
         {
             Console.WriteLine(error.Message);
         }
+    }
+
+    static void PrintWarning(TraceLevel level, string message)
+    {
+        if (level == TraceLevel.Warning) Console.WriteLine(message);
     }
 
     static void StartChild()

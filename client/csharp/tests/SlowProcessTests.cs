@@ -6,24 +6,21 @@ namespace Ticketing.Tests;
 /// <summary>The first connection of a process that gets little of a processor.</summary>
 static class SlowProcessTests
 {
-    // The relay takes one connection only, so the client must not give up its first dial.
-    public static async Task APauseInTheHandshakeIsNotBlamedOnTheServer()
+    // The relay ends the first connection, as a server does after 5 s. The program would print a failed dial.
+    public static void APauseInTheHandshakeIsNotBlamedOnTheServer()
     {
         using var relay = new TcpListener(IPAddress.Loopback, 0);
         relay.Start();
-        var variables = Rig.StartTlsServer();
-        var address = IPEndPoint.Parse(variables["TICKETING_ADDRS"]);
+        var variables = new Rig("native").Variables;
         variables["TICKETING_ADDRS"] = relay.LocalEndpoint.ToString();
         var program = Rig.StartProgram("lock", variables);
-        using var client = await relay.AcceptTcpClientAsync();
-        relay.Stop();
-        Rig.Signal(program.Id, Rig.Stop);
-        await Task.Delay(Seconds(5.5));
+        using (relay.AcceptTcpClient())
+        {
+            Rig.Signal(program.Id, Rig.Stop);
+            Thread.Sleep(Seconds(5.5));
+        }
         Rig.Signal(program.Id, Rig.Continue);
-        using var server = new TcpClient();
-        await server.ConnectAsync(address);
-        _ = client.GetStream().CopyToAsync(server.GetStream());
-        _ = server.GetStream().CopyToAsync(client.GetStream());
+        _ = ForwardAsync(relay);
         Rig.Finish(program, "granted");
     }
 
@@ -40,5 +37,17 @@ static class SlowProcessTests
             Thread.Sleep(5);
         }
         Rig.Finish(program, "granted");
+    }
+
+    static async Task ForwardAsync(TcpListener relay)
+    {
+        while (true)
+        {
+            using var client = await relay.AcceptTcpClientAsync();
+            using var server = new TcpClient();
+            await server.ConnectAsync(IPEndPoint.Parse(Rig.Address));
+            var (near, far) = (client.GetStream(), server.GetStream());
+            await Task.WhenAny(near.CopyToAsync(far), far.CopyToAsync(near));
+        }
     }
 }
