@@ -122,6 +122,25 @@ var mutants = []mutant{
 	{"does not wait for a release that is overtaken",
 		"releases", "OVERTAKE_PATIENCE = 0.25", "OVERTAKE_PATIENCE = 0",
 		"a release that is overtaken", "does not wait 0.25 s"},
+	{"releases in its exit handler",
+		"notes", "wire.encode_release_at_close(", "wire.encode_release(",
+		"an exit", "at its exit"},
+	{"sends a release at close to any server",
+		"notes", "if not route.releases_at_close:", "if False:",
+		"an exit at an older server", "has not said"},
+	{"forgets its lead at an exit",
+		"notes", "for grant in grants)", `for grant in grants if b"#" not in grant.key_bytes)`,
+		"an exit", "but not"},
+	{"ends its connection before its process",
+		"network", "        if unsent:\n", "        if self.connection.has_notes:\n" +
+			"            self.socket.send(unsent); self.socket.shutdown(1); __import__('time').sleep(5)\n" +
+			"        elif unsent:\n",
+		"an exit", "while its process still runs"},
+	{"sends close_notify at an exit",
+		"network", "        output.clear()\n", "        output.clear()\n        if self.connection.has_notes:\n" +
+			"            with __import__('contextlib').suppress(OSError): self._tls._ssl.unwrap()\n" +
+			"            unsent += self._tls._outgoing.read()\n",
+		"an exit over TLS", "sends close_notify"},
 
 	{"gives up as a standby when one node refuses it",
 		"lead", " and self.broker.router.refused_everywhere()", "",
@@ -215,6 +234,9 @@ func TestFaultsAreFound(t *testing.T) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, m := range mutants {
+		if !isChosen(t, m.in) {
+			continue
+		}
 		driver := m.write(t)
 		all.Go(func() {
 			faults, _ := judge(t, cases[m.in], driver)

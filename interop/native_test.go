@@ -37,13 +37,9 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 		}
 	}, command...)
 	judge(t, func(tr *trial) { cases = append(cases, featureCases(askFeatures(tr))...) }, command...)
-	chosen, err := regexp.Compile(os.Getenv("CASES"))
-	if err != nil {
-		t.Fatalf("CASES: %v", err)
-	}
 	var all sync.WaitGroup
 	for _, c := range cases {
-		if !chosen.MatchString(c.name) {
+		if !isChosen(t, c.name) {
 			continue
 		}
 		all.Go(func() {
@@ -55,6 +51,15 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 	}
 	all.Wait()
 	return faults
+}
+
+// isChosen reports whether the pattern in CASES, if there is one, matches the name of a case.
+func isChosen(t *testing.T, name string) bool {
+	matches, err := regexp.MatchString(os.Getenv("CASES"), name)
+	if err != nil {
+		t.Fatalf("CASES: %v", err)
+	}
+	return matches
 }
 
 // TestNativeClient judges the command that stands behind the flags. interop/judge gives it.
