@@ -1,6 +1,7 @@
 //! What the native transport, the pipe and the stand-in have in common.
 
 use crate::claim::{Awaited, Claim};
+use crate::terms::Terms;
 use crate::Error;
 use std::sync::Arc;
 
@@ -24,6 +25,9 @@ pub trait Backend: Send + Sync {
 
     /// Leaves a granted claim to its lease.
     fn leave(&self, claim: &Claim) -> Result<(), Error>;
+
+    /// Returns whether a claim of this backend holds the key. It is called only after a timeout.
+    fn holds(&self, terms: &Terms) -> bool;
 
     /// Blocks the thread until the claim has its answer or its outcome.
     fn block(&self, claim: &Claim, awaited: Awaited) {

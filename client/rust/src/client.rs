@@ -7,9 +7,8 @@ use crate::pipe::Pipe;
 use crate::settings::Settings;
 use crate::text::{clean_value, quote};
 use crate::waiting::locked;
-use crate::{forks, Error};
+use crate::{binary, forks, Error};
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
 const HAS_NATIVE: bool = cfg!(all(feature = "native", unix));
@@ -92,11 +91,12 @@ impl Drop for Client {
 
 fn open_transport(settings: &Settings) -> Result<Arc<dyn Backend>, Error> {
     settings.check_names().map_err(misconfigured)?;
+    settings.check_empty_values().map_err(misconfigured)?;
     let choice = settings.get("TICKETING_TRANSPORT").to_string_lossy().to_lowercase();
     let is_native = match clean_value(&choice) {
         "native" => true,
         "pipe" => false,
-        "auto" | "" => HAS_NATIVE && !finds_binary(settings),
+        "auto" | "" => HAS_NATIVE && !binary::is_installed(settings),
         other => return Err(misconfigured(format!("TICKETING_TRANSPORT={}: use native, pipe or auto", quote(other)))),
     };
     let log = Log::new(settings.logger.clone());
@@ -122,19 +122,4 @@ fn open_native(settings: &Settings, log: Log) -> Result<Arc<dyn Backend>, Error>
         let _ = writeln!(std::io::stderr(), "ticketing: {message}");
     }
     Ok(Arc::new(Pipe::new(settings.clone(), log)))
-}
-
-fn finds_binary(settings: &Settings) -> bool {
-    let path = settings.get("PATH");
-    let is_in_path = || !path.is_empty() && std::env::split_paths(&path).any(|at| is_program(&at.join("ticketing")));
-    !settings.get("TICKETING_BINARY").is_empty() || is_in_path()
-}
-
-fn is_program(path: &Path) -> bool {
-    let Ok(file) = path.metadata() else { return false };
-    #[cfg(unix)]
-    if std::os::unix::fs::MetadataExt::mode(&file) & 0o111 == 0 {
-        return false;
-    }
-    file.is_file()
 }

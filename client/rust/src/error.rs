@@ -6,11 +6,12 @@ use std::time::Duration;
 /// Why a lock was not taken, or was not held until its release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// Somebody else held the lock for all of the wait, and may for so long; zero: unknown.
+    /// Somebody held the lock for all of the wait, and may for so long; zero: unknown. The message says if that is
+    /// this client itself.
     Timeout(Duration),
     /// Not granted, for this reason: no server, no leader, or a limit.
     Busy(String),
-    /// Perhaps granted, and the answer was lost. Stay out, and ask again after so long.
+    /// Perhaps granted, and the answer was lost or came too late. Stay out, and ask again after so long.
     Unknown(Duration),
     /// The key, the wait or the lease is not allowed, for this reason.
     Invalid(String),
@@ -28,6 +29,19 @@ pub(crate) fn misconfigured(reason: impl fmt::Display) -> Error {
     Error::Busy(format!("{reason}{MISCONFIGURED}"))
 }
 
+/// Marks the time of a `Timeout` whose key this client holds itself. The variant has no room for another field, and
+/// the time of every other `Timeout` is whole milliseconds.
+const HELD_BY_ITSELF: Duration = Duration::from_nanos(1);
+
+fn whole_millis(time: Duration) -> Duration {
+    Duration::new(time.as_secs(), time.subsec_millis() * 1_000_000)
+}
+
+/// Returns the error for a wait that has ended while the key was held.
+pub(crate) fn timeout(left: Duration, is_held_by_itself: bool) -> Error {
+    Error::Timeout(whole_millis(left) + if is_held_by_itself { HELD_BY_ITSELF } else { Duration::ZERO })
+}
+
 impl Error {
     /// Returns whether this is a [`Error::Busy`] that trying again will not mend: the binary is missing, or a setting,
     /// the secret or a certificate is wrong.
@@ -41,9 +55,14 @@ impl std::error::Error for Error {}
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Error::Timeout(left) if *left == whole_millis(*left) + HELD_BY_ITSELF => {
+                write!(f, "this client holds the key itself, and locks are not reentrant")
+            }
             Error::Timeout(_) => write!(f, "somebody else holds the lock"),
             Error::Busy(reason) | Error::Invalid(reason) => write!(f, "{reason}"),
-            Error::Unknown(left) => write!(f, "perhaps granted, and the answer was lost; ask again after {left:?}"),
+            Error::Unknown(left) => {
+                write!(f, "perhaps granted, and the answer was lost or came too late; ask again after {left:?}")
+            }
             Error::NotHeld => write!(f, "the lease ended before the release"),
             Error::Unconfirmed => write!(f, "the release is not confirmed; the lease ends the lock"),
         }

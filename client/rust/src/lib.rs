@@ -31,6 +31,7 @@
 //! dependencies, and starts the program `ticketing` as a child process. The API is the same. See [`Transport`].
 
 mod backend;
+mod binary;
 mod builder;
 mod claim;
 mod client;

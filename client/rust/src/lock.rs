@@ -3,6 +3,7 @@
 use crate::backend::{Backend, Caller};
 use crate::claim::{new_id, Awaited, Claim, Event};
 use crate::client::Client;
+use crate::error::timeout;
 use crate::terms::Terms;
 use crate::Error;
 use std::fmt;
@@ -40,8 +41,18 @@ impl Request {
 
     fn answer(&mut self) -> Result<Lock, Error> {
         let mut lock = self.0.take().expect("a request has one answer");
-        lock.token = lock.claim.answer()?;
-        Ok(lock)
+        match lock.claim.answer() {
+            // The program was paused, or has let the request lie. Dropping the lock gives the grant back.
+            Ok(_) if lock.left().is_zero() => Err(Error::Unknown(Duration::ZERO)),
+            Ok(token) => {
+                lock.token = token;
+                Ok(lock)
+            }
+            Err(Error::Timeout(left)) => {
+                Err(timeout(left, lock.backend().is_some_and(|backend| backend.holds(&lock.claim.terms))))
+            }
+            Err(error) => Err(error),
+        }
     }
 }
 
@@ -58,6 +69,9 @@ impl Future for Request {
 }
 
 /// A lock or a lead that is held. It is given back when it is dropped, so keep it in a variable until the work is done.
+///
+/// A future that is dropped drops its lock, but does not stop a thread or a task that it has spawned, for example with
+/// `spawn_blocking`. Move the lock into the closure or the task that does the work.
 ///
 /// ```compile_fail
 /// #![deny(unused_must_use)]

@@ -4,6 +4,7 @@ use crate::backend::{Backend, Caller};
 use crate::claim::{Claim, Event, Outcome, Wakeup};
 use crate::client::Client;
 use crate::clock::{self, millis, Millis};
+use crate::terms::Terms;
 use crate::waiting::{locked, spawn};
 use crate::{Error, Locks};
 use std::collections::{HashMap, VecDeque};
@@ -161,6 +162,11 @@ impl Backend for Memory {
             holder.filter(|holder| holder.claim.id == claim.id).ok_or(Error::NotHeld)?.is_extended = false;
             Ok(())
         })
+    }
+
+    fn holds(&self, terms: &Terms) -> bool {
+        let slot = (terms.key.clone(), terms.is_lead);
+        locked(&self.0).queues.get(&slot).is_some_and(|queue| queue[0].claim.holds(terms))
     }
 }
 

@@ -96,7 +96,8 @@ impl Locks {
     /// Does what [`Locks::once`] does, for async code.
     ///
     /// If the future is dropped before the job has started, the round is given back. After that, dropping the future
-    /// counts as a failure of the job.
+    /// counts as a failure of the job, and ends the protection of [`OnceOptions::no_overlap`] even if a thread that the
+    /// job has spawned still works. For blocking work, call [`Locks::once`] inside `spawn_blocking` instead.
     pub async fn once_async<E: From<Error>, Job: Future<Output = Result<(), E>>>(
         &self,
         name: &str,
@@ -251,7 +252,9 @@ impl OnceCall<'_> {
     async fn finish(&mut self) -> bool {
         let mut was_lost = false;
         if let Some(lead) = self.held.name_lead.take() {
-            was_lost = lead.release_async().await == Err(Error::NotHeld);
+            // After the death of `ticketing pipe` the job was told to stop, although the release is only unconfirmed.
+            let was_stopped = lead.left().is_zero();
+            was_lost = lead.release_async().await == Err(Error::NotHeld) || was_stopped;
         }
         if !self.keeps_round {
             for slot in [&mut self.held.round_lead, &mut self.held.round_lock] {

@@ -1,12 +1,14 @@
 //! The transport that runs `ticketing pipe` as a child process. writing-a-client.md describes its lines.
 
 use crate::backend::{Backend, Caller};
+use crate::binary;
 use crate::claim::{new_id, Awaited, Claim, Event, Outcome};
 use crate::clock::{self, Millis};
 use crate::error::misconfigured;
 use crate::forks::{ClosedAtFork, Slot};
 use crate::log::{Level, Log};
 use crate::settings::Settings;
+use crate::terms::Terms;
 use crate::waiting::{locked, spawn, thread_waker};
 use crate::Error;
 use std::collections::HashMap;
@@ -54,8 +56,9 @@ impl Pipe {
 
     /// Starts a child for its first claim. That claim hears of it if the child fails, however early.
     fn start_child(&self, claim: &Arc<Claim>) -> Result<Arc<Process>, Error> {
-        let named = self.settings.get("TICKETING_BINARY");
-        let program = if named.is_empty() { "ticketing".into() } else { named };
+        let name = binary::name(&self.settings);
+        let program = binary::find(&self.settings)
+            .ok_or_else(|| spawn_failure(&name.to_string_lossy(), &ErrorKind::NotFound.into()))?;
         let mut child = Command::new(&program)
             .arg("pipe")
             .envs(self.settings.variables.iter().map(|(name, value)| (name, value)))
@@ -109,6 +112,11 @@ impl Backend for Pipe {
             return Err(too_old());
         }
         process.say(&format!("leave {}\n", claim.id)).then_some(()).ok_or(Error::NotHeld)
+    }
+
+    fn holds(&self, terms: &Terms) -> bool {
+        let process = locked(&self.process).clone();
+        process.is_some_and(|process| locked(&process.book).claims.values().any(|(claim, _)| claim.holds(terms)))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The settings that a program has given. They go before the environment variables of the same names.
 
 use crate::log::Logger;
+use crate::text::clean_value;
 use std::ffi::{OsStr, OsString};
 
 /// The variables of a client, without their prefix TICKETING_.
@@ -16,6 +17,17 @@ pub const NAMES: [&str; 10] = [
     "TLS_CLIENT_CERT",
     "TLS_CLIENT_KEY",
 ];
+
+/// The variables that protect a client. Those in one entry can take each other's place.
+const PROTECTIONS: [&[&str]; 4] = [
+    &["TICKETING_TLS_CA"],
+    &["TICKETING_TLS_CLIENT_CERT"],
+    &["TICKETING_TLS_CLIENT_KEY"],
+    &["TICKETING_TOKEN", "TICKETING_TOKEN_FILE"],
+];
+
+const NO_NAMESPACES: &str =
+    "Ticketing has no namespaces. Put a prefix in the key, such as \"staging/\", or run a separate server or cluster.";
 
 #[derive(Clone, Default)]
 pub struct Settings {
@@ -34,26 +46,40 @@ impl Settings {
     pub fn check_names(&self) -> Result<(), String> {
         self.variables.iter().try_for_each(|(name, value)| check(name, value))
     }
+
+    /// Refuses an empty setting that would turn off the TLS or the secret that the environment has set.
+    pub fn check_empty_values(&self) -> Result<(), String> {
+        let is_filled = |value: OsString| !clean_value(&value.to_string_lossy()).is_empty();
+        for names in PROTECTIONS {
+            let inherited = names.iter().find(|name| std::env::var_os(name).is_some_and(is_filled));
+            if let Some(name) = inherited.filter(|_| !names.iter().any(|name| is_filled(self.get(name)))) {
+                return Err(format!("an empty setting would turn off the variable {name}: fill it in, or omit it"));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Refuses a name that was meant to be one of ours. Other variables, such as PATH, pass.
 fn check(name: &str, value: &OsStr) -> Result<(), String> {
     let upper = name.to_uppercase();
-    let advice = match meant(&upper) {
-        Some(right) => format!("TICKETING_{right}"),
+    let letters: String = upper.chars().filter(char::is_ascii_uppercase).collect();
+    let word = letters.trim_start_matches("TICKETING");
+    let advice = match meant(word) {
+        Some(right) if name == format!("TICKETING_{right}") => return Ok(()),
+        Some(right) => format!("use TICKETING_{right}"),
+        None if matches!(word.trim_start_matches("KEY"), "NAMESPACE" | "PREFIX") => NO_NAMESPACES.into(),
         None if name == upper || name.ends_with("_proxy") => return Ok(()),
-        None => "a variable such as TICKETING_ADDRS or TICKETING_TOKEN".into(),
+        None => "use a variable such as TICKETING_ADDRS or TICKETING_TOKEN".into(),
     };
-    if name == advice || std::env::var_os(name).is_some_and(|inherited| inherited == value) {
+    if std::env::var_os(name).is_some_and(|inherited| inherited == value) {
         return Ok(());
     }
-    Err(format!("unknown setting {name:?}: use {advice}"))
+    Err(format!("unknown setting {name:?}: {advice}"))
 }
 
-/// Returns the one of `NAMES` that a name in upper case stands for.
-fn meant(name: &str) -> Option<&'static str> {
-    let letters: String = name.chars().filter(char::is_ascii_uppercase).collect();
-    let word = letters.trim_start_matches("TICKETING");
+/// Returns the one of `NAMES` that a word of capital letters stands for.
+fn meant(word: &str) -> Option<&'static str> {
     match word.trim_end_matches(['E', 'S']) {
         "ADDR" | "HOST" | "SERVER" | "ENDPOINT" | "URL" => Some("ADDRS"),
         "SECRET" | "PASSWORD" => Some("TOKEN"),

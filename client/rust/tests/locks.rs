@@ -45,7 +45,7 @@ fn child_dies() {
 
 #[test]
 fn no_child() {
-    let settings = [("TICKETING_TRANSPORT", "pipe"), ("TICKETING_BINARY", ""), ("PATH", "")];
+    let settings = [("TICKETING_TRANSPORT", "pipe"), ("TICKETING_BINARY", ""), ("PATH", "/nowhere")];
     let Some(Error::Busy(text)) = acquire(&Locks::with_settings(&settings), "k").err() else { panic!("not busy") };
     assert!(text.starts_with("ticketing: "), "{text}");
 }
@@ -65,6 +65,9 @@ fn wrong_words() {
         ("adress", "TICKETING_ADDRS"),
         ("password", "TICKETING_TOKEN"),
         ("tlsCa", "TICKETING_TLS_CA"),
+        ("namespace", "no namespaces"),
+        ("key_prefix", "no namespaces"),
+        ("TICKETING_NAMESPACE", "no namespaces"),
     ] {
         let locks = Locks::with_settings(&[("TICKETING_BINARY", FAKE), (wrong, "secret")]);
         let error = acquire(&locks, "token-1").unwrap_err();

@@ -298,7 +298,7 @@ fn fake_clocks() {
         let lock = acquire_briefly(&connect(transport), key);
         let (tell, ended) = mpsc::channel();
         lock.on_end(move || tell.send(()).unwrap());
-        thread::sleep(SECOND);
+        thread::sleep(3 * SECOND);
         assert_eq!(lock.left(), Duration::ZERO);
         ended.recv().unwrap();
         assert_eq!(lock.release(), Err(Error::NotHeld));
@@ -306,7 +306,7 @@ fn fake_clocks() {
 }
 
 fn acquire_briefly(locks: &Locks, key: &str) -> Lock {
-    locks.acquire(key, WAIT, SECOND).unwrap()
+    locks.acquire(key, WAIT, 3 * SECOND).unwrap()
 }
 
 static FROZEN: AtomicBool = AtomicBool::new(false);

@@ -27,6 +27,7 @@ use crate::clock::{self, Millis};
 use crate::error::misconfigured;
 use crate::log::Log;
 use crate::settings::Settings;
+use crate::terms::Terms;
 use crate::waiting::{locked, spawn};
 use crate::Error;
 use std::collections::HashMap;
@@ -145,6 +146,10 @@ impl Backend for Native {
         let is_left = state.broker.leave(claim.id, now);
         self.0.finish(state, now);
         is_left.then_some(()).ok_or(Error::NotHeld)
+    }
+
+    fn holds(&self, terms: &Terms) -> bool {
+        locked(&self.0.state).claims.values().any(|claim| claim.holds(terms))
     }
 
     fn block(&self, claim: &Claim, awaited: Awaited) {

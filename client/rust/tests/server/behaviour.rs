@@ -21,6 +21,26 @@ fn waiters_are_served_in_order() {
     });
 }
 
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_timeout_says_if_this_client_holds_the_key() {
+    everywhere(|locks, key| {
+        let _held = locks.acquire(key, WAIT, LEASE).unwrap();
+        let error = locks.acquire(key, SECOND / 20, LEASE).unwrap_err();
+        assert!(matches!(error, Error::Timeout(_)) && error.to_string().contains("not reentrant"), "{error}");
+    });
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_request_that_is_awaited_after_its_lease_gives_no_lock() {
+    everywhere(|locks, key| {
+        let request = locks.request(key, WAIT, SECOND);
+        let _rival = locks.acquire(key, WAIT, LEASE).unwrap();
+        assert!(matches!(request.wait(), Err(Error::Unknown(_))));
+    });
+}
+
 /// The number of callers changes all the time, so the native transport goes back and forth between its ways to read.
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
@@ -52,7 +72,7 @@ fn threads_exclude_each_other() {
 #[ignore = "needs a server: client/test rust runs it"]
 fn a_lease_ends() {
     everywhere(|locks, key| {
-        let (lock, (tell, ended)) = (locks.acquire(key, WAIT, SECOND).unwrap(), mpsc::channel());
+        let (lock, (tell, ended)) = (locks.acquire(key, WAIT, 3 * SECOND).unwrap(), mpsc::channel());
         lock.on_end(move || tell.send(()).unwrap());
         let _next = locks.acquire(key, WAIT, LEASE).unwrap();
         assert_eq!(lock.left(), NOW);

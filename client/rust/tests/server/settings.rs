@@ -56,7 +56,7 @@ fn a_logger_that_blocks_or_panics_costs_no_lock() {
             panic!("the logger panics");
         };
         let (locks, name) = (Locks::builder().transport(transport).logger(logger).build().unwrap(), new_key());
-        let _limited = locks.lead_with_limit(&name, WAIT, LEASE, SECOND / 10).unwrap();
+        let _limited = locks.lead_with_limit(&name, WAIT, LEASE, 3 * SECOND).unwrap();
         let _next = locks.lead(&name, WAIT, LEASE).unwrap();
         drop(resume);
         assert_eq!(messages.recv_timeout(WAIT).unwrap().0, Level::Info);

@@ -70,7 +70,7 @@ fn dropped_futures_leave_no_lock_behind() {
 fn the_end_of_a_lease_wakes_every_task() {
     everywhere(|locks, key| {
         one_thread().block_on(async {
-            let lock = locks.request(key, WAIT, SECOND).await.unwrap();
+            let lock = locks.request(key, WAIT, 3 * SECOND).await.unwrap();
             for watcher in [tokio::spawn(lock.ended()), tokio::spawn(lock.ended())] {
                 timeout(WAIT, watcher).await.unwrap().unwrap();
                 assert_eq!(lock.left(), NOW);
@@ -82,6 +82,25 @@ fn the_end_of_a_lease_wakes_every_task() {
             assert!(timeout(SECOND / 20, &mut watcher).await.is_err());
             drop(lock);
             timeout(WAIT, watcher).await.unwrap().unwrap();
+        });
+    });
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_lock_that_was_moved_into_blocking_work_outlasts_a_timeout() {
+    everywhere(|locks, key| {
+        one_thread().block_on(async {
+            let (finish, pause) = std::sync::mpsc::channel::<()>();
+            let lock = locks.request(key, WAIT, LEASE).await.unwrap();
+            let work = tokio::task::spawn_blocking(move || {
+                let _ = pause.recv();
+                lock.release()
+            });
+            assert!(timeout(SECOND / 20, work).await.is_err());
+            assert!(matches!(locks.request(key, SECOND / 20, LEASE).await, Err(Error::Timeout(_))));
+            drop(finish);
+            locks.request(key, WAIT, LEASE).await.unwrap().release_async().await.unwrap();
         });
     });
 }
@@ -103,6 +122,22 @@ fn a_panic_counts_as_a_failure() {
         assert!(catch_unwind(|| locks.once::<Error>(name, options, |_| panic!("the job panics"))).is_err());
         eventually(|| locks.once(name, options, succeed).unwrap());
     });
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_job_that_its_pipe_has_stopped_is_no_success() {
+    let (tell, messages) = std::sync::mpsc::channel();
+    let logger = move |_, message: &str| drop(tell.send(message.to_owned()));
+    let locks = Locks::builder().transport(Transport::Pipe).logger(logger).build().unwrap();
+    let result = locks.once(&new_key(), round(0).no_overlap(true), |run| {
+        let message = messages.recv_timeout(WAIT).unwrap();
+        let pid = message.strip_prefix("started `ticketing pipe` as process ").unwrap();
+        assert!(std::process::Command::new("kill").args(["-9", pid]).status().unwrap().success());
+        eventually(|| run.left().is_zero());
+        Ok(())
+    });
+    assert_eq!(result, Err(Error::NotHeld));
 }
 
 #[test]

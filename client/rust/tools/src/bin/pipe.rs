@@ -52,12 +52,12 @@ struct Failure(String);
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         Failure(match &error {
-            Error::Timeout(left) => format!("timeout {}", show(*left)),
+            Error::Timeout(left) => format!("timeout {} {error}", show(*left)),
             Error::Unknown(left) => format!("unknown {}", show(*left)),
             Error::Busy(reason) if error.is_misconfigured() => format!("busy misconfigured {reason}"),
             Error::Busy(reason) => format!("busy temporary {reason}"),
             Error::Invalid(reason) => format!("invalid {reason}"),
-            Error::NotHeld => "not-held".into(),
+            Error::NotHeld => format!("not-held {error}"),
             Error::Unconfirmed => "unconfirmed".into(),
         })
     }
@@ -273,7 +273,7 @@ fn main() {
                 }
             }
             Ok(Input::Woken(id)) => driver.poll(&id),
-            Ok(Input::End) => return,
+            Ok(Input::End) => std::process::exit(0),
             Err(_) => {}
         }
         if looked_at.elapsed() >= LOOK_AT_LEADS_EVERY {
