@@ -128,7 +128,7 @@ impl Driver {
             ("time", _, Some(run)) => say!("{id} time {}", show(run.left())),
             ("leave", Some(lock), _) => lock.leave_to_lease().map(|()| say!("{id} left"))?,
             ("release", Some(_), _) | ("finish" | "fail", _, Some(_)) => state.verdict = Some(verb.into()),
-            ("release" | "leave", ..) => say!("{id} not-held"),
+            ("release" | "leave" | "time", ..) => say!("{id} not-held"),
             _ => say!("{id} invalid unknown verb"),
         }
         Ok(())
