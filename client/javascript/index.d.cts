@@ -23,7 +23,7 @@ export class Locks {
   /**
    * Waits for the lock, calls `work` while it is held, releases it, and returns what `work` returned. Rejects as
    * {@link acquire} does, and with {@link NotHeld} if the lease ended before `work` did. If `work` returns a
-   * generator, whose body would run after the release, it rejects with a TypeError.
+   * generator or an unread stream, which would run after the release, it rejects with a TypeError.
    */
   request<T>(key: string, options: LockOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>
   request<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>
@@ -184,13 +184,13 @@ export class LockError extends Error {
   /** The error behind this one, if there is any, such as that of a refused connection. */
   cause?: unknown
 }
-/** Somebody else held the lock for all of the wait. */
+/** Another caller held the lock for all of the wait. The message says if that caller uses the same client. */
 export class Timeout extends LockError {}
 /** Not granted: no server, no leader, or a limit. The message says why. */
 export class Busy extends LockError {}
 /** A wrong secret, certificate or setting, a missing binary, or a closed client. Asking again does not help. */
 export class Misconfigured extends Busy {}
-/** Perhaps granted, and the answer was lost. Stay out, and ask again after `left` seconds. */
+/** Perhaps granted, and the answer was lost or came too late. Stay out, and ask again after `left` seconds. */
 export class Unknown extends LockError {}
 /** The key or a time is not allowed. */
 export class Invalid extends LockError {}

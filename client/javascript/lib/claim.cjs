@@ -3,7 +3,7 @@
 
 const { events } = require('./builtins.cjs')
 const clock = require('./clock.cjs')
-const { NotHeld, Unconfirmed } = require('./errors.cjs')
+const { NotHeld, Timeout, Unconfirmed, Unknown, timedOut } = require('./errors.cjs')
 const { Lock } = require('./lock.cjs')
 const { LeaseSignal } = require('./signal.cjs')
 const timers = require('./timers.cjs')
@@ -15,12 +15,17 @@ const LOST_LEAD_GRACE_MS = 1000
 
 const ignore = () => {}
 
+/** Grants reach their callers one after the other, because one caller may block until the next lease has ended. */
+let handOvers = Promise.resolve()
+
 /** Claim listens to the transport, and keeps the state that a Lock shows. */
 class Claim {
   /** The caller's work is running under this lock. */
   working = false
   /** The lock was left to its lease and its block has ended, so it must not keep the program running. */
   isUnattended = false
+  /** The caller has read that no time is left. */
+  hasToldEnd = false
   /** Its place in Claims, or -1. */
   place = -1
 
@@ -91,12 +96,19 @@ class Claim {
 
   /** @param {unknown} reason */
   #cancel(reason) {
-    this.refused(reason)
+    this.#fail(reason)
     this.#handle.cancel()
   }
 
-  /** @param {unknown} error */
+  /** @param {Error} error */
   refused(error) {
+    const isOwnLock = error instanceof Timeout && this.#claims.holds(this)
+    const reason = 'this client holds the key itself, and locks are not reentrant'
+    this.#fail(isOwnLock ? timedOut(this.#request.key, error.left, reason) : error)
+  }
+
+  /** @param {unknown} error */
+  #fail(error) {
     if (this.#phase !== 'waiting') return
     this.#claims.delete(this)
     this.#endWait('cancelled')
@@ -114,7 +126,27 @@ class Claim {
     this.#endWait('held')
     this.#deadline = deadline
     if (this.#request.limit < Infinity) this.#startLimit(earliestGrant)
-    this.#resolve(new Lock(this, this.#request.key, token))
+    this.#claims.noteGrant()
+    const handOver = () => { handOvers = handOvers.then(() => this.#handOver(token)) }
+    if (!this.#request.isLead || !this.#claims.needsRealTime) return handOver()
+    // Winning a lead releases a key. A TLS socket takes no further write in this turn of the event loop, so a caller
+    // that exited at once could not have its lead released.
+    timers.keepAlive(1)
+    timers.after(0, () => {
+      timers.keepAlive(-1)
+      handOver()
+    })
+  }
+
+  /**
+   * Gives the lock to its caller, unless it has ended already. A limit below 1 s may end before any grant can arrive.
+   * @param {bigint} token
+   */
+  #handOver(token) {
+    const { key, limit } = this.#request
+    if (this.left() > 0 || limit < 1) return this.#resolve(new Lock(this, key, token))
+    this.#giveBack()
+    this.#reject(new Unknown(`${key}: the lock ended before the work could start; ask again`, { cause: this.#loss }))
   }
 
   /** @param {number | undefined} earliestGrant */
@@ -168,10 +200,11 @@ class Claim {
 
   get #outlastsClient() { return this.#phase === 'held' && this.#isLeft && this.#claims.isClosed }
 
-  /** Makes the lock end for whoever asks next. The program is exiting, so its listeners are not called unasked. */
-  expire() {
-    if (!this.#leaving) this.#deadline = -Infinity
-  }
+  /** A lock and a lead of the same name do not exclude each other. No key contains a space. */
+  get slot() { return this.#request.isLead ? `lead ${this.#request.key}` : this.#request.key }
+
+  /** Unlike `left`, this runs none of the program's listeners. */
+  get isHeld() { return this.#phase === 'held' && clock.now() < this.#deadline }
 
   /** Returns the seconds for which the lock is still held. It notices the end of the lease. */
   left() {
@@ -222,7 +255,12 @@ class Claim {
 
   /** Ends a callback or an `await using`. It releases the lock, unless that was left to its lease. */
   endBlock() {
-    return this.#leaving ? this.#endBlockAfter(this.#leaving) : this.release()
+    const ending = this.#leaving ? this.#endBlockAfter(this.#leaving) : this.release()
+    // The child process has ended. A plain lock then lasts for its lease, which harms only work that has stopped.
+    const mayHaveStopped = this.#request.isLead || this.#signal || this.hasToldEnd
+    if (!(this.#loss instanceof Unconfirmed && mayHaveStopped)) return ending
+    const error = new NotHeld(`${this.#request.key}: the lock was lost before the release`, { cause: this.#loss.cause })
+    return ending.catch(() => Promise.reject(error))
   }
 
   /** @param {Promise<void>} leaving */

@@ -8,6 +8,8 @@ class Claims {
   isClosed = false
   /** @type {Claim[]} */
   #list = []
+  /** @type {Map<string, Claim> | undefined} The holders by slot. A timeout makes it, and the next grant drops it. */
+  #holders
 
   /**
    * @param {import('./log.cjs').Log} log of the client
@@ -34,15 +36,21 @@ class Claims {
     claim.place = -1
   }
 
+  noteGrant() { this.#holders = undefined }
+
+  /**
+   * Reports whether this client holds what a claim has waited for.
+   * @param {Claim} waiter
+   */
+  holds(waiter) {
+    this.#holders ??= new Map(this.#list.filter(claim => claim.isHeld).map(claim => [claim.slot, claim]))
+    return this.#holders.get(waiter.slot)?.isHeld ?? false
+  }
+
   /** @param {(key: string) => Error} refusal makes the error of a wait */
   close(refusal) {
     this.isClosed = true
     for (const claim of [...this.#list]) claim.close(refusal)
-  }
-
-  /** Marks the locks as ended that the transport has released at the program's exit. */
-  expire() {
-    for (const claim of this.#list) claim.expire()
   }
 }
 

@@ -61,9 +61,10 @@ class Unconfirmed extends LockError {
 /**
  * @param {string} key
  * @param {number} left seconds of the holder's lease
+ * @param {string} reason
  */
-function timedOut(key, left) {
-  return Object.assign(new Timeout(`${key}: somebody else holds the lock`), { left })
+function timedOut(key, left, reason = 'somebody else holds the lock') {
+  return Object.assign(new Timeout(`${key}: ${reason}`), { left })
 }
 
 /**

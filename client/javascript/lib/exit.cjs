@@ -1,4 +1,5 @@
-// Runs actions when the thread exits, after the program's own exit handlers: those may still work under a lock.
+// Runs actions when the thread exits, after the program's own exit handlers. Those may still leave a lock to its lease,
+// and a release at close cannot be withdrawn.
 'use strict'
 
 /**

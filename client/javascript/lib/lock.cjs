@@ -25,7 +25,11 @@ class Lock {
     this.token = token
   }
 
-  get left() { return this.#claim.left() }
+  get left() {
+    const left = this.#claim.left()
+    if (left === 0) this.#claim.hasToldEnd = true
+    return left
+  }
 
   get signal() { return this.#claim.signal() }
 
@@ -46,7 +50,7 @@ class Lock {
     let result
     try {
       result = await work(lock)
-      refuseGenerator(result)
+      refuseLazyResult(result)
     } catch (error) { // It matters more than what becomes of the lock.
       await lock.#claim.endBlock().catch(ignore)
       throw error
@@ -57,15 +61,38 @@ class Lock {
 }
 
 /**
- * The body of a generator runs only when it is iterated, which would be after the release. Compilers make generators
- * of plain objects, so this goes by the methods.
+ * A generator, an iterator helper or an unread stream does its work only when it is consumed, which would be after the
+ * release. Compilers make generators of plain objects, so this goes by the members.
  * @param {unknown} result
  */
-function refuseGenerator(result) {
-  if (typeof result !== 'object' || result === null || !('next' in result)) return
-  if (!['next', 'return', 'throw'].every(name => typeof Reflect.get(result, name) === 'function')) return
-  throw new TypeError('the work returned a generator, whose body would run after the release: iterate it inside the ' +
-    'work, or call acquire and release inside the generator')
+function refuseLazyResult(result) {
+  if (typeof result !== 'object' || result === null) return
+  if (isGenerator(result)) {
+    throw new TypeError('the work returned a generator, whose body would run after the release: iterate it inside ' +
+      'the work, or call acquire and release inside the generator')
+  }
+  if (isUnreadStream(result)) {
+    throw new TypeError('the work returned a stream, which would be read after the release: read it inside the work, ' +
+      'or call acquire and release around its use')
+  }
+}
+
+/**
+ * The iterator of an array or a Map has no `return`, and computes nothing.
+ * @param {object} result
+ */
+function isGenerator(result) {
+  return 'next' in result && typeof result.next === 'function' && 'return' in result &&
+    typeof result.return === 'function'
+}
+
+/**
+ * A socket or an HTTP message is read from another program, so its work is not what the lock protects.
+ * @param {object} result
+ */
+function isUnreadStream(result) {
+  if (!('readableFlowing' in result) || 'write' in result || 'headers' in result) return false
+  return result.readableFlowing === null && Reflect.get(result, 'readable') === true
 }
 
 /**
@@ -76,4 +103,4 @@ function throwIfNotHeld(error) {
   if (error instanceof NotHeld) throw error
 }
 
-module.exports = { Lock, asyncDispose, refuseGenerator }
+module.exports = { Lock, asyncDispose, refuseLazyResult }

@@ -1,7 +1,6 @@
 // The public classes, and the choice of a transport.
 'use strict'
 
-const { fs, path } = require('./builtins.cjs')
 const { Claim } = require('./claim.cjs')
 const { Claims } = require('./claims.cjs')
 const clock = require('./clock.cjs')
@@ -12,7 +11,7 @@ const { Memory } = require('./memory.cjs')
 const { Native } = require('./native.cjs')
 const { runOnce } = require('./once.cjs')
 const { readSettings } = require('./options.cjs')
-const { Pipe } = require('./pipe.cjs')
+const { Pipe, findInPath } = require('./pipe.cjs')
 const { makeRequest } = require('./request.cjs')
 const { cleanValue } = require('./settings/values.cjs')
 const timers = require('./timers.cjs')
@@ -141,7 +140,7 @@ class Locks {
     if (this.#claims.isClosed) throw closed(key)
     if (clock.isFaked() && this.#claims.needsRealTime) throw new Misconfigured(`${key}: ${clock.FAKED}`)
     if (!this.#transport) {
-      this.#transport = openTransport(this.#environment, this.#claims)
+      this.#transport = openTransport(this.#environment, this.#claims.log)
       dropped.register(this, this.#transport, this)
     }
     new Claim(this, this.#claims, this.#transport, request, signal, resolve, reject)
@@ -163,38 +162,22 @@ class MemoryLocks extends Locks {
 
 /**
  * @param {Environment} environment
- * @param {Claims} claims
+ * @param {import('./log.cjs').Log} log
  * @returns {Transport}
  */
-function openTransport(environment, claims) {
+function openTransport(environment, log) {
   const choice = cleanValue(environment.TICKETING_TRANSPORT)
   const named = cleanValue(environment.TICKETING_BINARY)
   switch (choice.toLowerCase()) {
     case 'native':
-      return new Native(environment, claims)
+      return new Native(environment, log)
     case 'pipe':
-      return new Pipe(environment, claims.log)
+      return new Pipe(environment, log)
     case 'auto':
     case '':
-      return named || isInPath(environment) ? new Pipe(environment, claims.log) : new Native(environment, claims)
+      return named || findInPath('ticketing', environment) ? new Pipe(environment, log) : new Native(environment, log)
   }
   throw new Misconfigured(`TICKETING_TRANSPORT=${JSON.stringify(choice)}: use native, pipe or auto`)
-}
-
-/**
- * Reports whether `ticketing` is in the PATH. There is no such binary for Windows.
- * @param {Environment} environment
- */
-function isInPath({ PATH = '/usr/bin:/bin' }) {
-  return process.platform !== 'win32' && PATH.split(path.delimiter).some(folder => {
-    const file = path.join(folder, 'ticketing')
-    try {
-      fs.accessSync(file, fs.constants.X_OK)
-      return fs.statSync(file).isFile()
-    } catch {
-      return false
-    }
-  })
 }
 
 module.exports = { Locks, MemoryLocks }

@@ -6,6 +6,7 @@ const clock = require('./clock.cjs')
 const { Broker } = require('./core/broker.cjs')
 const { Lead } = require('./core/lead.cjs')
 const { Dialer } = require('./dial.cjs')
+const { Busy } = require('./errors.cjs')
 const { atExit } = require('./exit.cjs')
 const { checkTimes } = require('./request.cjs')
 const { readConfig } = require('./settings/config.cjs')
@@ -48,6 +49,8 @@ class Native {
   #timerAt = Infinity
   #isFlushDue = false
   #isClosed = false
+  /** The server has been asked to release the locks when the connection ends. */
+  #isExiting = false
   /** @type {(() => void) | undefined} Set by close, which takes effect when the last requests are answered. */
   #onClosed
   /** When close stops waiting for those answers. */
@@ -56,10 +59,10 @@ class Native {
 
   /**
    * @param {import('./transport.cjs').Environment} environment
-   * @param {import('./claims.cjs').Claims} claims
+   * @param {import('./log.cjs').Log} log
    */
-  constructor(environment, claims) {
-    this.#log = claims.log
+  constructor(environment, log) {
+    this.#log = log
     this.#config = readConfig(environment)
     const { addresses, unknownVariables } = this.#config
     if (unknownVariables.length > 0 && !hasWarned) {
@@ -68,7 +71,7 @@ class Native {
     }
     this.#broker = new Broker(addresses, random, clock.now())
     this.#cancelAtExit = atExit(() => {
-      claims.expire()
+      this.#isExiting = true
       this.#broker.abandonAll(clock.now())
       this.#write(clock.now()) // Node hands the bytes to the kernel at once.
     })
@@ -127,9 +130,9 @@ class Native {
         releases.start(grant, clock.now(), outcome => {
           listener.ended(outcome, outcome === 'unconfirmed' ? routing.lastError : undefined)
         })
-        this.#flushSoon()
+        this.#flushReleases()
       },
-      leave: () => { grant.isLeft = true }
+      leave: () => this.#leave(terms.key, () => { grant.isLeft = true })
     }
   }
 
@@ -141,13 +144,33 @@ class Native {
     const lead = new Lead(this.#broker, terms, listener, clock.now())
     const end = () => {
       lead.end(clock.now())
-      this.#flushSoon()
+      this.#flushReleases()
     }
-    const leave = () => {
+    const leave = () => this.#leave(terms.key, () => {
       lead.leave(clock.now())
       this.#flushSoon()
-    }
+    })
     return { cancel: end, release: end, leave, obstacle: () => lead.obstacle() }
+  }
+
+  /**
+   * A release at close cannot be withdrawn.
+   * @param {string} key
+   * @param {() => void} leave
+   */
+  async #leave(key, leave) {
+    if (this.#isExiting) throw new Busy(`${key}: the program is exiting, and it is too late to leave it to its lease`)
+    leave()
+  }
+
+  /** A program that is exiting has no next turn of the event loop, so its releases are written at once. */
+  #flushReleases() {
+    const { releases, routing } = this.#broker
+    if (this.#isExiting && routing.route) {
+      releases.dispatch(routing.route, clock.now())
+      this.#write(clock.now())
+    }
+    this.#flushSoon()
   }
 
   /** Callers that run in one turn of the event loop share one write. */

@@ -4,7 +4,7 @@
 
 const clock = require('./clock.cjs')
 const { Busy, Misconfigured, NotHeld, Timeout, Unknown } = require('./errors.cjs')
-const { Lock, refuseGenerator } = require('./lock.cjs')
+const { Lock, refuseLazyResult } = require('./lock.cjs')
 const { makeRequest } = require('./request.cjs')
 const { Round, limitUntil } = require('./round.cjs')
 const timers = require('./timers.cjs')
@@ -142,7 +142,7 @@ class OnceCall {
     if (lead?.left === 0) throw new Busy(this.#describeFailure('the lead of its name was lost before it could start'))
     const job = this.#job
     this.#keepsRound = !this.#options.releaseOnFailure
-    refuseGenerator(await job(makeRun(this.#name, this.#round, lock, lead)))
+    refuseLazyResult(await job(makeRun(this.#name, this.#round, lock, lead)))
     this.#keepsRound = true
   }
 

@@ -1,7 +1,7 @@
 // The transport through a child process, `ticketing pipe`. docs/reference/writing-a-client.md describes its lines.
 'use strict'
 
-const { childProcess, readline } = require('./builtins.cjs')
+const { childProcess, fs, path, readline } = require('./builtins.cjs')
 const clock = require('./clock.cjs')
 const { Busy, Invalid, Misconfigured, answerLost, timedOut } = require('./errors.cjs')
 const { ADVICE_TO_LEAD } = require('./request.cjs')
@@ -27,6 +27,7 @@ const SHORTAGES = ['EAGAIN', 'EMFILE', 'ENFILE', 'ENOMEM']
 const LAST_LINES_MS = 1000
 /** The ID of the question for the features. Those of requests start at 1. */
 const FEATURES_ID = '0'
+const ADVICE_TO_INSTALL = 'install ticketing, set TICKETING_BINARY, or set TICKETING_TRANSPORT=native'
 
 class Pipe {
   #environment
@@ -91,13 +92,12 @@ class Child {
    * @param {Log} log
    */
   constructor(environment, log) {
-    const program = cleanPath(environment.TICKETING_BINARY) || 'ticketing'
+    const program = locate(cleanPath(environment.TICKETING_BINARY) || 'ticketing', environment)
     this.#log = log
     this.#process = childProcess.spawn(program, ['pipe'], { env: environment, stdio: ['pipe', 'pipe', 'inherit'] })
     this.#process.on('error', (/** @type {NodeJS.ErrnoException} */ error) => {
       if (SHORTAGES.includes(error.code ?? '')) return this.#over(Busy, error.message, error)
-      this.#over(Misconfigured,
-        `${error.message}: install ticketing, set TICKETING_BINARY, or set TICKETING_TRANSPORT=native`, error)
+      this.#over(Misconfigured, `${error.message}: ${ADVICE_TO_INSTALL}`, error)
     })
     this.#process.on('exit', (code, signal) => {
       this.alive = false
@@ -163,7 +163,11 @@ class Child {
     this.#write(`${isLead ? 'lead' : 'acquire'} ${id} ${times} ${key}${suffix}\n`, error => {
       if (!error || !this.#greeted) return
       this.alive = false
-      if (this.#entries.delete(id) && entry.phase === 'waiting') askAgain()
+      try {
+        if (this.#entries.delete(id) && entry.phase === 'waiting') askAgain()
+      } catch (failure) { // The binary has gone too.
+        entry.listener.refused(/** @type {Error} */ (failure))
+      }
     })
   }
 
@@ -292,6 +296,38 @@ class Child {
 }
 
 /**
+ * Searches the PATH. It skips empty and relative entries: a file in the current folder may be anybody's, and the child
+ * gets the secret. There is no binary for Windows.
+ * @param {string} name
+ * @param {Environment} environment
+ */
+function findInPath(name, { PATH = '/usr/bin:/bin' }) {
+  if (process.platform === 'win32') return undefined
+  const folders = PATH.split(path.delimiter).filter(folder => path.isAbsolute(folder))
+  return folders.map(folder => path.join(folder, name)).find(isProgram)
+}
+
+/** @param {string} file */
+function isProgram(file) {
+  try {
+    fs.accessSync(file, fs.constants.X_OK)
+    return fs.statSync(file).isFile()
+  } catch {
+    return false
+  }
+}
+
+/**
+ * @param {string} program a path, or a name in the PATH
+ * @param {Environment} environment
+ */
+function locate(program, environment) {
+  const file = path.basename(program) === program ? findInPath(program, environment) : program
+  if (file) return file
+  throw new Misconfigured(`${program} is in no absolute folder of the PATH: ${ADVICE_TO_INSTALL}`)
+}
+
+/**
  * Returns a time before which the child has not granted a lead with a limit. The child does not say when it did, but
  * its first deadline is at most a lease or the limit later. The child rounds that deadline down to a millisecond.
  * @param {Entry} entry
@@ -316,4 +352,4 @@ function refusal({ key, lease, isLead }, outcome, detail) {
   return new (detail.includes('authentication failed') ? Misconfigured : Busy)(`${key}: ${detail}`)
 }
 
-module.exports = { Pipe }
+module.exports = { Pipe, findInPath }

@@ -4,6 +4,7 @@
 const { Invalid } = require('./errors.cjs')
 const { quote } = require('./settings/quoting.cjs')
 const { nearest } = require('./settings/spelling.cjs')
+const { refuseNamespace } = require('./settings/variables.cjs')
 
 /** @typedef {import('./transport.cjs').Request} Request */
 /** @typedef {{ wait?: number, lease?: number, limit?: number, signal?: AbortSignal }} Options */
@@ -80,6 +81,7 @@ function checkOptions(options, known, example) {
   if ('aborted' in options) throw new TypeError('give an AbortSignal as an option: { signal }')
   for (const name in options) {
     if (Object.hasOwn(known, name)) continue
+    refuseNamespace(name)
     const names = Object.keys(known)
     const meant = names.find(option => known[option].test(name)) ?? nearest(name, names)
     const advice = meant ? `use "${meant}"` : `the options are ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`

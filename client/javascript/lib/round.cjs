@@ -12,6 +12,8 @@ const MAX_NAME_BYTES = 100
 const START_OF_YEAR_10000_MS = 253_402_300_800_000
 /** A timer can fire slightly early, and would then name the previous round. */
 const MAX_ALLOWANCE_MS = 1000
+/** What date libraries give for a month. Twelve of them are their year. */
+const AVERAGE_MONTH_SECONDS = 2_629_746
 
 /** What other libraries call each option. */
 const OTHER_WORDS = {
@@ -64,6 +66,10 @@ function checkOnceOptions(options) {
   checkType('releaseOnFailure', options.releaseOnFailure, 'boolean')
   if (!(Number.isInteger(round) && round >= 1 && round <= MAX_LIMIT_SECONDS)) {
     throw new Invalid(`a round of ${round}: want whole seconds, from 1 to ${MAX_LIMIT_SECONDS} (366 days)`)
+  }
+  if (round % AVERAGE_MONTH_SECONDS === 0) {
+    throw new Invalid(`a round of ${round}: months and years differ in length, so some runs would be skipped: ` +
+      'use a round of one day or less')
   }
   if (window !== undefined && !(window >= 1 && window <= 250)) {
     throw new Invalid(`a window of ${window}: want 1 to 250 seconds`)

@@ -1,5 +1,6 @@
 // What is special to the API in JavaScript, on both transports and the stand-in. The shared suite has the rest.
 import assert from 'node:assert/strict'
+import { PassThrough, Readable } from 'node:stream'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Invalid, Locks, NotHeld, Timeout, Unconfirmed } from 'ticketing-locks'
@@ -26,11 +27,15 @@ const cases = {
     function* rows() { yield assert.fail() }
     async function* pages() { yield assert.fail() }
     const compiled = { next: assert.fail, return: assert.fail, throw: assert.fail }
-    for (const work of [rows, pages, () => rows(), async () => pages(), () => compiled]) {
+    const helper = { next: assert.fail, return: assert.fail } // as from `rows().map(...)`
+    for (const work of [rows, pages, () => rows(), async () => pages(), () => compiled, () => helper]) {
       await assert.rejects(locks.request(key, work), /^TypeError: the work returned a generator/)
     }
     await assert.rejects(locks.lead(key, pages), TypeError)
-    for (const result of [[1].values(), { next: 'page-2' }, null]) {
+    await assert.rejects(locks.request(key, () => Readable.from(rows())), /^TypeError: the work returned a stream/)
+    const consumed = Readable.from([1])
+    await consumed.toArray()
+    for (const result of [[1].values(), { next: 'page-2' }, null, consumed, new PassThrough()]) {
       assert.equal(await locks.request(key, { wait: 0 }, () => result), result)
     }
   },
@@ -50,6 +55,8 @@ const cases = {
   },
   async 'values that a scenario cannot give'(locks, key) {
     await assert.rejects(locks.acquire('\ud83d'), Invalid)
+    await assert.rejects(locks.acquire(key, { namespace: 'staging' }), /Ticketing has no namespaces/)
+    await assert.rejects(locks.once(key, { round: 31_556_952 }, () => {}), /months and years differ in length/)
     await assert.rejects(locks.acquire(1234), /a key is a string, not 1234/)
     await assert.rejects(locks.acquire(key, { lease: NaN }), Invalid)
     await assert.rejects(locks.acquire(key, { signal: AbortSignal.abort() }), { name: 'AbortError' })
@@ -101,16 +108,15 @@ on(REAL, 'a limit is named in the error and the log', async ({ transport, key })
 test('a loss before the deadline is not taken for the limit', async () => {
   const transport = {
     start(request, listener) {
-      queueMicrotask(() => {
-        listener.granted(1n, clock.now() + 60_000, clock.now() - 100_000)
-        listener.ended('not-held')
-      })
+      queueMicrotask(() => listener.granted(1n, clock.now() + 60_000, clock.now() - 100_000))
+      this.listener = listener
       return { release() {} }
     }
   }
   const request = makeRequest('k', { limit: 100 }, true)
   const claims = new Claims(() => {}, false)
   const lead = await new Promise((resolve, reject) => new Claim({}, claims, transport, request, undefined, resolve, reject))
+  transport.listener.ended('not-held')
   assert.match(lead.signal.reason.message, /the lead was lost/)
 })
 

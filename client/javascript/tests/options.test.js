@@ -50,11 +50,26 @@ describe('options', () => {
     assert.equal(readSettings({ token: inherited.token }, inherited).environment.TICKETING_TOKEN, inherited.token)
   })
 
+  test('an empty variable does not hide a secret or TLS of the environment', () => {
+    for (const name of ['TICKETING_TOKEN', 'TICKETING_TOKEN_FILE', 'TICKETING_TLS_CA', 'TICKETING_TLS_CLIENT_CERT']) {
+      assert.throws(() => readSettings({ [name]: '' }, { [name]: 'x' }), /is empty/)
+      readSettings({ [name]: '' }, {})
+    }
+    readSettings({ TICKETING_TOKEN: token, TICKETING_TOKEN_FILE: '' }, { TICKETING_TOKEN_FILE: 'x' })
+  })
+
   test('a bad option is refused, and its value is not shown', () => {
     for (const [options, words] of [
       [{ tokenfile: token }, /unknown option "tokenfile": use tokenFile/],
       [{ loger: console }, /use logger/],
       [{ retries: 3 }, /unknown/],
+      [{ namespace: 'staging' }, /Ticketing has no namespaces/],
+      [{ keyPrefix: 'staging' }, /Ticketing has no namespaces/],
+      [{ TICKETING_PREFIX: 'staging' }, /Ticketing has no namespaces/],
+      [{ tlsCa: '' }, /tlsCa is empty/],
+      [{ tlsClientKey: ' ' }, /tlsClientKey is empty/],
+      [{ token: '' }, /token is empty/],
+      [{ tokenFile: '' }, /tokenFile is empty/],
       [{ addrs: '' }, /address is empty/],
       [{ addrs: [] }, /address is empty/],
       [{ addrs: [undefined] }, /addrs is a string/],

@@ -11,8 +11,8 @@ import { ALL, REAL, environmentOf, expectFree, observer, on, open } from './tran
 /** Defines `rival()` in a module. It blocks, and says whether another process can take the lock. */
 const RIVAL = `
   import { spawnSync } from 'node:child_process'
-  const rival = () => {
-    const { status } = spawnSync(process.env.TICKETING_BINARY, ['lock', '--wait', '300ms', key, '--', 'true'])
+  const rival = (wait = '300ms') => {
+    const { status } = spawnSync(process.env.TICKETING_BINARY, ['lock', '--wait', wait, key, '--', 'true'])
     return { 0: 'free', 75: 'held' }[status]
   }
 `
@@ -78,15 +78,25 @@ describe('exit', { concurrency: 4 }, () => {
     await expectFree(key)
   })
 
-  on(['native'], 'code that runs after the release sees that the lock has ended', async ({ run }) => {
-    const output = await run(`
-      const lock = await locks.acquire(key)
+  on(REAL, 'code that runs after all handlers still holds its lock, and can release it', async ({ run }) => {
+    const output = await run(`${RIVAL}
+      const lock = await locks.acquire(key, { lease: 250 })
       const { signal } = lock
       process.on('exit', async () => {
         await null
-        console.log(signal.aborted, lock.left, await lock.release().catch(error => error.name))
+        console.log(signal.aborted, lock.left > 0, rival())
+        lock.release()
+        console.log(rival('30s'))
       })`)
-    assert.equal(output, 'true 0 NotHeld')
+    assert.equal(output, 'false true held\nfree')
+  })
+
+  on(REAL, 'a handler can leave a lock to its lease', async ({ key, run }) => {
+    await run(`
+      const lock = await locks.acquire(key, { lease: 250 })
+      process.on('exit', () => lock.leaveToLease())
+      process.exit()`)
+    await assert.rejects(observer.acquire(key, { wait: 0.5 }), Timeout)
   })
 
   on(REAL, 'a listener for a lost lead does not hear of the exit', async ({ run }) => {
@@ -220,7 +230,33 @@ describe('close', { concurrency: true }, () => {
   })
 })
 
+describe('a child process that is killed', () => {
+  on(['pipe'], 'the end of the work tells of it', async ({ run }) => {
+    const output = await run(`
+      let pid
+      const logger = { debug() {}, warn() {}, info: line => { pid = /process (\\d+)/.exec(line)[1] } }
+      const work = ({ signal }) => new Promise(resolve => {
+        signal.onabort = resolve
+        process.kill(Number(pid), 'SIGKILL')
+      })
+      console.log(await new Locks({ logger }).lead(key, work).catch(error => error.name))`)
+    assert.equal(output, 'NotHeld')
+  })
+})
+
 describe('blocked runtime', { concurrency: true }, () => {
+  on(['memory'], 'no work starts under a lease that other work has used up', async ({ run }) => {
+    const output = await run(`
+      const standIn = new (await import('ticketing-locks')).MemoryLocks()
+      const outcomes = await Promise.allSettled([
+        standIn.request('slow', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1100)),
+        standIn.request('short', { lease: 1 }, () => console.log('started')),
+        standIn.acquire('other', { lease: 1 })
+      ])
+      console.log(...outcomes.map(outcome => outcome.reason?.name))`)
+    assert.equal(output, 'undefined Unknown Unknown')
+  })
+
   // Each question has a lock of its own, because the first one that notices the end would answer for the others.
   const program = method => `
     const client = process.env.TICKETING_TRANSPORT === 'memory'

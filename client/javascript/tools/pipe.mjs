@@ -27,7 +27,7 @@ const roundDown = seconds => (Math.floor(seconds * 1000) / 1000).toFixed(3)
 function describe(error) {
   if (error === CANCELLED) return 'cancelled'
   if (error === FAILED) return 'failed'
-  if (error instanceof Timeout) return `timeout ${error.left.toFixed(3)}`
+  if (error instanceof Timeout) return `timeout ${error.left.toFixed(3)} ${error.message}`
   if (error instanceof Unknown) return `unknown ${error.left.toFixed(3)}`
   if (error instanceof NotHeld) return `not-held ${error.message}`
   if (error instanceof Unconfirmed) return 'unconfirmed'

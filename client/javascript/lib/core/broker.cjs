@@ -130,12 +130,12 @@ class Broker {
   }
 
   /**
-   * Encodes the release of everything, because the program ends.
+   * Withdraws what waits, and has what is held released when the connection ends, because the program ends.
    * @param {number} now
    */
   abandonAll(now) {
     this.acquires.abandonAll(now)
-    this.releases.startAll(now)
+    this.releases.releaseAllAtClose(now)
     this.dispatch(now)
   }
 
@@ -178,6 +178,8 @@ class Broker {
       case Op.RELEASED:
       case Op.NOT_HELD:
         return this.releases.answer(session, reply, now)
+      case Op.NOTED:
+        return
       case Op.MOVED:
         return this.routing.moved(session, reply.text, reply.token, now)
       case Op.PONG:

@@ -114,12 +114,14 @@ class Releases {
   }
 
   /**
-   * Gives back every grant that is not left to its lease, because the program ends.
+   * Asks the server to release the grants when the connection ends, because the program ends. Without a server that
+   * can do that, they are left to their leases. Releases that wait for a retry become due.
    * @param {number} now
    */
-  startAll(now) {
+  releaseAllAtClose(now) {
+    const { route } = this.#broker.routing
     for (const grant of this.#held.values()) {
-      if (!grant.isLeft) this.start(grant, now, undefined)
+      if (route?.readsReleaseAtClose && !grant.isLeft) route.out.releaseAtClose(grant, grant.key, grant.token)
     }
     for (const release of this.#unsent) release.retryAt = now
   }

@@ -14,6 +14,7 @@ class Session {
   /** Acquires without an answer. */
   inFlight = 0
   readsAge = false
+  readsReleaseAtClose = false
   longestLeaseMs = MAX_LEASE_MS
   /** Pings for features without an answer. No acquire is sent while there are any. */
   featurePings = 0
@@ -47,6 +48,7 @@ class Session {
   takeFeatures(features) {
     this.featurePings = Math.max(0, this.featurePings - 1)
     this.readsAge = (features & 1n) === 1n
+    this.readsReleaseAtClose = (features & 2n) === 2n
     this.longestLeaseMs = Number(features >> 32n) || MAX_LEASE_MS
   }
 

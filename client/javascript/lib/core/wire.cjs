@@ -21,8 +21,9 @@ const FEATURES_OWNER = { high: -1, low: -1 }
 const NO_OWNER = { high: 0, low: 0 }
 
 const Op = Object.freeze({
-  ACQUIRE: 0x41, RELEASE: 0x52, PING: 0x50,
-  GRANTED: 0x41, TIMEOUT: 0x54, RELEASED: 0x52, NOT_HELD: 0x4e, BUSY: 0x42, ERROR: 0x45, MOVED: 0x4d, PONG: 0x50
+  ACQUIRE: 0x41, RELEASE: 0x52, RELEASE_AT_CLOSE: 0x43, PING: 0x50,
+  GRANTED: 0x41, TIMEOUT: 0x54, RELEASED: 0x52, NOT_HELD: 0x4e, BUSY: 0x42, ERROR: 0x45, MOVED: 0x4d, PONG: 0x50,
+  NOTED: 0x43
 })
 
 /** The names of the codes of B and E. */
@@ -59,6 +60,16 @@ class Encoder {
    */
   release(owner, key, token) {
     const at = this.#begin(Op.RELEASE, owner, key, 0)
+    this.#buffer.writeBigUInt64BE(token, at + 16)
+  }
+
+  /**
+   * @param {Owner} owner
+   * @param {string} key
+   * @param {bigint} token
+   */
+  releaseAtClose(owner, key, token) {
+    const at = this.#begin(Op.RELEASE_AT_CLOSE, owner, key, 0)
     this.#buffer.writeBigUInt64BE(token, at + 16)
   }
 
@@ -156,7 +167,7 @@ class Reply {
  */
 function isWellFormed(op, textBytes, code) {
   switch (op) {
-    case Op.GRANTED: case Op.RELEASED: case Op.TIMEOUT: case Op.NOT_HELD: case Op.PONG:
+    case Op.GRANTED: case Op.RELEASED: case Op.TIMEOUT: case Op.NOT_HELD: case Op.PONG: case Op.NOTED:
       return textBytes === 0 && code === 0
     case Op.BUSY:
       return textBytes === 0

@@ -29,6 +29,9 @@ const KNOWN_VARIABLES = new Set([...CLIENT_VARIABLES, ...prefixed(`
 
 const OTHER_WORDS_FOR_ADDRS = /^TICKETING_(ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?)$/i
 
+const WORDS_FOR_NAMESPACE = /(name_?space|prefix)$/i
+const SECRETS = prefixed('TOKEN TOKEN_FILE')
+
 /**
  * Returns the inherited environment with a program's settings over it. It throws if a setting is misspelled.
  * @param {Environment | string | string[]} settings
@@ -48,7 +51,33 @@ function makeEnvironment(settings, inherited) {
     if (value !== undefined && value !== inherited[name]) checkSettingName(name)
     environment[name] = value === undefined || value === null ? undefined : String(value)
   }
+  checkEmptySettings(environment, inherited)
   return environment
+}
+
+/**
+ * Refuses an empty setting that hides a secret or a TLS setting of the environment. A secret that is given in one way
+ * may hide the other way.
+ * @param {Environment} environment
+ * @param {Environment} inherited
+ */
+function checkEmptySettings(environment, inherited) {
+  const hasSecret = SECRETS.some(name => trim(environment[name] ?? '') !== '')
+  for (const name of CLIENT_VARIABLES) {
+    const protects = name.startsWith(`${PREFIX}TLS_`) || (SECRETS.includes(name) && !hasSecret)
+    const isEmpty = environment[name] !== undefined && cleanValue(environment[name]) === ''
+    if (protects && isEmpty && cleanValue(inherited[name]) !== '') {
+      throw new TypeError(`${name} is empty, and would hide the value in the environment: ` +
+        'give it a value, or leave it out')
+    }
+  }
+}
+
+/** @param {string} name of an unknown option or setting */
+function refuseNamespace(name) {
+  if (!WORDS_FOR_NAMESPACE.test(name)) return
+  throw new TypeError(`unknown option ${quote(name)}. Ticketing has no namespaces. Put a prefix in the key, such as ` +
+    '"staging/", or run a separate server or cluster.')
 }
 
 /**
@@ -65,6 +94,7 @@ function checkSettingName(name) {
   if (/^TICKETING_(SECRET|PASSWORD|AUTH)$/.test(full)) meant ??= `${PREFIX}TOKEN`
   meant ??= nearest(full, CLIENT_VARIABLES)
   if (!isOurs && (name === name.toUpperCase() || (name.includes('_') && !meant))) return
+  refuseNamespace(name)
   const advice = meant ? `use ${meant}` : `the settings are ${CLIENT_VARIABLES.join(', ')}`
   throw new TypeError(`unknown setting ${quote(name)}: ${advice}`)
 }
@@ -103,4 +133,4 @@ function trimNames(environment) {
   return Object.fromEntries(entries.map(([name, value]) => [trim(name), environment[trim(name)] ?? value]))
 }
 
-module.exports = { KNOWN_VARIABLES, makeEnvironment, checkVariableNames, trimNames }
+module.exports = { KNOWN_VARIABLES, makeEnvironment, checkVariableNames, refuseNamespace, trimNames }
