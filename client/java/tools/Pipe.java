@@ -239,7 +239,7 @@ final class Pipe {
         if (error instanceof CancellationException || error instanceof InterruptedException) {
             return "cancelled";
         } else if (error instanceof LockException.Timeout timeout) {
-            return "timeout " + seconds(timeout.left());
+            return "timeout " + seconds(timeout.left()) + " " + error.getMessage();
         } else if (error instanceof LockException.Unknown unknown) {
             return "unknown " + seconds(unknown.left());
         } else if (error instanceof LockException.NotHeld) {

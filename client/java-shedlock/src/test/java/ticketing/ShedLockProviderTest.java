@@ -115,10 +115,19 @@ class ShedLockProviderTest {
     void aLateUnlockLeavesTheNextHolderAlone() throws Exception {
         try (var log = new LogRecords()) {
             var first = provider.lock(task("t", ofMillis(50), ZERO)).orElseThrow();
-            log.await("still running after its lockAtMostFor");
+            log.await("t: the task is still running after its lockAtMostFor");
             provider.lock(task("t", ofDays(1), ZERO)).orElseThrow();
             first.unlock();
             assertHeld("t");
+        }
+    }
+
+    @Test
+    void aWarningNamesTheTaskAndNotItsHash() throws Exception {
+        try (var log = new LogRecords()) {
+            provider.lock(task("daily mail", ofMillis(50), ZERO)).orElseThrow();
+            String message = log.await("still running after its lockAtMostFor").getMessage();
+            assertTrue(message.startsWith("daily mail: "), message);
         }
     }
 
@@ -175,15 +184,37 @@ class ShedLockProviderTest {
     }
 
     @Test
-    void aShutdownLeavesOtherLocksToTheirLeases() throws Exception {
-        provider.lock(task("finished", ofDays(1), ofDays(1))).orElseThrow().unlock();
-        provider.lock(task("running", ofSeconds(3), ZERO)).orElseThrow();
+    void aShutdownLeavesALongLockAtLeastForToItsLease() {
+        provider.lock(task("t", ofDays(1), ofDays(1))).orElseThrow().unlock();
         provider.close();
         locks.close();
-        assertHeld("finished");
-        assertHeld("running");
-        other.lead("running", ofSeconds(10));
+        assertHeld("t");
         assertThrows(IllegalStateException.class, () -> provider.lock(task("t", ofDays(1), ZERO)));
+    }
+
+    @Test
+    void aTaskThatOutlastsTheShutdownKeepsItsLockAndItsClient() throws Exception {
+        var lock = provider.lock(task("t", ofSeconds(3), ZERO)).orElseThrow();
+        provider.close();
+        locks.close();
+        lock = lock.extend(ofDays(1), ZERO).orElseThrow();
+        assertThrows(LockException.Timeout.class, () -> other.lead("t", ofSeconds(4))); // The lease is 3 s.
+        lock.unlock();
+        other.lead("t", ZERO);
+        assertThrows(IllegalStateException.class, () -> locks.acquire("k", ZERO));
+    }
+
+    @Test
+    void bothTimesHoldForATaskThatOutlastsTheShutdown() throws Exception {
+        long began = System.nanoTime();
+        var finishes = provider.lock(task("finishes", ofDays(1), ofDays(1))).orElseThrow();
+        provider.lock(task("hangs", ofSeconds(6), ZERO)).orElseThrow();
+        provider.close();
+        assertTrue(System.nanoTime() - began >= ofSeconds(5).toNanos());
+        locks.close();
+        finishes.unlock();
+        other.lead("hangs", ofSeconds(20));
+        assertHeld("finishes");
     }
 
     @Test
@@ -220,8 +251,8 @@ class ShedLockProviderTest {
     void aHolderAfterAnOutageIsAWarning() throws Exception {
         try (var log = new LogRecords()) {
             var held = afterAnOutage(claim -> claim.refuse(Refusal.timeout(20 * Clock.SECOND)));
-            assertFalse(held.lock(task("t", ofDays(1), ZERO)).isPresent());
-            log.await("may be an earlier attempt");
+            assertFalse(held.lock(task("daily mail", ofDays(1), ZERO)).isPresent());
+            assertTrue(log.await("may be an earlier attempt").getMessage().startsWith("daily mail: "));
         }
     }
 

@@ -42,7 +42,7 @@ class ShedLockSpringTest {
 
     @Test
     void theApplicationRunsItsTaskOnceInEachTickWhileTheClusterLeaderIsKilled() throws Exception {
-        Map<String, String> settings = cluster.start(folder.resolve("cluster"));
+        Map<String, String> settings = cluster.start(folder.resolve("cluster"), Duration.ofSeconds(25));
         compileApplication();
         for (String transport : List.of("native", "pipe", "native")) {
             start(settings, transport);

@@ -1,11 +1,15 @@
 package ticketing;
 
 import java.io.BufferedReader;
+import java.io.File;
+import java.io.FileNotFoundException;
 import java.io.IOException;
 import java.io.Writer;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
@@ -27,7 +31,8 @@ final class Child {
     /** {@code onExit} gets null if the process had greeted, and else why it did not start. */
     Child(String program, Map<String, String> settings, Background background, Consumer<String> onLine,
             BiConsumer<Child, Refusal> onExit) throws IOException {
-        ProcessBuilder builder = new ProcessBuilder(program, "pipe").redirectError(ProcessBuilder.Redirect.INHERIT);
+        ProcessBuilder builder = new ProcessBuilder(locate(program), "pipe");
+        builder.redirectError(ProcessBuilder.Redirect.INHERIT);
         builder.environment().putAll(settings);
         process = start(builder);
         tooOld = Refusal.misconfigured(program + " is too old for once, leaveToLease and the limit of a lead: "
@@ -42,6 +47,19 @@ final class Child {
             background.log(name + " has ended with exit code " + awaitExit());
         });
         reader.start();
+    }
+
+    /**
+     * Searches the PATH of this process. It skips empty and relative entries: a file in the current folder may be
+     * anybody's, and the child gets the secret.
+     */
+    static Optional<String> findInPath(String name) {
+        return Arrays.stream(System.getenv().getOrDefault("PATH", "/bin:/usr/bin").split(File.pathSeparator))
+                .filter(folder -> new File(folder).isAbsolute())
+                .map(folder -> new File(folder, name))
+                .filter(file -> file.isFile() && file.canExecute())
+                .map(File::getPath)
+                .findFirst();
     }
 
     /**
@@ -102,6 +120,14 @@ final class Child {
         } finally {
             thread.setContextClassLoader(loader);
         }
+    }
+
+    private static String locate(String program) throws IOException {
+        if (program.contains(File.separator)) {
+            return program;
+        }
+        return findInPath(program).orElseThrow(
+                () -> new FileNotFoundException(Quoting.quote(program) + " is in no absolute folder of the PATH"));
     }
 
     private int awaitExit() {

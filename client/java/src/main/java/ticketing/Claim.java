@@ -22,6 +22,9 @@ final class Claim {
     /** A deadline from this moment on is the limit of the lead. The transport sets it before the grant. */
     volatile long limitAt = Clock.NEVER;
 
+    /** The JVM is exiting, and the server is asked to release the lock when the process has ended. */
+    volatile boolean releasesAtClose;
+
     /** Keeps the client from being cleaned up while its transport has this claim. */
     private final Object client;
 
@@ -83,6 +86,11 @@ final class Claim {
     /** Reports whether the lock has ended before its release. */
     boolean hasEnded(long now) {
         return left(now) == 0 && (overdue || endedEarly);
+    }
+
+    /** Reports whether this is the grant that a request with these terms would wait for. */
+    boolean blocks(Terms other, long now) {
+        return granted && terms.lead() == other.lead() && terms.key().equals(other.key()) && left(now) > 0;
     }
 
     /** Says why a lead has ended before its release. */

@@ -25,6 +25,7 @@ final class Core {
 
     final Alarm alarm = new Alarm();
     final Releases releases;
+    final ReleasesAtClose releasesAtClose;
     final Acquires acquires;
 
     private final Router router;
@@ -37,6 +38,7 @@ final class Core {
     Core(List<String> addresses, LongSupplier owners, RandomGenerator random, Consumer<String> log, long now) {
         router = new Router(addresses, alarm, random, log, now);
         releases = new Releases(router, alarm, answers);
+        releasesAtClose = new ReleasesAtClose(router, alarm);
         acquires = new Acquires(router, releases, alarm, answers, owners, random);
     }
 
@@ -60,6 +62,10 @@ final class Core {
     }
 
     void leaveToLease(Claim claim, long now) {
+        if (claim.releasesAtClose && claim.left(now) > 0) {
+            throw Refusal.busy("the JVM is exiting, and it is too late to leave the lock to its lease")
+                    .toException(claim.terms.key(), null);
+        }
         if (claim.leaveToLease(now)) {
             jobs.get(claim).leaveToLease(now);
             settle(now);
@@ -80,6 +86,27 @@ final class Core {
             jobs.get(claim).end(now);
         }
         settle(now);
+    }
+
+    /** Refuses every claim that is not granted. */
+    void endWaits(Refusal refusal, long now) {
+        for (Claim claim : List.copyOf(jobs.keySet())) {
+            if (!claim.isGranted()) {
+                claim.refuse(refusal);
+                jobs.get(claim).end(now);
+            }
+        }
+        settle(now);
+    }
+
+    /** Has the server release the locks when the process has ended. Until then they are held, and leads go on. */
+    void releaseAllAtClose(long now) {
+        jobs.forEach((claim, job) -> {
+            if (claim.isGranted() && !claim.isLeftToLease()) {
+                claim.releasesAtClose = true;
+                job.releaseAtClose(now);
+            }
+        });
     }
 
     /** Answers the claims that are left when the client stops for good. */
@@ -136,6 +163,7 @@ final class Core {
         router.sweep(now);
         settle(now);
         releases.sweep(now);
+        releasesAtClose.sweep(now);
         acquires.sweep(now);
         settle(now);
         List.copyOf(jobs.values()).forEach(job -> job.sweep(now));
@@ -158,7 +186,7 @@ final class Core {
 
     /** Returns how many requests wait for a server's answer. */
     int inFlight() {
-        int count = releases.size();
+        int count = releases.size() + releasesAtClose.size();
         for (Session session : router.sessions()) {
             count += session.attempts.size();
         }
@@ -168,6 +196,10 @@ final class Core {
     /** Reports whether nothing is held, awaited or being given back. */
     boolean isIdle() {
         return jobs.isEmpty() && inFlight() == 0;
+    }
+
+    boolean holds(Terms terms, long now) {
+        return jobs.keySet().stream().anyMatch(claim -> claim.blocks(terms, now));
     }
 
     boolean isLockedOut() {
@@ -187,6 +219,7 @@ final class Core {
     private void handleReply(Session session, Wire.Reply reply, long now) throws ProtocolException {
         switch (reply.op()) {
             case 'R', 'N' -> releases.handleAnswer(session, reply, now);
+            case 'C' -> releasesAtClose.handleReply(session, reply);
             case 'M' -> router.moved(session, reply.text(), reply.token(), now);
             case 'P' -> {
                 if (reply.owner() == Wire.FEATURES_OWNER) {
@@ -207,7 +240,7 @@ final class Core {
             acquires.handleReply(attempt, reply, now);
         } else if (reply.owner() == 0) {
             throw new ProtocolException("the server says: " + reply.reason());
-        } else if (reply.op() == 'B' || reply.op() == 'E') {
+        } else if ((reply.op() == 'B' || reply.op() == 'E') && !releasesAtClose.handleReply(session, reply)) {
             releases.handleRefusal(session, reply, now);
         }
     }

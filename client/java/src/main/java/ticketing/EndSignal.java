@@ -2,7 +2,6 @@ package ticketing;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
@@ -15,19 +14,25 @@ final class EndSignal extends CompletableFuture<Void> {
     private static final long POLL = Clock.MILLISECOND / 20;
 
     private final Claim claim;
+    private final EndSignals siblings;
 
-    private EndSignal(Claim claim) {
+    EndSignal(Claim claim, EndSignals siblings) {
         this.claim = claim;
+        this.siblings = siblings;
     }
 
-    static EndSignal of(Claim claim, Executor callbacks) {
-        EndSignal signal = new EndSignal(claim);
-        if (claim.hasEnded(Clock.now())) {
-            signal.complete(null);
-        } else {
-            claim.ended.thenRunAsync(() -> signal.complete(null), callbacks);
-        }
-        return signal;
+    /** Every method that adds a stage to this future calls this one. */
+    @Override
+    public <U> CompletableFuture<U> newIncompleteFuture() {
+        siblings.keep(this);
+        return super.newIncompleteFuture();
+    }
+
+    /** Another future calls this before it depends on this one. */
+    @Override
+    public CompletableFuture<Void> toCompletableFuture() {
+        siblings.keep(this);
+        return this;
     }
 
     @Override

@@ -7,24 +7,22 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 
 /**
- * Releases the locks of the native transports when the JVM exits, unless a shutdown hook may still work under one.
+ * When the JVM exits, has the servers release the locks of the native transports as soon as the process has ended.
  *
- * <p>Shutdown hooks run side by side, so this one waits for the others. Java has no API for that, but the exiting
- * thread starts all hooks in some order, and then joins them in the same order. The earlier hooks have ended when it
- * joins this one. The later hooks are the threads that were made before this one was started, and started after it.
- *
- * <p>Whenever it cannot know that the work of the hooks is over, it leaves the locks to their leases.
+ * <p>That request cannot be withdrawn, and another shutdown hook may still leave a lock to its lease, or wait for a
+ * lock. Hooks run side by side, so this one waits for the others. Java has no API for that, but the exiting thread
+ * starts all hooks in some order, and then joins them in the same order. The earlier hooks have ended when it joins
+ * this one. The later hooks are the threads that were made before this one was started, and started after it.
  */
 final class ExitHook extends Thread {
     /** If the other hooks take longer, the locks are left to their leases. */
     private static final long PATIENCE = 60 * Clock.SECOND;
-    /** The JVM does not wait for work that a hook has handed to another thread, so this hook does so only briefly. */
-    private static final long HANDED_WORK_PATIENCE = 100 * Clock.MILLISECOND;
     private static final long POLL = 5 * Clock.MILLISECOND;
     /** All class loaders share a string literal, so copies of this library take turns by its monitor. */
     private static final Object ONE_PROBE_AT_A_TIME = "ticketing: one exit hook at a time probes the exiting thread";
 
     private static final Set<NativeTransport> TRANSPORTS = ConcurrentHashMap.newKeySet();
+    private static final Set<Link> LEFT_TO_KERNEL = ConcurrentHashMap.newKeySet();
     private static final ReentrantLock MUTEX = new ReentrantLock(); // guards installed
     private static ExitHook installed;
 
@@ -45,6 +43,11 @@ final class ExitHook extends Thread {
     /** The hook goes with the last transport, so that it does not keep the classes of an unloaded application. */
     static void remove(NativeTransport transport) {
         update(() -> TRANSPORTS.remove(transport));
+    }
+
+    /** Keeps a socket open until the process has ended, because its end releases locks. */
+    static void leaveToKernel(Link link) {
+        LEFT_TO_KERNEL.add(link);
     }
 
     private static void update(Runnable change) {
@@ -69,28 +72,30 @@ final class ExitHook extends Thread {
     public void start() {
         exiting = Thread.currentThread();
         firstLaterId = ProgramThreads.id(new Thread());
-        startedEarlier = ProgramThreads.list().keySet();
+        startedEarlier = ProgramThreads.list();
         super.start();
     }
 
     @Override
     public void run() {
         long giveUpAt = Clock.now() + PATIENCE;
-        if (await(this::isBeingJoined, giveUpAt)
-                && await(this::laterHooksHaveEnded, giveUpAt)
-                && await(this::handedWorkHasEnded, Clock.now() + HANDED_WORK_PATIENCE)) {
-            TRANSPORTS.forEach(NativeTransport::stop);
-            TRANSPORTS.forEach(NativeTransport::close);
+        if (!await(this::isBeingJoined, giveUpAt) || !await(this::laterHooksHaveEnded, giveUpAt)) {
+            return;
         }
+        if (!ProgramThreads.includeVirtualOnes()) { // They cannot be listed, and one may be a hook that still waits.
+            TRANSPORTS.forEach(NativeTransport::refuseWaits);
+        }
+        TRANSPORTS.forEach(NativeTransport::releaseAllAtClose);
+        await(() -> TRANSPORTS.stream().allMatch(NativeTransport::isReadyForExit), Clock.now() + Releases.PATIENCE);
     }
 
     /**
-     * Waits until the condition holds twice in a row. Returns false if it fails after giveUpAt, if nothing is left to
-     * release, or if the program has virtual threads: they cannot be listed, and one of them may be a hook.
+     * Waits until the condition holds twice in a row. Returns false if it fails after giveUpAt, or if nothing is left
+     * to release.
      */
     private static boolean await(BooleanSupplier condition, long giveUpAt) {
         boolean heldBefore = false;
-        while (!ProgramThreads.includeVirtualOnes() && !TRANSPORTS.stream().allMatch(NativeTransport::isIdle)) {
+        while (!TRANSPORTS.stream().allMatch(NativeTransport::isIdle)) {
             boolean holds = condition.getAsBoolean();
             if (holds && heldBefore) {
                 return true;
@@ -122,19 +127,7 @@ final class ExitHook extends Thread {
     }
 
     private boolean laterHooksHaveEnded() {
-        return ProgramThreads.list().keySet().stream()
+        return ProgramThreads.list().stream()
                 .noneMatch(thread -> ProgramThreads.id(thread) < firstLaterId && !startedEarlier.contains(thread));
-    }
-
-    /**
-     * A hook may have given a task to an executor, or have started a thread, without waiting for it. Such a thread is
-     * younger than both this hook and the exiting thread.
-     */
-    private boolean handedWorkHasEnded() {
-        long lastOldId = Math.max(ProgramThreads.id(this), ProgramThreads.id(exiting));
-        return ProgramThreads.list().entrySet().stream()
-                .filter(entry -> ProgramThreads.id(entry.getKey()) > lastOldId
-                        || ProgramThreads.isInExecutor(entry.getValue()))
-                .noneMatch(entry -> ProgramThreads.isAtWork(entry.getValue()));
     }
 }

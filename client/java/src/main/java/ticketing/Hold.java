@@ -44,6 +44,13 @@ final class Hold implements Job, Acquires.Caller, Releases.Listener {
     }
 
     @Override
+    public void releaseAtClose(long now) {
+        if (held != null) {
+            core.releasesAtClose.start(held, now);
+        }
+    }
+
+    @Override
     public void end(long now) {
         if (held != null && claim.isLeftToLease()) {
             held = null;

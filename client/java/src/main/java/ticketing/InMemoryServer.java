@@ -275,6 +275,11 @@ public final class InMemoryServer {
             release(claim, false);
         }
 
+        @Override
+        public boolean holds(Terms terms) {
+            return ask(() -> entries.keySet().stream().anyMatch(claim -> claim.blocks(terms, Clock.now())));
+        }
+
         /** The waiters go first, so that none of them gets the key of a holder. */
         @Override
         public void stop() {

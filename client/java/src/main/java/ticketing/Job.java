@@ -10,6 +10,9 @@ interface Job {
     /** Is told that its claim has just been left to its lease. */
     default void leaveToLease(long now) {}
 
+    /** Has its grant released when the process has ended. Its claim is granted, and is not left to its lease. */
+    void releaseAtClose(long now);
+
     /** Gives back what is held and not left to its lease, and withdraws what waits. It may be called again. */
     void end(long now);
 

@@ -115,6 +115,13 @@ final class Lead implements Job, Acquires.Caller {
     }
 
     @Override
+    public void releaseAtClose(long now) {
+        if (phase != Phase.ENDING) {
+            core.releasesAtClose.start(held, now);
+        }
+    }
+
+    @Override
     public void end(long now) {
         checkDeadline(now);
         if (phase == Phase.ENDING) {
@@ -188,6 +195,9 @@ final class Lead implements Job, Acquires.Caller {
         release(held, showsGap, now);
         held = next;
         at = 1 - at;
+        if (claim.releasesAtClose) {
+            releaseAtClose(now);
+        }
         askBy(next.deadline() - next.lease() * 2 / 3);
     }
 

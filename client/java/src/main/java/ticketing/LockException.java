@@ -26,10 +26,10 @@ public abstract sealed class LockException extends RuntimeException {
         return this;
     }
 
-    /** Somebody else held the lock for all of the wait. */
+    /** Another caller held the lock for all of the wait. The message says if that caller uses the same client. */
     public static final class Timeout extends LockException {
-        Timeout(String key, Duration left) {
-            super(key + ": somebody else holds the lock", left);
+        Timeout(String key, String reason, Duration left) {
+            super(key + ": " + reason, left);
         }
     }
 
@@ -47,10 +47,14 @@ public abstract sealed class LockException extends RuntimeException {
         }
     }
 
-    /** Perhaps granted, and the answer was lost. Stay out, and ask again after {@link #left()}. */
+    /** Perhaps granted, and the answer was lost or came too late. Stay out, and ask again after {@link #left()}. */
     public static final class Unknown extends LockException {
         Unknown(String key, Duration left) {
             super(key + ": perhaps granted, and the answer was lost; ask again after " + left.toMillis() + " ms", left);
+        }
+
+        Unknown(String key) {
+            super(key + ": the lease ended before the work could start; ask again", Duration.ZERO);
         }
 
         Unknown(String message, Unknown last) {

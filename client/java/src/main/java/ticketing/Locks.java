@@ -3,7 +3,9 @@ package ticketing;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
@@ -32,7 +34,9 @@ public final class Locks implements AutoCloseable {
     private final Supplier<Transport> opener;
     private final ReentrantLock mutex = new ReentrantLock(); // guards the opening and closing of the transport
     private volatile Transport transport;
-    private boolean closed;
+    private volatile boolean closed;
+    /** How much work of keepOpenUntil has not completed. */
+    private int postponements;
 
     /** Takes all settings from the environment. */
     public Locks() {
@@ -54,10 +58,12 @@ public final class Locks implements AutoCloseable {
      * Takes settings from the environment, too.
      *
      * @param settings go before environment variables of the same names, such as TICKETING_ADDRS and TICKETING_TOKEN
-     * @throws IllegalArgumentException if the name of a setting is misspelled
+     * @throws IllegalArgumentException if the name of a setting is misspelled, or an empty value would hide a secret
+     *     or a TLS setting of the environment
      */
     public Locks(Map<String, String> settings) {
         Variables.checkSettings(settings.keySet());
+        Variables.checkEmptySettings(settings, Environment.ofProcess(Map.of()));
         Map<String, String> copy = Map.copyOf(settings);
         background = new Background();
         opener = () -> closeWhenDropped(Transports.open(copy, background), background);
@@ -200,6 +206,9 @@ public final class Locks implements AutoCloseable {
         mutex.lock();
         try {
             closed = true;
+            if (postponements > 0) {
+                return;
+            }
         } finally {
             mutex.unlock();
         }
@@ -207,6 +216,33 @@ public final class Locks implements AutoCloseable {
             transport.close();
         }
         background.close();
+    }
+
+    /**
+     * Keeps this client working until some work has completed. If {@link #close} is called before that, it returns at
+     * once, and takes effect afterwards. This is for adapters: a framework may close the client while it still runs a
+     * task under one of the client's locks.
+     *
+     * @param work completes, normally or not, when the task has ended
+     */
+    public void keepOpenUntil(CompletionStage<?> work) {
+        Objects.requireNonNull(work, "work");
+        addPostponements(1);
+        work.whenComplete((result, error) -> {
+            addPostponements(-1);
+            if (closed) {
+                close();
+            }
+        });
+    }
+
+    private void addPostponements(int count) {
+        mutex.lock();
+        try {
+            postponements += count;
+        } finally {
+            mutex.unlock();
+        }
     }
 
     Lock take(Terms terms) throws InterruptedException {
@@ -223,10 +259,26 @@ public final class Locks implements AutoCloseable {
         } catch (ExecutionException e) {
             throw new AssertionError("a claim is never completed with an exception", e);
         }
-        if (refusal != null) {
-            throw refusal.toException(terms.key(), claim.cause);
+        LockException failure = failureOf(claim, refusal);
+        if (failure != null) {
+            transport.abandon(claim);
+            throw failure;
         }
         return new Lock(claim);
+    }
+
+    /** Returns why the caller must not start its work, or null. The caller may have been paused since the grant. */
+    private LockException failureOf(Claim claim, Refusal refusal) {
+        Terms terms = claim.terms;
+        if (refusal == null) {
+            boolean late = claim.hasEnded(Clock.now()) && !terms.hasTinyLimit();
+            return late ? new LockException.Unknown(terms.key()) : null;
+        }
+        if (refusal.kind() == Refusal.Kind.TIMEOUT && transport.holds(terms)) {
+            String reason = "this client holds the key itself, and locks are not reentrant";
+            return new LockException.Timeout(terms.key(), reason, Duration.ofNanos(refusal.left()));
+        }
+        return refusal.toException(terms.key(), claim.cause);
     }
 
     private CompletableFuture<Lock> takeAsync(Terms terms) {
@@ -244,10 +296,11 @@ public final class Locks implements AutoCloseable {
             }
         });
         claim.acquired.thenAcceptAsync(refusal -> {
-            if (refusal == null) {
+            LockException failure = failureOf(claim, refusal);
+            if (failure == null) {
                 result.complete(lock);
             } else {
-                result.completeExceptionally(refusal.toException(terms.key(), claim.cause));
+                result.completeExceptionally(failure);
             }
         }, background.callbacks());
         return result;
@@ -297,6 +350,10 @@ public final class Locks implements AutoCloseable {
     /** A lock that is held, or a lead. */
     public final class Lock implements AutoCloseable {
         private final Claim claim;
+        /** Null until the program asks for {@link #ended}. The monitor of the claim guards it. */
+        private EndSignals signals;
+        /** The program has asked for {@link #ended}, or has read that no time is left. */
+        private volatile boolean mayHaveStopped;
 
         private Lock(Claim claim) {
             this.claim = claim;
@@ -314,16 +371,26 @@ public final class Locks implements AutoCloseable {
 
         /** {@return for how long the lock is still held} */
         public Duration left() {
-            return Duration.ofNanos(claim.left(Clock.now()));
+            long left = claim.left(Clock.now());
+            if (left == 0) {
+                mayHaveStopped = true;
+            }
+            return Duration.ofNanos(left);
         }
 
         /**
          * {@return what is completed if the lease ends before the release} Work must stop then. Each call makes a new
-         * future, which the lock keeps in memory. So in a loop, keep one future or ask {@link #left}.
+         * future, so cancelling one does not affect the others.
          */
         public CompletableFuture<Void> ended() {
             transport.watch(claim);
-            return EndSignal.of(claim, background.callbacks());
+            mayHaveStopped = true;
+            synchronized (claim) {
+                if (signals == null) {
+                    signals = EndSignals.of(claim, background.callbacks());
+                }
+                return signals.newSignal();
+            }
         }
 
         /** Gives the lock back. Throws NotHeld if it had ended before, and Unconfirmed if no server answers for 5 s. */
@@ -363,7 +430,10 @@ public final class Locks implements AutoCloseable {
                     check(claim.outcome());
                 }
             } catch (LockException.Unconfirmed e) {
-                // The lease ends the lock.
+                // If the child process has ended, a plain lock lasts for its lease. That harms only work that stopped.
+                if (claim.hasEnded(Clock.now()) && !closed && (claim.terms.lead() || mayHaveStopped)) {
+                    throw new LockException.NotHeld(key(), "the lock was lost before the release").causedBy(e);
+                }
             }
         }
 

@@ -13,6 +13,7 @@ import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
 
 /**
  * Gives the core its sockets, its clock and a thread.
@@ -26,6 +27,8 @@ final class NativeTransport implements Transport {
     private static final long TURN = 5 * Clock.MILLISECOND;
     /** Timeouts stand still while the machine is suspended, so the clock is read at least this often. */
     private static final long RECHECK = 500 * Clock.MILLISECOND;
+    /** How long the poller sleeps between two looks at the sockets while the JVM is exiting. */
+    private static final long EXIT_POLL = Clock.MILLISECOND;
     /** Up to so many requests in flight, each caller writes its own. */
     private static final int FEW_REQUESTS = 4;
     private static final MethodHandle IS_VIRTUAL = findIsVirtual();
@@ -47,6 +50,8 @@ final class NativeTransport implements Transport {
     private long standBackUntil;
     /** When the transport ends even if releases are unanswered; NEVER until stop. */
     private long stopBy = Clock.NEVER;
+    private boolean exiting;
+    private boolean refusesWaits;
 
     private record Connection(Session session, Link link, SelectionKey key) {}
 
@@ -75,6 +80,9 @@ final class NativeTransport implements Transport {
         submit(blocking ? claim.acquired : null, now -> {
             if (stopBy != Clock.NEVER) {
                 throw Transport.closedError();
+            }
+            if (refusesWaits) {
+                throw Refusal.EXITING.toException(claim.terms.key(), null);
             }
             core.acquire(claim, now);
         });
@@ -110,10 +118,41 @@ final class NativeTransport implements Transport {
         stopped.join();
     }
 
+    @Override
+    public boolean holds(Terms terms) {
+        return ask(() -> core.holds(terms, Clock.now()));
+    }
+
+    /** Fails the waiting acquires and all later ones, because a grant might come too late to be released. */
+    void refuseWaits() {
+        submit(null, now -> {
+            refusesWaits = true;
+            core.endWaits(Refusal.EXITING, now);
+        });
+    }
+
+    /** Has the server release the locks when the process has ended. The transport goes on working until then. */
+    void releaseAllAtClose() {
+        submit(null, now -> {
+            exiting = true;
+            core.releaseAllAtClose(now);
+            wakePoller();
+        });
+    }
+
+    /** Reports whether the server has answered what it was asked for the exit. */
+    boolean isReadyForExit() {
+        return ask(() -> refusesWaits ? core.inFlight() == 0 : core.releases.size() + core.releasesAtClose.size() == 0);
+    }
+
     boolean isIdle() {
+        return ask(core::isIdle);
+    }
+
+    private boolean ask(BooleanSupplier question) {
         mutex.lock();
         try {
-            return core.isIdle();
+            return question.getAsBoolean();
         } finally {
             mutex.unlock();
         }
@@ -228,9 +267,13 @@ final class NativeTransport implements Transport {
         poller = Thread.currentThread();
         pollEnds = Math.min(latest, core.nextTick());
         long timeoutMillis = Clock.ceilMillis(pollEnds - before);
+        boolean sleeps = exiting; // The JVM delays its end by 300 ms for a thread that is in a system call.
         unlockAndPublish();
         try {
-            if (timeoutMillis > 0) {
+            if (sleeps) {
+                LockSupport.parkNanos(EXIT_POLL);
+                selector.selectNow(ready::add);
+            } else if (timeoutMillis > 0) {
                 selector.select(ready::add, timeoutMillis);
             } else {
                 selector.selectNow(ready::add);
@@ -302,7 +345,12 @@ final class NativeTransport implements Transport {
 
     /** With acquires in flight, unsent bytes are discarded. They might arrive after the recall is forgotten. */
     private static void disconnect(Connection connection) {
-        connection.link.close(!connection.session.attempts.isEmpty());
+        if (connection.session.releasesLocks) {
+            connection.key.cancel();
+            ExitHook.leaveToKernel(connection.link);
+        } else {
+            connection.link.close(!connection.session.attempts.isEmpty());
+        }
     }
 
     private void dial(String address) {

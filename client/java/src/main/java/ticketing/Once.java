@@ -99,6 +99,9 @@ final class Once {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
+        if (nameLead != null && nameLead.left().isZero()) {
+            throw new LockException.Busy(describeFailure("the lead of its name was lost before it could start"));
+        }
         keepsRound = !options.releaseOnFailure;
         job.run(new Run(name, start, (nameLead != null ? nameLead : roundLock).token(), nameLead));
         keepsRound = true;

@@ -2,6 +2,7 @@ package ticketing;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.Objects;
 
 /**
@@ -34,6 +35,10 @@ public final class OnceOptions {
         if (round.getNano() != 0 || round.compareTo(SECOND) < 0 || round.compareTo(Terms.MAX_LIMIT) > 0) {
             throw new LockException.Invalid(
                     "a round of " + round + " is not allowed; use whole seconds, from 1 s to 366 days");
+        }
+        if (round.getSeconds() % ChronoUnit.MONTHS.getDuration().getSeconds() == 0) {
+            throw new LockException.Invalid("a round of " + round + " is not allowed; months and years differ in "
+                    + "length, so some runs would be skipped: use a round of one day or less");
         }
     }
 

@@ -14,8 +14,6 @@ import java.util.concurrent.locks.ReentrantLock;
 final class PipeTransport implements Transport {
     /** Timers stand still while the machine is suspended, so a deadline is looked at this often. */
     private static final long RECHECK = 500 * Clock.MILLISECOND;
-    /** The child counts a limit from its own grant, which is assumed to be no older than this when it is read. */
-    private static final long GRANT_DELAY = Clock.SECOND;
 
     private final String program;
     private final Map<String, String> settings;
@@ -120,6 +118,17 @@ final class PipeTransport implements Transport {
     }
 
     @Override
+    public boolean holds(Terms terms) {
+        mutex.lock();
+        try {
+            long now = Clock.now();
+            return byClaim.keySet().stream().anyMatch(claim -> claim.blocks(terms, now));
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    @Override
     public void watch(Claim claim) {
         locked(() -> {
             Request request = byClaim.get(claim);
@@ -219,12 +228,18 @@ final class PipeTransport implements Transport {
 
     private void handleGrant(Request request, String[] detail) {
         Claim claim = request.claim;
-        long earliestGrant = Math.max(request.began, Clock.now() - GRANT_DELAY);
-        claim.limitAt = claim.terms.limitAfter(earliestGrant - Clock.MILLISECOND); // The child rounds its times down.
-        claim.grant(Long.parseUnsignedLong(detail[0]), request.began + nanos(detail[1]));
+        Terms terms = claim.terms;
+        long deadline = request.began + nanos(detail[1]);
+        if (terms.limit() != null) {
+            // The limit counts from the child's grant. The first deadline is at most a lease or the limit after that.
+            long span = Math.min(terms.lease().toNanos(), terms.limit().toNanos());
+            long earliestGrant = Math.max(request.began, deadline - span);
+            claim.limitAt = terms.limitAfter(earliestGrant - Clock.MILLISECOND); // The child rounds its times down.
+        }
+        claim.grant(Long.parseUnsignedLong(detail[0]), deadline);
         if (request.abandoned) {
             release(claim, false);
-        } else if (claim.terms.lead()) {
+        } else if (terms.lead()) {
             watchDeadline(request);
         }
         claim.publish();

@@ -5,6 +5,7 @@ import java.time.Duration;
 /** Why an acquire ends without a lock. {@code left} is for how many nanoseconds the key may still be held. */
 record Refusal(Kind kind, String reason, long left) {
     static final Refusal CLOSED = busy("these Locks were closed");
+    static final Refusal EXITING = busy("the JVM is exiting");
     static final Refusal CANCELLED = busy("the caller has given up");
 
     enum Kind {
@@ -16,7 +17,7 @@ record Refusal(Kind kind, String reason, long left) {
     }
 
     static Refusal timeout(long left) {
-        return new Refusal(Kind.TIMEOUT, "", left);
+        return new Refusal(Kind.TIMEOUT, "somebody else holds the lock", left);
     }
 
     static Refusal busy(String reason) {
@@ -38,7 +39,7 @@ record Refusal(Kind kind, String reason, long left) {
     /** Only a failure to reach the servers has a cause. {@code cause} may be null. */
     LockException toException(String key, Throwable cause) {
         return switch (kind) {
-            case TIMEOUT -> new LockException.Timeout(key, Duration.ofNanos(left));
+            case TIMEOUT -> new LockException.Timeout(key, reason, Duration.ofNanos(left));
             case BUSY -> new LockException.Busy(key + ": " + reason).causedBy(this == CLOSED ? null : cause);
             case MISCONFIGURED -> new LockException.Misconfigured(key + ": " + reason).causedBy(cause);
             case UNKNOWN -> new LockException.Unknown(key, Duration.ofNanos(left)).causedBy(cause);

@@ -15,6 +15,8 @@ final class Session {
     final boolean hasSiblings;
     /** The acquires without an answer, by owner. Each counts as sent from the moment it is encoded. */
     final Map<Long, Acquires.Attempt> attempts = new HashMap<>();
+    /** A release at close was sent here, so the end of the connection releases a lock. */
+    boolean releasesLocks;
 
     private final long maxInFlight;
     private ByteBuffer out = ByteBuffer.allocate(4096);
@@ -58,6 +60,10 @@ final class Session {
 
     boolean readsAge() {
         return (features & 1) != 0;
+    }
+
+    boolean readsReleaseAtClose() {
+        return (features & 2) != 0;
     }
 
     long longestLeaseMillis() {

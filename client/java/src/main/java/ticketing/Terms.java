@@ -43,6 +43,11 @@ record Terms(String key, Duration maxWait, Duration lease, boolean lead, boolean
         return limit == null ? Clock.NEVER : grantedAt + limit.toNanos();
     }
 
+    /** Reports whether the limit is so short that the lead may be over when an ordinary grant arrives. */
+    boolean hasTinyLimit() {
+        return limit != null && limit.getSeconds() == 0;
+    }
+
     boolean forever() {
         return lead && maxWait.equals(Locks.FOREVER);
     }

@@ -23,6 +23,11 @@ interface Transport {
     /** Ends the claim of a caller that has gone, whether it is granted or not. */
     void abandon(Claim claim);
 
+    /** Reports whether this client holds the lock or lead that the terms ask for. It is asked after a timeout. */
+    default boolean holds(Terms terms) {
+        return false;
+    }
+
     /** Sees to it that the end of a granted lock is signalled at its deadline, because the program waits for that. */
     default void watch(Claim claim) {}
 

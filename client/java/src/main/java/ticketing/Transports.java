@@ -1,6 +1,5 @@
 package ticketing;
 
-import java.io.File;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -18,7 +17,7 @@ final class Transports {
         boolean pipe = switch (choice.toLowerCase(Locale.ROOT)) {
             case "pipe" -> true;
             case "native" -> false;
-            case "auto", "" -> !binary.isEmpty() || isInstalled();
+            case "auto", "" -> !binary.isEmpty() || Child.findInPath("ticketing").isPresent();
             default -> throw new LockException.Misconfigured(
                     "TICKETING_TRANSPORT=\"" + choice + "\": use native, pipe or auto");
         };
@@ -37,16 +36,5 @@ final class Transports {
         } catch (IllegalArgumentException e) {
             throw new LockException.Misconfigured(e.getMessage()).causedBy(e);
         }
-    }
-
-    /** Searches where ProcessBuilder does: in the PATH of this process. */
-    private static boolean isInstalled() {
-        for (String folder : System.getenv().getOrDefault("PATH", ":/bin:/usr/bin").split(File.pathSeparator, -1)) {
-            File program = new File(folder.isEmpty() ? "." : folder, "ticketing");
-            if (program.isFile() && program.canExecute()) {
-                return true;
-            }
-        }
-        return false;
     }
 }

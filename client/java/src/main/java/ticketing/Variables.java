@@ -4,6 +4,7 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Set;
 
 /** Knows the names of the variables, and finds those that are misspelled. */
@@ -28,6 +29,8 @@ final class Variables {
 
     private static final String WORDS_FOR_ADDRS = "ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?";
     private static final String WORDS_FOR_TOKEN = "SECRET|PASSWORD";
+    private static final String WORDS_FOR_NAMESPACE = ".*(NAME_?SPACE|PREFIX)";
+    private static final List<String> SECRETS = List.of("TICKETING_TOKEN", "TICKETING_TOKEN_FILE");
 
     private Variables() {}
 
@@ -42,9 +45,29 @@ final class Variables {
             boolean ours = upper.startsWith(PREFIX) || OWN.contains(word) || word.startsWith("ADDR")
                     || isLikeAddrs(name);
             boolean foreign = !ours && (name.equals(upper) || name.endsWith("_proxy"));
+            if (!foreign && word.matches(WORDS_FOR_NAMESPACE)) {
+                throw new IllegalArgumentException(Quoting.quote(name) + " is no setting. Ticketing has no namespaces. "
+                        + "Put a prefix in the key, such as \"staging/\", or run a separate server or cluster.");
+            }
             if (!isKnown(name) && !foreign) {
                 throw new IllegalArgumentException(
                         Quoting.quote(name) + " is no setting; did you mean " + nearest(word) + "?");
+            }
+        }
+    }
+
+    /**
+     * Refuses an empty setting that would hide a secret or a TLS setting of the environment. A secret that is given in
+     * one way may hide the other way.
+     */
+    static void checkEmptySettings(Map<String, String> settings, Environment inherited) {
+        Environment given = new Environment(settings);
+        boolean hasSecret = SECRETS.stream().anyMatch(name -> !Text.trim(given.raw(name)).isEmpty());
+        for (String name : settings.keySet()) {
+            boolean protects = name.startsWith(PREFIX + "TLS_") || SECRETS.contains(name) && !hasSecret;
+            if (protects && given.value(name).isEmpty() && !inherited.value(name).isEmpty()) {
+                throw new IllegalArgumentException(name + " is empty, and would hide the value in the environment; "
+                        + "give it a value, or leave it out");
             }
         }
     }

@@ -57,6 +57,10 @@ final class Wire {
         putHeader(out, 'R', key.length, 0, owner).putLong(token).put(key);
     }
 
+    static void putReleaseAtClose(ByteBuffer out, byte[] key, long owner, long token) {
+        putHeader(out, 'C', key.length, 0, owner).putLong(token).put(key);
+    }
+
     static void putPing(ByteBuffer out, long owner) {
         putHeader(out, 'P', 0, 0, owner).putLong(0);
     }
@@ -69,7 +73,7 @@ final class Wire {
         int at = in.position();
         char op = (char) (in.get(at) & 0xff);
         int textBytes = in.get(at + 1) & 0xff;
-        if ("ATRNBEMP".indexOf(op) < 0 || textBytes > 0 && op != 'M' && op != 'E') {
+        if ("ATRNCBEMP".indexOf(op) < 0 || textBytes > 0 && op != 'M' && op != 'E') {
             throw new ProtocolException(String.format("a malformed reply begins with %08x", in.getInt(at)));
         }
         if (in.remaining() < HEADER_BYTES + textBytes) {

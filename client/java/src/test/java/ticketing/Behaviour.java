@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -89,11 +90,18 @@ abstract class Behaviour {
     }
 
     @Test
+    void anAverageMonthOrYearIsNoRound() {
+        for (var unit : List.of(ChronoUnit.MONTHS, ChronoUnit.YEARS)) {
+            assertThrows(LockException.Invalid.class, () -> locks.once(key, unit.getDuration(), run -> {}));
+        }
+    }
+
+    @Test
     void theEndOfTheBlockNamesTheLimitThatWasReached() throws Exception {
-        var lead = locks.lead(key, WAIT, LEASE, Duration.ofSeconds(1));
+        var lead = locks.lead(key, WAIT, LEASE, Duration.ofMillis(900));
         lead.ended().get();
         var error = assertThrows(LockException.NotHeld.class, lead::close);
-        assertTrue(error.getMessage().contains("limit of PT1S"), error::getMessage);
+        assertTrue(error.getMessage().contains("limit of PT0.9S"), error::getMessage);
     }
 
     @Test

@@ -5,6 +5,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -39,9 +40,9 @@ final class Cluster implements AutoCloseable {
     }
 
     /** Returns the settings of a client. */
-    Map<String, String> start(Path folder) throws Exception {
+    Map<String, String> start(Path folder, Duration maxLease) throws Exception {
         var init = Server.command(Map.of(), Server.binary(), "cluster", "init", "--out", folder.toString(), "--tls",
-                "--client-certificates", "--max-lease", "25s");
+                "--client-certificates", "--max-lease", maxLease.toSeconds() + "s");
         for (int seat = 1; seat <= 3; seat++) {
             init.command().add("--seat=" + seat + "=127.0.0.1:" + freePeerPort(seat));
         }

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
@@ -82,10 +83,6 @@ class InsideAProcessTest {
         open("native").acquire(name, WAIT).release();
     }
 
-    private void assertLeftToItsLease() {
-        assertThrows(LockException.Timeout.class, () -> open("native").acquire(key, Duration.ZERO));
-    }
-
     @ParameterizedTest
     @ValueSource(strings = {"native", "pipe"})
     void forkAChildProcessInheritsNoConnectionOrPipe(String transport) throws Exception {
@@ -117,17 +114,23 @@ class InsideAProcessTest {
     }
 
     @Test
-    void exitDoesNotReleaseUnderAVirtualHook() throws Exception {
+    void exitReleasesAfterVirtualHooks() throws Exception {
         assumeTrue(Runtime.version().feature() >= 21, "this Java has no virtual threads");
         assertEquals(ALL_HOOKS_HELD, run("virtual-hooks", "native"));
-        assertLeftToItsLease();
+        assertReleased(key);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"hook-uses-executor", "hook-starts-thread"})
-    void exitDoesNotReleaseUnderWorkThatAHookHasHandedOn(String program) throws Exception {
-        run(program, "native");
-        assertLeftToItsLease();
+    void exitReleasesAfterWorkThatAHookHasHandedOn(String program) throws Exception {
+        assertEquals(List.of(), run(program, "native"));
+        assertReleased(key);
+    }
+
+    @Test
+    void exitLetsAHookLeaveALockToItsLease() throws Exception {
+        assertEquals(List.of(), run("hook-leaves", "native"));
+        assertThrows(LockException.Timeout.class, () -> open("native").acquire(key, Duration.ofMillis(500)));
     }
 
     @ParameterizedTest
@@ -248,6 +251,28 @@ class InsideAProcessTest {
     @ValueSource(strings = {"native", "pipe", "memory"})
     void closeLeavesNothingOfAnUndeployedApplication(String transport) throws Exception {
         assertEquals(List.of("children: 0", "threads: []", "class loader: collected"), run("undeploys", transport));
+    }
+
+    @Test
+    void garbageCollectionTakesTheEndSignalsOfALoopAndNoneWithACallback() throws Exception {
+        var lock = open("memory").acquire(key, WAIT, LEASE);
+        var dropped = new WeakReference<>(lock.ended());
+        var polled = lock.ended();
+        var late = lock.ended();
+        var early = lock.ended().thenRun(() -> {});
+        var either = CompletableFuture.anyOf(lock.ended(), new CompletableFuture<>());
+        lock.ended().cancel(false);
+        for (int i = 0; i < 10_000; i++) {
+            assertFalse(lock.ended().isDone());
+        }
+        var afterTheLoop = late.thenRun(() -> {});
+        late = null;
+        for (int i = 0; i < 50 && dropped.get() != null; i++) {
+            System.gc();
+        }
+        assertNull(dropped.get());
+        memory.endLease(key);
+        CompletableFuture.allOf(polled, early, either, afterTheLoop).get();
     }
 
     /** The test wakes at the deadline, and asks before the client's threads can have passed the news on. */

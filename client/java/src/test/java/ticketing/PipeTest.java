@@ -23,7 +23,7 @@ class PipeTest extends ServerBehaviour {
     @Test
     void aLockEndsAtItsDeadlineEvenIfTheChildSaysNothing() throws Exception {
         try (var fake = scripted()) {
-            var lock = fake.acquire("token-1", WAIT, Duration.ofSeconds(1));
+            var lock = fake.acquire("token-1", WAIT, Duration.ofSeconds(4));
             lock.ended().get(20, TimeUnit.SECONDS);
             assertThrows(LockException.NotHeld.class, lock::release);
         }

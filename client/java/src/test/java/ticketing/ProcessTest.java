@@ -1,5 +1,6 @@
 package ticketing;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
@@ -29,6 +30,23 @@ class ProcessTest {
                 program.environment().put("TICKETING_BINARY", Server.binary());
                 Server.run(program);
             }
+        }
+    }
+
+    @Test
+    void theEndOfABlockTellsThatTheChildWasKilled() throws Exception {
+        try (var server = new Server(Map.of())) {
+            assertEquals("not held", Server.run(server.program("loses-child", "pipe", "k")).strip());
+        }
+    }
+
+    @Test
+    void aBinaryInTheCurrentFolderIsNotRun(@TempDir Path folder) throws Exception {
+        assertTrue(Files.writeString(folder.resolve("ticketing"), "#!/bin/sh\n").toFile().setExecutable(true));
+        try (var server = new Server(Map.of())) {
+            var program = server.program("returns", "auto", "k").directory(folder.toFile());
+            program.environment().put("PATH", ":.:/nowhere");
+            Server.run(program);
         }
     }
 

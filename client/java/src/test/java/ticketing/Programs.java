@@ -1,5 +1,11 @@
 package ticketing;
 
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.io.PrintWriter;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -7,6 +13,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.locks.LockSupport;
 
 /** What the tests run in a JVM of its own. The arguments are the name of the program and its key. */
 final class Programs {
@@ -23,14 +30,37 @@ final class Programs {
             case "two-copies" -> Deployments.exitWithTwoCopies(key);
             case "builds" -> Locks.builder().token(SECRET).build().acquire(key, WAIT).release();
             case "drops" -> Deployments.dropClient(key);
+            case "counts" -> count(key);
             case "expires" -> awaitEndOfLease(key);
             default -> runWithLock(arguments[0], key);
         }
     }
 
+    /**
+     * Adds 1 to the counter in the file that is also its key. A hook flushes the file, and a daemon thread writes its
+     * token to another file until the process ends.
+     */
+    private static void count(String file) throws IOException, InterruptedException {
+        Locks.Lock lock = new Locks().acquire(file, Duration.ofMinutes(2), LEASE);
+        int count = Integer.parseInt(Files.readString(Path.of(file)));
+        var counter = new PrintWriter(file);
+        counter.print(count + 1);
+        addHook(new Thread(counter::close));
+        var tokens = new PrintStream(new FileOutputStream(file + ".tokens", true));
+        var writer = new Thread(() -> {
+            for (; ; LockSupport.parkNanos(200_000)) {
+                tokens.print(lock.left().isZero() ? "lost\n" : lock.token() + "\n");
+            }
+        });
+        writer.setDaemon(true);
+        writer.start();
+    }
+
     private static void awaitEndOfLease(String key) throws InterruptedException {
         try {
-            var lock = new Locks().acquire(key, WAIT, Duration.ofSeconds(2));
+            var locks = new Locks();
+            locks.acquire(key, WAIT, LEASE).release(); // The short lease need not outlast the start of the client.
+            var lock = locks.acquire(key, WAIT, Duration.ofSeconds(2));
             lock.ended().join();
             System.out.println("ended with " + lock.left() + " left");
         } catch (LockException.Misconfigured e) {
@@ -57,6 +87,8 @@ final class Programs {
                 System.exit(0);
             }
             case "hook-starts-thread" -> addHook(new Thread(() -> new Thread(() -> workUntilHalt(lock)).start()));
+            case "loses-child" -> leadUntilTheChildIsKilled(locks, key);
+            case "hook-leaves" -> addHook(new Thread(after(300, lock::leaveToLease)));
             case "handles-signal" -> {
                 addHook(new Thread(after(200, () -> {
                     report.run();
@@ -110,6 +142,16 @@ final class Programs {
 
     private static void workUntilHalt(Locks.Lock lock) {
         lock.ended().join();
+        System.out.println("lost");
+    }
+
+    private static void leadUntilTheChildIsKilled(Locks locks, String name) throws InterruptedException {
+        try (var lead = locks.lead(name, WAIT, LEASE)) {
+            ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly);
+            lead.ended().join();
+        } catch (LockException.NotHeld e) {
+            System.out.println("not held");
+        }
     }
 
     private static void awaitSignal() throws InterruptedException {

@@ -162,6 +162,23 @@ class SettingsTest {
     }
 
     @Test
+    void aNamespaceIsRefusedWithAdvice() {
+        for (String name : List.of("namespace", "keyPrefix", "ticketing.prefix", "TICKETING_NAMESPACE")) {
+            assertRefused("Ticketing has no namespaces", () -> new Locks(Map.of(name, "staging")));
+        }
+    }
+
+    @Test
+    void anEmptySettingDoesNotHideASecretOrTlsOfTheEnvironment() {
+        for (String word : List.of("TOKEN", "TOKEN_FILE", "TLS_CA", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY")) {
+            String name = Variables.PREFIX + word;
+            assertRefused(name + " is empty",
+                    () -> Variables.checkEmptySettings(Map.of(name, " "), new Environment(Map.of(name, "x"))));
+            Variables.checkEmptySettings(Map.of(name, ""), new Environment(Map.of()));
+        }
+    }
+
+    @Test
     void filesHaveLimitsAndErrorsShowNoSecret() {
         assertRefused("64 KiB", () -> read("TICKETING_TOKEN_FILE", "/dev/zero"));
         assertRefused("4096 KiB", () -> read("TICKETING_TLS_CA", "/dev/zero"));

@@ -116,9 +116,9 @@ final class Campaign {
 
     private void warnIfInDoubt() {
         if (failure != null) {
-            TicketingLockProvider.LOG.log(System.Logger.Level.WARNING, name + ": the task is skipped here because its "
-                    + "lock is held. The holder is probably another instance, but may be an earlier attempt of this "
-                    + "one, which failed with: " + failure.getMessage());
+            TicketingLockProvider.warn(configuration.getName(), "the task is skipped here because its lock is held. "
+                    + "The holder is probably another instance, but may be an earlier attempt of this one, which "
+                    + "failed with: " + failure.getMessage());
         }
     }
 

@@ -21,21 +21,29 @@ import ticketing.Locks;
  * clocks of the instances play no part.
  */
 final class TaskLock {
+    private final String name;
     private final Locks.Lock lead;
     private final ScheduledExecutorService timer;
-    private final Consumer<TaskLock> onRelease;
-    /** Completes when the release has ended. It never fails. */
+    /** Completed when the task has no more use for the client. The client may be closed by that. */
+    private final CompletableFuture<Void> taskOver;
+    private final Consumer<TaskLock> onEnd;
+    /** Completes when the release has ended, or the lead is left to its lease. It never fails. */
     private final CompletableFuture<Void> released = new CompletableFuture<>();
 
     // The monitor of this object guards these, and is never held while waiting for a server.
     private Handle current;
     private ScheduledFuture<?> releaseTimer;
     private boolean releaseBegun;
+    /** The provider is closed, so the process may end before a timer can release the lead. */
+    private boolean closed;
 
-    TaskLock(Locks.Lock lead, ScheduledExecutorService timer, Consumer<TaskLock> onRelease) {
+    TaskLock(String name, Locks.Lock lead, ScheduledExecutorService timer, CompletableFuture<Void> taskOver,
+            Consumer<TaskLock> onEnd) {
+        this.name = name;
         this.lead = lead;
         this.timer = timer;
-        this.onRelease = onRelease;
+        this.taskOver = taskOver;
+        this.onEnd = onEnd;
         lead.ended().thenRun(this::handleLoss);
     }
 
@@ -46,19 +54,50 @@ final class TaskLock {
         return current;
     }
 
-    /** Returns the future of the release, if it has begun, or if the task has finished and it begins in that time. */
-    synchronized Optional<CompletableFuture<Void>> releaseDueWithin(Duration time) {
-        boolean finished = current != null && current.unlocked;
-        boolean due = finished && releaseTimer.getDelay(TimeUnit.NANOSECONDS) <= time.toNanos();
-        return releaseBegun || due && !lead.left().isZero() ? Optional.of(released) : Optional.empty();
+    /**
+     * Returns what a shutdown should wait for. For a finished task that is the release, if it is due within the
+     * patience. An exit ends a running task and frees its lock, so that lock should first reach the age of
+     * lockAtLeastFor, or of the patience if that is less.
+     */
+    synchronized CompletableFuture<?> whenSafeToExit(Duration patience) {
+        if (releaseBegun) {
+            return released;
+        }
+        if (current == null || lead.left().isZero()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        if (current.unlocked) {
+            boolean due = current.restOf(current.atLeastFor).compareTo(patience) <= 0;
+            return due ? released : CompletableFuture.completedFuture(null);
+        }
+        Duration age = current.atLeastFor.compareTo(patience) < 0 ? current.atLeastFor : patience;
+        CompletableFuture<Void> oldEnough = new CompletableFuture<>();
+        timer.schedule(() -> oldEnough.complete(null), current.restOf(age).toNanos(), TimeUnit.NANOSECONDS);
+        return CompletableFuture.anyOf(oldEnough, released);
     }
 
-    void leaveToLease() {
+    /** Leaves the lead to its lease if the task has finished. A task that still runs keeps its lead. */
+    void close() {
+        synchronized (this) {
+            closed = true;
+        }
+        maybeLeaveToLease();
+    }
+
+    private void maybeLeaveToLease() {
+        synchronized (this) {
+            if (!closed || current == null || !current.unlocked || releaseBegun) {
+                return;
+            }
+            releaseBegun = true;
+            releaseTimer.cancel(false);
+        }
         try {
             lead.leaveToLease();
         } catch (LockException e) {
             warn("the lock will be released when this process exits: " + e.getMessage());
         }
+        finish();
     }
 
     private synchronized void releaseAfter(Duration delay) {
@@ -81,8 +120,11 @@ final class TaskLock {
             }
         }
         // A log handler may block, and this thread is the timer of all locks.
-        released.thenRun(() -> warn("the task is still running after its lockAtMostFor. Its lock is released, so "
-                + "another instance may run it at the same time"));
+        released.thenRun(() -> {
+            warn("the task is still running after its lockAtMostFor. Its lock is released, so another instance may "
+                    + "run it at the same time");
+            taskOver.complete(null);
+        });
     }
 
     private void handleLoss() {
@@ -100,16 +142,18 @@ final class TaskLock {
         if (!releaseBegun) {
             releaseBegun = true;
             releaseTimer.cancel(false);
-            lead.releaseAsync().whenComplete((result, error) -> {
-                onRelease.accept(this);
-                released.complete(null);
-            });
+            lead.releaseAsync().whenComplete((result, error) -> finish());
         }
         return released;
     }
 
+    private void finish() {
+        onEnd.accept(this);
+        released.complete(null);
+    }
+
     private void warn(String message) {
-        TicketingLockProvider.LOG.log(System.Logger.Level.WARNING, lead.key() + ": " + message);
+        TicketingLockProvider.warn(name, message);
     }
 
     /** What ShedLock holds. Its base class rejects any call after an unlock or an extension. */
@@ -125,27 +169,32 @@ final class TaskLock {
 
         @Override
         protected void doUnlock() {
+            boolean holdsOn;
             synchronized (TaskLock.this) {
                 unlocked = true;
                 Duration rest = restOf(atLeastFor);
-                if (holdsFor(rest)) {
+                holdsOn = holdsFor(rest);
+                if (holdsOn) {
                     releaseAfter(rest);
-                    return;
                 }
             }
-            release().join();
+            if (holdsOn) {
+                maybeLeaveToLease();
+            } else {
+                release().join();
+            }
+            taskOver.complete(null);
         }
 
         @Override
         protected Optional<SimpleLock> doExtend(LockConfiguration extended) {
             synchronized (TaskLock.this) {
-                if (holdsFor(restOf(lockConfiguration.getLockAtMostFor())) && !timer.isShutdown()) {
+                if (holdsFor(restOf(lockConfiguration.getLockAtMostFor()))) {
                     return Optional.of(start(extended, extended.getLockAtLeastFor()));
                 }
             }
-            if (!timer.isShutdown()) { // After close, the lock stays with its lease.
-                release().join();
-            }
+            release().join();
+            taskOver.complete(null);
             return Optional.empty();
         }
 

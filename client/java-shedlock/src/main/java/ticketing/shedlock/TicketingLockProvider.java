@@ -8,7 +8,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
@@ -24,15 +23,17 @@ import ticketing.Locks;
  * or a crash, a lock ends within 30 s.
  */
 public final class TicketingLockProvider implements ExtensibleLockProvider, AutoCloseable {
-    static final System.Logger LOG = System.getLogger("ticketing.shedlock");
+    private static final System.Logger LOG = System.getLogger("ticketing.shedlock");
     /** The longest rest of lockAtLeastFor that close waits for. Docker kills a process 10 s after SIGTERM. */
     private static final Duration MAX_REST_AT_CLOSE = Duration.ofSeconds(5);
     private static final Duration RELEASE_PATIENCE = Duration.ofSeconds(1);
+    private static final long IDLE_MILLIS_AFTER_CLOSE = 50;
 
     private final Locks locks;
     private final Set<TaskLock> held = ConcurrentHashMap.newKeySet();
-    private final ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(
-            1, TicketingLockProvider::newTimerThread, new ThreadPoolExecutor.DiscardPolicy());
+    /** It is never shut down, because a task may outlast close. Its thread ends when it has nothing to wait for. */
+    private final ScheduledThreadPoolExecutor timer =
+            new ScheduledThreadPoolExecutor(1, TicketingLockProvider::newTimerThread);
     private volatile boolean closed;
 
     /**
@@ -60,35 +61,51 @@ public final class TicketingLockProvider implements ExtensibleLockProvider, Auto
         if (closed) {
             throw new IllegalStateException("this TicketingLockProvider is closed");
         }
-        Campaign campaign = new Campaign(locks, configuration);
-        return campaign.run().map(lead -> {
-            TaskLock lock = new TaskLock(lead, timer, held::remove);
-            held.add(lock);
-            if (timer.isShutdown()) { // It was closed meanwhile, and no timer would end this lead.
-                lock.leaveToLease();
+        CompletableFuture<Void> taskOver = new CompletableFuture<>();
+        locks.keepOpenUntil(taskOver); // Spring may close a Locks bean before it waits for its scheduler.
+        Optional<SimpleLock> lock = Optional.empty();
+        try {
+            Campaign campaign = new Campaign(locks, configuration);
+            lock = campaign.run().map(lead -> {
+                TaskLock taskLock = new TaskLock(configuration.getName(), lead, timer, taskOver, held::remove);
+                held.add(taskLock);
+                if (closed) {
+                    taskLock.close();
+                }
+                return taskLock.start(configuration, campaign.restOfAtLeastFor());
+            });
+            return lock;
+        } finally {
+            if (lock.isEmpty()) {
+                taskOver.complete(null);
             }
-            return lock.start(configuration, campaign.restOfAtLeastFor());
-        });
+        }
     }
 
     /**
-     * Waits for the release of each lock whose task has finished and whose {@code lockAtLeastFor} ends within 5 s. It
-     * leaves the other locks to their leases, so that an instance whose timer is late does not repeat a task when this
-     * one exits. It blocks for up to 6 s. Spring calls it at shutdown. It does not close the client.
+     * Takes no more locks. A task that still runs keeps its lock until it ends, or until its {@code lockAtMostFor}.
+     *
+     * <p>An instance whose timer is late must not repeat a task when this one exits. So this method waits for up to 5 s
+     * of {@code lockAtLeastFor}, and leaves the lock of a finished task to its lease if more of that time remains. It
+     * blocks for up to 6 s. Spring calls it at shutdown. It does not close the client.
      */
     @Override
     public void close() {
         if (!closed) {
             closed = true;
-            awaitReleasesThatAreDue();
+            awaitLockAtLeastFor();
         }
-        timer.shutdownNow();
-        held.forEach(TaskLock::leaveToLease);
+        held.forEach(TaskLock::close);
+        timer.setKeepAliveTime(IDLE_MILLIS_AFTER_CLOSE, TimeUnit.MILLISECONDS);
     }
 
-    private void awaitReleasesThatAreDue() {
+    static void warn(String task, String message) {
+        LOG.log(System.Logger.Level.WARNING, task.replaceAll("\\p{Cc}", "?") + ": " + message);
+    }
+
+    private void awaitLockAtLeastFor() {
         CompletableFuture<?>[] releases = held.stream()
-                .flatMap(lock -> lock.releaseDueWithin(MAX_REST_AT_CLOSE).stream())
+                .map(lock -> lock.whenSafeToExit(MAX_REST_AT_CLOSE))
                 .toArray(CompletableFuture<?>[]::new);
         long patience = MAX_REST_AT_CLOSE.plus(RELEASE_PATIENCE).toNanos();
         try {
