@@ -48,7 +48,8 @@ const cases = {
     await locks.request(key, { wait: 0 }, () => {})
   },
   async 'the end of a lease aborts the signal, and fails the work'(locks, key) {
-    await assert.rejects(locks.request(key, { lease: 2 }, async lock => {
+    await locks.request(key, () => {}) // The short lease need not outlast the start of the client.
+    await assert.rejects(locks.request(key, { lease: 3 }, async lock => {
       await aborted(lock.signal)
       assert(lock.signal.reason instanceof NotHeld)
     }), NotHeld)

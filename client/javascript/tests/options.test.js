@@ -97,7 +97,9 @@ describe('the log', { concurrency: true }, () => {
     test(`${transport}: it tells of a lost lead`, async () => {
       const server = await startServer()
       const { lines, logger } = recorder()
-      const lead = await new Locks({ addrs: server.address, transport, binary, logger }).lead('a\u202eb', { lease: 3 })
+      const locks = new Locks({ addrs: server.address, transport, binary, logger })
+      await locks.request('k', () => {}) // The short lease need not outlast the start of the client.
+      const lead = await locks.lead('a\u202eb', { lease: 3 })
       await server.kill()
       await aborted(lead.signal)
       assert(lines.some(line => line.startsWith('warn ticketing: the lead a\\u202eb was lost')), lines.join('\n'))

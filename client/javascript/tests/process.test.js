@@ -106,8 +106,9 @@ describe('exit', { concurrency: 4 }, () => {
   on(REAL, 'a program that only awaits a signal goes on', async ({ run }) => {
     const output = await run(`
       const aborted = signal => signal.aborted || new Promise(resolve => { signal.onabort = resolve })
-      await locks.request(key + '-a', { lease: 1 }, lock => aborted(AbortSignal.any([lock.signal]))).catch(() => {})
-      await aborted((await locks.acquire(key + '-b', { lease: 1 })).signal)
+      await locks.request(key, () => {})
+      await locks.request(key + '-a', { lease: 2 }, lock => aborted(AbortSignal.any([lock.signal]))).catch(() => {})
+      await aborted((await locks.acquire(key + '-b', { lease: 2 })).signal)
       console.log((await locks.acquire(key + '-c', { lease: 250 })).signal.aborted)`)
     assert.equal(output, 'false')
   })
@@ -269,6 +270,7 @@ describe('blocked runtime', { concurrency: true }, () => {
       ({ lock }) => lock.signal.aborted,
       ({ lock }) => lock.release().catch(error => error.name)
     ]
+    await client.request(key, () => {})
     const lease = ${method === 'lead' ? 3 : 2}
     const held = await Promise.all(questions.map(async (_, index) => {
       const lock = await client.${method}(key + '-' + index, { lease })

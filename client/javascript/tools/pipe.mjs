@@ -122,7 +122,11 @@ async function perform([verb, id, ...words]) {
       return 'features leave limit'
     case 'open': {
       const settings = Object.fromEntries(words.map(word => word.split('=')))
-      clients.set(clientName, settings.TICKETING_TRANSPORT === 'memory' ? new MemoryLocks() : new Locks(settings))
+      try {
+        clients.set(clientName, settings.TICKETING_TRANSPORT === 'memory' ? new MemoryLocks() : new Locks(settings))
+      } catch (error) {
+        return `invalid ${error}`
+      }
       return 'opened'
     }
     case 'close':
@@ -142,8 +146,10 @@ async function perform([verb, id, ...words]) {
       return void jobs.delete(id)
     case 'cancel':
       return waits.get(id)?.abort(CANCELLED)
-    case 'time':
-      return `time ${(lock ?? jobs.get(id)?.run)?.left}`
+    case 'time': {
+      const held = lock ?? jobs.get(id)?.run
+      return held ? `time ${held.left}` : 'not-held'
+    }
     case 'release':
       locks.delete(id)
       return lock ? lock.release().then(() => 'released') : 'not-held'

@@ -18,7 +18,7 @@ async function check(locks, key) {
   await lock.release()
 
   const untilLeaseEnds = ({ signal }) => signal.aborted || new Promise(resolve => { signal.onabort = resolve })
-  expect(await failure(locks.request(key, { lease: 1 }, untilLeaseEnds)), 'NotHeld ERR_LOCK_NOT_HELD')
+  expect(await failure(locks.request(key, { lease: 3 }, untilLeaseEnds)), 'NotHeld ERR_LOCK_NOT_HELD')
   await lead.release()
   await locks.close()
 }
