@@ -117,6 +117,9 @@ final class Pipe {
                 cancels.getOrDefault(id, () -> {}).run();
                 return null;
             case "time":
+                if (lock == null && !jobs.containsKey(id)) {
+                    return "not-held";
+                }
                 return "time " + seconds(lock != null ? lock.left() : jobs.get(id).run().left());
             case "release":
                 if (locks.remove(id) == null) {
@@ -246,7 +249,7 @@ final class Pipe {
             return "not-held " + error.getMessage();
         } else if (error instanceof LockException.Unconfirmed) {
             return "unconfirmed";
-        } else if (error instanceof LockException.Invalid) {
+        } else if (error instanceof LockException.Invalid || error instanceof IllegalArgumentException) {
             return "invalid " + error.getMessage();
         } else if (error instanceof LockException.Misconfigured) {
             return "busy misconfigured " + error.getMessage();

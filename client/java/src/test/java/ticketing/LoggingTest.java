@@ -35,6 +35,7 @@ class LoggingTest {
             var settings = server.settings(transport);
             settings.put("TICKETING_TOKEN", SECRET);
             try (var locks = new Locks(settings)) {
+                locks.acquire("k", WAIT).release(); // The short lease need not outlast the start of the client.
                 locks.lead(transport + "\u202e", WAIT, Duration.ofSeconds(3));
                 server.kill();
                 log.await("lost the lead of " + transport + "\\u202e: its deadline passed");
