@@ -5,6 +5,7 @@ package simulation
 // Schedules of a marked roster: the notes of a replacement, who may found a successor, and the switch to the setting.
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -156,17 +157,12 @@ func TestScheduleAcceptanceEndsWithItsProcess(t *testing.T) {
 		s.hosts[4].vanishes()
 		s.losesPower(s.hosts[:4]...)
 		last := s.hosts[3]
-		for end := s.now + 20*sec; last.running == nil || last.running.Member.Raft() == nil; s.pass(ms / 10) {
+		lacksAcceptances := func(h *simHost) bool { return h.running == nil || h.running.Member.Raft() == nil }
+		for end := s.now + 20*sec; slices.ContainsFunc(s.hosts[:3], lacksAcceptances); s.pass(ms / 10) {
 			s.check(s.now < end, "no successor begins")
 		}
 		first := last.running.Domain
-		last.loses(raft.MsgAppendEntriesReply)
-		for _, h := range s.others(last) {
-			s.cuts(h, last)
-		}
-		s.pass(ms) // Its acceptance arrives.
 		last.vanishes()
-		s.connect()
 		s.grantsWithin(95*sec, hold)
 		s.check(s.leader().Domain != first, "the first attempt has opened")
 	})
