@@ -300,7 +300,10 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 			s.HeldKeys, waitersOf(s), s.Connections, uptime(s))
 	}
 	fmt.Fprint(w, g.Text(width))
-	titles := []string{"not one cluster", "secrets", "refusing", "disk", "replacement", "stopping", "slow", "not ready"}
+	titles := []string{
+		"not one cluster", "refounded", "secrets", "refusing", "disk", "restart", "replacement", "stopping", "slow",
+		"not ready",
+	}
 	for _, title := range titles {
 		if len(below[title]) > 0 {
 			fmt.Fprintf(w, "\n%s:\n  %s\n", title, strings.Join(below[title], "\n  "))
