@@ -265,3 +265,16 @@ func TestScheduleNewcomerOfALostDomainTakesItsSeatInTheSuccessor(t *testing.T) {
 		s.whole()
 	})
 }
+
+// A successor with a vacant seat looks like survivors beside a silent seat. Its pause must not extend the promise.
+func TestSchedulePauseOfASuccessorIsNoWaitForSilentSeats(t *testing.T) {
+	play(t, 3, func(s *schedule) {
+		s.opensMarked()
+		s.hosts[0].vanishes()
+		s.losesPower(s.hosts[1], s.hosts[2])
+		s.pass(30 * sec)
+		outage := s.comeback.outages[0b110]
+		s.check(s.leader() != nil && outage != nil, "no successor pauses: %s", s.describe())
+		s.check(!outage.waits, "the check allows 30 s for survivors, but there were none")
+	})
+}

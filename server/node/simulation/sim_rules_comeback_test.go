@@ -217,8 +217,11 @@ func (p *simProcess) isFounding() bool {
 }
 
 // survivorsWait reports whether a process is still in the Raft of a domain that has opened, and the seats that may be
-// silent could give it a quorum.
+// silent could give it a quorum. Nobody waits while the latest domain has a leader, as during a successor's pause.
 func (c *simComeback) survivorsWait() bool {
+	if l := c.w.leader(); l != nil && l.rules == c.w.check.latest && !l.paused {
+		return false
+	}
 	seats := c.w.check.latest.roster.newest.Seats
 	survivors, silent := 0, 0
 	for _, seat := range seats {
