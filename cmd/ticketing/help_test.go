@@ -59,19 +59,17 @@ func TestHelpListsFirstStepsFirstAndOlderFormsLast(t *testing.T) {
 func TestUsageErrorsSayWhatToType(t *testing.T) {
 	t.Parallel()
 	for line, advice := range map[string]string{
-		"lock --ttl 30s k -- true":              "did you mean --lease?",
-		"once --ttl=30s k -- true":              "did you mean --window?",
-		"lock --timeout 5s k -- true":           "did you mean --wait?",
-		"lock -n k -- true":                     "did you mean --wait 0s?",
-		"lock --namespace a k -- true":          "Ticketing has no namespaces",
-		"once --prefix=a k -- true":             "Ticketing has no namespaces",
-		"lock --tls-ca= --lease 0s k -- true":   "want the name of a file",
-		"lead --tls-ca='' --lease 0s k -- true": "want the name of a file",
-		"status --host a":                       "did you mean --admin?",
-		"--addr 127.0.0.1:1 lock k -- true":     "the command goes before its flags: write `ticketing lock FLAGS",
-		"--peer=127.0.0.1:1 cluster refound":    "write `ticketing cluster refound FLAGS",
-		"--no-such-flag":                        "ticketing help server lists them",
-		"cluster":                               "refound",
+		"lock --ttl 30s k -- true":           "did you mean --lease?",
+		"once --ttl=30s k -- true":           "did you mean --window?",
+		"lock --timeout 5s k -- true":        "did you mean --wait?",
+		"lock -n k -- true":                  "did you mean --wait 0s?",
+		"lock --namespace a k -- true":       "Ticketing has no namespaces",
+		"once --prefix=a k -- true":          "Ticketing has no namespaces",
+		"status --host a":                    "did you mean --admin?",
+		"--addr 127.0.0.1:1 lock k -- true":  "the command goes before its flags: write `ticketing lock FLAGS",
+		"--peer=127.0.0.1:1 cluster refound": "write `ticketing cluster refound FLAGS",
+		"--no-such-flag":                     "ticketing help server lists them",
+		"cluster":                            "refound",
 	} {
 		rig.Run(t, nil, strings.Fields(line)...).Said(t, line, cli.ExitUsage, advice)
 	}

@@ -50,22 +50,13 @@ type TLSFlags struct {
 
 // Register defines --tls-ca and --tls-insecure.
 func (f *TLSFlags) Register(fs *flag.FlagSet) {
-	fs.Func("tls-ca", "PEM `file` of the CAs to trust; turns TLS on", f.setCA)
+	fs.StringVar(&f.ca, "tls-ca", "", "PEM `file` of the CAs to trust; turns TLS on")
 	fs.BoolVar(&f.insecure, "tls-insecure", false, "TLS without verifying the server's certificate")
-}
-
-// setCA refuses an empty name, which usually comes from a missing variable and would leave TLS off.
-func (f *TLSFlags) setCA(path string) error {
-	if auth.CleanPath(path) == "" {
-		return errors.New("want the name of a file; leave the flag out to use TICKETING_TLS_CA, or no TLS")
-	}
-	f.ca = path
-	return nil
 }
 
 // environ returns the environment of p, behind the variables that the flags override.
 func (f *TLSFlags) environ(p *cli.Process) (entries []string) {
-	if f.ca != "" {
+	if auth.CleanPath(f.ca) != "" { // A blank name must not hide the variable.
 		entries = append(entries, "TICKETING_TLS_CA="+f.ca)
 	}
 	if f.insecure {
