@@ -65,6 +65,16 @@ class KeywordsTest(Case):
         with mock.patch.dict(os.environ, {"TICKETING_TOKEN": "a", "TICKETING_TLS_CA": "ca"}, clear=True):
             self.assertTrue(tl.Locks(token="", token_file="file", tls_ca="", tls_insecure=True)._transport())
 
+    def test_empty_setting_that_turns_nothing_off_is_allowed(self):
+        for keywords, variables in (
+            ({"token": "", "token_file": "", "tls_ca": "", "tls_insecure": False}, ()),
+            ({"token": ""}, ("TOKEN", "TOKEN_FILE")),
+            ({"tls_insecure": False}, ("TLS_INSECURE", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY")),
+        ):
+            environ = {f"TICKETING_{name}": "yes" for name in variables}
+            with self.subTest(keywords), mock.patch.dict(os.environ, environ, clear=True):
+                self.assertTrue(tl.Locks(**keywords)._transport())
+
     def test_binary_is_not_taken_from_the_current_folder(self):
         folder = self.folder()
         (folder / "ticketing").touch(0o755)

@@ -18,14 +18,14 @@ _WORDS_FOR_NO_WAIT = frozenset(
 )
 _NO_WAIT_ADVICE = "to try once without waiting, give lock() or lead() `wait=0`, and catch Timeout"
 
-# The variables that protect a connection, without their prefix. Each has the one that may take its place, if any.
+# The variables that protect a connection, without their prefix. Each has those that may take its place.
 _PROTECTIONS = {
-    "TOKEN": "TOKEN_FILE",
-    "TOKEN_FILE": "TOKEN",
-    "TLS_CA": "TLS_INSECURE",
-    "TLS_INSECURE": "TLS_CA",
-    "TLS_CLIENT_CERT": "",
-    "TLS_CLIENT_KEY": "",
+    "TOKEN": ["TOKEN_FILE"],
+    "TOKEN_FILE": ["TOKEN"],
+    "TLS_CA": ["TLS_INSECURE"],
+    "TLS_INSECURE": ["TLS_CA", "TLS_CLIENT_CERT"],
+    "TLS_CLIENT_CERT": [],
+    "TLS_CLIENT_KEY": [],
 }
 
 
@@ -71,10 +71,10 @@ def flags(**keywords: bool | None) -> dict[str, str]:
 def merge_with_environment(settings: Mapping[str, str]) -> dict[str, str]:
     """Returns all variables. Raises Misconfigured if an empty setting would turn off the environment's protection."""
     merged = {**os.environ, **settings}
-    for name, replacement in _PROTECTIONS.items():
+    for name, replacements in _PROTECTIONS.items():
         is_turned_off = _is_on(os.environ, name) and not _is_on(merged, name)
-        is_replaced = _is_on(merged if name == "TLS_INSECURE" else settings, replacement)
-        if is_turned_off and not is_replaced:
+        source = settings if name == "TLS_CA" else merged  # Only the program may give up the check of the server.
+        if is_turned_off and not any(_is_on(source, replacement) for replacement in replacements):
             raise Misconfigured(
                 f"{_names.PREFIX}{name} is set in the environment, and the program's setting {name.lower()} would turn "
                 "it off: give that setting a value, leave it out, or unset the variable"
