@@ -38,6 +38,21 @@ class MistakesTest(unittest.TestCase):
 
         self.assertRaisesRegex(tl.Invalid, "months", MemoryLocks().once, "job", round=Month(days=30))
 
+    def test_job_outlasts_its_round_but_does_not_start_after_its_window(self):
+        async def run_late(window):
+            call = MemoryLocks().once_async("job", id, round=60, window=window, scheduled=EPOCH)
+            call.send(None)  # The task is run by hand. It gets the lock,
+            call.send(None)  # and then the lead, whose limit is 1 s.
+            time.sleep(1.01)
+            try:
+                while True:
+                    call.send(None)
+            except StopIteration as end:
+                return end.value
+
+        self.assertTrue(asyncio.run(run_late(window=250)))
+        self.assertRaises((tl.Busy, tl.Unknown), asyncio.run, run_late(window=1))
+
     def test_repeated_cancellation_gives_the_round_back(self):
         async def job(run):
             task = asyncio.current_task()

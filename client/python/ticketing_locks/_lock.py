@@ -202,7 +202,7 @@ class Lock:
     def _accept_grant(self) -> None:
         """Raises an error if the lock has ended before its caller could go on, as in a blocked event loop."""
         claim, now = self._claim, clock()
-        if claim.left(now):
+        if claim.left(now) or claim.of_round and claim.has_reached_limit(now):  # A job may outlast its round.
             self.token = claim.token
         elif claim.has_reached_limit(now):
             raise not_held(claim.key, f"the lead was lost: {claim.limit_reason()}")
