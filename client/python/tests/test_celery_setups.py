@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import importlib.util
 import unittest
+import warnings
 from unittest import mock
 
 import ticketing_locks as tl
@@ -13,6 +14,7 @@ from .rig import Case
 HAS_FRAMEWORKS = all(map(importlib.util.find_spec, ["celery", "flask", "django"]))
 if HAS_FRAMEWORKS:
     import celery
+    import celery.signals
     import flask
     from celery.app.trace import build_tracer
     from celery.contrib.django.task import DjangoTask
@@ -159,6 +161,17 @@ class OptionsTest(CeleryCase):
         for name, advice in ("lock_prefix", "has no namespaces"), ("lock_timeout", "lock_lease"):
             with self.assertWarnsRegex(UserWarning, f"{name}.*{advice}"):
                 self.task(lambda task: None, base=LockedTask, **{name: "x"})
+
+    def test_worker_warns_of_a_key_that_nothing_reads(self):
+        class RedisTask(celery.Task):
+            lock_key = None
+
+        for base, warns in (LockedTask, False), (RedisTask, False), (celery.Task, True):
+            self.task(lambda task: None, base=base, lock_key="k")
+            with self.subTest(base), warnings.catch_warnings(record=True) as caught:
+                warnings.simplefilter("always")
+                celery.signals.worker_init.send(sender=mock.Mock(app=self.app))
+                self.assertEqual(any("base=LockedTask" in str(warning.message) for warning in caught), warns)
 
 
 class OnceTest(CeleryCase):

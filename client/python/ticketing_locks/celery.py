@@ -14,12 +14,14 @@ import inspect
 import json
 import logging
 import re
+import warnings
 from collections.abc import Callable, Iterator, Mapping
 from datetime import timedelta
 from typing import Any, Literal, NoReturn
 
 from celery import Task  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from celery.exceptions import Reject, Retry  # type: ignore[import-not-found, import-untyped, unused-ignore]
+from celery.signals import worker_init  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from kombu.utils.json import dumps  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from ._celery_options import check_options, read_lock_key
@@ -201,6 +203,17 @@ class LockedTask(Task):  # type: ignore[misc, unused-ignore]
         except Exception as error:
             raise Reject(error, requeue=True) from error
         raise Retry(f"Retry in {delay:g}s: {reason}", when=delay, sig=signature)
+
+
+def _warn_of_unused_keys(sender: Any, **_: object) -> None:
+    """Celery accepts any option, so a task without the base class would run without a lock and without an error."""
+    for task in sender.app.tasks.values():
+        is_known = any(hasattr(base, "lock_key") for base in type(task).__bases__)  # also to another library
+        if hasattr(type(task), "lock_key") and not is_known:
+            warnings.warn(f"{task.name}: Ticketing ignores lock_key without base=LockedTask", stacklevel=1)
+
+
+worker_init.connect(_warn_of_unused_keys)
 
 
 def _named_arguments(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> object:
