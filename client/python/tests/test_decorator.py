@@ -105,9 +105,6 @@ class Decorators:
                 (traced(generate), "a generator"),
                 (traced(generate_async), "a generator"),
                 (Generating(), "a generator"),
-                (lambda: map(ran.append, [1]), "a lazy iterator"),
-                (lambda: itertools.starmap(ran.append, [[1]]), "a lazy iterator"),
-                (lambda: enumerate(zip([1], generate(), strict=True)), "a lazy iterator"),
                 (contextlib.contextmanager(generate), "a context manager"),
                 (contextlib.asynccontextmanager(generate_async), "a context manager"),
             ):
@@ -133,6 +130,15 @@ class Decorators:
             future.result()
         self.assertIs(self.locked(lambda: future)(), future)
 
+    def test_lazy_iterator_is_returned_with_a_warning(self):
+        for function, want in (
+            (lambda: map(str, [1]), ["1"]),
+            (lambda: itertools.starmap(str, [[1]]), ["1"]),
+            (lambda: enumerate(zip([1], (item for item in "a"), strict=True)), [(0, (1, "a"))]),
+        ):
+            with self.subTest(want), self.assertWarnsRegex(RuntimeWarning, "after the release"):
+                self.assertEqual(list(self.locked(function)()), want)
+
     def test_finished_results_pass(self):
         class Pool:
             def __await__(self):
@@ -143,7 +149,9 @@ class Decorators:
 
         self.assertIsInstance(self.locked(lambda: io.StringIO())(), io.StringIO)
         self.assertIsInstance(asyncio.run(self.locked(connect)()), Pool)
-        self.assertEqual(list(self.locked(lambda: enumerate(zip("a", [1], strict=True)))()), [(0, ("a", 1))])
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            self.assertEqual(list(self.locked(lambda: enumerate(zip("a", [1], strict=True)))()), [(0, ("a", 1))])
 
     def test_bad_arguments_are_refused_before_the_first_call(self):
         for key, lease in ("import feed", 30), ("k", 3600), ("k", "30s"), (str, 3600):

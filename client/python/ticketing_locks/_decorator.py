@@ -20,7 +20,6 @@ _USE_WITH = "use `with locks.lock(...)` inside the function instead"
 _AWAIT_IT = "put the lock's decorator directly above an `async def` that awaits the work, below all other decorators"
 _ADVICE = {
     "a coroutine": _AWAIT_IT,
-    "a lazy iterator": "return a list instead",
     "a future": "wait for its result inside the function, or lock the function that it runs",
 }
 
@@ -134,7 +133,10 @@ def is_async(function: Callable[..., Any]) -> bool:
 
 
 def stop_unfinished_work(result: object) -> str | None:
-    """If the result of a call stands for work that is still to be done, tries to stop it, and returns its kind."""
+    """If the result of a call stands for work that is still to be done, tries to stop it, and returns its kind.
+
+    A lazy iterator gets only a warning, because one such as `map(str, rows)` needs no lock.
+    """
     if isinstance(result, types.CoroutineType):
         if inspect.getcoroutinestate(result) == inspect.CORO_CREATED:
             result.close()  # Python would warn that it was never awaited.
@@ -147,7 +149,8 @@ def stop_unfinished_work(result: object) -> str | None:
         result.cancel()  # Work that has not begun yet must not begin without the lock.
         return "a future"
     if _is_lazy_iterator(result):
-        return "a lazy iterator"
+        message = f"a {type(result).__name__} object runs only after the release of the lock: return a list instead"
+        warnings.warn(message, RuntimeWarning, stacklevel=1)
     return None
 
 

@@ -197,7 +197,7 @@ class OnceCall:
         if not kind:
             self._keeps_round = True
             return
-        if kind not in ("a future", "a lazy iterator"):  # With those, the job may have done a part of its work.
+        if kind != "a future":  # The work of a future may have begun, and must not run a second time.
             self._keeps_round = False
         raise TypeError(
             f"the job {self._schedule.name} has returned {kind} instead of doing its work. Finish the work inside "
