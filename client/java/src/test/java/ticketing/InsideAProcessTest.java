@@ -120,6 +120,13 @@ class InsideAProcessTest {
         assertReleased(key);
     }
 
+    @Test
+    void exitReleasesWhenAVirtualThreadCallsIt() throws Exception {
+        assumeTrue(Runtime.version().feature() >= 21, "this Java has no virtual threads");
+        assertEquals(List.of(), run("virtual-exit", "native"));
+        assertReleased(key);
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"hook-uses-executor", "hook-starts-thread"})
     void exitReleasesAfterWorkThatAHookHasHandedOn(String program) throws Exception {

@@ -80,6 +80,10 @@ final class Programs {
             }
             case "hooks" -> addSlowHooks(report);
             case "virtual-hooks" -> addVirtualHooks(report);
+            case "virtual-exit" -> {
+                var threads = Executors.class.getMethod("newVirtualThreadPerTaskExecutor").invoke(null);
+                ((ExecutorService) threads).submit(() -> System.exit(0)).get();
+            }
             case "hook-uses-executor" -> {
                 var executor = Executors.newFixedThreadPool(1);
                 executor.submit(() -> {}).get();
