@@ -17,7 +17,7 @@ import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLEngineResult.HandshakeStatus;
 import javax.net.ssl.SSLException;
 
-/** Opens one socket, and takes it through TLS and the handshake. It waits for the server for 5 s at most. */
+/** Opens one socket, and takes it through TLS and the handshake. It blocks for 5 s at most. */
 final class Greeter {
     private static final long TIME_LIMIT = 5 * Clock.SECOND;
     private static final SecureRandom RANDOM = new SecureRandom();
@@ -27,8 +27,7 @@ final class Greeter {
     private final Link link;
     private final Selector selector;
     private final ByteBuffer out = ByteBuffer.allocate(256);
-    /** Only waiting counts against the limit. On a slow processor, the first use of TLS takes seconds by itself. */
-    private long left = TIME_LIMIT;
+    private final long giveUpAt = Clock.now() + TIME_LIMIT;
 
     /** Consumes one part of the handshake. Returns null if that is not whole yet. */
     private interface Step<T> {
@@ -129,12 +128,11 @@ final class Greeter {
         if (Thread.currentThread().isInterrupted()) {
             throw new InterruptedIOException("the client was closed");
         }
+        long left = giveUpAt - Clock.now();
         if (left <= 0) {
             throw new SocketTimeoutException("after 5 s: " + missing);
         }
         channel.register(selector, interest);
-        long began = Clock.now();
         selector.select(key -> {}, Clock.ceilMillis(left));
-        left -= Clock.now() - began;
     }
 }
