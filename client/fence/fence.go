@@ -3,6 +3,7 @@ package fence
 import (
 	"context"
 	"database/sql"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -46,22 +47,28 @@ func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
 // Check raises the mark of key to token in the caller's transaction. The same token again is allowed: it is the same
 // grant. A lower one is ErrStale, and the transaction must be rolled back. Keys are compared as bytes. A token of 2^63
 // or more is an error, and so is a key of more than 255 bytes on MySQL: no server grants either.
-//
-// If other schemas, databases or attached files have a table of marks too, Check raises the mark in each one that the
-// session may write. README.md has the details.
+// On PostgreSQL, the marks in other schemas count too if the session may share data with them: see README.md.
 //
 // If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is
 // the database's, and the transaction must be rolled back too. A concurrent transaction with the same key can cause a
 // serialization failure or a deadlock (SQLSTATE 40001 or 40P01), or SQLITE_BUSY: run the whole transaction again then.
 func (d Dialect) Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
+	exec := func(statement string, arguments ...any) (int64, error) {
+		result, err := tx.ExecContext(ctx, statement, arguments...)
+		if err != nil {
+			return 0, err
+		}
+		return result.RowsAffected()
+	}
 	return check(ctx, key, token, func(token int64) (bool, error) {
 		switch d {
 		case PostgreSQL:
-			return raiseInPostgres(transaction{ctx, tx}.exec, key, token)
+			return raiseInPostgres(exec, key, token)
 		case MySQL:
-			return raiseInMySQL(transaction{ctx, tx}, key, token)
+			return raiseInMySQL(ctx, tx, key, token)
 		case SQLite:
-			return raiseInSQLite(transaction{ctx, tx}, key, token)
+			rows, err := exec(sqliteRaise, key, token)
+			return rows > 0, err
 		}
 		return false, fmt.Errorf("unknown dialect %d: use fence.PostgreSQL, fence.MySQL or fence.SQLite", d)
 	})
@@ -101,6 +108,39 @@ func check(ctx context.Context, key string, token uint64, raise func(token int64
 		return fmt.Errorf("fence %q with token %d: %w", key, token, ErrStale)
 	}
 	return nil
+}
+
+// execFunc runs a statement in the caller's transaction, and returns the count of rows that it affects or selects.
+type execFunc func(statement string, arguments ...any) (int64, error)
+
+// raiseInPostgres needs one statement if the database has one table of marks and the token is not stale.
+func raiseInPostgres(exec execFunc, key string, token int64) (accepted bool, err error) {
+	if rows, err := exec(postgresRaise, key, token); err != nil || rows > 0 {
+		return err == nil, err
+	}
+	if _, err := exec(postgresPassParameters, key, token); err != nil {
+		return false, err
+	}
+	if _, err := exec(postgresRaiseAll); err != nil {
+		return false, err
+	}
+	rows, err := exec(postgresAccepted)
+	return rows > 0, err
+}
+
+// raiseInMySQL reads the mark back. The count of rows cannot tell: by default it is 0 for the same token again, as for
+// a stale one, and with the connection's flag CLIENT_FOUND_ROWS it is 1 for both.
+func raiseInMySQL(ctx context.Context, tx *sql.Tx, key string, token int64) (accepted bool, err error) {
+	if len(key) > mysqlMaxKeyBytes { // Outside of strict mode MySQL would cut it, and raise the mark of another key.
+		return false, fmt.Errorf("the key has %d bytes, and the table takes %d", len(key), mysqlMaxKeyBytes)
+	}
+	digits := hex.EncodeToString([]byte(key))
+	if _, err := tx.ExecContext(ctx, mysqlRaise, digits, token); err != nil {
+		return false, err
+	}
+	var mark int64
+	err = tx.QueryRowContext(ctx, mysqlRead, digits).Scan(&mark)
+	return mark == token, err
 }
 
 // failed wraps an error of the database. If ctx has ended, the driver says only that it was interrupted, and the cause says why.

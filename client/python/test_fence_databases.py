@@ -57,31 +57,23 @@ def url_of(dialect, driver):
     return f"{dialect}+{driver}://fence:{server['password']}@127.0.0.1:{server['port']}/fence"
 
 
-class ServerBehaviour(FenceBehaviour):
-    """What holds for every driver of a database server."""
-
-    def test_a_mark_in_another_schema_counts(self):
-        schema = "other_" + self.key[-12:]
-        other = self.open(autocommit=True)
-        self.execute(other, f"CREATE SCHEMA {schema}")
-        self.addCleanup(self.execute, other, f"DROP SCHEMA {schema}" + (" CASCADE" if self.dialect != "mysql" else ""))
-        self.addCleanup(self.connection.rollback)
-        self.execute(other, f"USE {schema}" if self.dialect == "mysql" else f"SET search_path = {schema}")
-        self.execute(other, fence.schema(self.dialect))
-        self.execute(other, f"INSERT INTO ticketing_fence VALUES ('{self.key}', 42, now())")
-        self.assertEqual([self.accepts(41), self.accepts(42), self.accepts(43)], [False, True, True])
-
-    def test_a_temporary_table_is_refused(self):
-        columns = "(LIKE ticketing_fence INCLUDING ALL)"
-        if self.dialect == "mysql":
-            columns = fence.schema("mysql").partition("ticketing_fence")[2]
-        self.execute(self.connection, f"CREATE TEMPORARY TABLE ticketing_fence {columns}")
-        self.assertRaisesRegex(Exception, "temporary table", self.accepts, 9)
-
-
-class PsycopgTest(ServerBehaviour, Case):
+class PostgresBehaviour(FenceBehaviour):
     dialect = "postgresql"
 
+    def test_a_mark_in_another_schema_counts(self):
+        other = self.open(autocommit=True)
+        self.execute(other, "CREATE SCHEMA other")
+        self.addCleanup(self.execute, other, "DROP SCHEMA other CASCADE")
+        self.addCleanup(self.connection.rollback)
+        self.execute(other, "CREATE TABLE other.stock (n int)")
+        self.execute(other, "CREATE TABLE other.ticketing_fence (LIKE ticketing_fence INCLUDING ALL)")
+        self.execute(other, f"INSERT INTO other.ticketing_fence VALUES ('{self.key}', 42)")
+        self.execute(self.connection, "SET search_path = public, other")
+        self.connection.commit()
+        self.assertEqual([self.accepts(41), self.accepts(42), self.accepts(43)], [False, True, True])
+
+
+class PsycopgTest(PostgresBehaviour, Case):
     def connect(self, autocommit):
         return psycopg.connect(**SERVERS["postgresql"], autocommit=autocommit)
 
@@ -109,9 +101,7 @@ class PsycopgTest(ServerBehaviour, Case):
         self.assertFalse(self.accepts(8))
 
 
-class Psycopg2Test(ServerBehaviour, Case):
-    dialect = "postgresql"
-
+class Psycopg2Test(PostgresBehaviour, Case):
     def connect(self, autocommit):
         connection = psycopg2.connect(**SERVERS["postgresql"])
         connection.autocommit = autocommit
@@ -122,9 +112,7 @@ class Psycopg2Test(ServerBehaviour, Case):
         self.assertRaisesRegex(TypeError, "take a connection from it", fence.check, pool, self.key, 9)
 
 
-class Pg8000Test(ServerBehaviour, Case):
-    dialect = "postgresql"
-
+class Pg8000Test(PostgresBehaviour, Case):
     def connect(self, autocommit):
         arguments = dict(SERVERS["postgresql"])
         connection = pg8000.dbapi.connect(database=arguments.pop("dbname"), **arguments)
@@ -132,7 +120,7 @@ class Pg8000Test(ServerBehaviour, Case):
         return connection
 
 
-class PyMySqlTest(ServerBehaviour, Case):
+class PyMySqlTest(FenceBehaviour, Case):
     dialect = "mysql"
 
     def connect(self, autocommit):
@@ -161,7 +149,7 @@ class PyMySqlTest(ServerBehaviour, Case):
 
 
 @unittest.skipUnless(importlib.util.find_spec("MySQLdb"), "no mysqlclient: Debian has it in python3-mysqldb")
-class MysqlclientTest(ServerBehaviour, Case):
+class MysqlclientTest(FenceBehaviour, Case):
     dialect = "mysql"
 
     def connect(self, autocommit):

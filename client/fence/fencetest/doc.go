@@ -4,7 +4,7 @@
 //	fence_test.go      paused and competing holders, on each database and at each isolation level
 //	example_test.go    the README's first example, with a real lock server
 //	schema_test.go     processes that make the table at once
-//	tables_test.go     sessions that see different tables of marks
+//	tables_test.go     sessions of PostgreSQL that see different tables of marks
 //	driver_test.go     one kind of transaction for database/sql, pgx and the statements of the README
 //	server_test.go     starts a database server for a test
 //	postgres_test.go, mysql_test.go, sqlite_test.go   each database, and what is special to it

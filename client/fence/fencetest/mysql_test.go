@@ -44,7 +44,17 @@ func TestMySQL(t *testing.T) {
 	}
 	d.run(t)
 
-	t.Run("several tables", func(t *testing.T) { mysqlTables(t, &d, source) })
+	t.Run("a character set in which a backslash can end a character", func(t *testing.T) {
+		for _, charset := range []string{"gbk", "big5", "sjis"} {
+			other := openSession(t, fence.MySQL, "mysql", source+"?interpolateParams=true", "SET NAMES "+charset)
+			fenceEachOther(t, charset+"李's-cart 两'", other, session{begin: d.drivers["default"]})
+		}
+	})
+	t.Run("another database keeps its own marks", func(t *testing.T) {
+		staging := openSession(t, fence.MySQL, "mysql", source,
+			"CREATE DATABASE staging", "USE staging", fence.Schema(fence.MySQL))
+		independent(t, "apart", staging, session{begin: d.drivers["default"]})
+	})
 	t.Run("connections agree on a key", func(t *testing.T) {
 		h := holders{T: t, database: &d, key: "clé-🔑", beginAt: d.drivers["default"]}
 		tx := h.begin()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -50,40 +49,16 @@ func TestSQLite(t *testing.T) {
 	}
 }
 
-func TestSQLiteWithSeveralTables(t *testing.T) {
+func TestSQLiteLeavesAnAttachedFileToItsWriter(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	schema := fence.Schema(fence.SQLite)
-	connect := func(file string, statements ...string) session {
-		source := fmt.Sprintf("%s/%s?_sync=OFF&_busy_timeout=%d", folder, file, patience.Milliseconds())
-		return openSession(t, fence.SQLite, "sqlite3", source, statements...)
-	}
-	attach := func(file, name string) string { return fmt.Sprintf("ATTACH 'file:%s/%s' AS %s", folder, file, name) }
-	connect("shop", "CREATE TABLE stock (n int)")
-	connect("prices", "CREATE TABLE price (n int)")
-	north := connect("north", attach("shop", "shop"), schema)
-	south := connect("south", attach("shop", `"the ""shop""?"`), schema)
-
-	t.Run("an attached file", func(t *testing.T) {
-		fenceEachOther(t, "attached", north, south)
-		besideOldPrograms(t, oldUpsert, connect("shop", schema), south)
-		h := holders{T: t, beginAt: north.begin, key: "waits"}
-		first := h.begin()
-		h.ok(h.check(first, 42))
-		result := make(chan error, 1)
-		go func() { result <- south.check(t, h.key, 41) }()
-		<-time.After(20 * time.Millisecond) // A check that does not wait has this long to fail.
-		h.ok(first.Commit())
-		h.stale(<-result)
-	})
-	t.Run("a read-only file, and a file with two names", func(t *testing.T) {
-		other := connect("shop", schema, attach("prices?mode=ro", "prices"), attach("shop", "again"))
-		fenceEachOther(t, "read-only", north, other)
-		must(t, other.DB, "PRAGMA query_only = true")
-		expectText(t, other.check(t, "read-only", 50), "readonly")
-	})
-	t.Run("a temporary table", func(t *testing.T) {
-		hidden := connect("north", strings.Replace(schema, "TABLE", "TEMPORARY TABLE", 1))
-		fenceEachOther(t, "temporary", north, hidden)
-	})
+	prices := openSession(t, fence.SQLite, "sqlite3", folder+"/prices?_sync=OFF", schema)
+	shop := openSession(t, fence.SQLite, "sqlite3", folder+"/shop?_sync=OFF&_busy_timeout=0",
+		schema, fmt.Sprintf("ATTACH '%s/prices' AS prices", folder))
+	h := holders{T: t, beginAt: prices.begin, key: "attached"}
+	writer := h.begin()
+	h.ok(h.check(writer, 42))
+	h.ok(shop.check(t, h.key, 41))
+	h.ok(writer.Commit())
 }

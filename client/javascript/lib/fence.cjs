@@ -11,9 +11,6 @@ const MYSQL_MAX_KEY_BYTES = 255
 // The SQLSTATE with which PostgreSQL refuses a savepoint outside of a transaction.
 const NO_ACTIVE_TRANSACTION = '25P01'
 
-// The number of MySQL's error for a table that the user may not write.
-const NO_PRIVILEGE = 1142
-
 // Bits of the status that MySQL sends with each result.
 const IN_TRANSACTION = 1
 const AUTOCOMMIT = 2
@@ -44,7 +41,10 @@ async function check(connection, key, token) {
   }
   if (token < 1n || token > MAX_TOKEN) throw new RangeError(`no server grants the token ${token}: pass lock.token`)
 
-  if (!await raiseMark(connection, key, token)) throw staleToken(key, token)
+  if (!await raiseMark(connection, key, token)) {
+    throw new StaleToken(`${key}: the fencing token ${token} is stale: ` +
+      'the lock has been granted to somebody else since; roll back and stop')
+  }
 }
 
 /**
@@ -88,7 +88,7 @@ async function raiseInPostgres(client, key, token) {
 }
 
 /**
- * Raises the mark in the default database, and then in each other database that has a table of marks.
+ * Reads the mark back, because MySQL's count of rows is the same for a stale token and for a repeated one.
  * @param {Connection} connection
  * @param {string} key
  * @param {bigint} token
@@ -104,63 +104,18 @@ async function raiseInMySql(connection, key, token) {
   if (status === undefined) throw unknownDriver()
   if ((status & AUTOCOMMIT) && !(status & IN_TRANSACTION)) throw noTransaction('connection.beginTransaction()')
 
-  if (!await raiseInMySqlTable(connection, 'ticketing_fence', key, token)) return false
-  const [[, definition]] = await readFromMySql(connection, sql.MYSQL_SHOW_TABLE)
-  if (definition.startsWith('CREATE TEMPORARY')) {
-    throw new Error('ticketing_fence is a temporary table, which fences no other session: drop it')
-  }
-  for (const [name] of await readFromMySql(connection, sql.MYSQL_OTHER_DATABASES)) {
-    const table = `\`${name.replaceAll('`', '``')}\`.ticketing_fence`
-    try {
-      if (await raiseInMySqlTable(connection, table, key, token)) continue
-    } catch (error) {
-      if (/** @type {{ errno?: number }} */ (error).errno === NO_PRIVILEGE) continue
-      throw error
-    }
-    throw staleToken(key, token, ` (the database ${name} has a higher mark)`)
-  }
-  return true
-}
-
-/**
- * Reads the mark back, because MySQL's count of rows is the same for a stale token and for a repeated one.
- * @param {Connection} connection
- * @param {string} table
- * @param {string} key
- * @param {bigint} token
- */
-async function raiseInMySqlTable(connection, table, key, token) {
   // Both values are only digits, so they go into the text, where no option for placeholders can affect them.
   const fill = (/** @type {string} */ statement) => statement
     .replace('?', `'${Buffer.from(key).toString('hex')}'`)
     .replace('?', String(token))
-    .replace('ticketing_fence', () => table)
   await connection.query(fill(sql.MYSQL_RAISE))
-  const [[mark]] = await readFromMySql(connection, fill(sql.MYSQL_READ))
-  return mark === String(token)
-}
 
-/**
- * Returns the rows of a statement as text. The options override those of the connection, with which mysql2 would round
- * a mark to a Number. metaAsArray makes mariadb return what mysql2 returns.
- * @param {Connection} connection
- * @param {string} statement
- * @returns {Promise<string[][]>}
- */
-async function readFromMySql(connection, statement) {
-  const typeCast = (/** @type {{ string(): string }} */ field) => field.string()
-  const options = { sql: statement, rowsAsArray: true, metaAsArray: true, nestTables: false, typeCast }
+  // These options override those of the connection. By default mysql2 would round the mark to a Number.
+  // metaAsArray makes mariadb return what mysql2 returns.
+  const typeCast = (/** @type {{ string(encoding: string): string }} */ field) => field.string('ascii')
+  const options = { sql: fill(sql.MYSQL_READ), rowsAsArray: true, metaAsArray: true, nestTables: false, typeCast }
   const [rows] = await connection.query(options)
-  return rows
-}
-
-/**
- * @param {string} key
- * @param {bigint} token
- */
-function staleToken(key, token, detail = '') {
-  return new StaleToken(`${key}: the fencing token ${token} is stale${detail}: ` +
-    'the lock has been granted to somebody else since; roll back and stop')
+  return rows[0][0] === String(token)
 }
 
 function unknownDriver() {

@@ -100,23 +100,6 @@ describe('on real databases', long, () => {
       assert(await accepts(connection, key, 8n))
     })
 
-    test(`${dialect}: a mark in another schema counts, and a temporary table is refused`, async t => {
-      const [connection, other, key] = [await open(t, dialect), await open(t, dialect), randomUUID()]
-      const mysql = dialect === 'mysql'
-      const schema = mysql ? '`other?$&`' : '"other?$&"'
-      await other.query(`CREATE SCHEMA ${schema}`)
-      await other.query(mysql ? `USE ${schema}` : `SET search_path = ${schema}`)
-      await other.query(fence.schema(dialect))
-      await other.query(`INSERT INTO ticketing_fence VALUES ('${key}', 42, now())`)
-      assert(!await accepts(connection, key, 41n))
-      assert(await accepts(connection, key, 43n))
-      assert(!await accepts(other, key, 42n))
-
-      const like = mysql ? 'LIKE fence.ticketing_fence' : '(LIKE ticketing_fence INCLUDING ALL)'
-      await other.query(`CREATE TEMPORARY TABLE ticketing_fence ${like}`)
-      await assert.rejects(accepts(other, key, 43n), /temporary table/)
-    })
-
     test(`${dialect}: a holder that is paused past its lease is refused`, async t => {
       const [connection, { address }] = [await open(t, dialect), await startServer()]
       await connection.query("CREATE TABLE seat AS SELECT 'nobody yet' AS buyer")
@@ -154,6 +137,15 @@ describe('on real databases', long, () => {
       assert(!await accepts(connection, key, 2n ** 60n), options)
       assert(await accepts(connection, key, 2n ** 60n + 1n), options)
     }
+  })
+
+  test('a mark in another schema of PostgreSQL counts', async t => {
+    const [connection, key] = [await open(t, 'postgresql'), randomUUID()]
+    await connection.query(`CREATE SCHEMA other; CREATE TABLE other.stock (n int);
+      CREATE TABLE other.ticketing_fence (LIKE ticketing_fence INCLUDING ALL);
+      INSERT INTO other.ticketing_fence VALUES ('${key}', 42); SET search_path = public, other`)
+    assert(!await accepts(connection, key, 41n))
+    assert(await accepts(connection, key, 43n))
   })
 
   test('the driver mariadb works with any options, but not as a pool or with callbacks', async t => {

@@ -84,24 +84,6 @@ class SqliteTest(FenceBehaviour, Case):
     def connect(self, autocommit):
         return sqlite3.connect(self.path, isolation_level=None if autocommit else "")
 
-    def test_an_attached_file_keeps_the_mark_too(self):
-        other = sqlite3.connect(self.path.with_name("other.db"), uri=True)
-        self.addCleanup(other.close)
-        other.execute(fence.schema("sqlite"))
-        for connection in self.connection, other:
-            connection.execute('ATTACH ? AS "the ""shop""?"', [str(self.path.with_name("shop.db"))])
-        self.path.with_name("prices.db").touch()
-        other.execute("ATTACH ? AS prices", [f"file:{self.path.with_name('prices.db')}?mode=ro"])
-        other.execute("ATTACH ? AS again", [str(self.path.with_name("shop.db"))])
-        with other:
-            fence.check(other, self.key, 42)
-        self.assertEqual([self.accepts(41), self.accepts(42)], [False, True])
-
-    def test_a_temporary_table_does_not_hide_the_mark(self):
-        self.assertTrue(self.accepts(42))
-        self.execute(self.connection, fence.schema("sqlite").replace("TABLE", "TEMPORARY TABLE"))
-        self.assertFalse(self.accepts(41))
-
     def test_a_driver_that_hides_its_autocommit_mode_is_refused(self):
         connection = self.open(autocommit=True)
 
@@ -141,10 +123,12 @@ class SourceTest(unittest.TestCase):
         for dialect, heading in ("postgresql", "PostgreSQL"), ("mysql", "MySQL and MariaDB"), ("sqlite", "SQLite"):
             section = page.split(f"\n### {heading}\n")[1].split("\n##")[0]
             documented = re.findall(r"(?s)```sql\n(.*?)\n```", re.sub(r"\$\d", "?", section).expandtabs(4))
-            prefix = "POSTGRES" if dialect == "postgresql" else dialect.upper()
-            own = [text for name, text in vars(statements).items() if name.startswith(prefix)]
+            own = [fence.schema(dialect), statements.RAISE_MARK[dialect]]
+            if dialect == "mysql":
+                own.append(statements.READ_MARK_IN_MYSQL)
+            if dialect == "postgresql":
+                own += statements.POSTGRES_PASS_PARAMETERS, statements.POSTGRES_RAISE_ALL, statements.POSTGRES_ACCEPTED
             self.assertEqual(own, documented)
-            self.assertEqual(fence.schema(dialect), documented[0])
 
     def test_no_driver_is_imported(self):
         program = "import sys, ticketing_locks.fence; print(*sys.modules)"

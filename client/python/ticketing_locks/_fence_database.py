@@ -6,11 +6,9 @@ import inspect
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
-
-_TABLE = "ticketing_fence"
 
 _DIALECTS = {"postgresql": "postgresql", "mysql": "mysql", "mariadb": "mysql", "sqlite": "sqlite"}
 
@@ -45,27 +43,21 @@ class Database:
     dialect: str
     paramstyle: str
     driver_connection: Any
-    # Runs a statement with its parameters, and gives an object that has `rowcount` and `fetchall`.
+    # Runs a statement with its parameters, and gives an object that has `rowcount` and `fetchone`.
     run: Callable[[str, tuple[object, ...]], AbstractContextManager[Any]]
-    table: str = _TABLE
-
-    def using(self, name: str) -> Database:
-        """Returns a view whose statements go to the table of marks in the named database of MySQL or SQLite."""
-        quoted = name.replace("`", "``")
-        if _PLACEHOLDERS[self.paramstyle] == "%s":
-            quoted = quoted.replace("%", "%%")
-        return replace(self, table=f"`{quoted}`.{_TABLE}")
 
     def execute(self, statement: str, *parameters: object) -> int:
         """Runs a statement whose placeholders are question marks, and returns the count of affected rows."""
-        with self.run(self._adapt(statement), parameters) as result:
+        with self.run(self._with_placeholders(statement), parameters) as result:
             return int(result.rowcount)
 
-    def read(self, statement: str, *parameters: object) -> list[list[str]]:
-        """Returns the rows of a statement as text, whatever kind of rows and strings the driver is set to make."""
-        with self.run(self._adapt(statement), parameters) as result:
-            rows = [row.values() if isinstance(row, Mapping) else row for row in result.fetchall()]
-        return [[_text(value) for value in row] for row in rows]
+    def read_integer(self, statement: str, *parameters: object) -> int | None:
+        with self.run(self._with_placeholders(statement), parameters) as result:
+            row = result.fetchone()
+        if row is None:
+            return None
+        (value,) = row.values() if isinstance(row, Mapping) else row
+        return int(value)
 
     def is_in_transaction(self) -> bool:
         """Reports whether the next write will be part of a transaction that lasts until the caller ends it."""
@@ -78,7 +70,7 @@ class Database:
             self.execute("SAVEPOINT ticketing_fence")
             self.execute("RELEASE SAVEPOINT ticketing_fence")
         except Exception as error:
-            if has_code(error, _NO_ACTIVE_TRANSACTION, _NO_SUCH_SAVEPOINT):
+            if _means_no_transaction(error):
                 return False
             raise
         return True
@@ -89,16 +81,16 @@ class Database:
         return getattr(self.driver_connection, "autocommit", None)
 
     def _is_in_sqlite_transaction(self) -> bool:
-        self.read("SELECT 1")  # SQLAlchemy sends its BEGIN, if it has one, just before the first statement.
+        self.read_integer("SELECT 1")  # SQLAlchemy sends its BEGIN, if it has one, just before the first statement.
         if getattr(self.driver_connection, "in_transaction", False):
             return True
         # In its default mode, sqlite3 begins a transaction before an INSERT.
         return self._autocommit() is not True and getattr(self.driver_connection, "isolation_level", "") is not None
 
-    def _adapt(self, statement: str) -> str:
+    def _with_placeholders(self, statement: str) -> str:
         for n in range(1, statement.count("?") + 1):
             statement = statement.replace("?", _PLACEHOLDERS[self.paramstyle].format(n=n), 1)
-        return statement.replace(_TABLE, self.table, 1)
+        return statement
 
 
 def dialect_named(name: str) -> str:
@@ -183,22 +175,12 @@ def _run_on_cursor(connection: Any, statement: str, parameters: tuple[object, ..
         yield cursor
 
 
-def _text(value: object) -> str:
-    return value.decode(errors="replace") if isinstance(value, (bytes, bytearray)) else str(value)
-
-
-def has_code(error: BaseException, *wanted: str | int) -> bool:
-    """Reports whether a server's error has one of these SQLSTATEs or numbers."""
+def _means_no_transaction(error: BaseException) -> bool:
     for candidate in error, error.__cause__:  # Django and SQLAlchemy wrap the driver's error.
         codes = [getattr(candidate, name, None) for name in ("sqlstate", "pgcode", "errno")]
         for argument in getattr(candidate, "args", ()):
             # pg8000 passes on the fields of the server's message, where C is the SQLSTATE.
             codes.append(argument.get("C") if isinstance(argument, Mapping) else argument)
-        if any(code in wanted for code in codes):
+        if _NO_ACTIVE_TRANSACTION in codes or _NO_SUCH_SAVEPOINT in codes:
             return True
     return False
-
-
-def has_text(error: BaseException, text: str) -> bool:
-    """Looks in the driver's own message, because that of SQLAlchemy also quotes the key."""
-    return text in str(getattr(error, "orig", error))

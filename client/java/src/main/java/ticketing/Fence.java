@@ -1,7 +1,11 @@
 package ticketing;
 
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.util.HexFormat;
 import java.util.Objects;
 
 /**
@@ -18,21 +22,93 @@ import java.util.Objects;
  * Go, Python and JavaScript.
  */
 public final class Fence {
+    private static final int MYSQL_MAX_KEY_BYTES = 255;
+
+    // The statements equal those of client/fence/README.md, which explains them, and a test compares the two.
+    private static final String READ_MARK_IN_MYSQL =
+            "SELECT token FROM ticketing_fence WHERE lock_key = UNHEX(?) FOR UPDATE";
+    private static final String POSTGRES_PASS_PARAMETERS = """
+            SELECT set_config('ticketing.key', ?, true),
+                set_config('ticketing.token', CAST(CAST(? AS bigint) AS text), true)""";
+    private static final String POSTGRES_RAISE_ALL = """
+            DO $$ DECLARE
+                ours oid := to_regclass('ticketing_fence');
+                home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
+                fence regclass;
+                raised integer := 0;
+            BEGIN
+                FOR fence IN SELECT oid FROM pg_class WHERE relname = 'ticketing_fence'
+                    AND (oid = ours OR relpersistence <> 't' AND relhasindex
+                        AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+                        AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
+                        AND has_table_privilege(relowner, ours, 'UPDATE')
+                        AND home <> (SELECT relnamespace FROM pg_class
+                            WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
+                                AND (relpersistence <> 't' OR relnamespace = home)
+                                AND has_any_column_privilege(oid, 'INSERT, UPDATE')
+                                AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
+                                    WHERE refclassid = CAST('pg_extension' AS regclass))
+                            ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home LIMIT 1))
+                    ORDER BY oid
+                LOOP
+                    EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
+                        'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
+                        'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
+                        'WHERE mark.token <= excluded.token');
+                    GET DIAGNOSTICS raised = ROW_COUNT;
+                    EXIT WHEN raised = 0;
+                END LOOP;
+                PERFORM set_config('ticketing.raised', CAST(raised AS text), true);
+            END $$""";
+    private static final String POSTGRES_ACCEPTED = "SELECT 1 WHERE current_setting('ticketing.raised') = '1'";
+
     /** A kind of database. */
     public enum Dialect {
         /** PostgreSQL. */
-        POSTGRESQL(FenceStatements.POSTGRES_SCHEMA),
+        POSTGRESQL("""
+                DO $$ BEGIN
+                    PERFORM pg_advisory_xact_lock(hashtext('ticketing_fence'));
+                    IF to_regclass('ticketing_fence') IS NULL THEN
+                        CREATE TABLE IF NOT EXISTS ticketing_fence (
+                            key       text COLLATE "C" PRIMARY KEY,
+                            token     bigint NOT NULL,
+                            raised_at timestamptz NOT NULL DEFAULT now()
+                        );
+                    END IF;
+                END $$""", """
+                INSERT INTO ticketing_fence AS mark (key, token) SELECT ?, CAST(? AS bigint)
+                WHERE NOT EXISTS (SELECT FROM pg_class WHERE relname = 'ticketing_fence'
+                    AND NOT pg_table_is_visible(oid))
+                ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
+                WHERE mark.token <= excluded.token"""),
 
         /** MySQL and MariaDB. The tables that the lock guards must be InnoDB. */
-        MYSQL(FenceStatements.MYSQL_SCHEMA),
+        MYSQL("""
+                CREATE TABLE IF NOT EXISTS ticketing_fence (
+                    lock_key  VARBINARY(255) PRIMARY KEY,
+                    token     BIGINT NOT NULL,
+                    raised_at DATETIME NOT NULL
+                ) ENGINE = InnoDB""", """
+                INSERT INTO ticketing_fence (lock_key, token, raised_at) VALUES (UNHEX(?), ?, UTC_TIMESTAMP())
+                ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), raised_at = VALUES(raised_at)"""),
 
         /** SQLite 3.24 or newer. */
-        SQLITE(FenceStatements.SQLITE_SCHEMA);
+        SQLITE("""
+                CREATE TABLE IF NOT EXISTS ticketing_fence (
+                    key       TEXT PRIMARY KEY,
+                    token     INTEGER NOT NULL,
+                    raised_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP
+                ) WITHOUT ROWID""", """
+                INSERT INTO ticketing_fence AS mark (key, token) VALUES (CAST(? AS TEXT), ?)
+                ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
+                WHERE mark.token <= excluded.token""");
 
         private final String schema;
+        private final String raiseMark;
 
-        Dialect(String schema) {
+        Dialect(String schema, String raiseMark) {
             this.schema = schema;
+            this.raiseMark = raiseMark;
         }
     }
 
@@ -42,9 +118,9 @@ public final class Fence {
      */
     @SuppressWarnings("serial")
     public static final class StaleToken extends RuntimeException {
-        StaleToken(String key, long token, String detail) {
-            super(Quoting.escape(key) + ": the fencing token " + token + " is stale" + detail
-                    + ": the lock has been granted to somebody else since; roll back and stop");
+        private StaleToken(String key, long token) {
+            super(Quoting.escape(key) + ": the fencing token " + token
+                    + " is stale: the lock has been granted to somebody else since; roll back and stop");
         }
     }
 
@@ -64,8 +140,7 @@ public final class Fence {
     /**
      * Raises the mark of the key to the token, or throws if the mark is higher. Call it as the first statement of a
      * transaction. The next holder then waits at its own check until this transaction ends. The same token may be
-     * checked again. This method never commits or rolls back. If other schemas, databases or attached files have a
-     * table of marks too, their marks count as well.
+     * checked again. This method never commits or rolls back.
      *
      * @param connection the connection on which the transaction also reads and writes, with auto-commit off
      * @param key the key of the lock, or the name of the lead or job; at most 255 bytes on MySQL
@@ -87,11 +162,13 @@ public final class Fence {
                     + "setAutoCommit(false) first, and write on the same connection. In Spring, call it inside "
                     + "@Transactional, with DataSourceUtils.getConnection(dataSource).");
         }
-        var check = new FenceCheck(connection, key, token);
-        switch (dialect) {
-            case POSTGRESQL -> check.inPostgres();
-            case MYSQL -> check.inMySql();
-            case SQLITE -> check.inSqlite();
+        boolean accepted = switch (dialect) {
+            case POSTGRESQL -> raiseInPostgres(connection, key, token);
+            case MYSQL -> raiseInMySql(connection, key, token);
+            case SQLITE -> execute(connection, dialect.raiseMark, key, token) > 0;
+        };
+        if (!accepted) {
+            throw new StaleToken(key, token);
         }
     }
 
@@ -104,5 +181,45 @@ public final class Fence {
             default -> throw new IllegalArgumentException(
                     "Fence.check works on PostgreSQL, MySQL, MariaDB and SQLite, but this database is " + product);
         };
+    }
+
+    /** Returns the count of affected rows. */
+    private static int execute(Connection connection, String sql, String key, long token) throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+            statement.setString(1, key);
+            statement.setLong(2, token);
+            statement.execute();
+            return statement.getUpdateCount();
+        }
+    }
+
+    /** Needs one statement if the database has one table of marks and the token is not stale. */
+    private static boolean raiseInPostgres(Connection connection, String key, long token) throws SQLException {
+        if (execute(connection, Dialect.POSTGRESQL.raiseMark, key, token) > 0) {
+            return true;
+        }
+        execute(connection, POSTGRES_PASS_PARAMETERS, key, token);
+        try (PreparedStatement raiseAll = connection.prepareStatement(POSTGRES_RAISE_ALL);
+                PreparedStatement accepted = connection.prepareStatement(POSTGRES_ACCEPTED)) {
+            raiseAll.execute();
+            return accepted.executeQuery().next();
+        }
+    }
+
+    /** Reads the mark back, because MySQL's count of rows is the same for a stale token and for a repeated one. */
+    private static boolean raiseInMySql(Connection connection, String key, long token) throws SQLException {
+        byte[] bytes = key.getBytes(StandardCharsets.UTF_8);
+        if (bytes.length > MYSQL_MAX_KEY_BYTES) { // Outside of strict mode, MySQL would cut it to another key.
+            throw new IllegalArgumentException(
+                    "the key has " + bytes.length + " bytes, and MySQL's table takes " + MYSQL_MAX_KEY_BYTES);
+        }
+        String digits = HexFormat.of().formatHex(bytes);
+        execute(connection, Dialect.MYSQL.raiseMark, digits, token);
+        try (PreparedStatement statement = connection.prepareStatement(READ_MARK_IN_MYSQL)) {
+            statement.setString(1, digits);
+            try (ResultSet mark = statement.executeQuery()) {
+                return mark.next() && mark.getLong(1) == token;
+            }
+        }
     }
 }

@@ -18,7 +18,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
@@ -105,37 +104,17 @@ class FenceTest {
         }
     }
 
-    @ParameterizedTest
-    @EnumSource(names = "SQLITE", mode = EnumSource.Mode.EXCLUDE)
-    void aMarkInAnotherSchemaCountsAndATemporaryTableIsRefused(Driver driver) throws Exception {
-        boolean mysql = driver.dialect == Fence.Dialect.MYSQL;
-        String schema = (mysql ? "`other?%s`" : "\"other?%s\"").formatted(driver);
-        try (Connection connection = open(driver); Connection other = open(driver)) {
-            execute(other, "CREATE SCHEMA " + schema, (mysql ? "USE " : "SET search_path = ") + schema,
-                    Fence.schema(driver.dialect), "INSERT INTO ticketing_fence VALUES ('" + key + "', 42, now())");
-            other.commit();
+    @Test
+    void aMarkInAnotherSchemaCounts() throws Exception {
+        try (Connection connection = open(Driver.POSTGRESQL); var statement = connection.createStatement()) {
+            statement.execute("""
+                    CREATE SCHEMA other; CREATE TABLE other.stock (n int);
+                    CREATE TABLE other.ticketing_fence (LIKE ticketing_fence INCLUDING ALL);
+                    INSERT INTO other.ticketing_fence VALUES ('%s', 42); SET search_path = public, other
+                    """.formatted(key));
+            connection.commit();
             assertFalse(accepts(connection, key, 41));
             assertTrue(accepts(connection, key, 43));
-            assertFalse(accepts(other, key, 42));
-
-            String like = mysql ? "LIKE fence.ticketing_fence" : "(LIKE ticketing_fence INCLUDING ALL)";
-            execute(other, "CREATE TEMPORARY TABLE ticketing_fence " + like);
-            var refusal = assertThrows(SQLException.class, () -> Fence.check(other, key, 43));
-            assertTrue(refusal.getMessage().contains("temporary table"), refusal::getMessage);
-        }
-    }
-
-    @Test
-    void anAttachedFileKeepsTheMarkToo() throws Exception {
-        String shop = "ATTACH '" + folder.resolve("shop.db") + "' AS ";
-        String prices = "ATTACH '" + Files.createFile(folder.resolve("prices.db")).toUri() + "?mode=ro' AS prices";
-        try (Connection north = open(Driver.SQLITE); Connection south = DriverManager.getConnection("jdbc:sqlite:")) {
-            execute(south, Fence.schema(Fence.Dialect.SQLITE), shop + "shop", shop + "again", prices);
-            south.setAutoCommit(false);
-            execute(north, shop + "\"the \"\"shop\"\"?\"");
-            assertTrue(accepts(south, key, 42));
-            assertFalse(accepts(north, key, 41));
-            assertTrue(accepts(north, key, 42));
         }
     }
 
@@ -147,15 +126,12 @@ class FenceTest {
         List<String> documented = Pattern.compile("(?s)```sql\n(.*?)\n```").matcher(section).results()
                 .map(block -> block.group(1).replace("\t", "    ").replaceAll("\\$\\d", "?")).toList();
 
-        List<String> own = new ArrayList<>();
-        String prefix = driver == Driver.POSTGRESQL ? "POSTGRES" : driver.dialect.name();
-        for (var field : FenceStatements.class.getDeclaredFields()) {
-            if (field.getName().startsWith(prefix)) {
-                own.add((String) field.get(null));
-            }
+        List<String> statements = new ArrayList<>(List.of(Fence.schema(driver.dialect)));
+        try (Connection connection = open(driver)) {
+            assertTrue(accepts(connection, key, 9)); // A stale token needs every statement.
+            assertFalse(accepts(beforeEachStatement(connection, statements::add), key, 8));
         }
-        assertEquals(Set.copyOf(documented), Set.copyOf(own));
-        assertEquals(documented.get(0), Fence.schema(driver.dialect));
+        assertEquals(documented, statements);
     }
 
     @ParameterizedTest
@@ -235,14 +211,6 @@ class FenceTest {
         }
         connection.commit();
         return true;
-    }
-
-    private static void execute(Connection connection, String... statements) throws SQLException {
-        try (var statement = connection.createStatement()) {
-            for (String sql : statements) {
-                statement.execute(sql);
-            }
-        }
     }
 
     private static void signal(Process process, String name) throws Exception {
