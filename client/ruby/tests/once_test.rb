@@ -19,12 +19,15 @@ module OnceSteps
   end
 
   def test_timeout_is_a_failure
-    assert_raises(Timeout::Error) do
-      Timeout.timeout(0.05) do
-        Thread.handle_interrupt(Object => :never) do
-          locks.once(key, release_on_failure: true, **ROUND) { Thread.handle_interrupt(Object => :immediate) { sleep } }
-        end
-      end
+    time_out { sleep }
+    assert(rival.once(key, **ROUND) { nil })
+  end
+
+  def test_timeout_is_a_failure_although_the_clean_up_has_its_own
+    time_out do
+      sleep
+    ensure
+      assert_raises(Timeout::Error) { Timeout.timeout(0.01) { sleep } }
     end
     assert(rival.once(key, **ROUND) { nil })
   end
@@ -45,6 +48,18 @@ module OnceSteps
 
   def test_break_does_not_hide_a_lost_lead
     assert_raises(Ticketing::NotHeld) { locks.once(key, no_overlap: true, **ROUND) { break locks.close } }
+  end
+
+  private
+
+  # Lets a timeout strike inside the job, and not before it.
+  def time_out(&work)
+    job = proc { Thread.handle_interrupt(Object => :immediate, &work) }
+    assert_raises(Timeout::Error) do
+      Thread.handle_interrupt(Object => :never) do
+        Timeout.timeout(0.05) { locks.once(key, release_on_failure: true, **ROUND, &job) }
+      end
+    end
   end
 
   Case.on_transports(self, :native, :pipe, :memory)

@@ -14,10 +14,11 @@ module Ticketing
       end
     end
 
-    # Clears the mark when the throw has arrived.
+    # Takes the mark back when the throw has arrived. An ensure clause may use a timeout of its own during a throw.
     module Catch
       def catch(*)
-        super.tap { ThrownTimeouts.mark(false) }
+        earlier = ThrownTimeouts.under_way?
+        super.tap { ThrownTimeouts.mark(earlier) }
       end
     end
 
