@@ -86,8 +86,7 @@ module Ticketing
         addrs: addrs, token: token, token_file: token_file, name: name, transport: transport, binary: binary,
         tls_ca: tls_ca, tls_client_cert: tls_client_cert, tls_client_key: tls_client_key, tls_insecure: tls_insecure
       }
-      @settings = @settings.merge(Settings.of_keywords(keywords.compact))
-      Settings.refuse_empty(@settings, keywords)
+      @settings = Settings.combine(@settings, keywords.compact)
       @log = Log.new(logger)
       @monitor = TrapSafeMonitor.new
       prepare
@@ -1270,45 +1269,28 @@ module Ticketing
       **%w[TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY]
         .to_h { |name| [name, /\A#{name.delete("_")}\z/] }
     }.freeze
-    SECRETS = %i[token token_file].freeze
-    TLS_FILES = %i[tls_ca tls_client_cert tls_client_key].freeze
+    SECRETS = %w[TICKETING_TOKEN TICKETING_TOKEN_FILE].freeze
+    TLS = %w[TICKETING_TLS_CA TICKETING_TLS_CLIENT_CERT TICKETING_TLS_CLIENT_KEY TICKETING_TLS_INSECURE].freeze
+    NAMESPACE = /(?:name_?space|prefix)\z/i
+    NO_NAMESPACES = 'Ticketing has no namespaces. Put a prefix in the key, such as "staging/", or run a separate ' \
+                    "server or cluster."
 
     # Raises for a name that was meant to be one of ours. Other variables, such as PATH, pass.
     def self.check(name, value)
       return if ENV[name] == value
 
-      refuse_namespace(name)
       word = name.upcase.delete("^A-Z").delete_prefix("TICKETING")
       right, = NAMES.find { |_, pattern| pattern.match?(word) }
       return if right ? name == "TICKETING_#{right}" : name == name.upcase || name.end_with?("_proxy")
 
+      refuse_namespace(name)
       advice = right ? "TICKETING_#{right}" : "a variable such as TICKETING_ADDRS or TICKETING_TOKEN"
       advice += ", or the keyword #{right.downcase}:" if right
       raise ArgumentError, "unknown setting #{name.inspect}: use #{advice}"
     end
 
-    # PREFIX and NAMESPACE in capitals are variables of other programs.
     def self.refuse_namespace(name)
-      return unless name.match?(/\A(?:(?i:ticketing_.*(?:namespace|prefix))|\w*(?:name_?space|[pP]refix))\z/)
-
-      raise ArgumentError, "unknown setting #{name.inspect}: Ticketing has no namespaces. Put a prefix in the key, " \
-                           'such as "staging/", or run a separate server or cluster.'
-    end
-
-    # An empty text usually comes from a missing setting, and must not turn off TLS or the secret. An empty variable
-    # counts as not set, so it is refused only if it would hide one of the environment.
-    def self.refuse_empty(settings, keywords)
-      texts = (SECRETS + TLS_FILES).to_h { |keyword| [keyword, settings[variable_of(keyword)]] }
-      empty, filled = texts.compact.keys.partition { |keyword| word_of(texts[keyword].to_s).empty? }
-      empty -= SECRETS if (filled & SECRETS).any? # One way to give the secret replaces the other.
-      empty.each do |keyword|
-        raise ArgumentError, "#{keyword}: is empty: give a value, or leave the keyword out" if keywords[keyword]
-
-        name = variable_of(keyword)
-        next if word_of(ENV[name].to_s).empty?
-
-        raise ArgumentError, "#{name} is empty, and would hide the environment's: give a value, or nil to unset it"
-      end
+      raise ArgumentError, "unknown setting #{name.inspect}: #{NO_NAMESPACES}" if name.match?(NAMESPACE)
     end
 
     # Returns the path of a program, or nil. An empty or relative entry of +path+ is skipped, because whoever can write
@@ -1318,13 +1300,12 @@ module Ticketing
       folders.map { |folder| File.join(folder, name.b) }.find { |file| File.file?(file) && File.executable?(file) }
     end
 
-    # Returns the variables for the keyword arguments of Locks.new.
-    def self.of_keywords(keywords)
-      keywords.to_h { |keyword, value| [variable_of(keyword), text_of(keyword, value)] }
-    end
-
-    def self.variable_of(keyword)
-      "TICKETING_#{keyword.upcase}"
+    # Returns the +variables+ of Locks.new together with those that its +keywords+ stand for.
+    def self.combine(variables, keywords)
+      settings = variables.merge(keywords.to_h { |word, value| ["TICKETING_#{word.upcase}", text_of(word, value)] })
+      has_secret = SECRETS.any? { |name| filled?(settings[name]) } # One way to give the secret replaces the other.
+      (has_secret ? TLS : TLS + SECRETS).each { |name| refuse_empty(name, settings[name], variables[name]) }
+      settings
     end
 
     # Returns whether TICKETING_TRANSPORT chooses the native transport.
@@ -1364,12 +1345,24 @@ module Ticketing
       raise ArgumentError, "addrs: has no address: give host:port, or leave it out to use TICKETING_ADDRS"
     end
 
+    # An empty text usually comes from a missing setting, and must not turn off TLS or the secret.
+    def self.refuse_empty(name, text, overridden)
+      return if text.nil? || filled?(text)
+      return unless filled?(overridden) || filled?(ENV[name])
+
+      raise ArgumentError, "an empty setting would turn off #{name}: give a value, or leave the setting out"
+    end
+
+    def self.filled?(text)
+      !word_of(text.to_s).empty?
+    end
+
     # Returns a value in lower case, without the blanks and quotes that files of variables leave around it.
     def self.word_of(text)
       word = text.dup.force_encoding(Encoding::UTF_8).scrub.delete(" \t\r\n\v\f\u00a0\u200b\ufeff").downcase
       word[/\A(["'])(.*)\1\z/, 2] || word
     end
-    private_class_method :variable_of, :text_of, :addresses, :word_of
+    private_class_method :text_of, :addresses, :refuse_empty, :filled?, :word_of
   end
 
   # Test libraries replace Process.clock_gettime, perhaps before this file is loaded. It is a module function, so the

@@ -9,10 +9,11 @@ module Protection
       lead = point.self
       next unless point.method_id == :send_request && lead.is_a?(Ticketing::Lead)
 
-      sleep 0.01 until lead.token && lead.left.zero?
+      lead.await
+      sleep 0.01 until lead.left.zero?
     end
     [proc { flunk }, nil].each do |work|
-      error = assert_raises(Ticketing::Unknown) { pause.enable { locks.lead(key, wait: 60, limit: 0.05, &work) } }
+      error = assert_raises(Ticketing::Unknown) { pause.enable { locks.lead(key, wait: 60, limit: 1, &work) } }
       assert_match(/too late/, error.message)
     end
     assert_free key, :lead
@@ -100,28 +101,38 @@ class LossesTest < Case
     end
   end
 
-  def test_empty_keywords_are_refused
-    %i[token token_file tls_ca tls_client_cert tls_client_key].product(["", " \n"]) do |keyword, text|
-      assert_match(/#{keyword}: is empty/, assert_raises(ArgumentError) { new_locks(keyword => text) }.message)
-    end
-    assert_raises(ArgumentError) { new_locks(tls_ca: '""') }
-    new_locks(token: "secret", token_file: "") # This replaces a file that the environment names.
+  def test_empty_setting_that_hides_nothing_is_accepted
+    new_locks(token: "", token_file: "", tls_ca: "", tls_client_cert: "", tls_client_key: "").lock(key) { nil }
   end
 
-  def test_empty_variable_does_not_turn_off_that_of_the_environment
-    assert_prints "ArgumentError\nok\nok\n", <<~RUBY, environment: { "TICKETING_TLS_CA" => "ca.crt" }
-      [{ TICKETING_TLS_CA: "" }, { TICKETING_TLS_CA: nil }, { TICKETING_TOKEN: "" }].each do |settings|
-        puts outcome { Ticketing::Locks.new(settings) }
-      end
+  def test_empty_keyword_does_not_hide_a_variable
+    %i[token token_file tls_ca tls_client_cert tls_client_key].product(["", " \n", '""']) do |keyword, text|
+      name = "TICKETING_#{keyword.upcase}"
+      assert_match(/#{name}/, assert_raises(ArgumentError) { new_locks({ name => "set" }, keyword => text) }.message)
+    end
+    new_locks({ "TICKETING_TOKEN_FILE" => "set" }, token: "secret", token_file: "")
+  end
+
+  def test_empty_setting_does_not_turn_off_that_of_the_environment
+    environment = { "TICKETING_TLS_CA" => "ca.crt", "TICKETING_TLS_INSECURE" => "yes" }
+    assert_prints "ArgumentError ArgumentError ArgumentError ok ok", <<~RUBY, environment: environment
+      refused = [{ tls_ca: "" }, { TICKETING_TLS_CA: "" }, { TICKETING_TLS_INSECURE: "" }]
+      accepted = [{ TICKETING_TLS_CA: nil }, { TICKETING_TOKEN: "" }]
+      print (refused + accepted).map { |settings| outcome { Ticketing::Locks.new(**settings) } }.join(" ")
     RUBY
   end
 
   def test_there_are_no_namespaces
-    %i[namespace prefix key_prefix TICKETING_NAMESPACE].each do |name|
+    %i[namespace prefix key_prefix].each do |name|
       assert_match(/no namespaces/, assert_raises(ArgumentError) { new_locks(name => "staging") }.message)
     end
     assert_match(/no namespaces/, assert_raises(ArgumentError) { locks.lock(key, namespace: "staging") }.message)
-    new_locks({ "PREFIX" => "/usr" })
+  end
+
+  # The program itself may read such a variable, and put it before its keys.
+  def test_variable_for_a_namespace_is_only_warned_of
+    client = new_locks({ "TICKETING_KEY_PREFIX" => "staging/" }, transport: :native)
+    assert_output("", /ignored: TICKETING_KEY_PREFIX. Ticketing has no namespaces/) { client.lock(key) { nil } }
   end
 
   def test_program_in_the_current_folder_is_not_run

@@ -110,7 +110,10 @@ module Ticketing
       end
 
       def report_unknown(names)
-        warn "ticketing: unknown variables are ignored: #{Ticketing.escape(names.join(', '))}" if names.any?
+        return if names.empty?
+
+        advice = ". #{Settings::NO_NAMESPACES}" if names.any?(Settings::NAMESPACE)
+        warn "ticketing: unknown variables are ignored: #{Ticketing.escape(names.join(', '))}#{advice}"
       end
 
       def disown
