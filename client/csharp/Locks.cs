@@ -134,9 +134,9 @@ namespace Ticketing
             var names = "ADDRS TOKEN TOKEN_FILE NAME BINARY TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY";
             var right = Array.Find(names.Split(' '), known => known.Replace("_", "") == word);
             var foreign = name == upper || name.EndsWith("_proxy", StringComparison.Ordinal);
-            if (NamesANamespace(name) && (!foreign || upper.StartsWith("TICKETING", StringComparison.Ordinal)))
-                throw new ArgumentException("unknown setting \"" + name + "\": " + NoNamespaces, nameof(settings));
             if (right == null ? foreign : name == "TICKETING_" + right) return;
+            if (NamesANamespace(name))
+                throw new ArgumentException("unknown setting \"" + name + "\": " + NoNamespaces, nameof(settings));
             var advice = right == null ? "a variable such as TICKETING_ADDRS or TICKETING_TOKEN" : "TICKETING_" + right;
             throw new ArgumentException("unknown setting \"" + name + "\": use " + advice, nameof(settings));
         }
@@ -341,14 +341,17 @@ namespace Ticketing
         // Sets a transport other than the pipe. If this file is compiled alone, the method does nothing.
         partial void ChooseTransport(ref Transport chosen);
 
-        // Returns the full path of a program in the PATH, or null. Process.Start would also look in the current
-        // folder, where anybody may have put a file of that name. So would an empty or relative entry of the PATH.
-        private static string FindInPath(string name)
+        // Returns the full path of a program beside this process's executable or in the PATH, or null. Process.Start
+        // would also look in the current folder, where anybody may have put a file of that name. So would an empty or
+        // relative entry of the PATH.
+        private static string FindProgram(string name)
         {
             var isWindows = Path.DirectorySeparatorChar == '\\';
             if (isWindows && !Path.HasExtension(name)) name += ".exe";
             const int Execute = 1;
-            return (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
+            var executable = (string)typeof(Environment).GetProperty("ProcessPath")?.GetValue(null); // since .NET 6
+            return new[] { Path.GetDirectoryName(executable) }
+                .Concat((Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator))
                 .Where(folder => Path.IsPathRooted(folder))
                 .Select(folder => Path.Combine(folder, name))
                 .Where(File.Exists)
@@ -828,7 +831,7 @@ namespace Ticketing
                 if (string.IsNullOrEmpty(program)) program = "ticketing";
                 var problem = "cannot run " + program + ": ";
                 const string Advice = "install ticketing, or set TICKETING_BINARY";
-                var path = Path.GetFileName(program) == program ? FindInPath(program) : Path.GetFullPath(program);
+                var path = Path.GetFileName(program) == program ? FindProgram(program) : program;
                 if (path == null) throw new MisconfiguredException(problem + Advice);
                 var start = new ProcessStartInfo(path, "pipe")
                 {

@@ -37,7 +37,7 @@ public sealed partial class Locks
         {
             "native" => false,
             "pipe" => true,
-            "auto" or "" => variables[Variables.Binary] != "" || FindInPath("ticketing") is not null,
+            "auto" or "" => variables[Variables.Binary] != "" || FindProgram("ticketing") is not null,
             _ => throw new FormatException($"{Variables.Transport}: use native, pipe or auto"),
         };
 

@@ -54,6 +54,16 @@ static class CertificateTests
         Equal("distrusted", Connect(VectorTests.Load(Cases), row, StartServer()).Result);
     }
 
+    // The shared cases lack this one, because Go knows none of these algorithms.
+    public static void RareButStrongAlgorithmsAreAccepted()
+    {
+        var row = JsonNode.Parse("""
+            {"ca": "{ed448_root}", "server": ["sha3", "sha224_intermediate", "pss_intermediate"]}
+            """);
+        var (result, message) = Connect(VectorTests.Load(Cases), row, StartServer());
+        Equal("connects", result, message);
+    }
+
     public static void WithoutACaFileAPrivateCaIsNotTrusted()
     {
         var row = JsonNode.Parse("""

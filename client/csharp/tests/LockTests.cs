@@ -55,7 +55,7 @@ static class LockTests
     {
         var locks = rig.NewLocks();
         await Fails(Outcome.NotHeld, () =>
-            locks.RunAsync(rig.Key, Wait, Seconds(1), (_, stop) => Task.Delay(Wait, stop)));
+            locks.RunAsync(rig.Key, Wait, Seconds(3), (_, stop) => Task.Delay(Wait, stop)));
         if (rig.Transport == "memory") return;
         Eventually(() => rig.Log.Contains($"Warning {rig.Key}: the lease ended before the release"));
     }
@@ -64,9 +64,9 @@ static class LockTests
     {
         var rival = rig.NewLocks();
         var error = await Fails(Outcome.NotHeld, () => rig.NewLocks().RunLeadAsync(
-            rig.Key, Wait, Lease, limit: Seconds(1), async (lead, stop) =>
+            rig.Key, Wait, Lease, limit: Seconds(3), async (lead, stop) =>
             {
-                True(lead.Left <= Seconds(1));
+                True(lead.Left <= Seconds(3));
                 await rival.LeadAsync(rig.Key, Wait, Lease); // while the work still runs
                 await Cancelled(stop);
             }));

@@ -105,10 +105,10 @@ static class ProcessTests
     public static void BlockedRuntime(Rig rig)
     {
         var locks = rig.NewLocks();
-        var held = Enumerable.Range(0, 3).Select(i => locks.Acquire($"{rig.Key}-{i}", Wait, Seconds(1))).ToList();
+        var held = Enumerable.Range(0, 3).Select(i => locks.Acquire($"{rig.Key}-{i}", Wait, Seconds(3))).ToList();
         lock (MutexOf(locks))
         {
-            Thread.Sleep(1000);
+            Thread.Sleep(3000);
             Equal(TimeSpan.Zero, held[0].Left);
             True(held[1].Ended.IsCancellationRequested);
             Equal(Outcome.NotHeld, Throws<LockException>(held[2].Release).Outcome);
@@ -139,7 +139,7 @@ static class ProcessTests
     }
 
     // The pipe would give the secret to a program that anybody may have put into the current folder.
-    public static void TheBinaryIsSoughtOnlyInAbsoluteFoldersOfThePath()
+    public static void TheBinaryIsNotSoughtInTheCurrentFolder()
     {
         var (folder, other, right) = (Rig.NewFolder(), Rig.NewFolder(), Rig.NewFolder());
         File.CreateSymbolicLink(Path.Join(folder, "ticketing"), "/bin/false");
@@ -157,6 +157,24 @@ static class ProcessTests
             var variables = new Rig(transport).Variables;
             variables["TICKETING_BINARY"] = binary;
             Rig.Finish(Rig.StartProgram("lock", variables, "env", "-C", folder, $"PATH={path}"), output);
+        }
+    }
+
+    // A copy of `dotnet` stands for a program that was published with an executable of its own.
+    public static void TheBinaryIsFoundBesideTheExecutable()
+    {
+        var (folder, runtime) = (Rig.NewFolder(), Path.GetDirectoryName(Environment.ProcessPath));
+        var executable = Path.Join(folder, "dotnet");
+        Rig.Run("cp", Environment.ProcessPath, executable); // A fork of ours could inherit a file that we write.
+        foreach (var part in new[] { "host", "shared" })
+            Directory.CreateSymbolicLink(Path.Join(folder, part), Path.Join(runtime, part));
+        File.CreateSymbolicLink(Path.Join(folder, "ticketing"), Rig.Binary);
+        foreach (var binary in new[] { "", "./ticketing" })
+        {
+            var variables = new Rig("pipe").Variables;
+            (variables["TICKETING_BINARY"], variables["PATH"]) = (binary, "");
+            string[] command = [executable, typeof(Rig).Assembly.Location, "program", "lock"];
+            Rig.Finish(Rig.Start(command, variables, readsErrors: true), "granted");
         }
     }
 

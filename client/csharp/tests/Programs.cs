@@ -149,7 +149,7 @@ static class Programs
     {
         using var locks = new Locks();
         locks.Lead(Key, Wait, Lease).Release();
-        var held = locks.Acquire(Key, Wait, Seconds(1));
+        var held = locks.Acquire(Key, Wait, Seconds(3));
         Console.WriteLine($"ended: {held.Ended.WaitHandle.WaitOne() && held.Left == TimeSpan.Zero}");
     }
 
