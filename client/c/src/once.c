@@ -95,7 +95,9 @@ static bool take_step(struct once *once, enum step step) {
     struct contest contest = {false, false};
     while (check_client(once)) {
         ticketing_lock *lock = attempt_step(once, step);
-        if (ticketing_wait(lock) == TICKETING_GRANTED) {
+        ticketing_outcome outcome = ticketing_wait(lock);
+        bool has_round_ended = step == ROUND_LEAD && outcome == TICKETING_NOT_HELD; /* A job may outlast its round. */
+        if (outcome == TICKETING_GRANTED || has_round_ended) {
             once->held[step] = lock;
             return true;
         }
@@ -121,6 +123,8 @@ static bool take_round(struct once *once) {
     ticketing_lock *lock = once->held[ROUND_LOCK];
     if (ticketing_leave_to_lease(lock) != TICKETING_GRANTED && may_start && read_clock() < lock->end)
         return conclude(once, TICKETING_ONCE_BUSY, "the client was closed or exits, or its `ticketing pipe` has ended");
+    if (may_start && ticketing_left(lock) == 0 && ticketing_left(once->held[ROUND_LEAD]) == 0)
+        return conclude(once, TICKETING_ONCE_BUSY, "the window ended before the job could start");
     once->keeps_round = !may_start || !once->options.release_on_failure;
     return may_start;
 }

@@ -20,6 +20,24 @@ static void ask_during_the_exit(void) {
     CHECK(write(rival_has_asked[1], "", 1) == 1);
 }
 
+static int has_ended;
+
+static void close_after_the_cleanup(void) {
+    ticketing_close(locks);
+    CHECK(noted(&has_ended));
+}
+
+/* Handlers that run after OpenSSL's own may still wait for threads, which must be told when their locks end. */
+static void expect_a_callback_after_the_cleanup(void) {
+    atexit(close_after_the_cleanup);
+    leaks_by_design = true;
+    OPENSSL_init_ssl(0, NULL);
+    locks = ticketing_open();
+    ticketing_lock *lock = granted(ask("left-at-cleanup"));
+    CHECK(ticketing_leave_to_lease(lock) == TICKETING_GRANTED);
+    ticketing_on_end(lock, note, &has_ended);
+}
+
 /* The program has used OpenSSL first, so OpenSSL cleans itself up before the client's destructor runs. */
 static void exit_after_own_use_of_openssl(void) {
     CHECK(pipe(exit_has_flushed) == 0 && pipe(rival_has_asked) == 0);
@@ -72,6 +90,7 @@ int main(void) {
     setenv("TICKETING_TRANSPORT", "native", 1);
     expect_no_lost_update("counter");
     exit_after_own_use_of_openssl();
+    run_program(expect_a_callback_after_the_cleanup);
     exit_during_fork("released-during-a-fork");
     locks = ticketing_open();
     ticketing_release(granted(ticketing_ask(locks, "held-at-cleanup", 20, 30)));

@@ -60,6 +60,15 @@ static void a_job_that_its_pipe_has_stopped_is_no_success(void) {
     ticketing_close(client);
 }
 
+static void a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too(void) {
+    if (!runs_on("pipe")) return;
+    ticketing *client = ticketing_open_with(&(ticketing_options){.binary = "../testdata/late-pipe"});
+    options.window = 200;
+    CHECK(run_on(client) == TICKETING_ONCE_RAN);
+    CHECK(strstr(ticketing_once(client, "late", &options, count_run, NULL).reason, "the window ended"));
+    ticketing_close(client);
+}
+
 static int hang(const ticketing_run *run, void *started) {
     (void)run;
     note(started);
@@ -107,6 +116,7 @@ int main(void) {
         TEST(a_failed_job),
         TEST(a_lost_lead_is_reported),
         TEST(a_job_that_its_pipe_has_stopped_is_no_success),
+        TEST(a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too),
         TEST(a_cancelled_job_counts_as_failed),
         TEST(errors_are_no_skips),
     };

@@ -41,9 +41,10 @@ impl Request {
 
     fn answer(&mut self) -> Result<Lock, Error> {
         let mut lock = self.0.take().expect("a request has one answer");
+        let may_have_ended = lock.claim.terms.is_for_round && lock.claim.terms.is_lead; // A job may outlast its round.
         match lock.claim.answer() {
             // The program was paused, or has let the request lie. Dropping the lock gives the grant back.
-            Ok(_) if lock.left().is_zero() => Err(Error::Unknown(Duration::ZERO)),
+            Ok(_) if lock.left().is_zero() && !may_have_ended => Err(Error::Unknown(Duration::ZERO)),
             Ok(token) => {
                 lock.token = token;
                 Ok(lock)

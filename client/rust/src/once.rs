@@ -181,6 +181,10 @@ impl OnceCall<'_> {
             }
             None => {}
         }
+        if self.held.round_lock.iter().chain(&self.held.round_lead).all(|lock| lock.left().is_zero()) {
+            // Another instance may have taken the round meanwhile.
+            return Err(self.busy("the window ended before the job could start"));
+        }
         let lead = self.held.name_lead.as_ref().map(|lead| lead.claim.clone());
         Ok(Some(Run { name: self.name.into(), round: self.round.start, token, lead }))
     }

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::sync::mpsc;
 use std::time::Duration;
-use ticketing_locks::{Error, Lock, Locks};
+use ticketing_locks::{Error, Lock, Locks, OnceOptions};
 
 const FAKE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../testdata/pipe");
 const WAIT: Duration = Duration::from_secs(5);
@@ -41,6 +41,16 @@ fn child_dies() {
         }
         assert_eq!(lock.release(), Err(Error::Unconfirmed));
     }
+}
+
+#[test]
+fn a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too() {
+    let late_pipe = concat!(env!("CARGO_MANIFEST_DIR"), "/../testdata/late-pipe");
+    let locks = Locks::with_settings(&[("TICKETING_TRANSPORT", "pipe"), ("TICKETING_BINARY", late_pipe)]);
+    let options = OnceOptions::new(Duration::from_secs(60)).window(Duration::from_secs(200));
+    assert_eq!(locks.once("job", options, |_| Ok::<(), Error>(())), Ok(true));
+    let error = locks.once("late", options, |_| Ok::<(), Error>(())).unwrap_err();
+    assert!(error.to_string().contains("the window ended"), "{error}");
 }
 
 #[test]

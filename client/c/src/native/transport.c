@@ -134,17 +134,22 @@ static void drop_waits(ticketing *client, double now) {
     }
 }
 
+/* The program's destructors have run, so what its callbacks use may be gone. */
+static void stop_calling_back(ticketing *client) {
+    client->log = NULL;
+    for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) forget_callbacks(lock);
+}
+
 /* The locks stay held, because files are yet to be flushed, and other threads and destructors may still work. */
 static void release_native_at_exit(ticketing *client, bool only_over_tls) {
     struct engine *engine = engine_of(client);
+    if (!only_over_tls) stop_calling_back(client);
     if (engine->is_exiting || (only_over_tls && !engine->settings.tls)) return;
     double now = read_clock();
     engine->is_exiting = true;
     engine->exiting_thread = pthread_self();
-    client->log = NULL; /* What the program's callbacks use may have been destroyed. */
     drop_waits(client, now);
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-        forget_callbacks(lock);
         refuse_lock(lock, TICKETING_BUSY, exit_reason);
         if (!lock->state || lock->releasing || lock->left_to_lease) continue;
         lock->releases_at_close = true;
