@@ -93,7 +93,6 @@ void ticketing_close(ticketing *);
 /* Asks for a lock, and returns at once. It is waited for `wait` seconds at most (0 to 3600), and ends by itself after
  * `lease` seconds (1 to 250). Hand what it returns to ticketing_release, whatever the outcome. NULL: no memory, which
  * all functions below take for TICKETING_BUSY. */
-TICKETING_NODISCARD
 ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double lease);
 
 /* A lease of 60 s for a lock and of 30 s for a lead, or the longest lease of the cluster if that is shorter. */
@@ -104,14 +103,12 @@ ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double 
 
 /* Asks to be the one leader of `name` (1 to 121 bytes), for work of any length, and is otherwise like ticketing_ask.
  * If this program dies, another leads within `lease` seconds (3 to 250). The deadline moves on until
- * ticketing_release. The work must stop when ticketing_left is 0, or when ticketing_on_end tells that the lead is
- * lost. */
-TICKETING_NODISCARD
+ * ticketing_release. The work must stop when ticketing_left is 0, or when ticketing_add_on_end tells that the lead
+ * is lost. */
 ticketing_lock *ticketing_lead(ticketing *, const char *name, double wait, double lease);
 
 /* Is ticketing_lead for work that may hang. The lead is lost `limit` seconds after its grant (0.001 s to 366 days),
  * and is then released even if the work still runs. */
-TICKETING_NODISCARD
 ticketing_lock *ticketing_lead_with_limit(ticketing *, const char *name, double wait, double lease, double limit);
 
 /* Returns when the lock is granted, or will not be. If pthread_cancel ends the wait, the request is withdrawn. */
@@ -137,10 +134,8 @@ double ticketing_holder_left(ticketing_lock *);
  * `argument` is added to the earlier ones, and NULL removes them all. */
 void ticketing_add_on_end(ticketing_lock *, void (*call)(void *), void *argument);
 
-/* Is ticketing_add_on_end. The function behind the macro replaces the earlier pairs, as programs need that were
- * compiled with the headers of 0.3.0. */
+/* Is ticketing_add_on_end, but removes the earlier pairs first, so that the program may free their arguments. */
 void ticketing_on_end(ticketing_lock *, void (*call)(void *), void *argument);
-#define ticketing_on_end ticketing_add_on_end
 
 /* The latest outcome, in words. Valid until ticketing_release. */
 const char *ticketing_reason(const ticketing_lock *);

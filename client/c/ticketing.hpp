@@ -74,13 +74,13 @@ class Lock {
     // throw, and must not use the client or its locks. It is added to the earlier ones, and nullptr removes them all.
     void on_end(std::function<void()> call) {
         if (!call) {
-            ticketing_on_end(lock_.get(), nullptr, nullptr);
+            ticketing_add_on_end(lock_.get(), nullptr, nullptr);
             callbacks_.clear();
             return;
         }
         std::unique_ptr<std::function<void()>> added(new std::function<void()>(std::move(call)));
         callbacks_.push_back(std::move(added));
-        ticketing_on_end(lock_.get(), run_callback, callbacks_.back().get());
+        ticketing_add_on_end(lock_.get(), run_callback, callbacks_.back().get());
     }
 
     // Throws Error with TICKETING_NOT_HELD if the lock had ended before, and with TICKETING_UNCONFIRMED if no server
@@ -145,13 +145,11 @@ class Locks {
     ticketing *get() const noexcept { return client_.get(); }
 
     // Waits at most `wait` for a lock that ends by itself after `lease`. Throws Error if it is not granted.
-    TICKETING_NODISCARD
     Lock lock(const std::string &key, Seconds wait, Seconds lease = default_lease) const {
         return Lock(ticketing_ask(get(), checked(key), wait.count(), lease.count()), share());
     }
 
     // Is lock() for work of any length: the deadline moves on until the release, but not beyond `limit`.
-    TICKETING_NODISCARD
     Lock lead(const std::string &name, Seconds wait, Seconds lease = default_lease, Seconds limit = forever) const {
         return Lock(ticketing_lead_with_limit(get(), checked(name), wait.count(), lease.count(), limit.count()),
                     share());

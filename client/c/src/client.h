@@ -22,7 +22,7 @@ enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 1
     "For longer work use ticketing_lead. A lock and a lead of the same name do not exclude each other, so switch as "  \
     "docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
 
-/* A function of ticketing_on_end. */
+/* A function of ticketing_add_on_end. */
 struct callback {
     void (*call)(void *);
     void *argument;

@@ -130,8 +130,6 @@ void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argu
     leave(lock->client, cancel_state);
 }
 
-/* Programs that were compiled with the headers of 0.3.0 call this. Their Lock::on_end frees the earlier callback. */
-#undef ticketing_on_end
 void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
     ticketing_add_on_end(lock, NULL, NULL);
     ticketing_add_on_end(lock, call, argument);

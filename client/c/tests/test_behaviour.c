@@ -100,16 +100,13 @@ static void every_callback_is_called_once(void) {
     ticketing *client = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
     ticketing_lock *lock = granted(ticketing_ask(client, key, 60, 200));
     ticketing_lock *lead = granted(ticketing_lead(client, key, 60, 200));
-    ticketing_on_end(lock, count_call, &calls[0]);
-    ticketing_on_end(lock, NULL, NULL);
-    ticketing_on_end(lock, count_call, &calls[1]);
-    ticketing_on_end(lock, count_call, &calls[2]);
-    ticketing_on_end(lock, count_call, &calls[1]);
-#pragma push_macro("ticketing_on_end")
-#undef ticketing_on_end /* as in a program that was compiled with the headers of 0.3.0 */
+    ticketing_add_on_end(lock, count_call, &calls[0]);
+    ticketing_add_on_end(lock, NULL, NULL);
+    ticketing_add_on_end(lock, count_call, &calls[1]);
+    ticketing_add_on_end(lock, count_call, &calls[2]);
+    ticketing_add_on_end(lock, count_call, &calls[1]);
     ticketing_on_end(lead, count_call, &calls[0]);
     ticketing_on_end(lead, count_call, &calls[3]);
-#pragma pop_macro("ticketing_on_end")
     ticketing_close(client);
     CHECK(calls[0] == 0 && calls[1] == 1 && calls[2] == 1 && calls[3] == 1);
     ticketing_release(lock);

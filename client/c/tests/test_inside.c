@@ -119,7 +119,7 @@ static void exit_with_locks(void) {
     rival = ticketing_open();
     held_at_exit = take(key);
     granted(ticketing_lead(locks, key, 60, 200));
-    (void)ticketing_ask(locks, key, 60, 200); /* This waiter must not inherit the key. */
+    ticketing_ask(locks, key, 60, 200); /* This waiter must not inherit the key. */
 }
 
 static void row_exit(void) {
