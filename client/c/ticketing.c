@@ -326,7 +326,7 @@ enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 1
     "For longer work use ticketing_lead. A lock and a lead of the same name do not exclude each other, so switch as "  \
     "docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
 
-/* A function of ticketing_on_end. */
+/* A function of ticketing_add_on_end. */
 struct callback {
     void (*call)(void *);
     void *argument;
@@ -818,8 +818,6 @@ void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argu
     leave(lock->client, cancel_state);
 }
 
-/* Programs that were compiled with the headers of 0.3.0 call this. Their Lock::on_end frees the earlier callback. */
-#undef ticketing_on_end
 void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
     ticketing_add_on_end(lock, NULL, NULL);
     ticketing_add_on_end(lock, call, argument);
@@ -1389,9 +1387,9 @@ static bool is_set(char *const *environment, const char *name) {
 INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
     static const struct {
         const char *option, *variable;
-        const char *substitute; /* a variable that does the same job */
+        const char *substitute; /* the variable of an option that can take its place */
     } protections[] = {
-        {"tls_ca", "TICKETING_TLS_CA", NULL},
+        {"tls_ca", "TICKETING_TLS_CA", "TICKETING_TLS_INSECURE"},
         {"tls_client_cert", "TICKETING_TLS_CLIENT_CERT", NULL},
         {"tls_client_key", "TICKETING_TLS_CLIENT_KEY", NULL},
         {"token or token_file", "TICKETING_TOKEN", "TICKETING_TOKEN_FILE"},
@@ -1400,7 +1398,7 @@ INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
     for (size_t i = 0; i < COUNT_OF(protections); i++) {
         const char *variable = protections[i].variable, *substitute = protections[i].substitute;
         if (!is_set(environ, variable) || is_set(environment, variable)) continue;
-        if (substitute && is_set(environment, substitute)) continue;
+        if (substitute && is_set(client->overrides, substitute)) continue;
         return note_problem(client, true, "the option %s is empty, and %s is set: fill it in, or use NULL",
                             protections[i].option, variable);
     }

@@ -88,9 +88,9 @@ static bool is_set(char *const *environment, const char *name) {
 INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
     static const struct {
         const char *option, *variable;
-        const char *substitute; /* a variable that does the same job */
+        const char *substitute; /* the variable of an option that can take its place */
     } protections[] = {
-        {"tls_ca", "TICKETING_TLS_CA", NULL},
+        {"tls_ca", "TICKETING_TLS_CA", "TICKETING_TLS_INSECURE"},
         {"tls_client_cert", "TICKETING_TLS_CLIENT_CERT", NULL},
         {"tls_client_key", "TICKETING_TLS_CLIENT_KEY", NULL},
         {"token or token_file", "TICKETING_TOKEN", "TICKETING_TOKEN_FILE"},
@@ -99,7 +99,7 @@ INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
     for (size_t i = 0; i < COUNT_OF(protections); i++) {
         const char *variable = protections[i].variable, *substitute = protections[i].substitute;
         if (!is_set(environ, variable) || is_set(environment, variable)) continue;
-        if (substitute && is_set(environment, substitute)) continue;
+        if (substitute && is_set(client->overrides, substitute)) continue;
         return note_problem(client, true, "the option %s is empty, and %s is set: fill it in, or use NULL",
                             protections[i].option, variable);
     }

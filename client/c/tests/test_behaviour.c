@@ -174,6 +174,8 @@ static void an_empty_option_turns_nothing_off(void) {
     expect_misconfigured((ticketing_options){.tls_client_cert = ""}, "TICKETING_TLS_CLIENT_CERT is set");
     setenv("TICKETING_TLS_CA", "ca.pem", 1);
     expect_misconfigured((ticketing_options){.tls_ca = " "}, "TICKETING_TLS_CA is set");
+    /* The program itself gives up the CA here, so the next check is the one that fails. */
+    expect_misconfigured((ticketing_options){.tls_ca = "", .tls_insecure = 1, .tls_client_cert = ""}, "CERT is set");
 }
 
 static void the_current_folder_is_not_searched(void) {

@@ -1,7 +1,7 @@
 //! The settings that a program has given. They go before the environment variables of the same names.
 
 use crate::log::Logger;
-use crate::text::clean_value;
+use crate::text::{clean_value, parse_boolean};
 use std::ffi::{OsStr, OsString};
 
 /// The variables of a client, without their prefix TICKETING_.
@@ -18,13 +18,17 @@ pub const NAMES: [&str; 10] = [
     "TLS_CLIENT_KEY",
 ];
 
-/// The variables that protect a client. Those in one entry can take each other's place.
-const PROTECTIONS: [&[&str]; 4] = [
-    &["TICKETING_TLS_CA"],
-    &["TICKETING_TLS_CLIENT_CERT"],
-    &["TICKETING_TLS_CLIENT_KEY"],
-    &["TICKETING_TOKEN", "TICKETING_TOKEN_FILE"],
+/// The variables that protect a client, each with those that can take its place.
+const PROTECTIONS: [(&str, &[&str]); 6] = [
+    ("TICKETING_TLS_CA", &[]),
+    ("TICKETING_TLS_CLIENT_CERT", &[]),
+    ("TICKETING_TLS_CLIENT_KEY", &[]),
+    (INSECURE, &["TICKETING_TLS_CA", "TICKETING_TLS_CLIENT_CERT"]),
+    ("TICKETING_TOKEN", &["TICKETING_TOKEN_FILE"]),
+    ("TICKETING_TOKEN_FILE", &["TICKETING_TOKEN"]),
 ];
+
+const INSECURE: &str = "TICKETING_TLS_INSECURE";
 
 const NO_NAMESPACES: &str =
     "Ticketing has no namespaces. Put a prefix in the key, such as \"staging/\", or run a separate server or cluster.";
@@ -49,15 +53,25 @@ impl Settings {
 
     /// Refuses an empty setting that would turn off the TLS or the secret that the environment has set.
     pub fn check_empty_values(&self) -> Result<(), String> {
-        let is_filled = |value: OsString| !clean_value(&value.to_string_lossy()).is_empty();
-        for names in PROTECTIONS {
-            let inherited = names.iter().find(|name| std::env::var_os(name).is_some_and(is_filled));
-            if let Some(name) = inherited.filter(|_| !names.iter().any(|name| is_filled(self.get(name)))) {
+        let gives_up_the_ca = self.variables.iter().any(|(name, value)| name == INSECURE && is_on(name, value));
+        for (name, substitutes) in PROTECTIONS {
+            let was_on = std::env::var_os(name).is_some_and(|value| is_on(name, &value));
+            let is_replaced = substitutes.iter().any(|substitute| is_filled(&self.get(substitute)))
+                || (name == "TICKETING_TLS_CA" && gives_up_the_ca);
+            if was_on && !is_filled(&self.get(name)) && !is_replaced {
                 return Err(format!("an empty setting would turn off the variable {name}: fill it in, or omit it"));
             }
         }
         Ok(())
     }
+}
+
+fn is_filled(value: &OsStr) -> bool {
+    !clean_value(&value.to_string_lossy()).is_empty()
+}
+
+fn is_on(name: &str, value: &OsStr) -> bool {
+    is_filled(value) && (name != INSECURE || parse_boolean(&value.to_string_lossy()) == Ok(true))
 }
 
 /// Refuses a name that was meant to be one of ours. Other variables, such as PATH, pass.
@@ -68,8 +82,8 @@ fn check(name: &str, value: &OsStr) -> Result<(), String> {
     let advice = match meant(word) {
         Some(right) if name == format!("TICKETING_{right}") => return Ok(()),
         Some(right) => format!("use TICKETING_{right}"),
-        None if matches!(word.trim_start_matches("KEY"), "NAMESPACE" | "PREFIX") => NO_NAMESPACES.into(),
         None if name == upper || name.ends_with("_proxy") => return Ok(()),
+        None if matches!(word.trim_start_matches("KEY"), "NAMESPACE" | "PREFIX") => NO_NAMESPACES.into(),
         None => "use a variable such as TICKETING_ADDRS or TICKETING_TOKEN".into(),
     };
     if std::env::var_os(name).is_some_and(|inherited| inherited == value) {

@@ -14,6 +14,14 @@ pub fn clean_value(text: &str) -> &str {
     within('"').or_else(|| within('\'')).map_or(text, trim)
 }
 
+pub fn parse_boolean(text: &str) -> Result<bool, String> {
+    match clean_value(text).to_ascii_lowercase().as_str() {
+        "yes" | "y" | "true" | "t" | "on" | "1" => Ok(true),
+        "no" | "n" | "false" | "f" | "off" | "0" => Ok(false),
+        _ => Err("use yes or no".into()),
+    }
+}
+
 /// Returns the entries of a list that has commas or line breaks between them. Empty entries are left out.
 pub fn split_list(text: &str) -> impl Iterator<Item = &str> {
     clean_value(text).split([',', '\r', '\n']).map(clean_value).filter(|entry| !entry.is_empty())

@@ -37,8 +37,24 @@ fn an_empty_setting_turns_nothing_off() {
     Locks::builder().token("secret").transport(ticketing_locks::Transport::Pipe).build().unwrap();
 }
 
+fn only_the_program_may_trade_the_ca_for_no_check() {
+    let is_accepted = |settings: &[(&str, &str)]| {
+        refusal(&[&[("PATH", "/nowhere")], settings].concat()).to_string().contains("install ticketing")
+    };
+    let (no_ca, no_insecure) = (("TICKETING_TLS_CA", ""), ("TICKETING_TLS_INSECURE", ""));
+    env::set_var("TICKETING_TLS_INSECURE", "no");
+    assert!(is_accepted(&[no_insecure]));
+    env::set_var("TICKETING_TLS_INSECURE", "yes");
+    assert!(!is_accepted(&[no_insecure]));
+    env::set_var("TICKETING_TLS_CA", "ca.pem");
+    assert!(is_accepted(&[no_insecure]));
+    assert!(!is_accepted(&[no_ca]));
+    assert!(is_accepted(&[no_ca, ("TICKETING_TLS_INSECURE", "yes")]));
+}
+
 #[test]
 fn surroundings() {
     the_current_folder_is_not_searched();
     an_empty_setting_turns_nothing_off();
+    only_the_program_may_trade_the_ca_for_no_check();
 }

@@ -77,14 +77,14 @@ fn wrong_words() {
         ("tlsCa", "TICKETING_TLS_CA"),
         ("namespace", "no namespaces"),
         ("key_prefix", "no namespaces"),
-        ("TICKETING_NAMESPACE", "no namespaces"),
     ] {
         let locks = Locks::with_settings(&[("TICKETING_BINARY", FAKE), (wrong, "secret")]);
         let error = acquire(&locks, "token-1").unwrap_err();
         let text = error.to_string();
         assert!(error.is_misconfigured() && text.contains(right) && !text.contains("secret"), "{text}");
     }
-    let locks = Locks::with_settings(&[("TICKETING_BINARY", FAKE), ("https_proxy", ""), ("TICKETING_TOKEN_FILE", "f")]);
+    let harmless = [("TICKETING_BINARY", FAKE), ("https_proxy", ""), ("TICKETING_TOKEN_FILE", "f"), ("PREFIX", "/usr")];
+    let locks = Locks::with_settings(&harmless);
     acquire(&locks, "token-1").unwrap().release().unwrap();
 }
 

@@ -12,7 +12,7 @@ use super::system::host_name;
 use super::tls::Tls;
 use crate::log::{Level, Log};
 use crate::settings::Settings;
-use crate::text::{clean_value, escape, trim};
+use crate::text::{clean_value, escape, parse_boolean, trim};
 pub use addresses::{parse_address, split_address};
 use files::{clean_path, read_file, Followed};
 use secrets::Secret;
@@ -125,12 +125,4 @@ fn read_tls(variables: &Variables) -> Result<Option<Followed<Tls>>, String> {
         Tls::read(paths[0].as_deref(), paths[1].as_deref(), paths[2].as_deref(), is_insecure)
     })
     .map(Some)
-}
-
-fn parse_boolean(text: &str) -> Result<bool, String> {
-    match clean_value(text).to_ascii_lowercase().as_str() {
-        "yes" | "y" | "true" | "t" | "on" | "1" => Ok(true),
-        "no" | "n" | "false" | "f" | "off" | "0" => Ok(false),
-        _ => Err("use yes or no".into()),
-    }
 }
