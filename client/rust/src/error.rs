@@ -29,17 +29,14 @@ pub(crate) fn misconfigured(reason: impl fmt::Display) -> Error {
     Error::Busy(format!("{reason}{MISCONFIGURED}"))
 }
 
-/// Marks the time of a `Timeout` whose key this client holds itself. The variant has no room for another field, and
-/// the time of every other `Timeout` is whole milliseconds.
+/// The time of a `Timeout` is whole milliseconds, or this much less if this client holds the key itself. A new field or
+/// variant would break the matches of programs, and a longer time could exceed the holder's lease.
 const HELD_BY_ITSELF: Duration = Duration::from_nanos(1);
-
-fn whole_millis(time: Duration) -> Duration {
-    Duration::new(time.as_secs(), time.subsec_millis() * 1_000_000)
-}
 
 /// Returns the error for a wait that has ended while the key was held.
 pub(crate) fn timeout(left: Duration, is_held_by_itself: bool) -> Error {
-    Error::Timeout(whole_millis(left) + if is_held_by_itself { HELD_BY_ITSELF } else { Duration::ZERO })
+    let whole_millis = Duration::new(left.as_secs(), left.subsec_millis() * 1_000_000);
+    Error::Timeout(if is_held_by_itself { whole_millis.saturating_sub(HELD_BY_ITSELF) } else { whole_millis })
 }
 
 impl Error {
@@ -55,7 +52,7 @@ impl std::error::Error for Error {}
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Error::Timeout(left) if *left == whole_millis(*left) + HELD_BY_ITSELF => {
+            Error::Timeout(left) if left.saturating_add(HELD_BY_ITSELF).subsec_nanos() % 1_000_000 == 0 => {
                 write!(f, "this client holds the key itself, and locks are not reentrant")
             }
             Error::Timeout(_) => write!(f, "somebody else holds the lock"),
@@ -66,5 +63,19 @@ impl fmt::Display for Error {
             Error::NotHeld => write!(f, "the lease ended before the release"),
             Error::Unconfirmed => write!(f, "the release is not confirmed; the lease ends the lock"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_of_the_holder_itself_does_not_exceed_the_lease() {
+        let lease = Duration::from_secs(30);
+        let error = timeout(lease, true);
+        assert!(matches!(error, Error::Timeout(left) if left <= lease) && error.to_string().contains("reentrant"));
+        assert_eq!(timeout(lease, false), Error::Timeout(lease));
+        assert_eq!(timeout(Duration::ZERO, true), Error::Timeout(Duration::ZERO));
     }
 }
