@@ -206,11 +206,9 @@ class ShedLockProviderTest {
 
     @Test
     void bothTimesHoldForATaskThatOutlastsTheShutdown() throws Exception {
-        long began = System.nanoTime();
         var finishes = provider.lock(task("finishes", ofDays(1), ofDays(1))).orElseThrow();
-        provider.lock(task("hangs", ofSeconds(6), ZERO)).orElseThrow();
+        provider.lock(task("hangs", ofSeconds(2), ZERO)).orElseThrow();
         provider.close();
-        assertTrue(System.nanoTime() - began >= ofSeconds(5).toNanos());
         locks.close();
         finishes.unlock();
         other.lead("hangs", ofSeconds(20));

@@ -1,7 +1,9 @@
 package ticketing;
 
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
@@ -22,6 +24,7 @@ final class ExitHook extends Thread {
     private static final Object ONE_PROBE_AT_A_TIME = "ticketing: one exit hook at a time probes the exiting thread";
 
     private static final Set<NativeTransport> TRANSPORTS = ConcurrentHashMap.newKeySet();
+    private static final List<Runnable> LAST_ACTIONS = new CopyOnWriteArrayList<>();
     private static final Set<Link> LEFT_TO_KERNEL = ConcurrentHashMap.newKeySet();
     private static final ReentrantLock MUTEX = new ReentrantLock(); // guards installed
     private static ExitHook installed;
@@ -45,6 +48,15 @@ final class ExitHook extends Thread {
         update(() -> TRANSPORTS.remove(transport));
     }
 
+    /** Has an action run after the other hooks, while locks can still be left to their leases on any transport. */
+    static void addLastAction(Runnable action) {
+        update(() -> LAST_ACTIONS.add(action));
+    }
+
+    static void removeLastAction(Runnable action) {
+        update(() -> LAST_ACTIONS.remove(action));
+    }
+
     /** Keeps a socket open until the process has ended, because its end releases locks. */
     static void leaveToKernel(Link link) {
         LEFT_TO_KERNEL.add(link);
@@ -54,10 +66,11 @@ final class ExitHook extends Thread {
         MUTEX.lock();
         try {
             change.run();
-            if (installed == null && !TRANSPORTS.isEmpty()) {
+            boolean needed = !TRANSPORTS.isEmpty() || !LAST_ACTIONS.isEmpty();
+            if (installed == null && needed) {
                 installed = new ExitHook();
                 Runtime.getRuntime().addShutdownHook(installed);
-            } else if (installed != null && TRANSPORTS.isEmpty()) {
+            } else if (installed != null && !needed) {
                 Runtime.getRuntime().removeShutdownHook(installed);
                 installed = null;
             }
@@ -82,6 +95,7 @@ final class ExitHook extends Thread {
         if (!await(this::isBeingJoined, giveUpAt) || !await(this::laterHooksHaveEnded, giveUpAt)) {
             return;
         }
+        LAST_ACTIONS.forEach(Runnable::run);
         if (!ProgramThreads.includeVirtualOnes()) { // They cannot be listed, and one may be a hook that still waits.
             TRANSPORTS.forEach(NativeTransport::refuseWaits);
         }
@@ -91,11 +105,11 @@ final class ExitHook extends Thread {
 
     /**
      * Waits until the condition holds twice in a row. Returns false if it fails after giveUpAt, or if nothing is left
-     * to release.
+     * to do.
      */
     private static boolean await(BooleanSupplier condition, long giveUpAt) {
         boolean heldBefore = false;
-        while (!TRANSPORTS.stream().allMatch(NativeTransport::isIdle)) {
+        while (!LAST_ACTIONS.isEmpty() || !TRANSPORTS.stream().allMatch(NativeTransport::isIdle)) {
             boolean holds = condition.getAsBoolean();
             if (holds && heldBefore) {
                 return true;

@@ -199,7 +199,8 @@ public final class Locks implements AutoCloseable {
 
     /**
      * Releases every lock and lead, fails every waiting acquire, and ends the client's threads and its child process.
-     * Stop the work under the locks first. If no server answers, it blocks for a little over 5 s.
+     * Stop the work under the locks first. If no server answers, it blocks for a little over 5 s. An adapter can
+     * postpone all that with {@link #keepOpenUntil}.
      */
     @Override
     public void close() {
@@ -224,11 +225,15 @@ public final class Locks implements AutoCloseable {
      * task under one of the client's locks.
      *
      * @param work completes, normally or not, when the task has ended
+     * @param atExit is run if the JVM exits before that, after the program's shutdown hooks. It may leave the task's
+     *     lock to its lease, which the exit would release otherwise.
      */
-    public void keepOpenUntil(CompletionStage<?> work) {
+    public void keepOpenUntil(CompletionStage<?> work, Runnable atExit) {
         Objects.requireNonNull(work, "work");
+        ExitHook.addLastAction(Objects.requireNonNull(atExit, "atExit"));
         addPostponements(1);
         work.whenComplete((result, error) -> {
+            ExitHook.removeLastAction(atExit);
             addPostponements(-1);
             if (closed) {
                 close();
@@ -271,7 +276,7 @@ public final class Locks implements AutoCloseable {
     private LockException failureOf(Claim claim, Refusal refusal) {
         Terms terms = claim.terms;
         if (refusal == null) {
-            boolean late = claim.hasEnded(Clock.now()) && !terms.hasTinyLimit();
+            boolean late = claim.hasEnded(Clock.now()) && !terms.mayEndBeforeWork();
             return late ? new LockException.Unknown(terms.key()) : null;
         }
         if (refusal.kind() == Refusal.Kind.TIMEOUT && transport.holds(terms)) {

@@ -99,6 +99,9 @@ final class Once {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
+        if (roundLock.left().isZero() && roundLead.left().isZero()) { // Another instance may have the round by now.
+            throw new LockException.Busy(describeFailure("the window ended before it could start"));
+        }
         if (nameLead != null && nameLead.left().isZero()) {
             throw new LockException.Busy(describeFailure("the lead of its name was lost before it could start"));
         }

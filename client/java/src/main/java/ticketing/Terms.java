@@ -43,9 +43,12 @@ record Terms(String key, Duration maxWait, Duration lease, boolean lead, boolean
         return limit == null ? Clock.NEVER : grantedAt + limit.toNanos();
     }
 
-    /** Reports whether the limit is so short that the lead may be over when an ordinary grant arrives. */
-    boolean hasTinyLimit() {
-        return limit != null && limit.getSeconds() == 0;
+    /**
+     * Reports whether a grant that has ended already is no error. A limit below 1 s may end before any grant can
+     * arrive, and a job may outlast the lead of its round.
+     */
+    boolean mayEndBeforeWork() {
+        return limit != null && (limit.getSeconds() == 0 || forOnce);
     }
 
     boolean forever() {

@@ -5,7 +5,6 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.Locale;
 
 /** Reads values as people save them. The rules are under "How settings are read" in docs/reference/reference.md. */
 final class Text {
@@ -39,11 +38,14 @@ final class Text {
     }
 
     static boolean parseBoolean(String text) {
-        return switch (clean(text).toLowerCase(Locale.ROOT)) {
-            case "yes", "y", "true", "t", "on", "1" -> true;
-            case "no", "n", "false", "f", "off", "0" -> false;
-            default -> throw new IllegalArgumentException("use yes or no");
-        };
+        if (!clean(text).matches("(?i)yes|y|true|t|on|1") && !meansNo(text)) {
+            throw new IllegalArgumentException("use yes or no");
+        }
+        return !meansNo(text);
+    }
+
+    static boolean meansNo(String text) {
+        return clean(text).matches("(?i)no|n|false|f|off|0");
     }
 
     static boolean containsAny(String text, String characters) {

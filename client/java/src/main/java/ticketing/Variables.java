@@ -2,6 +2,7 @@ package ticketing;
 
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -30,7 +31,14 @@ final class Variables {
     private static final String WORDS_FOR_ADDRS = "ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?";
     private static final String WORDS_FOR_TOKEN = "SECRET|PASSWORD";
     private static final String WORDS_FOR_NAMESPACE = ".*(NAME_?SPACE|PREFIX)";
-    private static final List<String> SECRETS = List.of("TICKETING_TOKEN", "TICKETING_TOKEN_FILE");
+    /** The variables that protect a connection, each with those that may take its place. */
+    private static final Map<String, List<String>> PROTECTIONS = Map.of(
+            "TOKEN", List.of("TOKEN_FILE"),
+            "TOKEN_FILE", List.of("TOKEN"),
+            "TLS_CA", List.of("TLS_INSECURE"),
+            "TLS_INSECURE", List.of("TLS_CA", "TLS_CLIENT_CERT"),
+            "TLS_CLIENT_CERT", List.of(),
+            "TLS_CLIENT_KEY", List.of());
 
     private Variables() {}
 
@@ -56,20 +64,23 @@ final class Variables {
         }
     }
 
-    /**
-     * Refuses an empty setting that would hide a secret or a TLS setting of the environment. A secret that is given in
-     * one way may hide the other way.
-     */
+    /** Refuses an empty setting that would turn off a secret or a TLS setting of the environment. */
     static void checkEmptySettings(Map<String, String> settings, Environment inherited) {
-        Environment given = new Environment(settings);
-        boolean hasSecret = SECRETS.stream().anyMatch(name -> !Text.trim(given.raw(name)).isEmpty());
-        for (String name : settings.keySet()) {
-            boolean protects = name.startsWith(PREFIX + "TLS_") || SECRETS.contains(name) && !hasSecret;
-            if (protects && given.value(name).isEmpty() && !inherited.value(name).isEmpty()) {
-                throw new IllegalArgumentException(name + " is empty, and would hide the value in the environment; "
-                        + "give it a value, or leave it out");
+        Map<String, String> variables = new HashMap<>(inherited.variables());
+        variables.putAll(settings);
+        Environment merged = new Environment(variables);
+        PROTECTIONS.forEach((word, replacements) -> {
+            boolean hidden = isOn(inherited, word) && merged.value(PREFIX + word).isEmpty();
+            if (hidden && replacements.stream().noneMatch(other -> isOn(merged, other))) {
+                throw new IllegalArgumentException(PREFIX + word + " is empty, and would hide the value in the "
+                        + "environment; give it a value, or leave it out");
             }
-        }
+        });
+    }
+
+    private static boolean isOn(Environment environment, String word) {
+        String value = environment.value(PREFIX + word);
+        return !value.isEmpty() && !(word.equals("TLS_INSECURE") && Text.meansNo(value));
     }
 
     /** Refuses a near miss of TICKETING_ADDRS while that is not set: the client would lock on 127.0.0.1. */

@@ -2,6 +2,7 @@ package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
 import java.io.IOException;
@@ -27,6 +28,7 @@ class OnceRuleTest {
     private static final String KEY = "n@1970-01-01T00:00:00Z";
 
     private static final Consumer<Claim> GRANTED = claim -> claim.grant(1, Clock.now() + 50 * Clock.SECOND);
+    private static final Consumer<Claim> ENDED = claim -> claim.grant(1, Clock.now());
 
     private final Queue<Consumer<Claim>> answers = new ArrayDeque<>();
     private final List<String> calls = new ArrayList<>();
@@ -97,6 +99,20 @@ class OnceRuleTest {
             assertEquals(duration(vector, "limit_ms"), new OnceOptions(duration(vector, "round_ms"))
                     .restOfRound(instant(vector, "start_ms"), instant(vector, "now_ms")));
         }
+    }
+
+    @Test
+    void aJobStartsIfOnlyTheLeadOfItsRoundHasEnded() throws Exception {
+        answers.addAll(List.of(GRANTED, ENDED));
+        assertTrue(locks.once("n", HOURLY, run -> {}));
+    }
+
+    @Test
+    void noJobStartsIfItsWindowHasEndedToo() {
+        List<Claim> claims = new ArrayList<>();
+        answers.add(GRANTED.andThen(claims::add));
+        answers.add(ENDED.andThen(lead -> ENDED.accept(claims.get(0))));
+        assertThrows(LockException.Busy.class, () -> locks.once("n", HOURLY, run -> fail()));
     }
 
     @Test

@@ -170,12 +170,22 @@ class SettingsTest {
 
     @Test
     void anEmptySettingDoesNotHideASecretOrTlsOfTheEnvironment() {
-        for (String word : List.of("TOKEN", "TOKEN_FILE", "TLS_CA", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY")) {
+        for (String word : List.of("TOKEN", "TOKEN_FILE", "TLS_CA", "TLS_INSECURE", "TLS_CLIENT_CERT")) {
             String name = Variables.PREFIX + word;
             assertRefused(name + " is empty",
                     () -> Variables.checkEmptySettings(Map.of(name, " "), new Environment(Map.of(name, "x"))));
             Variables.checkEmptySettings(Map.of(name, ""), new Environment(Map.of()));
         }
+    }
+
+    @Test
+    void anEmptySettingThatTurnsNothingOffIsAllowed() {
+        Map<String, String> noInsecure = Map.of("TICKETING_TLS_INSECURE", "");
+        Variables.checkEmptySettings(noInsecure, new Environment(Map.of("TICKETING_TLS_INSECURE", "no")));
+        Variables.checkEmptySettings(noInsecure,
+                new Environment(Map.of("TICKETING_TLS_INSECURE", "yes", "TICKETING_TLS_CA", "x")));
+        Variables.checkEmptySettings(Map.of("TICKETING_TOKEN", ""),
+                new Environment(Map.of("TICKETING_TOKEN", "x", "TICKETING_TOKEN_FILE", "y")));
     }
 
     @Test

@@ -7,6 +7,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import net.javacrumbs.shedlock.core.AbstractSimpleLock;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -54,26 +55,11 @@ final class TaskLock {
         return current;
     }
 
-    /**
-     * Returns what a shutdown should wait for. For a finished task that is the release, if it is due within the
-     * patience. An exit ends a running task and frees its lock, so that lock should first reach the age of
-     * lockAtLeastFor, or of the patience if that is less.
-     */
-    synchronized CompletableFuture<?> whenSafeToExit(Duration patience) {
-        if (releaseBegun) {
-            return released;
-        }
-        if (current == null || lead.left().isZero()) {
-            return CompletableFuture.completedFuture(null);
-        }
-        if (current.unlocked) {
-            boolean due = current.restOf(current.atLeastFor).compareTo(patience) <= 0;
-            return due ? released : CompletableFuture.completedFuture(null);
-        }
-        Duration age = current.atLeastFor.compareTo(patience) < 0 ? current.atLeastFor : patience;
-        CompletableFuture<Void> oldEnough = new CompletableFuture<>();
-        timer.schedule(() -> oldEnough.complete(null), current.restOf(age).toNanos(), TimeUnit.NANOSECONDS);
-        return CompletableFuture.anyOf(oldEnough, released);
+    /** Returns the future of the release, if it has begun, or if the task has finished and it begins in that time. */
+    synchronized Optional<CompletableFuture<Void>> releaseDueWithin(Duration time) {
+        boolean finished = current != null && current.unlocked;
+        boolean due = finished && releaseTimer.getDelay(TimeUnit.NANOSECONDS) <= time.toNanos();
+        return releaseBegun || due && !lead.left().isZero() ? Optional.of(released) : Optional.empty();
     }
 
     /** Leaves the lead to its lease if the task has finished. A task that still runs keeps its lead. */
@@ -81,12 +67,17 @@ final class TaskLock {
         synchronized (this) {
             closed = true;
         }
-        maybeLeaveToLease();
+        leaveToLeaseIf(handle -> handle.unlocked);
     }
 
-    private void maybeLeaveToLease() {
+    /** Keeps the exit, which cuts a running task off, from releasing the lead before lockAtLeastFor has passed. */
+    void prepareForExit() {
+        leaveToLeaseIf(handle -> handle.holdsFor(handle.restOf(handle.atLeastFor)));
+    }
+
+    private void leaveToLeaseIf(Predicate<Handle> condition) {
         synchronized (this) {
-            if (!closed || current == null || !current.unlocked || releaseBegun) {
+            if (current == null || releaseBegun || !condition.test(current)) {
                 return;
             }
             releaseBegun = true;
@@ -179,7 +170,7 @@ final class TaskLock {
                 }
             }
             if (holdsOn) {
-                maybeLeaveToLease();
+                leaveToLeaseIf(handle -> closed);
             } else {
                 release().join();
             }

@@ -62,7 +62,8 @@ public final class TicketingLockProvider implements ExtensibleLockProvider, Auto
             throw new IllegalStateException("this TicketingLockProvider is closed");
         }
         CompletableFuture<Void> taskOver = new CompletableFuture<>();
-        locks.keepOpenUntil(taskOver); // Spring may close a Locks bean before it waits for its scheduler.
+        // Spring may close a Locks bean before it waits for its scheduler.
+        locks.keepOpenUntil(taskOver, () -> held.forEach(TaskLock::prepareForExit));
         Optional<SimpleLock> lock = Optional.empty();
         try {
             Campaign campaign = new Campaign(locks, configuration);
@@ -85,15 +86,15 @@ public final class TicketingLockProvider implements ExtensibleLockProvider, Auto
     /**
      * Takes no more locks. A task that still runs keeps its lock until it ends, or until its {@code lockAtMostFor}.
      *
-     * <p>An instance whose timer is late must not repeat a task when this one exits. So this method waits for up to 5 s
-     * of {@code lockAtLeastFor}, and leaves the lock of a finished task to its lease if more of that time remains. It
-     * blocks for up to 6 s. Spring calls it at shutdown. It does not close the client.
+     * <p>An instance whose timer is late must not repeat a finished task when this one exits. So this method waits for
+     * the release if {@code lockAtLeastFor} ends within 5 s, and else leaves the lock to its lease. It blocks for up to
+     * 6 s. Spring calls it at shutdown. It does not close the client.
      */
     @Override
     public void close() {
         if (!closed) {
             closed = true;
-            awaitLockAtLeastFor();
+            awaitReleasesThatAreDue();
         }
         held.forEach(TaskLock::close);
         timer.setKeepAliveTime(IDLE_MILLIS_AFTER_CLOSE, TimeUnit.MILLISECONDS);
@@ -103,9 +104,9 @@ public final class TicketingLockProvider implements ExtensibleLockProvider, Auto
         LOG.log(System.Logger.Level.WARNING, task.replaceAll("\\p{Cc}", "?") + ": " + message);
     }
 
-    private void awaitLockAtLeastFor() {
+    private void awaitReleasesThatAreDue() {
         CompletableFuture<?>[] releases = held.stream()
-                .map(lock -> lock.whenSafeToExit(MAX_REST_AT_CLOSE))
+                .flatMap(lock -> lock.releaseDueWithin(MAX_REST_AT_CLOSE).stream())
                 .toArray(CompletableFuture<?>[]::new);
         long patience = MAX_REST_AT_CLOSE.plus(RELEASE_PATIENCE).toNanos();
         try {
