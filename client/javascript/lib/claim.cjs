@@ -139,12 +139,13 @@ class Claim {
   }
 
   /**
-   * Gives the lock to its caller, unless it has ended already. A limit below 1 s may end before any grant can arrive.
+   * Gives the lock to its caller, unless it has ended already. A limit below 1 s may end before any grant can arrive,
+   * and a job may outlast the lead of its round.
    * @param {bigint} token
    */
   #handOver(token) {
-    const { key, limit } = this.#request
-    if (this.left() > 0 || limit < 1) return this.#resolve(new Lock(this, key, token))
+    const { key, limit, isBackground } = this.#request
+    if (this.left() > 0 || limit < 1 || isBackground) return this.#resolve(new Lock(this, key, token))
     this.#giveBack()
     this.#reject(new Unknown(`${key}: the lock ended before the work could start; ask again`, { cause: this.#loss }))
   }

@@ -10,6 +10,9 @@ const asyncDispose = Symbol.asyncDispose ?? Symbol.for('nodejs.asyncDispose')
 
 const ignore = () => {}
 
+/** @type {Set<string>} */
+const warnedKinds = new Set()
+
 /** Lock is what the caller gets. index.d.cts describes it. */
 class Lock {
   #claim
@@ -50,7 +53,7 @@ class Lock {
     let result
     try {
       result = await work(lock)
-      refuseLazyResult(result)
+      checkResult(result)
     } catch (error) { // It matters more than what becomes of the lock.
       await lock.#claim.endBlock().catch(ignore)
       throw error
@@ -61,29 +64,35 @@ class Lock {
 }
 
 /**
- * A generator, an iterator helper or an unread stream does its work only when it is consumed, which would be after the
- * release. Compilers make generators of plain objects, so this goes by the members.
+ * The body of a generator runs only when it is iterated, which would be after the release. The same holds for an
+ * iterator helper or a stream, but most of those need no lock, so they get only a warning. Compilers make generators
+ * of plain objects, so this goes by the members. The iterator of an array or a Map has no `return`.
  * @param {unknown} result
  */
-function refuseLazyResult(result) {
+function checkResult(result) {
   if (typeof result !== 'object' || result === null) return
-  if (isGenerator(result)) {
+  if (hasMethods(result, ['next', 'return', 'throw'])) {
     throw new TypeError('the work returned a generator, whose body would run after the release: iterate it inside ' +
       'the work, or call acquire and release inside the generator')
   }
-  if (isUnreadStream(result)) {
-    throw new TypeError('the work returned a stream, which would be read after the release: read it inside the work, ' +
-      'or call acquire and release around its use')
-  }
+  if (hasMethods(result, ['next', 'return'])) warnOfLazyResult('a lazy iterator')
+  else if (isUnreadStream(result)) warnOfLazyResult('an unread stream')
 }
 
 /**
- * The iterator of an array or a Map has no `return`, and computes nothing.
  * @param {object} result
+ * @param {string[]} names
  */
-function isGenerator(result) {
-  return 'next' in result && typeof result.next === 'function' && 'return' in result &&
-    typeof result.return === 'function'
+function hasMethods(result, names) {
+  return names.every(name => name in result && typeof Reflect.get(result, name) === 'function')
+}
+
+/** @param {string} kind */
+function warnOfLazyResult(kind) {
+  if (warnedKinds.has(kind)) return
+  warnedKinds.add(kind)
+  process.emitWarning(`ticketing: the work returned ${kind}, which runs only after the release: ` +
+    'if it needs the lock, consume it inside the work')
 }
 
 /**
@@ -103,4 +112,4 @@ function throwIfNotHeld(error) {
   if (error instanceof NotHeld) throw error
 }
 
-module.exports = { Lock, asyncDispose, refuseLazyResult }
+module.exports = { Lock, asyncDispose, checkResult }

@@ -4,7 +4,7 @@
 
 const clock = require('./clock.cjs')
 const { Busy, Misconfigured, NotHeld, Timeout, Unknown } = require('./errors.cjs')
-const { Lock, refuseLazyResult } = require('./lock.cjs')
+const { Lock, checkResult } = require('./lock.cjs')
 const { makeRequest } = require('./request.cjs')
 const { Round, limitUntil } = require('./round.cjs')
 const timers = require('./timers.cjs')
@@ -139,10 +139,13 @@ class OnceCall {
     await leave(lock)
     this.#options.signal?.throwIfAborted()
     this.#client.throwIfClosed()
+    if (lock.left === 0 && this.#roundLead?.left === 0) { // Another instance may have the round by now.
+      throw new Busy(this.#describeFailure('the window ended before it could start'))
+    }
     if (lead?.left === 0) throw new Busy(this.#describeFailure('the lead of its name was lost before it could start'))
     const job = this.#job
     this.#keepsRound = !this.#options.releaseOnFailure
-    refuseLazyResult(await job(makeRun(this.#name, this.#round, lock, lead)))
+    checkResult(await job(makeRun(this.#name, this.#round, lock, lead)))
     this.#keepsRound = true
   }
 

@@ -3,7 +3,7 @@
 
 const { quote } = require('./settings/quoting.cjs')
 const { nearest } = require('./settings/spelling.cjs')
-const { cleanValue } = require('./settings/values.cjs')
+const { cleanValue, trim } = require('./settings/values.cjs')
 const { makeEnvironment } = require('./settings/variables.cjs')
 
 /** @typedef {import('./transport.cjs').Environment} Environment */
@@ -54,7 +54,8 @@ function readSettings(settings, inherited) {
       logger = value
     }
   }
-  if (ofOptions.TICKETING_TOKEN || ofOptions.TICKETING_TOKEN_FILE) { // A secret given in one way replaces the other.
+  // A secret given in one way replaces the other.
+  if (trim(ofOptions.TICKETING_TOKEN ?? '') || cleanValue(ofOptions.TICKETING_TOKEN_FILE)) {
     for (const name of ['TICKETING_TOKEN', 'TICKETING_TOKEN_FILE']) {
       if (variables[name] === inherited[name] || !(name in variables)) variables[name] = undefined
     }
@@ -77,15 +78,9 @@ function textOf(name, value) {
     if (entries.every(entry => typeof entry === 'string')) return makeEnvironment(entries, {}).TICKETING_ADDRS
     throw new TypeError('the option addrs is a string such as "host:port", or an array of such strings')
   }
-  if (typeof value !== 'string') {
-    const isPath = name !== 'token' && name !== 'name' && name !== 'transport'
-    throw new TypeError(`the option ${name} is a string${isPath ? ': the path of a file' : ''}`)
-  }
-  // It usually comes from a setting that the program forgot to fill in, and would turn TLS or the secret off.
-  if (/^(token|tls)/.test(name) && cleanValue(value) === '') {
-    throw new TypeError(`the option ${name} is empty: give it a value, or leave it out to use the environment`)
-  }
-  return value
+  if (typeof value === 'string') return value
+  const isPath = name !== 'token' && name !== 'name' && name !== 'transport'
+  throw new TypeError(`the option ${name} is a string${isPath ? ': the path of a file' : ''}`)
 }
 
 /**

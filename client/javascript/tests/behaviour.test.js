@@ -1,6 +1,5 @@
 // What is special to the API in JavaScript, on both transports and the stand-in. The shared suite has the rest.
 import assert from 'node:assert/strict'
-import { PassThrough, Readable } from 'node:stream'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Invalid, Locks, NotHeld, Timeout, Unconfirmed } from 'ticketing-locks'
@@ -27,15 +26,11 @@ const cases = {
     function* rows() { yield assert.fail() }
     async function* pages() { yield assert.fail() }
     const compiled = { next: assert.fail, return: assert.fail, throw: assert.fail }
-    const helper = { next: assert.fail, return: assert.fail } // as from `rows().map(...)`
-    for (const work of [rows, pages, () => rows(), async () => pages(), () => compiled, () => helper]) {
+    for (const work of [rows, pages, () => rows(), async () => pages(), () => compiled]) {
       await assert.rejects(locks.request(key, work), /^TypeError: the work returned a generator/)
     }
     await assert.rejects(locks.lead(key, pages), TypeError)
-    await assert.rejects(locks.request(key, () => Readable.from(rows())), /^TypeError: the work returned a stream/)
-    const consumed = Readable.from([1])
-    await consumed.toArray()
-    for (const result of [[1].values(), { next: 'page-2' }, null, consumed, new PassThrough()]) {
+    for (const result of [[1].values(), { next: 'page-2' }, null]) {
       assert.equal(await locks.request(key, { wait: 0 }, () => result), result)
     }
   },

@@ -56,6 +56,15 @@ describe('options', () => {
       readSettings({ [name]: '' }, {})
     }
     readSettings({ TICKETING_TOKEN: token, TICKETING_TOKEN_FILE: '' }, { TICKETING_TOKEN_FILE: 'x' })
+    assert.throws(() => readSettings({ tlsCa: ' ' }, { TICKETING_TLS_CA: 'x' }), /TICKETING_TLS_CA is empty/)
+    assert.throws(() => readSettings({ token: '' }, { TICKETING_TOKEN: 'x' }), /TICKETING_TOKEN is empty/)
+  })
+
+  test('an empty setting that turns nothing off is allowed', () => {
+    readSettings({ token: '', tokenFile: '', tlsCa: '', tlsClientCert: '', tlsClientKey: '' }, {})
+    readSettings({ TICKETING_TLS_INSECURE: '' }, { TICKETING_TLS_INSECURE: 'no' })
+    readSettings({ TICKETING_TLS_INSECURE: '' }, { TICKETING_TLS_INSECURE: 'yes', TICKETING_TLS_CA: 'x' })
+    assert.equal(readSettings({ token: ' ' }, { TICKETING_TOKEN_FILE: 'x' }).environment.TICKETING_TOKEN_FILE, 'x')
   })
 
   test('a bad option is refused, and its value is not shown', () => {
@@ -66,10 +75,6 @@ describe('options', () => {
       [{ namespace: 'staging' }, /Ticketing has no namespaces/],
       [{ keyPrefix: 'staging' }, /Ticketing has no namespaces/],
       [{ TICKETING_PREFIX: 'staging' }, /Ticketing has no namespaces/],
-      [{ tlsCa: '' }, /tlsCa is empty/],
-      [{ tlsClientKey: ' ' }, /tlsClientKey is empty/],
-      [{ token: '' }, /token is empty/],
-      [{ tokenFile: '' }, /tokenFile is empty/],
       [{ addrs: '' }, /address is empty/],
       [{ addrs: [] }, /address is empty/],
       [{ addrs: [undefined] }, /addrs is a string/],

@@ -245,7 +245,43 @@ describe('a child process that is killed', () => {
   })
 })
 
+describe('a lazy result', () => {
+  on(['memory'], 'it is returned, and each kind gets one warning', async ({ run }) => {
+    const output = await run(`
+      import { IncomingMessage } from 'node:http'
+      import { PassThrough, Readable } from 'node:stream'
+      const standIn = new (await import('ticketing-locks')).MemoryLocks()
+      const warnings = []
+      process.emitWarning = message => warnings.push(/iterator|stream/.exec(message)[0])
+      const consumed = Readable.from([1])
+      await consumed.toArray()
+      const harmless = [[1].values(), consumed, new PassThrough(), new IncomingMessage()]
+      const helper = [1].values().map?.(String) ?? { next() {}, return() {} }
+      for (const results of [harmless, [helper, Readable.from([1]), helper]]) {
+        for (const result of results) if (await standIn.request(key, () => result) !== result) throw new Error()
+        console.log(warnings.length, ...warnings)
+      }`)
+    assert.equal(output, '0\n2 iterator stream')
+  })
+})
+
 describe('blocked runtime', { concurrency: true }, () => {
+  on(['memory'], 'a job starts if its window or the lead of its round is left', async ({ run }) => {
+    const output = await run(`
+      const { Claim } = (await import('./lib/claim.cjs')).default
+      const { granted } = Claim.prototype
+      const standIn = new (await import('ticketing-locks')).MemoryLocks()
+      Claim.prototype.granted = function (...grant) {
+        granted.apply(this, grant)
+        if (this.slot.startsWith('lead ')) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1100)
+      }
+      for (const window of [50, 1]) {
+        const call = standIn.once('job' + window, { round: 60, scheduled: new Date(0), window }, () => {})
+        console.log(await call.catch(error => error.name))
+      }`)
+    assert.equal(output, 'true\nBusy')
+  })
+
   on(['memory'], 'no work starts under a lease that other work has used up', async ({ run }) => {
     const output = await run(`
       const standIn = new (await import('ticketing-locks')).MemoryLocks()

@@ -35,8 +35,13 @@ function cleanValue(text = '') {
 /** @param {string} text */
 function parseBoolean(text) {
   if (/^(yes|y|true|t|on|1)$/i.test(cleanValue(text))) return true
-  if (/^(no|n|false|f|off|0)$/i.test(cleanValue(text))) return false
+  if (meansNo(text)) return false
   throw new Error('use yes or no')
+}
+
+/** @param {string} text */
+function meansNo(text) {
+  return /^(no|n|false|f|off|0)$/i.test(cleanValue(text))
 }
 
 /**
@@ -120,5 +125,5 @@ function splitAddress(address) {
 }
 
 module.exports = {
-  DEFAULT_PORT, trim, cleanValue, parseBoolean, splitList, parseAddresses, parseAddress, splitAddress, isIp
+  DEFAULT_PORT, trim, cleanValue, parseBoolean, meansNo, splitList, parseAddresses, parseAddress, splitAddress, isIp
 }

@@ -3,7 +3,7 @@
 
 const { quote } = require('./quoting.cjs')
 const { nearest } = require('./spelling.cjs')
-const { cleanValue, splitList, trim } = require('./values.cjs')
+const { cleanValue, meansNo, splitList, trim } = require('./values.cjs')
 
 /** @typedef {import('../transport.cjs').Environment} Environment */
 
@@ -30,7 +30,16 @@ const KNOWN_VARIABLES = new Set([...CLIENT_VARIABLES, ...prefixed(`
 const OTHER_WORDS_FOR_ADDRS = /^TICKETING_(ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?)$/i
 
 const WORDS_FOR_NAMESPACE = /(name_?space|prefix)$/i
-const SECRETS = prefixed('TOKEN TOKEN_FILE')
+
+/** The variables that protect a connection, each with those that may take its place. */
+const PROTECTIONS = {
+  TOKEN: ['TOKEN_FILE'],
+  TOKEN_FILE: ['TOKEN'],
+  TLS_CA: ['TLS_INSECURE'],
+  TLS_INSECURE: ['TLS_CA', 'TLS_CLIENT_CERT'],
+  TLS_CLIENT_CERT: [],
+  TLS_CLIENT_KEY: []
+}
 
 /**
  * Returns the inherited environment with a program's settings over it. It throws if a setting is misspelled.
@@ -56,21 +65,28 @@ function makeEnvironment(settings, inherited) {
 }
 
 /**
- * Refuses an empty setting that hides a secret or a TLS setting of the environment. A secret that is given in one way
- * may hide the other way.
+ * Refuses an empty setting that turns off a secret or a TLS setting of the environment.
  * @param {Environment} environment
  * @param {Environment} inherited
  */
 function checkEmptySettings(environment, inherited) {
-  const hasSecret = SECRETS.some(name => trim(environment[name] ?? '') !== '')
-  for (const name of CLIENT_VARIABLES) {
-    const protects = name.startsWith(`${PREFIX}TLS_`) || (SECRETS.includes(name) && !hasSecret)
+  for (const [word, replacements] of Object.entries(PROTECTIONS)) {
+    const name = PREFIX + word
     const isEmpty = environment[name] !== undefined && cleanValue(environment[name]) === ''
-    if (protects && isEmpty && cleanValue(inherited[name]) !== '') {
+    if (isEmpty && isOn(inherited, word) && !replacements.some(other => isOn(environment, other))) {
       throw new TypeError(`${name} is empty, and would hide the value in the environment: ` +
         'give it a value, or leave it out')
     }
   }
+}
+
+/**
+ * @param {Environment} environment
+ * @param {string} word
+ */
+function isOn(environment, word) {
+  const value = cleanValue(environment[PREFIX + word])
+  return value !== '' && !(word === 'TLS_INSECURE' && meansNo(value))
 }
 
 /** @param {string} name of an unknown option or setting */
