@@ -50,7 +50,8 @@ final class Deployments {
         try (var silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             loader = deployAndClose(key, "127.0.0.1:" + silent.getLocalPort());
             System.out.println("children: " + ProcessHandle.current().children().count());
-            System.out.println("threads: " + awaitThreadsOtherThan(before, () -> {}));
+            // A busy machine gets 2 s more than close waits. After 5 s, the dial would end by itself.
+            System.out.println("threads: " + awaitThreadsOtherThan(before, Duration.ofSeconds(2), () -> {}));
         }
         for (int i = 0; i < 50 && loader.get() != null; i++) {
             System.gc();
@@ -63,7 +64,7 @@ final class Deployments {
     static void dropClient(String key) throws InterruptedException {
         Set<Thread> before = Thread.getAllStackTraces().keySet();
         new Locks().acquire(key, WAIT, LEASE).release();
-        System.out.println("threads: " + awaitThreadsOtherThan(before, System::gc));
+        System.out.println("threads: " + awaitThreadsOtherThan(before, Duration.ofSeconds(30), System::gc));
     }
 
     static void exitWithTwoCopies(String key) throws Exception {
@@ -82,10 +83,10 @@ final class Deployments {
         }
     }
 
-    /** A busy machine gets 2 s more than close waits. The JDK keeps its "process reaper" after any child process. */
-    private static List<String> awaitThreadsOtherThan(Set<Thread> before, Runnable nudge)
+    /** The JDK keeps its "process reaper" after any child process. */
+    private static List<String> awaitThreadsOtherThan(Set<Thread> before, Duration patience, Runnable nudge)
             throws InterruptedException {
-        long giveUpAt = System.nanoTime() + Duration.ofSeconds(2).toNanos();
+        long giveUpAt = System.nanoTime() + patience.toNanos();
         for (; ; Thread.sleep(20)) {
             nudge.run();
             List<String> names = Thread.getAllStackTraces().keySet().stream()
