@@ -56,7 +56,7 @@ def print_class(name: str, cls: type, sample: object) -> None:
 def main() -> None:
     sys.path.insert(0, os.getcwd())
     # The names of an adapter are listed without its framework, so that the list is the same on every machine.
-    for framework in "celery", "celery.exceptions", "kombu.utils.json":
+    for framework in "celery", "celery.exceptions", "celery.signals", "kombu.utils.json":
         sys.modules[framework] = mock.Mock(Task=object)
     package: Any = importlib.import_module(PACKAGE)
     # Programs get a Lock from Locks and never construct one. Some of its attributes exist only on an instance.
