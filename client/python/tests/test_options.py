@@ -18,7 +18,8 @@ class KeywordsTest(Case):
         self.assertCountEqual(keywords, [name.lower() for name in _names.CLIENT_VARIABLES])
         for keyword in keywords:
             value, text = (False, "no") if keyword == "tls_insecure" else ("x", "x")
-            self.assertEqual(tl.Locks(**{keyword: value})._settings, {f"TICKETING_{keyword.upper()}": text})
+            settings = {name: text for name, text in tl.Locks(**{keyword: value})._settings.items() if text}
+            self.assertEqual(settings, {f"TICKETING_{keyword.upper()}": text})
 
     def test_keywords_go_before_the_map(self):
         locks = tl.Locks({"TICKETING_ADDRS": "a", "TICKETING_NAME": "n"}, addrs=["b", "c"], name=None)
@@ -84,6 +85,18 @@ class KeywordsTest(Case):
             with self.subTest(path), mock.patch.dict(os.environ, {"PATH": path}, clear=True):
                 self.assertEqual(type(tl.Locks()._transport()).__name__, "NativeTransport")
                 self.assertRaisesRegex(tl.Misconfigured, "No such file", tl.Locks(transport="pipe").lock("k").acquire)
+
+    @needs_binary
+    def test_keyword_replaces_the_other_form_of_the_secret(self):
+        secret, path = "0123456789abcdef" * 4, self.folder() / "secret"
+        path.write_text(secret)
+        address = self.start_server(TOKEN=secret).address
+        for keyword, variable in ({"token": secret}, "TOKEN_FILE"), ({"token_file": path}, "TOKEN"):
+            for transport in "native", "pipe":
+                with self.subTest(variable, on=transport), mock.patch.dict(os.environ, {f"TICKETING_{variable}": "x"}):
+                    locks = tl.Locks(addrs=address, transport=transport, **keyword)
+                    self.addCleanup(locks.close)
+                    locks.lock(self.key, wait=PATIENCE).acquire().release()
 
     @needs_binary
     def test_keywords_reach_a_server_with_tls(self):

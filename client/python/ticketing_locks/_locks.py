@@ -62,8 +62,9 @@ class Locks:
         self._settings = {
             **_options.read_settings(settings),
             **_options.addresses(addrs),
-            **_options.texts(token=token, name=name, transport=transport),
-            **_options.paths(token_file=token_file, binary=binary),
+            **_options.secret(token, token_file),
+            **_options.texts(name=name, transport=transport),
+            **_options.paths(binary=binary),
             **_options.paths(tls_ca=tls_ca, tls_client_cert=tls_client_cert, tls_client_key=tls_client_key),
             **_options.flags(tls_insecure=tls_insecure),
         }

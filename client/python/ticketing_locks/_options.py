@@ -53,6 +53,14 @@ def addresses(addrs: str | Sequence[str] | None) -> dict[str, str]:
     return {_names.ADDRS: _names.require_address(addrs)}
 
 
+def secret(token: str | None, token_file: Path | None) -> dict[str, str]:
+    """Returns the variables of the secret. A keyword that is not empty also turns the other form off."""
+    given = {**texts(token=token), **paths(token_file=token_file)}
+    if not any(clean_value(text) for text in given.values()):
+        return given
+    return {_variable("token"): "", _variable("token_file"): "", **given}
+
+
 def texts(**keywords: str | None) -> dict[str, str]:
     _check_types(keywords, (str,), "a str")
     return {_variable(name): text for name, text in keywords.items() if text is not None}

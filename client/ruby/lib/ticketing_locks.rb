@@ -1302,8 +1302,10 @@ module Ticketing
 
     # Returns the +variables+ of Locks.new together with those that its +keywords+ stand for.
     def self.combine(variables, keywords)
-      settings = variables.merge(keywords.to_h { |word, value| ["TICKETING_#{word.upcase}", text_of(word, value)] })
-      has_secret = SECRETS.any? { |name| filled?(settings[name]) } # One way to give the secret replaces the other.
+      given = keywords.to_h { |word, value| ["TICKETING_#{word.upcase}", text_of(word, value)] }
+      replaced = SECRETS.any? { |name| filled?(given[name]) } ? SECRETS : [] # One form of the secret unsets the other.
+      settings = variables.merge(replaced.to_h { |name| [name, nil] }, given)
+      has_secret = SECRETS.any? { |name| filled?(settings[name]) }
       (has_secret ? TLS : TLS + SECRETS).each { |name| refuse_empty(name, settings[name], variables[name]) }
       settings
     end

@@ -137,6 +137,22 @@ class KeywordsTest < Case
     end
   end
 
+  def test_keyword_replaces_the_other_form_of_the_secret
+    server = start_server("TICKETING_TOKEN" => "s3cret-0123456789")
+    secret = Pathname(folder) / "secret"
+    secret.write("s3cret-0123456789\n")
+    forms = { "TICKETING_TOKEN_FILE" => { token: secret.read.chomp }, "TICKETING_TOKEN" => { token_file: secret } }
+    forms.to_a.product(%i[native pipe]) do |(variable, keyword), transport|
+      before = ENV.fetch(variable, nil)
+      ENV[variable] = "other"
+      client = Ticketing::Locks.new(addrs: server.address, transport: transport, **keyword)
+      assert_equal(:done, client.lock(key, wait: PATIENCE) { :done })
+    ensure
+      client&.close
+      ENV[variable] = before
+    end
+  end
+
   def test_wrong_types_do_not_show_the_value
     [{ addrs: [1] }, { token: :s3cret }, { token_file: 1 }, { tls_insecure: "no" }, { logger: "s3cret" },
      { transport: 1 }].each do |keywords|
