@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import sys
 import threading
@@ -15,12 +16,15 @@ from ._claim import Transport
 from ._decorator import KeyedDecorator
 from ._errors import Misconfigured
 from ._lock import Lock
+from ._native.exit import prepare_engines
 from ._native.transport import NativeTransport
 from ._once import OnceCall, Run
 from ._once_decorator import OnceDecorator
 from ._options import Path
 from ._pipe import Child, PipeTransport, find_binary
+from ._runtime import AfterExitHandlers
 from ._schedule import Schedule
+from ._threads import end_threads
 from ._values import clean_value
 
 Duration = float | timedelta
@@ -274,6 +278,8 @@ def _own(transports: Transports) -> list[Transport]:
     for runtime in list(transports):
         if runtime[0] != pid and (inherited := transports.pop(runtime, None)):
             inherited.disown()
+            for claim in inherited.claims():
+                claim.client = None  # The frames of the parent's threads keep the claim for ever.
     return list(transports.values())
 
 
@@ -282,4 +288,12 @@ def _forked() -> None:
         _own(transports)
 
 
+def _exit() -> None:
+    """Has the locks released at the end of the process, and lets Python finalize the program as it would without us."""
+    prepare_engines()
+    end_threads()
+    _all_transports.clear()  # The hook for forks keeps it to the very end, and its claims may lead to the program.
+
+
 os.register_at_fork(after_in_child=_forked)
+atexit.register(AfterExitHandlers(_exit))

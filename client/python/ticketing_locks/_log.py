@@ -8,14 +8,26 @@ import threading
 
 from ._quoting import escape
 from ._runtime import in_uwsgi_master
+from ._threads import until_exit
 
-_logger = logging.getLogger("ticketing_locks")
+_NAME = "ticketing_locks"
+logging.getLogger(_NAME)  # A program's configuration finds it among the existing loggers.
+
+
+def _logger() -> logging.Logger:
+    """Looks the logger up, without the lock of `logging`, which a thread that Python has stopped may hold.
+
+    A global would lead from the frames of such a thread to the program's handlers. _threads.py says why that is bad.
+    """
+    logger = logging.root.manager.loggerDict.get(_NAME)
+    return logger if isinstance(logger, logging.Logger) else logging.getLogger(_NAME)
 
 
 def log(level: int, message: str) -> None:
     """Logs an event, unless the program has no log handler. Python would print a warning to standard error then."""
-    if _logger.hasHandlers():
-        _logger.log(level, "%s", escape(message))
+    logger = _logger()
+    if logger.hasHandlers():
+        logger.log(level, "%s", escape(message))
 
 
 class BackgroundLog:
@@ -26,9 +38,10 @@ class BackgroundLog:
 
     def log(self, level: int, message: str) -> None:
         """Starts a thread for one line. That is affordable, because such lines are rare."""
-        if not _logger.hasHandlers() or not _logger.isEnabledFor(level):
+        logger = _logger()
+        if not logger.hasHandlers() or not logger.isEnabledFor(level):
             return
-        if in_uwsgi_master() or sys.is_finalizing():
+        if in_uwsgi_master():
             log(level, message)
             return
         earlier = self._last
@@ -38,8 +51,8 @@ class BackgroundLog:
                 earlier.join()
             log(level, message)
 
-        thread = threading.Thread(target=log_in_order, daemon=False)  # The exit of the program waits for it.
         try:
+            thread = threading.Thread(target=until_exit(log_in_order), daemon=False)
             thread.start()
         except RuntimeError:  # Python is exiting, or has too many threads.
             log(level, message)

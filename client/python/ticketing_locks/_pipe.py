@@ -13,7 +13,6 @@ import os
 import selectors
 import shutil
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Mapping
@@ -24,12 +23,17 @@ from ._claim import FOREVER, Claim
 from ._errors import Busy, Error, Invalid, Misconfigured
 from ._exchange import Exchange
 from ._log import BackgroundLog, log
+from ._native.threads import WakeupSocket
 from ._runtime import clock, free_if_abandoned, in_uwsgi_master, sleep
+from ._threads import is_exiting, is_exiting_thread, until_exit
 
 EXIT_CONFIGURATION = 78
 FEATURES_ID = "0"  # The IDs of claims begin at 1.
 LONGEST_DELAY = 1.0  # that is assumed between a grant and the reading of its line
 ROUNDING = 0.002  # of a limit and of a deadline, which are written in whole milliseconds
+
+# A child outlives the exit on purpose. Popen would warn of that if it were finalized with the program's objects.
+_running: set[subprocess.Popen[bytes]] = set()
 
 
 def find_binary(program: str, environ: Mapping[str, str]) -> str | None:
@@ -216,6 +220,7 @@ class Child:
         finally:
             for descriptor in their_input, their_output:
                 io.FileIO(descriptor).close()  # at once: gevent's os.close may put it off
+        _running.add(self.process)
         self.parent = os.getpid()
         self.lock_type: object = None  # threading.Lock as it was when the reader began; gevent replaces it
         self.mutex = mutex
@@ -285,16 +290,21 @@ class Child:
 
     def start_reader(self) -> None:
         """Has a thread read the answers from now on, unless there is none to be had, as while Python exits."""
-        if self.threaded or sys.is_finalizing():
+        if self.threaded or is_exiting():
             return
-        with self.mutex, contextlib.suppress(RuntimeError):
+        with self.mutex, contextlib.suppress(RuntimeError, OSError):
             if not self.threaded and not self.ended:
-                _thread.start_new_thread(self._read_all, ())  # Under gevent, a Thread fails if it ends after a fork.
+                wakeup = WakeupSocket()  # It is closed when the thread drops it.
+                target = until_exit(functools.partial(self._read_all, wakeup.descriptor), wakeup.wake)
+                _thread.start_new_thread(target, ())  # Under gevent, a Thread fails if it ends after a fork.
                 self.lock_type = threading.Lock
                 self.threaded = True
 
     def has_reader(self) -> bool:
-        return self.threaded and not sys.is_finalizing()  # Python stops the thread before it runs the destructors.
+        """Reports whether the caller must leave the reading to another thread."""
+        if is_exiting():  # Python could stop any other thread within a read, which would take a destructor's answer.
+            return not is_exiting_thread()
+        return self.threaded
 
     def read_in_place(self, timeout: float) -> None:
         """Has the caller read the answers, because no thread does."""
@@ -343,14 +353,16 @@ class Child:
             selector.register(self.answers, selectors.EVENT_READ)
         return selector
 
-    def _read_all(self) -> None:
+    def _read_all(self, wakeup: int) -> None:
         with self._selector() as selector:
-            while not self.ended and self.parent == os.getpid():
+            selector.register(wakeup, selectors.EVENT_READ)
+            while not self.ended and self.parent == os.getpid() and not is_exiting():
                 self._read(selector, None)
 
     def _read(self, selector: selectors.BaseSelector, timeout: float | None) -> None:
         """Takes the answers that have come, or the end of the process."""
-        if not selector.select(timeout) or self.parent != os.getpid():  # A greenlet outlives a fork.
+        ready = [key.fd for key, _ in selector.select(timeout)]
+        if self.answers not in ready or self.parent != os.getpid():  # A greenlet outlives a fork.
             return
         chunk = os.read(self.answers, 65536)
         *lines, self.unread = (self.unread + chunk).split(b"\n")
@@ -385,6 +397,7 @@ class Child:
         limit = clock() + 1  # gevent's wait() may never return outside of the main thread.
         while self.process.poll() is None and clock() < limit:
             time.sleep(0.001)
+        _running.discard(self.process)
         code = self.process.returncode
         kind = Misconfigured if code == EXIT_CONFIGURATION or self.is_other_program else Busy
         with self.mutex:

@@ -13,6 +13,8 @@ import time
 import types
 from collections.abc import Callable
 
+from ._threads import Timer
+
 # Timers stand still while the machine is suspended. So a wait for a deadline looks at the clock this often.
 RECHECK = 0.25
 
@@ -35,14 +37,11 @@ clock: Callable[[], float] = functools.partial(
 
 def call_later(
     loop: asyncio.AbstractEventLoop, delay: float, callback: Callable[[], None]
-) -> asyncio.TimerHandle | threading.Timer:
+) -> asyncio.TimerHandle | Timer:
     """Is loop.call_later() in real time. If a test library has faked the loop's clock, a thread does the waiting."""
     if _has_real_clock(loop):
         return loop.call_later(delay, callback)
-    timer = threading.Timer(delay, call_soon_threadsafe, [loop, callback])
-    timer.daemon = True
-    timer.start()
-    return timer
+    return Timer(delay, functools.partial(call_soon_threadsafe, loop, callback))
 
 
 async def sleep(seconds: float) -> None:
@@ -99,3 +98,24 @@ def in_uwsgi_master() -> bool:
     """Reports whether uWSGI may fork this process. If a thread runs or awaits the GIL then, the new worker hangs."""
     uwsgi = sys.modules.get("uwsgi")
     return uwsgi is not None and hasattr(uwsgi, "mule_id") and uwsgi.worker_id() == uwsgi.mule_id() == 0
+
+
+class AfterExitHandlers:
+    """An exit handler that does its work after all others.
+
+    atexit calls the newest handler first, so a handler that the program registered before it imported this package
+    runs after ours. But CPython drops its references to the handlers when the last one has returned, and that runs
+    __del__. An interpreter that does not do so leaves the locks to their leases.
+    """
+
+    _exiting = False  # atexit also drops its handlers without calling them, as in a child of multiprocessing.
+
+    def __init__(self, work: Callable[[], None]) -> None:
+        self._work = work
+
+    def __call__(self) -> None:
+        self._exiting = True
+
+    def __del__(self) -> None:
+        if self._exiting and not sys.is_finalizing():
+            self._work()

@@ -19,6 +19,7 @@ from ._errors import Error
 from ._exchange import Exchange
 from ._locks import Locks
 from ._runtime import clock
+from ._threads import Timer
 
 __all__ = ["MemoryLocks"]
 
@@ -64,8 +65,7 @@ class _Table:
         return _Entry(self, claim)
 
     def claims(self) -> list[Claim]:
-        with self.mutex:
-            return [queue[0].claim for queue in self.queues.values()]
+        return [entry.claim for queue in list(self.queues.values()) for entry in queue[:1]]
 
     def close(self) -> None:
         with self.mutex:
@@ -92,7 +92,7 @@ class _Entry(Exchange):
         super().__init__(claim, table.mutex)
         self._table = table
         self._place = (claim.key, claim.leads)
-        self._timer: threading.Timer | None = None
+        self._timer: Timer | None = None
         self.lease_ends_at = 0.0  # A refusal shows this time, as that of a server does, even if a limit comes earlier.
 
     def send_acquire(self) -> None:
@@ -172,10 +172,8 @@ class _Entry(Exchange):
 
         self._stop_timer()
         if seconds != FOREVER:
-            self._timer = timer = threading.Timer(seconds, ring)
-            timer.daemon = True
             try:
-                timer.start()
+                self._timer = timer = Timer(seconds, ring)
             except RuntimeError:  # Python is exiting. A grant still ends by the clock, but a wait would not.
                 if self._table.queues[self._place][0] is not self:
                     self._time_out()

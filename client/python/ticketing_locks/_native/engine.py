@@ -66,7 +66,8 @@ States of the engine
     stopped    Stepper.stopped   none: every wait returns at once
 
 An exit does not close the engine. After prepare_exit(), the server releases the locks when the process has ended.
-Python then stops all other threads wherever they are, and runs the destructors, which may still use the engine.
+The background thread ends. Python then stops the program's daemon threads wherever they are, and runs the destructors,
+which may still use the engine.
 """
 
 from __future__ import annotations
@@ -76,10 +77,12 @@ import functools
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Callable, Sequence
 
 from .._log import log
 from .._runtime import RECHECK, clock, free_if_abandoned, in_uwsgi_master, wake
+from .._threads import is_exiting
 from .broker import STALL
 from .connection import Peer
 from .network import Link, look_up
@@ -193,7 +196,7 @@ class Engine:
             return
         with self._mutex:
             if not self.has_background_thread:
-                self.has_background_thread = self._threads.start(self._run_in_background)
+                self.has_background_thread = self._threads.start(self._run_in_background, self._wake_background)
 
     def is_idle(self) -> bool:
         with self._mutex:
@@ -383,7 +386,7 @@ class Engine:
 
     def _run_in_background(self) -> None:
         try:
-            while not self._stepper.stopped:
+            while not self._stepper.stopped and not is_exiting():
                 pause = STALL if self._background_parked else BACKGROUND_PAUSE
                 was_woken = self._background_sleep.acquire(timeout=pause)
                 if self.pid != os.getpid():
@@ -392,7 +395,13 @@ class Engine:
                 if self._background_parked or not callers_poll:
                     self._poll_or_park(was_woken)
         finally:
+            if is_exiting():
+                self.has_background_thread = False
             self._background_running.release()
+
+    def _wake_background(self) -> None:
+        wake(self._background_sleep)
+        self._stepper.wakeup.wake()
 
     def _poll_or_park(self, was_woken: bool) -> None:
         with self._mutex:
@@ -403,7 +412,7 @@ class Engine:
             self._log_events()
         if not self._background_parked:
             # It stops polling before it logs, so that a log handler that blocks does not keep the callers waiting.
-            self.wait(None, [], lambda: len(self._waiting_threads) > 1 or bool(self._events))
+            self.wait(None, [], lambda: len(self._waiting_threads) > 1 or bool(self._events) or is_exiting())
 
     def _step_for_poller(self) -> None:
         """Makes a step in the poller's place, because a signal handler can keep the poller away for any time."""
@@ -428,14 +437,20 @@ class Engine:
             self._is_logging = False
 
     def _start_lookup(self, peer: Peer) -> None:
+        # An exit cannot interrupt a lookup, and does not wait for it. So its thread must keep no claim alive.
+        address, weak_engine, weak_peer = peer.address, weakref.ref(self), weakref.ref(peer)
+
         def run() -> None:
-            result = look_up(peer.address)
+            result = look_up(address)
+            engine, asker = weak_engine(), weak_peer()
+            if not engine or not asker:
+                return
 
             def take_result(now: float) -> None:
-                self.broker.router.looked_up(peer, result)
-                self.broker.wake_by(now)
+                engine.broker.router.looked_up(asker, result)
+                engine.broker.wake_by(now)
 
-            self.defer(take_result)
+            engine.defer(take_result)
 
         if in_uwsgi_master() or not self._threads.start(run):
             run()

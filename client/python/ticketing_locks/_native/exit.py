@@ -6,7 +6,6 @@ lead, or leave a lock to its lease, and the request would end or overrule that.
 
 from __future__ import annotations
 
-import atexit
 import functools
 import os
 import sys
@@ -24,28 +23,10 @@ def prepare_at_exit(engine: Engine) -> None:
     _watch_multiprocessing(engine.pid)
 
 
-def _prepare_engines() -> None:
+def prepare_engines() -> None:
     for engine in list(_engines):
         if engine.pid == os.getpid():
             engine.prepare_exit()
-
-
-class _AfterExitHandlers:
-    """An exit handler that does its work after all others.
-
-    atexit calls the newest handler first, so a handler that the program registered before it imported this package
-    runs after ours. But CPython drops its references to the handlers when the last one has returned, and that runs
-    __del__. An interpreter that does not do so leaves the locks to their leases.
-    """
-
-    _exiting = False  # atexit also drops its handlers without calling them, as in a child of multiprocessing.
-
-    def __call__(self) -> None:
-        self._exiting = True
-
-    def __del__(self) -> None:
-        if self._exiting and not sys.is_finalizing():
-            _prepare_engines()
 
 
 @functools.cache  # once for each process
@@ -68,12 +49,9 @@ def _prepare_engines_after_threads() -> None:
     def join_and_prepare() -> None:
         while running := workers():
             running[0].join()
-        _prepare_engines()
+        prepare_engines()
 
     if workers():  # Some end only once the main thread has gone on.
         threading.Thread(target=join_and_prepare).start()
     else:
-        _prepare_engines()
-
-
-atexit.register(_AfterExitHandlers())
+        prepare_engines()

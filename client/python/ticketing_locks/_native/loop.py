@@ -9,11 +9,11 @@ import _socket
 import asyncio
 import contextlib
 import os
-import threading
 import time
 from collections.abc import AsyncIterator, Sequence
 
 from .._runtime import RECHECK, call_later, call_soon_threadsafe, clock
+from .._threads import Timer
 from .broker import STALL
 from .connection import NEVER
 from .engine import SHORT_POLL, Engine
@@ -31,7 +31,7 @@ class LoopEngine(Engine):
         self._readers: set[int] = set()
         self._writers: set[int] = set()
         self._sockets_to_close: list[_socket.socket] = []
-        self._timer: asyncio.TimerHandle | threading.Timer | None = None
+        self._timer: asyncio.TimerHandle | Timer | None = None
         self._timer_at = NEVER
         self._timer_clock = time.monotonic  # If a test library replaces it, the timer may never fire.
         self._service_is_due = False

@@ -12,6 +12,8 @@ import sys
 import threading
 from collections.abc import Callable, Sequence
 
+from .._threads import is_exiting, until_exit
+
 
 class Threads:
     def __init__(self) -> None:
@@ -25,12 +27,15 @@ class Threads:
             # A greenlet that gave way here would never run again while another one blocks on a real lock.
             self._new_poll = monkey.get_original("select", "poll")
 
-    def start(self, function: Callable[[], None]) -> bool:
-        """Runs a function in a new thread. Returns False if there is none to be had, as while Python exits."""
-        if sys.is_finalizing():  # Older versions start a thread then, and stop it at once.
+    def start(self, function: Callable[[], None], stop: Callable[[], None] | None = None) -> bool:
+        """Runs a function in a new thread. Returns False if there is none to be had, as while Python exits.
+
+        With `stop`, an exit calls that and waits for the thread.
+        """
+        if is_exiting():  # Older versions start a thread then, and stop it at once.
             return False
         try:
-            self._start(function, ())
+            self._start(until_exit(function, stop) if stop else function, ())
         except RuntimeError:
             return False
         return True

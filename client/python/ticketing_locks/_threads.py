@@ -1,0 +1,90 @@
+"""Ends the client's threads before Python finalizes the program.
+
+Python stops the threads that still run then, and never frees what their frames refer to. If that leads to the globals
+of a module, as a subclass of Locks or a log handler does, the files in those globals are never flushed.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+import weakref
+from collections.abc import Callable
+
+END_TIME = 5.0  # How long an exit waits for the threads. A log handler of the program can block one for any time.
+
+
+class _Target:
+    """What a thread runs. Only the thread refers to it, so it is freed when the thread has left its frames."""
+
+    def __init__(self, function: Callable[[], None], stop: Callable[[], None]) -> None:
+        self._function = function
+        self.stop = stop
+        self.pid = os.getpid()
+
+    def __call__(self) -> None:
+        self._function()
+
+
+_targets: set[weakref.ref[_Target]] = set()
+_exiting_thread = 0
+
+
+def until_exit(function: Callable[[], None], stop: Callable[[], None] = lambda: None) -> Callable[[], None]:
+    """Returns the target for a new thread. An exit calls `stop`, perhaps repeatedly, and waits for `function` to end.
+
+    Raises RuntimeError if it is too late for a new thread, as Python does.
+    """
+    target = _Target(function, stop)
+    _targets.add(weakref.ref(target, _targets.discard))
+    if is_exiting():
+        raise RuntimeError("no thread can start while Python exits")
+    return target
+
+
+def is_exiting() -> bool:
+    """Reports whether the last exit handler has returned."""
+    return bool(_exiting_thread) or sys.is_finalizing()
+
+
+def is_exiting_thread() -> bool:
+    """Reports whether the caller is the one thread that will run the program's destructors."""
+    return sys.is_finalizing() or _exiting_thread == threading.get_ident()
+
+
+def end_threads() -> None:
+    """Stops the client's threads, and waits for them. Connections and pipes stay open."""
+    global _exiting_thread
+    _exiting_thread = threading.get_ident()
+    pause = threading.Lock()  # Unlike time.sleep(), it lets greenlets run exactly if the threads are greenlets.
+    pause.acquire()
+    step = 0.001
+    waited = 0.0
+    while waited < END_TIME and (stops := _stops_of_running_threads()):
+        for stop in stops:
+            stop()
+        pause.acquire(timeout=step)
+        waited += step
+        step = min(2 * step, 0.05)
+
+
+def _stops_of_running_threads() -> list[Callable[[], None]]:
+    targets = [reference() for reference in _targets.copy()]
+    return [target.stop for target in targets if target and target.pid == os.getpid()]
+
+
+class Timer:
+    """A started threading.Timer that an exit cancels. Raises RuntimeError if there is no thread to be had."""
+
+    def __init__(self, seconds: float, function: Callable[[], None]) -> None:
+        self._cancelled = threading.Event()
+
+        def run() -> None:
+            if not self._cancelled.wait(seconds):
+                function()
+
+        threading.Thread(target=until_exit(run, self.cancel), daemon=True).start()
+
+    def cancel(self) -> None:
+        self._cancelled.set()
