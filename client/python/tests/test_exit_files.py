@@ -4,6 +4,9 @@ Python never frees what the frames of a daemon thread refer to. Each program her
 which such a frame could reach the program's globals.
 """
 
+import importlib.util
+import unittest
+
 from .rig import Case, needs_server
 
 FORMATTER = """
@@ -100,6 +103,11 @@ last = Last()
 @needs_server
 class NativeTest(Flushes, Case):
     transport = "native"
+
+    @unittest.skipUnless(importlib.util.find_spec("eventlet"), "no eventlet")
+    def test_eventlet(self):
+        patch = "import warnings\nwarnings.simplefilter('ignore')\nimport eventlet\neventlet.monkey_patch()"
+        self.assert_flushes(SUBCLASS + "locks.take()" + WRITE, before_import=patch)
 
     def test_lookup_that_never_returns(self):
         program = """

@@ -61,17 +61,19 @@ def end_threads() -> None:
     pause.acquire()
     step = 0.001
     waited = 0.0
-    while waited < END_TIME and (stops := _stops_of_running_threads()):
-        for stop in stops:
-            stop()
+    while waited < END_TIME and _stop_threads():
         pause.acquire(timeout=step)
         waited += step
         step = min(2 * step, 0.05)
 
 
-def _stops_of_running_threads() -> list[Callable[[], None]]:
+def _stop_threads() -> bool:
+    """Returns whether any thread still ran. The caller must keep no engine, because eventlet leaks its frame."""
     targets = [reference() for reference in _targets.copy()]
-    return [target.stop for target in targets if target and target.pid == os.getpid()]
+    stops = [target.stop for target in targets if target and target.pid == os.getpid()]
+    for stop in stops:
+        stop()
+    return bool(stops)
 
 
 class Timer:

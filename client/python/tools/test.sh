@@ -22,6 +22,7 @@ python() {
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests.test_celery tests.test_celery_setups)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests.test_credentials.TlsTest.test_green_threads)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k fake_clocks tests.test_process)
+    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k eventlet tests.test_exit_files)
     (cd python && timeout 600 "$scratch/venv/bin/python" -m unittest test_fence_databases)
   fi
   cp -r python "$scratch"
