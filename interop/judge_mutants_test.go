@@ -21,7 +21,7 @@ var mutants = []mutant{
 		"handshake", "if not hmac.compare_digest(proof, expected):", "if False:",
 		"a server without the token", "has not proved"},
 	{"uses a late grant",
-		"requests", "return self.sent_at + waited", "return now",
+		"requests", "return self.sent_at + waited", "return now + waited",
 		"a late grant", "want 1 unknown"},
 	{"keeps a late grant",
 		"broker", `self._lose(acquire, "the grant came too late to be used, and was given back", now, token)`, "pass",
