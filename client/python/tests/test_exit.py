@@ -171,3 +171,12 @@ class NativeTest(Exits, Case):
 @needs_server
 class PipeTest(Exits, Case):
     transport = "pipe"
+
+    def test_threads_go_on_after_the_program_has_run_its_exit_handlers(self):
+        program = """
+import atexit, threading
+lock = locks.lock(key, lease=250).acquire()
+atexit._run_exitfuncs()
+threading.Thread(target=lambda: print(lock.release())).start()
+"""
+        self.run_program(program, output="None\n")

@@ -288,9 +288,11 @@ def _forked() -> None:
         _own(transports)
 
 
-def _exit() -> None:
+def _exit(has_ended: bool) -> None:
     """Has the locks released at the end of the process, and lets Python finalize the program as it would without us."""
     prepare_engines()
+    if not has_ended:
+        return
     end_threads()
     _all_transports.clear()  # The hook for forks keeps it to the very end, and its claims may lead to the program.
 

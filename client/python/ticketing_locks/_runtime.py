@@ -106,11 +106,13 @@ class AfterExitHandlers:
     atexit calls the newest handler first, so a handler that the program registered before it imported this package
     runs after ours. But CPython drops its references to the handlers when the last one has returned, and that runs
     __del__. An interpreter that does not do so leaves the locks to their leases.
+
+    The work is told whether the program has ended. One that calls atexit._run_exitfuncs() itself may go on.
     """
 
     _exiting = False  # atexit also drops its handlers without calling them, as in a child of multiprocessing.
 
-    def __init__(self, work: Callable[[], None]) -> None:
+    def __init__(self, work: Callable[[bool], None]) -> None:
         self._work = work
 
     def __call__(self) -> None:
@@ -118,4 +120,5 @@ class AfterExitHandlers:
 
     def __del__(self) -> None:
         if self._exiting and not sys.is_finalizing():
-            self._work()
+            has_ended = sys._getframe().f_back is None
+            self._work(has_ended)
