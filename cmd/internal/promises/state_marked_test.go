@@ -55,12 +55,18 @@ func TestAMajorityOfALostClusterOfFormat4IsRefounded(t *testing.T) {
 	c.Env = append(c.Env, rig.RefoundMajority)
 	c.Start(c.Nodes[0])
 	c.Start(c.Nodes[1])
-	out := rig.Run(t, c.ClientEnv(), "acquire", "--json", "--wait", "1m", "--lease", "1s", "key").Expect(t, 0)
+	expectTokenAbove(c, successorMark)
+	c.StartLate(c.Nodes[2])
+}
+
+// expectTokenAbove waits for a lock, and compares its fencing token with the mark of the lost cluster.
+func expectTokenAbove(c *rig.Cluster, mark uint64) {
+	c.T.Helper()
+	out := rig.Run(c.T, c.ClientEnv(), "acquire", "--json", "--wait", "1m", "--lease", "1s", "key").Expect(c.T, 0)
 	var grant struct {
 		Token uint64 `json:",string"`
 	}
-	if err := json.Unmarshal([]byte(out.Stdout), &grant); err != nil || grant.Token <= successorMark {
-		t.Errorf("the token of %s is not above %d, the mark of the lost cluster (%v)", out.Stdout, successorMark, err)
+	if err := json.Unmarshal([]byte(out.Stdout), &grant); err != nil || grant.Token <= mark {
+		c.T.Errorf("the token of %s is not above %d, the mark of the lost cluster (%v)", out.Stdout, mark, err)
 	}
-	c.StartLate(c.Nodes[2])
 }

@@ -7,8 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 
 	"ticketing.internal/cmd/internal/rig"
@@ -134,11 +132,7 @@ func TestALostClusterOfAnEarlierReleaseIsRefounded(t *testing.T) {
 				}
 				c.StartAll()
 			}
-			out := rig.Run(t, c.ClientEnv(), "lock", "--wait", "1m", "key", "--", "printenv", "TICKETING_LOCK_TOKEN")
-			out.Expect(t, 0)
-			if token, _ := strconv.ParseUint(strings.TrimSpace(out.Stdout), 10, 64); token <= lost.mark {
-				t.Errorf("the token %d is not above %d, the mark of the lost cluster", token, lost.mark)
-			}
+			expectTokenAbove(c, lost.mark)
 		})
 	}
 }
