@@ -68,3 +68,19 @@ func TestQuestionsWithoutAnAnswer(t *testing.T) {
 		t.Errorf("%v does not say %q", err, TLSAdvice)
 	}
 }
+
+// A machine may lose its power between the handshake and the answer.
+func TestSurveyOfASilentNodeEndsSoon(t *testing.T) {
+	n := newNetwork(t)
+	a, silent := n.node(1), n.node(3)
+	var began, ended int64
+	a.batch(func(now lock.Time) {
+		began = now.Mono
+		answer := func(now lock.Time, _ *wire.ControlReply, _ error) { ended = now.Mono }
+		a.Query(now, silent.at.String(), &wire.ControlRequest{Kind: wire.ControlSurvey}, time.Second, answer)
+	})
+	n.pass(askLimit + time.Second)
+	if took := time.Duration(ended - began); took < time.Second || took > 3*time.Second {
+		t.Errorf("the survey has ended after %v", took)
+	}
+}

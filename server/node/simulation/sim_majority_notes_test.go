@@ -168,6 +168,25 @@ func TestScheduleAcceptanceEndsWithItsProcess(t *testing.T) {
 	})
 }
 
+// A copy of seat 1 founds a successor while the real node is down. That attempt fails, because the other founder calls
+// the real node's address. The copy must not begin the next attempts too.
+func TestScheduleCopyDoesNotSpoilEveryFounding(t *testing.T) {
+	playSeeds(t, 3, 4, func(s *schedule) {
+		hold := s.opensMarked()
+		first, second := s.hosts[0], s.hosts[1]
+		for _, h := range s.hosts[:3] {
+			h.vanishes()
+		}
+		second.start()
+		s.copyOf(first)
+		s.until("the copy has founded a successor", func() bool { return second.says(simTakesCredential) })
+		s.pass(s.between(sec, 10*sec))
+		first.start()
+		s.grantsWithin(115*sec, hold)
+		s.check(second.count(simTakesCredential) == 2, "there were %d attempts", second.count(simTakesCredential))
+	})
+}
+
 // restartsWith restarts a node with another setting, and waits until it votes again.
 func (s *schedule) restartsWith(h *simHost, sets func(*config.Config)) {
 	h.sets = sets

@@ -49,6 +49,7 @@ type simHost struct {
 	gone                 string // why its process has ended for good
 	exits                []error
 	said                 []string // log lines, in a schedule
+	offersTaken          int      // credentials of successors that its processes have taken
 	older                bool     // its program speaks peer protocol 2
 	lacksMajority        bool     // its program speaks peer protocol 4
 	waits                bool     // it has TICKETING_WHEN_EMPTY=wait, and the first machines as TICKETING_PEERS
@@ -423,6 +424,9 @@ func (p *simProcess) look() {
 			line := fmt.Sprintf("%v %s %v", r.Level, r.Message, attrsOf(r))
 			p.w.logf("%v %s", p, line)
 			p.h.said = append(p.h.said, line)
+		}
+		if strings.Contains(r.Message, simTakesCredential) {
+			p.h.offersTaken++
 		}
 		p.w.checkPermission(p, r.Message)
 		if strings.HasPrefix(r.Message, "a new cluster is being started") {

@@ -32,6 +32,9 @@ const (
 	simNoteLimit = 10 * sec
 )
 
+// simTakesCredential is in the log of a node that takes the credential of a successor.
+const simTakesCredential = "is being refounded: this process ends"
+
 // These are the exceptions of the promise.
 const (
 	exceptNote   = "the promise is excused by a replacement whose outcome a home has not learned"
@@ -59,6 +62,8 @@ type outage struct {
 	advised   bool          // a status has said what to do about the exception
 	waits     bool          // it is the case in which survivors wait for the silent seats
 	attempts  []raft.Domain // that were being founded
+	stuck     bool          // an attempt has waited for a founder whose disk did not take the credential
+	offers    [simHosts]int // how many credentials each machine had taken when the outage began
 }
 
 // watchComeback checks the promise for the rest of a run, and what the nodes do meanwhile.
@@ -184,6 +189,9 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	restarted := func(h *simHost) bool { return h.upSince > o.since }
 	if o == nil || o.exception != exception || slices.ContainsFunc(homes, restarted) {
 		o = &outage{since: w.now, exception: exception}
+		for _, h := range w.hosts {
+			o.offers[h.index] = h.offersTaken
+		}
 	}
 	o.waits = o.waits || c.survivorsWait() // A seat may fall silent at any time.
 	faulty := 0
@@ -193,11 +201,15 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 		}
 		if h.disk.marker != nil && !slices.Contains(homes, h) {
 			faulty++
+			o.stuck = o.stuck || (h.disk.broken || h.disk.hangs) && h.offersTaken > o.offers[h.index]
 		}
 	}
 	failed := len(o.attempts)
 	if slices.Contains(o.attempts, w.check.latest.domain) {
 		failed--
+	}
+	if o.stuck {
+		failed++
 	}
 	// One attempt may be left from the faults before, and each of the other machines may spoil one more.
 	limit := c.longest + simComebackLimit + int64(min(failed, 1+faulty))*simFailedAttempt

@@ -57,14 +57,15 @@ func (m *Machine) checkOwnAddress(e ownAddressAnswered) {
 	default:
 		if !m.isCopy(m.view) {
 			const text = "this node does not ask for its seat"
-			m.do(Log{Level: slog.LevelWarn, Message: text, Attrs: []any{"why", m.copyText()}, Readiness: true})
+			m.do(Log{Level: slog.LevelWarn, Message: text, Attrs: []any{"why", m.CopyText()}, Readiness: true})
 		}
 		m.state.own.takenUntil = m.view.Now.Mono + int64(copyStaysOut)
 		m.send(m.Route.PeerAddr, m.state.question.request, peer.HandshakeLimit) // The other process logs who has asked.
 	}
 }
 
-func (m *Machine) copyText() string {
+// CopyText says what it means that another process of this seat answers at this node's address.
+func (m *Machine) CopyText() string {
 	return fmt.Sprintf("another process of seat %d answers at this node's peer address %s, so this node runs with a "+
 		"copy of that node's state directory: stop this node, or start it with an empty state directory",
 		m.Route.Seat, m.Route.PeerAddr)
@@ -73,7 +74,7 @@ func (m *Machine) copyText() string {
 // waitingToRejoin adds to why what may be wrong with the state directory.
 func (m *Machine) waitingToRejoin(v View, why engine.NotReady) engine.NotReady {
 	if m.isCopy(v) {
-		why = engine.NotReady{Code: engine.NotReadyJoining, Why: m.copyText()}
+		why = engine.NotReady{Code: engine.NotReadyJoining, Why: m.CopyText()}
 	}
 	if given := m.cfg.Seat; given != 0 && given != m.Route.Seat {
 		why.Why += "; " + OtherSeatAdvice(given, m.Route.Seat)
