@@ -12,12 +12,18 @@ final class ProgramThreads {
 
     private ProgramThreads() {}
 
-    /** Returns the live platform threads, without the threads of any copy of this library. */
+    /** Returns the live platform threads, without those of the JDK and of any copy of this library. */
     static Set<Thread> list() {
         Set<Thread> threads = new HashSet<>(Thread.getAllStackTraces().keySet());
         threads.removeIf(thread -> thread.getName().startsWith(Background.THREAD_PREFIX)
                 && OWN_THREADS.contains(thread.getClass().getSimpleName()));
+        threads.removeIf(ProgramThreads::belongsToTheJdk);
         return threads;
+    }
+
+    /** The carrier of a virtual hook may start while the hooks do, and would pass for a hook that never ends. */
+    private static boolean belongsToTheJdk(Thread thread) {
+        return thread.getClass() != Thread.class && thread.getClass().getClassLoader() == null;
     }
 
     /** Reports whether the program has ever made a virtual thread. The JDK makes their group with the first one. */

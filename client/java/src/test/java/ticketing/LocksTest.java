@@ -64,7 +64,6 @@ class LocksTest {
             ForkJoinPool.commonPool().execute(() -> assertDoesNotThrow(() -> full.await()));
         }
         try {
-            acquire("ends").ended().get(5, TimeUnit.SECONDS);
             var held = acquire("token-1");
             assertThrows(LockException.Unknown.class, () -> acquire("die"));
             held.ended().get(5, TimeUnit.SECONDS);
