@@ -20,6 +20,7 @@ final class ExitHook extends Thread {
     /** If the other hooks take longer, the locks are left to their leases. */
     private static final long PATIENCE = 60 * Clock.SECOND;
     private static final long POLL = 5 * Clock.MILLISECOND;
+    private static final long THREAD_START = 50 * Clock.MILLISECOND;
     /** All class loaders share a string literal, so copies of this library take turns by its monitor. */
     private static final Object ONE_PROBE_AT_A_TIME = "ticketing: one exit hook at a time probes the exiting thread";
 
@@ -85,6 +86,12 @@ final class ExitHook extends Thread {
     public void start() {
         exiting = Thread.currentThread();
         firstLaterId = ProgramThreads.id(new Thread());
+        if (hasWork()) {
+            // An earlier hook may just have made a thread. Let it start that thread, which is no later hook.
+            for (long until = Clock.now() + THREAD_START; Clock.now() < until; ) {
+                LockSupport.parkNanos(POLL);
+            }
+        }
         startedEarlier = ProgramThreads.list();
         super.start();
     }
@@ -103,13 +110,17 @@ final class ExitHook extends Thread {
         await(() -> TRANSPORTS.stream().allMatch(NativeTransport::isReadyForExit), Clock.now() + Releases.PATIENCE);
     }
 
+    private static boolean hasWork() {
+        return !LAST_ACTIONS.isEmpty() || !TRANSPORTS.stream().allMatch(NativeTransport::isIdle);
+    }
+
     /**
      * Waits until the condition holds twice in a row. Returns false if it fails after giveUpAt, or if nothing is left
      * to do.
      */
     private static boolean await(BooleanSupplier condition, long giveUpAt) {
         boolean heldBefore = false;
-        while (!LAST_ACTIONS.isEmpty() || !TRANSPORTS.stream().allMatch(NativeTransport::isIdle)) {
+        while (hasWork()) {
             boolean holds = condition.getAsBoolean();
             if (holds && heldBefore) {
                 return true;
