@@ -213,7 +213,7 @@ func TestScheduleRosterOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// Two of five nodes crash whenever they have accepted a successor, but only one of them in each attempt. The third
+// Two of five nodes crash whenever they have accepted a successor, but only one of them in each attempt. Soon an
 // attempt must leave out both.
 func TestScheduleTwoSeatsDoNotSpoilEveryAttempt(t *testing.T) {
 	playSeeds(t, 5, 2, func(s *schedule) {
