@@ -291,7 +291,7 @@ module Ticketing
           warn "ticketing: #{Ticketing.escape(key)}: the block returned an enumerator, which runs after the " \
                "lock is released: call to_a on it inside the block"
         end
-      when Thread, Fiber, *(::Async::Task if defined?(::Async::Task))
+      when Thread, Fiber, *Ticketing.find_class(:Async, :Task)
         # This is no error, because a program may start a thread on purpose that does not need the lock.
         if result.alive?
           warn "ticketing: #{Ticketing.escape(key)}: the block returned an unfinished #{result.class}, which " \
@@ -1411,6 +1411,13 @@ module Ticketing
   # Seconds on a clock that also runs while the machine is suspended.
   def self.now # :nodoc:
     READ_CLOCK.call(CLOCK)
+  end
+
+  # Returns a class of another library, or nil if the program does not have it. <tt>defined?(A::B)</tt> would not do,
+  # because it discards an exception that another thread or a signal raises at that moment.
+  def self.find_class(library, name) # :nodoc:
+    owner = Object.const_get(library) if Object.const_defined?(library)
+    owner.const_get(name, false) if owner.is_a?(Module) && owner.const_defined?(name, false)
   end
 
   # Starts a thread of the client. +interrupts+ says when Thread#kill takes effect, as in Thread.handle_interrupt.

@@ -352,6 +352,23 @@ module InsideAProcess
   Case.on_transports(self, :native, :pipe)
 end
 
+# Ruby evaluates <tt>defined?(A::B)</tt> inside a hidden rescue clause for all exceptions. That clause also discards a
+# Thread#raise or a Ctrl-C, which InsideAProcess#test_cancellation_at_any_moment meets only by rare chance.
+class HiddenRescueTest < Case
+  def test_no_file_of_the_client_has_one
+    assert hidden_rescue?("defined?(A::B)"), "this Ruby names the clause differently"
+    files = Dir["#{CLIENT}/lib/**/*.rb"]
+    refute_empty files
+    assert_empty(files.select { |file| hidden_rescue?(File.read(file, encoding: "UTF-8")) })
+  end
+
+  private
+
+  def hidden_rescue?(source)
+    RubyVM::InstructionSequence.compile(source).disasm.include?("defined guard in")
+  end
+end
+
 # What only the pipe needs. The binary is played by client/testdata/pipe, which answers as the key says.
 class ChildProcessTest < Case
   def transport = :pipe

@@ -122,6 +122,19 @@ class LossesTest < Case
     RUBY
   end
 
+  def test_unfinished_task_of_async_is_reported
+    skip "no gem async" if Gem.find_files("async.rb").empty?
+    run_program(<<~RUBY, before: "require 'rubygems'; require 'async'") do |output|
+      Async { |task| locks.lock(key) { task.async { sleep 60 } }.stop }
+    RUBY
+      assert_match(/unfinished Async::Task/, output.read)
+    end
+  end
+
+  def test_a_constant_named_async_does_no_harm
+    assert_prints "ok\n", "puts outcome { locks.lock(key) { nil } }", before: "Async = true"
+  end
+
   def test_there_are_no_namespaces
     %i[namespace prefix key_prefix].each do |name|
       assert_match(/no namespaces/, assert_raises(ArgumentError) { new_locks(name => "staging") }.message)

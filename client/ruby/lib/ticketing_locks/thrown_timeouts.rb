@@ -24,10 +24,11 @@ module Ticketing
 
     def self.watch
       mark(false)
-      return unless defined?(::Timeout::Error) && ::Timeout::Error.respond_to?(:catch)
+      error = Ticketing.find_class(:Timeout, :Error)
+      return unless error.respond_to?(:catch)
 
-      ::Timeout::Error.prepend(Throw)
-      ::Timeout::Error.singleton_class.prepend(Catch)
+      error.prepend(Throw)
+      error.singleton_class.prepend(Catch)
     end
 
     def self.under_way? = Thread.current[:ticketing_thrown_timeout] == true
