@@ -161,18 +161,42 @@ func TestFoundersTryInTurn(t *testing.T) {
 	}
 }
 
+// judgeOf returns a function that surveys the reports for a seat, and tells whether the seat then founds a successor.
+func judgeOf(reports seatReports, seat raft.Seat) func(now time.Duration) bool {
+	var trigger Trigger
+	return func(now time.Duration) bool {
+		s := reports.survey()
+		found, _ := trigger.Judge(s, s.Obstacle(), reports[seat].Self, int64(now), int64(now))
+		return found
+	}
+}
+
 // Seat 1 cannot be reached, so seat 2 leads the founding. Seat 1 must not take it away while seat 3 writes its disk.
 func TestNodeWaitsWhenAFounderHasJustDroppedOut(t *testing.T) {
 	reports := restartedMarked(3)
 	reports[2].Outlook.Avoids, reports[3].Outlook.Avoids = SetOf(1), SetOf(1)
-	var trigger Trigger
-	foundsAt := func(now time.Duration) bool {
-		s := reports.survey()
-		found, _ := trigger.Judge(s, s.Obstacle(), reports[1].Self, int64(now), int64(now))
-		return found
-	}
+	foundsAt := judgeOf(reports, 1)
 	if foundsAt(0) || foundsAt(5*time.Second) {
 		t.Fatal("seat 1 founds, though the others avoid it")
+	}
+	reports[3].Busy = "has taken a credential"
+	if foundsAt(7 * time.Second) {
+		t.Error("seat 1 founds as soon as seat 3 is busy")
+	}
+	if !foundsAt(9 * time.Second) {
+		t.Error("seat 1 does not found, though seat 3 stays busy")
+	}
+}
+
+// Seat 3 is a founder only because seat 1 has just restarted. Seat 1 must wait for it all the same.
+func TestRestartedNodeWaitsForTheFounderInItsPlace(t *testing.T) {
+	reports := restartedMarked(3)
+	reports[2].Outlook.Blames = SetOf(3)
+	foundsAt := judgeOf(reports, 1)
+	foundsAt(0)
+	reports[1].Self.Incarnation[5]++
+	if foundsAt(2*time.Second) || foundsAt(5*time.Second) {
+		t.Fatal("seat 1 founds, though it has just restarted")
 	}
 	reports[3].Busy = "has taken a credential"
 	if foundsAt(7 * time.Second) {

@@ -65,6 +65,7 @@ func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, began, 
 		t.confirmed = false
 		return false, next
 	}
+	t.founders = s.Founders() // Confirms has left out the seats that have just restarted.
 	if !t.confirmed {
 		t.confirmed, t.since = true, now
 	}
