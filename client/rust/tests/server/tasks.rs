@@ -86,6 +86,15 @@ fn the_end_of_a_lease_wakes_every_task() {
     });
 }
 
+/// The client cannot see that spawned work goes on, so users depend on this advice. rustdoc runs the example.
+#[test]
+fn the_readme_moves_a_lock_into_blocking_work() {
+    let (_, section) =
+        include_str!("../../README.md").split_once("does not stop the work that it has spawned").unwrap();
+    let (_, closure) = section.split_once("spawn_blocking(move || {").expect("the warning has no example");
+    assert!(closure.split_once("});").unwrap().0.contains("lock.release()"));
+}
+
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn a_lock_that_was_moved_into_blocking_work_outlasts_a_timeout() {
