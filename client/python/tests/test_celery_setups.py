@@ -3,8 +3,10 @@
 import asyncio
 import contextlib
 import importlib.util
+import sys
 import unittest
 import warnings
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import ticketing_locks as tl
@@ -16,6 +18,7 @@ if HAS_FRAMEWORKS:
     import celery
     import celery.signals
     import flask
+    from asgiref.sync import async_to_sync
     from celery.app.trace import build_tracer
     from celery.contrib.django.task import DjangoTask
 
@@ -204,6 +207,12 @@ class OnceTest(CeleryCase):
         yield self.task(self.locks.once(self.key + "-inside", round=YEAR, **options)(retries_inside))
         yield self.task(retries_outside)
 
+        @self.locks.once(self.key + "-async", round=YEAR, **options)
+        async def in_another_thread(run):
+            self.fail_twice(run)
+
+        yield self.task(lambda task: async_to_sync(in_another_thread)(), autoretry_for=(OSError,))
+
     def test_retry_runs_in_its_own_round(self):
         for task in self.report_tasks():
             self.runs.clear()
@@ -222,6 +231,16 @@ class OnceTest(CeleryCase):
             for task in self.report_tasks(**options):
                 self.runs.clear()
                 self.assertEqual((task.apply().get(), len(self.runs), task.apply().get()), (True, 3, False))
+
+    def test_failure_in_a_thread_without_the_task_is_logged(self):
+        def work(task):
+            with ThreadPoolExecutor() as pool:
+                return pool.submit(self.locks.once, self.key, self.fail_twice, round=YEAR).result()
+
+        with mock.patch.dict(sys.modules, {"celery.worker.worker": mock.Mock()}):
+            with self.assertLogs("ticketing_locks", "WARNING") as logs:
+                self.assertEqual(self.deliver(self.task(work, autoretry_for=(OSError,)))[0], "RETRY")
+        self.assertIn("release_on_failure=True", logs.output[0])
 
     def test_retry_does_not_repeat_a_job_that_another_message_has_run(self):
         task = next(self.report_tasks(release_on_failure=True))

@@ -6,10 +6,13 @@ copies the headers of a message to its retry. So a header lists the rounds whose
 
 from __future__ import annotations
 
+import logging
 import sys
+from contextvars import ContextVar
 from datetime import datetime, timezone
 from typing import Any
 
+from ._log import log
 from ._schedule import Schedule
 
 _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
@@ -46,8 +49,40 @@ class Attempt:
         return list((self._request.headers or {}).get(_UNFINISHED, []))
 
 
+# The attempts under way, innermost last. Unlike Celery's own stack of tasks, a context is passed to the threads of
+# asgiref's async_to_sync and of asyncio.to_thread.
+_attempts: ContextVar[tuple[Attempt, ...]] = ContextVar("ticketing_celery_attempts", default=())
+
+
+def follow_tasks() -> None:
+    """Has Celery tell of each task that runs from now on. It does not import Celery, and may be called again."""
+    if signals := sys.modules.get("celery.signals"):
+        signals.task_prerun.connect(_note_begin)
+        signals.task_postrun.connect(_note_end)
+
+
+def _note_begin(task: Any, **_: object) -> None:
+    _attempts.set((*_attempts.get(), Attempt(task)))
+
+
+def _note_end(**_: object) -> None:
+    _attempts.set(_attempts.get()[:-1])
+
+
 def current_attempt() -> Attempt | None:
-    """Returns the attempt that this thread runs. It does not import Celery."""
+    """Returns the attempt that this thread runs, or works for. It does not import Celery."""
     state = sys.modules.get("celery._state")
-    task = state.get_current_worker_task() if state else None
-    return None if task is None else Attempt(task)
+    if (task := state.get_current_worker_task() if state else None) is not None:
+        return Attempt(task)
+    attempts = _attempts.get()
+    return attempts[-1] if attempts else None
+
+
+def warn_of_lost_retry(name: str) -> None:
+    """Hears that a job has failed outside any known task, and keeps its round."""
+    if "celery.worker.worker" in sys.modules:
+        log(
+            logging.WARNING,
+            f"the job {name} has failed in a thread that belongs to no Celery task, so a retry in this round will "
+            "skip it: call once() in the task's own thread, or pass release_on_failure=True",
+        )

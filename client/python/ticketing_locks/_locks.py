@@ -12,6 +12,7 @@ from types import EllipsisType
 from typing import Any, Literal, NoReturn, overload
 
 from . import _options
+from ._celery_retries import follow_tasks
 from ._claim import Transport
 from ._decorator import KeyedDecorator
 from ._errors import Misconfigured
@@ -77,6 +78,7 @@ class Locks:
             **_options.flags(tls_insecure=tls_insecure),
         }
         self._start_without_transports()
+        follow_tasks()
 
     @overload
     def lock(self, key: str, *, wait: Duration = 10, lease: Duration | None = None) -> Lock: ...

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
-from ._celery_retries import current_attempt
+from ._celery_retries import current_attempt, warn_of_lost_retry
 from ._claim import FOREVER
 from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
@@ -165,7 +165,12 @@ class OnceCall:
         """Surrounds the job. If the job of a Celery task fails and the round stays taken, its retry may resume it."""
         run, attempt = self._begin_job(), self._attempt
         if not attempt:
-            yield run
+            try:
+                yield run
+            except Exception:
+                if self._keeps_round:
+                    warn_of_lost_retry(self._schedule.name)
+                raise
             return
         attempt.set_unfinished(self._key, True)  # The job may call retry() itself.
         try:
