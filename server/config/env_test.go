@@ -322,6 +322,28 @@ func TestReloadSecrets(t *testing.T) {
 	}
 }
 
+func TestACommentDoesNotReplaceASecret(t *testing.T) {
+	const comment = "# managed by a tool, do not edit\n"
+	files := map[string]string{"/t": "one\n"}
+	environ := []string{"TICKETING_TOKEN_FILE=/t"}
+	c, err := Read(environ, secretFiles(files))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files["/t"] = comment
+	p := problemsOf(t, c.reloadSecrets(secretFiles(files)))
+	if len(p) != 1 || !strings.Contains(p[0], "only a comment") || !slices.Equal(c.Tokens, []Secret{"one"}) {
+		t.Errorf("the problems are %q, with %d secrets", p, len(c.Tokens))
+	}
+
+	if c, err = Read(environ, secretFiles(files)); err == nil {
+		err = c.reloadSecrets(secretFiles(files))
+	}
+	if err != nil {
+		t.Errorf("a server that has started with such a secret: %v", err)
+	}
+}
+
 // Rotation must not weaken what a start would have refused.
 func TestReloadSecretsChecksAgain(t *testing.T) {
 	files := map[string]string{"/t": longSecret}

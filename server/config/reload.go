@@ -58,8 +58,11 @@ func (c *Config) reloadSecrets(files auth.FileReader, paths ...string) error {
 		if !ok || !slices.Contains(paths, *s.file) {
 			continue
 		}
+		hadComment := slices.ContainsFunc(s.accepted(), looksLikeComment)
 		if _, err := s.read(v.name, auth.Environment{v.name + "_FILE": *s.file}, files); err != nil {
 			problems.add("%v", err)
+		} else if !hadComment && slices.ContainsFunc(s.accepted(), looksLikeComment) {
+			problems.add("%s_FILE: it has only a comment, which begins with #; write one secret per line", v.name)
 		}
 	}
 	fresh.check(problems)
@@ -68,4 +71,10 @@ func (c *Config) reloadSecrets(files auth.FileReader, paths ...string) error {
 	}
 	*c = fresh
 	return nil
+}
+
+// looksLikeComment reports whether a secret is probably the header of a template whose secret is missing. A start
+// accepts such a line, as all releases did. It must not replace a real secret, because anybody could guess it.
+func looksLikeComment(secret []byte) bool {
+	return bytes.HasPrefix(secret, []byte("#")) && bytes.ContainsAny(bytes.TrimSpace(secret), " \t")
 }
