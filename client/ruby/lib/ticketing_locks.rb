@@ -416,6 +416,8 @@ module Ticketing
           next if @token.nil? && (@abandoned || @outcome)
 
           @abandoned = true
+          # Ctrl-C cannot be deferred, so it may have come between #give_back and the sending of a direct release.
+          @transport.release(@id) if @over && !@outcome && @transport.direct?
           @token ? give_back : @transport&.cancel(@id)
         end
       end

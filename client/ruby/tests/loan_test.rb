@@ -76,6 +76,20 @@ class LoanTest < Case
     RUBY
   end
 
+  # Ctrl-C cannot be deferred either. Here it strikes when the lock counts as released, but nothing has been sent.
+  def test_ctrl_c_before_the_release_is_sent
+    assert_prints "ok\n", <<~RUBY, before: AT_EACH_LINE
+      trap("INT", "DEFAULT")
+      borrow(locks, key)
+      trace = TracePoint.new(:call) { |point| Process.kill(:INT, $$) if point.method_id == :send_release }
+      begin
+        trace.enable { locks.lock(key, wait: 60, lease: 200) { nil } }
+      rescue Interrupt
+        puts outcome { Ticketing::Locks.new.lock(key, wait: 20) { nil } }
+      end
+    RUBY
+  end
+
   def test_handler_closes
     assert_prints "done\n", <<~RUBY, before: AT_EACH_LINE
       trap("USR1") { locks.close }
