@@ -62,46 +62,22 @@ static void the_destructor_of_the_client_ends_its_locks() {
     CHECK(lock.left() == seconds(0));
 }
 
-// Its destructor runs after those of the static clients, and stands for a thread that still works, or for a flush of stdio.
+// Its destructor runs after those of the clients, and stands for a thread that still works, or for a flush of stdio.
 static struct LateWork {
     std::vector<Lock> locks;
-    ticketing_lock *lock_from_c = nullptr;
 
     ~LateWork() {
         for (const Lock &lock : locks) CHECK(lock.left() > seconds(0));
-        CHECK((ticketing_left(lock_from_c) > 0) == detail::in_executable);
-        ticketing_free(lock_from_c);
     }
 } late_work;
 
 static Locks static_locks(ticketing_open_memory());
 
-// Its destructor runs after that of `static_lock`, and before that of `static_locks`.
-static struct LateRequest {
-    ticketing *client = nullptr;
-
-    ~LateRequest() {
-        ticketing_outcome outcome = ticketing_release(ticketing_ask(client, "j", 0, 30));
-        CHECK(outcome == (detail::in_executable ? TICKETING_TIMEOUT : TICKETING_RELEASED));
-        { Lock again = static_locks.lock("j", seconds(0)); }
-        CHECK(ticketing_release(ticketing_ask(client, "j", 0, 30)) == TICKETING_RELEASED);
-    }
-} late_request;
-
-static void take_locks_for_late_work() {
+int main() {
+    alarm(60);
     late_work.locks.push_back(static_locks.lead("g", forever));
     static Locks made_after_a_request(ticketing_open_memory());
     late_work.locks.push_back(made_after_a_request.lead("h", forever));
-    static Locks used_from_c(ticketing_open_memory());
-    late_work.lock_from_c = ticketing_ask(used_from_c.get(), "i", 0, 200);
-    CHECK(ticketing_wait(late_work.lock_from_c) == TICKETING_GRANTED);
-    late_request.client = static_locks.get();
-    static Lock static_lock = static_locks.lock("j", seconds(0));
-}
-
-int main() {
-    alarm(60);
-    take_locks_for_late_work();
     the_destructor_of_the_client_ends_its_locks();
     Locks locks(ticketing_open_memory());
     the_destructor_releases(locks);

@@ -16,7 +16,6 @@
 #include <cstdlib>
 #include <exception>
 #include <functional>
-#include <list>
 #include <memory>
 #include <new>
 #include <stdexcept>
@@ -53,47 +52,7 @@ class Error : public std::runtime_error {
     Seconds left_;
 };
 
-// Notices an exit before it destroys the static objects.
-namespace detail {
-
-// In a shared library, static objects are also destroyed by dlclose, which no lock and no client may outlive.
-#if defined(__PIC__) && !defined(__PIE__)
-constexpr bool in_executable = false;
-#else
-constexpr bool in_executable = true;
-#endif
-
-inline std::atomic<bool> &is_exiting() noexcept {
-    static std::atomic<bool> flag{false};
-    return flag;
-}
-
-inline bool &this_thread_exits() noexcept {
-    static thread_local bool flag = false;
-    return flag;
-}
-
-inline void note_exit() noexcept {
-    is_exiting() = true;
-    this_thread_exits() = in_executable;
-}
-
-// An exit first destroys the thread-local objects of its thread. Only in the main thread do they end no sooner.
-inline bool watch_main_thread() noexcept {
-    struct Watch {
-        ~Watch() { note_exit(); }
-    };
-    static thread_local Watch watch;
-    (void)watch;
-    return true;
-}
-
-static const bool watches_main_thread = in_executable && watch_main_thread();
-
-} // namespace detail
-
-// A lock or lead that was granted. The destructor releases it, unless it was left to its lease. If an exit destroys a
-// static Lock, it is released when the process has ended, because files are yet to be flushed.
+// A lock or lead that was granted. The destructor releases it, unless it was left to its lease.
 #if __cplusplus >= 201703L
 class [[nodiscard]] Lock {
 #else
@@ -104,11 +63,7 @@ class Lock {
     Lock &operator=(Lock &&) noexcept = default;
     Lock(const Lock &) = delete;
     Lock &operator=(const Lock &) = delete;
-
-    ~Lock() {
-        if (lock_ && precedes_exit_ && detail::this_thread_exits()) keep_until_end();
-        lock_.reset(); // before the callbacks are destroyed
-    }
+    ~Lock() { lock_.reset(); } // before the callbacks are destroyed
 
     uint64_t token() const noexcept { return token_; }
 
@@ -163,29 +118,12 @@ class Lock {
         token_ = ticketing_token(request);
     }
 
-    // The locks that the exit has destroyed. Only the exiting thread uses this list, and nobody destroys it.
-    static std::list<Lock> &kept() {
-        static std::list<Lock> &locks = *new std::list<Lock>;
-        return locks;
-    }
-
-    void keep_until_end() noexcept {
-        on_end(nullptr); // The callbacks may use objects that are about to be destroyed.
-        precedes_exit_ = false;
-        try {
-            kept().push_back(std::move(*this));
-        } catch (const std::bad_alloc &) {
-            (void)lock_.release(); // It is still released with the process, or when its client closes.
-        }
-    }
-
     static void run_callback(void *call) noexcept { (*static_cast<std::function<void()> *>(call))(); }
 
     std::unique_ptr<ticketing_lock, Free> lock_; // first, so that an assignment frees it before its callbacks
     std::vector<std::unique_ptr<std::function<void()>>> callbacks_;
     std::shared_ptr<void> client_; // keeps the client open during an exit
     uint64_t token_ = 0;
-    bool precedes_exit_ = !detail::this_thread_exits();
 };
 
 // A client. Its destructor is ticketing_close. A Lock may outlive it, and has then ended.
@@ -203,23 +141,19 @@ class Locks {
         client_.get_deleter().shared = std::make_shared<Owner>();
     }
 
-    // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel.
-    ticketing *get() const noexcept {
-        if (std::shared_ptr<Owner> owner = share()) owner->is_used_from_c = true;
-        return client_.get();
-    }
+    // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel. A lock that is taken with them does
+    // not keep the client open during an exit.
+    ticketing *get() const noexcept { return client_.get(); }
 
     // Waits at most `wait` for a lock that ends by itself after `lease`. Throws Error if it is not granted.
     Lock lock(const std::string &key, Seconds wait, Seconds lease = default_lease) const {
-        std::shared_ptr<void> client = share();
-        return Lock(ticketing_ask(client_.get(), checked(key), wait.count(), lease.count()), std::move(client));
+        return Lock(ticketing_ask(get(), checked(key), wait.count(), lease.count()), share());
     }
 
     // Is lock() for work of any length: the deadline moves on until the release, but not beyond `limit`.
     Lock lead(const std::string &name, Seconds wait, Seconds lease = default_lease, Seconds limit = forever) const {
-        std::shared_ptr<void> client = share();
-        return Lock(ticketing_lead_with_limit(client_.get(), checked(name), wait.count(), lease.count(), limit.count()),
-                    std::move(client));
+        return Lock(ticketing_lead_with_limit(get(), checked(name), wait.count(), lease.count(), limit.count()),
+                    share());
     }
 
     // Runs a scheduled job on one instance of many, and returns whether it ran here. An exception of the job counts as
@@ -230,7 +164,7 @@ class Locks {
               const std::function<void(const ticketing_run &)> &job) const {
         std::shared_ptr<void> client = share();
         Call call{job, nullptr};
-        ticketing_once_result result = ticketing_once(client_.get(), checked(name), &options, run_job, &call);
+        ticketing_once_result result = ticketing_once(get(), checked(name), &options, run_job, &call);
         switch (result.outcome) {
         case TICKETING_ONCE_RAN: return true;
         case TICKETING_ONCE_SKIPPED: return false;
@@ -246,19 +180,15 @@ class Locks {
     // Closes the client that an exit has handed to it, when the last Lock or job lets go of it.
     struct Owner {
         ticketing *client = nullptr;
-        std::atomic<bool> has_handler{false};
-        std::atomic<bool> is_used_from_c{false}; // It may have locks that no Lock stands for.
-
-        ~Owner() {
-            if (!is_used_from_c || !detail::in_executable) ticketing_close(client);
-        }
+        std::atomic<bool> has_exit_handler{false};
+        ~Owner() { ticketing_close(client); }
     };
 
     struct Close {
         std::shared_ptr<Owner> shared;
 
         void operator()(ticketing *client) const noexcept {
-            if (shared && detail::is_exiting())
+            if (shared && is_exiting())
                 shared->client = client;
             else
                 ticketing_close(client);
@@ -270,17 +200,21 @@ class Locks {
         std::exception_ptr failure;
     };
 
-    // Precedes each request. The first one registers an exit handler, which then runs before this client's destructor,
-    // whichever thread exits. Handlers cannot be removed, so only the first clients get one.
-    std::shared_ptr<Owner> share() const noexcept {
+    static std::atomic<bool> &is_exiting() noexcept {
+        static std::atomic<bool> flag{false};
+        return flag;
+    }
+
+    // A client registers a handler at its first request, so that the handler runs before the client's destructor.
+    // Handlers cannot be removed, so only the first clients get one.
+    std::shared_ptr<void> share() const noexcept {
         const int max_handlers = 256;
         static std::atomic<int> handlers{0};
         const std::shared_ptr<Owner> &owner = client_.get_deleter().shared;
-        if (owner && handlers < max_handlers && !owner->has_handler.exchange(true)) {
+        if (owner && handlers < max_handlers && !owner->has_exit_handler.exchange(true)) {
             handlers++;
-            std::atexit(detail::note_exit);
+            std::atexit([] { is_exiting() = true; });
         }
-        if (detail::this_thread_exits()) Lock::kept().clear(); // A destructor may ask for one of their keys.
         return owner;
     }
 
