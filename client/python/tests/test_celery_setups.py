@@ -2,8 +2,10 @@
 
 import asyncio
 import contextlib
+import contextvars
 import importlib.util
 import sys
+import threading
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -241,6 +243,34 @@ class OnceTest(CeleryCase):
             with self.assertLogs("ticketing_locks", "WARNING") as logs:
                 self.assertEqual(self.deliver(self.task(work, autoretry_for=(OSError,)))[0], "RETRY")
         self.assertIn("release_on_failure=True", logs.output[0])
+
+    def test_retry_does_not_repeat_a_job_that_has_outlasted_its_task(self):
+        begun, finish = threading.Event(), threading.Event()
+
+        def job(run):
+            self.runs.append(run)
+            begun.set()
+            finish.wait(60)
+
+        def work(task):
+            call = pool.submit(contextvars.copy_context().run, self.locks.once, self.key, job, round=YEAR)
+            if task.request.retries:
+                return call.result()
+            begun.wait(60)
+            raise TimeoutError
+
+        with ThreadPoolExecutor(1) as pool:
+            task = self.task(work, autoretry_for=(TimeoutError,))
+            _, sent = self.deliver(task)
+            finish.set()
+            self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), (False, 1))
+
+    def test_context_that_outlasts_its_task_belongs_to_no_task(self):
+        contexts = []
+        task = self.task(lambda task: contexts.append(contextvars.copy_context()), acks_late=True)
+        self.deliver(task, delivery_info={"redelivered": True})
+        ran = [contexts[0].run(self.locks.once, self.key, self.runs.append, round=YEAR) for _ in range(2)]
+        self.assertEqual(ran, [True, False])
 
     def test_retry_does_not_repeat_a_job_that_another_message_has_run(self):
         task = next(self.report_tasks(release_on_failure=True))

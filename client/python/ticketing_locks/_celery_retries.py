@@ -21,7 +21,9 @@ _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
 class Attempt:
     """One delivery of a task's message."""
 
-    def __init__(self, task: Any) -> None:
+    def __init__(self, task: Any, in_own_thread: bool) -> None:
+        self.in_own_thread = in_own_thread  # Otherwise the task may stop waiting for a job that goes on.
+        self.has_ended = False
         self._request = task.request
         self.retries: int = self._request.retries or 0
         is_redelivered = (self._request.delivery_info or {}).get("redelivered")
@@ -62,20 +64,22 @@ def follow_tasks() -> None:
 
 
 def _note_begin(task: Any, **_: object) -> None:
-    _attempts.set((*_attempts.get(), Attempt(task)))
+    _attempts.set((*_attempts.get(), Attempt(task, in_own_thread=False)))
 
 
 def _note_end(**_: object) -> None:
-    _attempts.set(_attempts.get()[:-1])
+    if attempts := _attempts.get():
+        attempts[-1].has_ended = True  # A coroutine that the task has started keeps its copy of the context.
+        _attempts.set(attempts[:-1])
 
 
 def current_attempt() -> Attempt | None:
     """Returns the attempt that this thread runs, or works for. It does not import Celery."""
     state = sys.modules.get("celery._state")
     if (task := state.get_current_worker_task() if state else None) is not None:
-        return Attempt(task)
+        return Attempt(task, in_own_thread=True)
     attempts = _attempts.get()
-    return attempts[-1] if attempts else None
+    return attempts[-1] if attempts and not attempts[-1].has_ended else None
 
 
 def warn_of_lost_retry(name: str) -> None:

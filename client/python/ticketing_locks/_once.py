@@ -172,7 +172,7 @@ class OnceCall:
                     warn_of_lost_retry(self._schedule.name)
                 raise
             return
-        attempt.set_unfinished(self._key, True)  # The job may call retry() itself.
+        attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
         try:
             yield run
         except BaseException as error:
