@@ -235,7 +235,7 @@ func (c *checker) checkSessions() {
 	notes := 0
 	for id := m.sessions.next(0); id != 0; id = m.sessions.next(id) {
 		s := m.sessions.at(id)
-		notes += len(s.notes)
+		notes += len(m.notesOf[Session(id)])
 		c.want(s.held == holds[Session(id)], "session %d: %d keys held, %d counted", id, holds[Session(id)], s.held)
 		c.want(s.pending == pending[Session(id)], "session %d: %d releases pending, %d counted", id, pending[Session(id)], s.pending)
 		c.want(s.behind == behind[Session(id)], "session %d: %d releases behind others, %d counted", id, behind[Session(id)], s.behind)

@@ -53,6 +53,9 @@ type Manager struct {
 	heldByOpen int // keys held that were granted to open sessions
 	notes      int // releases at close of all sessions; at most Limits.Keys
 
+	// notesOf has the releases at close of open sessions. Few sessions have any, so they are no field of session.
+	notesOf map[Session][]note
+
 	proposals proposals
 	leading   bool
 	refuse    wire.Busy // what new acquires are told; 0: they are served
@@ -79,7 +82,7 @@ const retryPause = 5_000_000 // ns after a refusal until the manager offers its 
 
 // NewManager returns a manager that leads, serves, and holds nothing.
 func NewManager(c Config) *Manager {
-	m := &Manager{limits: c.Limits, log: c.Log, sink: c.Sink, leading: true}
+	m := &Manager{limits: c.Limits, log: c.Log, sink: c.Sink, leading: true, notesOf: map[Session][]note{}}
 	m.longestLease = wire.MaxLeaseMillis
 	m.recalls.seed = c.Seed
 	m.table.init(c.Seed, c.TokenBase)

@@ -19,12 +19,11 @@ func (m *Manager) ReleaseAtClose(s Session, r *wire.Request) {
 		return
 	}
 	if id := m.table.find(m.table.hash(r.Key), r.Key); id != 0 && m.records.at(id).heldBy(r.Owner, r.Token) {
-		ss := m.sessions.at(uint32(s))
-		if len(ss.notes) >= wire.MaxReleasesAtClose || m.notes >= m.limits.Keys {
+		if len(m.notesOf[s]) >= wire.MaxReleasesAtClose || m.notes >= m.limits.Keys {
 			m.busy(s, wire.BusyOverloaded, r.Owner, r.Key)
 			return
 		}
-		ss.notes = append(ss.notes, note{record: id, token: r.Token})
+		m.notesOf[s] = append(m.notesOf[s], note{record: id, token: r.Token})
 		m.notes++
 	}
 	m.sink.Reply(s, m.prepare(wire.OpNoted, 0, r.Owner, r.Token, r.Key))
@@ -32,10 +31,9 @@ func (m *Manager) ReleaseAtClose(s Session, r *wire.Request) {
 
 // HangUp is CloseSession for a connection that its client has ended. It also releases what ReleaseAtClose has noted.
 func (m *Manager) HangUp(now Time, s Session) {
-	ss := m.sessions.at(uint32(s))
-	notes := ss.notes
+	notes := m.notesOf[s]
 	// The session closes first, so that none of its own waiters gets a key. This count keeps its number in use.
-	ss.pending++
+	m.sessions.at(uint32(s)).pending++
 	m.CloseSession(now, s)
 	for _, n := range notes {
 		if m.leading && m.isReleasable(n) {

@@ -54,7 +54,6 @@ type session struct {
 	held     uint32 // keys held that were granted to it
 	pending  uint32 // its undecided and waiting releases
 	behind   uint32 // of them, those that end no grant that is known here, and so can be without number
-	notes    []note // its releases at close, while it is open
 }
 
 // maxBehind bounds session.behind, so that a connection cannot make the server hold more than 1 MiB for it: such a release takes about 100 bytes
@@ -84,8 +83,8 @@ func (m *Manager) CloseSession(now Time, s Session) {
 		m.settleQueue(now, m.leaveQueue(w).record)
 	}
 	ss.open = false
-	m.notes -= len(ss.notes)
-	ss.notes = nil
+	m.notes -= len(m.notesOf[s])
+	delete(m.notesOf, s)
 	m.heldByOpen -= int(ss.held)
 	m.forgetSession(s, ss)
 }
