@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import ticketing_locks as tl
+from ticketing_locks import _celery_retries
 
 from .rig import Case
 
@@ -264,6 +265,24 @@ class OnceTest(CeleryCase):
             _, sent = self.deliver(task)
             finish.set()
             self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), (False, 1))
+
+    def test_retry_passes_its_round_on_only_when_its_call_in_another_thread_has_failed(self):
+        def work(task):
+            with ThreadPoolExecutor() as pool:
+                in_context = contextvars.copy_context().run
+                return pool.submit(in_context, self.locks.once, self.key, self.fail_twice, round=YEAR).result()
+
+        def fail_contest(_):
+            during_contest.extend(_celery_retries.current_attempt()._unfinished())
+            raise OSError
+
+        during_contest = []
+        task = self.task(work, autoretry_for=(OSError,))
+        _, sent = self.deliver(task)
+        with mock.patch("ticketing_locks._contest.Contest.enter", fail_contest):
+            _, sent = self.deliver(task, sent)
+        self.assertEqual(during_contest, [])
+        self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), ("RETRY", 2))
 
     def test_context_that_outlasts_its_task_belongs_to_no_task(self):
         contexts = []

@@ -83,10 +83,10 @@ def current_attempt() -> Attempt | None:
 
 
 def warn_of_lost_retry(name: str) -> None:
-    """Hears that a job has failed outside any known task, and keeps its round."""
+    """Hears that a job has failed outside any running task, and keeps its round."""
     if "celery.worker.worker" in sys.modules:
         log(
             logging.WARNING,
-            f"the job {name} has failed in a thread that belongs to no Celery task, so a retry in this round will "
-            "skip it: call once() in the task's own thread, or pass release_on_failure=True",
+            f"the job {name} has failed in a thread that belongs to no running Celery task, so a retry in this round "
+            "will skip it: call once() in the task's own thread, or pass release_on_failure=True",
         )

@@ -66,6 +66,9 @@ class OnceCall:
         self._consequence = f"the job {schedule.name} was not run here, and perhaps on no instance"
         self._held: list[Lock] = []  # the grants of steps 1 to 3
         self._keeps_round = False  # The grants of steps 1 and 2 outlast the call.
+        self._has_begun = False
+        if self._attempt and self._resumes and not self._attempt.in_own_thread:
+            self._attempt.set_unfinished(self._key, False)  # The task may be retried while this call goes on.
 
     def run(self, job: Callable[[Run], object]) -> bool:
         check_job(job)
@@ -82,6 +85,8 @@ class OnceCall:
                 name_lead.__exit__(None)  # It raises if the lead was lost.
             return True
         finally:
+            if self._resumes and not self._has_begun:
+                self._leave_to_retry()
             with contextlib.ExitStack() as releases:  # It goes on after an interrupt.
                 for lock in self._to_release():
                     releases.callback(_release, lock)
@@ -102,6 +107,8 @@ class OnceCall:
                 await name_lead.__aexit__(None)
             return True
         finally:
+            if self._resumes and not self._has_begun:
+                self._leave_to_retry()
             async with contextlib.AsyncExitStack() as releases:  # It goes on if the task is cancelled again.
                 for lock in self._to_release():
                     releases.push_async_callback(_release_async, lock)
@@ -164,22 +171,29 @@ class OnceCall:
     def _running_job(self) -> Iterator[Run]:
         """Surrounds the job. If the job of a Celery task fails and the round stays taken, its retry may resume it."""
         run, attempt = self._begin_job(), self._attempt
-        if not attempt:
-            try:
-                yield run
-            except Exception:
-                if self._keeps_round:
-                    warn_of_lost_retry(self._schedule.name)
-                raise
-            return
-        attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
+        self._has_begun = True
+        if attempt:
+            attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
+        is_unfinished = False
         try:
             yield run
         except BaseException as error:
-            self._keeps_round = self._keeps_round or self._resumes or attempt.has_sent_retry(error)
-            attempt.set_unfinished(self._key, self._keeps_round)
+            if attempt and (self._resumes or attempt.has_sent_retry(error)):
+                self._keeps_round = True
+            is_unfinished = self._keeps_round
             raise
-        attempt.set_unfinished(self._key, False)
+        finally:
+            if is_unfinished:
+                self._leave_to_retry()
+            elif attempt:
+                attempt.set_unfinished(self._key, False)
+
+    def _leave_to_retry(self) -> None:
+        """Tells the retry of a Celery task that the job is unfinished, or warns that it cannot be told."""
+        if self._attempt and not self._attempt.has_ended:
+            self._attempt.set_unfinished(self._key, True)
+        else:
+            warn_of_lost_retry(self._schedule.name)
 
     def _begin_job(self) -> Run:
         round_lock = self._held[0]
