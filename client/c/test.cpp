@@ -2,6 +2,8 @@
 #include "test.h"
 #include "ticketing.hpp"
 
+#include <thread>
+
 using namespace ticketing_locks;
 using std::chrono::seconds;
 
@@ -65,19 +67,51 @@ static void the_destructor_of_the_client_ends_its_locks() {
 // Its destructor runs after those of the clients, and stands for a thread that still works, or for a flush of stdio.
 static struct LateWork {
     std::vector<Lock> locks;
+    ticketing_lock *lock_from_c = nullptr;
+    bool was_told = false;
 
     ~LateWork() {
         for (const Lock &lock : locks) CHECK(lock.left() > seconds(0));
+        CHECK(was_told && ticketing_left(lock_from_c) == 0);
+        CHECK((ticketing_release(lock_from_c) == TICKETING_RELEASED) == ticketing_detail::in_executable);
     }
 } late_work;
 
 static Locks static_locks(ticketing_open_memory());
 
-int main() {
-    alarm(60);
+// Its destructor runs after those of the static locks, and before that of their client.
+static struct LateRequests {
+    std::unique_ptr<Lock> lead;
+    std::thread successor;
+
+    ~LateRequests() {
+        lead.reset();
+        successor.join();
+        { Lock again = static_locks.lock("j", seconds(0)); }
+        CHECK(!ticketing_end_lease(static_locks.get(), "j"));
+        CHECK(ticketing_end_lease(static_locks.get(), "k") == ticketing_detail::in_executable);
+    }
+} late_requests;
+
+static void take_locks_for_the_exit() {
     late_work.locks.push_back(static_locks.lead("g", forever));
     static Locks made_after_a_request(ticketing_open_memory());
     late_work.locks.push_back(made_after_a_request.lead("h", forever));
+
+    static Locks used_from_c(ticketing_open_memory());
+    late_work.lock_from_c = ticketing_ask(used_from_c.get(), "i", 0, 200);
+    ticketing_on_end(late_work.lock_from_c, [](void *) { late_work.was_told = true; }, nullptr);
+
+    static Lock asked_for_again = static_locks.lock("j", seconds(0));
+    static Lock kept = static_locks.lock("k", seconds(0));
+    kept.on_end([] { CHECK(!"a destroyed Lock calls back"); });
+    late_requests.lead.reset(new Lock(static_locks.lead("l", forever)));
+    late_requests.successor = std::thread([] { Lock lead = static_locks.lead("l", forever); });
+}
+
+int main() {
+    alarm(60);
+    take_locks_for_the_exit();
     the_destructor_of_the_client_ends_its_locks();
     Locks locks(ticketing_open_memory());
     the_destructor_releases(locks);

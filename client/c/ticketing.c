@@ -355,6 +355,7 @@ struct ticketing_lock {
     bool left_to_lease;
     bool abandoned; /* The thread that waited for it was cancelled. */
     bool detached;  /* The program no longer has it. The client frees it after it has ended. */
+    bool kept;      /* An exit has destroyed its C++ object. It stays held until the process has ended. */
     struct callback *callbacks; /* in the order in which they were added */
     size_t sleepers; /* threads that wait for its next outcome */
 
@@ -401,6 +402,7 @@ struct ticketing {
     uint64_t last_id;
     ticketing_lock *locks[LOCK_BUCKETS]; /* all that are not freed yet, by ID */
     bool has_garbage;                    /* A detached lock has ended. */
+    bool has_kept;                       /* It may have a lock that is `kept`. */
 
     /* A thread that waits for a lock sleeps on the channel that the lock's ID selects. The channels belong to the
      * client, so that they can be signalled after the mutex is unlocked, when the lock may be freed already. */
@@ -498,6 +500,9 @@ INTERNAL void refuse_for_problem(ticketing_lock *);
 /* Calls the callbacks of a lock that has ended, once. */
 INTERNAL void tell_end(ticketing_lock *);
 INTERNAL void forget_callbacks(ticketing_lock *);
+
+/* Reports whether two locks exclude each other. */
+INTERNAL bool have_same_key(const ticketing_lock *, const ticketing_lock *);
 
 /* Asks for the release of a lock that was granted, once. */
 INTERNAL void give_back(ticketing_lock *, double now);
@@ -779,7 +784,7 @@ double ticketing_left(ticketing_lock *lock) {
     double left = 0;
     if (lock->token && is_inherited(lock->client))
         tell_end(lock);
-    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing)
+    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing && !lock->kept)
         left = lock->end - read_clock();
     leave(lock->client, cancel_state);
     return max_of(left, 0);
@@ -835,8 +840,7 @@ static bool is_held_by_own_client(const ticketing_lock *lock) {
     for (int searched = 0; searched < MAX_SEARCHED; searched++) {
         other = next_lock(client, other);
         if (!other) break;
-        bool is_same_key = other->terms.leads == lock->terms.leads && strcmp(other->terms.key, lock->terms.key) == 0;
-        if (is_same_key && other->id < lock->id && is_held(other)) return true;
+        if (have_same_key(other, lock) && other->id < lock->id && is_held(other)) return true;
     }
     return false;
 }
@@ -911,6 +915,45 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
     leave(lock->client, cancel_state);
     detach_lock(lock);
     return (ticketing_outcome)outcome;
+}
+
+static bool is_awaited_by_own_client(const ticketing_lock *lock) {
+    const ticketing *client = lock->client;
+    for (const ticketing_lock *other = next_lock(client, NULL); other; other = next_lock(client, other)) {
+        if (other->outcome == WAITING && have_same_key(other, lock)) return true;
+    }
+    return false;
+}
+
+static bool needs_release(const ticketing_lock *lock) { return is_held(lock) && !lock->left_to_lease; }
+
+/* A later destructor may join a thread that waits for the key, so such a thread must get it. */
+void ticketing_free_at_exit(ticketing_lock *lock) {
+    ticketing *client = lock->client;
+    int cancel_state = enter(client);
+    bool keeps = needs_release(lock) && !is_awaited_by_own_client(lock);
+    if (keeps) {
+        forget_callbacks(lock);
+        lock->kept = client->has_kept = true;
+    }
+    leave(client, cancel_state);
+    if (!keeps) ticketing_free(lock);
+}
+
+/* As after ticketing_close, the waits end, the holders are told to stop, and the program gets no later call. */
+void ticketing_close_at_exit(ticketing *client) {
+    int cancel_state = enter(client);
+    bool keeps = false;
+    for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+        if (needs_release(lock)) keeps = lock->kept = true;
+    }
+    for (ticketing_lock *lock = next_lock(client, NULL); lock && keeps; lock = next_lock(client, lock)) {
+        withdraw(lock);
+        if (lock->token) tell_end(lock);
+        client->log = NULL;
+    }
+    leave(client, cancel_state);
+    if (!keeps) ticketing_close(client);
 }
 
 /* ---- src/memory.c ---- */
@@ -1600,6 +1643,10 @@ INTERNAL void forget_callbacks(ticketing_lock *lock) {
     }
 }
 
+INTERNAL bool have_same_key(const ticketing_lock *a, const ticketing_lock *b) {
+    return a->terms.leads == b->terms.leads && strcmp(a->terms.key, b->terms.key) == 0;
+}
+
 INTERNAL void give_back(ticketing_lock *lock, double now) {
     ticketing *client = lock->client;
     if (!lock->token || lock->releasing || is_inherited(client)) return;
@@ -2142,6 +2189,17 @@ static bool check_times(const struct terms *terms, char problem[MESSAGE_BYTES]) 
     return true;
 }
 
+/* Releases a lock with the same key that an exit has kept. It unlocks the mutex while it waits. */
+static void release_kept(ticketing *client, const ticketing_lock *request) {
+    ticketing_lock *lock = next_lock(client, NULL);
+    while (lock && !(lock->kept && have_same_key(lock, request))) lock = next_lock(client, lock);
+    if (!lock) return;
+    lock->kept = false;
+    pthread_mutex_unlock(&client->mutex);
+    ticketing_release(lock);
+    pthread_mutex_lock(&client->mutex);
+}
+
 INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const struct terms *terms, bool of_round) {
     ticketing_lock *lock = client ? (ticketing_lock *)calloc(1, sizeof *lock) : NULL;
     if (!lock) return NULL;
@@ -2156,6 +2214,7 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
     int cancel_state = enter(client);
     if (client->has_garbage) collect_garbage(client);
     client->references++;
+    if (client->has_kept && !is_inherited(client)) release_kept(client, lock);
     add_lock(client, lock);
     if (!valid)
         refuse_lock(lock, TICKETING_INVALID, problem);

@@ -158,6 +158,11 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *);
 /* Is ticketing_release, except that a lock that was left to its lease stays. It returns TICKETING_GRANTED for that. */
 ticketing_outcome ticketing_free(ticketing_lock *);
 
+/* Only for the destructors of ticketing.hpp. They are ticketing_free and ticketing_close, except that a held lock is
+ * released when the process has ended, or when its own client asks for the key. They do not take NULL. */
+void ticketing_free_at_exit(ticketing_lock *);
+void ticketing_close_at_exit(ticketing *);
+
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {
     double round;           /* required: the job runs at most once in so many whole seconds (1 s to 366 days) */

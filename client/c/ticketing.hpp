@@ -52,7 +52,46 @@ class Error : public std::runtime_error {
     Seconds left_;
 };
 
-// A lock or lead that was granted. The destructor releases it, unless it was left to its lease.
+// Notices an exit before it destroys the static objects.
+namespace ticketing_detail {
+
+// In a shared library, static objects are also destroyed by dlclose, which no lock and no client may outlive.
+#if defined(__PIC__) && !defined(__PIE__)
+constexpr bool in_executable = false;
+#else
+constexpr bool in_executable = true;
+#endif
+
+inline bool &this_thread_exits() noexcept {
+    static thread_local bool flag = false;
+    return flag;
+}
+
+// An exit first destroys the thread-local objects of its thread. Only in the main thread do they end no sooner.
+inline bool watch_main_thread() noexcept {
+    struct Watch {
+        ~Watch() { this_thread_exits() = true; }
+    };
+    static thread_local Watch watch;
+    (void)watch;
+    return true;
+}
+
+static const bool watches_main_thread = in_executable && watch_main_thread();
+
+// Tells its owner's destructor whether the exit is its cause. What a destructor makes and destroys again is not static.
+class Lifetime {
+  public:
+    bool ends_by_exit() const noexcept { return precedes_exit_ && this_thread_exits(); }
+
+  private:
+    bool precedes_exit_ = !this_thread_exits();
+};
+
+} // namespace ticketing_detail
+
+// A lock or lead that was granted. The destructor releases it, unless it was left to its lease. If an exit destroys it,
+// it is released when the process has ended, because files are yet to be flushed.
 #if __cplusplus >= 201703L
 class [[nodiscard]] Lock {
 #else
@@ -63,7 +102,11 @@ class Lock {
     Lock &operator=(Lock &&) noexcept = default;
     Lock(const Lock &) = delete;
     Lock &operator=(const Lock &) = delete;
-    ~Lock() { lock_.reset(); } // before the callbacks are destroyed
+
+    ~Lock() {
+        if (lock_ && lifetime_.ends_by_exit()) ticketing_free_at_exit(lock_.release());
+        lock_.reset(); // before the callbacks are destroyed
+    }
 
     uint64_t token() const noexcept { return token_; }
 
@@ -124,6 +167,7 @@ class Lock {
     std::vector<std::unique_ptr<std::function<void()>>> callbacks_;
     std::shared_ptr<void> client_; // keeps the client open during an exit
     uint64_t token_ = 0;
+    ticketing_detail::Lifetime lifetime_;
 };
 
 // A client. Its destructor is ticketing_close. A Lock may outlive it, and has then ended.
@@ -141,8 +185,7 @@ class Locks {
         client_.get_deleter().shared = std::make_shared<Owner>();
     }
 
-    // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel. A lock that is taken with them does
-    // not keep the client open during an exit.
+    // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel.
     ticketing *get() const noexcept { return client_.get(); }
 
     // Waits at most `wait` for a lock that ends by itself after `lease`. Throws Error if it is not granted.
@@ -181,14 +224,23 @@ class Locks {
     struct Owner {
         ticketing *client = nullptr;
         std::atomic<bool> has_exit_handler{false};
-        ~Owner() { ticketing_close(client); }
+        ticketing_detail::Lifetime lifetime;
+        bool keeps_locks = false;
+
+        ~Owner() {
+            if (keeps_locks)
+                ticketing_close_at_exit(client);
+            else
+                ticketing_close(client);
+        }
     };
 
     struct Close {
         std::shared_ptr<Owner> shared;
 
         void operator()(ticketing *client) const noexcept {
-            if (shared && is_exiting())
+            if (shared) shared->keeps_locks = shared->lifetime.ends_by_exit();
+            if (shared && (shared->keeps_locks || is_exiting()))
                 shared->client = client;
             else
                 ticketing_close(client);
@@ -213,7 +265,10 @@ class Locks {
         const std::shared_ptr<Owner> &owner = client_.get_deleter().shared;
         if (owner && handlers < max_handlers && !owner->has_exit_handler.exchange(true)) {
             handlers++;
-            std::atexit([] { is_exiting() = true; });
+            std::atexit([] {
+                is_exiting() = true;
+                if (ticketing_detail::in_executable) ticketing_detail::this_thread_exits() = true;
+            });
         }
         return owner;
     }

@@ -51,6 +51,7 @@ struct ticketing_lock {
     bool left_to_lease;
     bool abandoned; /* The thread that waited for it was cancelled. */
     bool detached;  /* The program no longer has it. The client frees it after it has ended. */
+    bool kept;      /* An exit has destroyed its C++ object. It stays held until the process has ended. */
     struct callback *callbacks; /* in the order in which they were added */
     size_t sleepers; /* threads that wait for its next outcome */
 
@@ -97,6 +98,7 @@ struct ticketing {
     uint64_t last_id;
     ticketing_lock *locks[LOCK_BUCKETS]; /* all that are not freed yet, by ID */
     bool has_garbage;                    /* A detached lock has ended. */
+    bool has_kept;                       /* It may have a lock that is `kept`. */
 
     /* A thread that waits for a lock sleeps on the channel that the lock's ID selects. The channels belong to the
      * client, so that they can be signalled after the mutex is unlocked, when the lock may be freed already. */
@@ -194,6 +196,9 @@ INTERNAL void refuse_for_problem(ticketing_lock *);
 /* Calls the callbacks of a lock that has ended, once. */
 INTERNAL void tell_end(ticketing_lock *);
 INTERNAL void forget_callbacks(ticketing_lock *);
+
+/* Reports whether two locks exclude each other. */
+INTERNAL bool have_same_key(const ticketing_lock *, const ticketing_lock *);
 
 /* Asks for the release of a lock that was granted, once. */
 INTERNAL void give_back(ticketing_lock *, double now);

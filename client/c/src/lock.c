@@ -91,7 +91,7 @@ double ticketing_left(ticketing_lock *lock) {
     double left = 0;
     if (lock->token && is_inherited(lock->client))
         tell_end(lock);
-    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing)
+    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing && !lock->kept)
         left = lock->end - read_clock();
     leave(lock->client, cancel_state);
     return max_of(left, 0);
@@ -147,8 +147,7 @@ static bool is_held_by_own_client(const ticketing_lock *lock) {
     for (int searched = 0; searched < MAX_SEARCHED; searched++) {
         other = next_lock(client, other);
         if (!other) break;
-        bool is_same_key = other->terms.leads == lock->terms.leads && strcmp(other->terms.key, lock->terms.key) == 0;
-        if (is_same_key && other->id < lock->id && is_held(other)) return true;
+        if (have_same_key(other, lock) && other->id < lock->id && is_held(other)) return true;
     }
     return false;
 }
@@ -223,4 +222,43 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
     leave(lock->client, cancel_state);
     detach_lock(lock);
     return (ticketing_outcome)outcome;
+}
+
+static bool is_awaited_by_own_client(const ticketing_lock *lock) {
+    const ticketing *client = lock->client;
+    for (const ticketing_lock *other = next_lock(client, NULL); other; other = next_lock(client, other)) {
+        if (other->outcome == WAITING && have_same_key(other, lock)) return true;
+    }
+    return false;
+}
+
+static bool needs_release(const ticketing_lock *lock) { return is_held(lock) && !lock->left_to_lease; }
+
+/* A later destructor may join a thread that waits for the key, so such a thread must get it. */
+void ticketing_free_at_exit(ticketing_lock *lock) {
+    ticketing *client = lock->client;
+    int cancel_state = enter(client);
+    bool keeps = needs_release(lock) && !is_awaited_by_own_client(lock);
+    if (keeps) {
+        forget_callbacks(lock);
+        lock->kept = client->has_kept = true;
+    }
+    leave(client, cancel_state);
+    if (!keeps) ticketing_free(lock);
+}
+
+/* As after ticketing_close, the waits end, the holders are told to stop, and the program gets no later call. */
+void ticketing_close_at_exit(ticketing *client) {
+    int cancel_state = enter(client);
+    bool keeps = false;
+    for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+        if (needs_release(lock)) keeps = lock->kept = true;
+    }
+    for (ticketing_lock *lock = next_lock(client, NULL); lock && keeps; lock = next_lock(client, lock)) {
+        withdraw(lock);
+        if (lock->token) tell_end(lock);
+        client->log = NULL;
+    }
+    leave(client, cancel_state);
+    if (!keeps) ticketing_close(client);
 }

@@ -127,6 +127,10 @@ INTERNAL void forget_callbacks(ticketing_lock *lock) {
     }
 }
 
+INTERNAL bool have_same_key(const ticketing_lock *a, const ticketing_lock *b) {
+    return a->terms.leads == b->terms.leads && strcmp(a->terms.key, b->terms.key) == 0;
+}
+
 INTERNAL void give_back(ticketing_lock *lock, double now) {
     ticketing *client = lock->client;
     if (!lock->token || lock->releasing || is_inherited(client)) return;
