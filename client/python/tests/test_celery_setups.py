@@ -235,15 +235,56 @@ class OnceTest(CeleryCase):
                 self.runs.clear()
                 self.assertEqual((task.apply().get(), len(self.runs), task.apply().get()), (True, 3, False))
 
-    def test_failure_in_a_thread_without_the_task_is_logged(self):
-        def work(task):
+    def once_in_a_pool(self):
+        with ThreadPoolExecutor() as pool:
+            return pool.submit(self.locks.once, self.key, self.fail_twice, round=YEAR).result()
+
+    def test_only_the_task_that_got_the_exception_of_a_pool_resumes_the_job(self):
+        def publish(task, **request):
+            """Is deliver(), but the retry is really published."""
+            task_id = request.setdefault("id", "id")
+            outcome = build_tracer(task.name, task, app=self.app)(task_id, (), {}, request)
+            return outcome.info.state if outcome.info else outcome.retval
+
+        def note(headers, **_):
+            sent[headers["id"]] = {key: value for key, value in headers.items() if key.startswith("ticketing")}
+
+        def bystander(task):
             with ThreadPoolExecutor() as pool:
-                return pool.submit(self.locks.once, self.key, self.fail_twice, round=YEAR).result()
+                self.assertEqual(pool.submit(publish, report).result(), "RETRY")
+            raise OSError
+
+        sent = {}
+        celery.signals.after_task_publish.connect(note)
+        self.addCleanup(celery.signals.after_task_publish.disconnect, note)
+        report = self.task(lambda task: self.once_in_a_pool(), autoretry_for=(OSError,))
+        other = self.task(bystander, name="other", autoretry_for=(OSError,))
+        self.assertEqual((publish(other, id="other"), sent["other"]), ("RETRY", {}))
+        self.assertEqual(publish(report, retries=1, headers=sent["id"]), "RETRY")
+        self.assertEqual((publish(report, retries=2, headers=sent["id"]), publish(report)), (True, False))
+        self.assertEqual(len(self.runs), 3)
+
+    def test_retry_that_is_not_caused_by_the_exception_of_a_pool_is_logged(self):
+        def work(task):
+            with contextlib.suppress(OSError):
+                return self.once_in_a_pool()
+            raise task.retry()
 
         with mock.patch.dict(sys.modules, {"celery.worker.worker": mock.Mock()}):
             with self.assertLogs("ticketing_locks", "WARNING") as logs:
-                self.assertEqual(self.deliver(self.task(work, autoretry_for=(OSError,)))[0], "RETRY")
+                self.assertEqual(self.task(work).apply().get(), False)
         self.assertIn("release_on_failure=True", logs.output[0])
+
+    def test_pool_does_not_resume_a_job_that_a_retry_runs_for_the_first_time(self):
+        def job(run):
+            self.runs.append(self.once_in_a_pool())
+
+        task = self.task(lambda task: self.locks.once(self.key, job, round=YEAR))
+        self.assertEqual((self.deliver(task, retries=1)[0], self.runs), (True, [False]))
+
+    def test_eager_retry_runs_in_a_pool(self):
+        task = self.task(lambda task: self.once_in_a_pool(), autoretry_for=(OSError,))
+        self.assertEqual((task.apply().get(), len(self.runs), task.apply().get()), (True, 3, False))
 
     def test_retry_does_not_repeat_a_job_that_has_outlasted_its_task(self):
         begun, finish = threading.Event(), threading.Event()
@@ -273,7 +314,7 @@ class OnceTest(CeleryCase):
                 return pool.submit(in_context, self.locks.once, self.key, self.fail_twice, round=YEAR).result()
 
         def fail_contest(_):
-            during_contest.extend(_celery_retries.current_attempt()._unfinished())
+            during_contest.extend(_celery_retries.current_attempt(None)._unfinished())
             raise OSError
 
         during_contest = []

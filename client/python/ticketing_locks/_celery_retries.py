@@ -2,6 +2,9 @@
 
 A retry is a new message, which any worker may get, and it would find the round taken by its own first attempt. Celery
 copies the headers of a message to its retry. So a header lists the rounds whose job the task has left unfinished.
+
+A thread of a ThreadPoolExecutor cannot know for which task it works. So all running tasks hear of a job that fails
+there, and the one that is retried because of that very exception takes the round along.
 """
 
 from __future__ import annotations
@@ -24,14 +27,17 @@ class Attempt:
     def __init__(self, task: Any, in_own_thread: bool) -> None:
         self.in_own_thread = in_own_thread  # Otherwise the task may stop waiting for a job that goes on.
         self.has_ended = False
+        self.stray_failures: dict[str, BaseException] = {}  # by round key, of jobs in threads that know of no task
         self._request = task.request
+        self.task_id: str | None = self._request.id
         self.retries: int = self._request.retries or 0
+        self._inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
         is_redelivered = (self._request.delivery_info or {}).get("redelivered")
         self.may_have_crashed = bool(task.acks_late and is_redelivered)  # Other tasks are redelivered only unstarted.
 
     def unfinished_round(self, schedule: Schedule) -> datetime | None:
         """Returns the start of the round in which an earlier attempt has begun this job."""
-        for key in self._unfinished() if self.retries else []:
+        for key in sorted(set(self._inherited).intersection(self._unfinished())):
             name, _, time = key.rpartition("@")
             start = datetime.strptime(time, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
             if name == schedule.name and (schedule.scheduled_millis is None or start == schedule.round_start(0)):
@@ -44,6 +50,19 @@ class Attempt:
             keys.append(round_key)
         self._request.headers = {**(self._request.headers or {}), _UNFINISHED: keys}
 
+    def add_stray_rounds(self, headers: dict[str, Any]) -> None:
+        """Adds to the headers of a retry the rounds whose job has raised the exception that this thread handles."""
+        causes = set()
+        error = sys.exc_info()[1]
+        while error is not None and id(error) not in causes:
+            causes.add(id(error))
+            error = error.__context__
+        for key, failure in self.stray_failures.copy().items():
+            if id(failure) in causes:
+                headers[_UNFINISHED] = [*headers.get(_UNFINISHED, []), key]
+                for attempt in _running.copy():
+                    attempt.stray_failures.pop(key, None)
+
     def has_sent_retry(self, error: BaseException) -> bool:
         return isinstance(error, sys.modules["celery.exceptions"].Retry)
 
@@ -54,6 +73,7 @@ class Attempt:
 # The attempts under way, innermost last. Unlike Celery's own stack of tasks, a context is passed to the threads of
 # asgiref's async_to_sync and of asyncio.to_thread.
 _attempts: ContextVar[tuple[Attempt, ...]] = ContextVar("ticketing_celery_attempts", default=())
+_running: set[Attempt] = set()  # in all threads
 
 
 def follow_tasks() -> None:
@@ -61,32 +81,65 @@ def follow_tasks() -> None:
     if signals := sys.modules.get("celery.signals"):
         signals.task_prerun.connect(_note_begin)
         signals.task_postrun.connect(_note_end)
+        signals.before_task_publish.connect(_note_message)
+        signals.task_retry.connect(_note_retry)
 
 
 def _note_begin(task: Any, **_: object) -> None:
-    _attempts.set((*_attempts.get(), Attempt(task, in_own_thread=False)))
+    attempt = Attempt(task, in_own_thread=False)
+    _attempts.set((*_attempts.get(), attempt))
+    _running.add(attempt)
 
 
-def _note_end(**_: object) -> None:
+def _note_end(state: str | None = None, **_: object) -> None:
     if attempts := _attempts.get():
-        attempts[-1].has_ended = True  # A coroutine that the task has started keeps its copy of the context.
+        attempt = attempts[-1]
+        attempt.has_ended = True  # A coroutine that the task has started keeps its copy of the context.
+        _running.discard(attempt)
         _attempts.set(attempts[:-1])
+        for key in attempt.stray_failures.copy() if state == "RETRY" else []:
+            warn_of_lost_retry(key)
 
 
-def current_attempt() -> Attempt | None:
-    """Returns the attempt that this thread runs, or works for. It does not import Celery."""
+def _note_message(headers: dict[str, Any], **_: object) -> None:
+    if (attempts := _attempts.get()) and headers.get("id") == attempts[-1].task_id:
+        attempts[-1].add_stray_rounds(headers)
+
+
+def _note_retry(request: Any, reason: Any, **_: object) -> None:
+    """An eager retry is no message. Celery calls its signature after this signal."""
+    if (attempts := _attempts.get()) and request.is_eager and reason.sig:
+        headers = reason.sig.options["headers"] = dict(reason.sig.options.get("headers") or {})
+        attempts[-1].add_stray_rounds(headers)
+
+
+def current_attempt(schedule: Schedule) -> Attempt | None:
+    """Returns the attempt that this thread runs or works for, or else one that is to finish this job."""
     state = sys.modules.get("celery._state")
     if (task := state.get_current_worker_task() if state else None) is not None:
         return Attempt(task, in_own_thread=True)
     attempts = _attempts.get()
-    return attempts[-1] if attempts and not attempts[-1].has_ended else None
+    if attempts and not attempts[-1].has_ended:
+        return attempts[-1]
+    return next((attempt for attempt in _running.copy() if attempt.unfinished_round(schedule)), None)
 
 
-def warn_of_lost_retry(name: str) -> None:
-    """Hears that a job has failed outside any running task, and keeps its round."""
+def note_stray_failure(round_key: str, error: BaseException) -> None:
+    """Hears that a job has failed in a thread that knows of no task, and keeps its round."""
+    running = _running.copy()
+    for attempt in running:
+        attempt.stray_failures[round_key] = error
+    if not running:
+        warn_of_lost_retry(round_key)
+
+
+def warn_of_lost_retry(round_key: str) -> None:
     if "celery.worker.worker" in sys.modules:
         log(
             logging.WARNING,
-            f"the job {name} has failed in a thread that belongs to no running Celery task, so a retry in this round "
-            "will skip it: call once() in the task's own thread, or pass release_on_failure=True",
+            f"the job {round_key} has failed outside the thread of a Celery task, and a retry will skip it: call "
+            "retry() while you handle the job's exception, or pass release_on_failure=True",
         )
+
+
+follow_tasks()  # A task that makes the first client has begun by then.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
-from ._celery_retries import current_attempt, warn_of_lost_retry
+from ._celery_retries import current_attempt, note_stray_failure, warn_of_lost_retry
 from ._claim import FOREVER
 from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
@@ -57,7 +57,7 @@ class OnceCall:
         self._locks = locks
         self._schedule = schedule
         self._began = clock()
-        self._attempt = current_attempt()
+        self._attempt = current_attempt(schedule)
         unfinished = self._attempt.unfinished_round(schedule) if self._attempt else None
         self._resumes = unfinished is not None  # The round belongs to this Celery task, which is being retried.
         self._start = unfinished or schedule.round_start(_wall_millis())
@@ -180,7 +180,9 @@ class OnceCall:
         except BaseException as error:
             if attempt and (self._resumes or attempt.has_sent_retry(error)):
                 self._keeps_round = True
-            is_unfinished = self._keeps_round
+            if self._keeps_round and not attempt:
+                note_stray_failure(self._key, error)
+            is_unfinished = self._keeps_round and attempt is not None
             raise
         finally:
             if is_unfinished:
@@ -193,7 +195,7 @@ class OnceCall:
         if self._attempt and not self._attempt.has_ended:
             self._attempt.set_unfinished(self._key, True)
         else:
-            warn_of_lost_retry(self._schedule.name)
+            warn_of_lost_retry(self._key)
 
     def _begin_job(self) -> Run:
         round_lock = self._held[0]
