@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -160,8 +161,9 @@ func lossNodes(survey *succession.Survey) (nodes []LossNode) {
 		}
 		nodes = append(nodes, node)
 	}
-	slices.SortFunc(nodes, func(a, b LossNode) int {
-		return cmp.Or(a.Seat-b.Seat, strings.Compare(a.PeerAddr, b.PeerAddr))
+	sort.Slice(nodes, func(i, j int) bool {
+		a, b := nodes[i], nodes[j]
+		return cmp.Or(a.Seat-b.Seat, strings.Compare(a.PeerAddr, b.PeerAddr)) < 0
 	})
 	return nodes
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"sort"
 	"time"
 
 	"ticketing.internal/raft"
@@ -44,7 +45,10 @@ func (m *Node) Describe(s *engine.Status) {
 	if m.leads() {
 		s.FailuresTolerated = new(m.replica.raft.FailuresTolerated())
 	}
-	slices.SortFunc(s.Members, func(a, b engine.StatusMember) int { return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) })
+	sort.Slice(s.Members, func(i, j int) bool {
+		a, b := s.Members[i], s.Members[j]
+		return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) < 0
+	})
 	if r := registry.Replacement; r != nil {
 		s.Replacement = &engine.StatusReplacement{Seat: int(r.Seat), NodeID: uint32(r.Newcomer.NodeID), Phase: phaseName(r)}
 		s.Replacement.Restart = registry.IsRestart()

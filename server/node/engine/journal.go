@@ -1,9 +1,8 @@
 package engine
 
 import (
-	"cmp"
 	"encoding/binary"
-	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -110,7 +109,7 @@ func (j *journal) read(q EventsQuery) EventsPage {
 			entries = append(entries, e)
 		}
 	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(b.id, a.id) })
+	sort.Slice(entries, func(i, j int) bool { return entries[i].id > entries[j].id })
 	page.More = len(entries) > q.Limit
 	for i := range min(len(entries), q.Limit) {
 		page.Events = append(page.Events, entries[i].event(q.Grants))

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -123,7 +124,7 @@ func pollAll(ctx context.Context, feeds []*eventFeed) (events []nodeEvent, notes
 			problems = append(problems, f.err)
 		}
 	}
-	slices.SortStableFunc(events, func(a, b nodeEvent) int { return a.Time.Compare(b.Time) })
+	sort.SliceStable(events, func(i, j int) bool { return events[i].Time.Before(events[j].Time) })
 	return events, notes, problems
 }
 

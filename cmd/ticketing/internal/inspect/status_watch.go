@@ -1,11 +1,10 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
-	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -96,7 +95,7 @@ func lastEvents(nodes []nodeReport) (g cli.Grid) {
 			lines = append(lines, line{n.status.Now.Sub(e.Time), text})
 		}
 	}
-	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.age, b.age) })
+	sort.SliceStable(lines, func(i, j int) bool { return lines[i].age < lines[j].age })
 	g.Add("AGO", "LAST EVENTS")
 	for _, l := range lines {
 		g.Add(cli.Roughly(l.age), l.text)
