@@ -197,6 +197,10 @@ var immutableTypes = map[string]bool{
 // stamps are the strings of package main that the linker sets.
 var stamps = map[string]bool{"version": true, "commit": true}
 
+// processState are the variables that must exist once in a process. fence.Check has no receiver that could remember
+// that it has warned.
+var processState = map[string]bool{"client/fence.warned": true}
+
 // ban forbids a function of another package, says what to use instead, and where it is allowed all the same.
 type ban struct {
 	pkg, name string // name "" forbids the import itself

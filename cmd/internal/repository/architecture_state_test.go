@@ -110,7 +110,7 @@ func checkGlobals(p *goPackage) (problems []string) {
 			for _, spec := range gen.Specs {
 				value := spec.(*ast.ValueSpec)
 				for _, name := range value.Names {
-					if name.Name == "_" || embedded(gen, value) {
+					if name.Name == "_" || embedded(gen, value) || processState[p.dir+"."+name.Name] {
 						continue
 					}
 					if what := p.judgeGlobal(name, value, written); what != "" {
