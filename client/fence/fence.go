@@ -6,7 +6,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"sync/atomic"
 )
 
 // ErrStale says that a grant with a higher token has been at work: the caller's lease has ended. Nothing may be
@@ -47,7 +49,8 @@ func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
 // Check raises the mark of key to token in the caller's transaction. The same token again is allowed: it is the same
 // grant. A lower one is ErrStale, and the transaction must be rolled back. Keys are compared as bytes. A token of 2^63
 // or more is an error, and so is a key of more than 255 bytes on MySQL: no server grants either.
-// On PostgreSQL, the marks in other schemas count too if the session may share data with them: see README.md.
+// On PostgreSQL, the marks in other schemas count too if the session may share data with them: see README.md. If
+// privileges are missing for the marks of a role that writes the same data, slog's default logger gets one warning.
 //
 // If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is
 // the database's, and the transaction must be rolled back too. A concurrent transaction with the same key can cause a
@@ -125,8 +128,20 @@ func raiseInPostgres(exec execFunc, key string, token int64) (accepted bool, err
 		return false, err
 	}
 	rows, err := exec(postgresAccepted)
+	if rows > 1 && !warned.Swap(true) {
+		slog.Warn(unfencedWarning)
+	}
 	return rows > 0, err
 }
+
+// warned says that this process has logged unfencedWarning.
+var warned atomic.Bool
+
+const unfencedWarning = "ticketing: " +
+	"fencing does not protect the tables that this PostgreSQL role shares with another role. Each " +
+	"role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one " +
+	"ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and " +
+	"SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables"
 
 // raiseInMySQL reads the mark back. The count of rows cannot tell: by default it is 0 for the same token again, as for
 // a stale one, and with the connection's flag CLIENT_FOUND_ROWS it is 1 for both.

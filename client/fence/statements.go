@@ -33,40 +33,58 @@ const postgresPassParameters = `SELECT set_config('ticketing.key', $1, true),
 // caller's privileges, so the table of another owner counts only if that owner was given UPDATE on the session's own.
 // A copy without a primary key, as CREATE TABLE AS makes it, is no table of marks.
 //
-// The subquery after "home <>" finds a schema with data that the session may write. It prefers what the search_path
-// finds, and then any schema to the session's own. The system's tables, whose OIDs are below 16384, and those of
-// extensions are not data.
+// The first table of data that the session may write decides whether every schema counts. The order prefers what the
+// search_path finds, and then any schema to the session's own. The system's tables, whose OIDs are below 16384, and
+// those of extensions are not data. Asking for privileges is slow, so the search stops at the first writable table.
+// The privilege functions get OIDs, because with a name they fail if the session may not use the schema.
 const postgresRaiseAll = `DO $$ DECLARE
 	ours oid := to_regclass('ticketing_fence');
 	home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-	fence regclass;
+	tables oid[] := ARRAY(SELECT oid FROM pg_class
+		WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
+			AND (relpersistence <> 't' OR relnamespace = home)
+			AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
+				WHERE refclassid = CAST('pg_extension' AS regclass))
+		ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home);
+	first_writable oid := (SELECT id FROM unnest(tables) AS id
+		WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
+	every_schema boolean := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
+	fence record;
+	owners_left_out oid[];
 	raised integer := 0;
 BEGIN
-	FOR fence IN SELECT oid FROM pg_class WHERE relname = 'ticketing_fence'
-		AND (oid = ours OR relpersistence <> 't' AND relhasindex
-			AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+	FOR fence IN SELECT CAST(oid AS regclass) AS name, relowner, oid = ours
+			OR has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
 			AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-			AND has_table_privilege(relowner, ours, 'UPDATE')
-			AND home <> (SELECT relnamespace FROM pg_class
-				WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
-					AND (relpersistence <> 't' OR relnamespace = home)
-					AND has_any_column_privilege(oid, 'INSERT, UPDATE')
-					AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
-						WHERE refclassid = CAST('pg_extension' AS regclass))
-				ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home LIMIT 1))
+			AND has_table_privilege(relowner, ours, 'UPDATE') AS usable
+		FROM pg_class WHERE relname = 'ticketing_fence'
+			AND (oid = ours OR every_schema AND relpersistence <> 't' AND relhasindex)
 		ORDER BY oid
 	LOOP
-		EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
-			'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
-			'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
-			'WHERE mark.token <= excluded.token');
-		GET DIAGNOSTICS raised = ROW_COUNT;
-		EXIT WHEN raised = 0;
+		IF fence.usable THEN
+			EXECUTE concat('INSERT INTO ', fence.name, ' AS mark (key, token) VALUES (',
+				'current_setting(''ticketing.key''), ',
+				'CAST(current_setting(''ticketing.token'') AS bigint)) ',
+				'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
+				'WHERE mark.token <= excluded.token');
+			GET DIAGNOSTICS raised = ROW_COUNT;
+			EXIT WHEN raised = 0;
+		ELSE
+			owners_left_out := owners_left_out || fence.relowner;
+		END IF;
 	END LOOP;
-	PERFORM set_config('ticketing.raised', CAST(raised AS text), true);
+	PERFORM set_config('ticketing.rows', CASE WHEN raised = 0 THEN '0'
+		WHEN owners_left_out IS NOT NULL AND EXISTS (
+			SELECT FROM unnest(tables) AS id, unnest(owners_left_out) AS other
+			WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
+				AND has_any_column_privilege(other, id, 'INSERT, UPDATE')) THEN '2'
+		ELSE '1' END, true);
 END $$`
 
-const postgresAccepted = `SELECT 1 WHERE current_setting('ticketing.raised') = '1'`
+// postgresAccepted returns no row for a stale token, and one for an accepted token. It returns two if the token is
+// accepted, but the table of a role that may write the same data was left out. A PgxTx can only count the rows. They
+// count down, so that other drivers need only read the first.
+const postgresAccepted = `SELECT generate_series(CAST(current_setting('ticketing.rows') AS integer), 1, -1)`
 
 const mysqlMaxKeyBytes = 255
 

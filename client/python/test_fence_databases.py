@@ -41,6 +41,25 @@ except fence.StaleToken:
     print("refused")
 """
 
+# Checks as the role north, first alone and then with data that the role south may write too. It commits nothing.
+TWO_ROLES = """
+import json, sys, psycopg
+from ticketing_locks import fence
+
+connection = psycopg.connect(**json.loads(sys.argv[1]))
+connection.execute("CREATE TABLE public.stock (n int)")
+for role in "south", "north":
+    connection.execute(f"RESET ROLE; CREATE ROLE {role}; CREATE SCHEMA AUTHORIZATION {role}")
+    connection.execute(f"SET ROLE {role}; SET search_path = {role}; {fence.schema('postgresql')}")
+connection.execute("RESET ROLE; DROP TABLE public.ticketing_fence; GRANT UPDATE ON public.stock TO north")
+connection.execute("SET ROLE north")
+fence.check(connection, "key", 41)
+print("shared", file=sys.stderr)
+connection.execute("RESET ROLE; GRANT UPDATE ON public.stock TO south; SET ROLE north")
+fence.check(connection, "key", 42)
+fence.check(connection, "key", 43)
+"""
+
 
 def setUpModule():
     script = PACKAGE.parent / "fence/start-databases"
@@ -82,6 +101,12 @@ class PsycopgTest(PostgresBehaviour, Case):
         with connection.transaction():
             fence.check(connection, self.key, 9)
         self.assertFalse(self.accepts(8))
+
+    def test_one_warning_if_roles_share_data_and_do_not_fence_each_other(self):
+        command = [sys.executable, "-c", TWO_ROLES, json.dumps(SERVERS["postgresql"])]
+        done = subprocess.run(command, env=self.environment(), timeout=PATIENCE, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertRegex(done.stderr, r"\Ashared\nfencing does not protect .*#several-tables\n\Z")
 
     def test_pipeline_mode_is_refused(self):
         with self.connection.pipeline(), self.assertRaisesRegex(RuntimeError, "pipeline mode"):

@@ -18,6 +18,12 @@ import (
 const schemaRole = "make-schema"
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 3 && os.Args[1] == checkRole {
+		if err := checkThreeTokens(os.Args[2]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	if len(os.Args) != 5 || os.Args[1] != schemaRole {
 		os.Exit(m.Run())
 	}

@@ -120,6 +120,7 @@ func postgresTables(t *testing.T, d *database, source string) {
 			expect(t, "back", second, first)
 		})
 	}
+	t.Run("warnings", func(t *testing.T) { postgresWarnings(t, source, reset) })
 
 	reset(t, `CREATE TABLE stock (n int); CREATE SCHEMA "So uth"`)
 	north := connect(t, "search_path=north,public", schema)

@@ -24,34 +24,48 @@ exports.POSTGRES_PASS_PARAMETERS = `SELECT set_config('ticketing.key', $1, true)
 exports.POSTGRES_RAISE_ALL = `DO $$ DECLARE
     ours oid := to_regclass('ticketing_fence');
     home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-    fence regclass;
+    tables oid[] := ARRAY(SELECT oid FROM pg_class
+        WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
+            AND (relpersistence <> 't' OR relnamespace = home)
+            AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
+                WHERE refclassid = CAST('pg_extension' AS regclass))
+        ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home);
+    first_writable oid := (SELECT id FROM unnest(tables) AS id
+        WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
+    every_schema boolean := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
+    fence record;
+    owners_left_out oid[];
     raised integer := 0;
 BEGIN
-    FOR fence IN SELECT oid FROM pg_class WHERE relname = 'ticketing_fence'
-        AND (oid = ours OR relpersistence <> 't' AND relhasindex
-            AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+    FOR fence IN SELECT CAST(oid AS regclass) AS name, relowner, oid = ours
+            OR has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
             AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-            AND has_table_privilege(relowner, ours, 'UPDATE')
-            AND home <> (SELECT relnamespace FROM pg_class
-                WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
-                    AND (relpersistence <> 't' OR relnamespace = home)
-                    AND has_any_column_privilege(oid, 'INSERT, UPDATE')
-                    AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
-                        WHERE refclassid = CAST('pg_extension' AS regclass))
-                ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home LIMIT 1))
+            AND has_table_privilege(relowner, ours, 'UPDATE') AS usable
+        FROM pg_class WHERE relname = 'ticketing_fence'
+            AND (oid = ours OR every_schema AND relpersistence <> 't' AND relhasindex)
         ORDER BY oid
     LOOP
-        EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
-            'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
-            'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
-            'WHERE mark.token <= excluded.token');
-        GET DIAGNOSTICS raised = ROW_COUNT;
-        EXIT WHEN raised = 0;
+        IF fence.usable THEN
+            EXECUTE concat('INSERT INTO ', fence.name, ' AS mark (key, token) VALUES (',
+                'current_setting(''ticketing.key''), ',
+                'CAST(current_setting(''ticketing.token'') AS bigint)) ',
+                'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
+                'WHERE mark.token <= excluded.token');
+            GET DIAGNOSTICS raised = ROW_COUNT;
+            EXIT WHEN raised = 0;
+        ELSE
+            owners_left_out := owners_left_out || fence.relowner;
+        END IF;
     END LOOP;
-    PERFORM set_config('ticketing.raised', CAST(raised AS text), true);
+    PERFORM set_config('ticketing.rows', CASE WHEN raised = 0 THEN '0'
+        WHEN owners_left_out IS NOT NULL AND EXISTS (
+            SELECT FROM unnest(tables) AS id, unnest(owners_left_out) AS other
+            WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
+                AND has_any_column_privilege(other, id, 'INSERT, UPDATE')) THEN '2'
+        ELSE '1' END, true);
 END $$`
 
-exports.POSTGRES_ACCEPTED = "SELECT 1 WHERE current_setting('ticketing.raised') = '1'"
+exports.POSTGRES_ACCEPTED = "SELECT generate_series(CAST(current_setting('ticketing.rows') AS integer), 1, -1)"
 
 exports.MYSQL_SCHEMA = `CREATE TABLE IF NOT EXISTS ticketing_fence (
     lock_key  VARBINARY(255) PRIMARY KEY,

@@ -15,6 +15,13 @@ const NO_ACTIVE_TRANSACTION = '25P01'
 const IN_TRANSACTION = 1
 const AUTOCOMMIT = 2
 
+const UNFENCED = 'ticketing: ' +
+  'fencing does not protect the tables that this PostgreSQL role shares with another role. Each ' +
+  'role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one ' +
+  "ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and " +
+  "SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables"
+let warned = false
+
 /** @typedef {{ query(...args: unknown[]): Promise<any>, info?: { status?: number } }} Connection */
 
 class StaleToken extends LockError {
@@ -84,7 +91,12 @@ async function raiseInPostgres(client, key, token) {
   // Either the token is stale, or the database has several tables of marks.
   await client.query(sql.POSTGRES_PASS_PARAMETERS, parameters)
   await client.query(sql.POSTGRES_RAISE_ALL)
-  return (await client.query(sql.POSTGRES_ACCEPTED)).rowCount > 0
+  const { rowCount } = await client.query(sql.POSTGRES_ACCEPTED)
+  if (rowCount > 1 && !warned) {
+    warned = true
+    process.emitWarning(UNFENCED)
+  }
+  return rowCount > 0
 }
 
 /**

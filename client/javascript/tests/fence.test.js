@@ -148,6 +148,27 @@ describe('on real databases', long, () => {
     assert(await accepts(connection, key, 43n))
   })
 
+  test('one warning if roles share data and do not fence each other', async t => {
+    const connection = await open(t, 'postgresql')
+    const { mock: warnings } = t.mock.method(process, 'emitWarning', () => {})
+    await connection.query('BEGIN') // It is never committed, so the other tests do not see these roles.
+    await connection.query('DROP SCHEMA IF EXISTS other CASCADE; DROP TABLE ticketing_fence')
+    await connection.query('CREATE TABLE stock (n int)')
+    for (const role of ['south', 'north']) {
+      await connection.query(`RESET ROLE; CREATE ROLE ${role}; CREATE SCHEMA AUTHORIZATION ${role};
+        SET ROLE ${role}; ${fence.schema('postgresql')}`)
+    }
+    await connection.query('RESET ROLE; GRANT UPDATE ON stock TO north; SET ROLE north')
+    await fence.check(connection, 'key', 41n)
+    assert.equal(warnings.callCount(), 0)
+
+    await connection.query('RESET ROLE; GRANT UPDATE ON stock TO south; SET ROLE north')
+    await fence.check(connection, 'key', 42n)
+    await fence.check(connection, 'key', 43n)
+    assert.equal(warnings.callCount(), 1)
+    assert.match(warnings.calls[0].arguments[0], /^ticketing: fencing does not protect .*#several-tables$/)
+  })
+
   test('the driver mariadb works with any options, but not as a pool or with callbacks', async t => {
     const { port, password } = new URL(databases.mysqlUrl)
     const server = { host: '127.0.0.1', port, user: 'fence', password, database: 'fence' }

@@ -13,6 +13,9 @@ It imports no driver.
 
 from __future__ import annotations
 
+import logging
+import threading
+
 from . import _fence_statements as sql
 from ._errors import Error
 from ._fence_database import Database, dialect_named, open_database
@@ -27,6 +30,14 @@ _NO_TRANSACTION = (
     "Begin a transaction first, and then read, write and commit in it. In Django, call fence.check inside "
     "`with transaction.atomic():`."
 )
+
+_UNFENCED = (
+    "fencing does not protect the tables that this PostgreSQL role shares with another role. Each "
+    "role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one "
+    "ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and "
+    "SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables"
+)
+_first_warning = threading.Lock()  # The thread that warns takes it, and never releases it.
 
 
 class StaleToken(Error):
@@ -78,7 +89,10 @@ def _raise_in_postgres(database: Database, key: str, token: int) -> bool:
         return True
     database.execute(sql.POSTGRES_PASS_PARAMETERS, key, token)
     database.execute(sql.POSTGRES_RAISE_ALL)
-    return database.read_integer(sql.POSTGRES_ACCEPTED) is not None
+    rows = database.read_integer(sql.POSTGRES_ACCEPTED)  # The first row has the count of rows.
+    if rows == 2 and _first_warning.acquire(blocking=False):
+        logging.getLogger("ticketing_locks").warning(_UNFENCED)
+    return rows is not None
 
 
 def _raise_in_sqlite(database: Database, key: str, token: int) -> bool:

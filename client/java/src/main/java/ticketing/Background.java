@@ -129,7 +129,8 @@ final class Background {
         return !thread.isAlive();
     }
 
-    private static void write(System.Logger.Level level, String message) {
+    /** Logs on the caller's thread. */
+    static void write(System.Logger.Level level, String message) {
         try {
             System.getLogger("ticketing").log(level, Quoting.escape(message));
         } catch (RuntimeException | Error e) {

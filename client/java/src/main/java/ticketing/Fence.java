@@ -7,6 +7,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.HexFormat;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Lets a database reject a holder whose lease has expired. The database keeps a mark for each key, which is the highest
@@ -24,6 +25,13 @@ import java.util.Objects;
 public final class Fence {
     private static final int MYSQL_MAX_KEY_BYTES = 255;
 
+    private static final String UNFENCED =
+            "fencing does not protect the tables that this PostgreSQL role shares with another role. Each "
+            + "role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one "
+            + "ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and "
+            + "SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables";
+    private static final AtomicBoolean WARNED = new AtomicBoolean();
+
     // The statements equal those of client/fence/README.md, which explains them, and a test compares the two.
     private static final String READ_MARK_IN_MYSQL =
             "SELECT token FROM ticketing_fence WHERE lock_key = UNHEX(?) FOR UPDATE";
@@ -34,33 +42,48 @@ public final class Fence {
             DO $$ DECLARE
                 ours oid := to_regclass('ticketing_fence');
                 home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-                fence regclass;
+                tables oid[] := ARRAY(SELECT oid FROM pg_class
+                    WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
+                        AND (relpersistence <> 't' OR relnamespace = home)
+                        AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
+                            WHERE refclassid = CAST('pg_extension' AS regclass))
+                    ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home);
+                first_writable oid := (SELECT id FROM unnest(tables) AS id
+                    WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
+                every_schema boolean := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
+                fence record;
+                owners_left_out oid[];
                 raised integer := 0;
             BEGIN
-                FOR fence IN SELECT oid FROM pg_class WHERE relname = 'ticketing_fence'
-                    AND (oid = ours OR relpersistence <> 't' AND relhasindex
-                        AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+                FOR fence IN SELECT CAST(oid AS regclass) AS name, relowner, oid = ours
+                        OR has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
                         AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-                        AND has_table_privilege(relowner, ours, 'UPDATE')
-                        AND home <> (SELECT relnamespace FROM pg_class
-                            WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
-                                AND (relpersistence <> 't' OR relnamespace = home)
-                                AND has_any_column_privilege(oid, 'INSERT, UPDATE')
-                                AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
-                                    WHERE refclassid = CAST('pg_extension' AS regclass))
-                            ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home LIMIT 1))
+                        AND has_table_privilege(relowner, ours, 'UPDATE') AS usable
+                    FROM pg_class WHERE relname = 'ticketing_fence'
+                        AND (oid = ours OR every_schema AND relpersistence <> 't' AND relhasindex)
                     ORDER BY oid
                 LOOP
-                    EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
-                        'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
-                        'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
-                        'WHERE mark.token <= excluded.token');
-                    GET DIAGNOSTICS raised = ROW_COUNT;
-                    EXIT WHEN raised = 0;
+                    IF fence.usable THEN
+                        EXECUTE concat('INSERT INTO ', fence.name, ' AS mark (key, token) VALUES (',
+                            'current_setting(''ticketing.key''), ',
+                            'CAST(current_setting(''ticketing.token'') AS bigint)) ',
+                            'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
+                            'WHERE mark.token <= excluded.token');
+                        GET DIAGNOSTICS raised = ROW_COUNT;
+                        EXIT WHEN raised = 0;
+                    ELSE
+                        owners_left_out := owners_left_out || fence.relowner;
+                    END IF;
                 END LOOP;
-                PERFORM set_config('ticketing.raised', CAST(raised AS text), true);
+                PERFORM set_config('ticketing.rows', CASE WHEN raised = 0 THEN '0'
+                    WHEN owners_left_out IS NOT NULL AND EXISTS (
+                        SELECT FROM unnest(tables) AS id, unnest(owners_left_out) AS other
+                        WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
+                            AND has_any_column_privilege(other, id, 'INSERT, UPDATE')) THEN '2'
+                    ELSE '1' END, true);
             END $$""";
-    private static final String POSTGRES_ACCEPTED = "SELECT 1 WHERE current_setting('ticketing.raised') = '1'";
+    private static final String POSTGRES_ACCEPTED =
+            "SELECT generate_series(CAST(current_setting('ticketing.rows') AS integer), 1, -1)";
 
     /** A kind of database. */
     public enum Dialect {
@@ -202,7 +225,14 @@ public final class Fence {
         try (PreparedStatement raiseAll = connection.prepareStatement(POSTGRES_RAISE_ALL);
                 PreparedStatement accepted = connection.prepareStatement(POSTGRES_ACCEPTED)) {
             raiseAll.execute();
-            return accepted.executeQuery().next();
+            ResultSet rows = accepted.executeQuery();
+            if (!rows.next()) {
+                return false;
+            }
+            if (rows.next() && !WARNED.getAndSet(true)) {
+                Background.write(System.Logger.Level.WARNING, UNFENCED);
+            }
+            return true;
         }
     }
 

@@ -20,6 +20,8 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.logging.Level;
+import java.util.logging.LogRecord;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Test;
@@ -115,6 +117,28 @@ class FenceTest {
             connection.commit();
             assertFalse(accepts(connection, key, 41));
             assertTrue(accepts(connection, key, 43));
+        }
+    }
+
+    @Test
+    void oneWarningIfRolesShareDataAndDoNotFenceEachOther() throws Exception {
+        try (Connection connection = open(Driver.POSTGRESQL); var statement = connection.createStatement();
+                var log = new LogRecords()) { // Nothing is committed, so the other tests do not see these roles.
+            statement.execute("DROP SCHEMA IF EXISTS other CASCADE; DROP TABLE ticketing_fence");
+            statement.execute("CREATE TABLE stock (n int)");
+            for (String role : List.of("south", "north")) {
+                statement.execute("RESET ROLE; CREATE ROLE %s; CREATE SCHEMA AUTHORIZATION %<s; SET ROLE %<s; %s"
+                        .formatted(role, Fence.schema(Fence.Dialect.POSTGRESQL)));
+            }
+            statement.execute("RESET ROLE; GRANT UPDATE ON stock TO north; SET ROLE north");
+            Fence.check(connection, key, 41);
+            assertEquals(List.of(), log.records);
+
+            statement.execute("RESET ROLE; GRANT UPDATE ON stock TO south; SET ROLE north");
+            Fence.check(connection, key, 42);
+            Fence.check(connection, key, 43);
+            assertEquals(List.of(Level.WARNING), log.records.stream().map(LogRecord::getLevel).toList());
+            assertTrue(log.records.get(0).getMessage().endsWith("#several-tables"));
         }
     }
 
