@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -161,9 +160,8 @@ func lossNodes(survey *succession.Survey) (nodes []LossNode) {
 		}
 		nodes = append(nodes, node)
 	}
-	sort.Slice(nodes, func(i, j int) bool {
-		a, b := nodes[i], nodes[j]
-		return cmp.Or(a.Seat-b.Seat, strings.Compare(a.PeerAddr, b.PeerAddr)) < 0
+	slices.SortFunc(nodes, func(a, b LossNode) int {
+		return cmp.Or(a.Seat-b.Seat, strings.Compare(a.PeerAddr, b.PeerAddr))
 	})
 	return nodes
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
-	"sort"
 	"time"
 
 	"ticketing.internal/raft"
@@ -45,10 +44,7 @@ func (m *Node) Describe(s *engine.Status) {
 	if m.leads() {
 		s.FailuresTolerated = new(m.replica.raft.FailuresTolerated())
 	}
-	sort.Slice(s.Members, func(i, j int) bool {
-		a, b := s.Members[i], s.Members[j]
-		return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) < 0
-	})
+	slices.SortFunc(s.Members, func(a, b engine.StatusMember) int { return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) })
 	if r := registry.Replacement; r != nil {
 		s.Replacement = &engine.StatusReplacement{Seat: int(r.Seat), NodeID: uint32(r.Newcomer.NodeID), Phase: phaseName(r)}
 		s.Replacement.Restart = registry.IsRestart()

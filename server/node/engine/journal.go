@@ -1,8 +1,9 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/binary"
-	"sort"
+	"slices"
 	"sync"
 	"time"
 
@@ -109,7 +110,7 @@ func (j *journal) read(q EventsQuery) EventsPage {
 			entries = append(entries, e)
 		}
 	}
-	sort.Slice(entries, func(i, j int) bool { return entries[i].id > entries[j].id })
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(b.id, a.id) })
 	page.More = len(entries) > q.Limit
 	for i := range min(len(entries), q.Limit) {
 		page.Events = append(page.Events, entries[i].event(q.Grants))

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sort"
 	"time"
 )
 
@@ -51,12 +50,9 @@ func (w *wrongReleases) report(now int64, e *Engine) {
 		return
 	}
 	w.reportAt = now + wrongReportPause
-	sources := slices.Collect(maps.Keys(w.from))
-	sort.Slice(sources, func(i, j int) bool {
-		a, b := w.from[sources[i]], w.from[sources[j]]
-		return cmp.Or(cmp.Compare(b.releases, a.releases), cmp.Compare(b.recalls, a.recalls), sources[i].Compare(sources[j])) < 0
-	})
-	for _, from := range sources {
+	for _, from := range slices.SortedFunc(maps.Keys(w.from), func(a, b netip.Addr) int {
+		return cmp.Or(cmp.Compare(w.from[b].releases, w.from[a].releases), cmp.Compare(w.from[b].recalls, w.from[a].recalls), a.Compare(b))
+	}) {
 		c, source, level := w.from[from], "other addresses", slog.LevelInfo
 		if from.IsValid() {
 			source = from.String()

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -124,7 +123,7 @@ func pollAll(ctx context.Context, feeds []*eventFeed) (events []nodeEvent, notes
 			problems = append(problems, f.err)
 		}
 	}
-	sort.SliceStable(events, func(i, j int) bool { return events[i].Time.Before(events[j].Time) })
+	slices.SortStableFunc(events, func(a, b nodeEvent) int { return a.Time.Compare(b.Time) })
 	return events, notes, problems
 }
 

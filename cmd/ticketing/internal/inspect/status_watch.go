@@ -1,10 +1,11 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -95,7 +96,7 @@ func lastEvents(nodes []nodeReport) (g cli.Grid) {
 			lines = append(lines, line{n.status.Now.Sub(e.Time), text})
 		}
 	}
-	sort.SliceStable(lines, func(i, j int) bool { return lines[i].age < lines[j].age })
+	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.age, b.age) })
 	g.Add("AGO", "LAST EVENTS")
 	for _, l := range lines {
 		g.Add(cli.Roughly(l.age), l.text)
