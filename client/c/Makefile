@@ -101,7 +101,7 @@ example: example.c libticketing.a
 test: libticketing.a test.c test.cpp
 	$(CC) $(CFLAGS) -o run-test test.c libticketing.a
 	./run-test
-	$(CXX) $(CXXFLAGS) -std=c++11 -Wpedantic -pthread -o run-test test.cpp libticketing.a
+	$(CXX) $(CXXFLAGS) -std=c++11 -Wpedantic -pthread -fPIC -o run-test test.cpp libticketing.a
 	./run-test
 	$(CXX) $(CXXFLAGS) -std=c++11 -Wpedantic -fsyntax-only ticketing.c
 

@@ -64,16 +64,26 @@ static void the_destructor_of_the_client_ends_its_locks() {
     CHECK(lock.left() == seconds(0));
 }
 
+#ifdef __GLIBC__
+static const bool notices_exit = true;
+#else
+static const bool notices_exit = false;
+#endif
+
 // Its destructor runs after those of the clients, and stands for a thread that still works, or for a flush of stdio.
 static struct LateWork {
     std::vector<Lock> locks;
     ticketing_lock *lock_from_c = nullptr;
-    bool was_told = false;
+    std::atomic<bool> is_working{false};
+    std::thread worker;
 
     ~LateWork() {
-        for (const Lock &lock : locks) CHECK(lock.left() > seconds(0));
-        CHECK(was_told && ticketing_left(lock_from_c) == 0);
-        CHECK((ticketing_release(lock_from_c) == TICKETING_RELEASED) == ticketing_detail::in_executable);
+        worker.join();
+        for (Lock &lock : locks) {
+            CHECK(lock.left() == seconds(0));
+            lock.release(); // It throws if the lock was released before.
+        }
+        CHECK(ticketing_release(lock_from_c) == TICKETING_RELEASED || !notices_exit);
     }
 } late_work;
 
@@ -89,7 +99,9 @@ static struct LateRequests {
         successor.join();
         { Lock again = static_locks.lock("j", seconds(0)); }
         CHECK(!ticketing_end_lease(static_locks.get(), "j"));
-        CHECK(ticketing_end_lease(static_locks.get(), "k") == ticketing_detail::in_executable);
+        { Lock of_another_client = Locks(ticketing_open_memory()).lock("m", seconds(0)); }
+        CHECK(!ticketing_end_lease(static_locks.get(), "m"));
+        CHECK(ticketing_end_lease(static_locks.get(), "k") || !notices_exit);
     }
 } late_requests;
 
@@ -100,9 +112,17 @@ static void take_locks_for_the_exit() {
 
     static Locks used_from_c(ticketing_open_memory());
     late_work.lock_from_c = ticketing_ask(used_from_c.get(), "i", 0, 200);
-    ticketing_on_end(late_work.lock_from_c, [](void *) { late_work.was_told = true; }, nullptr);
+
+    late_work.worker = std::thread([] {
+        Lock lead = static_locks.lead("n", forever);
+        late_work.is_working = true;
+        lead.on_end([] { late_work.is_working = false; });
+        while (late_work.is_working) usleep(1000);
+    });
+    while (!late_work.is_working) usleep(1000);
 
     static Lock asked_for_again = static_locks.lock("j", seconds(0));
+    static Lock asked_for_by_another_client = static_locks.lock("m", seconds(0));
     static Lock kept = static_locks.lock("k", seconds(0));
     kept.on_end([] { CHECK(!"a destroyed Lock calls back"); });
     late_requests.lead.reset(new Lock(static_locks.lead("l", forever)));

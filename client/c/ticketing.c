@@ -392,6 +392,7 @@ struct ticketing {
     pthread_cond_t changed; /* for the transport's own waits */
     size_t references;      /* one until ticketing_close returns, and one for each lock or call that needs it */
     bool closed;
+    bool closed_at_exit; /* The program sees it as closed, but its locks stay held until the process has ended. */
 
     const struct transport *transport; /* NULL before the first request, and after ticketing_close */
     void *state;                       /* belongs to the transport */
@@ -402,7 +403,6 @@ struct ticketing {
     uint64_t last_id;
     ticketing_lock *locks[LOCK_BUCKETS]; /* all that are not freed yet, by ID */
     bool has_garbage;                    /* A detached lock has ended. */
-    bool has_kept;                       /* It may have a lock that is `kept`. */
 
     /* A thread that waits for a lock sleeps on the channel that the lock's ID selects. The channels belong to the
      * client, so that they can be signalled after the mutex is unlocked, when the lock may be freed already. */
@@ -474,6 +474,15 @@ INTERNAL void unregister_client(ticketing *);
 /* Has the servers release the locks of all clients, or of those that use TLS, when this process has ended. */
 INTERNAL void release_all_at_exit(bool only_over_tls);
 
+/* Says that a lock was kept, or a client closed at exit. It comes before the search for a request that waits. */
+INTERNAL void note_kept_locks(void);
+
+/* Reports whether a request of any client waits for this key. */
+INTERNAL bool is_awaited(const struct terms *);
+
+/* Releases the locks with this key that only an exit has kept, in all clients. */
+INTERNAL void release_kept(const struct terms *);
+
 /* Locks a mutex unless that takes 0.2 s. The thread that calls exit may hold it, if it is in a signal handler. */
 INTERNAL bool lock_at_exit(pthread_mutex_t *);
 
@@ -501,8 +510,8 @@ INTERNAL void refuse_for_problem(ticketing_lock *);
 INTERNAL void tell_end(ticketing_lock *);
 INTERNAL void forget_callbacks(ticketing_lock *);
 
-/* Reports whether two locks exclude each other. */
-INTERNAL bool have_same_key(const ticketing_lock *, const ticketing_lock *);
+/* Reports whether a lock and a request with these terms exclude each other. */
+INTERNAL bool has_key(const ticketing_lock *, const struct terms *);
 
 /* Asks for the release of a lock that was granted, once. */
 INTERNAL void give_back(ticketing_lock *, double now);
@@ -616,7 +625,7 @@ static bool open_chosen_transport(ticketing *client, char *const *environment) {
 
 INTERNAL bool start_transport(ticketing *client) {
     if (is_inherited(client)) return note_problem(client, true, "a forked process needs a ticketing_open of its own");
-    if (client->closed) return note_problem(client, false, "ticketing_close was called");
+    if (client->closed || client->closed_at_exit) return note_problem(client, false, "ticketing_close was called");
     if (client->transport) return true;
     if (client->bad_option) return note_problem(client, true, "%s", client->bad_option);
     if (client->in_memory) return open_memory(client);
@@ -784,7 +793,7 @@ double ticketing_left(ticketing_lock *lock) {
     double left = 0;
     if (lock->token && is_inherited(lock->client))
         tell_end(lock);
-    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing && !lock->kept)
+    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing && !lock->client->closed_at_exit)
         left = lock->end - read_clock();
     leave(lock->client, cancel_state);
     return max_of(left, 0);
@@ -819,7 +828,8 @@ void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argu
         add_callback(lock, call, argument);
     else
         forget_callbacks(lock);
-    if (lock->token && (lock->client->closed || current_outcome(lock) != TICKETING_GRANTED)) tell_end(lock);
+    bool is_closed = lock->client->closed || lock->client->closed_at_exit;
+    if (lock->token && (is_closed || current_outcome(lock) != TICKETING_GRANTED)) tell_end(lock);
     leave(lock->client, cancel_state);
 }
 
@@ -840,7 +850,7 @@ static bool is_held_by_own_client(const ticketing_lock *lock) {
     for (int searched = 0; searched < MAX_SEARCHED; searched++) {
         other = next_lock(client, other);
         if (!other) break;
-        if (have_same_key(other, lock) && other->id < lock->id && is_held(other)) return true;
+        if (has_key(other, &lock->terms) && other->id < lock->id && is_held(other)) return true;
     }
     return false;
 }
@@ -917,43 +927,44 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
     return (ticketing_outcome)outcome;
 }
 
-static bool is_awaited_by_own_client(const ticketing_lock *lock) {
-    const ticketing *client = lock->client;
-    for (const ticketing_lock *other = next_lock(client, NULL); other; other = next_lock(client, other)) {
-        if (other->outcome == WAITING && have_same_key(other, lock)) return true;
-    }
-    return false;
-}
-
 static bool needs_release(const ticketing_lock *lock) { return is_held(lock) && !lock->left_to_lease; }
 
 /* A later destructor may join a thread that waits for the key, so such a thread must get it. */
 void ticketing_free_at_exit(ticketing_lock *lock) {
     ticketing *client = lock->client;
+    struct terms terms = lock->terms; /* Once the lock is kept, another thread may free it. */
     int cancel_state = enter(client);
-    bool keeps = needs_release(lock) && !is_awaited_by_own_client(lock);
-    if (keeps) {
-        forget_callbacks(lock);
-        lock->kept = client->has_kept = true;
-    }
+    bool keeps = needs_release(lock);
+    forget_callbacks(lock);
+    lock->kept = keeps;
     leave(client, cancel_state);
-    if (!keeps) ticketing_free(lock);
+    if (!keeps) {
+        ticketing_free(lock);
+        return;
+    }
+    note_kept_locks();
+    if (is_awaited(&terms)) release_kept(&terms);
 }
 
 /* As after ticketing_close, the waits end, the holders are told to stop, and the program gets no later call. */
-void ticketing_close_at_exit(ticketing *client) {
+int ticketing_close_at_exit(ticketing *client) {
     int cancel_state = enter(client);
     bool keeps = false;
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-        if (needs_release(lock)) keeps = lock->kept = true;
+        if (needs_release(lock)) keeps = true;
     }
-    for (ticketing_lock *lock = next_lock(client, NULL); lock && keeps; lock = next_lock(client, lock)) {
-        withdraw(lock);
-        if (lock->token) tell_end(lock);
+    if (keeps) {
+        client->closed_at_exit = true;
         client->log = NULL;
+        note_kept_locks();
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            withdraw(lock);
+            if (lock->token) tell_end(lock);
+        }
     }
     leave(client, cancel_state);
     if (!keeps) ticketing_close(client);
+    return keeps;
 }
 
 /* ---- src/memory.c ---- */
@@ -1643,8 +1654,8 @@ INTERNAL void forget_callbacks(ticketing_lock *lock) {
     }
 }
 
-INTERNAL bool have_same_key(const ticketing_lock *a, const ticketing_lock *b) {
-    return a->terms.leads == b->terms.leads && strcmp(a->terms.key, b->terms.key) == 0;
+INTERNAL bool has_key(const ticketing_lock *lock, const struct terms *terms) {
+    return lock->terms.leads == terms->leads && strcmp(lock->terms.key, terms->key) == 0;
 }
 
 INTERNAL void give_back(ticketing_lock *lock, double now) {
@@ -2122,6 +2133,47 @@ INTERNAL void unregister_client(ticketing *client) {
     unlock_clients();
 }
 
+static bool has_kept_locks; /* Until an exit sets it, a request takes no mutex to look for them. */
+
+INTERNAL void note_kept_locks(void) { __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST); }
+
+INTERNAL bool is_awaited(const struct terms *terms) {
+    bool is_found = false;
+    lock_clients();
+    for (ticketing *client = all_clients; client; client = client->next) {
+        if (is_inherited(client)) continue;
+        int cancel_state = enter(client);
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            if (lock->outcome == WAITING && has_key(lock, terms)) is_found = true;
+        }
+        leave(client, cancel_state);
+    }
+    unlock_clients();
+    return is_found;
+}
+
+INTERNAL void release_kept(const struct terms *terms) {
+    if (!__atomic_load_n(&has_kept_locks, __ATOMIC_SEQ_CST)) return;
+    ticketing_lock *unowned = NULL;
+    lock_clients();
+    for (ticketing *client = all_clients; client; client = client->next) {
+        if (is_inherited(client)) continue;
+        int cancel_state = enter(client);
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            if (lock->left_to_lease || !has_key(lock, terms)) continue;
+            if (lock->kept && !unowned) {
+                lock->kept = false;
+                unowned = lock;
+            } else if (lock->kept || client->closed_at_exit) {
+                give_back(lock, read_clock()); /* The program may free it, so this thread cannot wait for it. */
+            }
+        }
+        leave(client, cancel_state);
+    }
+    unlock_clients();
+    ticketing_release(unowned);
+}
+
 INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {
     for (int attempt = 0; attempt < 200; attempt++) {
         if (pthread_mutex_trylock(mutex) == 0) return true;
@@ -2189,17 +2241,6 @@ static bool check_times(const struct terms *terms, char problem[MESSAGE_BYTES]) 
     return true;
 }
 
-/* Releases a lock with the same key that an exit has kept. It unlocks the mutex while it waits. */
-static void release_kept(ticketing *client, const ticketing_lock *request) {
-    ticketing_lock *lock = next_lock(client, NULL);
-    while (lock && !(lock->kept && have_same_key(lock, request))) lock = next_lock(client, lock);
-    if (!lock) return;
-    lock->kept = false;
-    pthread_mutex_unlock(&client->mutex);
-    ticketing_release(lock);
-    pthread_mutex_lock(&client->mutex);
-}
-
 INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const struct terms *terms, bool of_round) {
     ticketing_lock *lock = client ? (ticketing_lock *)calloc(1, sizeof *lock) : NULL;
     if (!lock) return NULL;
@@ -2211,10 +2252,10 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
     size_t longest = terms->leads ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES;
     bool valid = take_key(lock->terms.key, key, longest, problem) && check_times(terms, problem);
 
+    release_kept(&lock->terms);
     int cancel_state = enter(client);
     if (client->has_garbage) collect_garbage(client);
     client->references++;
-    if (client->has_kept && !is_inherited(client)) release_kept(client, lock);
     add_lock(client, lock);
     if (!valid)
         refuse_lock(lock, TICKETING_INVALID, problem);
@@ -2222,7 +2263,9 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
         refuse_for_problem(lock);
     else
         client->transport->ask(lock);
+    bool waits = lock->outcome == WAITING;
     leave(client, cancel_state);
+    if (waits) release_kept(&lock->terms); /* An exit may have kept a lock since the first search. */
     return lock;
 }
 

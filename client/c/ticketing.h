@@ -159,9 +159,10 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *);
 ticketing_outcome ticketing_free(ticketing_lock *);
 
 /* Only for the destructors of ticketing.hpp. They are ticketing_free and ticketing_close, except that a held lock is
- * released when the process has ended, or when its own client asks for the key. They do not take NULL. */
+ * released when the process has ended, or when it asks for that key again. The second returns whether the client stays
+ * allocated for that. They do not take NULL. */
 void ticketing_free_at_exit(ticketing_lock *);
-void ticketing_close_at_exit(ticketing *);
+int ticketing_close_at_exit(ticketing *);
 
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {

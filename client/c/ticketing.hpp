@@ -52,15 +52,30 @@ class Error : public std::runtime_error {
     Seconds left_;
 };
 
-// Notices an exit before it destroys the static objects.
+// Notices an exit before it destroys the static objects. All of this is hidden, because each library needs its own, and
+// because g++ would keep dlclose from unloading a library that exports such variables.
+#pragma GCC visibility push(hidden)
 namespace ticketing_detail {
 
 // In a shared library, static objects are also destroyed by dlclose, which no lock and no client may outlive.
-#if defined(__PIC__) && !defined(__PIE__)
-constexpr bool in_executable = false;
+#ifdef __linux__
+// These are declared here, because <sys/auxv.h> would define thousands of macros in the program.
+extern const char own_elf_header[] __asm__("__ehdr_start") __attribute__((weak, visibility("hidden")));
+unsigned long read_auxiliary_vector(unsigned long) noexcept __asm__("getauxval") __attribute__((visibility("default")));
+
+inline bool in_executable() noexcept {
+    const unsigned long program_headers = 3, page_size = 4096; // AT_PHDR, which is in the first page of the executable
+    return read_auxiliary_vector(program_headers) - reinterpret_cast<uintptr_t>(own_elf_header) < page_size;
+}
 #else
-constexpr bool in_executable = true;
+inline bool in_executable() noexcept { return false; }
 #endif
+
+// An exit, or a dlclose of this library, has begun.
+inline std::atomic<bool> &is_ending() noexcept {
+    static std::atomic<bool> flag{false};
+    return flag;
+}
 
 inline bool &this_thread_exits() noexcept {
     static thread_local bool flag = false;
@@ -77,18 +92,23 @@ inline bool watch_main_thread() noexcept {
     return true;
 }
 
-static const bool watches_main_thread = in_executable && watch_main_thread();
+static const bool watches_main_thread = in_executable() && watch_main_thread();
 
-// Tells its owner's destructor whether the exit is its cause. What a destructor makes and destroys again is not static.
-class Lifetime {
-  public:
-    bool ends_by_exit() const noexcept { return precedes_exit_ && this_thread_exits(); }
-
-  private:
-    bool precedes_exit_ = !this_thread_exits();
-};
+// Registers a handler that runs before the destructors of the static objects made so far, whichever thread exits.
+// Handlers cannot be removed, so their number is limited.
+inline void watch_end() noexcept {
+    const int max_handlers = 256;
+    static std::atomic<int> handlers{0};
+    if (handlers >= max_handlers) return;
+    handlers++;
+    std::atexit([] {
+        is_ending() = true;
+        this_thread_exits() = in_executable();
+    });
+}
 
 } // namespace ticketing_detail
+#pragma GCC visibility pop
 
 // A lock or lead that was granted. The destructor releases it, unless it was left to its lease. If an exit destroys it,
 // it is released when the process has ended, because files are yet to be flushed.
@@ -104,7 +124,7 @@ class Lock {
     Lock &operator=(const Lock &) = delete;
 
     ~Lock() {
-        if (lock_ && lifetime_.ends_by_exit()) ticketing_free_at_exit(lock_.release());
+        if (lock_ && precedes_exit_ && ticketing_detail::this_thread_exits()) ticketing_free_at_exit(lock_.release());
         lock_.reset(); // before the callbacks are destroyed
     }
 
@@ -167,13 +187,13 @@ class Lock {
     std::vector<std::unique_ptr<std::function<void()>>> callbacks_;
     std::shared_ptr<void> client_; // keeps the client open during an exit
     uint64_t token_ = 0;
-    ticketing_detail::Lifetime lifetime_;
+    bool precedes_exit_ = !ticketing_detail::this_thread_exits(); // What a destructor makes is not static.
 };
 
 // A client. Its destructor is ticketing_close. A Lock may outlive it, and has then ended.
 //
-// During an exit, other threads may still work and files are yet to be flushed. So a static Locks then leaves the
-// closing to the last Lock or job that uses it, or else to the end of the process.
+// During an exit, other threads may still work and files are yet to be flushed. So a static Locks then ends its waits
+// and tells its holders, but leaves the releases to the last Lock or job that uses it, or to the end of the process.
 class Locks {
   public:
     Locks() : Locks(ticketing_open()) {}
@@ -182,7 +202,7 @@ class Locks {
     // Takes over a client, such as that of ticketing_open_memory().
     explicit Locks(ticketing *client) : client_(client) {
         if (!client) throw std::bad_alloc();
-        client_.get_deleter().shared = std::make_shared<Owner>();
+        client_.get_deleter().shared.reset(new Owner); // With make_shared, g++ keeps dlclose from unloading a library.
     }
 
     // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel.
@@ -220,30 +240,23 @@ class Locks {
     }
 
   private:
-    // Closes the client that an exit has handed to it, when the last Lock or job lets go of it.
+    // Closes the client that the end of a shared library has handed to it, when the last Lock or job lets go of it.
     struct Owner {
         ticketing *client = nullptr;
         std::atomic<bool> has_exit_handler{false};
-        ticketing_detail::Lifetime lifetime;
-        bool keeps_locks = false;
-
-        ~Owner() {
-            if (keeps_locks)
-                ticketing_close_at_exit(client);
-            else
-                ticketing_close(client);
-        }
+        bool precedes_end = !ticketing_detail::this_thread_exits() && !ticketing_detail::is_ending();
+        ~Owner() { ticketing_close(client); }
     };
 
     struct Close {
         std::shared_ptr<Owner> shared;
 
         void operator()(ticketing *client) const noexcept {
-            if (shared) shared->keeps_locks = shared->lifetime.ends_by_exit();
-            if (shared && (shared->keeps_locks || is_exiting()))
-                shared->client = client;
-            else
+            bool exits = ticketing_detail::this_thread_exits();
+            if (!shared || !shared->precedes_end || !(exits || ticketing_detail::is_ending()))
                 ticketing_close(client);
+            else if (ticketing_close_at_exit(client) && !exits)
+                shared->client = client;
         }
     };
 
@@ -252,24 +265,10 @@ class Locks {
         std::exception_ptr failure;
     };
 
-    static std::atomic<bool> &is_exiting() noexcept {
-        static std::atomic<bool> flag{false};
-        return flag;
-    }
-
-    // A client registers a handler at its first request, so that the handler runs before the client's destructor.
-    // Handlers cannot be removed, so only the first clients get one.
+    // The first request registers a handler, which therefore runs before this client's destructor.
     std::shared_ptr<void> share() const noexcept {
-        const int max_handlers = 256;
-        static std::atomic<int> handlers{0};
         const std::shared_ptr<Owner> &owner = client_.get_deleter().shared;
-        if (owner && handlers < max_handlers && !owner->has_exit_handler.exchange(true)) {
-            handlers++;
-            std::atexit([] {
-                is_exiting() = true;
-                if (ticketing_detail::in_executable) ticketing_detail::this_thread_exits() = true;
-            });
-        }
+        if (owner && !owner->has_exit_handler.exchange(true)) ticketing_detail::watch_end();
         return owner;
     }
 

@@ -84,7 +84,7 @@ static bool open_chosen_transport(ticketing *client, char *const *environment) {
 
 INTERNAL bool start_transport(ticketing *client) {
     if (is_inherited(client)) return note_problem(client, true, "a forked process needs a ticketing_open of its own");
-    if (client->closed) return note_problem(client, false, "ticketing_close was called");
+    if (client->closed || client->closed_at_exit) return note_problem(client, false, "ticketing_close was called");
     if (client->transport) return true;
     if (client->bad_option) return note_problem(client, true, "%s", client->bad_option);
     if (client->in_memory) return open_memory(client);

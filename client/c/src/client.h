@@ -88,6 +88,7 @@ struct ticketing {
     pthread_cond_t changed; /* for the transport's own waits */
     size_t references;      /* one until ticketing_close returns, and one for each lock or call that needs it */
     bool closed;
+    bool closed_at_exit; /* The program sees it as closed, but its locks stay held until the process has ended. */
 
     const struct transport *transport; /* NULL before the first request, and after ticketing_close */
     void *state;                       /* belongs to the transport */
@@ -98,7 +99,6 @@ struct ticketing {
     uint64_t last_id;
     ticketing_lock *locks[LOCK_BUCKETS]; /* all that are not freed yet, by ID */
     bool has_garbage;                    /* A detached lock has ended. */
-    bool has_kept;                       /* It may have a lock that is `kept`. */
 
     /* A thread that waits for a lock sleeps on the channel that the lock's ID selects. The channels belong to the
      * client, so that they can be signalled after the mutex is unlocked, when the lock may be freed already. */
@@ -170,6 +170,15 @@ INTERNAL void unregister_client(ticketing *);
 /* Has the servers release the locks of all clients, or of those that use TLS, when this process has ended. */
 INTERNAL void release_all_at_exit(bool only_over_tls);
 
+/* Says that a lock was kept, or a client closed at exit. It comes before the search for a request that waits. */
+INTERNAL void note_kept_locks(void);
+
+/* Reports whether a request of any client waits for this key. */
+INTERNAL bool is_awaited(const struct terms *);
+
+/* Releases the locks with this key that only an exit has kept, in all clients. */
+INTERNAL void release_kept(const struct terms *);
+
 /* Locks a mutex unless that takes 0.2 s. The thread that calls exit may hold it, if it is in a signal handler. */
 INTERNAL bool lock_at_exit(pthread_mutex_t *);
 
@@ -197,8 +206,8 @@ INTERNAL void refuse_for_problem(ticketing_lock *);
 INTERNAL void tell_end(ticketing_lock *);
 INTERNAL void forget_callbacks(ticketing_lock *);
 
-/* Reports whether two locks exclude each other. */
-INTERNAL bool have_same_key(const ticketing_lock *, const ticketing_lock *);
+/* Reports whether a lock and a request with these terms exclude each other. */
+INTERNAL bool has_key(const ticketing_lock *, const struct terms *);
 
 /* Asks for the release of a lock that was granted, once. */
 INTERNAL void give_back(ticketing_lock *, double now);

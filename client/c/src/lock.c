@@ -91,7 +91,7 @@ double ticketing_left(ticketing_lock *lock) {
     double left = 0;
     if (lock->token && is_inherited(lock->client))
         tell_end(lock);
-    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing && !lock->kept)
+    else if (lock->outcome == TICKETING_GRANTED && !lock->releasing && !lock->client->closed_at_exit)
         left = lock->end - read_clock();
     leave(lock->client, cancel_state);
     return max_of(left, 0);
@@ -126,7 +126,8 @@ void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argu
         add_callback(lock, call, argument);
     else
         forget_callbacks(lock);
-    if (lock->token && (lock->client->closed || current_outcome(lock) != TICKETING_GRANTED)) tell_end(lock);
+    bool is_closed = lock->client->closed || lock->client->closed_at_exit;
+    if (lock->token && (is_closed || current_outcome(lock) != TICKETING_GRANTED)) tell_end(lock);
     leave(lock->client, cancel_state);
 }
 
@@ -147,7 +148,7 @@ static bool is_held_by_own_client(const ticketing_lock *lock) {
     for (int searched = 0; searched < MAX_SEARCHED; searched++) {
         other = next_lock(client, other);
         if (!other) break;
-        if (have_same_key(other, lock) && other->id < lock->id && is_held(other)) return true;
+        if (has_key(other, &lock->terms) && other->id < lock->id && is_held(other)) return true;
     }
     return false;
 }
@@ -224,41 +225,42 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
     return (ticketing_outcome)outcome;
 }
 
-static bool is_awaited_by_own_client(const ticketing_lock *lock) {
-    const ticketing *client = lock->client;
-    for (const ticketing_lock *other = next_lock(client, NULL); other; other = next_lock(client, other)) {
-        if (other->outcome == WAITING && have_same_key(other, lock)) return true;
-    }
-    return false;
-}
-
 static bool needs_release(const ticketing_lock *lock) { return is_held(lock) && !lock->left_to_lease; }
 
 /* A later destructor may join a thread that waits for the key, so such a thread must get it. */
 void ticketing_free_at_exit(ticketing_lock *lock) {
     ticketing *client = lock->client;
+    struct terms terms = lock->terms; /* Once the lock is kept, another thread may free it. */
     int cancel_state = enter(client);
-    bool keeps = needs_release(lock) && !is_awaited_by_own_client(lock);
-    if (keeps) {
-        forget_callbacks(lock);
-        lock->kept = client->has_kept = true;
-    }
+    bool keeps = needs_release(lock);
+    forget_callbacks(lock);
+    lock->kept = keeps;
     leave(client, cancel_state);
-    if (!keeps) ticketing_free(lock);
+    if (!keeps) {
+        ticketing_free(lock);
+        return;
+    }
+    note_kept_locks();
+    if (is_awaited(&terms)) release_kept(&terms);
 }
 
 /* As after ticketing_close, the waits end, the holders are told to stop, and the program gets no later call. */
-void ticketing_close_at_exit(ticketing *client) {
+int ticketing_close_at_exit(ticketing *client) {
     int cancel_state = enter(client);
     bool keeps = false;
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-        if (needs_release(lock)) keeps = lock->kept = true;
+        if (needs_release(lock)) keeps = true;
     }
-    for (ticketing_lock *lock = next_lock(client, NULL); lock && keeps; lock = next_lock(client, lock)) {
-        withdraw(lock);
-        if (lock->token) tell_end(lock);
+    if (keeps) {
+        client->closed_at_exit = true;
         client->log = NULL;
+        note_kept_locks();
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            withdraw(lock);
+            if (lock->token) tell_end(lock);
+        }
     }
     leave(client, cancel_state);
     if (!keeps) ticketing_close(client);
+    return keeps;
 }

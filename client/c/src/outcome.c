@@ -127,8 +127,8 @@ INTERNAL void forget_callbacks(ticketing_lock *lock) {
     }
 }
 
-INTERNAL bool have_same_key(const ticketing_lock *a, const ticketing_lock *b) {
-    return a->terms.leads == b->terms.leads && strcmp(a->terms.key, b->terms.key) == 0;
+INTERNAL bool has_key(const ticketing_lock *lock, const struct terms *terms) {
+    return lock->terms.leads == terms->leads && strcmp(lock->terms.key, terms->key) == 0;
 }
 
 INTERNAL void give_back(ticketing_lock *lock, double now) {

@@ -71,6 +71,47 @@ INTERNAL void unregister_client(ticketing *client) {
     unlock_clients();
 }
 
+static bool has_kept_locks; /* Until an exit sets it, a request takes no mutex to look for them. */
+
+INTERNAL void note_kept_locks(void) { __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST); }
+
+INTERNAL bool is_awaited(const struct terms *terms) {
+    bool is_found = false;
+    lock_clients();
+    for (ticketing *client = all_clients; client; client = client->next) {
+        if (is_inherited(client)) continue;
+        int cancel_state = enter(client);
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            if (lock->outcome == WAITING && has_key(lock, terms)) is_found = true;
+        }
+        leave(client, cancel_state);
+    }
+    unlock_clients();
+    return is_found;
+}
+
+INTERNAL void release_kept(const struct terms *terms) {
+    if (!__atomic_load_n(&has_kept_locks, __ATOMIC_SEQ_CST)) return;
+    ticketing_lock *unowned = NULL;
+    lock_clients();
+    for (ticketing *client = all_clients; client; client = client->next) {
+        if (is_inherited(client)) continue;
+        int cancel_state = enter(client);
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            if (lock->left_to_lease || !has_key(lock, terms)) continue;
+            if (lock->kept && !unowned) {
+                lock->kept = false;
+                unowned = lock;
+            } else if (lock->kept || client->closed_at_exit) {
+                give_back(lock, read_clock()); /* The program may free it, so this thread cannot wait for it. */
+            }
+        }
+        leave(client, cancel_state);
+    }
+    unlock_clients();
+    ticketing_release(unowned);
+}
+
 INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {
     for (int attempt = 0; attempt < 200; attempt++) {
         if (pthread_mutex_trylock(mutex) == 0) return true;

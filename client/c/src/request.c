@@ -41,17 +41,6 @@ static bool check_times(const struct terms *terms, char problem[MESSAGE_BYTES]) 
     return true;
 }
 
-/* Releases a lock with the same key that an exit has kept. It unlocks the mutex while it waits. */
-static void release_kept(ticketing *client, const ticketing_lock *request) {
-    ticketing_lock *lock = next_lock(client, NULL);
-    while (lock && !(lock->kept && have_same_key(lock, request))) lock = next_lock(client, lock);
-    if (!lock) return;
-    lock->kept = false;
-    pthread_mutex_unlock(&client->mutex);
-    ticketing_release(lock);
-    pthread_mutex_lock(&client->mutex);
-}
-
 INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const struct terms *terms, bool of_round) {
     ticketing_lock *lock = client ? (ticketing_lock *)calloc(1, sizeof *lock) : NULL;
     if (!lock) return NULL;
@@ -63,10 +52,10 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
     size_t longest = terms->leads ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES;
     bool valid = take_key(lock->terms.key, key, longest, problem) && check_times(terms, problem);
 
+    release_kept(&lock->terms);
     int cancel_state = enter(client);
     if (client->has_garbage) collect_garbage(client);
     client->references++;
-    if (client->has_kept && !is_inherited(client)) release_kept(client, lock);
     add_lock(client, lock);
     if (!valid)
         refuse_lock(lock, TICKETING_INVALID, problem);
@@ -74,7 +63,9 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
         refuse_for_problem(lock);
     else
         client->transport->ask(lock);
+    bool waits = lock->outcome == WAITING;
     leave(client, cancel_state);
+    if (waits) release_kept(&lock->terms); /* An exit may have kept a lock since the first search. */
     return lock;
 }
 

@@ -29,6 +29,11 @@ c_without_openssl() {
   c++ -Wall -Wextra -Wpedantic -Werror -Ic -o "$scratch/first" "$scratch/first.cpp" "$copy/ticketing.c" -pthread
   timeout 60 "$scratch/first" | grep '^holding'
 
+  if [ "$(uname)" = Linux ]; then # A symbol that g++ makes unique keeps dlclose from unloading its library.
+    c++ -O2 -fPIC -shared -Ic -o "$scratch/first.so" "$scratch/first.cpp"
+    nm -DC "$scratch/first.so" | awk '$2 == "u" { print; found = 1 } END { exit found }'
+  fi
+
   c_warns_of_ignored_results
 
   if have musl-gcc; then
