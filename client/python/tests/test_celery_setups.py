@@ -260,19 +260,20 @@ class OnceTest(CeleryCase):
         report = self.task(lambda task: self.once_in_a_pool(), autoretry_for=(OSError,))
         other = self.task(bystander, name="other", autoretry_for=(OSError,))
         self.assertEqual((publish(other, id="other"), sent["other"]), ("RETRY", {}))
+        beside_another = self.task(lambda task: publish(report, retries=1, headers=sent["id"]), name="third")
+        self.assertEqual(publish(beside_another, id="third"), "FAILURE")
         self.assertEqual(publish(report, retries=1, headers=sent["id"]), "RETRY")
         self.assertEqual((publish(report, retries=2, headers=sent["id"]), publish(report)), (True, False))
         self.assertEqual(len(self.runs), 3)
 
-    def test_retry_that_is_not_caused_by_the_exception_of_a_pool_is_logged(self):
+    def test_failure_in_a_pool_that_no_retry_takes_along_is_logged(self):
         def work(task):
             with contextlib.suppress(OSError):
                 return self.once_in_a_pool()
-            raise task.retry()
 
         with mock.patch.dict(sys.modules, {"celery.worker.worker": mock.Mock()}):
             with self.assertLogs("ticketing_locks", "WARNING") as logs:
-                self.assertEqual(self.task(work).apply().get(), False)
+                self.task(work).apply().get()
         self.assertIn("release_on_failure=True", logs.output[0])
 
     def test_pool_does_not_resume_a_job_that_a_retry_runs_for_the_first_time(self):
@@ -281,6 +282,14 @@ class OnceTest(CeleryCase):
 
         task = self.task(lambda task: self.locks.once(self.key, job, round=YEAR))
         self.assertEqual((self.deliver(task, retries=1)[0], self.runs), (True, [False]))
+
+    def test_pool_does_not_resume_a_job_that_its_task_resumes(self):
+        def job(run):
+            self.fail_twice(run)
+            self.assertFalse(self.once_in_a_pool())
+
+        task = self.task(lambda task: self.locks.once(self.key, job, round=YEAR), autoretry_for=(OSError,))
+        self.assertEqual((task.apply().get(), len(self.runs)), (True, 3))
 
     def test_eager_retry_runs_in_a_pool(self):
         task = self.task(lambda task: self.once_in_a_pool(), autoretry_for=(OSError,))

@@ -4,7 +4,8 @@ A retry is a new message, which any worker may get, and it would find the round 
 copies the headers of a message to its retry. So a header lists the rounds whose job the task has left unfinished.
 
 A thread of a ThreadPoolExecutor cannot know for which task it works. So all running tasks hear of a job that fails
-there, and the one that is retried because of that very exception takes the round along.
+there, and the one that is retried because of that very exception takes the round along. Such a thread resumes
+the job only if that retry is the one task that its process runs. Otherwise it might take the round of another task.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from ._log import log
 from ._schedule import Schedule
 
 _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
+ADVICE = "call once() in the task's own thread, or submit it through contextvars.copy_context().run"
 
 
 class Attempt:
@@ -31,13 +33,13 @@ class Attempt:
         self._request = task.request
         self.task_id: str | None = self._request.id
         self.retries: int = self._request.retries or 0
-        self._inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
+        self.inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
         is_redelivered = (self._request.delivery_info or {}).get("redelivered")
         self.may_have_crashed = bool(task.acks_late and is_redelivered)  # Other tasks are redelivered only unstarted.
 
     def unfinished_round(self, schedule: Schedule) -> datetime | None:
         """Returns the start of the round in which an earlier attempt has begun this job."""
-        for key in sorted(set(self._inherited).intersection(self._unfinished())):
+        for key in sorted(set(self.inherited).intersection(self._unfinished())):
             name, _, time = key.rpartition("@")
             start = datetime.strptime(time, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
             if name == schedule.name and (schedule.scheduled_millis is None or start == schedule.round_start(0)):
@@ -91,14 +93,15 @@ def _note_begin(task: Any, **_: object) -> None:
     _running.add(attempt)
 
 
-def _note_end(state: str | None = None, **_: object) -> None:
+def _note_end(**_: object) -> None:
     if attempts := _attempts.get():
         attempt = attempts[-1]
         attempt.has_ended = True  # A coroutine that the task has started keeps its copy of the context.
         _running.discard(attempt)
         _attempts.set(attempts[:-1])
-        for key in attempt.stray_failures.copy() if state == "RETRY" else []:
-            warn_of_lost_retry(key)
+        for key in attempt.stray_failures.copy():
+            if not any(key in other.stray_failures for other in _running.copy()):
+                warn_of_lost_retry(key)
 
 
 def _note_message(headers: dict[str, Any], **_: object) -> None:
@@ -114,14 +117,22 @@ def _note_retry(request: Any, reason: Any, **_: object) -> None:
 
 
 def current_attempt(schedule: Schedule) -> Attempt | None:
-    """Returns the attempt that this thread runs or works for, or else one that is to finish this job."""
+    """Returns the attempt that this thread runs or works for. It does not import Celery."""
     state = sys.modules.get("celery._state")
-    if (task := state.get_current_worker_task() if state else None) is not None:
-        return Attempt(task, in_own_thread=True)
     attempts = _attempts.get()
+    if (task := state.get_current_worker_task() if state else None) is not None:
+        for attempt in attempts:  # No other thread may resume this job beside this one.
+            attempt.inherited = [key for key in attempt.inherited if key.rpartition("@")[0] != schedule.name]
+        return Attempt(task, in_own_thread=True)
     if attempts and not attempts[-1].has_ended:
         return attempts[-1]
-    return next((attempt for attempt in _running.copy() if attempt.unfinished_round(schedule)), None)
+    running = list(_running.copy())
+    return running[0] if len(running) == 1 and running[0].unfinished_round(schedule) else None
+
+
+def is_left_to_retry(schedule: Schedule, start: datetime) -> bool:
+    """Reports whether one of the running tasks has yet to resume the job of this round."""
+    return any(attempt.unfinished_round(schedule) == start for attempt in _running.copy())
 
 
 def note_stray_failure(round_key: str, error: BaseException) -> None:
@@ -137,8 +148,8 @@ def warn_of_lost_retry(round_key: str) -> None:
     if "celery.worker.worker" in sys.modules:
         log(
             logging.WARNING,
-            f"the job {round_key} has failed outside the thread of a Celery task, and a retry will skip it: call "
-            "retry() while you handle the job's exception, or pass release_on_failure=True",
+            f"the job {round_key} has failed in a thread that belongs to no running Celery task, so a retry in this "
+            f"round will skip it: {ADVICE}, or pass release_on_failure=True",
         )
 
 

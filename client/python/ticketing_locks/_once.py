@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
-from ._celery_retries import current_attempt, note_stray_failure, warn_of_lost_retry
+from ._celery_retries import ADVICE, current_attempt, is_left_to_retry, note_stray_failure, warn_of_lost_retry
 from ._claim import FOREVER
 from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
@@ -151,6 +151,9 @@ class OnceCall:
             if self._resumes or self._attempt and self._attempt.may_have_crashed:
                 reason = "its round is taken, or it still runs, perhaps because of an earlier attempt of this task"
                 raise Busy(f"the job {self._schedule.name} was not run here, and may be unfinished: {reason}")
+            if not self._attempt and is_left_to_retry(self._schedule, self._start):
+                reason = f"this thread cannot tell for which Celery task it works: {ADVICE}"
+                raise Busy(f"the job {self._schedule.name} is unfinished, and was not resumed here: {reason}")
             if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
             return False
