@@ -21,7 +21,7 @@ TAGS      := nethttpomithttp2
 # named default.pgo in every build.
 PROFILE   := cmd/ticketing/release.pgo
 PGO       := off
-# No request for a lock runs the code of these packages. An optimized build does not inline it, which makes the binary,
+# These packages take no noticeable share of a request. An optimized build does not inline them, which makes the binary,
 # and with it the RSS, about 0.3 MB smaller.
 COLD      := ./server ./server/admin ./server/config ./server/control ./server/internal/... ./server/node/internal/entry \
 	./cmd/ticketing/internal/clustercmd ./cmd/ticketing/internal/inspect \
