@@ -50,7 +50,7 @@ func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
 // grant. A lower one is ErrStale, and the transaction must be rolled back. Keys are compared as bytes. A token of 2^63
 // or more is an error, and so is a key of more than 255 bytes on MySQL: no server grants either.
 // On PostgreSQL, the marks in other schemas count too if the session may share data with them: see README.md. If
-// privileges are missing for the marks of a role that writes the same data, slog's default logger gets one warning.
+// it must leave out the marks of a role that may write the same data, slog's default logger gets one warning.
 //
 // If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is
 // the database's, and the transaction must be rolled back too. A concurrent transaction with the same key can cause a
@@ -138,10 +138,9 @@ func raiseInPostgres(exec execFunc, key string, token int64) (accepted bool, err
 var warned atomic.Bool
 
 const unfencedWarning = "ticketing: " +
-	"fencing does not protect the tables that this PostgreSQL role shares with another role. Each " +
-	"role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one " +
-	"ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and " +
-	"SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables"
+	"this PostgreSQL role may share tables with the users of another ticketing_fence, which its check does " +
+	"not use. A stale token can then commit if both use the same key. Use one ticketing_fence, in a schema " +
+	"that is on every search_path. See client/fence/README.md#several-tables"
 
 // raiseInMySQL reads the mark back. The count of rows cannot tell: by default it is 0 for the same token again, as for
 // a stale one, and with the connection's flag CLIENT_FOUND_ROWS it is 1 for both.

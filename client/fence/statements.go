@@ -36,48 +36,54 @@ const postgresPassParameters = `SELECT set_config('ticketing.key', $1, true),
 // The first table of data that the session may write decides whether every schema counts. The order prefers what the
 // search_path finds, and then any schema to the session's own. The system's tables, whose OIDs are below 16384, and
 // those of extensions are not data. Asking for privileges is slow, so the search stops at the first writable table.
+// If only the session's own schema counts, data is taken to be shared only in a schema without a table of marks.
 // The privilege functions get OIDs, because with a name they fail if the session may not use the schema.
 const postgresRaiseAll = `DO $$ DECLARE
 	ours oid := to_regclass('ticketing_fence');
 	home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-	tables oid[] := ARRAY(SELECT oid FROM pg_class
-		WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
-			AND (relpersistence <> 't' OR relnamespace = home)
-			AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
-				WHERE refclassid = CAST('pg_extension' AS regclass))
-		ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home);
-	first_writable oid := (SELECT id FROM unnest(tables) AS id
-		WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
-	every_schema boolean := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
-	fence record;
-	owners_left_out oid[];
+	left_out oid[] := ARRAY(SELECT oid FROM pg_class
+		WHERE relname = 'ticketing_fence' AND oid <> ours AND relpersistence <> 't' AND relhasindex);
+	tables oid[];
+	without_fence oid[];
+	first_writable oid;
+	every_schema boolean;
+	fence regclass;
 	raised integer := 0;
 BEGIN
-	FOR fence IN SELECT CAST(oid AS regclass) AS name, relowner, oid = ours
-			OR has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
-			AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-			AND has_table_privilege(relowner, ours, 'UPDATE') AS usable
-		FROM pg_class WHERE relname = 'ticketing_fence'
-			AND (oid = ours OR every_schema AND relpersistence <> 't' AND relhasindex)
+	SELECT array_agg(oid ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home),
+		array_agg(oid) FILTER (WHERE relnamespace NOT IN (
+			SELECT relnamespace FROM pg_class WHERE relname = 'ticketing_fence'))
+	INTO tables, without_fence FROM pg_class
+	WHERE cardinality(left_out) > 0 AND relkind IN ('r', 'p') AND oid >= 16384
+		AND relname <> 'ticketing_fence' AND (relpersistence <> 't' OR relnamespace = home)
+		AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
+			WHERE refclassid = CAST('pg_extension' AS regclass));
+	first_writable := (SELECT id FROM unnest(tables) AS id
+		WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
+	every_schema := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
+
+	FOR fence IN SELECT oid FROM pg_class WHERE oid = ours OR every_schema AND oid = ANY (left_out)
+		AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+		AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
+		AND has_table_privilege(relowner, ours, 'UPDATE')
 		ORDER BY oid
 	LOOP
-		IF fence.usable THEN
-			EXECUTE concat('INSERT INTO ', fence.name, ' AS mark (key, token) VALUES (',
-				'current_setting(''ticketing.key''), ',
-				'CAST(current_setting(''ticketing.token'') AS bigint)) ',
-				'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
-				'WHERE mark.token <= excluded.token');
-			GET DIAGNOSTICS raised = ROW_COUNT;
-			EXIT WHEN raised = 0;
-		ELSE
-			owners_left_out := owners_left_out || fence.relowner;
-		END IF;
+		EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
+			'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
+			'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
+			'WHERE mark.token <= excluded.token');
+		GET DIAGNOSTICS raised = ROW_COUNT;
+		EXIT WHEN raised = 0;
+		left_out := array_remove(left_out, CAST(fence AS oid));
 	END LOOP;
+
 	PERFORM set_config('ticketing.rows', CASE WHEN raised = 0 THEN '0'
-		WHEN owners_left_out IS NOT NULL AND EXISTS (
-			SELECT FROM unnest(tables) AS id, unnest(owners_left_out) AS other
+		WHEN cardinality(left_out) > 0 AND EXISTS (
+			SELECT FROM unnest(CASE WHEN every_schema THEN tables ELSE without_fence END) AS id,
+				pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
 			WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
-				AND has_any_column_privilege(other, id, 'INSERT, UPDATE')) THEN '2'
+				AND oid = ANY (left_out) AND privilege_type = 'UPDATE'
+				AND has_any_column_privilege(grantee, id, 'INSERT, UPDATE')) THEN '2'
 		ELSE '1' END, true);
 END $$`
 

@@ -106,7 +106,7 @@ class PsycopgTest(PostgresBehaviour, Case):
         command = [sys.executable, "-c", TWO_ROLES, json.dumps(SERVERS["postgresql"])]
         done = subprocess.run(command, env=self.environment(), timeout=PATIENCE, capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertRegex(done.stderr, r"\Ashared\nfencing does not protect .*#several-tables\n\Z")
+        self.assertRegex(done.stderr, r"\Ashared\nthis PostgreSQL role .*#several-tables\n\Z")
 
     def test_pipeline_mode_is_refused(self):
         with self.connection.pipeline(), self.assertRaisesRegex(RuntimeError, "pipeline mode"):

@@ -166,7 +166,7 @@ describe('on real databases', long, () => {
     await fence.check(connection, 'key', 42n)
     await fence.check(connection, 'key', 43n)
     assert.equal(warnings.callCount(), 1)
-    assert.match(warnings.calls[0].arguments[0], /^ticketing: fencing does not protect .*#several-tables$/)
+    assert.match(warnings.calls[0].arguments[0], /^ticketing: this PostgreSQL role .*#several-tables$/)
   })
 
   test('the driver mariadb works with any options, but not as a pool or with callbacks', async t => {

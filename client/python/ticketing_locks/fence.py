@@ -32,10 +32,9 @@ _NO_TRANSACTION = (
 )
 
 _UNFENCED = (
-    "fencing does not protect the tables that this PostgreSQL role shares with another role. Each "
-    "role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one "
-    "ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and "
-    "SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables"
+    "this PostgreSQL role may share tables with the users of another ticketing_fence, which its check does "
+    "not use. A stale token can then commit if both use the same key. Use one ticketing_fence, in a schema "
+    "that is on every search_path. See client/fence/README.md#several-tables"
 )
 _first_warning = threading.Lock()  # The thread that warns takes it, and never releases it.
 

@@ -26,10 +26,9 @@ public final class Fence {
     private static final int MYSQL_MAX_KEY_BYTES = 255;
 
     private static final String UNFENCED =
-            "fencing does not protect the tables that this PostgreSQL role shares with another role. Each "
-            + "role has its own ticketing_fence, so a stale token can commit if both use the same key. Use one "
-            + "ticketing_fence that is on every search_path, or grant each role USAGE on the other's schema and "
-            + "SELECT, INSERT and UPDATE on the other's ticketing_fence. See client/fence/README.md#several-tables";
+            "this PostgreSQL role may share tables with the users of another ticketing_fence, which its check does "
+            + "not use. A stale token can then commit if both use the same key. Use one ticketing_fence, in a schema "
+            + "that is on every search_path. See client/fence/README.md#several-tables";
     private static final AtomicBoolean WARNED = new AtomicBoolean();
 
     // The statements equal those of client/fence/README.md, which explains them, and a test compares the two.
@@ -42,44 +41,49 @@ public final class Fence {
             DO $$ DECLARE
                 ours oid := to_regclass('ticketing_fence');
                 home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-                tables oid[] := ARRAY(SELECT oid FROM pg_class
-                    WHERE relkind IN ('r', 'p') AND oid >= 16384 AND relname <> 'ticketing_fence'
-                        AND (relpersistence <> 't' OR relnamespace = home)
-                        AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
-                            WHERE refclassid = CAST('pg_extension' AS regclass))
-                    ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home);
-                first_writable oid := (SELECT id FROM unnest(tables) AS id
-                    WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
-                every_schema boolean := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
-                fence record;
-                owners_left_out oid[];
+                left_out oid[] := ARRAY(SELECT oid FROM pg_class
+                    WHERE relname = 'ticketing_fence' AND oid <> ours AND relpersistence <> 't' AND relhasindex);
+                tables oid[];
+                without_fence oid[];
+                first_writable oid;
+                every_schema boolean;
+                fence regclass;
                 raised integer := 0;
             BEGIN
-                FOR fence IN SELECT CAST(oid AS regclass) AS name, relowner, oid = ours
-                        OR has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
-                        AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-                        AND has_table_privilege(relowner, ours, 'UPDATE') AS usable
-                    FROM pg_class WHERE relname = 'ticketing_fence'
-                        AND (oid = ours OR every_schema AND relpersistence <> 't' AND relhasindex)
+                SELECT array_agg(oid ORDER BY pg_table_is_visible(oid) DESC, relnamespace = home),
+                    array_agg(oid) FILTER (WHERE relnamespace NOT IN (
+                        SELECT relnamespace FROM pg_class WHERE relname = 'ticketing_fence'))
+                INTO tables, without_fence FROM pg_class
+                WHERE cardinality(left_out) > 0 AND relkind IN ('r', 'p') AND oid >= 16384
+                    AND relname <> 'ticketing_fence' AND (relpersistence <> 't' OR relnamespace = home)
+                    AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
+                        WHERE refclassid = CAST('pg_extension' AS regclass));
+                first_writable := (SELECT id FROM unnest(tables) AS id
+                    WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
+                every_schema := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
+
+                FOR fence IN SELECT oid FROM pg_class WHERE oid = ours OR every_schema AND oid = ANY (left_out)
+                    AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+                    AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
+                    AND has_table_privilege(relowner, ours, 'UPDATE')
                     ORDER BY oid
                 LOOP
-                    IF fence.usable THEN
-                        EXECUTE concat('INSERT INTO ', fence.name, ' AS mark (key, token) VALUES (',
-                            'current_setting(''ticketing.key''), ',
-                            'CAST(current_setting(''ticketing.token'') AS bigint)) ',
-                            'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
-                            'WHERE mark.token <= excluded.token');
-                        GET DIAGNOSTICS raised = ROW_COUNT;
-                        EXIT WHEN raised = 0;
-                    ELSE
-                        owners_left_out := owners_left_out || fence.relowner;
-                    END IF;
+                    EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
+                        'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
+                        'ON CONFLICT (key) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at ',
+                        'WHERE mark.token <= excluded.token');
+                    GET DIAGNOSTICS raised = ROW_COUNT;
+                    EXIT WHEN raised = 0;
+                    left_out := array_remove(left_out, CAST(fence AS oid));
                 END LOOP;
+
                 PERFORM set_config('ticketing.rows', CASE WHEN raised = 0 THEN '0'
-                    WHEN owners_left_out IS NOT NULL AND EXISTS (
-                        SELECT FROM unnest(tables) AS id, unnest(owners_left_out) AS other
+                    WHEN cardinality(left_out) > 0 AND EXISTS (
+                        SELECT FROM unnest(CASE WHEN every_schema THEN tables ELSE without_fence END) AS id,
+                            pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
                         WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
-                            AND has_any_column_privilege(other, id, 'INSERT, UPDATE')) THEN '2'
+                            AND oid = ANY (left_out) AND privilege_type = 'UPDATE'
+                            AND has_any_column_privilege(grantee, id, 'INSERT, UPDATE')) THEN '2'
                     ELSE '1' END, true);
             END $$""";
     private static final String POSTGRES_ACCEPTED =
