@@ -83,7 +83,7 @@ static struct LateWork {
             CHECK(lock.left() == seconds(0));
             lock.release(); // It throws if the lock was released before.
         }
-        CHECK(ticketing_release(lock_from_c) == TICKETING_RELEASED || !notices_exit);
+        CHECK(ticketing_release(lock_from_c) == TICKETING_RELEASED);
     }
 } late_work;
 

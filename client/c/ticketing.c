@@ -474,11 +474,9 @@ INTERNAL void unregister_client(ticketing *);
 /* Has the servers release the locks of all clients, or of those that use TLS, when this process has ended. */
 INTERNAL void release_all_at_exit(bool only_over_tls);
 
-/* Says that a lock was kept, or a client closed at exit. It comes before the search for a request that waits. */
+/* Follows when an exit has kept a lock or a client. It releases the kept locks for which a request waits already,
+ * because a later destructor may join that thread. */
 INTERNAL void note_kept_locks(void);
-
-/* Reports whether a request of any client waits for this key. */
-INTERNAL bool is_awaited(const struct terms *);
 
 /* Releases the locks with this key that only an exit has kept, in all clients. */
 INTERNAL void release_kept(const struct terms *);
@@ -929,25 +927,21 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
 
 static bool needs_release(const ticketing_lock *lock) { return is_held(lock) && !lock->left_to_lease; }
 
-/* A later destructor may join a thread that waits for the key, so such a thread must get it. */
 void ticketing_free_at_exit(ticketing_lock *lock) {
     ticketing *client = lock->client;
-    struct terms terms = lock->terms; /* Once the lock is kept, another thread may free it. */
     int cancel_state = enter(client);
     bool keeps = needs_release(lock);
     forget_callbacks(lock);
     lock->kept = keeps;
     leave(client, cancel_state);
-    if (!keeps) {
+    if (keeps)
+        note_kept_locks();
+    else
         ticketing_free(lock);
-        return;
-    }
-    note_kept_locks();
-    if (is_awaited(&terms)) release_kept(&terms);
 }
 
 /* As after ticketing_close, the waits end, the holders are told to stop, and the program gets no later call. */
-int ticketing_close_at_exit(ticketing *client) {
+void ticketing_close_at_exit(ticketing *client) {
     int cancel_state = enter(client);
     bool keeps = false;
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
@@ -956,15 +950,16 @@ int ticketing_close_at_exit(ticketing *client) {
     if (keeps) {
         client->closed_at_exit = true;
         client->log = NULL;
-        note_kept_locks();
         for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
             withdraw(lock);
             if (lock->token) tell_end(lock);
         }
     }
     leave(client, cancel_state);
-    if (!keeps) ticketing_close(client);
-    return keeps;
+    if (keeps)
+        note_kept_locks();
+    else
+        ticketing_close(client);
 }
 
 /* ---- src/memory.c ---- */
@@ -1612,6 +1607,10 @@ INTERNAL void grant_lock(ticketing_lock *lock, uint64_t token, double deadline) 
 }
 
 INTERNAL void refuse_lock(ticketing_lock *lock, ticketing_outcome outcome, const char *detail) {
+    if (outcome == TICKETING_CANCELLED && lock->client->closed_at_exit) {
+        outcome = TICKETING_BUSY;
+        detail = "ticketing_close was called";
+    }
     if (lock->outcome == WAITING) set_outcome(lock, outcome, detail);
 }
 
@@ -2135,30 +2134,12 @@ INTERNAL void unregister_client(ticketing *client) {
 
 static bool has_kept_locks; /* Until an exit sets it, a request takes no mutex to look for them. */
 
-INTERNAL void note_kept_locks(void) { __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST); }
-
-INTERNAL bool is_awaited(const struct terms *terms) {
-    bool is_found = false;
-    lock_clients();
-    for (ticketing *client = all_clients; client; client = client->next) {
-        if (is_inherited(client)) continue;
-        int cancel_state = enter(client);
-        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-            if (lock->outcome == WAITING && has_key(lock, terms)) is_found = true;
-        }
-        leave(client, cancel_state);
-    }
-    unlock_clients();
-    return is_found;
-}
-
 INTERNAL void release_kept(const struct terms *terms) {
     if (!__atomic_load_n(&has_kept_locks, __ATOMIC_SEQ_CST)) return;
     ticketing_lock *unowned = NULL;
     lock_clients();
     for (ticketing *client = all_clients; client; client = client->next) {
-        if (is_inherited(client)) continue;
-        int cancel_state = enter(client);
+        if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
         for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
             if (lock->left_to_lease || !has_key(lock, terms)) continue;
             if (lock->kept && !unowned) {
@@ -2168,10 +2149,31 @@ INTERNAL void release_kept(const struct terms *terms) {
                 give_back(lock, read_clock()); /* The program may free it, so this thread cannot wait for it. */
             }
         }
-        leave(client, cancel_state);
+        pthread_mutex_unlock(&client->mutex);
     }
     unlock_clients();
     ticketing_release(unowned);
+}
+
+INTERNAL void note_kept_locks(void) {
+    __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST);
+    struct terms *awaited = NULL;
+    size_t count = 0;
+    lock_clients();
+    for (ticketing *client = all_clients; client; client = client->next) {
+        if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            if (lock->outcome != WAITING || client->closed_at_exit) continue;
+            struct terms *longer = (struct terms *)realloc(awaited, (count + 1) * sizeof *awaited);
+            if (!longer) break;
+            awaited = longer;
+            awaited[count++] = lock->terms;
+        }
+        pthread_mutex_unlock(&client->mutex);
+    }
+    unlock_clients();
+    for (size_t i = 0; i < count; i++) release_kept(&awaited[i]);
+    free(awaited);
 }
 
 INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {

@@ -159,10 +159,9 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *);
 ticketing_outcome ticketing_free(ticketing_lock *);
 
 /* Only for the destructors of ticketing.hpp. They are ticketing_free and ticketing_close, except that a held lock is
- * released when the process has ended, or when it asks for that key again. The second returns whether the client stays
- * allocated for that. They do not take NULL. */
+ * released when the process has ended, or when the process asks for that key again. They do not take NULL. */
 void ticketing_free_at_exit(ticketing_lock *);
-int ticketing_close_at_exit(ticketing *);
+void ticketing_close_at_exit(ticketing *);
 
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {

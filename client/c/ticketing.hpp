@@ -23,6 +23,12 @@
 #include <utility>
 #include <vector>
 
+#ifdef __linux__
+#include <semaphore.h>
+
+extern "C" int __cxa_atexit(void (*)(void *), void *, void *) noexcept;
+#endif
+
 namespace ticketing_locks {
 
 // Each std::chrono duration converts to this one.
@@ -57,7 +63,6 @@ class Error : public std::runtime_error {
 #pragma GCC visibility push(hidden)
 namespace ticketing_detail {
 
-// In a shared library, static objects are also destroyed by dlclose, which no lock and no client may outlive.
 #ifdef __linux__
 // These are declared here, because <sys/auxv.h> would define thousands of macros in the program.
 extern const char own_elf_header[] __asm__("__ehdr_start") __attribute__((weak, visibility("hidden")));
@@ -67,22 +72,48 @@ inline bool in_executable() noexcept {
     const unsigned long program_headers = 3, page_size = 4096; // AT_PHDR, which is in the first page of the executable
     return read_auxiliary_vector(program_headers) - reinterpret_cast<uintptr_t>(own_elf_header) < page_size;
 }
+
+// An exit posts this semaphore. It is never freed, because that happens even after a dlclose of this library.
+inline sem_t *exit_semaphore() noexcept {
+    static sem_t *const semaphore = [] {
+        sem_t *made = new (std::nothrow) sem_t;
+        if (made) sem_init(made, 0, 0);
+        return made;
+    }();
+    return semaphore;
+}
+
+// A handler of std::atexit would also run at dlclose, which no client may outlive. So this handler is a function of
+// libc, and its last argument names no library.
+inline void add_exit_handler() noexcept {
+    auto post = reinterpret_cast<void (*)(void *)>(reinterpret_cast<void (*)()>(&sem_post));
+    if (exit_semaphore()) __cxa_atexit(post, exit_semaphore(), exit_semaphore());
+}
+
+inline bool exit_handler_has_run() noexcept {
+    int posts = 0;
+    return exit_semaphore() && sem_getvalue(exit_semaphore(), &posts) == 0 && posts > 0;
+}
 #else
 inline bool in_executable() noexcept { return false; }
-#endif
 
-// An exit, or a dlclose of this library, has begun.
-inline std::atomic<bool> &is_ending() noexcept {
+inline std::atomic<bool> &exit_handler_has_run() noexcept {
     static std::atomic<bool> flag{false};
     return flag;
 }
+
+inline void add_exit_handler() noexcept {
+    std::atexit([] { exit_handler_has_run() = true; });
+}
+#endif
 
 inline bool &this_thread_exits() noexcept {
     static thread_local bool flag = false;
     return flag;
 }
 
-// An exit first destroys the thread-local objects of its thread. Only in the main thread do they end no sooner.
+// An exit first destroys the thread-local objects of its thread. Only in the main thread do they end no sooner. A
+// shared library must not have one, because dlclose could not unload it then.
 inline bool watch_main_thread() noexcept {
     struct Watch {
         ~Watch() { this_thread_exits() = true; }
@@ -94,17 +125,16 @@ inline bool watch_main_thread() noexcept {
 
 static const bool watches_main_thread = in_executable() && watch_main_thread();
 
-// Registers a handler that runs before the destructors of the static objects made so far, whichever thread exits.
-// Handlers cannot be removed, so their number is limited.
-inline void watch_end() noexcept {
+inline bool process_exits() noexcept { return this_thread_exits() || exit_handler_has_run(); }
+
+// Notices an exit of any thread before it destroys the static objects made so far. Handlers cannot be removed, so their
+// number is limited.
+inline void watch_exit() noexcept {
     const int max_handlers = 256;
     static std::atomic<int> handlers{0};
     if (handlers >= max_handlers) return;
     handlers++;
-    std::atexit([] {
-        is_ending() = true;
-        this_thread_exits() = in_executable();
-    });
+    add_exit_handler();
 }
 
 } // namespace ticketing_detail
@@ -172,7 +202,7 @@ class Lock {
     };
 
     // Waits for the grant of a request.
-    Lock(ticketing_lock *request, std::shared_ptr<void> client) : lock_(request), client_(std::move(client)) {
+    explicit Lock(ticketing_lock *request) : lock_(request) {
         ticketing_outcome outcome = ticketing_wait(request);
         if (outcome != TICKETING_GRANTED) {
             Seconds holder_left(ticketing_holder_left(request));
@@ -185,15 +215,14 @@ class Lock {
 
     std::unique_ptr<ticketing_lock, Free> lock_; // first, so that an assignment frees it before its callbacks
     std::vector<std::unique_ptr<std::function<void()>>> callbacks_;
-    std::shared_ptr<void> client_; // keeps the client open during an exit
     uint64_t token_ = 0;
     bool precedes_exit_ = !ticketing_detail::this_thread_exits(); // What a destructor makes is not static.
 };
 
 // A client. Its destructor is ticketing_close. A Lock may outlive it, and has then ended.
 //
-// During an exit, other threads may still work and files are yet to be flushed. So a static Locks then ends its waits
-// and tells its holders, but leaves the releases to the last Lock or job that uses it, or to the end of the process.
+// An exit differs, because other threads may still work and files are yet to be flushed. A static Locks then ends
+// its waits and tells its holders, but its locks stay held until their release, or until the process has ended.
 class Locks {
   public:
     Locks() : Locks(ticketing_open()) {}
@@ -202,21 +231,25 @@ class Locks {
     // Takes over a client, such as that of ticketing_open_memory().
     explicit Locks(ticketing *client) : client_(client) {
         if (!client) throw std::bad_alloc();
-        client_.get_deleter().shared.reset(new Owner); // With make_shared, g++ keeps dlclose from unloading a library.
     }
 
     // For the functions of ticketing.h, such as ticketing_ask and ticketing_cancel.
-    ticketing *get() const noexcept { return client_.get(); }
+    ticketing *get() const noexcept {
+        // The first use comes after a static Locks is complete, so the exit is noticed before that one's destructor.
+        bool *is_used = &client_.get_deleter().is_used;
+        if (!__atomic_load_n(is_used, __ATOMIC_RELAXED) && !__atomic_exchange_n(is_used, true, __ATOMIC_RELAXED))
+            ticketing_detail::watch_exit();
+        return client_.get();
+    }
 
     // Waits at most `wait` for a lock that ends by itself after `lease`. Throws Error if it is not granted.
     Lock lock(const std::string &key, Seconds wait, Seconds lease = default_lease) const {
-        return Lock(ticketing_ask(get(), checked(key), wait.count(), lease.count()), share());
+        return Lock(ticketing_ask(get(), checked(key), wait.count(), lease.count()));
     }
 
     // Is lock() for work of any length: the deadline moves on until the release, but not beyond `limit`.
     Lock lead(const std::string &name, Seconds wait, Seconds lease = default_lease, Seconds limit = forever) const {
-        return Lock(ticketing_lead_with_limit(get(), checked(name), wait.count(), lease.count(), limit.count()),
-                    share());
+        return Lock(ticketing_lead_with_limit(get(), checked(name), wait.count(), lease.count(), limit.count()));
     }
 
     // Runs a scheduled job on one instance of many, and returns whether it ran here. An exception of the job counts as
@@ -225,7 +258,6 @@ class Locks {
     // that the job returns is not awaited.
     bool once(const std::string &name, const ticketing_once_options &options,
               const std::function<void(const ticketing_run &)> &job) const {
-        std::shared_ptr<void> client = share();
         Call call{job, nullptr};
         ticketing_once_result result = ticketing_once(get(), checked(name), &options, run_job, &call);
         switch (result.outcome) {
@@ -240,23 +272,17 @@ class Locks {
     }
 
   private:
-    // Closes the client that the end of a shared library has handed to it, when the last Lock or job lets go of it.
-    struct Owner {
-        ticketing *client = nullptr;
-        std::atomic<bool> has_exit_handler{false};
-        bool precedes_end = !ticketing_detail::this_thread_exits() && !ticketing_detail::is_ending();
-        ~Owner() { ticketing_close(client); }
-    };
-
     struct Close {
-        std::shared_ptr<Owner> shared;
+        mutable bool is_used;
+        bool precedes_exit; // What a destructor makes is not static.
+
+        Close() noexcept : is_used(false), precedes_exit(!ticketing_detail::process_exits()) {}
 
         void operator()(ticketing *client) const noexcept {
-            bool exits = ticketing_detail::this_thread_exits();
-            if (!shared || !shared->precedes_end || !(exits || ticketing_detail::is_ending()))
+            if (precedes_exit && ticketing_detail::process_exits())
+                ticketing_close_at_exit(client);
+            else
                 ticketing_close(client);
-            else if (ticketing_close_at_exit(client) && !exits)
-                shared->client = client;
         }
     };
 
@@ -264,13 +290,6 @@ class Locks {
         const std::function<void(const ticketing_run &)> &job;
         std::exception_ptr failure;
     };
-
-    // The first request registers a handler, which therefore runs before this client's destructor.
-    std::shared_ptr<void> share() const noexcept {
-        const std::shared_ptr<Owner> &owner = client_.get_deleter().shared;
-        if (owner && !owner->has_exit_handler.exchange(true)) ticketing_detail::watch_end();
-        return owner;
-    }
 
     // C would stop reading at a NUL, and lock another key.
     static const char *checked(const std::string &key) {

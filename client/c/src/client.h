@@ -170,11 +170,9 @@ INTERNAL void unregister_client(ticketing *);
 /* Has the servers release the locks of all clients, or of those that use TLS, when this process has ended. */
 INTERNAL void release_all_at_exit(bool only_over_tls);
 
-/* Says that a lock was kept, or a client closed at exit. It comes before the search for a request that waits. */
+/* Follows when an exit has kept a lock or a client. It releases the kept locks for which a request waits already,
+ * because a later destructor may join that thread. */
 INTERNAL void note_kept_locks(void);
-
-/* Reports whether a request of any client waits for this key. */
-INTERNAL bool is_awaited(const struct terms *);
 
 /* Releases the locks with this key that only an exit has kept, in all clients. */
 INTERNAL void release_kept(const struct terms *);

@@ -227,25 +227,21 @@ ticketing_outcome ticketing_free(ticketing_lock *lock) {
 
 static bool needs_release(const ticketing_lock *lock) { return is_held(lock) && !lock->left_to_lease; }
 
-/* A later destructor may join a thread that waits for the key, so such a thread must get it. */
 void ticketing_free_at_exit(ticketing_lock *lock) {
     ticketing *client = lock->client;
-    struct terms terms = lock->terms; /* Once the lock is kept, another thread may free it. */
     int cancel_state = enter(client);
     bool keeps = needs_release(lock);
     forget_callbacks(lock);
     lock->kept = keeps;
     leave(client, cancel_state);
-    if (!keeps) {
+    if (keeps)
+        note_kept_locks();
+    else
         ticketing_free(lock);
-        return;
-    }
-    note_kept_locks();
-    if (is_awaited(&terms)) release_kept(&terms);
 }
 
 /* As after ticketing_close, the waits end, the holders are told to stop, and the program gets no later call. */
-int ticketing_close_at_exit(ticketing *client) {
+void ticketing_close_at_exit(ticketing *client) {
     int cancel_state = enter(client);
     bool keeps = false;
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
@@ -254,13 +250,14 @@ int ticketing_close_at_exit(ticketing *client) {
     if (keeps) {
         client->closed_at_exit = true;
         client->log = NULL;
-        note_kept_locks();
         for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
             withdraw(lock);
             if (lock->token) tell_end(lock);
         }
     }
     leave(client, cancel_state);
-    if (!keeps) ticketing_close(client);
-    return keeps;
+    if (keeps)
+        note_kept_locks();
+    else
+        ticketing_close(client);
 }

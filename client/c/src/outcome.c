@@ -85,6 +85,10 @@ INTERNAL void grant_lock(ticketing_lock *lock, uint64_t token, double deadline) 
 }
 
 INTERNAL void refuse_lock(ticketing_lock *lock, ticketing_outcome outcome, const char *detail) {
+    if (outcome == TICKETING_CANCELLED && lock->client->closed_at_exit) {
+        outcome = TICKETING_BUSY;
+        detail = "ticketing_close was called";
+    }
     if (lock->outcome == WAITING) set_outcome(lock, outcome, detail);
 }
 

@@ -73,30 +73,12 @@ INTERNAL void unregister_client(ticketing *client) {
 
 static bool has_kept_locks; /* Until an exit sets it, a request takes no mutex to look for them. */
 
-INTERNAL void note_kept_locks(void) { __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST); }
-
-INTERNAL bool is_awaited(const struct terms *terms) {
-    bool is_found = false;
-    lock_clients();
-    for (ticketing *client = all_clients; client; client = client->next) {
-        if (is_inherited(client)) continue;
-        int cancel_state = enter(client);
-        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-            if (lock->outcome == WAITING && has_key(lock, terms)) is_found = true;
-        }
-        leave(client, cancel_state);
-    }
-    unlock_clients();
-    return is_found;
-}
-
 INTERNAL void release_kept(const struct terms *terms) {
     if (!__atomic_load_n(&has_kept_locks, __ATOMIC_SEQ_CST)) return;
     ticketing_lock *unowned = NULL;
     lock_clients();
     for (ticketing *client = all_clients; client; client = client->next) {
-        if (is_inherited(client)) continue;
-        int cancel_state = enter(client);
+        if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
         for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
             if (lock->left_to_lease || !has_key(lock, terms)) continue;
             if (lock->kept && !unowned) {
@@ -106,10 +88,31 @@ INTERNAL void release_kept(const struct terms *terms) {
                 give_back(lock, read_clock()); /* The program may free it, so this thread cannot wait for it. */
             }
         }
-        leave(client, cancel_state);
+        pthread_mutex_unlock(&client->mutex);
     }
     unlock_clients();
     ticketing_release(unowned);
+}
+
+INTERNAL void note_kept_locks(void) {
+    __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST);
+    struct terms *awaited = NULL;
+    size_t count = 0;
+    lock_clients();
+    for (ticketing *client = all_clients; client; client = client->next) {
+        if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
+        for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
+            if (lock->outcome != WAITING || client->closed_at_exit) continue;
+            struct terms *longer = (struct terms *)realloc(awaited, (count + 1) * sizeof *awaited);
+            if (!longer) break;
+            awaited = longer;
+            awaited[count++] = lock->terms;
+        }
+        pthread_mutex_unlock(&client->mutex);
+    }
+    unlock_clients();
+    for (size_t i = 0; i < count; i++) release_kept(&awaited[i]);
+    free(awaited);
 }
 
 INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {

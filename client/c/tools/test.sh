@@ -29,9 +29,11 @@ c_without_openssl() {
   c++ -Wall -Wextra -Wpedantic -Werror -Ic -o "$scratch/first" "$scratch/first.cpp" "$copy/ticketing.c" -pthread
   timeout 60 "$scratch/first" | grep '^holding'
 
-  if [ "$(uname)" = Linux ]; then # A symbol that g++ makes unique keeps dlclose from unloading its library.
-    c++ -O2 -fPIC -shared -Ic -o "$scratch/first.so" "$scratch/first.cpp"
-    nm -DC "$scratch/first.so" | awk '$2 == "u" { print; found = 1 } END { exit found }'
+  if getconf GNU_LIBC_VERSION >/dev/null 2>&1; then # Other C libraries may never unload a library.
+    cc -fPIC -c -o "$scratch/plugin.o" c/ticketing.c
+    c++ -O2 -fPIC -shared -DPLUGIN -o "$scratch/plugin.so" c/tests/test_plugin.cpp "$scratch/plugin.o" -pthread
+    c++ -o "$scratch/plugin-host" c/tests/test_plugin.cpp -pthread -ldl
+    "$scratch/plugin-host" "$scratch/plugin.so"
   fi
 
   c_warns_of_ignored_results

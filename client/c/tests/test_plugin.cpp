@@ -1,0 +1,27 @@
+// With -DPLUGIN this is a library with a static client. Without, it is a program that loads and unloads that library.
+#include "../test.h"
+
+#ifdef PLUGIN
+#include "../ticketing.hpp"
+
+static struct LateCheck {
+    ticketing_lock *lock = nullptr;
+    ~LateCheck() { CHECK(ticketing_release(lock) != TICKETING_RELEASED); } // An open client's thread would run on.
+} late_check;
+
+static ticketing_locks::Locks locks(ticketing_open_memory());
+
+extern "C" void take_locks() {
+    static ticketing_locks::Lock lead = locks.lead("a", ticketing_locks::forever);
+    late_check.lock = ticketing_ask(locks.get(), "b", 0, 200);
+}
+#else
+#include <dlfcn.h>
+
+int main(int, char **arguments) {
+    void *plugin = dlopen(arguments[1], RTLD_NOW);
+    CHECK(plugin);
+    reinterpret_cast<void (*)()>(dlsym(plugin, "take_locks"))();
+    CHECK(dlclose(plugin) == 0 && !dlopen(arguments[1], RTLD_NOW | RTLD_NOLOAD));
+}
+#endif
