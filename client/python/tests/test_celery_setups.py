@@ -291,6 +291,23 @@ class OnceTest(CeleryCase):
         task = self.task(lambda task: self.locks.once(self.key, job, round=YEAR), autoretry_for=(OSError,))
         self.assertEqual((task.apply().get(), len(self.runs)), (True, 3))
 
+    def test_retry_that_does_not_resume_its_job_is_logged(self):
+        _, sent = self.deliver(next(self.report_tasks()))
+        with self.assertLogs("ticketing_locks", "WARNING") as logs:
+            self.deliver(self.task(lambda task: None), sent)
+        self.assertIn(f"without resuming the job {self.key}@", logs.output[0])
+
+    def test_retry_in_a_pool_runs_while_its_earlier_attempt_ends(self):
+        def work(task):
+            if task.request.retries:
+                return self.once_in_a_pool()
+            with ThreadPoolExecutor() as pool:
+                return pool.submit(self.deliver, task, sent).result()[0]
+
+        self.runs.append(None)
+        _, sent = self.deliver(next(self.report_tasks()))
+        self.assertEqual((self.deliver(self.task(work))[0], len(self.runs)), (True, 3))
+
     def test_eager_retry_runs_in_a_pool(self):
         task = self.task(lambda task: self.once_in_a_pool(), autoretry_for=(OSError,))
         self.assertEqual((task.apply().get(), len(self.runs), task.apply().get()), (True, 3, False))

@@ -37,9 +37,12 @@ class Attempt:
         is_redelivered = (self._request.delivery_info or {}).get("redelivered")
         self.may_have_crashed = bool(task.acks_late and is_redelivered)  # Other tasks are redelivered only unstarted.
 
+    def rounds_to_resume(self) -> list[str]:
+        return [key for key in self._unfinished() if key in self.inherited]
+
     def unfinished_round(self, schedule: Schedule) -> datetime | None:
         """Returns the start of the round in which an earlier attempt has begun this job."""
-        for key in sorted(set(self.inherited).intersection(self._unfinished())):
+        for key in self.rounds_to_resume():
             name, _, time = key.rpartition("@")
             start = datetime.strptime(time, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
             if name == schedule.name and (schedule.scheduled_millis is None or start == schedule.round_start(0)):
@@ -93,7 +96,7 @@ def _note_begin(task: Any, **_: object) -> None:
     _running.add(attempt)
 
 
-def _note_end(**_: object) -> None:
+def _note_end(state: str | None = None, **_: object) -> None:
     if attempts := _attempts.get():
         attempt = attempts[-1]
         attempt.has_ended = True  # A coroutine that the task has started keeps its copy of the context.
@@ -102,6 +105,8 @@ def _note_end(**_: object) -> None:
         for key in attempt.stray_failures.copy():
             if not any(key in other.stray_failures for other in _running.copy()):
                 warn_of_lost_retry(key)
+        for key in attempt.rounds_to_resume() if state == "SUCCESS" else []:
+            log(logging.WARNING, f"a Celery retry has ended without resuming the job {key}: {ADVICE}")
 
 
 def _note_message(headers: dict[str, Any], **_: object) -> None:
@@ -126,8 +131,11 @@ def current_attempt(schedule: Schedule) -> Attempt | None:
         return Attempt(task, in_own_thread=True)
     if attempts and not attempts[-1].has_ended:
         return attempts[-1]
-    running = list(_running.copy())
-    return running[0] if len(running) == 1 and running[0].unfinished_round(schedule) else None
+    running = _running.copy()
+    if len({attempt.task_id for attempt in running}) != 1:
+        return None
+    latest = max(running, key=lambda attempt: attempt.retries)  # The attempt that sent it may still be ending.
+    return latest if latest.unfinished_round(schedule) else None
 
 
 def is_left_to_retry(schedule: Schedule, start: datetime) -> bool:
@@ -148,7 +156,7 @@ def warn_of_lost_retry(round_key: str) -> None:
     if "celery.worker.worker" in sys.modules:
         log(
             logging.WARNING,
-            f"the job {round_key} has failed in a thread that belongs to no running Celery task, so a retry in this "
+            f"the job {round_key} has failed in a thread that knows of no running Celery task, so a retry in this "
             f"round will skip it: {ADVICE}, or pass release_on_failure=True",
         )
 
