@@ -50,7 +50,7 @@ func Check(ctx context.Context, tx *sql.Tx, key string, token uint64) error {
 // grant. A lower one is ErrStale, and the transaction must be rolled back. Keys are compared as bytes. A token of 2^63
 // or more is an error, and so is a key of more than 255 bytes on MySQL: no server grants either.
 // On PostgreSQL, the marks in other schemas count too if the session may share data with them: see README.md. If
-// it must leave out the marks of a role that may write the same data, slog's default logger gets one warning.
+// it sees that it leaves out the marks of a role that may write the same data, slog's default logger gets one warning.
 //
 // If ctx ends meanwhile, the error is its cause too: for a Ticket's Context, client.ErrLeaseEnded. Any other error is
 // the database's, and the transaction must be rolled back too. A concurrent transaction with the same key can cause a

@@ -37,12 +37,20 @@ const postgresPassParameters = `SELECT set_config('ticketing.key', $1, true),
 // search_path finds, and then any schema to the session's own. The system's tables, whose OIDs are below 16384, and
 // those of extensions are not data. Asking for privileges is slow, so the search stops at the first writable table.
 // If only the session's own schema counts, data is taken to be shared only in a schema without a table of marks.
+// That search is slow among many schemas, so a session makes it once. A superuser who has granted a table to others
+// is taken for a migration's role.
 // The privilege functions get OIDs, because with a name they fail if the session may not use the schema.
 const postgresRaiseAll = `DO $$ DECLARE
 	ours oid := to_regclass('ticketing_fence');
 	home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-	left_out oid[] := ARRAY(SELECT oid FROM pg_class
+	others oid[] := ARRAY(SELECT oid FROM pg_class
 		WHERE relname = 'ticketing_fence' AND oid <> ours AND relpersistence <> 't' AND relhasindex);
+	usable oid[] := ARRAY(SELECT oid FROM pg_class WHERE relname = 'ticketing_fence' AND oid = ANY (others)
+		AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+		AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
+		AND has_table_privilege(relowner, ours, 'UPDATE'));
+	caller text := concat(current_user, ' ', ours);
+	left_out oid[] := CASE WHEN current_setting('ticketing.examined', true) = caller THEN '{}' ELSE others END;
 	tables oid[];
 	without_fence oid[];
 	first_writable oid;
@@ -54,7 +62,7 @@ BEGIN
 		array_agg(oid) FILTER (WHERE relnamespace NOT IN (
 			SELECT relnamespace FROM pg_class WHERE relname = 'ticketing_fence'))
 	INTO tables, without_fence FROM pg_class
-	WHERE cardinality(left_out) > 0 AND relkind IN ('r', 'p') AND oid >= 16384
+	WHERE cardinality(usable || left_out) > 0 AND relkind IN ('r', 'p') AND oid >= 16384
 		AND relname <> 'ticketing_fence' AND (relpersistence <> 't' OR relnamespace = home)
 		AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
 			WHERE refclassid = CAST('pg_extension' AS regclass));
@@ -62,11 +70,7 @@ BEGIN
 		WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
 	every_schema := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
 
-	FOR fence IN SELECT oid FROM pg_class WHERE oid = ours OR every_schema AND oid = ANY (left_out)
-		AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
-		AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-		AND has_table_privilege(relowner, ours, 'UPDATE')
-		ORDER BY oid
+	FOR fence IN SELECT id FROM unnest(usable || ours) AS id WHERE id = ours OR every_schema ORDER BY id
 	LOOP
 		EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
 			'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
@@ -83,8 +87,10 @@ BEGIN
 				pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
 			WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
 				AND oid = ANY (left_out) AND privilege_type = 'UPDATE'
+				AND (relacl IS NULL OR grantee NOT IN (SELECT oid FROM pg_roles WHERE rolsuper))
 				AND has_any_column_privilege(grantee, id, 'INSERT, UPDATE')) THEN '2'
 		ELSE '1' END, true);
+	PERFORM set_config('ticketing.examined', caller, false) WHERE raised > 0 AND cardinality(left_out) > 0;
 END $$`
 
 // postgresAccepted returns no row for a stale token, and one for an accepted token. It returns two if the token is

@@ -77,6 +77,7 @@ var warningLayouts = []struct {
 	{"tenants", ownData + "ALTER TABLE north.orders OWNER TO north; ALTER TABLE south.orders OWNER TO south", "", 0},
 	{"tenants whose tables the superuser owns", migrated, "", 0},
 	{"tenants that read shared data", migrated + "CREATE TABLE units (n int); GRANT SELECT ON units TO PUBLIC", "", 0},
+	{"separate applications whose tables the superuser owns", migrated + separateData, "", 0},
 	{"separate applications", separateData + "GRANT SELECT ON stock, log TO PUBLIC", "", 0},
 	{"separate applications with an extension", separateData +
 		"CREATE TABLE units (n int); GRANT ALL ON units TO PUBLIC; ALTER EXTENSION plpgsql ADD TABLE units", "", 0},

@@ -24,8 +24,14 @@ exports.POSTGRES_PASS_PARAMETERS = `SELECT set_config('ticketing.key', $1, true)
 exports.POSTGRES_RAISE_ALL = `DO $$ DECLARE
     ours oid := to_regclass('ticketing_fence');
     home oid := (SELECT relnamespace FROM pg_class WHERE oid = ours);
-    left_out oid[] := ARRAY(SELECT oid FROM pg_class
+    others oid[] := ARRAY(SELECT oid FROM pg_class
         WHERE relname = 'ticketing_fence' AND oid <> ours AND relpersistence <> 't' AND relhasindex);
+    usable oid[] := ARRAY(SELECT oid FROM pg_class WHERE relname = 'ticketing_fence' AND oid = ANY (others)
+        AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
+        AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
+        AND has_table_privilege(relowner, ours, 'UPDATE'));
+    caller text := concat(current_user, ' ', ours);
+    left_out oid[] := CASE WHEN current_setting('ticketing.examined', true) = caller THEN '{}' ELSE others END;
     tables oid[];
     without_fence oid[];
     first_writable oid;
@@ -37,7 +43,7 @@ BEGIN
         array_agg(oid) FILTER (WHERE relnamespace NOT IN (
             SELECT relnamespace FROM pg_class WHERE relname = 'ticketing_fence'))
     INTO tables, without_fence FROM pg_class
-    WHERE cardinality(left_out) > 0 AND relkind IN ('r', 'p') AND oid >= 16384
+    WHERE cardinality(usable || left_out) > 0 AND relkind IN ('r', 'p') AND oid >= 16384
         AND relname <> 'ticketing_fence' AND (relpersistence <> 't' OR relnamespace = home)
         AND (tableoid, oid) NOT IN (SELECT classid, objid FROM pg_depend
             WHERE refclassid = CAST('pg_extension' AS regclass));
@@ -45,11 +51,7 @@ BEGIN
         WHERE has_any_column_privilege(id, 'INSERT, UPDATE') LIMIT 1);
     every_schema := home <> (SELECT relnamespace FROM pg_class WHERE oid = first_writable);
 
-    FOR fence IN SELECT oid FROM pg_class WHERE oid = ours OR every_schema AND oid = ANY (left_out)
-        AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
-        AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
-        AND has_table_privilege(relowner, ours, 'UPDATE')
-        ORDER BY oid
+    FOR fence IN SELECT id FROM unnest(usable || ours) AS id WHERE id = ours OR every_schema ORDER BY id
     LOOP
         EXECUTE concat('INSERT INTO ', fence, ' AS mark (key, token) VALUES (',
             'current_setting(''ticketing.key''), CAST(current_setting(''ticketing.token'') AS bigint)) ',
@@ -66,8 +68,10 @@ BEGIN
                 pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
             WHERE has_any_column_privilege(id, 'INSERT, UPDATE')
                 AND oid = ANY (left_out) AND privilege_type = 'UPDATE'
+                AND (relacl IS NULL OR grantee NOT IN (SELECT oid FROM pg_roles WHERE rolsuper))
                 AND has_any_column_privilege(grantee, id, 'INSERT, UPDATE')) THEN '2'
         ELSE '1' END, true);
+    PERFORM set_config('ticketing.examined', caller, false) WHERE raised > 0 AND cardinality(left_out) > 0;
 END $$`
 
 exports.POSTGRES_ACCEPTED = "SELECT generate_series(CAST(current_setting('ticketing.rows') AS integer), 1, -1)"
