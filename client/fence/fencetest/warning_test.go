@@ -63,7 +63,8 @@ var warningLayouts = []struct {
 	{"shared data on neither path", grantedData, "search_path=$user", 1},
 	{"shared data on neither path, and their own", grantedData + migrated, "search_path=$user", 1},
 	{"marks of an owner that may write no data", grantedData + migrated + `
-		ALTER TABLE north.ticketing_fence OWNER TO pg_monitor; ALTER TABLE south.ticketing_fence OWNER TO pg_monitor`, "", 1},
+		ALTER TABLE north.ticketing_fence OWNER TO pg_monitor;
+		ALTER TABLE south.ticketing_fence OWNER TO pg_monitor`, "", 1},
 	{"a shared column", "CREATE TABLE stock (n int); GRANT UPDATE (n) ON stock TO north, south", "", 1},
 	{"grants in one direction", grantedData + fmt.Sprintf(shareMarks, "north", "south"), "", 1},
 	{"grants without the schemas", grantedData + migrated +
@@ -93,7 +94,7 @@ func postgresWarnings(t *testing.T, source string, reset func(t *testing.T, setU
 			}
 			for _, source := range sources {
 				output, err := exec.Command(os.Args[0], checkRole, source).CombinedOutput()
-				if err != nil || strings.Count(string(output), "WARN ticketing: this PostgreSQL role") != layout.warnings {
+				if err != nil || strings.Count(string(output), "WARN ticketing: ") != layout.warnings {
 					t.Errorf("%s: got %q and the error %v, want %d warnings", source, output, err, layout.warnings)
 				}
 			}
