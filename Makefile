@@ -21,12 +21,6 @@ TAGS      := nethttpomithttp2
 # named default.pgo in every build.
 PROFILE   := cmd/ticketing/release.pgo
 PGO       := off
-# These packages take no noticeable share of a request. An optimized build does not inline them, which makes the binary,
-# and with it the RSS, about 0.3 MB smaller.
-COLD      := ./server ./server/admin ./server/config ./server/control ./server/internal/... ./server/node/internal/entry \
-	./cmd/ticketing/internal/clustercmd ./cmd/ticketing/internal/inspect \
-	crypto/x509/... encoding/asn1 encoding/json log/... math/big net/http/... vendor/golang.org/x/crypto/cryptobyte
-GCFLAGS   := $(if $(filter off,$(PGO)),,$(COLD:%=-gcflags=%=-l))
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -39,7 +33,7 @@ test: ## every quick test; it ends by naming what it skipped, and why. LONG=1 ad
 	$(RUNTESTS) -p 4 -parallel 8 $(TESTFLAGS) $(PACKAGES)
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' $(GCFLAGS) -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
+	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
 
 optimized: ## like build, but guided by the profile, as in releases: a faster server that takes longer to compile
 	$(MAKE) build PGO=$(PROFILE)
