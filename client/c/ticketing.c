@@ -2062,6 +2062,11 @@ INTERNAL void *read_answers(void *transport) {
 
 /* What happens to all clients when the process forks or exits. */
 
+#ifdef __linux__
+#include <link.h>
+#include <sys/auxv.h>
+#endif
+
 static ticketing *all_clients;
 static pthread_mutex_t clients_mutex = PTHREAD_MUTEX_INITIALIZER; /* A fork waits for it. */
 
@@ -2137,6 +2142,8 @@ static bool has_kept_locks; /* Until an exit sets it, a request takes no mutex t
 INTERNAL void release_kept(const struct terms *terms) {
     if (!__atomic_load_n(&has_kept_locks, __ATOMIC_SEQ_CST)) return;
     ticketing_lock *unowned = NULL;
+    int cancel_state;
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     lock_clients();
     for (ticketing *client = all_clients; client; client = client->next) {
         if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
@@ -2153,12 +2160,15 @@ INTERNAL void release_kept(const struct terms *terms) {
     }
     unlock_clients();
     ticketing_release(unowned);
+    pthread_setcancelstate(cancel_state, &cancel_state);
 }
 
 INTERNAL void note_kept_locks(void) {
     __atomic_store_n(&has_kept_locks, true, __ATOMIC_SEQ_CST);
     struct terms *awaited = NULL;
     size_t count = 0;
+    int cancel_state;
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     lock_clients();
     for (ticketing *client = all_clients; client; client = client->next) {
         if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
@@ -2174,7 +2184,28 @@ INTERNAL void note_kept_locks(void) {
     unlock_clients();
     for (size_t i = 0; i < count; i++) release_kept(&awaited[i]);
     free(awaited);
+    pthread_setcancelstate(cancel_state, &cancel_state);
 }
+
+#ifdef __linux__
+/* The executable comes first, and its own libraries come before the dynamic loader. What dlopen adds comes last. */
+static int find_before_loader(struct dl_phdr_info *file, size_t size, void *variable) {
+    (void)size;
+    for (int i = 0; i < file->dlpi_phnum; i++) {
+        uintptr_t offset = (uintptr_t)variable - file->dlpi_addr - file->dlpi_phdr[i].p_vaddr;
+        if (file->dlpi_phdr[i].p_type == PT_LOAD && offset < file->dlpi_phdr[i].p_memsz) return 1;
+    }
+    uintptr_t loader = getauxval(AT_BASE);
+    return loader == 0 || file->dlpi_addr == loader ? -1 : 0;
+}
+
+int ticketing_is_never_unloaded(const void *variable) {
+    return dl_iterate_phdr(find_before_loader, (void *)(uintptr_t)variable) == 1;
+}
+#else
+/* macOS does not unload a library that has thread-local variables, as ticketing.hpp has. */
+int ticketing_is_never_unloaded(const void *variable) { return variable != NULL; }
+#endif
 
 INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {
     for (int attempt = 0; attempt < 200; attempt++) {

@@ -163,6 +163,9 @@ ticketing_outcome ticketing_free(ticketing_lock *);
 void ticketing_free_at_exit(ticketing_lock *);
 void ticketing_close_at_exit(ticketing *);
 
+/* Only for ticketing.hpp. Says whether a variable belongs to a file that no dlclose can unload. */
+int ticketing_is_never_unloaded(const void *variable);
+
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {
     double round;           /* required: the job runs at most once in so many whole seconds (1 s to 366 days) */

@@ -23,12 +23,6 @@
 #include <utility>
 #include <vector>
 
-#ifdef __linux__
-#include <semaphore.h>
-
-extern "C" int __cxa_atexit(void (*)(void *), void *, void *) noexcept;
-#endif
-
 namespace ticketing_locks {
 
 // Each std::chrono duration converts to this one.
@@ -72,40 +66,14 @@ inline bool in_executable() noexcept {
     const unsigned long program_headers = 3, page_size = 4096; // AT_PHDR, which is in the first page of the executable
     return read_auxiliary_vector(program_headers) - reinterpret_cast<uintptr_t>(own_elf_header) < page_size;
 }
-
-// An exit posts this semaphore. It is never freed, because that happens even after a dlclose of this library.
-inline sem_t *exit_semaphore() noexcept {
-    static sem_t *const semaphore = [] {
-        sem_t *made = new (std::nothrow) sem_t;
-        if (made) sem_init(made, 0, 0);
-        return made;
-    }();
-    return semaphore;
-}
-
-// A handler of std::atexit would also run at dlclose, which no client may outlive. So this handler is a function of
-// libc, and its last argument names no library.
-inline void add_exit_handler() noexcept {
-    auto post = reinterpret_cast<void (*)(void *)>(reinterpret_cast<void (*)()>(&sem_post));
-    if (exit_semaphore()) __cxa_atexit(post, exit_semaphore(), exit_semaphore());
-}
-
-inline bool exit_handler_has_run() noexcept {
-    int posts = 0;
-    return exit_semaphore() && sem_getvalue(exit_semaphore(), &posts) == 0 && posts > 0;
-}
 #else
 inline bool in_executable() noexcept { return false; }
+#endif
 
 inline std::atomic<bool> &exit_handler_has_run() noexcept {
     static std::atomic<bool> flag{false};
     return flag;
 }
-
-inline void add_exit_handler() noexcept {
-    std::atexit([] { exit_handler_has_run() = true; });
-}
-#endif
 
 inline bool &this_thread_exits() noexcept {
     static thread_local bool flag = false;
@@ -128,20 +96,20 @@ static const bool watches_main_thread = in_executable() && watch_main_thread();
 inline bool process_exits() noexcept { return this_thread_exits() || exit_handler_has_run(); }
 
 // Notices an exit of any thread before it destroys the static objects made so far. Handlers cannot be removed, so their
-// number is limited.
+// number is limited. A dlclose would run the handler too, and a client's thread must not outlive its code.
 inline void watch_exit() noexcept {
     const int max_handlers = 256;
     static std::atomic<int> handlers{0};
-    if (handlers >= max_handlers) return;
+    if (handlers >= max_handlers || !ticketing_is_never_unloaded(&handlers)) return;
     handlers++;
-    add_exit_handler();
+    std::atexit([] { exit_handler_has_run() = true; });
 }
 
 } // namespace ticketing_detail
 #pragma GCC visibility pop
 
 // A lock or lead that was granted. The destructor releases it, unless it was left to its lease. If an exit destroys it,
-// it is released when the process has ended, because files are yet to be flushed.
+// it is released when the process has ended, because files are yet to be flushed. README.md has the limits of that.
 #if __cplusplus >= 201703L
 class [[nodiscard]] Lock {
 #else
@@ -222,7 +190,7 @@ class Lock {
 // A client. Its destructor is ticketing_close. A Lock may outlive it, and has then ended.
 //
 // An exit differs, because other threads may still work and files are yet to be flushed. A static Locks then ends
-// its waits and tells its holders, but its locks stay held until their release, or until the process has ended.
+// its waits and tells its holders, but its locks stay held until the process has ended, or asks for them again.
 class Locks {
   public:
     Locks() : Locks(ticketing_open()) {}

@@ -18,10 +18,18 @@ extern "C" void take_locks() {
 #else
 #include <dlfcn.h>
 
-int main(int, char **arguments) {
-    void *plugin = dlopen(arguments[1], RTLD_NOW);
+static const char *path;
+static void *plugin;
+
+static void unload() { CHECK(dlclose(plugin) == 0 && !dlopen(path, RTLD_NOW | RTLD_NOLOAD)); }
+
+// With a second argument, the library is unloaded during the exit.
+int main(int count, char **arguments) {
+    path = arguments[1];
+    plugin = dlopen(path, RTLD_NOW);
     CHECK(plugin);
+    if (count > 2) atexit(unload);
     reinterpret_cast<void (*)()>(dlsym(plugin, "take_locks"))();
-    CHECK(dlclose(plugin) == 0 && !dlopen(arguments[1], RTLD_NOW | RTLD_NOLOAD));
+    if (count == 2) unload();
 }
 #endif

@@ -34,6 +34,7 @@ c_without_openssl() {
     c++ -O2 -fPIC -shared -DPLUGIN -o "$scratch/plugin.so" c/tests/test_plugin.cpp "$scratch/plugin.o" -pthread
     c++ -o "$scratch/plugin-host" c/tests/test_plugin.cpp -pthread -ldl
     "$scratch/plugin-host" "$scratch/plugin.so"
+    "$scratch/plugin-host" "$scratch/plugin.so" late
   fi
 
   c_warns_of_ignored_results
