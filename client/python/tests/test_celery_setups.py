@@ -295,7 +295,7 @@ class OnceTest(CeleryCase):
         _, sent = self.deliver(next(self.report_tasks()))
         with self.assertLogs("ticketing_locks", "WARNING") as logs:
             self.deliver(self.task(lambda task: None), sent)
-        self.assertIn(f"without resuming the job {self.key}@", logs.output[0])
+        self.assertIn(f"has left the job {self.key}@", logs.output[0])
 
     def test_retry_in_a_pool_runs_while_its_earlier_attempt_ends(self):
         def work(task):

@@ -106,7 +106,7 @@ def _note_end(state: str | None = None, **_: object) -> None:
             if not any(key in other.stray_failures for other in _running.copy()):
                 warn_of_lost_retry(key)
         for key in attempt.rounds_to_resume() if state == "SUCCESS" else []:
-            log(logging.WARNING, f"a Celery retry has ended without resuming the job {key}: {ADVICE}")
+            log(logging.WARNING, f"a Celery retry has left the job {key} unfinished. If it was skipped, {ADVICE}")
 
 
 def _note_message(headers: dict[str, Any], **_: object) -> None:
