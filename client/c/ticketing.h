@@ -164,7 +164,7 @@ void ticketing_free_at_exit(ticketing_lock *);
 void ticketing_close_at_exit(ticketing *);
 
 /* Only for ticketing.hpp. Says whether a variable belongs to a file that no dlclose can unload. */
-int ticketing_is_never_unloaded(const void *variable);
+int ticketing_is_never_unloaded(void *variable);
 
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {

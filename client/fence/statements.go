@@ -37,8 +37,8 @@ const postgresPassParameters = `SELECT set_config('ticketing.key', $1, true),
 // search_path finds, and then any schema to the session's own. The system's tables, whose OIDs are below 16384, and
 // those of extensions are not data. Asking for privileges is slow, so the search stops at the first writable table.
 // If only the session's own schema counts, data is taken to be shared only in a schema without a table of marks.
-// That search is slow among many schemas, so a session makes it once. A superuser who has granted a table to others
-// is taken for a migration's role.
+// That search is slow among many schemas, so a session makes it once an hour. A superuser who has granted a table to
+// others is taken for a migration's role.
 // The privilege functions get OIDs, because with a name they fail if the session may not use the schema.
 const postgresRaiseAll = `DO $$ DECLARE
 	ours oid := to_regclass('ticketing_fence');
@@ -49,7 +49,7 @@ const postgresRaiseAll = `DO $$ DECLARE
 		AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
 		AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
 		AND has_table_privilege(relowner, ours, 'UPDATE'));
-	caller text := concat(current_user, ' ', ours);
+	caller text := concat_ws(' ', current_user, ours, date_trunc('hour', now()));
 	left_out oid[] := CASE WHEN current_setting('ticketing.examined', true) = caller THEN '{}' ELSE others END;
 	tables oid[];
 	without_fence oid[];

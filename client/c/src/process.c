@@ -138,12 +138,12 @@ static int find_before_loader(struct dl_phdr_info *file, size_t size, void *vari
     return loader == 0 || file->dlpi_addr == loader ? -1 : 0;
 }
 
-int ticketing_is_never_unloaded(const void *variable) {
-    return dl_iterate_phdr(find_before_loader, (void *)(uintptr_t)variable) == 1;
+int ticketing_is_never_unloaded(void *variable) {
+    return dl_iterate_phdr(find_before_loader, variable) == 1;
 }
 #else
 /* macOS does not unload a library that has thread-local variables, as ticketing.hpp has. */
-int ticketing_is_never_unloaded(const void *variable) { return variable != NULL; }
+int ticketing_is_never_unloaded(void *variable) { return variable != NULL; }
 #endif
 
 INTERNAL bool lock_at_exit(pthread_mutex_t *mutex) {

@@ -162,7 +162,7 @@ describe('on real databases', long, () => {
     await fence.check(connection, 'key', 41n)
     assert.equal(warnings.callCount(), 0)
 
-    await connection.query('RESET ROLE; GRANT UPDATE ON stock TO south; SET ROLE north')
+    await connection.query('RESET ROLE; GRANT UPDATE ON stock TO south; SET ROLE north; RESET ticketing.examined')
     await fence.check(connection, 'key', 42n)
     await fence.check(connection, 'key', 43n)
     assert.equal(warnings.callCount(), 1)

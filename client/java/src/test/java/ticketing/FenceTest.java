@@ -134,7 +134,7 @@ class FenceTest {
             Fence.check(connection, key, 41);
             assertEquals(List.of(), log.records);
 
-            statement.execute("RESET ROLE; GRANT UPDATE ON stock TO south; SET ROLE north");
+            statement.execute("RESET ROLE; GRANT UPDATE ON stock TO south; SET ROLE north; RESET ticketing.examined");
             Fence.check(connection, key, 42);
             Fence.check(connection, key, 43);
             assertEquals(List.of(Level.WARNING), log.records.stream().map(LogRecord::getLevel).toList());
