@@ -55,7 +55,7 @@ connection.execute("RESET ROLE; DROP TABLE public.ticketing_fence; GRANT UPDATE 
 connection.execute("SET ROLE north")
 fence.check(connection, "key", 41)
 print("shared", file=sys.stderr)
-connection.execute("RESET ROLE; GRANT UPDATE ON public.stock TO south; SET ROLE north")
+connection.execute("RESET ROLE; GRANT UPDATE ON public.stock TO south; SET ROLE north; RESET ticketing.examined")
 fence.check(connection, "key", 42)
 fence.check(connection, "key", 43)
 """
