@@ -11,20 +11,21 @@ import (
 // jointScript takes a replacement to the point where the joint entry is in everybody's log, ends the reign of the leader that made
 // it, and lets the predecessor alone be elected, and keep the office until it may hand over.
 type jointScript struct {
-	predecessor, leader raft.NodeID
+	predecessor raft.NodeID
 
 	early bool // the reign ends before the joint entry is committed, not only before the final entry has left the leader
 
-	joint    uint64 // its index; 0: not seen
-	held     bool   // the predecessor has it
-	silent   bool   // the leader that made it is not heard any more
+	joint    uint64      // its index; 0: not seen
+	leader   raft.NodeID // the one that made it; a busy machine may cause elections until then
+	held     bool        // the predecessor has it
+	silent   bool        // the leader that made it is not heard any more
 	handOver bool
 }
 
 // pass is a rule.
 func (s *jointScript) pass(l *letter) bool {
 	if _, index := l.controlIn(raft.ControlJoint); index != 0 && s.joint == 0 {
-		s.joint = index
+		s.joint, s.leader = index, l.from
 	}
 	if _, index := l.controlIn(raft.ControlFinal); index != 0 && l.from == s.leader {
 		s.silent = true
@@ -45,6 +46,9 @@ func (s *jointScript) pass(l *letter) bool {
 		}
 		return s.held && !s.early // nobody else commits it before the predecessor has it
 	case m.Kind == raft.MsgPreVote || m.Kind == raft.MsgRequestVote:
+		if s.joint == 0 {
+			return l.from != s.predecessor
+		}
 		return l.from == s.predecessor
 	case m.Kind == raft.MsgTimeoutNow:
 		return false
@@ -77,8 +81,6 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 			})
 			cut := c.history.now()
 			l.progress()
-			leader := c.Leader()
-			s.leader = firstID(leader)
 			next := rig.NewNode(t, old.Seat)
 			c.gates.build(next)
 			c.prepareReplacementAt(next)
@@ -86,11 +88,12 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 			// It is back before the newcomer has caught up.
 			c.history.expectNone(t, "loyal", cut, c.history.now())
 			c.gates.set(func(l *letter) bool {
-				return l.to != newcomer || l.message.Kind != raft.MsgAppendEntries && l.message.Kind != raft.MsgInstallSnapshot
+				state := l.message.Kind == raft.MsgAppendEntries || l.message.Kind == raft.MsgInstallSnapshot
+				return s.pass(l) && !(state && l.to == newcomer)
 			})
 			c.Start(next)
 			rig.Eventually(t, "the admission of the newcomer", func() bool {
-				v, ok := c.View(leader)
+				v, ok := c.View(c.Leader())
 				return ok && v.Replacement != nil && v.Replacement.Phase == "learner"
 			})
 			c.AwaitReady(old)
