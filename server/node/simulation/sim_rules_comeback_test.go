@@ -249,9 +249,10 @@ func (p *simProcess) isFounding() bool {
 }
 
 // survivorsWait reports whether a process is still in the Raft of a domain that has opened, and the seats that may be
-// silent could give it a quorum. Nobody waits while the latest domain has a leader, as during a successor's pause.
+// silent could give it a quorum. Nobody waits while the latest domain has a leader, as during a successor's pause,
+// unless that leader waits for a disk.
 func (c *simComeback) survivorsWait() bool {
-	if l := c.w.leader(); l != nil && l.rules == c.w.check.latest && !l.paused {
+	if l := c.w.leader(); l != nil && l.rules == c.w.check.latest && !l.paused && !c.waitsForADisk(l) {
 		return false
 	}
 	seats := c.w.check.latest.roster.newest.Seats
@@ -268,6 +269,23 @@ func (c *simComeback) survivorsWait() bool {
 		}
 	}
 	return survivors > 0 && silent > 0 && 2*(survivors+silent) > len(seats)
+}
+
+// waitsForADisk reports whether a leader can commit nothing, because it needs a voter whose disk has failed before it
+// had a mark for the next token.
+func (c *simComeback) waitsForADisk(leader *simProcess) bool {
+	covers := func(k *restart.Marker) bool { return k.TokenMark > leader.Manager.LastToken() }
+	able, uncovered := 0, 0
+	for _, h := range c.w.hosts {
+		switch failed := h.disk.full || h.disk.broken || h.disk.hangs; {
+		case !h.votes():
+		case failed && !h.disk.says(covers):
+			uncovered++
+		default:
+			able++
+		}
+	}
+	return uncovered > 0 && 2*able <= len(c.w.check.latest.roster.newest.Seats)
 }
 
 // exceptionOf says which exception holds for a majority of the roster, by its disks and clocks. It is "" if none does.
