@@ -2188,7 +2188,15 @@ INTERNAL void note_kept_locks(void) {
 }
 
 #ifdef __linux__
-/* The executable comes first, and its own libraries come before the dynamic loader. What dlopen adds comes last. */
+/* Looks at the first file only. That is the executable, except in a namespace of dlmopen. */
+static int is_executable(struct dl_phdr_info *file, size_t size, void *unused) {
+    (void)size;
+    (void)unused;
+    return (uintptr_t)file->dlpi_phdr == getauxval(AT_PHDR) ? 1 : -1;
+}
+
+/* The libraries that the executable names come before the dynamic loader, and what dlopen adds comes after it.
+ * A library that only another library names may come on either side. */
 static int find_before_loader(struct dl_phdr_info *file, size_t size, void *variable) {
     (void)size;
     for (int i = 0; i < file->dlpi_phnum; i++) {
@@ -2200,7 +2208,7 @@ static int find_before_loader(struct dl_phdr_info *file, size_t size, void *vari
 }
 
 int ticketing_is_never_unloaded(void *variable) {
-    return dl_iterate_phdr(find_before_loader, variable) == 1;
+    return dl_iterate_phdr(is_executable, NULL) == 1 && dl_iterate_phdr(find_before_loader, variable) == 1;
 }
 #else
 /* macOS does not unload a library that has thread-local variables, as ticketing.hpp has. */

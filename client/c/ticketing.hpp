@@ -191,6 +191,7 @@ class Lock {
 //
 // An exit differs, because other threads may still work and files are yet to be flushed. A static Locks then ends
 // its waits and tells its holders, but its locks stay held until the process has ended, or asks for them again.
+// README.md lists the exceptions, such as a shared library.
 class Locks {
   public:
     Locks() : Locks(ticketing_open()) {}

@@ -18,18 +18,21 @@ extern "C" void take_locks() {
 #else
 #include <dlfcn.h>
 
+#include <string>
+
 static const char *path;
 static void *plugin;
 
 static void unload() { CHECK(dlclose(plugin) == 0 && !dlopen(path, RTLD_NOW | RTLD_NOLOAD)); }
 
-// With a second argument, the library is unloaded during the exit.
-int main(int count, char **arguments) {
+// The second argument is "plain", "late" to unload during the exit, or "apart" to load into a namespace of its own.
+int main(int, char **arguments) {
     path = arguments[1];
-    plugin = dlopen(path, RTLD_NOW);
+    std::string how = arguments[2];
+    plugin = how == "apart" ? dlmopen(LM_ID_NEWLM, path, RTLD_NOW) : dlopen(path, RTLD_NOW);
     CHECK(plugin);
-    if (count > 2) atexit(unload);
+    if (how == "late") atexit(unload);
     reinterpret_cast<void (*)()>(dlsym(plugin, "take_locks"))();
-    if (count == 2) unload();
+    if (how != "late") unload();
 }
 #endif

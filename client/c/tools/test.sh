@@ -33,8 +33,9 @@ c_without_openssl() {
     cc -fPIC -c -o "$scratch/plugin.o" c/ticketing.c
     c++ -O2 -fPIC -shared -DPLUGIN -o "$scratch/plugin.so" c/tests/test_plugin.cpp "$scratch/plugin.o" -pthread
     c++ -o "$scratch/plugin-host" c/tests/test_plugin.cpp -pthread -ldl
-    "$scratch/plugin-host" "$scratch/plugin.so"
-    "$scratch/plugin-host" "$scratch/plugin.so" late
+    for how in plain late apart; do
+      "$scratch/plugin-host" "$scratch/plugin.so" "$how"
+    done
   fi
 
   c_warns_of_ignored_results
