@@ -42,6 +42,7 @@ except fence.StaleToken:
 """
 
 # Checks as the role north, first alone and then with data that the role south may write too. It commits nothing.
+# A session looks for such data once an hour, so the program pretends that the hour has passed.
 TWO_ROLES = """
 import json, sys, psycopg
 from ticketing_locks import fence
@@ -55,7 +56,10 @@ connection.execute("RESET ROLE; DROP TABLE public.ticketing_fence; GRANT UPDATE 
 connection.execute("SET ROLE north")
 fence.check(connection, "key", 41)
 print("shared", file=sys.stderr)
-connection.execute("RESET ROLE; GRANT UPDATE ON public.stock TO south; SET ROLE north; RESET ticketing.examined")
+connection.execute("RESET ROLE; GRANT UPDATE ON public.stock TO south; SET ROLE north")
+hour = "floor(extract(epoch FROM now()) / 3600)"
+an_hour_ago = f"replace(current_setting('ticketing.examined'), {hour}::text, ({hour} - 1)::text)"
+connection.execute(f"SELECT set_config('ticketing.examined', {an_hour_ago}, false)")
 fence.check(connection, "key", 42)
 fence.check(connection, "key", 43)
 """

@@ -47,7 +47,7 @@ public final class Fence {
                     AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')
                     AND has_table_privilege(oid, 'INSERT') AND has_table_privilege(oid, 'UPDATE')
                     AND has_table_privilege(relowner, ours, 'UPDATE'));
-                caller text := concat_ws(' ', current_user, ours, date_trunc('hour', now()));
+                caller text := concat_ws(' ', current_user, ours, floor(extract(epoch FROM now()) / 3600));
                 left_out oid[] := CASE WHEN current_setting('ticketing.examined', true) = caller THEN '{}' ELSE others END;
                 tables oid[];
                 without_fence oid[];
