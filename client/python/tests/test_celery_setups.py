@@ -8,6 +8,7 @@ import sys
 import threading
 import unittest
 import warnings
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -167,6 +168,17 @@ class OptionsTest(CeleryCase):
         for name, advice in ("lock_prefix", "has no namespaces"), ("lock_timeout", "lock_lease"):
             with self.assertWarnsRegex(UserWarning, f"{name}.*{advice}"):
                 self.task(lambda task: None, base=LockedTask, **{name: "x"})
+
+    def test_misspelt_options_give_a_warning(self):
+        for name in "lockkey", "lockKey", "lok_key", "lock_kye", "locklease", "on_duplicates", "onduplicate":
+            with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
+                self.task(lambda task: None, base=LockedTask, **{name: lambda: "key"})
+
+    def test_helpers_with_similar_names_give_no_warning(self):
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            self.task(lambda task: None, base=LockedTask, _lock_lease=5, lock_account=print, acks_late=True)
+            self.task(lambda task: None, base=LockedTask, lock_key="key", lock_keys=print)
 
     def test_worker_warns_of_a_key_that_nothing_reads(self):
         class RedisTask(celery.Task):
@@ -381,3 +393,43 @@ class OnceTest(CeleryCase):
         task = self.task(self.locks.once(self.key, round=YEAR)(lambda task: None), acks_late=True)
         self.assertEqual([self.deliver(task)[0], self.deliver(task)[0]], [True, False])
         self.assertEqual(self.deliver(task, delivery_info={"redelivered": True})[0], "FAILURE")
+
+    def test_retry_of_a_killed_workers_message_is_not_skipped(self):
+        def work(task):
+            return self.locks.once(self.key, self.runs.append, round=YEAR)
+
+        def fails_before_the_job(task):
+            if not task.request.retries:
+                raise OSError
+            return work(task)
+
+        self.locks.once(self.key, self.runs.append, round=YEAR)
+        for function in work, fails_before_the_job:
+            task = self.task(function, acks_late=True, autoretry_for=(tl.Busy, OSError), max_retries=2)
+            first, sent = self.deliver(task, delivery_info={"redelivered": True})
+            second, sent = self.deliver(task, sent)
+            self.assertEqual((first, second, self.deliver(task, sent)[0]), ("RETRY", "RETRY", "FAILURE"))
+
+    def test_killed_workers_message_is_not_skipped_after_it_has_waited_for_its_lead(self):
+        job = self.locks.once(self.key, round=YEAR)(lambda task: None)
+        task = self.task(job, base=LockedTask, lock_key=self.key + "-task", acks_late=True)
+        self.assertIs(self.deliver(task)[0], True)
+        with self.locks.lead(self.key + "-task"):
+            state, sent = self.deliver(task, delivery_info={"redelivered": True})
+        self.assertEqual((state, self.deliver(task, sent)[0]), ("RETRY", "FAILURE"))
+
+    def test_retry_of_a_killed_workers_message_skips_a_job_that_it_has_run(self):
+        def work(task):
+            if self.locks.once(self.key, self.runs.append, round=YEAR):
+                raise OSError
+
+        task = self.task(work, acks_late=True, autoretry_for=(OSError,))
+        state, sent = self.deliver(task, delivery_info={"redelivered": True})
+        self.assertEqual((state, self.deliver(task, sent)[0], len(self.runs)), ("RETRY", None, 1))
+
+    def test_pool_that_skips_the_job_of_a_killed_worker_warns(self):
+        self.locks.once(self.key, self.runs.append, round=YEAR)
+        task = self.task(lambda task: self.once_in_a_pool(), acks_late=True)
+        with self.assertLogs("ticketing_locks", "WARNING") as logs:
+            self.deliver(task, delivery_info={"redelivered": True})
+        self.assertIn(f"the job {self.key}@", logs.output[0])

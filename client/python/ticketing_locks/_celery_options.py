@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import inspect
 import types
 import warnings
@@ -34,8 +35,12 @@ def check_options(task: Any, gets_call_unchanged: bool) -> None:
             _check_lock_key(task, gets_call_unchanged)
     except (Invalid, TypeError) as error:
         raise Invalid(f"{name}: {error}") from None
-    for option, value in vars(type(task)).items():
-        if option.startswith("lock_") and option not in _OPTIONS and not callable(value):
+    given = vars(type(task))
+    not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
+    for option, value in given.items():
+        is_unknown = option.startswith("lock_") and option not in _OPTIONS and not callable(value)
+        is_misspelt = not option.startswith("_") and difflib.get_close_matches(option.lower(), not_given, cutoff=0.85)
+        if is_unknown or is_misspelt:
             advice = _names.advise_namespace(option) or f"The options are {', '.join(_OPTIONS)} and on_duplicate."
             warnings.warn(f"{name}: LockedTask ignores {option}. {advice}", stacklevel=2)
 

@@ -20,6 +20,7 @@ from ._log import log
 from ._schedule import Schedule
 
 _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
+_CRASHED = "ticketing_may_have_crashed"  # The broker marks only the message that it redelivers, and not its retry.
 ADVICE = "call once() in the task's own thread, or submit it through contextvars.copy_context().run"
 
 
@@ -35,7 +36,9 @@ class Attempt:
         self.retries: int = self._request.retries or 0
         self.inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
         is_redelivered = (self._request.delivery_info or {}).get("redelivered")
-        self.may_have_crashed = bool(task.acks_late and is_redelivered)  # Other tasks are redelivered only unstarted.
+        if task.acks_late and is_redelivered:  # Other tasks are redelivered only unstarted.
+            self._set_header(_CRASHED, True)
+        self.may_have_crashed = bool((self._request.headers or {}).get(_CRASHED))
 
     def rounds_to_resume(self) -> list[str]:
         return [key for key in self._unfinished() if key in self.inherited]
@@ -53,7 +56,12 @@ class Attempt:
         keys = [key for key in self._unfinished() if key != round_key]
         if is_unfinished:
             keys.append(round_key)
-        self._request.headers = {**(self._request.headers or {}), _UNFINISHED: keys}
+        self._set_header(_UNFINISHED, keys)
+
+    def begin_job(self, round_key: str) -> None:
+        self.set_unfinished(round_key, self.in_own_thread)  # There, the job may call retry() itself.
+        if self.may_have_crashed:
+            self._set_header(_CRASHED, False)  # This run replaces the one that a killed worker may have begun.
 
     def add_stray_rounds(self, headers: dict[str, Any]) -> None:
         """Adds to the headers of a retry the rounds whose job has raised the exception that this thread handles."""
@@ -70,6 +78,9 @@ class Attempt:
 
     def has_sent_retry(self, error: BaseException) -> bool:
         return isinstance(error, sys.modules["celery.exceptions"].Retry)
+
+    def _set_header(self, name: str, value: object) -> None:
+        self._request.headers = {**(self._request.headers or {}), name: value}
 
     def _unfinished(self) -> list[str]:
         return list((self._request.headers or {}).get(_UNFINISHED, []))
@@ -141,6 +152,16 @@ def current_attempt(schedule: Schedule) -> Attempt | None:
 def is_left_to_retry(schedule: Schedule, start: datetime) -> bool:
     """Reports whether one of the running tasks has yet to resume the job of this round."""
     return any(attempt.unfinished_round(schedule) == start for attempt in _running.copy())
+
+
+def note_stray_skip(round_key: str) -> None:
+    """Hears that a thread that knows of no task has skipped a job."""
+    if any(attempt.may_have_crashed for attempt in _running.copy()):
+        log(
+            logging.WARNING,
+            f"the job {round_key} is skipped beside a redelivered Celery task, whose killed worker may have left it "
+            f"unfinished: {ADVICE}",
+        )
 
 
 def note_stray_failure(round_key: str, error: BaseException) -> None:

@@ -11,7 +11,14 @@ from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
-from ._celery_retries import ADVICE, current_attempt, is_left_to_retry, note_stray_failure, warn_of_lost_retry
+from ._celery_retries import (
+    ADVICE,
+    current_attempt,
+    is_left_to_retry,
+    note_stray_failure,
+    note_stray_skip,
+    warn_of_lost_retry,
+)
 from ._claim import FOREVER
 from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
@@ -154,6 +161,8 @@ class OnceCall:
             if not self._attempt and is_left_to_retry(self._schedule, self._start):
                 reason = f"this thread cannot tell for which Celery task it works: {ADVICE}"
                 raise Busy(f"the job {self._schedule.name} is unfinished, and was not resumed here: {reason}")
+            if not self._attempt:
+                note_stray_skip(self._key)
             if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
             return False
@@ -176,7 +185,7 @@ class OnceCall:
         run, attempt = self._begin_job(), self._attempt
         self._has_begun = True
         if attempt:
-            attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
+            attempt.begin_job(self._key)
         is_unfinished = False
         try:
             yield run
