@@ -8,7 +8,6 @@ import sys
 import threading
 import unittest
 import warnings
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
