@@ -69,6 +69,20 @@ func TestScheduleUncoveredNodeMakesWay(t *testing.T) {
 	})
 }
 
+// With a failed disk, the process may not start again. Then the survivor waits for that silent seat as well.
+func TestScheduleUncoveredNodeStaysAway(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		hold := s.opensMarked()
+		lost := s.leader().Domain
+		uncovered, other := s.joinsUncovered()
+		s.losesPower(other)
+		s.until("the node makes way", func() bool { return len(uncovered.exits) > 0 })
+		s.isolates(uncovered)
+		s.opensAnew(lost)
+		s.grantsWithin(60*sec, hold)
+	})
+}
+
 func TestScheduleLeaderWithAFailedDiskHandsOver(t *testing.T) {
 	playSeeds(t, 3, 1, func(s *schedule) {
 		s.opensMarked()

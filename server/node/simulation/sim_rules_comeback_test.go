@@ -26,6 +26,7 @@ const (
 	// These are the times of the promise, which come on top of the longest lease.
 	simComebackLimit = 15 * sec
 	simSurvivorWait  = 30 * sec // if the silent seats could give a survivor a quorum
+	simFailedDisk    = 20 * sec // if a leader needs a voter whose disk has failed, until that process ends
 	simFailedAttempt = 20 * sec // for each attempt that a fault has spoiled
 	simDistantNodes  = 10 * sec // if a round trip takes over 100 ms, so that handovers are slow and elections split
 
@@ -65,6 +66,7 @@ type outage struct {
 	exception string   // that holds for this majority; "": none
 	advised   bool     // a status has said what to do about the exception
 	waits     bool     // it is the case in which survivors wait for the silent seats
+	stuck     bool     // a leader has waited for a failed disk
 	attempts  []string // the domains that were being founded, in hex
 }
 
@@ -215,6 +217,7 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 		o = &outage{since: w.now, exception: exception}
 	}
 	o.waits = o.waits || c.survivorsWait() // A seat may fall silent at any time.
+	o.stuck = o.stuck || c.waitsForADisk()
 	faulty := 0
 	for _, h := range w.hosts {
 		if p := h.running; p != nil && p.isFounding() {
@@ -233,6 +236,9 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	if o.waits {
 		limit += simSurvivorWait
 	}
+	if o.stuck {
+		limit += simFailedDisk
+	}
 	if 2*w.opt.latency+w.opt.jitter > 100*ms {
 		limit += simDistantNodes
 	}
@@ -249,10 +255,9 @@ func (p *simProcess) isFounding() bool {
 }
 
 // survivorsWait reports whether a process is still in the Raft of a domain that has opened, and the seats that may be
-// silent could give it a quorum. Nobody waits while the latest domain has a leader, as during a successor's pause,
-// unless that leader waits for a disk.
+// silent could give it a quorum. Nobody waits while the latest domain has a leader, as during a successor's pause.
 func (c *simComeback) survivorsWait() bool {
-	if l := c.w.leader(); l != nil && l.rules == c.w.check.latest && !l.paused && !c.waitsForADisk(l) {
+	if l := c.w.leader(); l != nil && l.rules == c.w.check.latest && !l.paused {
 		return false
 	}
 	seats := c.w.check.latest.roster.newest.Seats
@@ -273,7 +278,11 @@ func (c *simComeback) survivorsWait() bool {
 
 // waitsForADisk reports whether a leader can commit nothing, because it needs a voter whose disk has failed before it
 // had a mark for the next token.
-func (c *simComeback) waitsForADisk(leader *simProcess) bool {
+func (c *simComeback) waitsForADisk() bool {
+	leader := c.w.leader()
+	if leader == nil {
+		return false
+	}
 	covers := func(k *restart.Marker) bool { return k.TokenMark > leader.Manager.LastToken() }
 	able, uncovered := 0, 0
 	for _, h := range c.w.hosts {
