@@ -178,6 +178,7 @@ class OptionsTest(CeleryCase):
             warnings.simplefilter("error")
             self.task(lambda task: None, base=LockedTask, _lock_lease=5, lock_account=print, acks_late=True)
             self.task(lambda task: None, base=LockedTask, lock_key="key", lock_keys=print)
+            type("Own", (LockedTask,), {"name": "own", "run": print, "unlock_key": print, "LOCK_KEY": "key"})()
 
     def test_worker_warns_of_a_key_that_nothing_reads(self):
         class RedisTask(celery.Task):
@@ -425,6 +426,18 @@ class OnceTest(CeleryCase):
         task = self.task(work, acks_late=True, autoretry_for=(OSError,))
         state, sent = self.deliver(task, delivery_info={"redelivered": True})
         self.assertEqual((state, self.deliver(task, sent)[0], len(self.runs)), ("RETRY", None, 1))
+
+    def test_job_that_runs_after_a_redelivery_does_not_excuse_the_next_job(self):
+        def work(task):
+            self.locks.once(self.key + "-first", self.runs.append, round=YEAR)
+            if not task.request.retries:
+                raise OSError
+            return self.locks.once(self.key, self.runs.append, round=YEAR)
+
+        self.locks.once(self.key, self.runs.append, round=YEAR)
+        task = self.task(work, acks_late=True, autoretry_for=(OSError,))
+        state, sent = self.deliver(task, delivery_info={"redelivered": True})
+        self.assertEqual((state, self.deliver(task, sent)[0], len(self.runs)), ("RETRY", "FAILURE", 2))
 
     def test_pool_that_skips_the_job_of_a_killed_worker_warns(self):
         self.locks.once(self.key, self.runs.append, round=YEAR)

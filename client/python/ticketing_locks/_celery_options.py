@@ -36,7 +36,8 @@ def check_options(task: Any, gets_call_unchanged: bool) -> None:
     except (Invalid, TypeError) as error:
         raise Invalid(f"{name}: {error}") from None
     given = vars(type(task))
-    not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
+    has_only_options = given.get("_decorated")  # A class of the program has members of its own, such as unlock_key.
+    not_given = [option for option in (*_OPTIONS, "on_duplicate") if has_only_options and option not in given]
     for option, value in given.items():
         is_unknown = option.startswith("lock_") and option not in _OPTIONS and not callable(value)
         is_misspelt = not option.startswith("_") and difflib.get_close_matches(option.lower(), not_given, cutoff=0.85)

@@ -20,7 +20,8 @@ from ._log import log
 from ._schedule import Schedule
 
 _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
-_CRASHED = "ticketing_may_have_crashed"  # The broker marks only the message that it redelivers, and not its retry.
+# The broker marks only the message that it redelivers. So this list of round keys, even if empty, tells the retries.
+_FINISHED_SINCE_CRASH = "ticketing_rounds_finished_since_crash"
 ADVICE = "call once() in the task's own thread, or submit it through contextvars.copy_context().run"
 
 
@@ -37,8 +38,15 @@ class Attempt:
         self.inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
         is_redelivered = (self._request.delivery_info or {}).get("redelivered")
         if task.acks_late and is_redelivered:  # Other tasks are redelivered only unstarted.
-            self._set_header(_CRASHED, True)
-        self.may_have_crashed = bool((self._request.headers or {}).get(_CRASHED))
+            self._set_header(_FINISHED_SINCE_CRASH, self._finished_since_crash() or [])
+
+    def may_have_crashed_in(self, round_key: str) -> bool:
+        finished = self._finished_since_crash()
+        return finished is not None and round_key not in finished
+
+    def note_finished(self, round_key: str) -> None:
+        if (finished := self._finished_since_crash()) is not None:
+            self._set_header(_FINISHED_SINCE_CRASH, [*finished, round_key])
 
     def rounds_to_resume(self) -> list[str]:
         return [key for key in self._unfinished() if key in self.inherited]
@@ -58,11 +66,6 @@ class Attempt:
             keys.append(round_key)
         self._set_header(_UNFINISHED, keys)
 
-    def begin_job(self, round_key: str) -> None:
-        self.set_unfinished(round_key, self.in_own_thread)  # There, the job may call retry() itself.
-        if self.may_have_crashed:
-            self._set_header(_CRASHED, False)  # This run replaces the one that a killed worker may have begun.
-
     def add_stray_rounds(self, headers: dict[str, Any]) -> None:
         """Adds to the headers of a retry the rounds whose job has raised the exception that this thread handles."""
         causes = set()
@@ -81,6 +84,10 @@ class Attempt:
 
     def _set_header(self, name: str, value: object) -> None:
         self._request.headers = {**(self._request.headers or {}), name: value}
+
+    def _finished_since_crash(self) -> list[str] | None:
+        finished: list[str] | None = (self._request.headers or {}).get(_FINISHED_SINCE_CRASH)
+        return finished
 
     def _unfinished(self) -> list[str]:
         return list((self._request.headers or {}).get(_UNFINISHED, []))
@@ -156,7 +163,7 @@ def is_left_to_retry(schedule: Schedule, start: datetime) -> bool:
 
 def note_stray_skip(round_key: str) -> None:
     """Hears that a thread that knows of no task has skipped a job."""
-    if any(attempt.may_have_crashed for attempt in _running.copy()):
+    if any(attempt.may_have_crashed_in(round_key) for attempt in _running.copy()):
         log(
             logging.WARNING,
             f"the job {round_key} is skipped beside a redelivered Celery task, whose killed worker may have left it "

@@ -155,7 +155,7 @@ class OnceCall:
     def _take(self, grant: Lock | None) -> bool:
         """Takes the result of a step, and returns whether the call goes on."""
         if not grant:
-            if self._resumes or self._attempt and self._attempt.may_have_crashed:
+            if self._resumes or self._attempt and self._attempt.may_have_crashed_in(self._key):
                 reason = "its round is taken, or it still runs, perhaps because of an earlier attempt of this task"
                 raise Busy(f"the job {self._schedule.name} was not run here, and may be unfinished: {reason}")
             if not self._attempt and is_left_to_retry(self._schedule, self._start):
@@ -185,10 +185,12 @@ class OnceCall:
         run, attempt = self._begin_job(), self._attempt
         self._has_begun = True
         if attempt:
-            attempt.begin_job(self._key)
+            attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
         is_unfinished = False
         try:
             yield run
+            if attempt:
+                attempt.note_finished(self._key)
         except BaseException as error:
             if attempt and (self._resumes or attempt.has_sent_retry(error)):
                 self._keeps_round = True
