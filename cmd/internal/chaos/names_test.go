@@ -89,7 +89,7 @@ func TestChaosOneNameForAllNodes(t *testing.T) {
 		"cluster status": {"cluster", "status", "--peer", "peers.test:" + port},
 		"status":         {"status", "--admin", "http://localhost:" + port},
 		"lock":           {"lock", "job", "--addr", "clients.test:" + port, "--", "true"},
-		"bench":          {"bench", "--addr", "clients.test:" + port, "--duration", "100ms"},
+		"bench":          {"bench", "--addr", "clients.test:" + port, "--duration", "500ms"},
 	}
 	for name, args := range commands {
 		t.Run(name, func(t *testing.T) {

@@ -154,7 +154,7 @@ func TestChaosCompetingBootstrapsStartOneCluster(t *testing.T) {
 func TestChaosAWipedNodeTakesItsSeat(t *testing.T) {
 	parallelChaos(t)
 	c := startWaitingChaos(t)
-	c.load()
+	l := c.load()
 	wiped := c.Leader()
 	c.Kill(wiped)
 	wipe(t, wiped)
@@ -164,7 +164,7 @@ func TestChaosAWipedNodeTakesItsSeat(t *testing.T) {
 	// Only if the wiped node votes can the cluster do without another one.
 	other := c.Others(wiped)[0]
 	c.Kill(other)
-	rig.Run(t, c.ClientEnv(), "lock", "--wait", "50s", "job", "--", "true").Expect(t, exitOK)
+	l.progress()
 	c.Start(other)
 	c.finish()
 }
