@@ -20,19 +20,24 @@ extern "C" void take_locks() {
 
 #include <string>
 
-static const char *path;
-static void *plugin;
+static void *plugin, *entry;
 
-static void unload() { CHECK(dlclose(plugin) == 0 && !dlopen(path, RTLD_NOW | RTLD_NOLOAD)); }
+static void unload() {
+    Dl_info found;
+    CHECK(dladdr(entry, &found));
+    CHECK(dlclose(plugin) == 0);
+    CHECK(!dladdr(entry, &found));
+}
 
 // The second argument is "plain", "late" to unload during the exit, or "apart" to load into a namespace of its own.
 int main(int, char **arguments) {
-    path = arguments[1];
+    const char *path = arguments[1];
     std::string how = arguments[2];
     plugin = how == "apart" ? dlmopen(LM_ID_NEWLM, path, RTLD_NOW) : dlopen(path, RTLD_NOW);
     CHECK(plugin);
+    entry = dlsym(plugin, "take_locks");
     if (how == "late") atexit(unload);
-    reinterpret_cast<void (*)()>(dlsym(plugin, "take_locks"))();
+    reinterpret_cast<void (*)()>(entry)();
     if (how != "late") unload();
 }
 #endif
