@@ -6,6 +6,7 @@ import contextvars
 import importlib.util
 import sys
 import threading
+import time
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -172,6 +173,9 @@ class OptionsTest(CeleryCase):
         for name in "lockkey", "lockKey", "lok_key", "lock_kye", "locklease", "on_duplicates", "onduplicate":
             with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
                 self.task(lambda task: None, base=LockedTask, **{name: lambda: "key"})
+        for name in "lockkey", "lock_kye", "on_duplicates":
+            with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
+                type("Own", (LockedTask,), {"name": "own", "run": print, name: print})()
 
     def test_helpers_with_similar_names_give_no_warning(self):
         with warnings.catch_warnings():
@@ -438,6 +442,50 @@ class OnceTest(CeleryCase):
         task = self.task(work, acks_late=True, autoretry_for=(OSError,))
         state, sent = self.deliver(task, delivery_info={"redelivered": True})
         self.assertEqual((state, self.deliver(task, sent)[0], len(self.runs)), ("RETRY", "FAILURE", 2))
+
+    def test_redelivered_retry_skips_a_job_that_an_earlier_attempt_has_run(self):
+        def work(task):
+            if self.locks.once(self.key, self.runs.append, round=YEAR):
+                raise OSError
+
+        task = self.task(work, acks_late=True, autoretry_for=(OSError,))
+        state, sent = self.deliver(task)
+        result, _ = self.deliver(task, sent, delivery_info={"redelivered": True})
+        self.assertEqual((state, result, len(self.runs)), ("RETRY", None, 1))
+
+    def test_round_that_begins_after_a_redelivery_is_skipped(self):
+        def work(task):
+            if not task.request.retries:
+                raise OSError
+            return self.locks.once(self.key, self.runs.append, round=YEAR)
+
+        task = self.task(work, acks_late=True, autoretry_for=(OSError,))
+        _, sent = self.deliver(task, delivery_info={"redelivered": True})
+        with mock.patch("time.time_ns", return_value=time.time_ns() + YEAR * 10**9):
+            self.locks.once(self.key, self.runs.append, round=YEAR)
+            self.assertIs(self.deliver(task, sent)[0], False)
+            self.assertEqual(self.deliver(task, sent, delivery_info={"redelivered": True})[0], "FAILURE")
+
+    def test_task_that_inherits_the_headers_of_a_redelivered_one_skips_a_taken_round(self):
+        self.locks.once(self.key, self.runs.append, round=YEAR)
+        parent = self.task(lambda task: task.request.headers, acks_late=True)
+        headers, _ = self.deliver(parent, delivery_info={"redelivered": True})
+        child = self.task(lambda task: self.locks.once(self.key, self.runs.append, round=YEAR), acks_late=True)
+        self.assertIs(self.deliver(child, id="child", headers=headers)[0], False)
+
+    def test_eager_subtask_of_a_redelivered_task_skips_only_a_job_that_it_has_run(self):
+        subtask = self.task(lambda task: self.locks.once(self.key, self.runs.append, round=YEAR), name="subtask")
+        task = self.task(lambda task: [subtask.apply().result for _ in range(2)], acks_late=True)
+        self.assertEqual(self.deliver(task, delivery_info={"redelivered": True})[0], [True, False])
+        self.assertIsInstance(self.deliver(task, delivery_info={"redelivered": True})[0][0], tl.Busy)
+
+    def test_header_of_finished_rounds_has_a_limit(self):
+        def work(task):
+            for number in range(60):
+                self.locks.once(f"{self.key}-{number}", self.runs.append, round=YEAR)
+            return task.request.headers["ticketing_finished_rounds"]
+
+        self.assertEqual(len(self.deliver(self.task(work, acks_late=True))[0]), 50)
 
     def test_pool_that_skips_the_job_of_a_killed_worker_warns(self):
         self.locks.once(self.key, self.runs.append, round=YEAR)

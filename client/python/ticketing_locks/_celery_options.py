@@ -36,11 +36,12 @@ def check_options(task: Any, gets_call_unchanged: bool) -> None:
     except (Invalid, TypeError) as error:
         raise Invalid(f"{name}: {error}") from None
     given = vars(type(task))
-    has_only_options = given.get("_decorated")  # A class of the program has members of its own, such as unlock_key.
-    not_given = [option for option in (*_OPTIONS, "on_duplicate") if has_only_options and option not in given]
+    not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
     for option, value in given.items():
         is_unknown = option.startswith("lock_") and option not in _OPTIONS and not callable(value)
-        is_misspelt = not option.startswith("_") and difflib.get_close_matches(option.lower(), not_given, cutoff=0.85)
+        # A class of the program has members of its own, such as unlock_key.
+        may_be_option = not option.startswith("_") if given.get("_decorated") else option.startswith(("lock", "on_"))
+        is_misspelt = may_be_option and difflib.get_close_matches(option.lower(), not_given, cutoff=0.85)
         if is_unknown or is_misspelt:
             advice = _names.advise_namespace(option) or f"The options are {', '.join(_OPTIONS)} and on_duplicate."
             warnings.warn(f"{name}: LockedTask ignores {option}. {advice}", stacklevel=2)

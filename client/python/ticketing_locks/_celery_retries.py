@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 import sys
+import time
 from contextvars import ContextVar
 from datetime import datetime, timezone
 from typing import Any
@@ -20,8 +21,9 @@ from ._log import log
 from ._schedule import Schedule
 
 _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
-# The broker marks only the message that it redelivers. So this list of round keys, even if empty, tells the retries.
-_FINISHED_SINCE_CRASH = "ticketing_rounds_finished_since_crash"
+_FINISHED = "ticketing_finished_rounds"  # a list of round keys, which only a task with acks_late needs
+_MAX_FINISHED = 50  # Brokers limit the size of headers.
+_REDELIVERED = "ticketing_redelivered"  # "TASK-ID@MILLISECONDS". The broker marks only one message, not its retries.
 ADVICE = "call once() in the task's own thread, or submit it through contextvars.copy_context().run"
 
 
@@ -36,17 +38,26 @@ class Attempt:
         self.task_id: str | None = self._request.id
         self.retries: int = self._request.retries or 0
         self.inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
-        is_redelivered = (self._request.delivery_info or {}).get("redelivered")
-        if task.acks_late and is_redelivered:  # Other tasks are redelivered only unstarted.
-            self._set_header(_FINISHED_SINCE_CRASH, self._finished_since_crash() or [])
+        self._acks_late = task.acks_late  # Other tasks are redelivered only unstarted.
+        if self._acks_late and (self._request.delivery_info or {}).get("redelivered"):
+            began = vars(self._request).setdefault("ticketing_began", time.time_ns() // 1_000_000)
+            self._set_header(_REDELIVERED, f"{self.task_id}@{began}")
 
-    def may_have_crashed_in(self, round_key: str) -> bool:
-        finished = self._finished_since_crash()
-        return finished is not None and round_key not in finished
+    def may_have_crashed_in(self, schedule: Schedule, start: datetime) -> bool:
+        task_id, _, millis = self._header(_REDELIVERED, "").rpartition("@")
+        if task_id != self.task_id:  # A task may pass its headers on to other tasks.
+            return False
+        is_finished = schedule.round_key(start) in self._header(_FINISHED, [])
+        return start <= schedule.round_start(int(millis)) and not is_finished
 
     def note_finished(self, round_key: str) -> None:
-        if (finished := self._finished_since_crash()) is not None:
-            self._set_header(_FINISHED_SINCE_CRASH, [*finished, round_key])
+        finished = self._header(_FINISHED, [])
+        if self._acks_late and round_key not in finished:
+            self._set_header(_FINISHED, [*finished, round_key][-_MAX_FINISHED:])
+
+    def with_callers(self) -> tuple[Attempt, ...]:
+        """Returns this attempt, and those that have called its task with apply()."""
+        return (self, *_attempts.get())
 
     def rounds_to_resume(self) -> list[str]:
         return [key for key in self._unfinished() if key in self.inherited]
@@ -54,8 +65,8 @@ class Attempt:
     def unfinished_round(self, schedule: Schedule) -> datetime | None:
         """Returns the start of the round in which an earlier attempt has begun this job."""
         for key in self.rounds_to_resume():
-            name, _, time = key.rpartition("@")
-            start = datetime.strptime(time, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
+            name, _, text = key.rpartition("@")
+            start = datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
             if name == schedule.name and (schedule.scheduled_millis is None or start == schedule.round_start(0)):
                 return start
         return None
@@ -85,12 +96,11 @@ class Attempt:
     def _set_header(self, name: str, value: object) -> None:
         self._request.headers = {**(self._request.headers or {}), name: value}
 
-    def _finished_since_crash(self) -> list[str] | None:
-        finished: list[str] | None = (self._request.headers or {}).get(_FINISHED_SINCE_CRASH)
-        return finished
+    def _header(self, name: str, default: Any) -> Any:
+        return (self._request.headers or {}).get(name, default)
 
     def _unfinished(self) -> list[str]:
-        return list((self._request.headers or {}).get(_UNFINISHED, []))
+        return list(self._header(_UNFINISHED, []))
 
 
 # The attempts under way, innermost last. Unlike Celery's own stack of tasks, a context is passed to the threads of
@@ -161,13 +171,13 @@ def is_left_to_retry(schedule: Schedule, start: datetime) -> bool:
     return any(attempt.unfinished_round(schedule) == start for attempt in _running.copy())
 
 
-def note_stray_skip(round_key: str) -> None:
+def note_stray_skip(schedule: Schedule, start: datetime) -> None:
     """Hears that a thread that knows of no task has skipped a job."""
-    if any(attempt.may_have_crashed_in(round_key) for attempt in _running.copy()):
+    if any(attempt.may_have_crashed_in(schedule, start) for attempt in _running.copy()):
         log(
             logging.WARNING,
-            f"the job {round_key} is skipped beside a redelivered Celery task, whose killed worker may have left it "
-            f"unfinished: {ADVICE}",
+            f"the job {schedule.round_key(start)} is skipped beside a redelivered Celery task, whose killed worker may "
+            f"have left it unfinished: {ADVICE}",
         )
 
 

@@ -65,6 +65,7 @@ class OnceCall:
         self._schedule = schedule
         self._began = clock()
         self._attempt = current_attempt(schedule)
+        self._attempts = self._attempt.with_callers() if self._attempt else ()
         unfinished = self._attempt.unfinished_round(schedule) if self._attempt else None
         self._resumes = unfinished is not None  # The round belongs to this Celery task, which is being retried.
         self._start = unfinished or schedule.round_start(_wall_millis())
@@ -155,14 +156,14 @@ class OnceCall:
     def _take(self, grant: Lock | None) -> bool:
         """Takes the result of a step, and returns whether the call goes on."""
         if not grant:
-            if self._resumes or self._attempt and self._attempt.may_have_crashed_in(self._key):
+            if self._resumes or any(each.may_have_crashed_in(self._schedule, self._start) for each in self._attempts):
                 reason = "its round is taken, or it still runs, perhaps because of an earlier attempt of this task"
                 raise Busy(f"the job {self._schedule.name} was not run here, and may be unfinished: {reason}")
             if not self._attempt and is_left_to_retry(self._schedule, self._start):
                 reason = f"this thread cannot tell for which Celery task it works: {ADVICE}"
                 raise Busy(f"the job {self._schedule.name} is unfinished, and was not resumed here: {reason}")
             if not self._attempt:
-                note_stray_skip(self._key)
+                note_stray_skip(self._schedule, self._start)
             if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
             return False
@@ -189,8 +190,8 @@ class OnceCall:
         is_unfinished = False
         try:
             yield run
-            if attempt:
-                attempt.note_finished(self._key)
+            for each in self._attempts:
+                each.note_finished(self._key)
         except BaseException as error:
             if attempt and (self._resumes or attempt.has_sent_retry(error)):
                 self._keeps_round = True
