@@ -32,6 +32,10 @@ func (l *letter) cutAfter(index uint64) {
 	}
 }
 
+func (l *letter) asksForVote() bool {
+	return l.message.Kind == raft.MsgPreVote || l.message.Kind == raft.MsgRequestVote
+}
+
 // rule reports whether a letter may pass. One that may not is lost, as in a network that loses packets; connections stay. Rules are
 // asked one letter at a time, in the order in which letters pass; what they do to a letter becomes of it.
 type rule func(*letter) bool
@@ -58,12 +62,12 @@ func (g *gates) pass(l *letter) bool {
 	return g.rule == nil || g.rule(l)
 }
 
-// startGatedCluster bootstraps a cluster of n whose nodes have gates.
-func startGatedCluster(t *testing.T, n int) *chaosCluster {
+// startGatedCluster bootstraps a cluster of n whose nodes have gates, with the first rule.
+func startGatedCluster(t *testing.T, n int, first rule) *chaosCluster {
 	t.Helper()
 	requireChaos(t)
 	c := newChaosCluster(t, n)
-	c.gates = &gates{t: t}
+	c.gates = &gates{t: t, rule: first}
 	for _, node := range c.Nodes {
 		c.gates.build(node)
 	}

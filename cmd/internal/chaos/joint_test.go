@@ -45,7 +45,7 @@ func (s *jointScript) pass(l *letter) bool {
 			s.silent = s.silent || s.early
 		}
 		return s.held && !s.early // nobody else commits it before the predecessor has it
-	case m.Kind == raft.MsgPreVote || m.Kind == raft.MsgRequestVote:
+	case l.asksForVote():
 		if s.joint == 0 {
 			return l.from != s.predecessor
 		}
@@ -66,7 +66,8 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 	for name, early := range map[string]bool{"joint entry not committed": true, "final entry appended": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startGatedCluster(t, 3)
+			// No other node leads before the cut, even on a busy machine. It would serve the loyal clients.
+			c := startGatedCluster(t, 3, func(l *letter) bool { return l.from == 1 || !l.asksForVote() })
 			old := c.Leader()
 			l, loyal := c.load(), c.loyalLoad(old)
 			l.progress()
@@ -124,7 +125,7 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 // A learner that dies while it catches up, before it has anything, comes back by itself, as another learner.
 func TestChaosLearnerCrashes(t *testing.T) {
 	parallelChaos(t)
-	c := startGatedCluster(t, 3)
+	c := startGatedCluster(t, 3, nil)
 	l := c.load()
 	old := c.Others(c.Leader())[0]
 	c.Kill(old)

@@ -14,7 +14,7 @@ import (
 // before it knows: T for a lock that was given back would be untrue.
 func TestChaosLeaderBeforeItsNoop(t *testing.T) {
 	parallelChaos(t)
-	c := startGatedCluster(t, 3)
+	c := startGatedCluster(t, 3, nil)
 	l, leader := c.load(), c.Leader()
 	heir, third := c.Others(leader)[0], c.Others(leader)[1]
 	l.progress()
@@ -54,7 +54,7 @@ func TestChaosLeaderBeforeItsNoop(t *testing.T) {
 	// Then nobody hears of the leader any more, and the heir is elected, and hears of nobody that has its Noop.
 	c.gates.set(func(l *letter) bool {
 		m := l.message
-		vote := m.Kind == raft.MsgPreVote || m.Kind == raft.MsgRequestVote
+		vote := l.asksForVote()
 		return l.from != leaderID && l.to != leaderID && !(m.Kind == raft.MsgAppendEntriesReply && l.to == heirID) && !(vote && l.to == heirID)
 	})
 	leads := func() bool {
