@@ -173,9 +173,11 @@ class OptionsTest(CeleryCase):
         for name in "lockkey", "lockKey", "lok_key", "lock_kye", "locklease", "on_duplicates", "onduplicate":
             with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
                 self.task(lambda task: None, base=LockedTask, **{name: lambda: "key"})
-        for name in "lockkey", "lock_kye", "on_duplicates":
+        for name, value in {"lockkey": print, "lock_kye": print, "on_duplicates": "retry"}.items():
             with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
-                type("Own", (LockedTask,), {"name": "own", "run": print, name: print})()
+                type("Own", (LockedTask,), {"name": "own", "run": print, name: value})()
+            with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
+                self.task(lambda task: None, base=type("Base", (LockedTask,), {name: value}))
 
     def test_helpers_with_similar_names_give_no_warning(self):
         with warnings.catch_warnings():
@@ -183,6 +185,7 @@ class OptionsTest(CeleryCase):
             self.task(lambda task: None, base=LockedTask, _lock_lease=5, lock_account=print, acks_late=True)
             self.task(lambda task: None, base=LockedTask, lock_key="key", lock_keys=print)
             type("Own", (LockedTask,), {"name": "own", "run": print, "unlock_key": print, "LOCK_KEY": "key"})()
+            type("Own", (LockedTask,), {"name": "own", "run": print, "lock_release": print})()
 
     def test_worker_warns_of_a_key_that_nothing_reads(self):
         class RedisTask(celery.Task):
@@ -465,6 +468,27 @@ class OnceTest(CeleryCase):
             self.locks.once(self.key, self.runs.append, round=YEAR)
             self.assertIs(self.deliver(task, sent)[0], False)
             self.assertEqual(self.deliver(task, sent, delivery_info={"redelivered": True})[0], "FAILURE")
+
+    def test_redelivered_task_does_not_skip_a_later_round_while_its_killed_worker_leads_the_name(self):
+        job = self.locks.once(self.key, round=YEAR, no_overlap=True)(lambda task: None)
+        task = self.task(job, acks_late=True, autoretry_for=(tl.Busy,))
+        with self.locks.lead(self.key):
+            _, sent = self.deliver(task, delivery_info={"redelivered": True})
+            later = mock.patch("time.time_ns", return_value=time.time_ns() + YEAR * 10**9)
+            with later:
+                state, sent = self.deliver(task, sent)
+        self.assertEqual(state, "RETRY")
+        with later:
+            self.assertIs(self.deliver(task, sent)[0], True)
+
+    def test_copy_of_a_retry_does_not_run_the_job_again_in_its_own_retry(self):
+        job = self.locks.once(self.key, round=YEAR)(lambda task, run: self.fail_twice(run))
+        task = self.task(job, acks_late=True, autoretry_for=(OSError, tl.Busy), max_retries=5)
+        _, first_retry = self.deliver(task)
+        _, second_retry = self.deliver(task, first_retry)
+        _, retry_of_copy = self.deliver(task, first_retry, delivery_info={"redelivered": True})
+        self.assertEqual((self.deliver(task, retry_of_copy)[0], len(self.runs)), ("RETRY", 2))
+        self.assertIs(self.deliver(task, second_retry)[0], True)
 
     def test_task_that_inherits_the_headers_of_a_redelivered_one_skips_a_taken_round(self):
         self.locks.once(self.key, self.runs.append, round=YEAR)

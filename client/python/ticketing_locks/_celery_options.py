@@ -6,7 +6,7 @@ import difflib
 import inspect
 import types
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _names
@@ -35,16 +35,26 @@ def check_options(task: Any, gets_call_unchanged: bool) -> None:
             _check_lock_key(task, gets_call_unchanged)
     except (Invalid, TypeError) as error:
         raise Invalid(f"{name}: {error}") from None
-    given = vars(type(task))
-    not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
-    for option, value in given.items():
-        is_unknown = option.startswith("lock_") and option not in _OPTIONS and not callable(value)
-        # A class of the program has members of its own, such as unlock_key.
-        may_be_option = not option.startswith("_") if given.get("_decorated") else option.startswith(("lock", "on_"))
-        is_misspelt = may_be_option and difflib.get_close_matches(option.lower(), not_given, cutoff=0.85)
-        if is_unknown or is_misspelt:
-            advice = _names.advise_namespace(option) or f"The options are {', '.join(_OPTIONS)} and on_duplicate."
-            warnings.warn(f"{name}: LockedTask ignores {option}. {advice}", stacklevel=2)
+    for option in _ignored_options(task):
+        advice = _names.advise_namespace(option) or f"The options are {', '.join(_OPTIONS)} and on_duplicate."
+        warnings.warn(f"{name}: LockedTask ignores {option}. {advice}", stacklevel=2)
+
+
+def _ignored_options(task: Any) -> Iterator[str]:
+    """Yields what looks like an option, but is none, from the task's decorator and its subclasses of LockedTask."""
+    classes = [vars(base) for base in type(task).__mro__ if hasattr(base, "on_duplicate")][:-1]
+    not_given = [option for option in (*_OPTIONS, "on_duplicate") if not any(option in given for given in classes)]
+    for given in classes:
+        for option, value in given.items():
+            if given.get("_decorated"):
+                meant = [] if option.startswith("_") else not_given
+            elif option.startswith(("lock", "on_")):  # A class has members of its own, such as unlock_key.
+                meant = [name for name in not_given if name == "lock_key" or not callable(value)]
+            else:
+                continue
+            is_unknown = option.startswith("lock_") and option not in _OPTIONS and not callable(value)
+            if is_unknown or difflib.get_close_matches(option.lower(), meant, cutoff=0.85):
+                yield option
 
 
 def _check_values(task: Any) -> None:

@@ -21,6 +21,7 @@ from ._log import log
 from ._schedule import Schedule
 
 _UNFINISHED = "ticketing_unfinished_rounds"  # a list of round keys
+_BEGUN = "ticketing_begun_rounds"  # for each unfinished round, the number of the last retry that has begun its job
 _FINISHED = "ticketing_finished_rounds"  # a list of round keys, which only a task with acks_late needs
 _MAX_FINISHED = 50  # Brokers limit the size of headers.
 _REDELIVERED = "ticketing_redelivered"  # "TASK-ID@MILLISECONDS". The broker marks only one message, not its retries.
@@ -43,12 +44,25 @@ class Attempt:
             began = vars(self._request).setdefault("ticketing_began", time.time_ns() // 1_000_000)
             self._set_header(_REDELIVERED, f"{self.task_id}@{began}")
 
-    def may_have_crashed_in(self, schedule: Schedule, start: datetime) -> bool:
+    def may_have_crashed_in(self, schedule: Schedule, start: datetime, at_name_lead: bool = False) -> bool:
+        """A killed worker cannot hold a round that began after the redelivery, but it may still lead the name."""
         task_id, _, millis = self._header(_REDELIVERED, "").rpartition("@")
         if task_id != self.task_id:  # A task may pass its headers on to other tasks.
             return False
         is_finished = schedule.round_key(start) in self._header(_FINISHED, [])
-        return start <= schedule.round_start(int(millis)) and not is_finished
+        return (at_name_lead or start <= schedule.round_start(int(millis))) and not is_finished
+
+    def note_begun(self, round_key: str) -> None:
+        begun = {key: retry for key, retry in self._header(_BEGUN, {}).items() if key in self._unfinished()}
+        self._set_header(_BEGUN, {**begun, round_key: self.retries})
+
+    def turn_in(self, round_key: str) -> int:
+        """Returns the number in the key with which this retry resumes the round.
+
+        It changes only after the job has begun. So the retries of a redelivered copy wait for the original, which may
+        still run.
+        """
+        return min(self._header(_BEGUN, {}).get(round_key, self.retries) + 1, self.retries)
 
     def note_finished(self, round_key: str) -> None:
         finished = self._header(_FINISHED, [])

@@ -151,12 +151,14 @@ class OnceCall:
         """Returns the round key. A retry has a key of its own, which is no longer than the round key."""
         if not self._attempt or not self._resumes:
             return self._key
-        return f"{self._schedule.name}@{self._start.timestamp():.0f}#{self._attempt.retries % 10**7}"
+        return f"{self._schedule.name}@{self._start.timestamp():.0f}#{self._attempt.turn_in(self._key) % 10**7}"
 
     def _take(self, grant: Lock | None) -> bool:
         """Takes the result of a step, and returns whether the call goes on."""
         if not grant:
-            if self._resumes or any(each.may_have_crashed_in(self._schedule, self._start) for each in self._attempts):
+            at_name_lead = len(self._held) == 2
+            crashes = (each.may_have_crashed_in(self._schedule, self._start, at_name_lead) for each in self._attempts)
+            if self._resumes or any(crashes):
                 reason = "its round is taken, or it still runs, perhaps because of an earlier attempt of this task"
                 raise Busy(f"the job {self._schedule.name} was not run here, and may be unfinished: {reason}")
             if not self._attempt and is_left_to_retry(self._schedule, self._start):
@@ -164,7 +166,7 @@ class OnceCall:
                 raise Busy(f"the job {self._schedule.name} is unfinished, and was not resumed here: {reason}")
             if not self._attempt:
                 note_stray_skip(self._schedule, self._start)
-            if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
+            if at_name_lead:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
             return False
         self._held.append(grant)
@@ -186,6 +188,7 @@ class OnceCall:
         run, attempt = self._begin_job(), self._attempt
         self._has_begun = True
         if attempt:
+            attempt.note_begun(self._key)
             attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
         is_unfinished = False
         try:
