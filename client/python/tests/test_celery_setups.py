@@ -178,6 +178,9 @@ class OptionsTest(CeleryCase):
                 type("Own", (LockedTask,), {"name": "own", "run": print, name: value})()
             with self.assertWarnsRegex(UserWarning, f"ignores {name}. "):
                 self.task(lambda task: None, base=type("Base", (LockedTask,), {name: value}))
+        base = type("Base", (LockedTask,), {"on_duplicate": "skip"})
+        with self.assertWarnsRegex(UserWarning, "ignores on_duplicates. "):
+            self.task(lambda task: None, base=base, on_duplicates="retry")
 
     def test_helpers_with_similar_names_give_no_warning(self):
         with warnings.catch_warnings():
@@ -185,7 +188,7 @@ class OptionsTest(CeleryCase):
             self.task(lambda task: None, base=LockedTask, _lock_lease=5, lock_account=print, acks_late=True)
             self.task(lambda task: None, base=LockedTask, lock_key="key", lock_keys=print)
             type("Own", (LockedTask,), {"name": "own", "run": print, "unlock_key": print, "LOCK_KEY": "key"})()
-            type("Own", (LockedTask,), {"name": "own", "run": print, "lock_release": print})()
+            type("Own", (LockedTask,), {"name": "own", "run": print, "lock_release": classmethod(print)})()
 
     def test_worker_warns_of_a_key_that_nothing_reads(self):
         class RedisTask(celery.Task):
@@ -474,11 +477,11 @@ class OnceTest(CeleryCase):
         task = self.task(job, acks_late=True, autoretry_for=(tl.Busy,))
         with self.locks.lead(self.key):
             _, sent = self.deliver(task, delivery_info={"redelivered": True})
-            later = mock.patch("time.time_ns", return_value=time.time_ns() + YEAR * 10**9)
-            with later:
+            with mock.patch("time.time_ns", return_value=time.time_ns() + YEAR * 10**9):
+                self.assertIs(self.deliver(task, id="other")[0], False)
                 state, sent = self.deliver(task, sent)
         self.assertEqual(state, "RETRY")
-        with later:
+        with mock.patch("time.time_ns", return_value=time.time_ns() + 2 * YEAR * 10**9):
             self.assertIs(self.deliver(task, sent)[0], True)
 
     def test_copy_of_a_retry_does_not_run_the_job_again_in_its_own_retry(self):

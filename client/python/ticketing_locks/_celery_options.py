@@ -42,17 +42,18 @@ def check_options(task: Any, gets_call_unchanged: bool) -> None:
 
 def _ignored_options(task: Any) -> Iterator[str]:
     """Yields what looks like an option, but is none, from the task's decorator and its subclasses of LockedTask."""
-    classes = [vars(base) for base in type(task).__mro__ if hasattr(base, "on_duplicate")][:-1]
-    not_given = [option for option in (*_OPTIONS, "on_duplicate") if not any(option in given for given in classes)]
-    for given in classes:
+    classes = [vars(base) for base in type(task).__mro__ if hasattr(base, "_check_options")]
+    for given in classes[:-1]:  # The last is LockedTask.
+        not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
         for option, value in given.items():
+            is_helper = callable(value) or hasattr(value, "__get__")
             if given.get("_decorated"):
                 meant = [] if option.startswith("_") else not_given
             elif option.startswith(("lock", "on_")):  # A class has members of its own, such as unlock_key.
-                meant = [name for name in not_given if name == "lock_key" or not callable(value)]
+                meant = [name for name in not_given if name == "lock_key" or not is_helper]
             else:
                 continue
-            is_unknown = option.startswith("lock_") and option not in _OPTIONS and not callable(value)
+            is_unknown = option.startswith("lock_") and option not in _OPTIONS and not is_helper
             if is_unknown or difflib.get_close_matches(option.lower(), meant, cutoff=0.85):
                 yield option
 

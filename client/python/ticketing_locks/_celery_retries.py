@@ -44,27 +44,27 @@ class Attempt:
             began = vars(self._request).setdefault("ticketing_began", time.time_ns() // 1_000_000)
             self._set_header(_REDELIVERED, f"{self.task_id}@{began}")
 
-    def may_have_crashed_in(self, schedule: Schedule, start: datetime, at_name_lead: bool = False) -> bool:
-        """A killed worker cannot hold a round that began after the redelivery, but it may still lead the name."""
+    def may_have_crashed_in(self, schedule: Schedule, start: datetime) -> bool:
+        """With no_overlap, a killed worker that still leads the name makes all instances skip later rounds too."""
         task_id, _, millis = self._header(_REDELIVERED, "").rpartition("@")
         if task_id != self.task_id:  # A task may pass its headers on to other tasks.
             return False
         is_finished = schedule.round_key(start) in self._header(_FINISHED, [])
-        return (at_name_lead or start <= schedule.round_start(int(millis))) and not is_finished
+        return (schedule.no_overlap or start <= schedule.round_start(int(millis))) and not is_finished
 
     def note_begun(self, round_key: str) -> None:
-        begun = {key: retry for key, retry in self._header(_BEGUN, {}).items() if key in self._unfinished()}
-        self._set_header(_BEGUN, {**begun, round_key: self.retries})
+        self._set_header(_BEGUN, {**self._header(_BEGUN, {}), round_key: self.retries})
 
     def turn_in(self, round_key: str) -> int:
         """Returns the number in the key with which this retry resumes the round.
 
-        It changes only after the job has begun. So the retries of a redelivered copy wait for the original, which may
-        still run.
+        It changes only after the job has begun. So the retries of a redelivered copy ask for the key that the original
+        holds.
         """
         return min(self._header(_BEGUN, {}).get(round_key, self.retries) + 1, self.retries)
 
     def note_finished(self, round_key: str) -> None:
+        self._set_header(_BEGUN, {key: retry for key, retry in self._header(_BEGUN, {}).items() if key != round_key})
         finished = self._header(_FINISHED, [])
         if self._acks_late and round_key not in finished:
             self._set_header(_FINISHED, [*finished, round_key][-_MAX_FINISHED:])
@@ -101,6 +101,7 @@ class Attempt:
         for key, failure in self.stray_failures.copy().items():
             if id(failure) in causes:
                 headers[_UNFINISHED] = [*headers.get(_UNFINISHED, []), key]
+                headers[_BEGUN] = {**headers.get(_BEGUN, {}), key: self.retries}
                 for attempt in _running.copy():
                     attempt.stray_failures.pop(key, None)
 

@@ -156,9 +156,7 @@ class OnceCall:
     def _take(self, grant: Lock | None) -> bool:
         """Takes the result of a step, and returns whether the call goes on."""
         if not grant:
-            at_name_lead = len(self._held) == 2
-            crashes = (each.may_have_crashed_in(self._schedule, self._start, at_name_lead) for each in self._attempts)
-            if self._resumes or any(crashes):
+            if self._resumes or any(each.may_have_crashed_in(self._schedule, self._start) for each in self._attempts):
                 reason = "its round is taken, or it still runs, perhaps because of an earlier attempt of this task"
                 raise Busy(f"the job {self._schedule.name} was not run here, and may be unfinished: {reason}")
             if not self._attempt and is_left_to_retry(self._schedule, self._start):
@@ -166,7 +164,7 @@ class OnceCall:
                 raise Busy(f"the job {self._schedule.name} is unfinished, and was not resumed here: {reason}")
             if not self._attempt:
                 note_stray_skip(self._schedule, self._start)
-            if at_name_lead:  # An earlier run has not finished, so all instances skip this round.
+            if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
             return False
         self._held.append(grant)
