@@ -284,7 +284,9 @@ class OnceTest(CeleryCase):
         self.assertEqual((publish(other, id="other"), sent["other"]), ("RETRY", {}))
         beside_another = self.task(lambda task: publish(report, retries=1, headers=sent["id"]), name="third")
         self.assertEqual(publish(beside_another, id="third"), "FAILURE")
-        self.assertEqual(publish(report, retries=1, headers=sent["id"]), "RETRY")
+        first_retry = sent["id"]
+        self.assertEqual(publish(report, retries=1, headers=first_retry), "RETRY")
+        self.assertEqual(publish(report, retries=2, headers=first_retry), "FAILURE")  # the retry of a redelivered copy
         self.assertEqual((publish(report, retries=2, headers=sent["id"]), publish(report)), (True, False))
         self.assertEqual(len(self.runs), 3)
 
@@ -492,6 +494,19 @@ class OnceTest(CeleryCase):
         _, retry_of_copy = self.deliver(task, first_retry, delivery_info={"redelivered": True})
         self.assertEqual((self.deliver(task, retry_of_copy)[0], len(self.runs)), ("RETRY", 2))
         self.assertIs(self.deliver(task, second_retry)[0], True)
+
+    def test_copy_of_a_retry_does_not_repeat_a_job_that_has_overlapped_another(self):
+        @self.locks.once(self.key, round=YEAR)
+        async def job(run):
+            await self.locks.once_async(self.key + "-inner", lambda run: None, round=YEAR)
+            self.fail_twice(run)
+
+        task = self.task(lambda task: async_to_sync(job)(), acks_late=True, autoretry_for=(OSError, tl.Busy))
+        _, first_retry = self.deliver(task)
+        self.assertEqual(len(first_retry["headers"]["ticketing_begun_rounds"]), 1)  # The inner job has finished.
+        self.deliver(task, first_retry)
+        _, retry_of_copy = self.deliver(task, first_retry, delivery_info={"redelivered": True})
+        self.assertEqual((self.deliver(task, retry_of_copy)[0], len(self.runs)), ("RETRY", 2))
 
     def test_task_that_inherits_the_headers_of_a_redelivered_one_skips_a_taken_round(self):
         self.locks.once(self.key, self.runs.append, round=YEAR)
