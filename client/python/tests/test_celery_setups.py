@@ -25,6 +25,7 @@ if HAS_FRAMEWORKS:
     from asgiref.sync import async_to_sync
     from celery.app.trace import build_tracer
     from celery.contrib.django.task import DjangoTask
+    from django.utils.functional import SimpleLazyObject
 
     from ticketing_locks.celery import LockedTask
 
@@ -157,12 +158,24 @@ class OptionsTest(CeleryCase):
             "lock_lease": ["30s", 3600, 0, float("nan"), [30]],
             "lock_retry_delay": ["10s", None, 3601],
             "lock_key": ["import feed", "", "k" * 122, 7, lambda task, order, amount=0: "k", lambda order: "k"],
-            "locks": [tl.Locks, "10.0.0.1", None],
+            "locks": [tl.Locks, "10.0.0.1"],
         }.items():
             for value in values:
                 for base in LockedTask, OwnInit:
                     with self.subTest(name=name, value=value), self.assertRaisesRegex(tl.Invalid, f"^task: {name}"):
                         self.task(lambda task, order, amount: None, base=base, **{name: value})
+
+    def test_set_up_leaves_lazy_members_alone(self):
+        connect = mock.Mock(return_value=self.locks)
+        base = type("Base", (LockedTask,), {"db": SimpleLazyObject(connect), "locks": SimpleLazyObject(connect)})
+        task = self.task(lambda task: "done", base=base)
+        connect.assert_not_called()
+        self.assertEqual(task(), "done")
+
+    def test_client_that_is_set_after_the_set_up(self):
+        task = self.task(lambda task: "done", base=LockedTask, locks=None)
+        task.locks = self.locks
+        self.assertEqual(task(), "done")
 
     def test_unknown_options_give_a_warning(self):
         for name, advice in ("lock_prefix", "has no namespaces"), ("lock_timeout", "lock_lease"):
@@ -356,6 +369,61 @@ class OnceTest(CeleryCase):
             _, sent = self.deliver(task)
             finish.set()
             self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), (False, 1))
+
+    def test_job_that_fails_after_the_retry_was_sent_is_logged(self):
+        def work(task):
+            retry = task.retry(throw=False)
+            with ThreadPoolExecutor() as pool:
+                pool.submit(contextvars.copy_context().run, self.locks.once, self.key, self.fail_twice, round=YEAR)
+            raise retry
+
+        task = self.task(work)
+        with mock.patch.dict(sys.modules, {"celery.worker.worker": mock.Mock()}):
+            with self.assertLogs("ticketing_locks", "WARNING") as logs:
+                build_tracer(task.name, task, app=self.app)("id", (), {}, {"id": "id"})
+        self.assertRegex(logs.output[0], f"the job {self.key}@.*wait for all jobs")
+
+    def test_retry_resumes_all_jobs_that_have_failed_at_the_same_time(self):
+        def read_slowly(*args):
+            value = read_header(*args)
+            time.sleep(0.001)  # Other threads run before the changed value is written.
+            return value
+
+        def work(task):
+            def job(run):
+                if is_first:
+                    raise OSError
+
+            is_first = not task.request.retries
+            with ThreadPoolExecutor(8) as pool:
+                calls = [
+                    pool.submit(contextvars.copy_context().run, self.locks.once, self.key + name, job, round=YEAR)
+                    for name in "abcdefgh"
+                ]
+            return [call.result() for call in calls]
+
+        read_header = _celery_retries.Attempt._header
+        with mock.patch.object(_celery_retries.Attempt, "_header", read_slowly):
+            self.assertEqual(self.task(work, autoretry_for=(OSError,)).apply().get(), [True] * 8)
+
+    def test_retry_resumes_a_job_that_has_stopped_for_a_lost_lead(self):
+        def job(run):
+            self.runs.append(run)
+            if len(self.runs) == 1:
+                self.locks.end_lease(run.name)
+
+        for once in self.locks.once, async_to_sync(self.locks.once_async):
+            self.runs.clear()
+            self.key += "x"
+            task = self.task(
+                lambda task, once=once: once(self.key, job, round=YEAR, no_overlap=True), autoretry_for=(tl.NotHeld,)
+            )
+            self.assertEqual((task.apply().get(), len(self.runs)), (True, 2))
+
+    def test_round_that_is_given_back_stays_in_no_header(self):
+        state, sent = self.deliver(next(self.report_tasks(release_on_failure=True)))
+        self.assertEqual(state, "RETRY")
+        self.assertNotIn(self.key, str(sent["headers"]))
 
     def test_retry_passes_its_round_on_only_when_its_call_in_another_thread_has_failed(self):
         def work(task):

@@ -46,7 +46,7 @@ def _ignored_options(task: Any) -> Iterator[str]:
     for given in classes[:-1]:  # The last is LockedTask.
         not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
         for option, value in given.items():
-            is_helper = callable(value) or hasattr(value, "__get__")
+            is_helper = callable(value) or type(value) is classmethod  # isinstance() would evaluate a lazy proxy.
             if given.get("_decorated"):
                 meant = [] if option.startswith("_") else not_given
             elif option.startswith(("lock", "on_")):  # A class has members of its own, such as unlock_key.
@@ -73,7 +73,7 @@ def _check_values(task: Any) -> None:
             "because the worker extends the lead"
         )
     locks = inspect.getattr_static(task, "locks")
-    if locks is None or isinstance(locks, type | str | dict):  # A proxy may have nothing behind it yet.
+    if issubclass(type(locks), type | str | dict):  # None or a lazy proxy may stand for a client that is made later.
         raise Invalid("locks is a client, as in locks=Locks()")
 
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 import sys
+import threading
 import time
 from contextvars import ContextVar
 from datetime import datetime, timezone
@@ -26,6 +27,9 @@ _FINISHED = "ticketing_finished_rounds"  # a list of round keys, which only a ta
 _MAX_FINISHED = 50  # Brokers limit the size of headers.
 _REDELIVERED = "ticketing_redelivered"  # "TASK-ID@MILLISECONDS". The broker marks only one message, not its retries.
 ADVICE = "call once() in the task's own thread, or submit it through contextvars.copy_context().run"
+_LATE_ADVICE = "wait for all jobs before the task raises or retries, and keep self.request.headers in retry()"
+
+_headers_mutex = threading.RLock()  # Jobs in several threads may change the headers of one task.
 
 
 class Attempt:
@@ -35,6 +39,7 @@ class Attempt:
         self.in_own_thread = in_own_thread  # Otherwise the task may stop waiting for a job that goes on.
         self.has_ended = False
         self.stray_failures: dict[str, BaseException] = {}  # by round key, of jobs in threads that know of no task
+        self._sent_rounds: list[str] | None = None  # the unfinished rounds in the retry, once it has been sent
         self._request = task.request
         self.task_id: str | None = self._request.id
         self.retries: int = self._request.retries or 0
@@ -53,7 +58,22 @@ class Attempt:
         return (schedule.no_overlap or start <= schedule.round_start(int(millis))) and not is_finished
 
     def note_begun(self, round_key: str) -> None:
-        self._set_header(_BEGUN, {**self._header(_BEGUN, {}), round_key: self.retries})
+        with _headers_mutex:
+            self._set_header(_BEGUN, {**self._header(_BEGUN, {}), round_key: self.retries})
+            self.set_unfinished(round_key, self.in_own_thread)  # There, the job may call retry() itself.
+
+    def leave_to_retry(self, round_key: str) -> None:
+        """Tells the retry that the job is unfinished, or warns that it is too late for that."""
+        self.set_unfinished(round_key, True)
+        if self.has_ended:
+            _warn_of_lost_retry(round_key, _LATE_ADVICE)
+
+    def forget(self, round_key: str) -> None:
+        """Drops a round that no retry must resume, because its job has finished or has given the round back."""
+        with _headers_mutex:
+            begun = self._header(_BEGUN, {})
+            self._set_header(_BEGUN, {key: retry for key, retry in begun.items() if key != round_key})
+            self.set_unfinished(round_key, False)
 
     def turn_in(self, round_key: str) -> int:
         """Returns the number in the key with which this retry resumes the round.
@@ -64,10 +84,10 @@ class Attempt:
         return min(self._header(_BEGUN, {}).get(round_key, self.retries) + 1, self.retries)
 
     def note_finished(self, round_key: str) -> None:
-        self._set_header(_BEGUN, {key: retry for key, retry in self._header(_BEGUN, {}).items() if key != round_key})
-        finished = self._header(_FINISHED, [])
-        if self._acks_late and round_key not in finished:
-            self._set_header(_FINISHED, [*finished, round_key][-_MAX_FINISHED:])
+        with _headers_mutex:
+            finished = self._header(_FINISHED, [])
+            if self._acks_late and round_key not in finished:
+                self._set_header(_FINISHED, [*finished, round_key][-_MAX_FINISHED:])
 
     def with_callers(self) -> tuple[Attempt, ...]:
         """Returns this attempt, and those that have called its task with apply()."""
@@ -86,12 +106,13 @@ class Attempt:
         return None
 
     def set_unfinished(self, round_key: str, is_unfinished: bool) -> None:
-        keys = [key for key in self._unfinished() if key != round_key]
-        if is_unfinished:
-            keys.append(round_key)
-        self._set_header(_UNFINISHED, keys)
+        with _headers_mutex:
+            keys = [key for key in self._unfinished() if key != round_key]
+            if is_unfinished:
+                keys.append(round_key)
+            self._set_header(_UNFINISHED, keys)
 
-    def add_stray_rounds(self, headers: dict[str, Any]) -> None:
+    def complete_retry(self, headers: dict[str, Any]) -> None:
         """Adds to the headers of a retry the rounds whose job has raised the exception that this thread handles."""
         causes = set()
         error = sys.exc_info()[1]
@@ -104,12 +125,19 @@ class Attempt:
                 headers[_BEGUN] = {**headers.get(_BEGUN, {}), key: self.retries}
                 for attempt in _running.copy():
                     attempt.stray_failures.pop(key, None)
+        self._sent_rounds = headers.get(_UNFINISHED, [])
+
+    def rounds_missing_from_retry(self) -> list[str]:
+        if self._sent_rounds is None:
+            return []
+        return [key for key in self._unfinished() if key not in self._sent_rounds]
 
     def has_sent_retry(self, error: BaseException) -> bool:
         return isinstance(error, sys.modules["celery.exceptions"].Retry)
 
     def _set_header(self, name: str, value: object) -> None:
-        self._request.headers = {**(self._request.headers or {}), name: value}
+        with _headers_mutex:
+            self._request.headers = {**(self._request.headers or {}), name: value}
 
     def _header(self, name: str, default: Any) -> Any:
         return (self._request.headers or {}).get(name, default)
@@ -147,21 +175,23 @@ def _note_end(state: str | None = None, **_: object) -> None:
         _attempts.set(attempts[:-1])
         for key in attempt.stray_failures.copy():
             if not any(key in other.stray_failures for other in _running.copy()):
-                warn_of_lost_retry(key)
+                _warn_of_lost_retry(key, ADVICE)
+        for key in attempt.rounds_missing_from_retry():
+            _warn_of_lost_retry(key, _LATE_ADVICE)
         for key in attempt.rounds_to_resume() if state == "SUCCESS" else []:
             log(logging.WARNING, f"a Celery retry has left the job {key} unfinished. If it was skipped, {ADVICE}")
 
 
 def _note_message(headers: dict[str, Any], **_: object) -> None:
     if (attempts := _attempts.get()) and headers.get("id") == attempts[-1].task_id:
-        attempts[-1].add_stray_rounds(headers)
+        attempts[-1].complete_retry(headers)
 
 
 def _note_retry(request: Any, reason: Any, **_: object) -> None:
     """An eager retry is no message. Celery calls its signature after this signal."""
     if (attempts := _attempts.get()) and request.is_eager and reason.sig:
         headers = reason.sig.options["headers"] = dict(reason.sig.options.get("headers") or {})
-        attempts[-1].add_stray_rounds(headers)
+        attempts[-1].complete_retry(headers)
 
 
 def current_attempt(schedule: Schedule) -> Attempt | None:
@@ -202,15 +232,15 @@ def note_stray_failure(round_key: str, error: BaseException) -> None:
     for attempt in running:
         attempt.stray_failures[round_key] = error
     if not running:
-        warn_of_lost_retry(round_key)
+        _warn_of_lost_retry(round_key, ADVICE)
 
 
-def warn_of_lost_retry(round_key: str) -> None:
+def _warn_of_lost_retry(round_key: str, advice: str) -> None:
     if "celery.worker.worker" in sys.modules:
         log(
             logging.WARNING,
-            f"the job {round_key} has failed in a thread that knows of no running Celery task, so a retry in this "
-            f"round will skip it: {ADVICE}, or pass release_on_failure=True",
+            f"the job {round_key} has failed, and no retry of a Celery task knows that, so a retry in this round will "
+            f"skip it. Either pass release_on_failure=True, or {advice}",
         )
 
 

@@ -11,14 +11,7 @@ from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
-from ._celery_retries import (
-    ADVICE,
-    current_attempt,
-    is_left_to_retry,
-    note_stray_failure,
-    note_stray_skip,
-    warn_of_lost_retry,
-)
+from ._celery_retries import ADVICE, current_attempt, is_left_to_retry, note_stray_failure, note_stray_skip
 from ._claim import FOREVER
 from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
@@ -89,12 +82,12 @@ class OnceCall:
                     return False
             with self._running_job() as run:
                 self._finish_job(job(run), awaited=False)
-            for name_lead in self._held[2:]:
-                name_lead.__exit__(None)  # It raises if the lead was lost.
+                for name_lead in self._held[2:]:
+                    name_lead.__exit__(None)  # It raises if the lead was lost, and the job may then have stopped early.
             return True
         finally:
-            if self._resumes and not self._has_begun:
-                self._leave_to_retry()
+            if self._attempt and self._resumes and not self._has_begun:
+                self._attempt.leave_to_retry(self._key)
             with contextlib.ExitStack() as releases:  # It goes on after an interrupt.
                 for lock in self._to_release():
                     releases.callback(_release, lock)
@@ -111,12 +104,12 @@ class OnceCall:
                 if inspect.isawaitable(result):
                     result = await result
                 self._finish_job(result, awaited=True)
-            for name_lead in self._held[2:]:
-                await name_lead.__aexit__(None)
+                for name_lead in self._held[2:]:
+                    await name_lead.__aexit__(None)
             return True
         finally:
-            if self._resumes and not self._has_begun:
-                self._leave_to_retry()
+            if self._attempt and self._resumes and not self._has_begun:
+                self._attempt.leave_to_retry(self._key)
             async with contextlib.AsyncExitStack() as releases:  # It goes on if the task is cancelled again.
                 for lock in self._to_release():
                     releases.push_async_callback(_release_async, lock)
@@ -187,7 +180,6 @@ class OnceCall:
         self._has_begun = True
         if attempt:
             attempt.note_begun(self._key)
-            attempt.set_unfinished(self._key, attempt.in_own_thread)  # There, the job may call retry() itself.
         is_unfinished = False
         try:
             yield run
@@ -198,20 +190,13 @@ class OnceCall:
                 self._keeps_round = True
             if self._keeps_round and not attempt:
                 note_stray_failure(self._key, error)
-            is_unfinished = self._keeps_round and attempt is not None
+            is_unfinished = self._keeps_round
             raise
         finally:
-            if is_unfinished:
-                self._leave_to_retry()
+            if attempt and is_unfinished:
+                attempt.leave_to_retry(self._key)
             elif attempt:
-                attempt.set_unfinished(self._key, False)
-
-    def _leave_to_retry(self) -> None:
-        """Tells the retry of a Celery task that the job is unfinished, or warns that it cannot be told."""
-        if self._attempt and not self._attempt.has_ended:
-            self._attempt.set_unfinished(self._key, True)
-        else:
-            warn_of_lost_retry(self._key)
+                attempt.forget(self._key)
 
     def _begin_job(self) -> Run:
         round_lock = self._held[0]
