@@ -19,7 +19,7 @@ python() {
       (cd python && TICKETING_TRANSPORT=$transport timeout 900 "$scratch/venv/bin/python" -m unittest test_recipes)
     done
     type -P redis-server >/dev/null || missing+=("python: real Celery workers need redis-server")
-    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests.test_celery tests.test_celery_setups)
+    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests/test_celery*.py)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests.test_credentials.TlsTest.test_green_threads)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k fake_clocks tests.test_process)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k eventlet tests.test_exit_files)
