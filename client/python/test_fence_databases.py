@@ -176,6 +176,21 @@ class PyMySqlTest(FenceBehaviour, Case):
             with self.subTest(charset), pymysql.connect(**SERVERS["mysql"], charset=charset) as self.connection:
                 self.assertEqual([self.accepts(8), self.accepts(9)], [False, True])
 
+    def test_the_driver_gets_no_key_that_it_must_escape(self):
+        """PyMySQL 1.2.0 escapes bytes wrongly in those character sets. The pinned version would hide that."""
+        sent = []
+
+        class Cursor(pymysql.cursors.Cursor):
+            def execute(self, query, args=None):
+                sent.extend(args or ())
+                return super().execute(query, args)
+
+        with pymysql.connect(**SERVERS["mysql"], charset="gbk", cursorclass=Cursor) as self.connection:
+            self.assertTrue(self.accepts(9, self.key + "李's-cart"))
+        self.assertTrue(sent)
+        for argument in sent:
+            self.assertRegex(str(argument), "^[0-9a-f]+$")
+
 
 @unittest.skipUnless(importlib.util.find_spec("MySQLdb"), "no mysqlclient: Debian has it in python3-mysqldb")
 class MysqlclientTest(FenceBehaviour, Case):
