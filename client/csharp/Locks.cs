@@ -264,6 +264,8 @@ namespace Ticketing
             }
         }
 
+        private static int hasWarnedOfTasks;
+
         // Waits for a task, and for the task that is its result, as after Task.Factory.StartNew(async () => ...).
         private static async Task Finish(Task task)
         {
@@ -278,6 +280,12 @@ namespace Ticketing
             {
                 throw new InvalidOperationException("the work returned a " + result.GetType().Name + ", which would " +
                     "run after the lock is released: await it, or call ToList on it, inside the work");
+            }
+            else if ((result as IReadOnlyCollection<Task>)?.Any(item => item?.IsCompleted == false) == true
+                && Interlocked.Exchange(ref hasWarnedOfTasks, 1) == 0)
+            {
+                Console.Error.WriteLine("ticketing: the work returned tasks that run on after the lock is released: " +
+                    "if they need the lock, await Task.WhenAll inside the work");
             }
         }
 

@@ -210,7 +210,21 @@ static partial class Test
         };
         foreach (var result in lazy) Thrown<InvalidOperationException>(() => run(result));
         foreach (var result in done) run(result);
-        ExpectReleases(locks, (ulong)(1 + lazy.Length + done.Length));
+
+        TextWriter stderr = Console.Error, warnings = new StringWriter();
+        Console.SetError(warnings);
+        try
+        {
+            run(new[] { Task.FromResult(1), null });
+            Check(!warnings.ToString().Contains("WhenAll"), "finished tasks give no warning");
+            run(new[] { Task.FromResult(1), new TaskCompletionSource<int>().Task }.ToList());
+            Check(warnings.ToString().Contains("WhenAll"), "an unfinished task gives a warning");
+        }
+        finally
+        {
+            Console.SetError(stderr);
+        }
+        ExpectReleases(locks, (ulong)(3 + lazy.Length + done.Length));
     }
 
     static void Await(Task task) { task.GetAwaiter().GetResult(); }

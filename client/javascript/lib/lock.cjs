@@ -65,8 +65,9 @@ class Lock {
 
 /**
  * The body of a generator runs only when it is iterated, which would be after the release. The same holds for an
- * iterator helper or a stream, but most of those need no lock, so they get only a warning. Compilers make generators
- * of plain objects, so this goes by the members. The iterator of an array or a Map has no `return`.
+ * iterator helper, a stream or an array of promises, but many of those need no lock, so they get only a warning.
+ * Compilers make generators of plain objects, so this goes by the members. The iterator of an array or a Map has no
+ * `return`.
  * @param {unknown} result
  */
 function checkResult(result) {
@@ -77,6 +78,7 @@ function checkResult(result) {
   }
   if (hasMethods(result, ['next', 'return'])) warnOfLazyResult('a lazy iterator')
   else if (isUnreadStream(result)) warnOfLazyResult('an unread stream')
+  else if (Array.isArray(result) && result[0] instanceof Promise) warnOfLazyResult('an array of promises')
 }
 
 /**
@@ -91,8 +93,8 @@ function hasMethods(result, names) {
 function warnOfLazyResult(kind) {
   if (warnedKinds.has(kind)) return
   warnedKinds.add(kind)
-  process.emitWarning(`ticketing: the work returned ${kind}, which runs only after the release: ` +
-    'if it needs the lock, consume it inside the work')
+  process.emitWarning(`ticketing: the work returned ${kind}, which may run after the release: ` +
+    'if it needs the lock, consume or await it inside the work')
 }
 
 /**

@@ -252,16 +252,16 @@ describe('a lazy result', () => {
       import { PassThrough, Readable } from 'node:stream'
       const standIn = new (await import('ticketing-locks')).MemoryLocks()
       const warnings = []
-      process.emitWarning = message => warnings.push(/iterator|stream/.exec(message)[0])
+      process.emitWarning = message => warnings.push(/iterator|stream|promises/.exec(message)[0])
       const consumed = Readable.from([1])
       await consumed.toArray()
-      const harmless = [[1].values(), consumed, new PassThrough(), new IncomingMessage()]
+      const harmless = [[1], [1].values(), consumed, new PassThrough(), new IncomingMessage()]
       const helper = [1].values().map?.(String) ?? { next() {}, return() {} }
-      for (const results of [harmless, [helper, Readable.from([1]), helper]]) {
+      for (const results of [harmless, [helper, Readable.from([1]), helper, [1].map(async item => item)]]) {
         for (const result of results) if (await standIn.request(key, () => result) !== result) throw new Error()
         console.log(warnings.length, ...warnings)
       }`)
-    assert.equal(output, '0\n2 iterator stream')
+    assert.equal(output, '0\n3 iterator stream promises')
   })
 })
 

@@ -168,6 +168,12 @@ class OptionsTest(CeleryCase):
         task.locks = self.locks
         self.assertEqual(task(), "done")
 
+    def test_decorator_above_that_of_celery_gives_a_warning(self):
+        for decorator in self.locks.lock("k"), self.locks.lead(lambda: "k"), self.locks.once("k", round=60):
+            for lazy in True, False:
+                with self.assertWarnsRegex(UserWarning, "below Celery's"):
+                    decorator(self.task(lambda task: None, lazy=lazy))
+
     def test_unknown_options_give_a_warning(self):
         for name, advice in ("lock_prefix", "has no namespaces"), ("lock_timeout", "lock_lease"):
             with self.assertWarnsRegex(UserWarning, f"{name}.*{advice}"):

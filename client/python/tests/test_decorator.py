@@ -139,6 +139,18 @@ class Decorators:
             with self.subTest(want), self.assertWarnsRegex(RuntimeWarning, r"<lambda>\(\) .* after the release"):
                 self.assertEqual(list(self.locked(function)()), want)
 
+    def test_list_of_unfinished_work_is_returned_with_a_warning(self):
+        futures = [concurrent.futures.Future(), concurrent.futures.Future()]
+        futures[0].set_result(1)
+        with self.assertWarnsRegex(RuntimeWarning, "wait for them"):
+            self.assertIs(self.locked(lambda: futures)(), futures)
+        with self.assertWarnsRegex(RuntimeWarning, "wait for them"):
+            self.locked(lambda: [asyncio.sleep(0)])()[0].close()
+        futures[1].set_result(2)
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            self.locked(lambda: futures)()
+
     def test_finished_results_pass(self):
         class Pool:
             def __await__(self):

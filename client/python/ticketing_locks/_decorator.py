@@ -85,6 +85,7 @@ def decorate(function: Function, new_lock: Callable[..., Guard]) -> Function:
         raise TypeError(f"a lock decorates a function, not {type(function).__name__}: put it directly above `def`")
     if is_generator_function(function):
         raise TypeError(f"a generator would run after the release: {_USE_WITH}")
+    warn_of_celery_task(function)
 
     @functools.wraps(function)
     def locked(*args: Any, **kwargs: Any) -> Any:
@@ -114,6 +115,14 @@ def warn_of_template(key: str, advice: str) -> None:
     """Warns the caller of a decorator if its key has braces."""
     if looks_like_template(key):
         warnings.warn(f"{key!r} is not a template, so all calls use this very text. {advice}", stacklevel=3)
+
+
+def warn_of_celery_task(function: Callable[..., Any]) -> None:
+    """A worker calls the task that Celery has registered, and not its wrapper. A direct call is still protected."""
+    classes = function.__class__.__mro__  # Unlike type(), this looks behind Celery's proxy.
+    if any(base.__module__ == "celery.app.task" for base in classes):
+        message = f"a worker runs {function!r} without the lock: put the lock's decorator below Celery's"
+        warnings.warn(message, stacklevel=1)
 
 
 def is_generator_function(function: Callable[..., Any]) -> bool:
@@ -152,7 +161,20 @@ def stop_unfinished_work(name: str, result: object) -> str | None:
     if _is_lazy_iterator(result):
         message = f"{name} has returned a lazy iterator, which runs after the release of the lock: return a list"
         warnings.warn(message, RuntimeWarning, stacklevel=1)
+    elif _is_list_of_unfinished_work(result):
+        message = f"{name} has returned coroutines or futures, which run after the release of the lock: wait for them"
+        warnings.warn(message, RuntimeWarning, stacklevel=1)
     return None
+
+
+def _is_list_of_unfinished_work(result: object) -> bool:
+    """Stops at the first item of another kind, so that a long list of rows costs nothing."""
+    for item in result if type(result) is list or type(result) is tuple else ():
+        if not issubclass(type(item), asyncio.Future | concurrent.futures.Future):
+            return type(item) is types.CoroutineType
+        if not item.done():
+            return True
+    return False
 
 
 def _is_lazy_iterator(result: object) -> bool:

@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Callable, Coroutine
 from typing import Any, cast, overload
 
-from ._decorator import is_async, warn_of_template
+from ._decorator import is_async, warn_of_celery_task, warn_of_template
 from ._lock import Client
 from ._once import OnceCall, Run, check_job
 from ._schedule import Schedule
@@ -41,6 +41,7 @@ class OnceDecorator:
 
     def _decorate(self, function: Callable[..., object]) -> Callable[..., object]:
         check_job(function)
+        warn_of_celery_task(function)
         signature = inspect.signature(function)
         # If another decorator has wrapped the function, only this signature is sure to be true.
         own_signature = inspect.signature(function, follow_wrapped=False)
