@@ -291,6 +291,10 @@ module Ticketing
           warn "ticketing: #{Ticketing.escape(key)}: the block returned an enumerator, which runs after the " \
                "lock is released: call to_a on it inside the block"
         end
+      when Array
+        kinds = [Thread, Fiber, *Ticketing.find_class(:Async, :Task)]
+        workers = result.take_while { |item| kinds.any? { |kind| kind === item } }
+        check_finished(key, workers.find(&:alive?))
       when Thread, Fiber, *Ticketing.find_class(:Async, :Task)
         # This is no error, because a program may start a thread on purpose that does not need the lock.
         if result.alive?

@@ -131,6 +131,13 @@ class LossesTest < Case
     end
   end
 
+  def test_array_with_an_unfinished_thread_is_reported
+    assert_prints "ok", "print outcome { locks.lock(key) { [Thread.new { 1 }.join, BasicObject.new] } }"
+    run_program("locks.lock(key) { [Thread.new { 1 }.join, Thread.new { sleep }] }") do |output|
+      assert_match(/unfinished Thread/, output.read)
+    end
+  end
+
   def test_a_constant_named_async_does_no_harm
     assert_prints "ok\n", "puts outcome { locks.lock(key) { nil } }", before: "Async = true"
   end
