@@ -199,6 +199,7 @@ class OptionsTest(CeleryCase):
             self.task(lambda task: None, base=LockedTask, lock_key="key", lock_keys=print)
             type("Own", (LockedTask,), {"name": "own", "run": print, "unlock_key": print, "LOCK_KEY": "key"})()
             type("Own", (LockedTask,), {"name": "own", "run": print, "lock_release": classmethod(print)})()
+            type("Own", (LockedTask,), {"name": "own", "run": print, "lock_name": property(str)})()
 
     def test_worker_warns_of_a_key_that_nothing_reads(self):
         class RedisTask(celery.Task):

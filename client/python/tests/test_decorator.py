@@ -142,14 +142,16 @@ class Decorators:
     def test_list_of_unfinished_work_is_returned_with_a_warning(self):
         futures = [concurrent.futures.Future(), concurrent.futures.Future()]
         futures[0].set_result(1)
+        coroutine = asyncio.sleep(0)
         with self.assertWarnsRegex(RuntimeWarning, "wait for them"):
             self.assertIs(self.locked(lambda: futures)(), futures)
         with self.assertWarnsRegex(RuntimeWarning, "wait for them"):
-            self.locked(lambda: [asyncio.sleep(0)])()[0].close()
+            self.locked(lambda: [coroutine])()[0].close()
         futures[1].set_result(2)
         with warnings.catch_warnings():
             warnings.simplefilter("error")
             self.locked(lambda: futures)()
+            self.locked(lambda: [coroutine])()
 
     def test_finished_results_pass(self):
         class Pool:

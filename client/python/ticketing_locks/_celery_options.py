@@ -46,7 +46,7 @@ def _ignored_options(task: Any) -> Iterator[str]:
     for given in classes[:-1]:  # The last is LockedTask.
         not_given = [option for option in (*_OPTIONS, "on_duplicate") if option not in given]
         for option, value in given.items():
-            is_helper = callable(value) or type(value) is classmethod  # isinstance() would evaluate a lazy proxy.
+            is_helper = callable(value) or hasattr(type(value), "__get__")  # The value may be a lazy proxy.
             if given.get("_decorated"):
                 meant = [] if option.startswith("_") else not_given
             elif option.startswith(("lock", "on_")):  # A class has members of its own, such as unlock_key.

@@ -171,7 +171,7 @@ def _is_list_of_unfinished_work(result: object) -> bool:
     """Stops at the first item of another kind, so that a long list of rows costs nothing."""
     for item in result if type(result) is list or type(result) is tuple else ():
         if not issubclass(type(item), asyncio.Future | concurrent.futures.Future):
-            return type(item) is types.CoroutineType
+            return type(item) is types.CoroutineType and item.cr_frame is not None
         if not item.done():
             return True
     return False
