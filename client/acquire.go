@@ -89,7 +89,8 @@ type grant struct {
 // It is the exact primitive: one request, one answer. Lock also uses the rest of the wait when the answer is one that passes.
 func (b *Broker) Acquire(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
 	now := b.sys.clock.Now()
-	return b.ask(ctx, key, &terms{wait: wait, lease: lease, began: now}, now)
+	t, err := b.ask(ctx, key, &terms{wait: wait, lease: lease, began: now}, now)
+	return b.unlessLate(ctx, t, err)
 }
 
 // TryAcquire is Acquire with wait 0: it never queues.
@@ -312,10 +313,13 @@ func (b *Broker) outcome(c *call) (*Ticket, error) {
 	return t, nil
 }
 
-// giveBackLate releases a ticket whose caller has resumed only after its deadline, and returns the caller's error.
-func (b *Broker) giveBackLate(ctx context.Context, t *Ticket) error {
+// unlessLate returns t and err, unless the caller has resumed only after the deadline of t. Then it releases t.
+func (b *Broker) unlessLate(ctx context.Context, t *Ticket, err error) (*Ticket, error) {
+	if err != nil || !t.expired() {
+		return t, err
+	}
 	_ = t.Release(ctx) // If this fails, the lease is about to end on the server too.
-	return &IndeterminateError{Owner: t.Owner(), Key: t.Key(), Until: b.sys.clock.Wall(), Cause: errLateGrant}
+	return nil, &IndeterminateError{Owner: t.Owner(), Key: t.Key(), Until: b.sys.clock.Wall(), Cause: errLateGrant}
 }
 
 // notSent is the error for an acquire that no server has heard of.

@@ -22,11 +22,8 @@ import (
 // process. Done and derived contexts depend on a timer, and may end a moment later.
 func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, work func(ctx context.Context, t *Ticket) error) (err error) {
 	t, err := b.lock(ctx, key, terms{wait: wait, lease: lease, forWork: true})
-	if err != nil {
+	if t, err = b.unlessLate(ctx, t, err); err != nil {
 		return err
-	}
-	if t.expired() {
-		return b.giveBackLate(ctx, t)
 	}
 	held := b.beginWork(ctx, t)
 	defer func() { // also when work panics

@@ -12,24 +12,30 @@ import (
 
 // In these tests the caller resumes only after its lease has ended, so its work must not start.
 
-func TestDoStartsNoWorkAfterItsLease(t *testing.T) {
-	inWorld(t, func(w *world) {
-		h := w.host("a:1")
-		pause := func(_ context.Context, op wire.Op, _ error, _ time.Duration) {
-			if op == wire.OpAcquire {
-				w.clock.suspended.Add(int64(time.Second))
-			}
-		}
-		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Hooks: Hooks{Reply: pause}}, nil)
-		r := w.next(h)
-		call := w.start(func() (*Ticket, error) {
-			work := func(context.Context, *Ticket) error { return errJobRan }
-			return nil, b.Do(w.Context(), "k", 0, time.Second, work)
+func TestCallerGetsNoLockAfterItsLease(t *testing.T) {
+	do := func(b *Broker, ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
+		return nil, b.Do(ctx, key, wait, lease, func(context.Context, *Ticket) error { return errJobRan })
+	}
+	type method func(*Broker, context.Context, string, time.Duration, time.Duration) (*Ticket, error)
+	for name, take := range map[string]method{"Acquire": (*Broker).Acquire, "Lock": (*Broker).Lock, "Do": do} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				h := w.host("a:1")
+				pause := func(_ context.Context, op wire.Op, _ error, _ time.Duration) {
+					if op == wire.OpAcquire {
+						w.clock.suspended.Add(int64(time.Second))
+					}
+				}
+				b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Hooks: Hooks{Reply: pause}}, nil)
+				r := w.next(h)
+				call := w.start(func() (*Ticket, error) { return take(b, w.Context(), "k", 0, time.Second) })
+				r.grant(r.acquire("k"), 1)
+				call.pending()
+				r.notHeld(r.release("k", 1))
+				call.fails(ErrIndeterminate, errLateGrant)
+			})
 		})
-		r.grant(r.acquire("k"), 1)
-		r.notHeld(r.release("k", 1))
-		call.fails(ErrIndeterminate, errLateGrant)
-	})
+	}
 }
 
 func TestQueueReturnsNoTicketAfterItsLease(t *testing.T) {

@@ -22,7 +22,8 @@ const (
 // Its errors are those of Acquire, for the reason that stood until the end of the wait. ErrTimeout that is ErrIndeterminate
 // too says that a recall was not answered: the holder may be this caller's own lost grant.
 func (b *Broker) Lock(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
-	return b.lock(ctx, key, terms{wait: wait, lease: lease})
+	t, err := b.lock(ctx, key, terms{wait: wait, lease: lease})
+	return b.unlessLate(ctx, t, err)
 }
 
 func (b *Broker) lock(ctx context.Context, key string, t terms) (*Ticket, error) {
@@ -56,10 +57,7 @@ func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duratio
 	return func() (*Ticket, error) {
 		finish()
 		<-done
-		if err == nil && ticket.expired() {
-			return nil, b.giveBackLate(ctx, ticket)
-		}
-		return ticket, err
+		return b.unlessLate(ctx, ticket, err)
 	}
 }
 

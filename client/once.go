@@ -133,7 +133,7 @@ func (c *onceCall) lockRound(ctx context.Context, key string, began time.Duratio
 		return late
 	}
 	err := c.claim(ctx, until-clock.Now(), func() (err error) {
-		c.ticket, err = c.broker.Lock(ctx, key, 0, c.window)
+		c.ticket, err = c.broker.lock(ctx, key, terms{lease: c.window})
 		return err
 	})
 	if err == nil && clock.Now() > until { // The window of another instance may have ended meanwhile.
