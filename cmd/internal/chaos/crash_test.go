@@ -1,9 +1,12 @@
 package chaos
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -11,6 +14,7 @@ import (
 	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/rig"
 	"ticketing.internal/cmd/ticketing/fault"
+	"ticketing.internal/raft"
 	"ticketing.internal/wire"
 )
 
@@ -46,11 +50,37 @@ func TestChaosLeaderStopped(t *testing.T) {
 	c.finish()
 }
 
+// uncommitted lets the entries of some keys reach the followers, and hides that from the leader. The leader still hears
+// from them, so it stays in office for as long as it needs to propose.
+type uncommitted struct {
+	unseen      []string    // the keys that no entry has named yet
+	after, last uint64      // the entries lie behind the first index, and up to the second
+	stored      atomic.Bool // a follower has all of them
+}
+
+// pass is a rule.
+func (u *uncommitted) pass(l *letter) bool {
+	m := l.message
+	for _, e := range m.Entries {
+		named := func(key string) bool { return bytes.Contains(e.Data, []byte(key)) }
+		if e.Index > u.after && slices.ContainsFunc(u.unseen, named) {
+			u.unseen, u.last = slices.DeleteFunc(u.unseen, named), max(u.last, e.Index)
+		}
+	}
+	if m.Kind == raft.MsgAppendEntriesReply && !m.Reject && m.Index > u.after {
+		if len(u.unseen) == 0 && m.Index >= u.last {
+			u.stored.Store(true)
+		}
+		m.Index, l.edited = u.after, true
+	}
+	return onlySeat1Leads(l)
+}
+
 // What a leader had proposed before it stood still is committed by the next one. When it goes on it learns so, and tells its clients:
 // a lock whose lease is over by then, which becomes no Ticket, and a release that took effect.
 func TestChaosLateReplies(t *testing.T) {
 	parallelChaos(t)
-	c := startChaosCluster(t, 3)
+	c := startGatedCluster(t, 3, onlySeat1Leads)
 	h, leader := c.history, c.Leader()
 	conn, err := dialFrames(nil, leader.Client, h.now)
 	if err != nil {
@@ -73,9 +103,14 @@ func TestChaosLateReplies(t *testing.T) {
 		t.Fatalf("%v, %v", kept.word(), err)
 	}
 
-	for _, n := range c.Others(leader) {
-		n.Freeze()
-	}
+	keys := []string{"late-grant", "late-ticket", "kept"}
+	proposals := &uncommitted{unseen: slices.Clone(keys)}
+	rig.Eventually(t, "the status of the leader", func() bool {
+		v, ok := c.View(leader)
+		proposals.after = v.AppliedIndex
+		return ok
+	})
+	c.gates.set(proposals.pass)
 	late, released := ask("late-grant", time.Second), &asked{request: kept.request}
 	released.request.Op, released.request.Token = wire.OpRelease, kept.reply.Token
 	list := []*asked{late, released}
@@ -88,16 +123,14 @@ func TestChaosLateReplies(t *testing.T) {
 		_, err := broker.Acquire(t.Context(), "late-ticket", 0, time.Second)
 		ticket <- err
 	}()
-	fault.Pause(200 * time.Millisecond) // in which the leader proposes: it would step down after 500 ms
+	rig.Eventually(t, "a follower to have the proposals", proposals.stored.Load)
 	leader.Freeze()
-	for _, n := range c.Others(leader) {
-		n.Process.Signal(syscall.SIGCONT)
-	}
+	c.gates.set(nil)
 
 	// The locks were granted: they are free when their lease is over, and not before.
 	c.Nodes = c.Others(leader)
 	addrs := strings.Join(c.ClientAddrs(), ",")
-	for _, key := range []string{"late-grant", "late-ticket", "kept"} {
+	for _, key := range keys {
 		rig.Run(t, nil, "acquire", "--addr", addrs, "--wait", "10s", key).Expect(t, exitOK)
 		if h.now() < late.sent+time.Second {
 			t.Errorf("%s: the lease was over early, or the lock was never granted: then this says nothing", key)

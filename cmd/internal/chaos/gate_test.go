@@ -40,6 +40,9 @@ func (l *letter) asksForVote() bool {
 // asked one letter at a time, in the order in which letters pass; what they do to a letter becomes of it.
 type rule func(*letter) bool
 
+// onlySeat1Leads is a rule under which no other node is elected, even on a busy machine.
+func onlySeat1Leads(l *letter) bool { return l.from == 1 || !l.asksForVote() }
+
 // gates stand before the peer ports of nodes, so that a test sees what the nodes say to each other and has the last word about it.
 // Handshakes, the bootstrap and requests always pass.
 type gates struct {

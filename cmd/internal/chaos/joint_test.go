@@ -66,8 +66,8 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 	for name, early := range map[string]bool{"joint entry not committed": true, "final entry appended": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			// No other node leads before the cut, even on a busy machine. It would serve the loyal clients.
-			c := startGatedCluster(t, 3, func(l *letter) bool { return l.from == 1 || !l.asksForVote() })
+			// Another node that led before the cut would serve the loyal clients.
+			c := startGatedCluster(t, 3, onlySeat1Leads)
 			old := c.Leader()
 			l, loyal := c.load(), c.loyalLoad(old)
 			l.progress()
