@@ -88,17 +88,30 @@ func TestOnlyNodesWithHeadroomCountTowardsACommit(t *testing.T) {
 }
 
 // The driver's state jumps with the Bootstrap entry, so its headroom says nothing about what follows that entry.
-func TestNothingCountsBehindAnUnappliedBootstrap(t *testing.T) {
+func TestOnlyNoopsCountBehindAnUnappliedBootstrap(t *testing.T) {
 	c := newTestCluster(t, 3, func(cfg *Config) { cfg.Headroom = func() uint64 { return 100 } })
 	follower := c.procs[1]
 	bootstrap := AppendControl(nil, &Control{Kind: ControlBootstrap, Initial: testInitial(3)})
 	follower.Step(&Message{
-		Kind: MsgAppendEntries, From: testMember(1), To: testMember(2), Term: 1, Entries: []Entry{
+		Kind: MsgAppendEntries, From: testMember(1), To: testMember(2), Term: 3, Entries: []Entry{
 			{Index: 1, Term: 1, Kind: EntryControl, Data: bootstrap},
-			{Index: 2, Term: 1, Kind: EntryCommand, Data: []byte("grant")},
+			{Index: 2, Term: 2, Kind: EntryNoop},
+			{Index: 3, Term: 2, Kind: EntryCommand, Data: []byte("grant")},
+			{Index: 4, Term: 3, Kind: EntryNoop},
 		},
 	})
-	if reply := follower.Ready().Messages[0]; reply.Reject || reply.Index != 1 {
+	if reply := follower.Ready().Messages[0]; reply.Reject || reply.Index != 2 {
 		t.Errorf("it answers %+v", reply)
 	}
+}
+
+func TestLaterLeaderCommitsTheBootstrapEntry(t *testing.T) {
+	c := newTestCluster(t, 3, func(cfg *Config) { cfg.Headroom = func() uint64 { return 100 } })
+	c.drop = func(m *Message) bool { return m.Kind == MsgAppendEntriesReply && c.proc(m.From).bootstrapHeld() }
+	c.until(2000, "the no-ops of two more leaders behind the Bootstrap entry", func() bool {
+		leader := c.leader()
+		return leader != nil && leader.unappliedBootstrap() != 0 && leader.log.last >= leader.unappliedBootstrap()+2
+	})
+	c.drop = nil
+	c.until(500, "service", func() bool { return c.leader() != nil && c.leader().serving() })
 }

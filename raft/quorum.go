@@ -41,13 +41,18 @@ func majority(c Configuration, is func(Member) bool) bool {
 // only as far as Config.Headroom allows. What is committed already needs nobody's help, and so has no limit.
 //
 // The driver measures the headroom from its applied state, and the Bootstrap entry makes that state jump. So nothing
-// behind that entry counts until it is applied.
+// behind that entry counts until it is applied, except the no-ops that directly follow it. They use no headroom, and a
+// later leader can commit the Bootstrap entry only through its own no-op.
 func (n *Node) countable() uint64 {
 	switch {
 	case n.cfg.Headroom == nil:
 		return n.log.last
 	case !n.registry.Bootstrapped:
-		return max(n.commit, cmp.Or(n.unappliedBootstrap(), n.log.last))
+		last := cmp.Or(n.unappliedBootstrap(), n.log.last)
+		for last < n.log.last && n.log.entry(last+1).Kind == EntryNoop {
+			last++
+		}
+		return max(n.commit, last)
 	}
 	return max(n.commit, n.applied+min(n.cfg.Headroom(), n.log.last-n.applied))
 }
