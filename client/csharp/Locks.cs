@@ -228,7 +228,7 @@ namespace Ticketing
             return Run<object>(() => LeadAsync(name, wait, lease, cancellation), work, cancellation);
         }
 
-        private static async Task<T> Run<T>(Func<Task<Lock>> acquire, Func<Lock, CancellationToken, Task> work,
+        private async Task<T> Run<T>(Func<Task<Lock>> acquire, Func<Lock, CancellationToken, Task> work,
             CancellationToken cancellation)
         {
             if (work == null) throw new ArgumentNullException(nameof(work));
@@ -264,10 +264,10 @@ namespace Ticketing
             }
         }
 
-        private static int hasWarnedOfTasks;
+        private int hasWarnedOfTasks;
 
         // Waits for a task, and for the task that is its result, as after Task.Factory.StartNew(async () => ...).
-        private static async Task Finish(Task task)
+        private async Task Finish(Task task)
         {
             if (task == null) throw new InvalidOperationException("the work returned null: return its task");
             await task.ConfigureAwait(false);
@@ -284,8 +284,10 @@ namespace Ticketing
             else if ((result as IReadOnlyCollection<Task>)?.Any(item => item?.IsCompleted == false) == true
                 && Interlocked.Exchange(ref hasWarnedOfTasks, 1) == 0)
             {
-                Console.Error.WriteLine("ticketing: the work returned tasks that run on after the lock is released: " +
-                    "if they need the lock, await Task.WhenAll inside the work");
+                const string warning = "the work returned tasks that run on after the lock is released: " +
+                    "if they need the lock, await Task.WhenAll inside the work";
+                if (log != null) log(TraceLevel.Warning, warning);
+                else Console.Error.WriteLine("ticketing: " + warning);
             }
         }
 

@@ -126,7 +126,7 @@ public sealed partial class Locks
             await using var release = nameLead.ConfigureAwait(false);
             ThrowIfLost(nameLead);
             Task Work(Lock lead, CancellationToken stop) => RunJobAsync(held, lead, stop);
-            await Run<object>(() => Task.FromResult(nameLead), Work, cancellation).ConfigureAwait(false);
+            await locks.Run<object>(() => Task.FromResult(nameLead), Work, cancellation).ConfigureAwait(false);
         }
 
         private async Task RunJobAsync(Lock held, Lock? nameLead, CancellationToken stop)
@@ -135,7 +135,8 @@ public sealed partial class Locks
             ThrowIfStopped();
             if (nameLead is not null) ThrowIfLost(nameLead);
             keepsRound = !options.ReleaseOnFailure;
-            await Finish(job(new OnceRun(name, round.Start, (nameLead ?? held).Token), stop)).ConfigureAwait(false);
+            var run = new OnceRun(name, round.Start, (nameLead ?? held).Token);
+            await locks.Finish(job(run, stop)).ConfigureAwait(false);
             keepsRound = true;
         }
 

@@ -69,6 +69,18 @@ static class ServerTests
         never.Set();
     }
 
+    public static async Task TheLoggerHearsOfUnfinishedTasks()
+    {
+        var warned = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        void Log(TraceLevel level, string message)
+        {
+            if (level == TraceLevel.Warning && message.Contains("WhenAll")) warned.TrySetResult();
+        }
+        using var locks = Native(new() { Addresses = Rig.Address, Log = Log });
+        await locks.RunAsync($"{Guid.NewGuid()}", Wait, Lease, (_, _) => Task.FromResult(new[] { warned.Task }));
+        await warned.Task.WaitAsync(Seconds(20));
+    }
+
     public static async Task AStoppedServerBlocksNoCallerAndNoClose()
     {
         var (server, address) = Rig.StartServer([]);
