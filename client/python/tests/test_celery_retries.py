@@ -2,6 +2,7 @@
 
 import contextlib
 import contextvars
+import multiprocessing
 import sys
 import threading
 import time
@@ -213,6 +214,26 @@ class OnceTest(CeleryCase):
         read_header = _celery_retries.Attempt._header
         with mock.patch.object(_celery_retries.Attempt, "_header", read_slowly):
             self.assertEqual(self.task(work, autoretry_for=(OSError,)).apply().get(), [True] * 8)
+
+    def test_child_that_is_forked_while_a_thread_changes_the_headers_can_change_them(self):
+        def change_slowly():
+            with _celery_retries._headers_mutex:
+                is_changing.set()
+                time.sleep(0.2)
+
+        def work(task):
+            attempt = _celery_retries.current_attempt(None)
+            child = multiprocessing.get_context("fork").Process(target=attempt.note_begun, args=[self.key])
+            with ThreadPoolExecutor() as pool:
+                pool.submit(change_slowly)
+                is_changing.wait()
+                child.start()
+            self.addCleanup(child.kill)
+            child.join(20)
+            return child.exitcode
+
+        is_changing = threading.Event()
+        self.assertEqual(self.task(work).apply().get(), 0)
 
     def test_retry_resumes_a_job_that_has_stopped_for_a_lost_lead(self):
         def job(run):

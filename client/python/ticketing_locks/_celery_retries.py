@@ -11,6 +11,7 @@ the job only if that retry is the one task that its process runs. Otherwise it m
 from __future__ import annotations
 
 import logging
+import os
 import sys
 import threading
 import time
@@ -30,6 +31,10 @@ ADVICE = "call once() in the task's own thread, or submit it through contextvars
 _LATE_ADVICE = "wait for all jobs before the task raises or retries, and keep self.request.headers in retry()"
 
 _headers_mutex = threading.RLock()  # Jobs in several threads may change the headers of one task.
+# Otherwise a child could inherit the mutex from a thread that it does not have.
+os.register_at_fork(
+    before=_headers_mutex.acquire, after_in_parent=_headers_mutex.release, after_in_child=_headers_mutex.release
+)
 
 
 class Attempt:
