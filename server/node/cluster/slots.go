@@ -83,11 +83,11 @@ const stuckLimit = 15 * time.Second
 // leader in office that can neither grant a lock nor let a restarted node in, and the others would never refound.
 func (m *Node) leaveIfInTheWay(now int64) {
 	s, status := &m.slots, raft.Status{}
-	if m.writes.Failure != nil && m.headroom() == 0 && m.hearsLeader() && m.registry().Roster.Marked {
+	if m.writes.Failure != nil && m.hearsLeader() && m.registry().Roster.Marked {
 		status = m.replica.raft.Status()
 	}
 	switch {
-	case status.Commit == status.Last:
+	case status.Commit == status.Last || m.headroom() >= status.Last-status.Applied:
 		s.stuckAt = 0
 	case status.Commit != s.stuckAt:
 		s.stuckAt, s.stuckSince = status.Commit, now

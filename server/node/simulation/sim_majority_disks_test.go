@@ -69,6 +69,32 @@ func TestScheduleUncoveredNodeMakesWay(t *testing.T) {
 	})
 }
 
+// A new leader commits the entries of an earlier term only together with its no-op. So a node that has headroom for
+// some of them never uses it up, and is in the way all the same.
+func TestScheduleNodeWithTooLittleHeadroomMakesWay(t *testing.T) {
+	playSeeds(t, 3, 2, func(s *schedule) {
+		s.opensMarked()
+		leader := s.leading()
+		failed, other := s.others(leader)[0], s.others(leader)[1]
+		failed.disk.broken = true
+		for _, h := range s.seated() {
+			h.running.Manager.RaiseToken(failed.disk.marker.TokenMark - 2)
+		}
+		clear(leader.running.rules.hashes) // The tables have changed without an entry.
+		client := s.client(leader)
+		s.gets(client, "last-but-one", 60_000)
+		s.pass(sec)
+
+		s.isolates(other)
+		s.cuts(failed, leader)
+		client.asks("last", 0, 1000)
+		s.until("the leader steps down", func() bool { return s.leader() == nil })
+		s.connect()
+		s.isolates(other)
+		s.until("the node makes way", func() bool { return len(failed.exits) > 0 })
+	})
+}
+
 // With a failed disk, the process may not start again. Then the survivor waits for that silent seat as well.
 func TestScheduleUncoveredNodeStaysAway(t *testing.T) {
 	playSeeds(t, 3, 2, func(s *schedule) {
