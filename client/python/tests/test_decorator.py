@@ -147,6 +147,8 @@ class Decorators:
             self.assertIs(self.locked(lambda: futures)(), futures)
         with self.assertWarnsRegex(RuntimeWarning, "wait for them"):
             self.locked(lambda: [coroutine])()[0].close()
+        with self.assertWarnsRegex(RuntimeWarning, "wait for them"):
+            self.locked(lambda: [coroutine, asyncio.sleep(0)])()[1].close()
         futures[1].set_result(2)
         with warnings.catch_warnings():
             warnings.simplefilter("error")

@@ -170,9 +170,12 @@ def stop_unfinished_work(name: str, result: object) -> str | None:
 def _is_list_of_unfinished_work(result: object) -> bool:
     """Stops at the first item of another kind, so that a long list of rows costs nothing."""
     for item in result if type(result) is list or type(result) is tuple else ():
-        if not issubclass(type(item), asyncio.Future | concurrent.futures.Future):
-            return type(item) is types.CoroutineType and item.cr_frame is not None
-        if not item.done():
+        if type(item) is types.CoroutineType:
+            if item.cr_frame is not None:
+                return True
+        elif not issubclass(type(item), asyncio.Future | concurrent.futures.Future):
+            return False
+        elif not item.done():
             return True
     return False
 
