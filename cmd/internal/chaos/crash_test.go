@@ -148,8 +148,8 @@ func TestChaosLateReplies(t *testing.T) {
 	if released.word() != wire.OpReleased {
 		t.Errorf("the release: %v", released.word())
 	}
-	if err := <-ticket; !errors.Is(err, client.ErrIndeterminate) {
-		t.Errorf("a grant that came after its deadline became a Ticket: %v", err)
+	if err := <-ticket; !errors.Is(err, client.ErrIndeterminate) || !strings.Contains(err.Error(), "too late") {
+		t.Errorf("a grant that came after its deadline was not given back: %v", err)
 	}
 }
 
