@@ -20,7 +20,8 @@ const (
 // served. With wait 0 it goes on for Config.TryFor.
 //
 // Its errors are those of Acquire, for the reason that stood until the end of the wait. ErrTimeout that is ErrIndeterminate
-// too says that a recall was not answered: the holder may be this caller's own lost grant.
+// too says that a recall was not answered: the holder may be this caller's own lost grant. If the caller
+// resumes only after the deadline of its grant, Lock releases it and returns ErrIndeterminate.
 func (b *Broker) Lock(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
 	t, err := b.lock(ctx, key, terms{wait: wait, lease: lease})
 	return b.unlessLate(ctx, t, err)
