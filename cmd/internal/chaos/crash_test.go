@@ -149,7 +149,7 @@ func TestChaosLateReplies(t *testing.T) {
 		t.Errorf("the release: %v", released.word())
 	}
 	if err := <-ticket; !errors.Is(err, client.ErrIndeterminate) || !strings.Contains(err.Error(), "too late") {
-		t.Errorf("a grant that came after its deadline was not given back: %v", err)
+		t.Errorf("a grant that came after its deadline was not reported as late: %v", err)
 	}
 }
 

@@ -79,7 +79,7 @@ func (m *Node) handOverAtDiskFailure() {
 // stuckLimit is how long a node lets its cluster wait for a disk that has failed.
 const stuckLimit = 15 * time.Second
 
-// leaveIfInTheWay ends a process whose failed disk keeps the cluster from committing anything. Its vote would keep a
+// leaveIfInTheWay ends a process whose failed disk may keep the cluster from committing. Its vote would keep a
 // leader in office that can neither grant a lock nor let a restarted node in, and the others would never refound.
 func (m *Node) leaveIfInTheWay(now int64) {
 	s, status := &m.slots, raft.Status{}

@@ -92,6 +92,7 @@ func TestScheduleNodeWithTooLittleHeadroomMakesWay(t *testing.T) {
 		s.connect()
 		s.isolates(other)
 		s.until("the node makes way", func() bool { return len(failed.exits) > 0 })
+		s.check(leader.running.Manager.LastToken() < failed.disk.marker.TokenMark, "no headroom was left")
 	})
 }
 
