@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"ticketing.internal/server"
 	"ticketing.internal/server/config"
@@ -56,23 +57,32 @@ func (n *Node) Log() string { return n.log.String() }
 // Start starts a node again after Kill. It returns when the ports are open; see [Node.AwaitReady].
 func (n *Node) Start() {
 	n.t.Helper()
-	n.open()()
+	// If the test was starting a program during Kill, that child has copies of the node's descriptors until it calls
+	// exec. So the ports and the state directory may still be in use for a moment.
+	run, err := n.open()
+	for pause := time.Millisecond; err != nil && pause < 5*time.Second; pause *= 2 {
+		<-time.After(pause)
+		run, err = n.open()
+	}
+	must(n.t, err)
+	run()
 }
 
-// open opens the ports, and returns the function that runs the node.
-func (n *Node) open() (run func()) {
+// open opens the ports and the state directory, and returns the function that runs the node.
+func (n *Node) open() (run func(), err error) {
 	n.t.Helper()
 	if n.crash != nil {
 		n.t.Fatalf("servertest: the node at %s is already running", n.Addr())
 	}
-	var err error
 	n.config, err = config.FromEnv(n.environ)
 	must(n.t, err)
 	if n.config.AdminListen == "" {
 		n.t.Fatal("servertest: it needs the admin endpoint: leave out TICKETING_ADMIN_LISTEN=off")
 	}
 	running, err := server.New(n.config, system.NewLogger(&n.log, n.config.LogLevel, n.config.LogFormat))
-	must(n.t, err)
+	if err != nil {
+		return nil, err
+	}
 	n.config.Listen, n.config.AdminListen = running.Addr().String(), running.AdminAddr().String()
 	n.set("TICKETING_LISTEN="+n.config.Listen, "TICKETING_ADMIN_LISTEN="+n.config.AdminListen)
 
@@ -81,7 +91,7 @@ func (n *Node) open() (run func()) {
 	n.crash, n.ended = crash, ended
 	return func() {
 		go func() { ended <- running.Run(ctx) }()
-	}
+	}, nil
 }
 
 // AwaitReady waits until the node serves, or follows a leader that does.

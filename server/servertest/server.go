@@ -108,7 +108,8 @@ func (s *Server) startNodes() {
 	s.t.Helper()
 	for _, n := range s.Nodes {
 		s.t.Cleanup(n.cleanUp)
-		run := n.open()
+		run, err := n.open()
+		must(s.t, err)
 		defer run()
 	}
 }

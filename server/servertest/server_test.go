@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os/exec"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"ticketing.internal/client"
 	"ticketing.internal/server/servertest"
+	"ticketing.internal/server/servertest/freeport"
 )
 
 const long = 2 * time.Minute // as a wait or a lease, it outlasts a test
@@ -92,6 +95,30 @@ func TestKillTellsNoWaiter(t *testing.T) {
 	}
 	s.Nodes[0].Start()
 	lock(t, waiter, "k")
+}
+
+func TestRestartWhileTheTestStartsPrograms(t *testing.T) {
+	s := servertest.Start(t, servertest.Env(
+		"TICKETING_LISTEN="+freeport.Addr(t),
+		"TICKETING_ADMIN_LISTEN="+freeport.Addr(t),
+	))
+	var starters sync.WaitGroup
+	t.Cleanup(starters.Wait)
+	for range 2 {
+		starters.Go(func() {
+			for t.Context().Err() == nil {
+				if err := exec.Command("true").Run(); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for range 100 {
+		s.Nodes[0].Kill()
+		s.Nodes[0].Start()
+	}
+	lock(t, s.Broker(), "k")
 }
 
 func TestEnvironLeadsClientsToTheServer(t *testing.T) {
