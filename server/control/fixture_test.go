@@ -10,6 +10,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/server/servertest/freeport"
 	"ticketing.internal/server/system"
 	"ticketing.internal/wire"
 )
@@ -51,11 +52,7 @@ func listen(t testing.TB, address string) net.Listener {
 }
 
 // nobodyAt returns an address at which connections are refused.
-func nobodyAt(t testing.TB) string {
-	l := listen(t, "127.0.0.1:0")
-	l.Close()
-	return l.Addr().String()
-}
+func nobodyAt(t testing.TB) string { return freeport.Addr(t) }
 
 // answering is a node that answers every request with reply; where that is nil, it says nothing. It returns its address.
 func answering(t testing.TB, reply func(r *wire.ControlRequest) *wire.ControlReply) string {

@@ -58,7 +58,7 @@ func (n *Node) Log() string { return n.log.String() }
 func (n *Node) Start() {
 	n.t.Helper()
 	// If the test was starting a program during Kill, that child has copies of the node's descriptors until it calls
-	// exec. So the ports and the state directory may still be in use for a moment.
+	// exec. So the ports and the state directory may still be in use for a moment. The pauses add up to 8 s.
 	run, err := n.open()
 	for pause := time.Millisecond; err != nil && pause < 5*time.Second; pause *= 2 {
 		<-time.After(pause)

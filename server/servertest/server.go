@@ -131,15 +131,16 @@ func (s *Server) planCluster() (hosts []string) {
 	dir := stateDirs(s.t)
 	for i, n := range s.Nodes {
 		seat := i + 1
-		clientAddr, peerAddr := freeport.Addr(s.t), freeport.Addr(s.t)
+		clientAddr, peerAddr, adminAddr := freeport.Addr(s.t), freeport.Addr(s.t), freeport.Addr(s.t)
 		domain.Seats[seat] = peerAddr
 		n.set(
 			fmt.Sprint("TICKETING_SEAT=", seat),
 			"TICKETING_LISTEN="+clientAddr,
 			"TICKETING_PEER_LISTEN="+peerAddr,
+			"TICKETING_ADMIN_LISTEN="+adminAddr,
 			"TICKETING_STATE_DIR="+filepath.Join(dir, fmt.Sprint(seat)),
 		)
-		for _, addr := range []string{clientAddr, peerAddr} {
+		for _, addr := range []string{clientAddr, peerAddr, adminAddr} {
 			host, _, _ := net.SplitHostPort(addr)
 			hosts = append(hosts, host)
 		}

@@ -14,6 +14,7 @@ import (
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/ticketing/internal/connect"
 	"ticketing.internal/server/admin"
+	"ticketing.internal/server/servertest/freeport"
 )
 
 // What a node does not know is no number.
@@ -98,11 +99,7 @@ func TestAdminEndpointThatIsSilent(t *testing.T) {
 
 // Behind one name may be several nodes. The pages of a list, and the status before it, are one node's.
 func TestAdminEndpointStaysWithTheNodeThatAnswers(t *testing.T) {
-	dead, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dead.Close()
+	dead := freeport.Addr(t)
 	var asked []string
 	node := func(name string) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -112,7 +109,7 @@ func TestAdminEndpointStaysWithTheNodeThatAnswers(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.Listener.Addr().String()
 	}
-	e := AdminEndpoint{URL: "http://nodes.test", limit: 10 * time.Second, addrs: []string{dead.Addr().String(), node("first"), node("second")}}
+	e := AdminEndpoint{URL: "http://nodes.test", limit: 10 * time.Second, addrs: []string{dead, node("first"), node("second")}}
 	e.http.Transport = &http.Transport{DialContext: e.dial}
 	for range 3 {
 		if _, err := e.get(t.Context(), "/keys"); err != nil {
