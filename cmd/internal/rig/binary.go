@@ -3,6 +3,7 @@
 package rig
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -76,6 +77,9 @@ func readFolders(root string) error {
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), ".") {
 			return filepath.SkipDir
+		}
+		if errors.Is(err, fs.ErrNotExist) { // The build of a client may remove its folders meanwhile.
+			return nil
 		}
 		return err
 	})
