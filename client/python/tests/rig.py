@@ -88,7 +88,7 @@ class Case(unittest.TestCase):
             capture_output=True,
             text=True,
         )
-        self.assertEqual((done.returncode, done.stderr, done.stdout), (exit_code, "", output))
+        self.assertEqual((done.returncode, done.stderr, done.stdout), (exit_code, "", output), done.stderr)
 
     def start_server(self, **settings):
         """Starts a single server. The settings have no prefix."""

@@ -160,6 +160,24 @@ atexit.register(handler)
 class NativeTest(Exits, Case):
     transport = "native"
 
+    def test_destructor_may_connect_again(self):
+        program = """
+lock = locks.lock(key, lease=250).acquire()
+def last_words(socket=__import__("socket")):
+    for descriptor in range(3, 32):
+        try:
+            connection = socket.socket(fileno=descriptor)
+        except OSError:
+            continue
+        if connection.family == socket.AF_INET:
+            connection.shutdown(socket.SHUT_RDWR)
+            print("cut")
+        connection.detach()
+    with locks.lock(key, wait=20):
+        return "locked"
+"""
+        self.run_program(DESTRUCTOR + program, output="cut\nTrue locked\n")
+
     def test_unflushed_files_lose_no_update_over_tls(self):
         folder = self.init_cluster("--tls")
         node, client = read_variables(folder / "seat-1/ticketing.env"), read_variables(folder / "client/client.env")

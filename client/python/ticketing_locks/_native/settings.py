@@ -47,7 +47,8 @@ class Settings:
         """Returns what operators see as the holder: by default program@host[pid]."""
         if self._name:
             return self._name
-        program = os.path.basename(next(iter(getattr(sys, "argv", [])), ""))
+        arguments = getattr(sys, "argv", None) or [""]  # Python sets it to None before it runs the last destructors.
+        program = os.path.basename(arguments[0])
         program = "python" if program in ("", "-", "-c") else program
         pid = f"[{os.getpid()}]".encode()
         name = _NOT_IN_NAMES.sub("", f"{program}@{socket.gethostname()}").encode()
