@@ -40,7 +40,8 @@ func (e *Engine) SetLeadership(l Leadership) {
 }
 
 // moved tells c where to go. A node that serves names itself, because its welcome may have said that it does not serve. A v0 client
-// would take any such line as a reason to go elsewhere, so it is told nothing then.
+// would take any such line as a reason to go elsewhere, so it is told nothing then. Nor is it told without an open call:
+// the line could cross its next acquire, which the client would then give up while this node, elected meanwhile, grants it.
 func (c *Conn) moved(e *Engine) {
 	l := &e.Leadership
 	leader := l.Leader
@@ -53,7 +54,7 @@ func (c *Conn) moved(e *Engine) {
 		c.compat.Hint(e.Now)
 	case c.legacy == nil:
 		c.reply(&wire.Reply{Op: wire.OpMoved, Token: l.Term, Text: []byte(leader)})
-	case !l.Serving:
+	case !l.Serving && c.legacy.open > 0:
 		c.legacy.moved(e, c)
 	}
 }

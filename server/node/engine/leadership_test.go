@@ -43,6 +43,20 @@ func TestStepDownTellsWaitersWhereToGo(t *testing.T) {
 	expect(t, b.replies(), "M0 10.0.0.9:5225", "T3")
 }
 
+// A v0 client would take a line from before the election for the answer to its acquire, and would ask again. Each of
+// its later releases would then mean the grant before, and leave the lock to its lease.
+func TestLegacyAcquireThatCrossesAnElectionGetsOnlyItsGrant(t *testing.T) {
+	h := newHost(t)
+	old := h.legacy()
+	h.leads(Leadership{Leader: "10.0.0.1:5225", Term: 7})
+	h.leads(Leadership{Term: 8})
+	h.leads(Leadership{Serving: true, Term: 8})
+	old.sends([]byte("A\x00\x01\x00\x3ck\n"))
+	if got := old.took(); len(got) != 11 || got[0] != 'A' {
+		t.Fatalf("got %q, want only a grant", got)
+	}
+}
+
 // A v0 client gives all its calls up when it is told to go elsewhere: none is answered after that.
 func TestLegacyClientsAreSentAwayAndNothingFollows(t *testing.T) {
 	h := newHost(t)
@@ -55,6 +69,7 @@ func TestLegacyClientsAreSentAwayAndNothingFollows(t *testing.T) {
 	h.leads(Leadership{Leader: "10.0.0.1:5225", Term: 7})
 	old.sends([]byte("A\x00\x01\x00\x3cother\n"))
 	h.leads(Leadership{Term: 8})
+	old.sends([]byte("Rother\n"))
 	if got := string(old.took()); got != "M10.0.0.1:5225\nM10.0.0.1:5225\nEno_leader\n" {
 		t.Fatalf("got %q", got)
 	}

@@ -69,7 +69,7 @@ func (e *Engine) consumeLegacy(now lock.Time, c *Conn, data []byte) (rest []byte
 		switch {
 		case r.Op == wire.OpKeepAlive:
 		case !e.Leadership.Serving:
-			c.moved(e)
+			c.legacy.moved(e, c)
 		case r.Op == wire.OpAcquire:
 			e.legacyAcquire(now, c, &r)
 		default:
