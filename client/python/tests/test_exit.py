@@ -173,17 +173,21 @@ def last_words(socket=__import__("socket")):
             connection.shutdown(socket.SHUT_RDWR)
             print("cut")
         connection.detach()
-    with locks.lock(key, wait=20):
+    with locks.lock(key, wait=20):  # The server has released the key with the connection.
         return "locked"
 """
-        self.run_program(DESTRUCTOR + program, output="cut\nTrue locked\n")
+        self.run_program(DESTRUCTOR + program, output="cut\nTrue locked\n", **self.start_tls_server())
 
     def test_unflushed_files_lose_no_update_over_tls(self):
+        self.count(**self.start_tls_server())
+
+    def start_tls_server(self):
+        """Returns the variables of a client, which name files for the secret and the CA."""
         folder = self.init_cluster("--tls")
         node, client = read_variables(folder / "seat-1/ticketing.env"), read_variables(folder / "client/client.env")
         names = ("TOKEN_FILE", "TLS_CERT", "TLS_KEY")
         server = self.start_server(**{name: node[f"TICKETING_{name}"] for name in names})
-        self.count(**{**client, "TICKETING_ADDRS": server.address})
+        return {**client, "TICKETING_ADDRS": server.address}
 
 
 @needs_server

@@ -6,6 +6,7 @@ import codecs
 import contextlib
 import os
 import stat
+import sys
 from collections.abc import Callable, Sequence
 from typing import Generic, TypeVar
 
@@ -72,7 +73,8 @@ class Followed(Generic[Value]):
 
     def latest(self) -> Value:
         """Reads the files again. While one cannot be used, the last value stays. A pipe is read once."""
-        if all(map(os.path.isfile, self._paths)):
+        # Python removes `open`, and imports nothing more, before it runs the last destructors.
+        if not sys.is_finalizing() and all(map(os.path.isfile, self._paths)):
             with contextlib.suppress(ValueError):
                 contents = [read_file(path, self._limit_bytes) for path in self._paths]
                 if contents != self._contents:
