@@ -15,7 +15,7 @@ type Leadership struct {
 	LeaderSeat int // of that other node; 0 for none
 }
 
-// SetLeadership notes who leads. If that has changed, every session is told before it is told anything else: the hint where to go
+// SetLeadership notes who leads. If that has changed, sessions are told before they are told anything else: the hint where to go
 // precedes a B not_leader. Called inside a batch.
 func (e *Engine) SetLeadership(l Leadership) {
 	if e.Leadership == l {
