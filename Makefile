@@ -26,7 +26,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Most tests of real processes wait, so more of them run at once than there are cores. The slow packages start first.
-RUNTESTS := $(GO) run ./cmd/internal/runtests -count=1 -timeout 30m
+RUNTESTS := $(GO) run ./cmd/internal/test/runtests -count=1 -timeout 30m
 PACKAGES := ./server/node/simulation ./server ./cmd/... ./...
 
 test: ## every quick test; it ends by naming what it skipped, and why. LONG=1 adds the long ones
@@ -82,7 +82,7 @@ sim: ## SEEDS (10000) simulated runs of the server that ships, in each of the ST
 	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run "^($$(echo $(STORIES) | tr ' ' '|'))$$"
 
 chaos: build ## real processes killed, stopped and partitioned. LONG=1: more often
-	CHAOS=1 $(RUNTESTS) -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/chaos
+	CHAOS=1 $(RUNTESTS) -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }

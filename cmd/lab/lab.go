@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/server/servertest/freeport"
 )
 

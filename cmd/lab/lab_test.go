@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 // TestMain lets the test program stand in for the lab when the lab starts itself.

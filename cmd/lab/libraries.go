@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 // A library is one of our native clients, beside the usual client for Redis in that language.

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 var (

@@ -14,5 +14,5 @@
 //	pipe         takes locks for the clients in other languages
 //
 // Each of these packages imports only packages above it in this list. The tests that drive the
-// real binary are in cmd/internal/commands.
+// real binary are in cmd/internal/test/commands.
 package main

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"ticketing.internal/cmd/internal/cli"
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 func TestHelpDescribesEveryCommand(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 

@@ -2,7 +2,7 @@
 // told. `make torture` runs it. It is a module of its own, so that porcupine is no dependency of
 // the program.
 //
-//	model.go                a lock, for porcupine; cmd/internal/history has the other checks
+//	model.go                a lock, for porcupine; cmd/internal/test/history has the other checks
 //	torture_linux_test.go   the rounds, and the evidence of a failure
 //	faults_linux_test.go    what is done in a round
 //	silence_linux_test.go   pauses at the worst moments, and a damaged slot

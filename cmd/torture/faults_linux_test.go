@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"ticketing.internal/cmd/internal/history"
+	"ticketing.internal/cmd/internal/test/history"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ticketing.internal/auth"
-	"ticketing.internal/cmd/internal/history"
+	"ticketing.internal/cmd/internal/test/history"
 	"ticketing.internal/cmd/ticketing/bench"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"

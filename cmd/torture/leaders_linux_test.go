@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ticketing.internal/client"
-	"ticketing.internal/cmd/internal/history"
+	"ticketing.internal/cmd/internal/test/history"
 	"ticketing.internal/cmd/ticketing/fault"
 	"ticketing.internal/wire"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"ticketing.internal/cmd/internal/history"
+	"ticketing.internal/cmd/internal/test/history"
 )
 
 // lock is the state of one key.

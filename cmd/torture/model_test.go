@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ticketing.internal/cmd/internal/history"
+	"ticketing.internal/cmd/internal/test/history"
 )
 
 // Each request takes 10 ms, and a grant has a lease of a second.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"ticketing.internal/cmd/internal/history"
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/history"
+	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"ticketing.internal/cmd/internal/history"
+	"ticketing.internal/cmd/internal/test/history"
 	"ticketing.internal/cmd/ticketing/fault"
 )
 

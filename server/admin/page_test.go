@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What the page does in a browser is tested in cmd/internal/pagetest.
+// What the page does in a browser is tested in cmd/internal/test/pagetest.
 func TestPageIsOneDocumentThatAllowsOnlyItself(t *testing.T) {
 	w := get(newTestAdmin(t, &quietSource{}, nil), "GET", "/")
 	page, want := w.Body.String(), "default-src 'none'; connect-src 'self';"

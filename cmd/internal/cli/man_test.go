@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 func TestFormattedManualSaysWhatHelpSays(t *testing.T) {

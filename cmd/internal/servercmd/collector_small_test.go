@@ -8,7 +8,7 @@ import (
 	"runtime/metrics"
 	"testing"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 func collectorPercent() uint64 {

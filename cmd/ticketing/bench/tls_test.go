@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ticketing.internal/cmd/internal/rig"
+	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/tlsconf/tlstest"
 )
 

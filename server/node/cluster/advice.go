@@ -1,7 +1,7 @@
 package cluster
 
-// What a node that does not serve tells its operator to do. cmd/internal/chaos/advice_test.go follows the advice with
-// real processes.
+// What a node that does not serve tells its operator to do. cmd/internal/test/chaos/advice_test.go follows the advice
+// with real processes.
 
 import (
 	"cmp"

@@ -8,7 +8,7 @@ import (
 
 // One flipped bit turns the version 3 into 1, which has no second slot.
 func TestNoFlippedBitOfAHeaderHidesTheOtherSlot(t *testing.T) {
-	file, err := os.ReadFile("../../../cmd/internal/promises/testdata/state/format-3/node/ticketing.state")
+	file, err := os.ReadFile("../../../cmd/internal/test/promises/testdata/state/format-3/node/ticketing.state")
 	if err != nil {
 		t.Fatal(err)
 	}

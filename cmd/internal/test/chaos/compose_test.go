@@ -1,0 +1,294 @@
+//go:build unix
+
+package chaos
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+// compose plays Docker for a file in deploy/. It runs the commands of the file's comments in a shell, and each
+// container as a plain process with the file's variables. Names, ports and mounts are translated to this machine's.
+type compose struct {
+	*rig.Cluster
+	file, dir string
+	translate *strings.Replacer
+	nodeEnv   []string     // of the nodes, beyond the file's variables
+	noPause   bool         // the service bootstrap gets --no-pause, which spares a test 60 s
+	job       *rig.Running // the last container that runs one command and exits: bootstrap, or app
+}
+
+func newCompose(t *testing.T) *compose { return composeOf(t, "compose.yaml") }
+
+func composeOf(t *testing.T, name string) *compose {
+	file, err := os.ReadFile(filepath.Join(rig.Root(t), "deploy", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &compose{Cluster: &rig.Cluster{T: t}, file: string(file), dir: t.TempDir()}
+	pairs := []string{"/run/secrets", d.dir + "/secrets", "/ticketing", rig.Binary(t)}
+	for seat := 1; seat <= 3; seat++ {
+		n := rig.NewNode(t, seat)
+		d.Nodes = append(d.Nodes, n)
+		pairs = append(pairs, fmt.Sprintf("node%d:5225", seat), n.Client, fmt.Sprintf("node%d:5325", seat), n.Peer)
+	}
+	pairs = append(pairs, "ticketing:5225", d.Nodes[0].Client)
+	d.translate = strings.NewReplacer(pairs...)
+	return d
+}
+
+// section returns the first group of pattern in the file.
+func (d *compose) section(pattern string) string {
+	d.T.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(d.file)
+	if found == nil {
+		d.T.Fatalf("the file has nothing like %s", pattern)
+	}
+	return found[1]
+}
+
+// commands returns the block of commands below the comment that begins with these words.
+func (d *compose) commands(words string) string {
+	block := d.section(`# ` + words + `(?s:.*?)\n#\n((?:#   .*\n)+)`)
+	return regexp.MustCompile(`(?m)^#   `).ReplaceAllString(block, "")
+}
+
+// variables returns those below a key of the file, without the ports to listen on, which the rig chooses.
+func (d *compose) variables(key string) (environ []string) {
+	block := d.section(`(?m)^` + key + `:.*\n((?:` + strings.Repeat(" ", strings.Count(key, " ")+2) + `.*\n)+)`)
+	for _, v := range regexp.MustCompile(`(TICKETING_\w+): (\S*[^\s,])`).FindAllStringSubmatch(block, -1) {
+		if !strings.HasSuffix(v[1], "_LISTEN") {
+			environ = append(environ, v[1]+"="+d.translate.Replace(os.Expand(v[2], d.interpolate)))
+		}
+	}
+	return environ
+}
+
+// interpolate returns what Compose makes of ${NAME:-DEFAULT}: the value in the file .env, or else the default.
+func (d *compose) interpolate(expression string) string {
+	name, usual, _ := strings.Cut(expression, ":-")
+	settings, _ := os.ReadFile(filepath.Join(d.dir, ".env"))
+	if found := regexp.MustCompile(`(?m)^` + name + `=(.+)`).FindSubmatch(settings); found != nil {
+		return string(found[1])
+	}
+	return usual
+}
+
+// dockerFunction passes the arguments of each docker command to the test, and takes the outcome from it.
+const dockerFunction = `docker() { echo "$*" >&3; read -r code <&4; cat output; return "$code"; }` + "\n"
+
+// run runs commands in a shell that stops at the first failure.
+func (d *compose) run(commands string) {
+	d.T.Helper()
+	calls, toTest, _ := os.Pipe()
+	fromTest, codes, _ := os.Pipe()
+	defer calls.Close()
+	defer codes.Close()
+	shell := exec.Command("sh", "-ec", dockerFunction+commands)
+	shell.Dir, shell.ExtraFiles = d.dir, []*os.File{toTest, fromTest}
+	running := rig.StartCommand(d.T, shell)
+	toTest.Close()
+	fromTest.Close()
+	for lines := bufio.NewScanner(calls); lines.Scan(); {
+		outcome := d.docker(lines.Text())
+		if outcome.Code != exitOK {
+			d.T.Logf("docker %s: %+v", lines.Text(), outcome)
+		}
+		if err := os.WriteFile(filepath.Join(d.dir, "output"), []byte(outcome.Stdout), 0o600); err != nil {
+			d.T.Fatal(err)
+		}
+		fmt.Fprintln(codes, outcome.Code)
+	}
+	running.Await().Expect(d.T, exitOK)
+}
+
+// docker does what one docker command would.
+func (d *compose) docker(command string) rig.Outcome {
+	args := strings.Fields(d.translate.Replace(command))
+	switch {
+	case strings.HasPrefix(command, "compose run --rm client "):
+		return rig.Run(d.T, d.variables("  client"), args[4:]...)
+	case command == "compose -f compose-single.yaml up -d":
+		// The Dockerfile sets the address and the state directory.
+		n := d.Nodes[0]
+		image := []string{"TICKETING_LISTEN=" + n.Client, "TICKETING_ADMIN_LISTEN=off", "TICKETING_STATE_DIR=" + n.Dir}
+		n.Process = rig.Start(d.T, append(image, d.variables("  ticketing")...))
+		d.startJob("app")
+	case strings.HasPrefix(command, "run --rm "):
+		return rig.Run(d.T, nil, args[3:]...)
+	case strings.HasPrefix(command, "compose up -d"):
+		named := slices.DeleteFunc(slices.Clone(d.Nodes), func(n *rig.Node) bool {
+			return len(args) > 3 && !slices.Contains(args, fmt.Sprint("node", n.Seat))
+		})
+		d.stop(named) // Compose recreates all containers, and only then starts them.
+		for _, n := range named {
+			d.start(n)
+		}
+		if len(args) == 3 {
+			d.startJob("bootstrap")
+		}
+	case command == "compose down":
+		d.stop(d.Nodes)
+	case !strings.HasPrefix(command, "build "):
+		d.T.Fatalf("this test does not know: docker %s", command)
+	}
+	return rig.Outcome{}
+}
+
+func (d *compose) start(n *rig.Node) {
+	n.Env = slices.Concat(d.variables("x-environment"), d.variables(fmt.Sprint("  node", n.Seat)), d.nodeEnv)
+	d.Start(n)
+}
+
+// startJob starts a service that has a command.
+func (d *compose) startJob(service string) {
+	args := strings.Fields(d.translate.Replace(d.section(`(?m)^  ` + service + `:\n(?:    .*\n)*?    command: (.*)`)))
+	if d.noPause {
+		args = append(args, "--no-pause")
+	}
+	d.job = rig.Start(d.T, d.variables("  "+service), args...)
+}
+
+// stop tells the nodes to stop, all at once, and waits for as long as the file allows.
+func (d *compose) stop(nodes []*rig.Node) {
+	grace, _ := time.ParseDuration(d.section(`stop_grace_period: (\S+)`))
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *rig.Node) bool { return n.Process == nil })
+	for _, n := range nodes {
+		n.Process.Process.Signal(syscall.SIGTERM)
+	}
+	for _, n := range nodes {
+		select {
+		case <-n.Process.Ended:
+		case <-time.After(grace):
+			d.T.Fatalf("seat %d does not stop within %v", n.Seat, grace)
+		}
+	}
+}
+
+// up makes the cluster as the file says, and takes a lock. It returns the flags that release that lock.
+func (d *compose) up() (grant []string) {
+	d.run(d.commands("From this folder"))
+	d.noPause = true
+	d.run(d.commands("To start the cluster"))
+	d.noPause = false
+	d.job.Await().Expect(d.T, exitOK)
+	d.run(d.commands("To try it"))
+	awaitRosters(d.Cluster)
+	out := d.docker("compose run --rm client acquire --wait 30s --lease 60s job").Expect(d.T, exitOK).Stdout
+	return strings.Fields(strings.ReplaceAll(" "+out, " ", " --"))
+}
+
+func TestComposeStartsAClusterThatWaitsForOldLeases(t *testing.T) {
+	t.Parallel()
+	d := newCompose(t)
+	d.run(d.commands("From this folder"))
+	started := time.Now()
+	d.run(d.commands("To start the cluster"))
+	d.job.Await().Expect(t, exitOK)
+	if pause := awaitOpening(d.Cluster); pause < 59*time.Second-time.Since(started) || pause > 61*time.Second {
+		t.Errorf("it pauses for %v more, %v after the start", pause, time.Since(started))
+	}
+}
+
+func TestComposeGivesOnlyANewInstallationTheSettingThatCannotBeUndone(t *testing.T) {
+	t.Parallel()
+	fresh, existing := newCompose(t), newCompose(t)
+	if err := os.Mkdir(filepath.Join(existing.dir, "secrets"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for d, want := range map[*compose]string{fresh: "refound-majority", existing: "refound"} {
+		d.run(d.commands("From this folder"))
+		if got := d.variables("x-environment"); !slices.Contains(got, "TICKETING_AFTER_LOSS="+want) {
+			t.Errorf("the nodes should have %s, and have %q", want, got)
+		}
+	}
+}
+
+func TestComposeRunsASingleServerBesideAnApplication(t *testing.T) {
+	t.Parallel()
+	d := composeOf(t, "compose-single.yaml")
+	d.run(d.commands("From this folder"))
+	d.run(d.commands("To start both"))
+	d.job.Await().Said(t, "the application", exitOK, rig.Version)
+	rig.Run(t, []string{"TICKETING_ADDRS=" + d.Nodes[0].Client}, "acquire", "job").Said(t, "a stranger", exitAuth)
+	d.stop(d.Nodes)
+	d.Nodes[0].Process.Await().Expect(t, exitOK)
+}
+
+func TestComposeUpdatesOneNodeAtATime(t *testing.T) {
+	t.Parallel()
+	d := newCompose(t)
+	grant := d.up()
+	var before []*rig.Running
+	for _, n := range d.Nodes {
+		before = append(before, n.Process)
+	}
+	update := d.commands("To update")
+	d.run(update)
+	d.AwaitReady(d.Nodes...)
+	for i, n := range d.Nodes {
+		if n.Process == before[i] {
+			t.Errorf("seat %d was not updated", n.Seat)
+		}
+	}
+	d.docker("compose run --rm client release "+strings.Join(grant, " ")+" job").Expect(t, exitOK)
+	d.run(d.commands("To end the cluster"))
+
+	manual, _ := os.ReadFile(filepath.Join(rig.Root(t), "docs", "operation", "cluster.md"))
+	_, loop, _ := strings.Cut(update, "\n") // after the build
+	if !strings.Contains(strings.ReplaceAll(string(manual), "\n    ", "\n"), loop) {
+		t.Errorf("docs/operation/cluster.md does not have the commands of compose.yaml:\n%s", loop)
+	}
+}
+
+func TestComposeUpdateStopsAtANodeThatDoesNotComeBack(t *testing.T) {
+	t.Parallel()
+	d := newCompose(t)
+	grant := d.up()
+	d.AwaitReady(d.Nodes...)
+	d.nodeEnv = []string{"TICKETING_MAX_KEYS=a mistake"}
+	d.run(strings.ReplaceAll(d.commands("To update"), "seq 120", "seq 3"))
+	d.Nodes[0].Process.Await().Expect(t, exitConfig)
+	d.ExpectAlive(d.Nodes[1:]...)
+	d.docker("compose run --rm client release "+strings.Join(grant, " ")+" job").Expect(t, exitOK)
+}
+
+// With LONG=1 the nodes wait for each other for the whole 5 minutes, and the test waits out the pause.
+func TestComposeComesBackAfterAllNodesAreRecreated(t *testing.T) {
+	t.Parallel()
+	d := newCompose(t)
+	if policy := d.section(`restart: (\S+)`); policy != "unless-stopped" {
+		t.Errorf("with the restart policy %s, the nodes may not start after a reboot", policy)
+	}
+	if !long() {
+		d.nodeEnv = []string{"TICKETING_STOP_PATIENCE=0s"}
+	}
+	d.up()
+	began := time.Now()
+	d.run("docker compose up -d")
+	started := time.Now()
+	rig.Eventually(t, "the cluster is refounded", func() bool {
+		d.ExpectAlive(d.Nodes...)
+		v, _ := d.View(d.Nodes[0])
+		return v.RefoundedAt != nil
+	})
+	if pause := awaitOpening(d.Cluster); pause < 59*time.Second-time.Since(started) || pause > time.Minute {
+		t.Errorf("it pauses for %v more, %v after the start", pause, time.Since(started))
+	}
+	d.job.Await().Expect(t, exitOK) // The service bootstrap has waited for the refounding.
+	if long() {
+		d.docker("compose run --rm client lock --wait 59s job -- true").Expect(t, exitOK)
+		t.Logf("the nodes stop in %v, and grant %v after their start", started.Sub(began), time.Since(started))
+	}
+}

@@ -1,0 +1,119 @@
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+// contendedKey notes how long a key was granted to nobody.
+type contendedKey struct {
+	mu      sync.Mutex
+	granted time.Duration // the last time
+	longest time.Duration // between two grants
+	grants  int
+}
+
+func (k *contendedKey) grant(now time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.grants++; k.grants > 1 {
+		k.longest = max(k.longest, now-k.granted)
+	}
+	k.granted = now
+}
+
+func (k *contendedKey) count() int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.grants
+}
+
+// take returns the longest time since the last call.
+func (k *contendedKey) take() time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	longest := k.longest
+	k.longest = 0
+	return longest
+}
+
+// 200 wait up to a minute for a few keys, with leases of 30 s, while leaders are changed and killed. Each of them gets its lock, and
+// no key stands still for as long as a lease that nobody knows of would last. WAITERS_CHANGES sets how many leaders are changed, and how
+// many are killed.
+func TestChaosWaitersAreAllGranted(t *testing.T) {
+	changes, nodes, patience := 1, 3, 20*time.Second // other tests run beside this one
+	if n, err := strconv.Atoi(os.Getenv("WAITERS_CHANGES")); err == nil {
+		changes, nodes, patience = n, 5, 2*time.Second
+	} else if long() {
+		changes, nodes, patience = 3, 5, 2*time.Second
+	} else {
+		t.Parallel()
+	}
+	c := newChaosCluster(t, nodes)
+	c.startAll()
+
+	var keys [5]contendedKey
+	var over atomic.Bool
+	var waiters sync.WaitGroup
+	for range 10 {
+		broker, err := client.New(client.Config{Addrs: c.ClientAddrs()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer broker.Close()
+		for w := range 20 {
+			waiters.Go(func() {
+				key := &keys[w%len(keys)]
+				for !over.Load() {
+					err := broker.Do(t.Context(), fmt.Sprint("key-", w%len(keys)), time.Minute, 30*time.Second, func(context.Context, *client.Ticket) error {
+						key.grant(c.history.now())
+						fault.Pause(10 * time.Millisecond)
+						return nil
+					})
+					if err != nil {
+						t.Errorf("key-%d: %v", w%len(keys), err)
+						return
+					}
+				}
+			})
+		}
+	}
+	defer waiters.Wait()
+	defer over.Store(true)
+	// settle waits until every key has been granted many times since the leader left, and judges how long that took.
+	settle := func(what string) {
+		t.Helper()
+		for i := range keys {
+			before := keys[i].count()
+			rig.Eventually(t, "grants", func() bool { return keys[i].count() >= before+50 })
+		}
+		longest := time.Duration(0)
+		for i := range keys {
+			longest = max(longest, keys[i].take())
+		}
+		t.Logf("%s: a key stood still for %v at most", what, longest.Round(time.Millisecond))
+		if longest > patience {
+			t.Errorf("%s: a key stood still for %v, want %v at most", what, longest, patience)
+		}
+	}
+	settle("at first")
+	for range changes {
+		c.Control("transfer").Expect(t, exitOK)
+		settle("a planned change of leader")
+		killed := c.Leader()
+		c.Kill(killed)
+		settle("a killed leader")
+		c.Start(killed)
+		c.AwaitReady(killed)
+	}
+}

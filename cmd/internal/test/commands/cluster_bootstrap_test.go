@@ -1,0 +1,281 @@
+//go:build linux
+
+package commands
+
+import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/tlsconf/tlstest"
+)
+
+// startEmpty starts nodes, and waits until each says that it is empty.
+func startEmpty(c *rig.Cluster, nodes ...*rig.Node) {
+	for _, n := range nodes {
+		c.Start(n)
+	}
+	for _, n := range nodes {
+		rig.Eventually(c.T, "the node to say that it is empty", func() bool {
+			c.ExpectAlive(n)
+			v, _ := c.View(n)
+			return v.NotReadyCode == "empty"
+		})
+	}
+}
+
+// wipe kills a node and empties its state directory.
+func wipe(c *rig.Cluster, n *rig.Node) {
+	c.Kill(n)
+	if err := os.RemoveAll(filepath.Join(n.Dir, "state")); err != nil {
+		c.T.Fatal(err)
+	}
+}
+
+// takeToken takes a lock for a second, and returns its fencing token.
+func takeToken(t *testing.T, c *rig.Cluster) uint64 {
+	o := rig.Run(t, c.ClientEnv(), "acquire", "--json", "--wait", "1m", "--lease", "1s", "job")
+	var g grant
+	if err := json.Unmarshal([]byte(o.Expect(t, exitOK).Stdout), &g); err != nil {
+		t.Fatal(err)
+	}
+	token, err := strconv.ParseUint(g.Token, 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return token
+}
+
+func TestClusterBootstrap(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes[0], c.Nodes[2])
+	for path, want := range map[string]int{"/livez": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
+		answer, err := http.Get("http://" + c.Nodes[0].Admin + path)
+		if err != nil || answer.StatusCode != want {
+			t.Fatalf("%s: %v, %v", path, answer, err)
+		}
+		answer.Body.Close()
+	}
+	rig.Eventually(t, "an empty node to name no domain, and to advise a bootstrap", func() bool {
+		v, _ := c.View(c.Nodes[0])
+		return v.Domain == "" && strings.Contains(v.WhyNotReady, "`ticketing cluster bootstrap`")
+	})
+	for _, binary := range []string{rig.Binary(t), os.Getenv("OLD_BINARY")} {
+		if binary == "" {
+			continue
+		}
+		rig.Eventually(t, "a client to be told of the missing bootstrap", func() bool {
+			o := rig.RunCommand(t, rig.CommandOf(t, binary, c.ClientEnv(), "acquire", "--wait", "1s", "job"))
+			return o.Code == exitUnreachable && strings.Contains(o.Stderr, "run `ticketing cluster bootstrap`")
+		})
+	}
+	c.Run("cluster", "bootstrap", "--wait", "0s").Said(t, "a missing seat", exitUnreachable,
+		"seat 2 ("+c.Nodes[1].Peer+") does not answer")
+
+	// Two commands compete, and both were started before the last node.
+	first := rig.Start(t, c.Env, "cluster", "bootstrap", "--no-pause", "--json")
+	second := rig.Start(t, c.Env, "cluster", "bootstrap", "--no-pause", "--json")
+	c.Start(c.Nodes[1])
+	var results [2]struct {
+		Domain  string
+		Started bool
+	}
+	for i, command := range []*rig.Running{first, second} {
+		if err := json.Unmarshal([]byte(command.Await().Expect(t, exitOK).Stdout), &results[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if results[0].Domain != results[1].Domain || results[0].Started == results[1].Started {
+		t.Fatalf("the commands say %+v", results)
+	}
+	takeToken(t, c)
+	c.Run("cluster", "status").Said(t, "the status", exitOK, results[0].Domain, "at most 1m")
+	c.Run("cluster", "bootstrap").Said(t, "a cluster that runs", exitOK, "runs already", results[0].Domain)
+	c.Run("cluster", "bootstrap", "--after-loss").Said(t, "a cluster that runs", exitOK, "nothing was changed")
+}
+
+func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	ca := tlstest.NewAuthority(t, "nodes")
+	for _, n := range c.Nodes {
+		host, _, _ := net.SplitHostPort(n.Peer)
+		n.Env = append(n.Env, peerTLS(ca, "node", day, host)...)
+	}
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap").Said(t, "no certificate", exitAuth, "TLS")
+	stranger := slices.Concat(c.Env, peerTLS(tlstest.NewAuthority(t, "others"), "operator", day))
+	rig.Run(t, stranger, "cluster", "bootstrap").Said(t, "another CA", exitAuth, "certificate")
+
+	operator := slices.Concat(c.Env, peerTLS(ca, "operator", day))
+	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "3s").
+		Said(t, "the bootstrap", exitOK, "is open")
+	c.AwaitReady(c.Nodes...)
+	before := takeToken(t, c)
+
+	// Seat 1 survives, so the command also asks it over TLS to restart.
+	wipe(c, c.Nodes[1])
+	wipe(c, c.Nodes[2])
+	startEmpty(c, c.Nodes[1:]...)
+	rig.Eventually(t, "a new cluster", func() bool {
+		o := rig.Run(t, operator, "cluster", "bootstrap", "--after-loss", "--max-lease", "3s").Expect(t, exitOK)
+		return strings.Contains(o.Stdout, "is open") // At first the survivor may still count on its leader.
+	})
+	if after := takeToken(t, c); after <= before {
+		t.Errorf("the token %d comes after %d", after, before)
+	}
+}
+
+func TestAWipedNodeTakesItsSeat(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "is open", "it grants locks\n")
+	c.AwaitReady(c.Nodes...)
+	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "60s", "held").Expect(t, exitOK)
+
+	lost := c.Leader()
+	wipe(c, lost)
+	startEmpty(c, lost)
+	c.AwaitReady(c.Nodes...)
+	if v, _ := c.View(lost); v.HeldKeys != 1 || v.NodeID != 4 {
+		t.Errorf("the node is back as node %d, and knows %d locks", v.NodeID, v.HeldKeys)
+	}
+}
+
+func TestClusterBootstrapAfterLoss(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--max-lease", "2s").Said(t, "the bootstrap", exitOK, "it grants locks in 2s, at ")
+	before := takeToken(t, c)
+
+	// One process survives, one restarts, and one loses its disk.
+	c.Kill(c.Nodes[1])
+	wipe(c, c.Nodes[2])
+	c.Start(c.Nodes[1])
+	startEmpty(c, c.Nodes[2])
+	rig.Eventually(t, "the command to advise --after-loss", func() bool {
+		o := c.Run("cluster", "bootstrap", "--wait", "0s")
+		return o.Code == exitNegative && strings.Contains(o.Stderr, "`ticketing cluster bootstrap --after-loss`")
+	})
+	c.Run("cluster", "refound").Said(t, "refound", exitNegative, "empty", "`ticketing cluster bootstrap --after-loss`")
+	c.Run("cluster", "bootstrap", "--after-loss").Said(t, "--after-loss", exitOK,
+		"seat 1 ("+c.Nodes[0].Peer+") has been in another cluster", "its longest lease is 2s", "it grants locks in 2s")
+	if after := takeToken(t, c); after <= before {
+		t.Errorf("the token %d comes after %d", after, before)
+	}
+}
+
+func TestClusterBootstrapStartsAboveATokenFloor(t *testing.T) {
+	t.Parallel()
+	const floor = 1 << 61
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause", "--token-floor", strconv.FormatUint(floor, 10)).Expect(t, exitOK)
+	if token := takeToken(t, c); token <= floor {
+		t.Errorf("the first token is %d", token)
+	}
+}
+
+func TestClusterBootstrapNoticesANodeOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	other, c := rig.NewWaitingCluster(t, 3), rig.NewWaitingCluster(t, 3)
+	startEmpty(other, other.Nodes...)
+	other.Run("cluster", "bootstrap", "--no-pause").Expect(t, exitOK)
+	other.AwaitReady(other.Nodes...)
+	c.Env = append(c.Env, "TICKETING_PEERS="+c.Nodes[0].Peer+","+c.Nodes[1].Peer+","+other.Nodes[2].Peer)
+	startEmpty(c, c.Nodes[:2]...)
+	c.Run("cluster", "bootstrap").Said(t, "a mistyped address", exitNegative,
+		"whose seats are at "+other.Nodes[0].Peer+","+other.Nodes[1].Peer, "correct TICKETING_PEERS")
+}
+
+// Nodes and commands of version 0.2.0 meet an empty node and the new command.
+func TestWaitingNodeBesideAnOlderVersion(t *testing.T) {
+	old := os.Getenv("OLD_BINARY")
+	if old == "" || rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster", "refound")).Code != exitOK {
+		t.Skip("needs a release from 0.2.0 on in OLD_BINARY")
+	}
+	c := rig.NewClusterOf(t, old, 3)
+	c.StartAll()
+	peers := "TICKETING_PEERS=" + c.Nodes[0].Peer + "," + c.Nodes[1].Peer + "," + c.Nodes[2].Peer
+	operator := append(slices.Clone(c.Env), peers)
+	rig.Run(t, operator, "cluster", "bootstrap").Said(t, "an old cluster that runs", exitOK, "runs already")
+
+	n := c.Nodes[2]
+	wipe(c, n)
+	n.Binary, n.Env = rig.Binary(t), []string{"TICKETING_WHEN_EMPTY=wait", "TICKETING_SEAT=3", peers}
+	startEmpty(c, n)
+	c.AwaitReady(c.Nodes...)
+
+	c.Kill(c.Nodes[1])
+	wipe(c, n)
+	c.Start(c.Nodes[1])
+	startEmpty(c, n)
+	const wiped = "has another state directory than the cluster had in this seat"
+	rig.Eventually(t, "an old node to read the answer of the empty node", func() bool {
+		v, _ := c.View(c.Nodes[0])
+		return v.Refound != nil && strings.Contains(v.Refound.Why, wiped)
+	})
+	c.Control("refound").Said(t, "the old command", exitNegative, wiped)
+	rig.Run(t, operator, "cluster", "bootstrap", "--after-loss").Said(t, "old nodes", exitNegative,
+		"seat 1 ("+c.Nodes[0].Peer+") runs an older version")
+}
+
+func TestCheckOfAWaitingNode(t *testing.T) {
+	t.Parallel()
+	state := filepath.Join(t.TempDir(), "state")
+	environ := []string{
+		"TICKETING_WHEN_EMPTY=wait", "TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret, "TICKETING_SEAT=2",
+		"TICKETING_STATE_DIR=" + state, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_PEER_LISTEN=127.0.0.1:2",
+	}
+	rig.Run(t, environ, "server", "--check").Said(t, "no peers", exitConfig, "TICKETING_PEERS: required")
+	environ = append(environ, "TICKETING_PEERS=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3")
+	o := rig.Run(t, environ, "server", "--check").Expect(t, exitOK)
+	if !regexp.MustCompile(`TICKETING_PEER_ADVERTISE +127.0.0.1:2 `).MatchString(o.Stdout) {
+		t.Errorf("it does not show the address of its seat:\n%s", o.Stdout)
+	}
+}
+
+func TestClusterBootstrapRefusesBadInput(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	for flags, says := range map[string]string{
+		"--max-lease 0s":                    "1s to 250s",
+		"--max-lease 251s":                  "1s to 250s",
+		"--token-floor 4611686018427387905": "2^62",
+		"--start-over --no-pause":           "leave out --no-pause",
+		"--start-over --after-loss":         "only one of them",
+		"--wait -1s":                        "0s to 24h",
+		"--no-pause --after-loss":           "only one of them",
+		"--peer 127.0.0.1:1":                "all 3 or 5 seats",
+	} {
+		c.Run(strings.Fields("cluster bootstrap "+flags)...).Said(t, flags, exitUsage, says)
+	}
+	c.Run("cluster").Said(t, "no subcommand", exitUsage, "bootstrap", "refound", "can-stop")
+
+	startEmpty(c, c.Nodes...)
+	with := func(variable string) rig.Outcome {
+		return rig.Run(t, append(slices.Clone(c.Env), variable), "cluster", "bootstrap")
+	}
+	peers := func(a, b, d int) string {
+		return "TICKETING_PEERS=" + c.Nodes[a].Peer + "," + c.Nodes[b].Peer + "," + c.Nodes[d].Peer
+	}
+	with(peers(0, 1, 1)).Said(t, "one address twice", exitConfig, "seats 2 and 3 both have")
+	with(peers(1, 0, 2)).Said(t, "another order", exitNegative, "leads to the node of seat 2")
+	with("TICKETING_CLUSTER_SECRET=the secret of another cluster").Said(t, "another secret", exitAuth, "does not match")
+	for _, n := range c.Nodes {
+		if v, _ := c.View(n); v.NotReadyCode != "empty" {
+			t.Errorf("seat %d says %q", n.Seat, v.WhyNotReady)
+		}
+	}
+}

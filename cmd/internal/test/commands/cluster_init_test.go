@@ -1,0 +1,169 @@
+//go:build linux
+
+package commands
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+const byMajority = "TICKETING_AFTER_LOSS=refound-majority"
+
+// initHosts runs `cluster init FOLDER ARGS...`, and returns the folder.
+func initHosts(t *testing.T, environ []string, args ...string) (string, rig.Outcome) {
+	dir := filepath.Join(t.TempDir(), "my cluster")
+	return dir, rig.Run(t, environ, append([]string{"cluster", "init", dir}, args...)...)
+}
+
+func expectSettings(t *testing.T, file string, wanted ...string) {
+	t.Helper()
+	lines := strings.Split(loadSetting(t, file), "\n")
+	for _, want := range wanted {
+		if !slices.Contains(lines, want) {
+			t.Errorf("%s lacks %s", file, want)
+		}
+	}
+}
+
+func TestInitWithHostsHasTheRecommendedSettings(t *testing.T) {
+	t.Parallel()
+	contrary := []string{"TICKETING_WHEN_EMPTY=exit", "TICKETING_AFTER_LOSS=wait", "TICKETING_MAX_KEYS=77"}
+	dir, said := initHosts(t, contrary,
+		"a.test", "192.0.2.2:6325", "2001:db8::3", "[2001:db8::4]", "[2001:db8::5]:7325")
+	said.Said(t, "five hosts", exitOK, "Next steps", "ticketing cluster bootstrap\n", "for clients 192.0.2.2:6225")
+	expectSettings(t, filepath.Join(dir, "seat-5", seatVariables),
+		waitWhenEmpty, byMajority, "TICKETING_MAX_KEYS=77", "TICKETING_SEAT=5", "TICKETING_LISTEN=[2001:db8::5]:7225",
+		"TICKETING_PEERS=a.test:5325,192.0.2.2:6325,[2001:db8::3]:5325,[2001:db8::4]:5325,[2001:db8::5]:7325",
+		"TICKETING_PEER_TLS_CA=/etc/ticketing/node-ca.crt", "TICKETING_TLS_CERT=/etc/ticketing/server.crt")
+
+	load := regexp.MustCompile(`set -a.*`).FindString(said.Stdout)
+	loaded, err := exec.Command("sh", "-ec", load+"; env").Output()
+	if err != nil || !strings.Contains(string(loaded), byMajority) {
+		t.Errorf("the printed step %q does not load the operator's variables: %v", load, err)
+	}
+
+	dir, said = initHosts(t, nil, "--no-tls", "a.test", "b.test", "c.test")
+	said.Expect(t, exitOK)
+	if text := strings.Join(settingsOfSeat(t, dir), "\n"); strings.Contains(text, "TLS") {
+		t.Errorf("with --no-tls, a seat has\n%s", text)
+	}
+}
+
+func TestInitWithHostsRefusesBadInput(t *testing.T) {
+	t.Parallel()
+	for args, says := range map[string]string{
+		"":                                     "after the folder, not 0",
+		"a b c d":                              "after the folder, not 4",
+		"a b c,d":                              "an argument of its own",
+		"a b A:5325":                           "hosts 1 and 3 are both",
+		"a 2001:db8::1 [2001:DB8:0::1]:5325":   "hosts 2 and 3 are both",
+		"a b c:0":                              "port from 1 to 65535",
+		"a b c:65536":                          "port from 1 to 65535",
+		"a b c:80":                             "use another peer port",
+		"a b b:5425":                           "two seats would listen on b:5325",
+		"a b [2001:db8::1]5325":                "IPv6 address in brackets",
+		"a b 0.0.0.0":                          "not a wildcard",
+		"a b https://c":                        "without a scheme",
+		"a 192.0.2.2 127.0.0.1":                "only from its own machine",
+		"a b c --seat 1=a:5325":                "do not go with FOLDER and HOST",
+		"a b c --out other":                    "do not go with FOLDER and HOST",
+		"a b c --no-tls --tls":                 "--no-tls goes with neither",
+		"a b c --no-tls --client-certificates": "--no-tls goes with neither",
+		"a b c --tls=false":                    "give --no-tls",
+		"a b c --after-loss":                   "`ticketing cluster bootstrap --after-loss`",
+		"a b c --max-lease 5s":                 "Give --max-lease to `ticketing cluster bootstrap`",
+	} {
+		dir, said := initHosts(t, nil, strings.Fields(args)...)
+		said.Said(t, args, exitUsage, says)
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s: the folder was written", args)
+		}
+	}
+	run := func(args ...string) rig.Outcome {
+		return rig.Run(t, nil, append([]string{"cluster", "init"}, args...)...)
+	}
+	run().Said(t, "no argument", exitConfig, "FOLDER HOST HOST HOST")
+	run("192.0.2.1", "a", "b", "c").Said(t, "no folder", exitUsage, "the first argument is the folder")
+
+	dir := t.TempDir()
+	run(dir, "a", "b", "c").Said(t, "an empty folder", exitOK)
+	for _, used := range []string{filepath.Join(dir, "client"), filepath.Join(dir, "client", "token")} {
+		run(used, "a", "b", "c").Said(t, used, exitUsage, "exists", "name a new folder")
+	}
+}
+
+func TestInitWithHostsWritesFurtherSeatsOfALoadedCluster(t *testing.T) {
+	t.Parallel()
+	three, said := initHosts(t, nil, "--client-certificates", "a", "b", "c")
+	said.Expect(t, exitOK)
+	operator := quotedVariablesOf(t, three)
+	five, said := initHosts(t, operator, "a", "b", "c", "d", "e")
+	said.Said(t, "five seats", exitOK, "nodes at a:5325, b:5325, c:5325, and restart", "new nodes at d:5325, e:5325",
+		"ticketing cluster bootstrap --start-over")
+	want := settingsOfSeat(t, three)
+	want[slices.Index(want, "TICKETING_PEERS=a:5325,b:5325,c:5325")] += ",d:5325,e:5325"
+	if got := settingsOfSeat(t, five); !slices.Equal(got, want) {
+		t.Errorf("seat 1 has\n%q\nand should have\n%q", got, want)
+	}
+	for _, name := range []string{"token", "admin-token", "cluster-secret", "ca.crt", "node-ca.crt"} {
+		if loadSetting(t, filepath.Join(three, "seat-1", name)) != loadSetting(t, filepath.Join(five, "seat-5", name)) {
+			t.Errorf("%s has changed", name)
+		}
+	}
+
+	_, said = initHosts(t, quotedVariablesOf(t, five), "a", "b", "c")
+	said.Said(t, "three seats again", exitOK, "--start-over", "Stop the nodes at d:5325, e:5325")
+	_, said = initHosts(t, operator, "a", "c", "b", "d", "e")
+	said.Said(t, "another order", exitUsage, "b:5325 has seat 2", "give it as host 2")
+	_, said = initHosts(t, operator, "--no-tls", "a", "b", "c", "d", "e")
+	said.Said(t, "TLS is turned off", exitUsage, "leave out --no-tls")
+	_, said = initHosts(t, operator, "x", "y", "z")
+	said.Said(t, "another cluster", exitOK, "ticketing cluster bootstrap\n")
+
+	older, _ := initFolder(t, nil)
+	_, said = initHosts(t, operatorOf(t, older), distantPeers...)
+	said.Said(t, "TLS is turned on", exitUsage, "add --no-tls")
+	_, said = initHosts(t, operatorOf(t, older), append([]string{"--no-tls"}, distantPeers...)...)
+	said.Said(t, "an older cluster", exitOK, "from wait to refound-majority", "refuses older versions")
+}
+
+// quotedVariablesOf returns the variables of the operator of dir, whose name has a space, as a shell reads them.
+func quotedVariablesOf(t *testing.T, dir string) (environ []string) {
+	for _, variable := range operatorOf(t, dir) {
+		environ = append(environ, strings.ReplaceAll(variable, "'", ""))
+	}
+	return environ
+}
+
+func TestLaterFilesKeepRefoundingByAMajority(t *testing.T) {
+	t.Parallel()
+	peers := []string{freePeerAddr(t), freePeerAddr(t), freePeerAddr(t)}
+	dir, said := initHosts(t, []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}, peers...)
+	said.Expect(t, exitOK)
+	rig.Run(t, nil, "cluster", "renew", dir).Expect(t, exitOK)
+	for _, seat := range []string{"seat-1", "seat-2", "seat-3"} {
+		expectSettings(t, filepath.Join(dir, seat, seatVariables), waitWhenEmpty, byMajority)
+		rig.Start(t, variablesOf(t, filepath.Join(dir, seat, seatVariables)), "server")
+	}
+	operator := quotedVariablesOf(t, dir)
+	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause").Expect(t, exitOK)
+	rig.Run(t, operator, "lock", "--wait", "1m", "job", "--", "true").Expect(t, exitOK)
+
+	out := filepath.Join(t.TempDir(), "new")
+	replace := []string{"cluster", "replace", "--seat", "2", "--peer-addr", freePeerAddr(t), "--out", out}
+	rig.Eventually(t, "the replacement to be prepared", func() bool {
+		return rig.Run(t, operator, replace...).Code == exitOK
+	})
+	expectSettings(t, filepath.Join(out, seatVariables), waitWhenEmpty, byMajority)
+
+	next, said := initFolder(t, operator, "--after-loss", "--tls")
+	said.Expect(t, exitOK)
+	expectSettings(t, filepath.Join(next, "seat-1", seatVariables), waitWhenEmpty, byMajority)
+}

@@ -1,0 +1,175 @@
+//go:build linux
+
+package commands
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/server/node/restart"
+)
+
+// startWithMaxLease starts three nodes whose cluster has a longest lease, and waits until their markers have a roster.
+func startWithMaxLease(t *testing.T, maxLease string, environ ...string) *rig.Cluster {
+	c := rig.NewCluster(t, 3)
+	c.Env = append(c.Env, environ...)
+	args := []string{"cluster", "init", "--max-lease", maxLease}
+	for _, n := range c.Nodes {
+		args = append(args, "--seat", fmt.Sprintf("%d=%s", n.Seat, n.Peer))
+	}
+	credential := strings.TrimSpace(c.Run(args...).Expect(t, exitOK).Stdout)
+	for _, n := range c.Nodes {
+		n.Env = []string{"TICKETING_BOOTSTRAP=" + credential, fmt.Sprint("TICKETING_SEAT=", n.Seat)}
+	}
+	c.StartAll()
+	for _, n := range c.Nodes {
+		rig.Eventually(t, "the marker has a roster", func() bool {
+			file, _ := os.ReadFile(n.Dir + "/state/ticketing.state")
+			return strings.Count(string(file), n.Peer) > 2 // its own address in both slots, and in the roster
+		})
+	}
+	return c
+}
+
+// restartOnce is a supervisor: it starts each node again when that has ended to take part in the successor.
+func restartOnce(c *rig.Cluster) {
+	for _, n := range c.Nodes {
+		n.Process.Await().Said(c.T, "a node", exitNegative, "the cluster is being refounded")
+		c.Start(n)
+	}
+}
+
+func TestClusterRefound(t *testing.T) {
+	t.Parallel()
+	c := startWithMaxLease(t, "2s")
+	broker, err := client.New(client.Config{Addrs: c.ClientAddrs()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	before, err := broker.Lock(t.Context(), "job", rig.Patience, 2*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pipe := startPipe(t, c.ClientEnv())
+	pipe.say("acquire 1 60 2 piped")
+	pipe.expect(`1 granted \d+ .*`)
+	c.Control("refound").Said(t, "a cluster that serves", exitNegative, "has leader", "no: the cluster is not lost")
+
+	for _, n := range c.Nodes {
+		c.Kill(n)
+	}
+	c.Start(c.Nodes[0])
+	c.Start(c.Nodes[2])
+	rig.Eventually(t, "the command names the missing seat", func() bool {
+		o := c.Control("refound")
+		return o.Code == exitNegative && strings.Contains(o.Stdout, "no: seat 2 ("+c.Nodes[1].Peer+") does not answer")
+	})
+	c.Start(c.Nodes[1])
+	rig.Eventually(t, "the status says what to do", func() bool {
+		v, _ := c.View(c.Nodes[0])
+		return v.Refound != nil && v.Refound.Possible &&
+			strings.Contains(v.WhyNotReady, "run `ticketing cluster refound`")
+	})
+	c.Control("refound", "--ask", "--timeout", "1m").Said(t, "--ask", exitOK, "yes: the cluster is lost")
+	c.ExpectAlive(c.Nodes...)
+
+	command := rig.Start(t, c.Env, "cluster", "refound", "--json", "--timeout", "1m", "--peer", c.Nodes[1].Peer)
+	restartOnce(c)
+	var result struct {
+		Domain string
+		Open   bool
+	}
+	if err := json.Unmarshal([]byte(command.Await().Expect(t, exitOK).Stdout), &result); err != nil || !result.Open {
+		t.Fatalf("the command says %+v, %v", result, err)
+	}
+
+	// The clients of the old cluster follow by themselves.
+	after, err := broker.Lock(t.Context(), "job", rig.Patience, 2*time.Second)
+	if err != nil || after.Token() <= before.Token() || broker.Stats().Domain != result.Domain {
+		t.Fatalf("the Go client is in domain %s: %v", broker.Stats().Domain, err)
+	}
+	pipe.expect("1 ended")
+	pipe.say("acquire 2 60 2 piped")
+	if token, _ := strconv.ParseUint(pipe.expect(`2 granted (\d+) .*`)[1], 10, 64); token <= after.Token() {
+		t.Errorf("the pipe gets the token %d after %d", token, after.Token())
+	}
+	c.Control("status").Said(t, "the status", exitOK, result.Domain, "at most 2s", "the locks from before are gone")
+	c.Run("events", "--admin", c.Leader().Admin).Said(t, "the events", exitOK, "refounded")
+}
+
+// The roster stays marked when the nodes come back with TICKETING_AFTER_LOSS=wait, so they wait for the command.
+func TestClusterRefoundByAMajority(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	c.Env = append(c.Env, byMajority)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause", "--max-lease", "2s").Expect(t, exitOK)
+	c.AwaitReady(c.Nodes...)
+	before := takeToken(t, c)
+	for _, n := range c.Nodes {
+		rig.Eventually(t, "the state file to have the format of a marked roster", func() bool {
+			file, _ := os.ReadFile(n.Dir + "/state/ticketing.state")
+			return strings.Contains(string(file), restart.Magic+"\x00\x04")
+		})
+	}
+	for _, n := range c.Nodes {
+		c.Kill(n)
+		n.Env = append(n.Env, "TICKETING_AFTER_LOSS=wait")
+	}
+	c.Start(c.Nodes[2])
+	rig.Eventually(t, "the command to say that one node is too few", func() bool {
+		o := c.Run("cluster", "refound")
+		return o.Code == exitNegative && strings.Contains(o.Stdout, "no: 2 of its 3 seats must take part")
+	})
+	c.Start(c.Nodes[1])
+	rig.Eventually(t, "the command to name the vacant seat", func() bool {
+		var loss struct {
+			Vacant []int `json:"vacant_seats"`
+		}
+		json.Unmarshal([]byte(c.Run("cluster", "refound", "--ask", "--json").Stdout), &loss)
+		return slices.Equal(loss.Vacant, []int{1})
+	})
+	c.Run("cluster", "refound", "--timeout", "1m").Said(t, "a majority", exitOK, "seat 1 stays vacant", "it is open")
+	if after := takeToken(t, c); after <= before {
+		t.Errorf("the token %d comes after %d", after, before)
+	}
+	c.Start(c.Nodes[0])
+	c.AwaitReady(c.Nodes...)
+}
+
+func TestClusterRefoundsItself(t *testing.T) {
+	if os.Getenv("LONG") == "" {
+		t.Skip("takes long: LONG=1 runs it")
+	}
+	t.Parallel()
+	c := startWithMaxLease(t, "30s", "TICKETING_AFTER_LOSS=refound")
+	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "30s", "job").Expect(t, exitOK)
+	for _, n := range c.Nodes {
+		c.Kill(n)
+	}
+	for _, n := range c.Nodes {
+		c.Start(n)
+	}
+	started := time.Now()
+	restartOnce(c)
+	rig.Run(t, c.ClientEnv(), "lock", "--wait", "2m", "--lease", "30s", "job", "--", "true").Expect(t, exitOK)
+	t.Logf("a lock is granted %v after the last start", time.Since(started).Round(100*time.Millisecond))
+}
+
+func TestClusterInitBoundsTheLongestLease(t *testing.T) {
+	t.Parallel()
+	environ := []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}
+	for _, lease := range []string{"999ms", "251s", "-1s", "0s"} {
+		args := strings.Fields("cluster init --seat 1=a:1 --seat 2=b:1 --seat 3=c:1 --max-lease " + lease)
+		rig.Run(t, environ, args...).Said(t, lease, exitUsage, "1s to 250s")
+	}
+}

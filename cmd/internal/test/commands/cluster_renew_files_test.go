@@ -1,0 +1,106 @@
+//go:build linux
+
+package commands
+
+import (
+	"crypto/tls"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+const accessList = "system.posix_acl_access"
+
+// accessOf describes who may use a file.
+func accessOf(t *testing.T, path string) string {
+	info, err := os.Stat(path)
+	succeeds(t, err)
+	list := make([]byte, 256)
+	n, _ := syscall.Getxattr(path, accessList, list)
+	ids := info.Sys().(*syscall.Stat_t)
+	return fmt.Sprintf("%v %d:%d %x", info.Mode(), ids.Uid, ids.Gid, list[:max(n, 0)])
+}
+
+func TestRenewalKeepsWhoMayReadAFile(t *testing.T) {
+	t.Parallel()
+	dir, _ := initFolder(t, nil, "--tls", "--client-certificates")
+	before, contents := map[string]string{}, map[string]string{}
+	// The owner and user 4242 may read, and the group may not.
+	list, _ := hex.DecodeString("02000000" +
+		"01000600ffffffff" + "0200040092100000" + "04000000ffffffff" + "10000400ffffffff" + "20000000ffffffff")
+	for name, mode := range map[string]os.FileMode{
+		"client/client.key": 0o640, "client/client.crt": 0o664, "client/ca.crt": 0o644, "operator/ca.key": 0o440,
+		"seat-1/node.key": 0o600, "seat-2/node.key": 0o640,
+	} {
+		path := filepath.Join(dir, name)
+		succeeds(t, os.Chmod(path, mode))
+		if os.Getuid() == 0 {
+			succeeds(t, os.Chown(path, 4343, 4444))
+		}
+		switch name {
+		case "seat-1/node.key":
+			t.Log("setting an access list:", syscall.Setxattr(path, accessList, list, 0))
+		case "seat-2/node.key": // New files in its folder inherit a list that it does not have.
+			t.Log("setting a default list:", syscall.Setxattr(filepath.Dir(path), "system.posix_acl_default", list, 0))
+		}
+		before[path], contents[path] = accessOf(t, path), loadSetting(t, path)
+	}
+	steps := `umask 077; for flag in --new-ca "" --drop-old-ca; do ticketing cluster renew $flag "$DIR"; done`
+	if said := rig.RunCommand(t, shell(t, []string{"DIR=" + dir}, steps)).Expect(t, 0); said.Stderr != "" {
+		t.Error(said.Stderr)
+	}
+	for path, want := range before {
+		if got := accessOf(t, path); got != want || loadSetting(t, path) == contents[path] {
+			t.Errorf("%s was %s, and is %s; or its content is the old one", path, want, got)
+		}
+	}
+}
+
+func TestRenewalWritesThroughLinks(t *testing.T) {
+	t.Parallel()
+	dir, _ := initFolder(t, nil, "--tls", "--client-certificates")
+	in := func(name string) string { return filepath.Join(dir, name) }
+	link := func(name, target string) {
+		succeeds(t, os.RemoveAll(in(name)))
+		succeeds(t, os.Symlink(target, in(name)))
+	}
+	moveOut := func(name string) string {
+		outside := filepath.Join(t.TempDir(), filepath.Base(name))
+		succeeds(t, os.Rename(in(name), outside))
+		link(name, outside)
+		return outside
+	}
+	key := moveOut("client/client.key")
+	link("operator/client.key", "../client/client.key")
+	link("operator/client.crt", "../client/client.crt")
+	link("seat-1/ca.crt", "../operator/ca.crt")
+	oldKey := loadSetting(t, key)
+	for _, step := range []string{"renew --new-ca", "renew", "renew --drop-old-ca"} {
+		rig.Run(t, nil, append(strings.Fields("cluster "+step), dir)...).Expect(t, 0)
+	}
+	for _, name := range []string{"client/client.key", "operator/client.key", "operator/client.crt", "seat-1/ca.crt"} {
+		if _, err := os.Readlink(in(name)); err != nil {
+			t.Errorf("%s is no link any more", name)
+		}
+	}
+	if _, err := tls.LoadX509KeyPair(in("operator/client.crt"), key); err != nil || loadSetting(t, key) == oldKey {
+		t.Errorf("the file behind the link does not have the new key: %v", err)
+	}
+
+	// Others may need a CA's key that lies elsewhere, and two certificates cannot each get their key in one file.
+	moveOut("operator/ca.key")
+	link("seat-1/server.key", "node.key")
+	before := filesBelow(t, dir)
+	rig.Run(t, nil, "cluster", "renew", "--new-ca", dir).Said(t, "a CA elsewhere", exitConfig, "would overwrite")
+	rig.Run(t, nil, "cluster", "renew", dir).Said(t, "a shared key", exitConfig, "are the same file")
+	if !maps.Equal(before, filesBelow(t, dir)) {
+		t.Error("the folder has changed")
+	}
+}

@@ -1,0 +1,71 @@
+package commands
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+// Where nobody leads, an empty list does not look like one of no locks.
+func TestKeysSaysWhatItDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	serve := func(role string, ready bool, keys string) string {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/status" {
+				fmt.Fprintf(w, `{"role": %q, "ready": %v, "why_not_ready": "no leader is known"}`, role, ready)
+				return
+			}
+			fmt.Fprintf(w, `{"keys": [%s]}`, keys)
+		}))
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	const held = `{"key": "k", "owner": "1", "token": "2", "granted_at": "2026-01-01T00:00:00Z", "lease_end": "2026-01-01T00:01:00Z"}`
+	joining, alone, follower, leader := serve("joining", false, ""), serve("follower", false, held), serve("follower", true, held), serve("leader", true, held)
+	for _, test := range []struct {
+		admins []string
+		code   int
+		stderr string
+	}{
+		{[]string{joining}, exitUnreachable, joining + " does not know who holds what: no leader is known"},
+		{[]string{joining, alone}, exitOK, "the list of " + alone + " may be incomplete: no leader is known"},
+		{[]string{alone, follower}, exitOK, ""},
+		{[]string{alone, follower, leader}, exitOK, ""},
+		{[]string{follower}, exitOK, ""},
+	} {
+		args := []string{"keys"}
+		for _, url := range test.admins {
+			args = append(args, "--admin", url)
+		}
+		got := rig.Run(t, nil, args...).Expect(t, test.code)
+		if !strings.Contains(got.Stderr, test.stderr) || test.stderr == "" && got.Stderr != "" || strings.Contains(got.Stdout, `"k"`) != (test.code == exitOK) {
+			t.Errorf("%q: %+v", args, got)
+		}
+	}
+	secret := []string{"TICKETING_ADMIN_TOKEN=the token of the tests"}
+	rig.Run(t, secret, "release", "--force", "--admin", alone, "other").Said(t, "release", exitUnreachable, `whether somebody holds "other" is not known: the list of `+alone)
+	rig.Run(t, secret, "release", "--force", "--admin", leader, "other").Said(t, "release", exitNegative, `nobody holds "other"`)
+}
+
+func TestDifferentDomainsAreNamed(t *testing.T) {
+	t.Parallel()
+	a, b := startTestServer(t).AdminURL, startTestServer(t).AdminURL
+	for _, typed := range []string{"status", "status --json", "keys"} {
+		rig.Run(t, []string{"TICKETING_ADMIN_ADDRS=" + a + "," + b}, strings.Fields(typed)...).Said(t, typed, exitOK, a+" and "+b+" are of different domains")
+	}
+}
+
+func TestAForcedReleaseWithoutAUserNamesTheUID(t *testing.T) {
+	t.Parallel()
+	const secret = "TICKETING_ADMIN_TOKEN=an admin secret of the tests"
+	s := startTestServer(t, secret)
+	s.ClientEnv = append(s.ClientEnv, secret)
+	s.acquire("k")
+	s.Run("events", "--key", "k").Said(t, "events", exitOK, "Each node has its own")
+	s.Run("release", "--force", "k").Expect(t, exitOK)
+	s.Run("events", "--key", "k").Said(t, "events", exitOK, `"force:uid-`)
+}

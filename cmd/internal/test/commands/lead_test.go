@@ -1,0 +1,133 @@
+package commands
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+// candidate is a `ticketing lead n` whose command runs until it is ended.
+type candidate struct {
+	*rig.Running
+	pid   int // of the command
+	token uint64
+}
+
+func stand(t *testing.T, environ []string, flags ...string) *candidate {
+	t.Helper()
+	args := append([]string{"lead", "--wait", "forever"}, flags...)
+	args = append(args, "n", "--", "sh", "-c", "echo $$ $TICKETING_LOCK_TOKEN; exec sleep 1000")
+	return &candidate{Running: rig.Start(t, environ, args...)}
+}
+
+// leads waits until the command has begun.
+func (c *candidate) leads() *candidate {
+	c.T.Helper()
+	if _, err := fmt.Sscan(c.Line(), &c.pid, &c.token); err != nil {
+		c.T.Fatalf("the command has not begun: %v\n%s", err, c.Log.String())
+	}
+	return c
+}
+
+// follows waits until the command has begun, and checks that the one of last has ended by then.
+func (c *candidate) follows(last *candidate) {
+	c.T.Helper()
+	if c.leads(); !gone(last.pid) || c.token <= last.token {
+		c.T.Errorf("token %d follows %d; the last command has ended: %v", c.token, last.token, gone(last.pid))
+	}
+}
+
+func TestLeadRunsACommand(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	name := strings.Repeat("n", 121)
+	got := rig.Run(t, append(s.ClientEnv, "TICKETING_LOCK_DEADLINE=old"), "lead", name, "--", "sh", "-c",
+		`echo "$TICKETING_LOCK_KEY $TICKETING_LOCK_TOKEN$TICKETING_LOCK_DEADLINE$TICKETING_TOKEN"; exit 7`).Expect(t, 7)
+	if !regexp.MustCompile(`^n{121} \d+\n$`).MatchString(got.Stdout) || got.Stderr != "" {
+		t.Errorf("got %+v", got)
+	}
+	s.Run("lead", "--wait", "0s", name, "--", "true").Expect(t, exitOK) // Both keys are free again.
+
+	stand(t, s.ClientEnv).leads()
+	s.Run("lock", "--wait", "0s", "n", "--", "true").Expect(t, exitOK) // A lock of that name is unrelated.
+	s.Run("lead", "--wait", "0s", "n", "--", "true").Said(t, "taken", exitNotGranted, `another client leads "n"`)
+	rig.Run(t, append(s.ClientEnv, "TICKETING_TOKEN=wrong"), "lead", "--wait", "forever", "n", "--", "true").
+		Expect(t, exitAuth)
+	for args, want := range map[string]string{
+		name + "n":        "NAME has 122 bytes, and a lead allows 121",
+		"--lease 2s n":    "allowed: 3s to 250s",
+		"--wait 2h n":     "or forever",
+		"--max -1s n":     "--max",
+		"--wait always n": "or forever",
+	} {
+		s.Run(strings.Fields("lead "+args+" -- true")...).Said(t, args, exitUsage, want)
+	}
+}
+
+func TestLeadEndsACommandAfterMax(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	got := s.Run("lead", "--lease", "10s", "--max", "500ms", "n", "--", "sh", "-c", "trap '' TERM; sleep 1000")
+	got.Said(t, "lead", exitLeaseOver, "--max 500ms was over")
+	s.Run("lead", "--wait", "0s", "n", "--", "true").Expect(t, exitOK)
+}
+
+func TestLeaderThatIsStoppedIsFollowedAndTold(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	leader := stand(t, s.ClientEnv, "--lease", "4s").leads()
+	leader.Signal(syscall.SIGSTOP)
+	stand(t, s.ClientEnv).follows(leader)
+	leader.Signal(syscall.SIGCONT)
+	leader.Await().Said(t, "the leader", exitLeaseOver, "the lead was lost", "paused")
+}
+
+func TestLeaderThatIsKilledIsFollowed(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	leader := stand(t, s.ClientEnv, "--lease", "3s").leads()
+	next := stand(t, s.ClientEnv)
+	leader.Signal(syscall.SIGKILL)
+	next.follows(leader)
+}
+
+func TestLeadEndsWhenASingleServerRestarts(t *testing.T) {
+	t.Parallel()
+	environ := []string{"TICKETING_STATE_DIR=" + t.TempDir(), "TICKETING_LISTEN=" + rig.FreeAddr(t)}
+	s := startTestServer(t, environ...)
+	leader := stand(t, s.ClientEnv, "--lease", "4s").leads()
+	next := stand(t, s.ClientEnv)
+	s.Kill()
+	startTestServer(t, environ...)
+	next.follows(leader)
+	leader.Await().Said(t, "the leader", exitLeaseOver, "was lost", "restarted")
+}
+
+func TestLeadIsShownAsOneAndReleasedByForce(t *testing.T) {
+	t.Parallel()
+	const secret = "TICKETING_ADMIN_TOKEN=the secret of the operators"
+	s := startTestServer(t, secret)
+	s.ClientEnv = append(s.ClientEnv, secret)
+	s.Run("release", "--force", "--lead", "n").Said(t, "no leader", exitNegative, `"n" has no leader`)
+	s.Run("release", "--lead", "n").Expect(t, exitUsage)
+
+	leader := stand(t, append(s.ClientEnv, "TICKETING_NAME=anna"), "--lease", "9s").leads()
+	next := stand(t, append(s.ClientEnv, "TICKETING_NAME=ben"))
+	table := regexp.MustCompile(`^KEY .*\nlead "n" +"anna" +\S+ +leads, .* left +1 .*\n  candidate +"ben" +\S+ *\n$`)
+	rig.Eventually(t, "keys shows a leader and a candidate", func() bool {
+		return table.MatchString(s.Run("keys", "--waiters").Stdout)
+	})
+	s.Run("keys", "--json").Said(t, "JSON", exitOK, `"n#lead.`)
+
+	s.Run("release", "--force", "--lead", "n").Said(t, "release", exitOK, `"anna"`, `released "n#lead.`)
+	if next.leads(); next.token <= leader.token {
+		t.Errorf("token %d follows %d", next.token, leader.token)
+	}
+	next.Signal(syscall.SIGTERM)
+	next.Await().Expect(t, 128+int(syscall.SIGTERM))
+	leader.Await().Said(t, "the leader", exitLeaseOver, "was lost", "released by force")
+}

@@ -1,0 +1,82 @@
+package commands
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+func TestCommandWithoutDashesIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, args := range []string{
+		"once report psql -h db", "once report ./job --help", "lock k ls -l", "lock psql -h db", "lock k sleep 1 -- x",
+		"lock --wait 1s k job --wait 2s",
+	} {
+		got := rig.Run(t, nil, strings.Fields(args)...)
+		got.Said(t, args, exitUsage, "with -- in between")
+		if got.Stdout != "" {
+			t.Errorf("%s prints %q", args, got.Stdout)
+		}
+	}
+	rig.Run(t, nil, "once", "report", "--help").Said(t, "help", exitOK, "Usage:")
+}
+
+func TestOnceGivesTheKeyBackIfTheCommandNeverBegan(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for key, text := range map[string]string{"crlf": "#!/bin/sh\r\ntrue\r\n", "foreign": "\x7fELF\x00\x00\x00"} {
+		job := filepath.Join(t.TempDir(), "job")
+		if err := os.WriteFile(job, []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s.Run("once", key, "--", job).Said(t, key, exitNotExecutable, "ticketing once: ", job)
+		s.Run("once", key, "--", "sh", "-c", "exit 126").Expect(t, 126)
+		s.Run("once", "--taken", "9", key, "--", "true").Expect(t, 9) // That one did begin.
+	}
+}
+
+// The server stands still across the end of the last run's lease. It reads the next acquire before it expires that.
+func TestOnceAsksAgainWhenTheLastLeaseIsOver(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	gate := startGate(t, s.Addr)
+	held := gate.holdNextAcquire()
+	r := rig.Start(t, gate.environ(s), "once", "--window", "200s", "k", "--", "echo", "ran")
+	pass := <-held
+	s.Run("once", "--window", "1s", "k", "--", "true").Expect(t, exitOK)
+	thaw := fault.Freeze(s.Process)
+	pass()
+	fault.Pause(1100 * time.Millisecond)
+	thaw()
+	if got := r.Await().Expect(t, exitOK); got.Stdout != "ran\n" {
+		t.Errorf("no machine has run the job: %+v", got)
+	}
+}
+
+func TestLostGrantWithoutARecallIsUnknown(t *testing.T) {
+	t.Parallel()
+	for _, args := range []string{"acquire --wait 3s k", "lock --wait 3s k -- true", "once --window 12s k -- true"} {
+		t.Run(args, func(t *testing.T) {
+			t.Parallel()
+			s := startTestServer(t)
+			gate := startGate(t, s.Addr)
+			held := gate.holdNextAcquire()
+			r := rig.Start(t, gate.environ(s), strings.Fields(args)...)
+			select {
+			case <-held:
+			case <-r.Ended:
+				t.Skip("the machine is too busy to connect within the wait")
+			}
+			s.Signal(syscall.SIGKILL)
+			if got := r.Await().Expect(t, exitIndeterminate); strings.Contains(got.Stderr, "shows who") {
+				t.Errorf("it blames another client: %s", got.Stderr)
+			}
+		})
+	}
+}

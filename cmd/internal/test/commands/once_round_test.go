@@ -1,0 +1,54 @@
+package commands
+
+import (
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+func TestOnceTakesAKeyForEachRound(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	once := func(round, key string) rig.Outcome {
+		return s.Run("once", "--round", round, "--window", "250s", key, "--", "sh", "-c", "echo $TICKETING_LOCK_KEY")
+	}
+	const century = "876000h"
+	if got := once(century, "job").Stdout + once(century, "job").Stdout; got != "job@1970-01-01T00:00:00Z\n" {
+		t.Errorf("two machines in one round print %q", got)
+	}
+	first := once("1s", strings.Repeat("k", 107)).Expect(t, exitOK).Stdout
+	rig.Eventually(t, "the next round runs, within the window of the last", func() bool {
+		next := once("1s", strings.Repeat("k", 107)).Expect(t, exitOK).Stdout
+		if next == first || next != "" && !regexp.MustCompile(`^k+@20\S+Z\n$`).MatchString(next) {
+			t.Fatalf("%q follows %q", next, first)
+		}
+		return next != ""
+	})
+	once("1s", strings.Repeat("k", 108)).Said(t, "a long key", exitUsage, "--round allows 107")
+	for _, round := range []string{"0s", "-1m", "1500ms"} {
+		once(round, "job").Said(t, round, exitUsage, "whole seconds")
+	}
+}
+
+func TestOnceSkipsARoundWhileTheLastOneRuns(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	// Rounds of different lengths have different keys, without a wait between them.
+	once := func(round string, command ...string) []string {
+		return append([]string{"once", "--round", round, "--no-overlap", "--verbose", "--taken", "9", "job", "--"},
+			command...)
+	}
+	last := s.Start(once("876000h", "sh", "-c", "echo began; exec sleep 1000")...)
+	last.Line()
+	s.Run(once("876000h", "true")...).Said(t, "the same round", 9, "held by somebody else")
+	s.Run(once("438000h", "true")...).Said(t, "the next round", 9, "an earlier run of \"job\" is still running")
+	last.Signal(syscall.SIGTERM)
+	last.Await().Expect(t, 128+int(syscall.SIGTERM))
+	s.Run(once("438000h", "true")...).Said(t, "a late machine of the skipped round", 9, "held by somebody else")
+
+	s.acquire("job#lead.1", "--lease", "1s") // A dead candidate is no earlier run.
+	s.Run(once("1s", "sh", "-c", "exit 7")...).Expect(t, 7)
+}

@@ -1,0 +1,220 @@
+//go:build unix
+
+package commands
+
+import (
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/client"
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/server"
+	"ticketing.internal/server/config"
+)
+
+func saveSetting(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	overwriteSetting(t, path, content)
+	return path
+}
+
+func overwriteSetting(t *testing.T, path, content string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func loadSetting(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// asPowerShell returns ASCII text as the operator > of Windows PowerShell writes it.
+func asPowerShell(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(strings.ReplaceAll(text, "\n", "\r\n"), ""), "\x00") + "\x00"
+}
+
+func TestSecretsAsPeopleSaveThem(t *testing.T) {
+	t.Parallel()
+	const secret, comment = "a-secret-of-some-length", "# managed by ansible"
+	for name, content := range map[string]string{
+		"Ansible": comment + "\n" + secret + "\n\n", "PowerShell": asPowerShell(secret + "\n"),
+		"Notepad": "\ufeff" + secret + " \r\n",
+	} {
+		file := saveSetting(t, content)
+		s := rig.StartServer(t, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+file+"\r",
+			"TICKETING_ADMIN_TOKEN=", "TICKETING_ADMIN_TOKEN_FILE="+file)
+		run := func(variable string, args ...string) rig.Outcome {
+			environ := []string{"TICKETING_ADDRS=" + s.Addr, "TICKETING_ADMIN_ADDRS=" + s.AdminURL, variable}
+			return rig.Run(t, environ, args...)
+		}
+		run("TICKETING_TOKEN="+secret+"\n", "acquire", "a").Said(t, name+", a variable", 0)
+		run("TICKETING_TOKEN_FILE="+file, "acquire", "b").Said(t, name+", the file", 0)
+		run("TICKETING_TOKEN="+comment, "acquire", "c").Said(t, name+", the comment", exitAuth)
+		run("TICKETING_TOKEN=", "acquire", "c").Said(t, name+", no secret", exitAuth)
+		run(`TICKETING_TOKEN="`+secret+`"`, "acquire", "c").Said(t, name+", quotes", exitAuth, "has quotes around it")
+		run("TICKETING_ADMIN_TOKEN="+secret+"\r", "keys").Said(t, name+", admin", 0, `"b"`)
+		run(`TICKETING_ADMIN_TOKEN='`+secret+`'`, "keys").Said(t, name+", admin", exitAuth, "has quotes around it")
+	}
+}
+
+func TestASecretIsAcceptedAsItWasWritten(t *testing.T) {
+	t.Parallel()
+	s := rig.StartServer(t, "TICKETING_TOKEN=new, old\n")
+	broker, err := client.New(client.Config{Addrs: []string{s.Addr}, Token: " old\n"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	if err := broker.WaitReady(t.Context()); err != nil {
+		t.Error(err)
+	}
+	rig.Run(t, []string{"TICKETING_ADDRS=" + s.Addr, "TICKETING_TOKEN=old"}, "acquire", "k").Expect(t, 0)
+}
+
+func TestAServerThatDoesNotTrimItsSecret(t *testing.T) {
+	t.Parallel()
+	const written = "\ufeffsecret "
+	cfg := config.Default()
+	cfg.Listen, cfg.AdminListen, cfg.Tokens = "127.0.0.1:0", "", []config.Secret{written}
+	s, err := server.New(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error)
+	go func() { ended <- s.Run(t.Context()) }()
+	t.Cleanup(func() { <-ended })
+	environ := []string{"TICKETING_ADDRS=" + s.Addr().String(), "TICKETING_TOKEN_FILE=" + saveSetting(t, written+"\n")}
+	rig.Run(t, environ, "acquire", "k").Expect(t, 0)
+}
+
+func TestCertificatesAsPeopleSaveThem(t *testing.T) {
+	t.Parallel()
+	certFile, keyFile := rig.Certificate(t)
+	otherFile, _ := rig.Certificate(t)
+	cert, key, other := loadSetting(t, certFile), loadSetting(t, keyFile), loadSetting(t, otherFile)
+	s := rig.StartServer(t,
+		"TICKETING_TLS_CERT="+saveSetting(t, "\ufeff"+cert), "TICKETING_TLS_KEY="+saveSetting(t, asPowerShell(key)))
+	for name, content := range map[string]string{
+		"PowerShell": asPowerShell(cert), "indented": "  " + strings.ReplaceAll(cert, "\n", "\n  "),
+		"cat": strings.TrimSpace(other) + "\ufeff" + cert, "CR": strings.ReplaceAll(cert, "\n", "\r"),
+	} {
+		s.Run("acquire", "--tls-ca", saveSetting(t, content), name).Said(t, name, 0)
+	}
+	block, _ := pem.Decode([]byte(cert))
+	for path, cause := range map[string]string{
+		saveSetting(t, string(block.Bytes)):                             "DER",
+		saveSetting(t, base64.StdEncoding.EncodeToString([]byte(cert))): "base64 -d",
+		saveSetting(t, strings.ReplaceAll(cert, "\n", `\n`)):            "in place of line breaks",
+		saveSetting(t, strings.Repeat("x", 4<<20+1)):                    "longer than 4096 KiB",
+	} {
+		s.Run("acquire", "--tls-ca", path, "k").Said(t, cause, exitConfig, cause)
+		rig.Run(t, []string{"TICKETING_TLS_CERT=" + path, "TICKETING_TLS_KEY=" + keyFile}, "server", "--check").
+			Said(t, cause, exitConfig, cause)
+	}
+}
+
+func TestValuesAsPeopleWriteThem(t *testing.T) {
+	t.Parallel()
+	checked := rig.Run(t, []string{
+		"TICKETING_ALLOW_EMPTY_TOKEN=true\r", "TICKETING_LOG_LEVEL=WARN ", `TICKETING_IDLE_TIMEOUT="30s"` + "\r",
+		"TICKETING_ADMIN_LISTEN=False", "\ufeffTICKETING_MAX_BUFFERED=8 MiB", "TICKETING_LISTEN=\r",
+		"TICKETING_TOKEN='a'",
+	}, "server", "--check").Expect(t, 0)
+	for _, want := range []string{"TOKEN yes", "LEVEL warn", "TIMEOUT 30s", "LISTEN off", "BUFFERED 8MiB", "quotes"} {
+		if !strings.Contains(strings.Join(strings.Fields(checked.Stdout), " "), want) {
+			t.Errorf("%q is missing in\n%s", want, checked.Stdout)
+		}
+	}
+	s := rig.StartServer(t)
+	environ := []string{
+		"TICKETING_ADDRS=" + s.Addr + " ,\r", "TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_NAME=me\r",
+	}
+	rig.Run(t, environ, "acquire", "--lease", "30s\r", "--json=yes", "k").Said(t, "flags", 0, `"token"`)
+}
+
+func TestMisspelledVariables(t *testing.T) {
+	t.Parallel()
+	s := rig.StartServer(t)
+	environ := []string{"TICKETING_ADDR=" + s.Addr, "TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_COLOUR=red"}
+	rig.Run(t, environ, "pipe").Said(t, "pipe", exitConfig, `"TICKETING_ADDR" is set, and TICKETING_ADDRS is not`)
+	flagged := rig.Run(t, environ, "acquire", "--addr", s.Addr, "k").Expect(t, 0)
+	if strings.Count(flagged.Stderr, "\n") != 1 || !strings.Contains(flagged.Stderr, "TICKETING_COLOUR") {
+		t.Errorf("want one warning, got %q", flagged.Stderr)
+	}
+}
+
+func TestARunningClientFollowsItsFiles(t *testing.T) {
+	cert, key := rig.Certificate(t)
+	secret := saveSetting(t, "the first secret\n")
+	s := rig.StartServer(t, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+secret, "TICKETING_DRAIN_TIMEOUT=0s",
+		"TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, "TICKETING_TLS_CLIENT_CA="+cert)
+	for name, value := range map[string]string{
+		"ADDRS": s.Addr, "TOKEN": "", "TOKEN_FILE": secret,
+		"TLS_CA": cert, "TLS_CLIENT_CERT": cert, "TLS_CLIENT_KEY": key,
+	} {
+		t.Setenv("TICKETING_"+name, value)
+	}
+	cfg, err := client.FromEnv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	broker, err := client.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	// One that is first dialled with the new files would stay, and not be dialled again.
+	rig.Eventually(t, "both connections are made", func() bool { return broker.Stats().Dials == 2 })
+	if err := broker.WaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	newCert, newKey := rig.Certificate(t)
+	overwriteSetting(t, cert, loadSetting(t, newCert))
+	overwriteSetting(t, key, loadSetting(t, newKey))
+	overwriteSetting(t, secret, "the second secret\n")
+	s.Signal(syscall.SIGHUP)
+	attempt := 0
+	rig.Eventually(t, "a lock over a new connection", func() bool {
+		attempt++
+		dialedAgain := broker.Stats().Dials > 3
+		_, err := broker.Lock(t.Context(), fmt.Sprint("k", attempt), time.Second, time.Second)
+		return dialedAgain && err == nil
+	})
+}
+
+func TestCommandsRefuseAmbiguousAddresses(t *testing.T) {
+	t.Parallel()
+	const host = "127.000.000.010"
+	secret := "TICKETING_CLUSTER_SECRET=0123456789abcdef"
+	for _, c := range []struct {
+		env  []string
+		args string
+		code int
+	}{
+		{[]string{"TICKETING_ADDRS=" + host}, "lock k -- true", exitConfig},
+		{nil, "lock --addr " + host + " k -- true", exitConfig},
+		{nil, "status --admin " + host, exitUsage},
+		{nil, "status --admin http://" + host + ":5425", exitUsage},
+		{[]string{secret, "TICKETING_PEERS=" + host}, "cluster status", exitConfig},
+		{[]string{secret, "TICKETING_PEERS=[::1]:1"}, "cluster replace --seat 1 --peer-addr " + host + ":1", exitUsage},
+		{[]string{secret}, "cluster init --seat 1=a:5325 --seat 2=b:5325 --seat 3=" + host + ":5325", exitUsage},
+	} {
+		rig.Run(t, c.env, strings.Fields(c.args)...).Said(t, c.args, c.code, "the address is ambiguous")
+	}
+}

@@ -1,0 +1,23 @@
+//go:build linux
+
+package commands
+
+import (
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+func TestStatusWatchOnATerminal(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	c := rig.OpenConsole(t, s.ClientEnv)
+	c.Enter(rig.Binary(t) + " status --watch; printf '\\nended %d\\n' $?")
+	c.Await("\x1b[Keach second")
+	s.acquire("since-the-start")
+	s.acquire("brief", "--lease", "1s")
+	c.Await("\x1b[K\"since-the-start\"")
+	c.Await("\x1b[KAGO")
+	c.Press(3)
+	c.Await("ended 0")
+}

@@ -1,0 +1,39 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+func TestCommandsOverTLS(t *testing.T) {
+	t.Parallel()
+	cert, key := rig.Certificate(t)
+	stranger, _ := rig.Certificate(t)
+	s := startTestServer(t, "TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key)
+	url := strings.Replace(s.AdminURL, "http://", "https://", 1)
+	s.Run("acquire", "--wait", "100ms", "k").Said(t, "plaintext to a TLS port", exitUnreachable, "is it the client port? if the server speaks TLS, set TLS")
+	for _, c := range []struct {
+		name    string
+		environ string
+		args    []string
+		code    int
+	}{
+		{"CA by flag", "", []string{"acquire", "--tls-ca", cert, "flag"}, exitOK},
+		{"CA by variable", "TICKETING_TLS_CA=" + cert, []string{"acquire", "variable"}, exitOK},
+		{"flag over variable", "TICKETING_TLS_CA=" + stranger, []string{"acquire", "--tls-ca", cert, "over"}, exitOK},
+		{"unchecked", "", []string{"acquire", "--tls-insecure", "unchecked"}, exitOK},
+		{"another CA", "", []string{"acquire", "--tls-ca", stranger, "--wait", "1s", "k"}, exitAuth},
+		{"lock", "TICKETING_TLS_CA=" + cert, []string{"lock", "lock", "--", "true"}, exitOK},
+		{"status", "", []string{"status", "--tls-ca", cert, "--admin", url}, exitOK},
+		{"status, another CA", "", []string{"status", "--tls-ca", stranger, "--admin", url}, exitAuth},
+		{"status, plaintext", "", []string{"status"}, exitUnreachable},
+		{"bench", "TICKETING_TLS_CA=" + cert, []string{"bench", "--duration", "500ms"}, exitOK},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			rig.Run(t, append(append([]string(nil), s.ClientEnv...), c.environ), c.args...).Expect(t, c.code)
+		})
+	}
+}

@@ -1,0 +1,11 @@
+// Package pagetest opens the page of real servers in Chromium. It is a module of its own, so that
+// the server does not depend on what drives the browser.
+//
+//	page_test.go      numbers, hostile names, accessibility, outages, a cluster, memory
+//	browser_test.go   a tab; an exception or a breach of the page's policy fails the test
+//	servers_test.go   the processes and their clients
+//
+// The tests take minutes, and skip without PAGE=1 or chromium. In the root of the repository, run:
+//
+//	PAGE=1 go test -C cmd/internal/test/pagetest -count=1 -v -timeout 20m
+package pagetest

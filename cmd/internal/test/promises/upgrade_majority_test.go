@@ -1,0 +1,154 @@
+//go:build linux
+
+package promises
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+// upgradedCluster has been upgraded from an earlier release, and goes on to TICKETING_AFTER_LOSS=refound-majority.
+type upgradedCluster struct {
+	*rig.Cluster
+	old     string          // the program of that release
+	restart func(*rig.Node) // stops a node, starts it with its Binary and Env, and waits until clients are served
+}
+
+// oldHas reports whether the earlier release has a command of `ticketing cluster`. Control and Run use that release.
+func (c *upgradedCluster) oldHas(command string) bool {
+	return c.Run("help", "cluster", command).Code == 0
+}
+
+func (c *upgradedCluster) isMarked(n *rig.Node) bool {
+	roster, _ := describeRoster(filepath.Join(n.Dir, "state"))
+	return strings.HasSuffix(roster, " marked")
+}
+
+// takeSetting restarts node by node with the setting. Until the last node has it, the first one can go back.
+func (c *upgradedCluster) takeSetting() {
+	first, last := c.Nodes[0], c.Nodes[2]
+	earlierEnv := first.Env
+	c.WaitWhenEmpty()
+	for _, n := range c.Nodes {
+		n.Env = append(n.Env, rig.RefoundMajority)
+	}
+	for _, n := range c.Others(last) {
+		c.restart(n)
+	}
+
+	withSetting := *first
+	first.Env = earlierEnv
+	if c.oldHas("refound") { // A release without rosters has been refused since the upgrade.
+		first.Binary = c.old
+	}
+	c.restart(first)
+	c.restart(last)
+	if slices.ContainsFunc(c.Nodes, c.isMarked) {
+		c.T.Fatal("the roster is marked while a node runs without the setting")
+	}
+
+	first.Env, first.Binary = withSetting.Env, withSetting.Binary
+	c.restart(first)
+	for _, n := range c.Nodes {
+		rig.Eventually(c.T, "a marked roster on each disk", func() bool { return c.isMarked(n) })
+	}
+}
+
+// expectOldRefused starts the earlier release in the place of a node: on that node's state file, and on an empty disk.
+func (c *upgradedCluster) expectOldRefused() {
+	n := c.Others(c.Leader())[0]
+	c.Kill(n)
+	old := *n
+	old.Binary, old.Env = c.old, nil
+	c.Start(&old).Await().Said(c.T, "on a state file of format 4", 78, "format 4", "start the version that wrote it")
+
+	old.Dir, old.Env = c.T.TempDir(), []string{"TICKETING_WHEN_EMPTY=wait", "TICKETING_SEAT=" + strconv.Itoa(n.Seat)}
+	if !c.oldHas("bootstrap") {
+		join := c.Control("replace", "--seat", strconv.Itoa(n.Seat), "--peer-addr", n.Peer).Expect(c.T, 0)
+		old.Env = []string{"TICKETING_JOIN=" + strings.TrimSpace(join.Stdout)}
+	}
+	process := c.Start(&old)
+	rig.Eventually(c.T, "the earlier release to be told why it is refused", func() bool {
+		return strings.Contains(process.Log.String(), "start this node with the version that the others run")
+	})
+	if view, _ := c.View(&old); view.Ready {
+		c.T.Error("the earlier release is a member")
+	}
+	process.Kill()
+	c.Control("abort") // of the replacement that was prepared for it
+	c.StartLate(n)
+}
+
+// survivePowerCuts loses all processes twice. The first time, one machine stays off and nobody helps. The second time,
+// the nodes wait for `cluster refound` of the earlier release.
+func (c *upgradedCluster) survivePowerCuts(t *testing.T) {
+	// The longest lease of these clusters is 250 s, so the nodes get a clock that can leap over the pause.
+	binary, clock := fault.Build(t, rig.Root(t)), fault.NewClock(t)
+	c.Env = append(c.Env, clock.Variable)
+	acquire := func(wait string) rig.Outcome {
+		args := []string{"acquire", "--wait", wait, "--lease", "250s", "across-the-loss"}
+		return rig.RunCommand(t, rig.CommandOf(t, c.old, c.ClientEnv(), args...))
+	}
+	token := tokenOf(t, acquire("50s"))
+	cutPower := func(returning ...*rig.Node) {
+		for _, n := range c.Nodes {
+			c.Kill(n)
+			n.Binary = binary
+		}
+		for _, n := range returning {
+			c.Start(n)
+		}
+	}
+	expectSuccessor := func() {
+		rig.Eventually(t, "a successor that pauses", func() bool {
+			view, _ := c.View(c.Nodes[1])
+			return view.NotReadyCode == "recovering"
+		})
+		if early := acquire("1s"); early.Code == 0 {
+			t.Fatalf("the key is granted while its lease runs: %s", early.Stdout)
+		}
+		clock.Leap(251 * time.Second)
+		before := token
+		if token = tokenOf(t, acquire("50s")); token <= before {
+			t.Errorf("token %d follows %d", token, before)
+		}
+	}
+
+	cutPower(c.Nodes[1:]...)
+	expectSuccessor()
+	c.StartLate(c.Nodes[0])
+	c.Control("status").Said(t, "cluster status of the earlier release", 0, "survives 1 more")
+	if !c.oldHas("refound") {
+		return
+	}
+
+	c.WaitWhenEmpty() // This takes the setting away. The roster stays marked.
+	cutPower(c.Nodes...)
+	rig.Eventually(t, "`cluster refound` of the earlier release", func() bool { return c.Control("refound").Code == 0 })
+	expectSuccessor()
+	c.AwaitVoters()
+	for _, n := range c.Nodes {
+		if !c.isMarked(n) {
+			t.Errorf("seat %d has lost the mark of its roster", n.Seat)
+		}
+	}
+}
+
+// tokenOf returns the fencing token that `ticketing acquire` has printed.
+func tokenOf(t *testing.T, acquire rig.Outcome) uint64 {
+	t.Helper()
+	found := regexp.MustCompile(`token=(\d+)`).FindStringSubmatch(acquire.Expect(t, 0).Stdout)
+	if found == nil {
+		t.Fatalf("no fencing token in %q", acquire.Stdout)
+	}
+	token, _ := strconv.ParseUint(found[1], 10, 64)
+	return token
+}

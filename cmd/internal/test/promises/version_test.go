@@ -1,0 +1,134 @@
+//go:build linux
+
+package promises
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+// shell runs a script in a folder, and returns its output.
+func shell(dir, script string) (string, error) {
+	cmd := exec.Command("bash", "-ec", script)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_AUTHOR_NAME=test", "GIT_COMMITTER_NAME=test",
+		"GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_EMAIL=test@example.org")
+	out, err := cmd.CombinedOutput()
+	return strings.TrimSpace(string(out)), err
+}
+
+func mustShell(t *testing.T, dir, script string) string {
+	t.Helper()
+	out, err := shell(dir, script)
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return out
+}
+
+// versionedFiles are the files that hold the version as a literal.
+const versionedFiles = `cmd/internal/release/version.go client/python/pyproject.toml client/javascript/package.json
+	client/java/pom.xml client/java/README.md client/ruby/ticketing_locks.gemspec client/rust/Cargo.toml
+	client/csharp/Ticketing.Locks.csproj docs/guides/install-clients.md
+	client/java-shedlock/pom.xml client/java-shedlock/README.md client/c/Makefile client/c/README.md
+	deploy/helm/ticketing/Chart.yaml`
+
+// copyVersionedFiles returns a folder with all that deploy/package/version reads.
+func copyVersionedFiles(t *testing.T) string {
+	dir := t.TempDir()
+	names := append(strings.Fields(versionedFiles), "deploy/package/version", "docs/operation/upgrades.md")
+	for _, name := range names {
+		content, err := os.ReadFile(filepath.Join(rig.Root(t), name)) // The cache of go test notices this read.
+		path := filepath.Join(dir, name)
+		if err != nil || os.MkdirAll(filepath.Dir(path), 0o755) != nil {
+			t.Fatalf("copying %s: %v", name, err)
+		}
+		// Another process writes the copy, so that no fork of this one holds the script open for writing.
+		write := exec.Command("install", "/dev/stdin", path)
+		write.Stdin = strings.NewReader(string(content))
+		if err := write.Run(); err != nil {
+			t.Fatalf("copying %s: %v", name, err)
+		}
+	}
+	return dir
+}
+
+func TestEveryPackageHasTheVersionOfTheProgram(t *testing.T) {
+	t.Parallel()
+	mustShell(t, rig.Root(t), "deploy/package/version check")
+
+	dir := copyVersionedFiles(t)
+	mustShell(t, dir, "deploy/package/version set 90.1.0-dev && deploy/package/version check")
+	for _, name := range strings.Fields(versionedFiles)[1:] {
+		out, err := shell(dir, "sed -i s/90.1.0/90.2.0/ "+name+" && deploy/package/version check")
+		if err == nil || !strings.Contains(out, name) {
+			t.Errorf("another version in %s is not found: %v %s", name, err, out)
+		}
+		mustShell(t, dir, "sed -i s/90.2.0/90.1.0/ "+name)
+	}
+}
+
+func TestOnlyTheReleaseHasABareNumber(t *testing.T) {
+	t.Parallel()
+	dir := copyVersionedFiles(t)
+	for _, step := range []struct{ change, want string }{
+		{"deploy/package/version set 90.1.0", `v90.1.0\+unknown`},
+		{"deploy/package/version set 90.1.0-dev", `v90.1.0-dev`},
+		{"git init -q && git add -A && git commit -qm first && git tag v90.1.0", `v90.1.0-dev\+1.g\w{8}`},
+		{"deploy/package/version set 90.1.0", `v90.1.0\+1.g\w{8}.dirty`},
+		{"git commit -qam release && deploy/package/version check", `v90.1.0`},
+		{"touch token", `v90.1.0`},
+		{"touch cmd/new.go", `v90.1.0\+2.g\w{8}.dirty`},
+		{"git add -A && git commit -qm later", `v90.1.0\+3.g\w{8}`},
+	} {
+		got := mustShell(t, dir, step.change+" && deploy/package/version")
+		if !regexp.MustCompile("^" + step.want + "$").MatchString(got) {
+			t.Errorf("after %q the version is %s, want %s", step.change, got, step.want)
+		}
+	}
+	for arguments, want := range map[string]string{
+		"check":         "an earlier commit is the release",
+		"set 0.2.0-dev": "is not above",
+		"set v91.0":     "is not a release number",
+		"commit 0.0.9":  "is not in the table",
+	} {
+		if out, err := shell(dir, "deploy/package/version "+arguments); err == nil || !strings.Contains(out, want) {
+			t.Errorf("version %s: %v %q, want a failure with %q", arguments, err, out, want)
+		}
+	}
+}
+
+// Each state format has a folder of fixtures, so a new format cannot be missing from `ticketing version`.
+func TestVersionShowsThePeerProtocolsAndStateFormats(t *testing.T) {
+	t.Parallel()
+	var shown struct {
+		Peer  []int `json:"peer_protocols"`
+		State []int `json:"state_formats"`
+	}
+	if err := json.Unmarshal([]byte(rig.Run(t, nil, "version", "--json").Expect(t, 0).Stdout), &shown); err != nil {
+		t.Fatal(err)
+	}
+	formats, _ := filepath.Glob("testdata/state/format-*")
+	if len(shown.State) != len(formats) || len(shown.Peer) == 0 || shown.Peer[0] != 2 {
+		t.Errorf("it shows %+v; there are fixtures for %s, and 0.1.0 speaks peer protocol 2", shown, formats)
+	}
+	text := rig.Run(t, nil, "version").Expect(t, 0).Stdout
+	want := `^ticketing \S+\ncommit     \S+\ngo         .+\nprotocols  v1, v0\n` + // as in the releases
+		`peer       protocol 2 to \d\nstate      format 1 to \d\n$`
+	if !regexp.MustCompile(want).MatchString(text) {
+		t.Errorf("it prints\n%s", text)
+	}
+}
+
+// These package managers pack only files below the client's folder, so each folder has a copy of the licence.
+func TestEveryCopyOfTheLicenceIsTheSame(t *testing.T) {
+	t.Parallel()
+	mustShell(t, rig.Root(t), "for client in python javascript ruby rust; do cmp LICENSE client/$client/LICENSE; done")
+}

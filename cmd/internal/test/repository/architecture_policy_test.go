@@ -1,0 +1,242 @@
+package repository
+
+// modulePath is the module whose packages are held to the policy; nested modules have their own.
+const modulePath = "ticketing.internal"
+
+// allowedModules is everything go.mod may require, directly or not.
+var allowedModules = []string{"golang.org/x/sys", "golang.org/x/crypto"}
+
+// mayImport is the order of the packages: what each may import of ours. A package that is not listed here has
+// no place in the order yet.
+var mayImport = map[string][]string{
+	"wire":    {},
+	"auth":    {},
+	"tlsconf": {"auth"},
+	"lock":    {"wire"},
+	"raft":    {},
+
+	// server/node and below: what decides.
+	"server/internal/succession": {"wire", "auth", "raft"}, // the nodes and their operator decide by it
+
+	"server/node/ports":      {},
+	"server/node/restart":    {"wire", "raft"},
+	"server/node/peer":       {"wire", "auth", "lock", "raft", "server/node/ports"},
+	"server/node/engine":     {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/internal/compat"},
+	"server/node/alone":      {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine"},
+	"server/node/cluster":    {"wire", "auth", "lock", "raft", "server/node/ports", "server/node/restart", "server/node/peer", "server/node/engine", "server/internal/succession", "server/node/internal/entry"},
+	"server/node":            {"wire", "auth", "lock", "raft", "server/node/..."},
+	"server/node/simulation": {}, // tests alone
+
+	"server/node/internal/compat": {"wire", "auth", "lock"},
+	"server/node/internal/entry": {
+		"wire", "auth", "lock", "raft", "server/internal/succession",
+		"server/node/restart", "server/node/peer", "server/node/engine",
+	},
+
+	"server/internal/comparison": {}, // it draws randomness, so the node gets it through an interface
+
+	// Around it: what waits.
+	"server/config":  {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
+	"server/network": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
+	"server/system":  {"lock", "server/node/..."},
+	"server/control": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/...", "server/config", "server/network", "server/system", "server/internal/succession"},
+	"server/admin":   {"wire", "lock", "server/node/...", "server/config"},
+	"server":         {"wire", "auth", "lock", "raft", "tlsconf", "server/..."},
+
+	"client":              {"wire", "auth", "tlsconf"},
+	"client/fence":        {},
+	"cmd/ticketing/bench": {"wire", "auth"},
+	"cmd/ticketing/fault": {}, // for tests alone
+	"cmd/ticketing/demo":  {"wire", "lock", "raft"},
+	"cmd/ticketing":       {"wire", "auth", "tlsconf", "client", "cmd/ticketing/bench", "cmd/ticketing/demo", "cmd/ticketing/internal/...", "cmd/internal/cli", "cmd/internal/release", "cmd/internal/servercmd", "server", "server/admin", "server/config", "server/control", "server/network", "server/system"},
+	"interop":             {},
+
+	// The server alone. Whatever these import is in its resident memory, so none imports the client or a command.
+	"cmd/ticketing-server":   {"cmd/internal/cli", "cmd/internal/release", "cmd/internal/servercmd"},
+	"cmd/internal/cli":       {"auth"},
+	"cmd/internal/release":   {"wire"},
+	"cmd/internal/servercmd": {"server", "server/config", "server/system", "cmd/internal/cli"},
+
+	// The packages of the command.
+	"cmd/ticketing/internal/job": {"server/config", "cmd/internal/cli"},
+	"cmd/ticketing/internal/connect": {
+		"wire", "auth", "tlsconf", "client", "server/network", "server/control",
+		"cmd/internal/cli",
+	},
+	"cmd/ticketing/internal/inspect": {
+		"wire", "auth", "server/admin",
+		"cmd/internal/cli", "cmd/ticketing/internal/connect",
+	},
+	"cmd/ticketing/internal/lockcmd": {
+		"wire", "auth", "client",
+		"cmd/internal/cli", "cmd/ticketing/internal/job",
+		"cmd/ticketing/internal/connect", "cmd/ticketing/internal/inspect",
+	},
+	"cmd/ticketing/internal/clustercmd": {
+		"wire", "auth", "tlsconf", "server/admin", "server/config", "server/control",
+		"cmd/internal/cli", "cmd/ticketing/internal/inspect",
+	},
+	"cmd/ticketing/internal/pipe": {
+		"wire", "client",
+		"cmd/internal/cli", "cmd/ticketing/internal/connect",
+	},
+
+	// For tests alone.
+	"tlsconf/tlstest":              {"tlsconf"},
+	"server/internal/intest":       {},
+	"server/servertest/freeport":   {},
+	"server/servertest":            {"wire", "auth", "tlsconf/...", "client", "server/..."},
+	"cmd/internal/test/rig":        {"tlsconf/...", "server/servertest/freeport", "server/admin", "cmd/ticketing/fault"},
+	"cmd/internal/test/history":    {"wire", "client"},
+	"client/internal/driver":       {"client"},
+	"cmd/internal/test/chaos":      {},
+	"cmd/internal/test/commands":   {},
+	"cmd/internal/test/runtests":   {},
+	"cmd/internal/test/promises":   {},
+	"cmd/internal/test/repository": {},
+}
+
+// everyTestMayImport is what the tests of any package may import.
+var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/servertest/..."}
+
+// testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
+// stands on the package.
+var testsMayImport = map[string][]string{
+	"server/node/simulation": {"wire", "auth", "lock", "raft", "server/node/...", "server/network", "server/system", "server/config", "server/internal/succession"},
+	"server/network":         {"server/system"},
+	"server/system":          {"server/config", "raft"},
+	"server/admin":           {"server/system", "tlsconf"},
+	"server":                 {"client"},
+	"client":                 {"lock", "server", "server/config", "server/control"},
+	"cmd/ticketing/bench":    {"cmd/internal/test/rig"},
+	"cmd/ticketing":          {"cmd/internal/test/rig"},
+	"cmd/internal/cli":       {"cmd/internal/test/rig"},
+	"cmd/internal/servercmd": {"cmd/internal/test/rig"},
+	"cmd/internal/test/commands": {
+		"wire", "auth", "client", "server/...", "cmd/ticketing/bench", "cmd/ticketing/fault", "cmd/internal/test/rig",
+	},
+	"cmd/internal/test/chaos": { // raft: to act as a node
+		"wire", "auth", "tlsconf", "raft", "client", "server/...", "cmd/ticketing/...", "cmd/internal/test/rig",
+		"cmd/internal/test/history",
+	},
+	"cmd/internal/test/repository": {"wire", "cmd/ticketing/fault", "cmd/internal/test/rig"},
+	"cmd/internal/test/promises":   {"tlsconf", "server/system", "cmd/internal/test/rig", "cmd/ticketing/fault"},
+	"interop":                      {"wire", "auth", "tlsconf", "client", "server", "cmd/ticketing/fault"},
+}
+
+// pure packages decide everything from their inputs, and wait for nothing: same input, same output.
+var pure = map[string]bool{
+	"lock": true, "raft": true, "server/internal/succession": true,
+	"server/node/ports": true, "server/node/restart": true, "server/node/peer": true, "server/node/engine": true,
+	"server/node/alone": true, "server/node/cluster": true, "server/node": true,
+	"server/node/internal/compat": true, "server/node/internal/entry": true,
+}
+
+// pureImports is all that a pure package may import beside what mayImport gives it: nothing here reaches a
+// clock, a socket, the scheduler or the environment but for what checkPurity knows.
+var pureImports = map[string]bool{
+	"bytes": true, "cmp": true, "container/heap": true, "encoding/binary": true, "encoding/hex": true,
+	"errors": true, "fmt": true, "hash": true, "hash/crc32": true, "hash/fnv": true, "hash/maphash": true,
+	"io": true, "iter": true, "math": true, "math/bits": true, "math/rand/v2": true, "slices": true,
+	"sort": true, "strconv": true, "strings": true, "time": true, "unicode/utf8": true, "unsafe": true,
+	"crypto/sha256": true, "golang.org/x/crypto/cryptobyte": true,
+}
+
+// nodeImports is what server/node and its packages may import beside that. Threads meet there, so it has a mutex.
+var nodeImports = map[string]bool{
+	"encoding/json": true, "log/slog": true, "maps": true, "net/netip": true, "sync": true, "sync/atomic": true,
+}
+
+// globalLogs are the functions of log/slog that write to a logger that nobody handed in.
+var globalLogs = map[string]bool{
+	"Default": true, "Debug": true, "Info": true, "Warn": true, "Error": true, "Log": true, "LogAttrs": true, "With": true,
+	"DebugContext": true, "InfoContext": true, "WarnContext": true, "ErrorContext": true,
+}
+
+// byOrder are functions of slices that give the same in whatever order they are given it, if no two are equal.
+var byOrder = map[string]bool{"Sorted": true, "SortedFunc": true, "MinFunc": true, "MaxFunc": true}
+
+// randConstructors are the functions of math/rand/v2 that do not draw from its global source.
+var randConstructors = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true, "NewZipf": true}
+
+// clockReads are the functions of package time that read the clock.
+var clockReads = map[string]bool{"Now": true, "Since": true, "Until": true}
+
+// timers are the functions of package time that start a timer.
+var timers = map[string]bool{
+	"Sleep": true, "After": true, "AfterFunc": true, "NewTimer": true, "NewTicker": true, "Tick": true,
+}
+
+// clockFiles is where a package may read the clock; every other package and file takes `now` as a parameter.
+// A prefix covers the builds of one subject (clock_linux.go, clock_other.go).
+var clockFiles = map[string]string{
+	"server/system":         "clock",
+	"client":                "clock",
+	"cmd/ticketing/bench":   "",
+	"cmd/ticketing":         "",
+	"cmd/internal/test/rig": "",
+	"server/servertest":     "",
+
+	"client/internal/driver": "",
+
+	"cmd/internal/cli":                  "clock",
+	"cmd/internal/servercmd":            "",
+	"cmd/ticketing/internal/job":        "",
+	"cmd/ticketing/internal/inspect":    "",
+	"cmd/ticketing/internal/lockcmd":    "",
+	"cmd/ticketing/internal/clustercmd": "",
+	"cmd/ticketing/internal/pipe":       "",
+}
+
+// immutableTypes are pointer types that nobody changes once they are made.
+var immutableTypes = map[string]bool{
+	"*regexp.Regexp": true, "*strings.Replacer": true, "*hash/crc32.Table": true,
+	"*encoding/base64.Encoding": true, "*html/template.Template": true, "*text/template.Template": true,
+}
+
+// stamps are the strings of package main that the linker sets.
+var stamps = map[string]bool{"version": true, "commit": true}
+
+// processState are the variables that must exist once in a process. fence.Check has no receiver that could remember
+// that it has warned.
+var processState = map[string]bool{"client/fence.warned": true}
+
+// ban forbids a function of another package, says what to use instead, and where it is allowed all the same.
+type ban struct {
+	pkg, name string // name "" forbids the import itself
+	instead   string
+	tests     bool     // the ban holds in test files too
+	except    []string // package folders
+}
+
+// programs are the packages with a function main.
+var programs = []string{"cmd/ticketing", "cmd/ticketing-server", "cmd/internal/test/runtests", "client/internal/driver"}
+
+// readsEnvironment are the packages that may read the environment.
+var readsEnvironment = []string{
+	"client", "cmd/ticketing", "cmd/ticketing-server", "cmd/internal/servercmd", "cmd/internal/test/rig",
+}
+
+var bans = []ban{
+	{pkg: "log", instead: "log/slog, on the logger that was handed in", tests: true},
+	{pkg: "math/rand", instead: "a *rand.Rand of math/rand/v2 that was handed in", tests: true},
+	{pkg: "io/ioutil", instead: "io and os", tests: true},
+	{pkg: "time", name: "Sleep", instead: "testing/synctest or ticks in tests, a timer that can be stopped elsewhere", tests: true},
+	{pkg: "time", name: "Tick", instead: "time.NewTicker, which can be stopped", tests: true},
+	{pkg: "context", name: "TO" + "DO", instead: "the caller's context", tests: true},
+	{pkg: "sort", name: "Slice", instead: "slices.SortFunc", tests: true},
+	{pkg: "sort", name: "Strings", instead: "slices.Sort", tests: true},
+	{pkg: "fmt", name: "Print", instead: "fmt.Fprint on the writer that was handed in"},
+	{pkg: "fmt", name: "Printf", instead: "fmt.Fprintf on the writer that was handed in"},
+	{pkg: "fmt", name: "Println", instead: "fmt.Fprintln on the writer that was handed in"},
+	{pkg: "log/slog", name: "SetDefault", instead: "the logger that was handed in", tests: true},
+	{pkg: "os", name: "Exit", instead: "an error; main alone exits", except: programs},
+	{pkg: "os", name: "Getenv", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
+	{pkg: "os", name: "LookupEnv", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
+	{pkg: "os", name: "Environ", instead: "the configuration; cmd and client.FromEnv read the environment", except: readsEnvironment},
+	{pkg: "net/http", name: "HandleFunc", instead: "a mux of one's own", tests: true},
+	{pkg: "net/http", name: "Handle", instead: "a mux of one's own", tests: true},
+	{pkg: "net/http", name: "ListenAndServe", instead: "an http.Server with time limits", tests: true},
+	{pkg: "net/http", name: "Get", instead: "an http.Client with a time limit"},
+	{pkg: "reflect", name: "DeepEqual", instead: "==, slices.Equal, maps.Equal, or a comparison that says what differs"},
+}
