@@ -1,5 +1,5 @@
 # Every target that is not a file. `make` alone lists them.
-.PHONY: help test build optimized profile deb release version rename cross lint race fuzz sim chaos torture interop lab bench microbench compare cluster clean
+.PHONY: help test test-clusters build optimized profile deb release version rename cross lint race fuzz sim chaos torture interop lab bench microbench compare cluster clean
 .DEFAULT_GOAL := help
 
 GO        ?= go
@@ -23,14 +23,24 @@ PROFILE   := cmd/ticketing/release.pgo
 PGO       := off
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Most tests of real processes wait, so more of them run at once than there are cores. The slow packages start first.
 RUNTESTS := $(GO) run ./cmd/internal/test/runtests -count=1 -timeout 30m
 PACKAGES := ./server/node/simulation ./server ./cmd/... ./...
 
-test: ## every quick test; it ends by naming what it skipped, and why. LONG=1 adds the long ones
+test: ## the quick tests: in memory, against one server, and a few of a real cluster. LONG=1 adds the long ones
 	$(RUNTESTS) -p 4 -parallel 8 $(TESTFLAGS) $(PACKAGES)
+	@echo 'More tests: make test-clusters, make race, make chaos and client/test. LONG=1 adds the long ones.'
+	@echo '.ci/run runs all that a change must pass. docs/internals/testing.md lists every command.'
+
+# The build tag adds these files to their packages. Naming their tests keeps the quick tests from running again.
+CLUSTER_FILES = $(shell grep -rlE --include='*_test.go' '^//go:build.*[ &]clusters' client cmd interop server)
+CLUSTER_TESTS = $(shell sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $(CLUSTER_FILES) </dev/null | paste -sd '|' -)
+
+test-clusters: ## the other tests of real clusters, which have the build tag "clusters". LONG=1 adds the long ones
+	@$(RUNTESTS) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' $(TESTFLAGS) \
+		$(addprefix ./,$(sort $(dir $(CLUSTER_FILES))))
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone
 	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
@@ -72,8 +82,8 @@ lint: ## gofmt, go vet, staticcheck and govulncheck, and each language's linter 
 UNTHREADED := /(lock|raft|alone|simulation|repository|promises)$$
 
 race: ## the tests of concurrent code under the race detector (needs a C compiler). LONG=1: of all packages
-	CGO_ENABLED=1 $(RUNTESTS) -race -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
-		$$($(GO) list $(PACKAGES) $(if $(LONG),,| grep -vE '$(UNTHREADED)'))
+	CGO_ENABLED=1 $(RUNTESTS) -race -tags clusters -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
+		$$($(GO) list -tags clusters $(PACKAGES) $(if $(LONG),,| grep -vE '$(UNTHREADED)'))
 
 fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time
 	FUZZTIME=$(FUZZTIME) FUZZJOBS=$(FUZZJOBS) .ci/fuzz
@@ -82,7 +92,7 @@ sim: ## SEEDS (10000) simulated runs of the server that ships, in each of the ST
 	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run "^($$(echo $(STORIES) | tr ' ' '|'))$$"
 
 chaos: build ## real processes killed, stopped and partitioned. LONG=1: more often
-	CHAOS=1 $(RUNTESTS) -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
+	CHAOS=1 $(RUNTESTS) -tags clusters -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }

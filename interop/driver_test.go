@@ -42,11 +42,12 @@ func forEachClient(t *testing.T, test func(t *testing.T, p published)) {
 func forEach(t *testing.T, clients []published, test func(t *testing.T, p published)) {
 	for _, p := range clients {
 		t.Run(p.name, func(t *testing.T) {
-			if p.installed == rustDriver && os.Getenv("LONG") == "" {
-				t.Skip("takes long: LONG=1 runs it")
+			needsInstalled(t)
+			if p.installed == rustDriver {
+				needsLong(t)
 			}
 			if !p.isInstalled() {
-				t.Skipf("the published client for %s is not installed: run make interop, on a machine that has %s", p.name, p.name)
+				t.Skipf("the published client for %s is not installed: make interop needs %s", p.name, p.name)
 			}
 			test(t, p)
 		})

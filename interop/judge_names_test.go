@@ -88,7 +88,7 @@ func (tr *trial) playInNamespaces(name string) {
 func TestNamedCase(t *testing.T) {
 	i := slices.IndexFunc(namedCases, func(c trialCase) bool { return c.name == os.Getenv(namedCaseVariable) })
 	if i < 0 {
-		t.Skip("only the judge runs this")
+		t.Skip("only the judge runs it")
 	}
 	faults, _ := judge(t, namedCases[i].play, flag.Args()...)
 	for _, fault := range faults {

@@ -65,7 +65,7 @@ func isChosen(t *testing.T, name string) bool {
 // TestNativeClient judges the command that stands behind the flags. interop/judge gives it.
 func TestNativeClient(t *testing.T) {
 	if flag.NArg() == 0 {
-		t.Skip("needs a command: interop/judge COMMAND")
+		t.Skip("needs a command: interop/judge COMMAND runs it")
 	}
 	if !reportFaults(t, flag.Args()...) {
 		t.Log(noLead)

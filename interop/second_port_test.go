@@ -43,6 +43,7 @@ func startBothPorts(t *testing.T, environ ...string) (s *server, second string) 
 // everyClient returns our own client, and each of these that is installed.
 func everyClient(t *testing.T, clients []published, first, second []string) []locker {
 	t.Helper()
+	needsInstalled(t)
 	lockers := []locker{newGoClientOf(t, first...)}
 	for _, p := range clients {
 		if p.isInstalled() {

@@ -144,6 +144,6 @@ func mustRelease(t *testing.T, g grant, want bool) {
 func needsInstalled(t *testing.T) {
 	t.Helper()
 	if strings.TrimSpace(os.Getenv(dirVariable)) == "" {
-		t.Skip("needs the published clients: run make interop, on a machine that has node, python3 or cargo")
+		t.Skip("needs the published clients: make interop runs it")
 	}
 }

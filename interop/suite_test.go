@@ -31,7 +31,7 @@ type suite struct {
 func TestClient(t *testing.T) {
 	names := strings.Fields(os.Getenv("CLIENTS"))
 	if len(names) == 0 {
-		t.Skip("needs a client: client/test LANGUAGE")
+		t.Skip("needs a client: client/test LANGUAGE runs it")
 	}
 	if !allIn(names, drivers) {
 		t.Fatalf("CLIENTS=%s: choose from %s", names, drivers)

@@ -49,7 +49,7 @@ type queue struct {
 func TestTogether(t *testing.T) {
 	languages := strings.Fields(os.Getenv("TOGETHER"))
 	if len(languages) == 0 {
-		t.Skip("needs the tools of other languages: client/test together")
+		t.Skip("needs the tools of other languages: client/test together runs it")
 	}
 	q := &queue{chaosCluster: newChaosCluster(t, 3), lines: make(chan said)}
 	q.startAll()

@@ -275,7 +275,7 @@ func oldBinary(t *testing.T) string {
 	t.Helper()
 	binary := os.Getenv("OLD_BINARY")
 	if binary == "" {
-		t.Skip("needs OLD_BINARY, the program of release 0.2.0")
+		t.Skip("needs OLD_BINARY, the program of release 0.2.0: .ci/older runs it")
 	}
 	return binary
 }

@@ -203,7 +203,7 @@ func TestClusterBootstrapNoticesANodeOfAnotherCluster(t *testing.T) {
 func TestWaitingNodeBesideAnOlderVersion(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" || rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster", "refound")).Code != exitOK {
-		t.Skip("needs a release from 0.2.0 on in OLD_BINARY")
+		t.Skip("needs a release from 0.2.0 on in OLD_BINARY: .ci/older runs it")
 	}
 	c := rig.NewClusterOf(t, old, 3)
 	c.StartAll()

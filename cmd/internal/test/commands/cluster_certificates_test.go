@@ -193,7 +193,7 @@ func (m *machines) portsWithEndingCA() (ports []string) {
 
 func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	if os.Getenv("LONG") == "" {
-		t.Skip("needs LONG=1: it restarts each node three times")
+		t.Skip("restarts each node three times: LONG=1 runs it")
 	}
 	t.Parallel()
 	_, ending := companyCAs(t, 10*day)

@@ -172,7 +172,7 @@ func TestStartOverRefusesBeforeItEndsAnything(t *testing.T) {
 func TestStartOverRefusesANodeOfAnOlderVersion(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" || rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster", "bootstrap")).Code != exitOK {
-		t.Skip("needs a release from 0.3.0 on in OLD_BINARY")
+		t.Skip("needs a release from 0.3.0 on: OLD_BINARY=PATH runs it")
 	}
 	if strings.Contains(rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster")).Stdout, "--start-over") {
 		t.Skip("the release in OLD_BINARY can start over")

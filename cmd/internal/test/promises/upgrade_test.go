@@ -120,7 +120,7 @@ func holdKeys(t *testing.T, holders []*caller) (expectKept func()) {
 func TestAClusterUpgradesNodeByNode(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" {
-		t.Skip("needs an earlier release in OLD_BINARY: .ci/older builds it")
+		t.Skip("needs an earlier release in OLD_BINARY: .ci/older runs it")
 	}
 	versions := []string{old, rig.Binary(t)}
 	c := startEarlierCluster(t, old)

@@ -278,7 +278,7 @@ func TestAtMostTenBlocksAreNotRun(t *testing.T) {
 // Each page gets a machine on which a new server runs.
 func TestExamplesOfDocs(t *testing.T) {
 	if os.Getenv("DOCS") == "" {
-		t.Skip("needs DOCS=1, and curl, openssl and promtool")
+		t.Skip("takes long, and needs curl, openssl and promtool: DOCS=1 runs it")
 	}
 	for name, page := range manualPages(t) {
 		blocks := slices.DeleteFunc(blocksOf(page), func(b block) bool { return b.notRun != "" || runElsewhere(t, name, b) })

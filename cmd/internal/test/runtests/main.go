@@ -2,8 +2,11 @@
 
 // Runtests runs `go test` with the arguments that it is given, for `make test` and its like.
 //
-// It prints a line for each package and the output of what failed. At the end it names the tests that were skipped,
-// with their reasons. On Linux it fails if the tests leave a process behind, and kills that process.
+// It prints a line for each package and the output of what failed. At the end it counts the tests that passed, and
+// names those that could not run, with their reasons. A test that belongs to another command is not named: its reason
+// ends in "runs it", as in "takes long: LONG=1 runs it".
+//
+// On Linux it fails if the tests leave a process behind, and kills that process.
 package main
 
 import (

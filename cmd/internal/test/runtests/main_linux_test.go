@@ -10,13 +10,15 @@ import (
 	"time"
 )
 
-// events is what go test prints of a package with a test that passes and one that skips.
+// events is what go test prints of a package with a test that passes, one that lacks a tool, and a long one.
 const events = `
 {"Action":"output","Package":"m/a","Test":"TestGood","Output":"    a_test.go:3: a quiet line\n"}
 {"Action":"pass","Package":"m/a","Test":"TestGood"}
 {"Action":"output","Package":"m/a","Test":"TestRare","Output":"    a_test.go:7: needs a tool\n"}
 {"Action":"output","Package":"m/a","Test":"TestRare","Output":"--- SKIP: TestRare (0.00s)\n"}
 {"Action":"skip","Package":"m/a","Test":"TestRare"}
+{"Action":"output","Package":"m/a","Test":"TestLong","Output":"    a_test.go:9: a quiet line: LONG=1 runs it\n"}
+{"Action":"skip","Package":"m/a","Test":"TestLong"}
 {"Action":"pass","Package":"m/a","Elapsed":1.5}
 `
 
@@ -47,7 +49,7 @@ func TestReport(t *testing.T) {
 		got := runScript(test.events, test.script)
 		for _, want := range test.want {
 			if !strings.Contains(got, want) || strings.Contains(got, "a quiet line") {
-				t.Errorf("want %q, and no line of a test that passed, in:\n%s", want, got)
+				t.Errorf("want %q, and no line of a test that passed or is long, in:\n%s", want, got)
 			}
 		}
 	}

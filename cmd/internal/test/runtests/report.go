@@ -100,13 +100,16 @@ func (r *report) printFailure(t test) {
 
 var loggedLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
 
-// noteSkip takes the first line of the test's last message for the reason.
+// noteSkip takes the first line of the test's last message for the reason. It ignores a test of another command.
 func (r *report) noteSkip(t test) {
 	reason := "no reason is given"
 	for _, line := range r.output[t] {
 		if m := loggedLine.FindStringSubmatch(line); m != nil {
 			reason = m[1]
 		}
+	}
+	if strings.HasSuffix(reason, " runs it") {
+		return
 	}
 	if r.skipped[reason] == nil {
 		r.skipped[reason] = map[string][]string{}
@@ -116,10 +119,10 @@ func (r *report) noteSkip(t test) {
 
 func (r *report) summarize() {
 	if len(r.skipped) == 0 {
-		fmt.Fprintf(r.out, "\n%d tests passed, and none was skipped.\n", r.passed)
+		fmt.Fprintf(r.out, "\n%d tests passed.\n", r.passed)
 		return
 	}
-	fmt.Fprintf(r.out, "\n%d tests passed. These were skipped:\n", r.passed)
+	fmt.Fprintf(r.out, "\n%d tests passed. These could not run here:\n", r.passed)
 	for _, reason := range slices.Sorted(maps.Keys(r.skipped)) {
 		fmt.Fprintln(r.out, reason)
 		for _, folder := range slices.Sorted(maps.Keys(r.skipped[reason])) {
