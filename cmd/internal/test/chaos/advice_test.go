@@ -69,16 +69,16 @@ func TestAdviceNamesTheNodeThatANewClusterWaitsFor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startWithRoster(t, "1s")
+			c := rig.StartWithRoster(t, "1s")
 			c.Env = append(c.Env, test.environ...)
-			killAll(c)
-			initCluster(c, "--after-loss", "--max-lease", "1s")
+			c.KillAll()
+			c.Init("--after-loss", "--max-lease", "1s")
 			missing := c.Nodes[test.seat-1]
 			credential, running := missing.Env, c.Others(missing)
 			if test.runs {
 				missing.Env, running = nil, c.Nodes
 			}
-			startEach(c, running...)
+			c.StartEach(running...)
 
 			want := fmt.Sprintf("start seat %d (%s) with the same TICKETING_BOOTSTRAP", missing.Seat, missing.Peer)
 			for _, n := range running {
@@ -103,9 +103,9 @@ func TestAdviceNamesTheNodeThatANewClusterWaitsFor(t *testing.T) {
 
 func TestAdviceOfANodeWithANewCredentialWhoseClusterStillRuns(t *testing.T) {
 	t.Parallel()
-	c := startWithRoster(t, "1s")
+	c := rig.StartWithRoster(t, "1s")
 	mistaken := c.Others(c.Leader())[0]
-	initCluster(c, "--after-loss")
+	c.Init("--after-loss")
 	restartWith(c, mistaken, mistaken.Env...)
 	awaitAdvice(c, mistaken, "still runs: to return to it, start this node again without TICKETING_BOOTSTRAP")
 	restartWith(c, mistaken)
@@ -115,7 +115,7 @@ func TestAdviceOfANodeWithANewCredentialWhoseClusterStillRuns(t *testing.T) {
 // The operator begins a new cluster on one node, and then refounds the old one instead, as the runbook describes.
 func TestAdviceAfterTheLossOfAMajority(t *testing.T) {
 	parallelChaos(t)
-	c := startWithRoster(t, "1s")
+	c := rig.StartWithRoster(t, "1s")
 	survivor, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	c.Kill(second)
 	c.Kill(third)
@@ -123,7 +123,7 @@ func TestAdviceAfterTheLossOfAMajority(t *testing.T) {
 	c.Start(second)
 	awaitAdvice(c, survivor, `seat 3 \S+ does not answer: start it`)
 
-	initCluster(c, "--after-loss")
+	c.Init("--after-loss")
 	survivor.Env, second.Env = nil, nil
 	c.Start(third)
 	awaitAdvice(c, survivor, `seat 3 \S+ waits for a new cluster`)
@@ -135,11 +135,11 @@ func TestAdviceAfterTheLossOfAMajority(t *testing.T) {
 // A join credential of an earlier cluster was left in the configuration of a node.
 func TestAdviceAboutAJoinCredentialThatIsInTheWay(t *testing.T) {
 	parallelChaos(t)
-	c := startWithRoster(t, "1s")
+	c := rig.StartWithRoster(t, "1s")
 	third := c.Nodes[2]
 	join := c.Control("replace", "--seat", "3", "--peer-addr", third.Peer).Expect(t, exitOK).Stdout
-	killAll(c)
-	initCluster(c, "--after-loss", "--max-lease", "1s")
+	c.KillAll()
+	c.Init("--after-loss", "--max-lease", "1s")
 	c.StartAll()
 	for _, n := range c.Nodes {
 		n.Process.Signal(syscall.SIGTERM) // It writes its roster before it ends.
@@ -148,7 +148,7 @@ func TestAdviceAboutAJoinCredentialThatIsInTheWay(t *testing.T) {
 		n.Process.Await()
 	}
 	third.Env = []string{"TICKETING_JOIN=" + strings.TrimSpace(join), "TICKETING_PEERS=" + c.Nodes[0].Peer}
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	awaitAdvice(c, c.Nodes[0], `seat 3 \S+ waits to join: remove its TICKETING_JOIN, and start it again`)
 	restartWith(c, third)
 	awaitSurvey(c, "yes: ")
@@ -160,8 +160,8 @@ func TestAdviceAboutDifferentCredentials(t *testing.T) {
 	c := rig.NewCluster(t, 3)
 	third := c.Nodes[2]
 	c.Start(third)
-	initCluster(c)
-	startEach(c, c.Others(third)...)
+	c.Init()
+	c.StartEach(c.Others(third)...)
 	awaitAdvice(c, c.Nodes[0], "seat 3 was given another credential.*start seat 3 ")
 	restartWith(c, third, third.Env...)
 	c.AwaitReady(c.Nodes...)
@@ -170,18 +170,18 @@ func TestAdviceAboutDifferentCredentials(t *testing.T) {
 // Two nodes lose their disks, and start with the credential that the third remembers to be used.
 func TestAdviceAboutACredentialThatCannotOpenTheCluster(t *testing.T) {
 	t.Parallel()
-	c := startWithRoster(t, "1s")
-	killAll(c)
-	wipe(t, c.Nodes[1:]...)
-	startEach(c, c.Nodes...)
+	c := rig.StartWithRoster(t, "1s")
+	c.KillAll()
+	c.Wipe(c.Nodes[1:]...)
+	c.StartEach(c.Nodes...)
 	var flags []string
 	for _, n := range c.Nodes {
 		const advice = "(?:start again|make a new credential) with `ticketing cluster init(.*?)`"
 		flags = strings.Fields(awaitAdvice(c, n, advice)[1])
 	}
-	killAll(c)
-	initCluster(c, flags...)
-	startEach(c, c.Nodes...)
+	c.KillAll()
+	c.Init(flags...)
+	c.StartEach(c.Nodes...)
 	if awaitOpening(c) == 0 {
 		t.Error("the new cluster does not wait for the old leases")
 	}
@@ -202,13 +202,11 @@ func TestAdviceToReplaceANode(t *testing.T) {
 			c.Start(n)
 		},
 		"another process has already used this seat": func(c *rig.Cluster, n *rig.Node) {
-			c.Kill(n)
-			wipe(c.T, n)
+			c.Wipe(n)
 			c.Start(n)
 		},
 		"TICKETING_JOIN is refused": func(c *rig.Cluster, n *rig.Node) {
-			c.Kill(n)
-			wipe(c.T, n)
+			c.Wipe(n)
 			join := c.Control("replace", "--seat", "3", "--peer-addr", n.Peer).Expect(c.T, exitOK).Stdout
 			c.Control("abort").Expect(c.T, exitOK)
 			restartWith(c, n, "TICKETING_JOIN="+strings.TrimSpace(join), "TICKETING_PEERS="+c.Nodes[0].Peer)
@@ -228,7 +226,7 @@ func TestAdviceToReplaceANode(t *testing.T) {
 	} {
 		t.Run(says, func(t *testing.T) {
 			t.Parallel()
-			c := startWithRoster(t, "1s")
+			c := rig.StartWithRoster(t, "1s")
 			third := c.Nodes[2]
 			cause(c, third)
 			log := third.Process.Await().Stderr

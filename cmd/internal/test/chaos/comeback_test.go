@@ -44,9 +44,9 @@ func startMarkedCluster(t *testing.T, seats int) *markedCluster {
 	c.networkedCluster = newNetworkedCluster(t, seats, 0, false)
 	c.WaitWhenEmpty()
 	c.Env = append(c.Env, rig.RefoundMajority)
-	startEach(c.Cluster, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	bootstrap(c.Cluster, "--no-pause", "--max-lease", c.longestLease.String()).Expect(t, exitOK)
-	awaitRosters(c.Cluster)
+	c.AwaitRosters()
 	c.history, c.token = newRecorder(), c.lastToken()
 	for _, name := range []string{"first", "second"} { // A load of one worker has no auditor, whose leases are long.
 		c.loadAs(name, c.Place, 1, 0, c.ClientAddrs()...).progress()
@@ -117,7 +117,7 @@ func (c *markedCluster) plugIn(nodes ...*rig.Node) {
 func (c *markedCluster) comeBack(nodes ...*rig.Node) (began time.Time) {
 	c.T.Helper()
 	c.plugIn(nodes...)
-	startEach(c.Cluster, nodes...)
+	c.StartEach(nodes...)
 	began = time.Now()
 	c.take(c.heldKey, nodes...)
 	c.T.Logf("locks are granted %.1f s after a majority runs", time.Since(began).Seconds())
@@ -192,7 +192,7 @@ func TestChaosAMajorityComesBackAndThenAnother(t *testing.T) {
 		c.lose(c.Nodes[:majority]...)
 		c.comeBack(c.Nodes[majority-1:]...)
 
-		wipe(c.T, c.Nodes[0])
+		c.Wipe(c.Nodes[0])
 		c.returnLate(c.Nodes[:majority-1]...)
 		c.finish()
 	})

@@ -184,7 +184,7 @@ func (d *compose) up() (grant []string) {
 	d.noPause = false
 	d.job.Await().Expect(d.T, exitOK)
 	d.run(d.commands("To try it"))
-	awaitRosters(d.Cluster)
+	d.AwaitRosters()
 	out := d.docker("compose run --rm client acquire --wait 30s --lease 60s job").Expect(d.T, exitOK).Stdout
 	return strings.Fields(strings.ReplaceAll(" "+out, " ", " --"))
 }

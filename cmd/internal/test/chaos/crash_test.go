@@ -273,17 +273,13 @@ func TestChaosAllRestarted(t *testing.T) {
 	c := newChaosCluster(t, 3)
 	const valid = 6 * time.Second
 	end := time.Now().Add(valid)
-	c.PrepareBootstrap(valid)
+	c.Init("--valid", valid.String())
 	c.startAll()
 	l := c.load()
 	l.progress()
-	for _, n := range c.Nodes {
-		c.Kill(n)
-	}
+	c.KillAll()
 	lost := c.history.now()
-	for _, n := range c.Nodes {
-		c.Start(n)
-	}
+	c.StartEach(c.Nodes...)
 	if time.Now().After(end) {
 		t.Fatal("the credential has ended before the processes were started again: then this says nothing")
 	}

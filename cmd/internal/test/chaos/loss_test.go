@@ -3,9 +3,6 @@
 package chaos
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,59 +10,6 @@ import (
 
 	"ticketing.internal/cmd/internal/test/rig"
 )
-
-// initCluster runs `ticketing cluster init` with these flags, and gives its credential to all nodes.
-func initCluster(c *rig.Cluster, flags ...string) {
-	c.T.Helper()
-	args := append([]string{"cluster", "init"}, flags...)
-	for _, n := range c.Nodes {
-		args = append(args, "--seat", fmt.Sprintf("%d=%s", n.Seat, n.Peer))
-	}
-	c.Bootstrap = strings.TrimSpace(c.Run(args...).Expect(c.T, exitOK).Stdout)
-	for _, n := range c.Nodes {
-		n.Env = []string{"TICKETING_BOOTSTRAP=" + c.Bootstrap, fmt.Sprint("TICKETING_SEAT=", n.Seat)}
-	}
-}
-
-// startWithRoster starts a cluster with that longest lease, and waits until every disk has noted its opening.
-func startWithRoster(t *testing.T, maxLease string) *rig.Cluster {
-	t.Helper()
-	c := rig.NewCluster(t, 3)
-	initCluster(c, "--max-lease", maxLease)
-	c.StartAll()
-	awaitRosters(c)
-	return c
-}
-
-// awaitRoster waits until the state file of the node at that peer address has a roster.
-func awaitRoster(t testing.TB, stateDir, peerAddr string) {
-	t.Helper()
-	rig.Eventually(t, "the marker has a roster", func() bool {
-		file, _ := os.ReadFile(filepath.Join(stateDir, "ticketing.state"))
-		return strings.Count(string(file), peerAddr) > 2 // Both slots name the node's address, and so does a roster.
-	})
-}
-
-func killAll(c *rig.Cluster) {
-	for _, n := range c.Nodes {
-		c.Kill(n)
-	}
-}
-
-func startEach(c *rig.Cluster, nodes ...*rig.Node) {
-	for _, n := range nodes {
-		c.Start(n)
-	}
-}
-
-func wipe(t testing.TB, nodes ...*rig.Node) {
-	t.Helper()
-	for _, n := range nodes {
-		if err := os.RemoveAll(filepath.Join(n.Dir, "state")); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // awaitOpening waits until a leader has opened the cluster, and returns for how long it still grants nothing.
 func awaitOpening(c *rig.Cluster) (pause time.Duration) {
@@ -99,11 +43,11 @@ func TestPauseAfterALossIsAtLeastTheNewLongestLease(t *testing.T) {
 		"without --after-loss": {[]string{"--max-lease", "200s"}, 200 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := startWithRoster(t, "3s")
-			killAll(c)
-			initCluster(c, test.flags...)
+			c := rig.StartWithRoster(t, "3s")
+			c.KillAll()
+			c.Init(test.flags...)
 			started := time.Now()
-			startEach(c, c.Nodes...)
+			c.StartEach(c.Nodes...)
 			if left := awaitOpening(c); left < test.pause-time.Since(started) || left > test.pause+time.Second {
 				t.Errorf("the new cluster pauses for %v more, want %v", left, test.pause)
 			}
@@ -114,7 +58,7 @@ func TestPauseAfterALossIsAtLeastTheNewLongestLease(t *testing.T) {
 // docs/reference/older.md and the help of `cluster init` state this limit of a bootstrap credential.
 func TestBootstrapCredentialWorksAgainOnlyIfAllStateIsWiped(t *testing.T) {
 	t.Parallel()
-	c := startWithRoster(t, "200s")
+	c := rig.StartWithRoster(t, "200s")
 	c.Run("cluster", "init", "--help").Said(t, "the help", exitOK, "If all of them are wiped", "with no pause")
 	first, _ := c.View(c.Leader())
 	acquire := func() rig.Outcome {
@@ -123,9 +67,9 @@ func TestBootstrapCredentialWorksAgainOnlyIfAllStateIsWiped(t *testing.T) {
 	acquire().Expect(t, exitOK)
 
 	// One node that has kept its state is enough to keep the cluster from starting again.
-	killAll(c)
-	wipe(t, c.Nodes[1:]...)
-	startEach(c, c.Nodes...)
+	c.KillAll()
+	c.Wipe(c.Nodes[1:]...)
+	c.StartEach(c.Nodes...)
 	rig.Eventually(t, "the node with state advises a new cluster", func() bool {
 		v, _ := c.View(c.Nodes[0])
 		return strings.Contains(v.WhyNotReady, "cluster init")
@@ -136,9 +80,9 @@ func TestBootstrapCredentialWorksAgainOnlyIfAllStateIsWiped(t *testing.T) {
 		}
 	}
 
-	killAll(c)
-	wipe(t, c.Nodes...)
-	startEach(c, c.Nodes...)
+	c.KillAll()
+	c.Wipe(c.Nodes...)
+	c.StartEach(c.Nodes...)
 	pause := awaitOpening(c)
 	if again, _ := c.View(c.Nodes[0]); pause != 0 || again.Domain != first.Domain {
 		t.Fatalf("domain %s has become %s, with a pause of %v: correct the manual", first.Domain, again.Domain, pause)
@@ -146,11 +90,11 @@ func TestBootstrapCredentialWorksAgainOnlyIfAllStateIsWiped(t *testing.T) {
 	acquire().Expect(t, exitOK) // The first lease still runs.
 
 	// The manual's way is a new credential with --after-loss.
-	killAll(c)
-	wipe(t, c.Nodes...)
-	initCluster(c, "--after-loss", "--max-lease", "200s")
+	c.KillAll()
+	c.Wipe(c.Nodes...)
+	c.Init("--after-loss", "--max-lease", "200s")
 	started := time.Now()
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	if left := awaitOpening(c); left < 250*time.Second-time.Since(started) {
 		t.Errorf("a cluster on empty disks pauses for %v more, want 250 s", left)
 	}

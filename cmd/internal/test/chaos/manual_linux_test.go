@@ -81,7 +81,7 @@ func TestChaosTheCommandsOfTheClusterPage(t *testing.T) {
 	if err := os.Symlink(rig.Binary(t), filepath.Join(home, "bin", "ticketing")); err != nil {
 		t.Fatal(err)
 	}
-	machines := filepath.Join(rig.Root(t), "cmd", "internal", "chaos", "testdata", "machines.sh")
+	machines := filepath.Join(rig.Root(t), "cmd", "internal", "test", "chaos", "testdata", "machines.sh")
 	cmd := rig.CommandOf(t, "bash", []string{"HOME=" + home}, "-vc", ". \"$0\"\n"+strings.Join(script, "\n"))
 	cmd.Args = append(cmd.Args, machines)
 	// As process 1, the shell reaps the nodes, and takes them with it when it ends.

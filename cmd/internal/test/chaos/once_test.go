@@ -143,11 +143,7 @@ func TestOnceThatCannotKnow(t *testing.T) {
 	c := newChaosCluster(t, 3)
 	instead := c.buildAnswerGates()
 	c.startAll()
-	killAll := func(*rig.Node) {
-		for _, n := range c.Nodes {
-			c.Kill(n)
-		}
-	}
+	killAll := func(*rig.Node) { c.KillAll() }
 	instead.Store(&killAll)
 	got := rig.Run(t, c.ClientEnv(), "once", "--window", "8s", "job", "--", "echo", "ran").Expect(t, exitIndeterminate)
 	if got.Stdout != "" || !strings.Contains(got.Stderr, "perhaps no machine has run the command") {

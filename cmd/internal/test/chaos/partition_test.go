@@ -23,7 +23,7 @@ type networkedCluster struct {
 func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedCluster {
 	t.Helper()
 	c := newNetworkedCluster(t, seats, spare, tls)
-	c.PrepareBootstrap(time.Minute)
+	c.Init("--valid", "1m")
 	c.startAll()
 	return c
 }

@@ -21,8 +21,8 @@ const manyRestarts = "RESTARTS_OF_TICKETING=20"
 // lostWaitingCluster returns a cluster whose processes were all killed. Its nodes are set to wait when they are empty.
 func lostWaitingCluster(t *testing.T) *rig.Cluster {
 	t.Helper()
-	c := startWithRoster(t, "1s")
-	killAll(c)
+	c := rig.StartWithRoster(t, "1s")
+	c.KillAll()
 	c.WaitWhenEmpty()
 	return c
 }
@@ -70,7 +70,7 @@ func restartWaitingNodes(t *testing.T, program string) {
 	copyProgram(t, replaced, program)
 	supervised.Binary = program
 	told := listenAsSystemd(t, supervised)
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	for _, err := range []error{
 		os.Remove(deleted.Binary), os.Remove(replaced.Binary), os.Symlink("/bin/false", replaced.Binary),
 	} {
@@ -114,7 +114,7 @@ func TestANodeThatIsToldToStopDoesNotRestart(t *testing.T) {
 	waiting := c.Nodes[0]
 	waiting.Env = append(waiting.Env, manyRestarts)
 	told := listenAsSystemd(t, waiting)
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	var operator *rig.Running
 	for rest := c.Others(waiting); len(rest) > 0; {
 		rig.Eventually(t, "a restart", func() bool {

@@ -160,7 +160,7 @@ func TestChaosStrangers(t *testing.T) {
 		other := newChaosCluster(t, 3)
 		stranger := other.Nodes[0]
 		other.Nodes[1].Peer, other.Nodes[2].Peer = c.Nodes[1].Peer, c.Nodes[2].Peer
-		other.PrepareBootstrap(time.Minute)
+		other.Init("--valid", "1m")
 		c.Start(stranger)
 		c.awaitLog(stranger, "another domain")
 		c.expectStranger(stranger)

@@ -25,18 +25,10 @@ func startWaiting(t *testing.T, maxLease string, environ ...string) *rig.Cluster
 	t.Helper()
 	c := rig.NewWaitingCluster(t, 3)
 	c.Env = append(c.Env, environ...)
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	bootstrap(c, "--no-pause", "--max-lease", maxLease).Expect(t, exitOK)
-	awaitRosters(c)
+	c.AwaitRosters()
 	return c
-}
-
-func awaitRosters(c *rig.Cluster) {
-	c.T.Helper()
-	c.AwaitReady(c.Nodes...)
-	for _, n := range c.Nodes {
-		awaitRoster(c.T, filepath.Join(n.Dir, "state"), n.Peer)
-	}
 }
 
 // startWaitingChaos is startWaiting for a test that puts the cluster under load.
@@ -45,17 +37,6 @@ func startWaitingChaos(t *testing.T) *chaosCluster {
 	c := &chaosCluster{Cluster: startWaiting(t, "250s"), history: newRecorder()}
 	c.token = c.lastToken()
 	return c
-}
-
-func awaitEmpty(c *rig.Cluster, nodes ...*rig.Node) {
-	c.T.Helper()
-	for _, n := range nodes {
-		rig.Eventually(c.T, "the node to say that it is empty", func() bool {
-			c.ExpectAlive(n)
-			v, _ := c.View(n)
-			return v.NotReadyCode == "empty"
-		})
-	}
 }
 
 // awaitRefounding refounds a lost cluster as soon as all nodes answer. Each node then needs a new process.
@@ -112,8 +93,8 @@ func (old takenLease) expectSucceeded(c *rig.Cluster) {
 func TestARepeatedBootstrapKeepsTheLocks(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
-	startEach(c, c.Nodes...)
-	awaitEmpty(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
+	c.AwaitEmpty(c.Nodes...)
 	bootstrap(c, "--no-pause").Expect(t, exitOK)
 	if pause := awaitOpening(c); pause != 0 {
 		t.Errorf("with --no-pause, the cluster pauses for %v", pause)
@@ -139,7 +120,7 @@ func TestChaosCompetingBootstrapsStartOneCluster(t *testing.T) {
 		cmd := rig.CommandOf(t, "sh", append(c.ClientEnv(), c.Env...), "-c", script, rig.Binary(t))
 		operators = append(operators, rig.StartCommand(t, cmd))
 	}
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	grants := 0
 	for _, operator := range operators {
 		grants += strings.Count(operator.Await().Expect(t, exitOK).Stdout, "token=")
@@ -156,8 +137,7 @@ func TestChaosAWipedNodeTakesItsSeat(t *testing.T) {
 	c := startWaitingChaos(t)
 	l := c.load()
 	wiped := c.Leader()
-	c.Kill(wiped)
-	wipe(t, wiped)
+	c.Wipe(wiped)
 	c.Start(wiped)
 	awaitThreeVoters(c.Cluster)
 
@@ -181,8 +161,7 @@ func TestChaosANodeThatIsKilledWhileItJoinsComesBack(t *testing.T) {
 			c := startWaitingChaos(t)
 			c.load()
 			n := c.Others(c.Leader())[0]
-			c.Kill(n)
-			wipe(t, n)
+			c.Wipe(n)
 			c.Start(n)
 			// Eventually looks too rarely for a join that takes milliseconds.
 			for limit := time.Now().Add(rig.Patience); ; <-time.After(500 * time.Microsecond) {
@@ -211,10 +190,10 @@ func TestChaosWaitingNodesRefoundWithoutASupervisor(t *testing.T) {
 	}
 	for range cuts {
 		lease := takeLease(c, 10*time.Second)
-		killAll(c)
-		startEach(c, c.Nodes...)
+		c.KillAll()
+		c.StartEach(c.Nodes...)
 		lease.expectSucceeded(c)
-		awaitRosters(c)
+		c.AwaitRosters()
 	}
 }
 
@@ -231,9 +210,9 @@ func TestChaosBootstrapAfterTheLossOfAMajorityAndADisk(t *testing.T) {
 	for _, n := range c.Nodes[1:] {
 		c.Kill(n)
 	}
-	wipe(t, c.Nodes[2])
-	startEach(c, c.Nodes[1:]...)
-	awaitEmpty(c, c.Nodes[2])
+	c.Wipe(c.Nodes[2])
+	c.StartEach(c.Nodes[1:]...)
+	c.AwaitEmpty(c.Nodes[2])
 	awaitSurvey(c, "no leader")
 	bootstrap(c, "--wait", "5s").Said(t, "without the flag", exitNegative, "--after-loss")
 
@@ -250,8 +229,8 @@ func TestChaosBootstrapLeavesALostClusterToRefound(t *testing.T) {
 	parallelChaos(t)
 	c := startWaiting(t, "1s")
 	lease := takeLease(c, time.Second)
-	killAll(c)
-	startEach(c, c.Nodes...)
+	c.KillAll()
+	c.StartEach(c.Nodes...)
 	awaitSurvey(c, "can be refounded")
 	bootstrap(c, "--wait", "5s").Said(t, "without a flag", exitNegative, "cluster refound")
 	bootstrap(c, "--wait", "5s", "--after-loss").Said(t, "with --after-loss", exitNegative, "cluster refound")
@@ -263,9 +242,9 @@ func TestChaosAllDisksAreWipedWhileALeaseRuns(t *testing.T) {
 	parallelChaos(t)
 	c := startWaiting(t, "12s")
 	lease := takeLease(c, 12*time.Second)
-	killAll(c)
-	wipe(t, c.Nodes...)
-	startEach(c, c.Nodes...)
+	c.KillAll()
+	c.Wipe(c.Nodes...)
+	c.StartEach(c.Nodes...)
 	bootstrap(c, "--max-lease", "12s").Expect(t, exitOK)
 	lease.expectSucceeded(c)
 }
@@ -304,7 +283,7 @@ func TestChaosAnOlderNodeAmongWaitingNodes(t *testing.T) {
 	binary := oldBinary(t)
 	c := rig.NewClusterOf(t, binary, 3)
 	c.StartAll()
-	awaitRosters(c)
+	c.AwaitRosters()
 	lease := takeLease(c, 250*time.Second)
 
 	// Seats 2 and 3 are upgraded and switched to waiting nodes, as docs/reference/older.md says.
@@ -324,7 +303,7 @@ func TestChaosAnOlderNodeAmongWaitingNodes(t *testing.T) {
 		return c.Leader() == old
 	})
 	c.Kill(c.Nodes[2])
-	wipe(t, c.Nodes[2])
+	c.Wipe(c.Nodes[2])
 	c.Start(c.Nodes[2])
 	c.AwaitReady(c.Nodes...)
 	rig.Run(t, c.ClientEnv(), "acquire", "--wait", "1s", "job").Expect(t, exitNotGranted)
@@ -333,10 +312,10 @@ func TestChaosAnOlderNodeAmongWaitingNodes(t *testing.T) {
 	}
 
 	// An old node never counts as empty, and the old command understands the answers of empty nodes.
-	killAll(c)
-	wipe(t, c.Others(old)...)
-	startEach(c, c.Nodes...)
-	awaitEmpty(c, c.Others(old)...)
+	c.KillAll()
+	c.Wipe(c.Others(old)...)
+	c.StartEach(c.Nodes...)
+	c.AwaitEmpty(c.Others(old)...)
 	bootstrap(c, "--wait", "20s", "--after-loss").Said(t, "with an old node", exitNegative, "seat 1", "upgrade")
 	survey := rig.RunCommand(t, rig.CommandOf(t, binary, c.Env, "cluster", "refound", "--ask"))
 	if survey.Code != exitNegative || strings.Contains(survey.Stdout, "not answer") {
@@ -349,20 +328,20 @@ func TestThreeNodesBecomeFive(t *testing.T) {
 	t.Parallel()
 	c := startWaiting(t, "60s")
 	lease := takeLease(c, time.Minute)
-	killAll(c)
+	c.KillAll()
 	c.Nodes = append(c.Nodes, rig.NewNode(t, 4), rig.NewNode(t, 5))
 	c.WaitWhenEmpty()
-	startEach(c, c.Nodes...)
-	awaitEmpty(c, c.Nodes[3:]...)
+	c.StartEach(c.Nodes...)
+	c.AwaitEmpty(c.Nodes[3:]...)
 	bootstrap(c, "--after-loss").Said(t, "five addresses", exitNegative, "has 3 seats, not 5", "--start-over")
 
-	killAll(c)
-	initCluster(c, "--after-loss", "--max-lease", "60s")
+	c.KillAll()
+	c.Init("--after-loss", "--max-lease", "60s")
 	for _, n := range c.Nodes {
 		n.Env = append(n.Env, "TICKETING_WHEN_EMPTY=wait")
 	}
 	started := time.Now()
-	startEach(c, c.Nodes...)
+	c.StartEach(c.Nodes...)
 	if pause := awaitOpening(c); pause < 249*time.Second-time.Since(started) {
 		t.Errorf("the new cluster pauses for %v more, want 250 s", pause)
 	}

@@ -20,24 +20,9 @@ import (
 
 // startEmpty starts nodes, and waits until each says that it is empty.
 func startEmpty(c *rig.Cluster, nodes ...*rig.Node) {
-	for _, n := range nodes {
-		c.Start(n)
-	}
-	for _, n := range nodes {
-		rig.Eventually(c.T, "the node to say that it is empty", func() bool {
-			c.ExpectAlive(n)
-			v, _ := c.View(n)
-			return v.NotReadyCode == "empty"
-		})
-	}
-}
-
-// wipe kills a node and empties its state directory.
-func wipe(c *rig.Cluster, n *rig.Node) {
-	c.Kill(n)
-	if err := os.RemoveAll(filepath.Join(n.Dir, "state")); err != nil {
-		c.T.Fatal(err)
-	}
+	c.T.Helper()
+	c.StartEach(nodes...)
+	c.AwaitEmpty(nodes...)
 }
 
 // takeToken takes a lock for a second, and returns its fencing token.
@@ -123,8 +108,8 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 	before := takeToken(t, c)
 
 	// Seat 1 survives, so the command also asks it over TLS to restart.
-	wipe(c, c.Nodes[1])
-	wipe(c, c.Nodes[2])
+	c.Wipe(c.Nodes[1])
+	c.Wipe(c.Nodes[2])
 	startEmpty(c, c.Nodes[1:]...)
 	rig.Eventually(t, "a new cluster", func() bool {
 		o := rig.Run(t, operator, "cluster", "bootstrap", "--after-loss", "--max-lease", "3s").Expect(t, exitOK)
@@ -144,7 +129,7 @@ func TestAWipedNodeTakesItsSeat(t *testing.T) {
 	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "60s", "held").Expect(t, exitOK)
 
 	lost := c.Leader()
-	wipe(c, lost)
+	c.Wipe(lost)
 	startEmpty(c, lost)
 	c.AwaitReady(c.Nodes...)
 	if v, _ := c.View(lost); v.HeldKeys != 1 || v.NodeID != 4 {
@@ -161,7 +146,7 @@ func TestClusterBootstrapAfterLoss(t *testing.T) {
 
 	// One process survives, one restarts, and one loses its disk.
 	c.Kill(c.Nodes[1])
-	wipe(c, c.Nodes[2])
+	c.Wipe(c.Nodes[2])
 	c.Start(c.Nodes[1])
 	startEmpty(c, c.Nodes[2])
 	rig.Eventually(t, "the command to advise --after-loss", func() bool {
@@ -212,13 +197,13 @@ func TestWaitingNodeBesideAnOlderVersion(t *testing.T) {
 	rig.Run(t, operator, "cluster", "bootstrap").Said(t, "an old cluster that runs", exitOK, "runs already")
 
 	n := c.Nodes[2]
-	wipe(c, n)
+	c.Wipe(n)
 	n.Binary, n.Env = rig.Binary(t), []string{"TICKETING_WHEN_EMPTY=wait", "TICKETING_SEAT=3", peers}
 	startEmpty(c, n)
 	c.AwaitReady(c.Nodes...)
 
 	c.Kill(c.Nodes[1])
-	wipe(c, n)
+	c.Wipe(n)
 	c.Start(c.Nodes[1])
 	startEmpty(c, n)
 	const wiped = "has another state directory than the cluster had in this seat"

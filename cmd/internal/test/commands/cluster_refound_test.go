@@ -4,7 +4,6 @@ package commands
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -17,28 +16,6 @@ import (
 	"ticketing.internal/server/node/restart"
 )
 
-// startWithMaxLease starts three nodes whose cluster has a longest lease, and waits until their markers have a roster.
-func startWithMaxLease(t *testing.T, maxLease string, environ ...string) *rig.Cluster {
-	c := rig.NewCluster(t, 3)
-	c.Env = append(c.Env, environ...)
-	args := []string{"cluster", "init", "--max-lease", maxLease}
-	for _, n := range c.Nodes {
-		args = append(args, "--seat", fmt.Sprintf("%d=%s", n.Seat, n.Peer))
-	}
-	credential := strings.TrimSpace(c.Run(args...).Expect(t, exitOK).Stdout)
-	for _, n := range c.Nodes {
-		n.Env = []string{"TICKETING_BOOTSTRAP=" + credential, fmt.Sprint("TICKETING_SEAT=", n.Seat)}
-	}
-	c.StartAll()
-	for _, n := range c.Nodes {
-		rig.Eventually(t, "the marker has a roster", func() bool {
-			file, _ := os.ReadFile(n.Dir + "/state/ticketing.state")
-			return strings.Count(string(file), n.Peer) > 2 // its own address in both slots, and in the roster
-		})
-	}
-	return c
-}
-
 // restartOnce is a supervisor: it starts each node again when that has ended to take part in the successor.
 func restartOnce(c *rig.Cluster) {
 	for _, n := range c.Nodes {
@@ -49,7 +26,7 @@ func restartOnce(c *rig.Cluster) {
 
 func TestClusterRefound(t *testing.T) {
 	t.Parallel()
-	c := startWithMaxLease(t, "2s")
+	c := rig.StartWithRoster(t, "2s")
 	broker, err := client.New(client.Config{Addrs: c.ClientAddrs()})
 	if err != nil {
 		t.Fatal(err)
@@ -64,9 +41,7 @@ func TestClusterRefound(t *testing.T) {
 	pipe.expect(`1 granted \d+ .*`)
 	c.Control("refound").Said(t, "a cluster that serves", exitNegative, "has leader", "no: the cluster is not lost")
 
-	for _, n := range c.Nodes {
-		c.Kill(n)
-	}
+	c.KillAll()
 	c.Start(c.Nodes[0])
 	c.Start(c.Nodes[2])
 	rig.Eventually(t, "the command names the missing seat", func() bool {
@@ -151,14 +126,10 @@ func TestClusterRefoundsItself(t *testing.T) {
 		t.Skip("takes long: LONG=1 runs it")
 	}
 	t.Parallel()
-	c := startWithMaxLease(t, "30s", "TICKETING_AFTER_LOSS=refound")
+	c := rig.StartWithRoster(t, "30s", "TICKETING_AFTER_LOSS=refound")
 	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "30s", "job").Expect(t, exitOK)
-	for _, n := range c.Nodes {
-		c.Kill(n)
-	}
-	for _, n := range c.Nodes {
-		c.Start(n)
-	}
+	c.KillAll()
+	c.StartEach(c.Nodes...)
 	started := time.Now()
 	restartOnce(c)
 	rig.Run(t, c.ClientEnv(), "lock", "--wait", "2m", "--lease", "30s", "job", "--", "true").Expect(t, exitOK)

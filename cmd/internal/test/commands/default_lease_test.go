@@ -19,14 +19,7 @@ import (
 func TestDefaultLeasesAreCut(t *testing.T) {
 	t.Parallel()
 	c := rig.NewCluster(t, 3)
-	args := []string{"cluster", "init", "--max-lease", "20s"}
-	for _, node := range c.Nodes {
-		args = append(args, "--seat", fmt.Sprintf("%d=%s", node.Seat, node.Peer))
-	}
-	credential := strings.TrimSpace(c.Run(args...).Expect(t, exitOK).Stdout)
-	for _, node := range c.Nodes {
-		node.Env = []string{"TICKETING_BOOTSTRAP=" + credential, fmt.Sprint("TICKETING_SEAT=", node.Seat)}
-	}
+	c.Init("--max-lease", "20s")
 	c.StartAll()
 	run := func(line string) rig.Outcome { return rig.Run(t, c.ClientEnv(), strings.Fields(line)...) }
 

@@ -67,17 +67,36 @@ func NewClusterOf(t testing.TB, binary string, n int) *Cluster {
 	for seat := 1; seat <= n; seat++ {
 		c.Nodes = append(c.Nodes, NewNode(t, seat))
 	}
-	c.PrepareBootstrap(2 * Patience)
+	c.Init("--valid", (2 * Patience).String())
 	return c
+}
+
+// Init runs `ticketing cluster init` with these flags, and gives its credential to all nodes.
+func (c *Cluster) Init(flags ...string) {
+	c.T.Helper()
+	args := append([]string{"cluster", "init"}, flags...)
+	for _, node := range c.Nodes {
+		args = append(args, "--seat", fmt.Sprintf("%d=%s", node.Seat, node.Peer))
+	}
+	c.Bootstrap = strings.TrimSpace(c.Run(args...).Expect(c.T, 0).Stdout)
+	for _, node := range c.Nodes {
+		node.Env = []string{"TICKETING_BOOTSTRAP=" + c.Bootstrap, fmt.Sprintf("TICKETING_SEAT=%d", node.Seat)}
+	}
 }
 
 // StartAll starts the nodes, and waits until all are ready.
 func (c *Cluster) StartAll() {
 	c.T.Helper()
-	for _, n := range c.Nodes {
+	c.StartEach(c.Nodes...)
+	c.AwaitReady(c.Nodes...)
+}
+
+// StartEach starts the processes of these nodes, and waits for nothing.
+func (c *Cluster) StartEach(nodes ...*Node) {
+	c.T.Helper()
+	for _, n := range nodes {
 		c.Start(n)
 	}
-	c.AwaitReady(c.Nodes...)
 }
 
 // Start starts the process of a node. If the test fails, it shows the node's log.
@@ -153,19 +172,6 @@ func (p Place) Do(f func()) {
 func (p Place) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 	p.Do(func() { conn, err = new(net.Dialer).DialContext(ctx, network, addr) })
 	return conn, err
-}
-
-// PrepareBootstrap makes the credential of the nodes.
-func (c *Cluster) PrepareBootstrap(valid time.Duration) {
-	c.T.Helper()
-	args := []string{"cluster", "init", "--valid", valid.String()}
-	for _, node := range c.Nodes {
-		args = append(args, "--seat", fmt.Sprintf("%d=%s", node.Seat, node.Peer))
-	}
-	c.Bootstrap = strings.TrimSpace(c.Run(args...).Expect(c.T, 0).Stdout)
-	for _, node := range c.Nodes {
-		node.Env = []string{"TICKETING_BOOTSTRAP=" + c.Bootstrap, fmt.Sprintf("TICKETING_SEAT=%d", node.Seat)}
-	}
 }
 
 // Freeze makes the process of a node stand still.

@@ -5,6 +5,8 @@
 //	address.go        free addresses on loopback
 //	server.go         a single server
 //	cluster.go        a cluster
+//	waiting.go        a cluster whose nodes wait for `ticketing cluster bootstrap`
+//	loss.go           a cluster that loses its processes or its disks
 //	certificate.go    files for TLS
 //	console_linux.go  a shell on a terminal
 //

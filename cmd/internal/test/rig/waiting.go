@@ -29,6 +29,18 @@ func (c *Cluster) WaitWhenEmpty() {
 	c.Env = append(c.Env, "TICKETING_PEERS="+strings.Join(peers, ","))
 }
 
+// AwaitEmpty waits until each of the nodes says that it is empty.
+func (c *Cluster) AwaitEmpty(nodes ...*Node) {
+	c.T.Helper()
+	for _, n := range nodes {
+		Eventually(c.T, fmt.Sprintf("seat %d to say that it is empty", n.Seat), func() bool {
+			c.ExpectAlive(n)
+			v, _ := c.View(n)
+			return v.NotReadyCode == "empty"
+		})
+	}
+}
+
 // RefoundMajority is the setting with which a majority of waiting nodes refounds a lost cluster.
 const RefoundMajority = "TICKETING_AFTER_LOSS=refound-majority"
 
@@ -36,9 +48,7 @@ const RefoundMajority = "TICKETING_AFTER_LOSS=refound-majority"
 func (c *Cluster) StartLate(nodes ...*Node) {
 	c.T.Helper()
 	before, _ := c.View(c.Leader())
-	for _, n := range nodes {
-		c.Start(n)
-	}
+	c.StartEach(nodes...)
 	c.AwaitVoters()
 	if after, _ := c.View(c.Leader()); after.Domain != before.Domain {
 		c.T.Errorf("domain %s has become %s", before.Domain, after.Domain)
