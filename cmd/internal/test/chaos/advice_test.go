@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && clusters
 
 package chaos
 
@@ -114,7 +114,7 @@ func TestAdviceOfANodeWithANewCredentialWhoseClusterStillRuns(t *testing.T) {
 
 // The operator begins a new cluster on one node, and then refounds the old one instead, as the runbook describes.
 func TestAdviceAfterTheLossOfAMajority(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := rig.StartWithRoster(t, "1s")
 	survivor, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	c.Kill(second)
@@ -134,7 +134,7 @@ func TestAdviceAfterTheLossOfAMajority(t *testing.T) {
 
 // A join credential of an earlier cluster was left in the configuration of a node.
 func TestAdviceAboutAJoinCredentialThatIsInTheWay(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := rig.StartWithRoster(t, "1s")
 	third := c.Nodes[2]
 	join := c.Control("replace", "--seat", "3", "--peer-addr", third.Peer).Expect(t, exitOK).Stdout

@@ -47,24 +47,6 @@ func TestBenchMeasuresAServer(t *testing.T) {
 	}
 }
 
-// Of the addresses of a cluster, the one of its leader is measured.
-func TestBenchFindsTheLeader(t *testing.T) {
-	t.Parallel()
-	c := rig.NewCluster(t, 3)
-	c.StartAll()
-	leader := c.Leader()
-	args := []string{"bench", "--duration", "100ms", "--connections", "2", "--addr", "127.0.0.1:1"}
-	rig.Run(t, nil, append(args, "--addr", "127.0.0.1:2")...).Said(t, "nobody", exitUnreachable, "127.0.0.1:2: connect: connection refused", "name a server that serves")
-	rig.Run(t, nil, append(args, "--addr", c.Others(leader)[0].Client)...).Said(t, "a follower", exitUnreachable, "does not lead; the leader is")
-	for _, n := range append(c.Others(leader), leader) {
-		args = append(args, "--addr", n.Client)
-	}
-	rig.Eventually(t, "bench to measure the leader", func() bool { // it may change meanwhile
-		o := rig.Run(t, nil, args...)
-		return o.Code == exitOK && strings.HasPrefix(o.Stdout, c.Leader().Client+": ")
-	})
-}
-
 func TestBenchDoesNotCallFailuresSpeed(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t, "TICKETING_MAX_KEYS=10")

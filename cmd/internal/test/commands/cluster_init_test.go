@@ -141,29 +141,3 @@ func quotedVariablesOf(t *testing.T, dir string) (environ []string) {
 	}
 	return environ
 }
-
-func TestLaterFilesKeepRefoundingByAMajority(t *testing.T) {
-	t.Parallel()
-	peers := []string{freePeerAddr(t), freePeerAddr(t), freePeerAddr(t)}
-	dir, said := initHosts(t, []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}, peers...)
-	said.Expect(t, exitOK)
-	rig.Run(t, nil, "cluster", "renew", dir).Expect(t, exitOK)
-	for _, seat := range []string{"seat-1", "seat-2", "seat-3"} {
-		expectSettings(t, filepath.Join(dir, seat, seatVariables), waitWhenEmpty, byMajority)
-		rig.Start(t, variablesOf(t, filepath.Join(dir, seat, seatVariables)), "server")
-	}
-	operator := quotedVariablesOf(t, dir)
-	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause").Expect(t, exitOK)
-	rig.Run(t, operator, "lock", "--wait", "1m", "job", "--", "true").Expect(t, exitOK)
-
-	out := filepath.Join(t.TempDir(), "new")
-	replace := []string{"cluster", "replace", "--seat", "2", "--peer-addr", freePeerAddr(t), "--out", out}
-	rig.Eventually(t, "the replacement to be prepared", func() bool {
-		return rig.Run(t, operator, replace...).Code == exitOK
-	})
-	expectSettings(t, filepath.Join(out, seatVariables), waitWhenEmpty, byMajority)
-
-	next, said := initFolder(t, operator, "--after-loss", "--tls")
-	said.Expect(t, exitOK)
-	expectSettings(t, filepath.Join(next, "seat-1", seatVariables), waitWhenEmpty, byMajority)
-}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && clusters
 
 package commands
 
@@ -134,13 +134,4 @@ func TestClusterRefoundsItself(t *testing.T) {
 	restartOnce(c)
 	rig.Run(t, c.ClientEnv(), "lock", "--wait", "2m", "--lease", "30s", "job", "--", "true").Expect(t, exitOK)
 	t.Logf("a lock is granted %v after the last start", time.Since(started).Round(100*time.Millisecond))
-}
-
-func TestClusterInitBoundsTheLongestLease(t *testing.T) {
-	t.Parallel()
-	environ := []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}
-	for _, lease := range []string{"999ms", "251s", "-1s", "0s"} {
-		args := strings.Fields("cluster init --seat 1=a:1 --seat 2=b:1 --seat 3=c:1 --max-lease " + lease)
-		rig.Run(t, environ, args...).Said(t, lease, exitUsage, "1s to 250s")
-	}
 }

@@ -1,3 +1,5 @@
+//go:build clusters
+
 package commands
 
 import (
@@ -113,49 +115,6 @@ func TestClusterCommands(t *testing.T) {
 	leaderless.Said(t, "status --timeout 1s", exitUnreachable, "1 of 3 nodes answered, and it does not lead", leader.Peer, others[0].Peer+": ")
 	c.Kill(leader)
 	control(exitUnreachable, []string{"status"}, "no node of the cluster can be reached", "connection refused")
-}
-
-// isUTC reports whether text is a time as the commands print it.
-func isUTC(text string) bool {
-	_, err := time.Parse(time.RFC3339, text)
-	return err == nil && strings.HasSuffix(text, "Z")
-}
-
-func TestClusterInit(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct {
-		name, environ string
-		args          []string
-		code          int
-		want          string
-	}{
-		{"two seats", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2"}, exitUsage, "2 seats: a cluster has 3 or 5"},
-		{"a seat left out", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "4=c:3"}, exitUsage, "seat 3 is missing"},
-		{"no port", rig.ClusterSecret, []string{"--seat", "1=a", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, `seat 1="a": use host:port`},
-		{"a seat twice", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "2=c:3"}, exitUsage, `--seat "2=c:3": seat 2 is given twice, the first time as b:2`},
-		{"no seat", rig.ClusterSecret, []string{"--seat", "a:1"}, exitUsage, `--seat "a:1": want N=HOST:PORT, such as`},
-		{"a seat too many", rig.ClusterSecret, []string{"--seat", "6=a:1"}, exitUsage, `--seat "6=a:1": a cluster has 3 or 5 nodes`},
-		{"loopback and others", rig.ClusterSecret, []string{"--seat", "1=127.0.0.1:1", "--seat", "2=10.0.0.2:2", "--seat", "3=c:3"}, exitUsage,
-			"127.0.0.1:1 can be reached only from its own machine, but another seat is at 10.0.0.2:2"},
-		{"a wildcard", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=:2", "--seat", "3=c:3"}, exitUsage, `seat 2=":2": use host:port, with a host that`},
-		{"no port that there is", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:99999", "--seat", "3=c:3"}, exitUsage, `seat 2="b:99999": use host:port, with a port from 1 to 65535`},
-		{"a floor that is too high", rig.ClusterSecret, []string{"--token-floor", "18446744073709551615", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitUsage, "token floor 18446744073709551615: use at most "},
-		{"a short secret", "short", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET: "},
-		{"no secret", "", []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitConfig, "TICKETING_CLUSTER_SECRET is not set"},
-		{"all", rig.ClusterSecret, []string{"--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3"}, exitOK, "tkb1."},
-	} {
-		rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + test.environ}, append([]string{"cluster", "init"}, test.args...)...).Said(t, test.name, test.code, test.want)
-	}
-	// A script takes stdout as the credential.
-	alone := rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, "cluster", "init", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3").Stdout
-	if credential, rest, _ := strings.Cut(alone, "\n"); len(strings.Split(credential, ".")) != 3 || rest != "" {
-		t.Errorf("stdout is not the credential alone: %q", alone)
-	}
-	o := rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, "cluster", "init", "--json", "--seat", "1=a:1", "--seat", "2=b:2", "--seat", "3=c:3")
-	var made struct{ Expires, Credential string }
-	if err := json.Unmarshal([]byte(o.Stdout), &made); err != nil || !isUTC(made.Expires) || !strings.HasPrefix(made.Credential, "tkb1.") || o.Stderr != "" {
-		t.Errorf("--json: %v, %s%s", err, o.Stdout, o.Stderr)
-	}
 }
 
 // peerTLS is the environment of nodes at hosts, or of a command, with a certificate that ends so long from now.

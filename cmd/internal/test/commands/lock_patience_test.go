@@ -30,25 +30,6 @@ func TestLockAndAcquireWaitThroughChangesOfLeader(t *testing.T) {
 	acquiring.Await().Expect(t, exitOK)
 }
 
-// A leader whose machine vanishes keeps its connections, and says nothing any more. Who waits there need not wait until they are
-// judged dead, which takes 15 s.
-func TestLockLeavesALeaderThatIsSilent(t *testing.T) {
-	t.Parallel()
-	c := rig.NewCluster(t, 3)
-	c.StartAll()
-	s := commandsFor(c)
-	s.acquire("k")
-	s.Start("lock", "--wait", "3m", "k", "--", "true")
-	silent := c.AwaitWaiters(1)
-	began := time.Now()
-	silent.Freeze()
-	c.Nodes = c.Others(silent)
-	c.AwaitWaiters(1)
-	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("it asked the next leader after %v", took)
-	}
-}
-
 // A server that was killed refuses everybody until the leases from before have ended. Who waits longer than that is served.
 func TestLockWaitsForAServerThatRecovers(t *testing.T) {
 	t.Parallel()

@@ -1,0 +1,143 @@
+//go:build linux && clusters
+
+package commands
+
+import (
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/tlsconf/tlstest"
+)
+
+func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	ca := tlstest.NewAuthority(t, "nodes")
+	for _, n := range c.Nodes {
+		host, _, _ := net.SplitHostPort(n.Peer)
+		n.Env = append(n.Env, peerTLS(ca, "node", day, host)...)
+	}
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap").Said(t, "no certificate", exitAuth, "TLS")
+	stranger := slices.Concat(c.Env, peerTLS(tlstest.NewAuthority(t, "others"), "operator", day))
+	rig.Run(t, stranger, "cluster", "bootstrap").Said(t, "another CA", exitAuth, "certificate")
+
+	operator := slices.Concat(c.Env, peerTLS(ca, "operator", day))
+	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "3s").
+		Said(t, "the bootstrap", exitOK, "is open")
+	c.AwaitReady(c.Nodes...)
+	before := takeToken(t, c)
+
+	// Seat 1 survives, so the command also asks it over TLS to restart.
+	c.Wipe(c.Nodes[1])
+	c.Wipe(c.Nodes[2])
+	startEmpty(c, c.Nodes[1:]...)
+	rig.Eventually(t, "a new cluster", func() bool {
+		o := rig.Run(t, operator, "cluster", "bootstrap", "--after-loss", "--max-lease", "3s").Expect(t, exitOK)
+		return strings.Contains(o.Stdout, "is open") // At first the survivor may still count on its leader.
+	})
+	if after := takeToken(t, c); after <= before {
+		t.Errorf("the token %d comes after %d", after, before)
+	}
+}
+
+func TestAWipedNodeTakesItsSeat(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "is open", "it grants locks\n")
+	c.AwaitReady(c.Nodes...)
+	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "60s", "held").Expect(t, exitOK)
+
+	lost := c.Leader()
+	c.Wipe(lost)
+	startEmpty(c, lost)
+	c.AwaitReady(c.Nodes...)
+	if v, _ := c.View(lost); v.HeldKeys != 1 || v.NodeID != 4 {
+		t.Errorf("the node is back as node %d, and knows %d locks", v.NodeID, v.HeldKeys)
+	}
+}
+
+func TestClusterBootstrapAfterLoss(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--max-lease", "2s").Said(t, "the bootstrap", exitOK, "it grants locks in 2s, at ")
+	before := takeToken(t, c)
+
+	// One process survives, one restarts, and one loses its disk.
+	c.Kill(c.Nodes[1])
+	c.Wipe(c.Nodes[2])
+	c.Start(c.Nodes[1])
+	startEmpty(c, c.Nodes[2])
+	rig.Eventually(t, "the command to advise --after-loss", func() bool {
+		o := c.Run("cluster", "bootstrap", "--wait", "0s")
+		return o.Code == exitNegative && strings.Contains(o.Stderr, "`ticketing cluster bootstrap --after-loss`")
+	})
+	c.Run("cluster", "refound").Said(t, "refound", exitNegative, "empty", "`ticketing cluster bootstrap --after-loss`")
+	c.Run("cluster", "bootstrap", "--after-loss").Said(t, "--after-loss", exitOK,
+		"seat 1 ("+c.Nodes[0].Peer+") has been in another cluster", "its longest lease is 2s", "it grants locks in 2s")
+	if after := takeToken(t, c); after <= before {
+		t.Errorf("the token %d comes after %d", after, before)
+	}
+}
+
+func TestClusterBootstrapStartsAboveATokenFloor(t *testing.T) {
+	t.Parallel()
+	const floor = 1 << 61
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause", "--token-floor", strconv.FormatUint(floor, 10)).Expect(t, exitOK)
+	if token := takeToken(t, c); token <= floor {
+		t.Errorf("the first token is %d", token)
+	}
+}
+
+func TestClusterBootstrapNoticesANodeOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	other, c := rig.NewWaitingCluster(t, 3), rig.NewWaitingCluster(t, 3)
+	startEmpty(other, other.Nodes...)
+	other.Run("cluster", "bootstrap", "--no-pause").Expect(t, exitOK)
+	other.AwaitReady(other.Nodes...)
+	c.Env = append(c.Env, "TICKETING_PEERS="+c.Nodes[0].Peer+","+c.Nodes[1].Peer+","+other.Nodes[2].Peer)
+	startEmpty(c, c.Nodes[:2]...)
+	c.Run("cluster", "bootstrap").Said(t, "a mistyped address", exitNegative,
+		"whose seats are at "+other.Nodes[0].Peer+","+other.Nodes[1].Peer, "correct TICKETING_PEERS")
+}
+
+// Nodes and commands of version 0.2.0 meet an empty node and the new command.
+func TestWaitingNodeBesideAnOlderVersion(t *testing.T) {
+	old := os.Getenv("OLD_BINARY")
+	if old == "" || rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster", "refound")).Code != exitOK {
+		t.Skip("needs a release from 0.2.0 on in OLD_BINARY: .ci/older runs it")
+	}
+	c := rig.NewClusterOf(t, old, 3)
+	c.StartAll()
+	peers := "TICKETING_PEERS=" + c.Nodes[0].Peer + "," + c.Nodes[1].Peer + "," + c.Nodes[2].Peer
+	operator := append(slices.Clone(c.Env), peers)
+	rig.Run(t, operator, "cluster", "bootstrap").Said(t, "an old cluster that runs", exitOK, "runs already")
+
+	n := c.Nodes[2]
+	c.Wipe(n)
+	n.Binary, n.Env = rig.Binary(t), []string{"TICKETING_WHEN_EMPTY=wait", "TICKETING_SEAT=3", peers}
+	startEmpty(c, n)
+	c.AwaitReady(c.Nodes...)
+
+	c.Kill(c.Nodes[1])
+	c.Wipe(n)
+	c.Start(c.Nodes[1])
+	startEmpty(c, n)
+	const wiped = "has another state directory than the cluster had in this seat"
+	rig.Eventually(t, "an old node to read the answer of the empty node", func() bool {
+		v, _ := c.View(c.Nodes[0])
+		return v.Refound != nil && strings.Contains(v.Refound.Why, wiped)
+	})
+	c.Control("refound").Said(t, "the old command", exitNegative, wiped)
+	rig.Run(t, operator, "cluster", "bootstrap", "--after-loss").Said(t, "old nodes", exitNegative,
+		"seat 1 ("+c.Nodes[0].Peer+") runs an older version")
+}
