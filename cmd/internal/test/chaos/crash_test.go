@@ -238,12 +238,12 @@ func TestChaosMajorityLost(t *testing.T) {
 	if code := wire.Busy(queued.reply.Code); queued.word() != wire.OpBusy || code != wire.BusyNotLeader && code != wire.BusyNoLeader {
 		t.Errorf("who waited in the queue: %v %v", queued.word(), code)
 	}
-	c.awaitLog(leader, "the majority is out of reach: this node stops leading")
+	leader.Process.AwaitLog("the majority is out of reach: this node stops leading")
 	for _, n := range followers {
 		c.Start(n) // they ask to be replaced, which nobody can grant
 	}
 	for _, n := range followers {
-		c.awaitLog(n, "not admitted yet")
+		n.Process.AwaitLog("not admitted yet")
 	}
 	fault.Pause(time.Second)
 	c.expectOver(lost)

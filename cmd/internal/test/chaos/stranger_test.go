@@ -4,7 +4,6 @@ package chaos
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -151,7 +150,7 @@ func TestChaosStrangers(t *testing.T) {
 		c.Kill(follower)
 		follower.Env = []string{another}
 		c.Start(follower)
-		c.awaitLog(follower, "does not know this cluster secret")
+		follower.Process.AwaitLog("does not know this cluster secret")
 		c.expectStranger(follower)
 		follower.Env = environ
 		c.Start(follower)
@@ -164,7 +163,7 @@ func TestChaosStrangers(t *testing.T) {
 		other.Nodes[1].Peer, other.Nodes[2].Peer = c.Nodes[1].Peer, c.Nodes[2].Peer
 		other.Init("--valid", "1m")
 		c.Start(stranger)
-		c.awaitLog(stranger, "another domain")
+		stranger.Process.AwaitLog("another domain")
 		c.expectStranger(stranger)
 	})
 	t.Run("plaintext and garbage", func(t *testing.T) {
@@ -199,8 +198,8 @@ func TestChaosPlaintextToTLS(t *testing.T) {
 			c.Env = with[!usual]
 			c.Start(n)
 			c.Env = with[usual]
-			c.awaitLog(n, "not admitted yet")
-			c.awaitLog(c.Leader(), "set TICKETING_PEER_TLS_* on all nodes or on none")
+			n.Process.AwaitLog("not admitted yet")
+			c.Leader().Process.AwaitLog("set TICKETING_PEER_TLS_* on all nodes or on none")
 			l.progress()
 			c.expectStranger(n)
 			if usual {
@@ -210,12 +209,6 @@ func TestChaosPlaintextToTLS(t *testing.T) {
 			c.finish()
 		})
 	}
-}
-
-// awaitLog waits until the log of a node says something.
-func (c *chaosCluster) awaitLog(n *rig.Node, what string) {
-	c.T.Helper()
-	rig.Eventually(c.T, fmt.Sprintf("seat %d to log %q", n.Seat, what), func() bool { return strings.Contains(n.Process.Log.String(), what) })
 }
 
 // expectStranger verifies that a process was not let in and goes on trying, and ends it.

@@ -41,6 +41,7 @@ type changingCluster struct {
 	peers    []string
 	disks    string
 	nodes    [5]*rig.Running
+	seats    int // in the latest files
 	operator []string
 }
 
@@ -52,6 +53,10 @@ func (m *changingCluster) giveFiles(seats int) {
 	for i := range seats {
 		if old := m.nodes[i]; old != nil {
 			old.Signal(syscall.SIGTERM)
+			if i >= m.seats { // A dropped node would wait 10 s for a cluster leader, unless it gets a second signal.
+				old.AwaitLog("told to stop")
+				old.Process.Signal(syscall.SIGTERM)
+			}
 			old.Await().Expect(t, exitOK)
 		}
 		environ := variablesOf(t, filepath.Join(dir, fmt.Sprint("seat-", i+1), seatVariables))
@@ -61,7 +66,7 @@ func (m *changingCluster) giveFiles(seats int) {
 			return strings.Contains(rig.Run(t, environ, "status", "--json").Stdout, `"seat"`)
 		})
 	}
-	m.operator = quotedVariablesOf(t, dir)
+	m.seats, m.operator = seats, quotedVariablesOf(t, dir)
 }
 
 // hold takes a lock that it never releases. It returns the fencing token, and a time before which the lease cannot end.
@@ -79,7 +84,7 @@ func (m *changingCluster) hold(lease time.Duration) (token uint64, end time.Time
 // The dropped nodes keep running, so they still have the state of the second cluster when they join the fourth.
 func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 	t.Parallel()
-	const lease = 5 * time.Second
+	const lease = 2 * time.Second
 	m := &changingCluster{t: t, disks: t.TempDir(), operator: []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}}
 	for range m.nodes {
 		m.peers = append(m.peers, freePeerAddr(t))
@@ -95,7 +100,7 @@ func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 			fmt.Sprintf("seats, not %d", seats), "--start-over")
 		oldToken, oldLeaseEnd := m.hold(lease)
 		after := bootstrapJSON(t, m.operator, "--start-over")
-		want := bootstrapped{Domain: after.Domain, Started: true, MaxLeaseMillis: 5000, PauseMillis: 5000}
+		want := bootstrapped{Domain: after.Domain, Started: true, MaxLeaseMillis: 2000, PauseMillis: 2000}
 		if after != want || after.Domain == before.Domain {
 			t.Fatalf("on %d seats, %+v follows %+v", seats, after, before)
 		}

@@ -179,6 +179,12 @@ func (r *Running) Line() string {
 	}
 }
 
+// AwaitLog waits until the standard error has the text.
+func (r *Running) AwaitLog(text string) {
+	r.T.Helper()
+	Eventually(r.T, "the log says "+text, func() bool { return strings.Contains(r.Log.String(), text) })
+}
+
 // Signal sends a signal.
 func (r *Running) Signal(signal syscall.Signal) {
 	r.T.Helper()
