@@ -240,6 +240,8 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return true
 	case "docs/reference/older.md sh": // cmd/internal/test/chaos/manual_linux_test.go
 		return true
+	case "docs/guides/client.md sh": // client/gocron/install_test.go
+		return true
 	case "docs/guides/client.md go": // if it is a test that runs
 		return strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "docs/guides/jobs.md go": // if it is part of an example that runs

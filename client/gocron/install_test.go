@@ -1,0 +1,143 @@
+//go:build linux || darwin
+
+package gocronlock_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ticketing.internal/server/servertest"
+)
+
+const (
+	guidePage = "../../docs/guides/client.md"
+	// renamedModule is the path that a team gives to `make rename`.
+	renamedModule = "git.example.com/team/renamed.git"
+)
+
+// gitConfig makes a folder stand in for the git server, and lets git use no network.
+const gitConfig = `[user]
+	name = test
+	email = test@example.org
+[url "file://%s/"]
+	insteadOf = https://git.example.com/team/
+[protocol]
+	allow = never
+[protocol "file"]
+	allow = always
+`
+
+// A team has a copy of the repository on its git server, and a module cache of its own.
+type team struct {
+	server  string // the folder with the repositories
+	environ []string
+}
+
+// newTeam commits the files of this checkout, as they are now, to the repository "ticketing" of a new git server.
+func newTeam(t *testing.T) *team {
+	t.Helper()
+	// The team gets all other modules from the cache of this machine.
+	cache := new(team).run(t, ".", "go mod download; go env GOMODCACHE")
+	home := t.TempDir()
+	tm := &team{server: t.TempDir(), environ: []string{
+		"GIT_CONFIG_GLOBAL=" + filepath.Join(home, "gitconfig"), "GIT_CONFIG_NOSYSTEM=1",
+		"GOENV=off", "GOWORK=off", "GOFLAGS=-modcacherw", "GOMODCACHE=" + filepath.Join(home, "modules"),
+		"GOPROXY=file://" + cache + "/cache/download", "GOSUMDB=off", "GOPRIVATE=", "GONOPROXY=",
+	}}
+	writeFile(t, filepath.Join(home, "gitconfig"), fmt.Sprintf(gitConfig, tm.server))
+	tm.run(t, "../..", fmt.Sprintf(`
+		git init --quiet --initial-branch=main '%[1]s'
+		git --git-dir='%[1]s/.git' --work-tree=. add --all
+		git -C '%[1]s' commit --quiet --message=first`, filepath.Join(tm.server, "ticketing")))
+	return tm
+}
+
+// run runs a script in a folder, and returns its standard output. Each command must succeed.
+func (tm *team) run(t *testing.T, folder, script string, environ ...string) string {
+	t.Helper()
+	var log strings.Builder
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	cmd.Dir, cmd.Stderr = folder, &log
+	cmd.Env = append(append(os.Environ(), tm.environ...), environ...)
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s\n%v:\n%s", script, err, &log)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// newProject returns the folder of a new module with this program.
+func (tm *team) newProject(t *testing.T, program string) string {
+	t.Helper()
+	folder := t.TempDir()
+	writeFile(t, filepath.Join(folder, "main.go"), program)
+	tm.run(t, folder, "go mod init service")
+	return folder
+}
+
+func writeFile(t *testing.T, path, content string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// blocksOf returns the fenced blocks of a page that are in the language.
+func blocksOf(t *testing.T, path, language string) (blocks []string) {
+	t.Helper()
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllSubmatch(page, -1) {
+		blocks = append(blocks, string(match[1]))
+	}
+	return blocks
+}
+
+func TestInstallFromAGitServer(t *testing.T) {
+	blocks := blocksOf(t, guidePage, "sh")
+	if len(blocks) != 2 {
+		t.Fatalf("the guide has %d shell blocks, and this test runs 2", len(blocks))
+	}
+	clientLines := blocks[0]
+	settings, _, _ := strings.Cut(clientLines, "go mod edit")
+	gocronLines := settings + blocks[1]
+	scheduler := blocksOf(t, "README.md", "go")[0]
+	tm := newTeam(t)
+
+	t.Run("the client", func(t *testing.T) {
+		project := tm.newProject(t, blocksOf(t, guidePage, "go")[0])
+		out := tm.run(t, project, clientLines+"go run .", servertest.Start(t).Environ()...)
+		if !strings.HasPrefix(out, "holding order-1234 with token") {
+			t.Errorf("the first program prints %q", out)
+		}
+	})
+
+	t.Run("the adapter, and an update", func(t *testing.T) {
+		project := tm.newProject(t, scheduler)
+		tm.run(t, project, gocronLines+"go build")
+
+		commit := tm.run(t, filepath.Join(tm.server, "ticketing"),
+			"git commit --quiet --allow-empty --message=second; git rev-parse --short=12 HEAD")
+		modules := tm.run(t, project, gocronLines+"go list -m ticketing.internal ticketing.internal/client/gocron")
+		if strings.Count(modules, commit) != 2 {
+			t.Errorf("not both modules are at the new commit %s:\n%s", commit, modules)
+		}
+	})
+
+	t.Run("the adapter of a renamed copy, with go get alone", func(t *testing.T) {
+		tm.run(t, tm.server, `
+			git clone --quiet ticketing renamed
+			cd renamed
+			make rename TO=`+renamedModule+`
+			git commit --quiet --all --message=rename`)
+		project := tm.newProject(t, strings.ReplaceAll(scheduler, "ticketing.internal", renamedModule))
+		tm.run(t, project, settings+"go get "+renamedModule+"/client/gocron; go build")
+	})
+}
