@@ -103,11 +103,15 @@ func findTypeScript(t *testing.T) string {
 	return folder
 }
 
-// missing returns the facts of a release that are not among the facts given.
-func (l language) missing(t *testing.T, release string, facts []string) []string {
-	return slices.DeleteFunc(readRecord(t, release, l.name+".txt"), func(fact string) bool {
-		return slices.Contains(facts, fact)
-	})
+// missing returns the recorded facts that are not among the facts given, each with the first release that had it.
+func (l language) missing(t *testing.T, facts []string) []string {
+	var gone []string
+	for _, promised := range readRecord(t, l.name) {
+		for _, fact := range without(promised.facts, facts) {
+			gone = append(gone, fact+" (since "+promised.release+")")
+		}
+	}
+	return gone
 }
 
 func TestPublicNamesOfTheClientsAreStillThere(t *testing.T) {
@@ -119,14 +123,12 @@ func TestPublicNamesOfTheClientsAreStillThere(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			if release := os.Getenv("RECORD"); release != "" {
-				writeRecord(t, release, l.name+".txt", l.list(t, os.Getenv("RECORD_SOURCE"), ""))
+				addToRecord(t, l.name, release, l.list(t, os.Getenv("RECORD_SOURCE"), ""))
 				return
 			}
 			facts := l.list(t, rig.Root(t), "")
-			for _, release := range releases(t) {
-				for _, fact := range l.missing(t, release, facts) {
-					t.Errorf("programs for %s may rely on this, and it is gone: %s", release, fact)
-				}
+			for _, gone := range l.missing(t, facts) {
+				t.Errorf("programs may rely on this, and it is gone: %s", gone)
 			}
 		})
 	}
@@ -141,10 +143,8 @@ func TestARemovedNameIsFoundInEachClient(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			facts := l.list(t, rig.Root(t), l.mutation)
-			for _, release := range releases(t) {
-				if missing := l.missing(t, release, facts); !strings.Contains(strings.Join(missing, "\n"), l.lost) {
-					t.Errorf("after %s, the record of %s misses %q, and not %s", l.mutation, release, missing, l.lost)
-				}
+			if missing := l.missing(t, facts); !strings.Contains(strings.Join(missing, "\n"), l.lost) {
+				t.Errorf("after %s, the check misses %q, and not %s", l.mutation, missing, l.lost)
 			}
 		})
 	}

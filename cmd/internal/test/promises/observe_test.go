@@ -1,11 +1,10 @@
-//go:build linux
+//go:build linux && clusters
 
 package promises
 
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,8 +17,6 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/tlsconf"
 )
-
-const adminSecret = "the-admin-secret-of-the-tests"
 
 // observeHelp adds each command with its exit codes, flags and defaults. The help prints the parser's own tables.
 func observeHelp(t *testing.T, s *surface) {
@@ -223,6 +220,15 @@ func observeClusterFiles(t *testing.T, s *surface) {
 		s.add("file of cluster init "+strings.TrimPrefix(file, out+"/"), "written")
 	}
 	s.add("exit of cluster renew", rig.Run(t, nil, "cluster", "renew", out).Code)
+
+	out = filepath.Join(t.TempDir(), "cluster")
+	o = rig.Run(t, nil, "cluster", "init", "--json", out, "127.0.0.1", "127.0.0.2", "127.0.0.3")
+	s.add("exit of cluster init FOLDER HOSTS", o.Code)
+	s.addDocuments(t, "json cluster init FOLDER HOSTS ", o.Stdout)
+	files, _ = filepath.Glob(filepath.Join(out, "*", "*"))
+	for _, file := range files {
+		s.add("file of cluster init FOLDER HOSTS "+strings.TrimPrefix(file, out+"/"), "written")
+	}
 }
 
 // observeLostCluster adds what nodes and `cluster refound` answer after all nodes were killed and started again.
@@ -343,40 +349,12 @@ func (s *surface) addMetrics(text string) {
 	}
 }
 
-type answer struct {
-	code            int
-	mediaType, body string
-}
-
-func get(t *testing.T, url string) answer {
-	return getWith(t, http.DefaultClient, url)
-}
-
 func getWithCertificate(t *testing.T, url, cert, key string) string {
 	config, err := tlsconf.NewClient(tlsconf.ClientOptions{CA: cert, Cert: cert, Key: key})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return getWith(t, &http.Client{Transport: &http.Transport{TLSClientConfig: config}}, url).body
-}
-
-func getWith(t *testing.T, client *http.Client, url string) answer {
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	request.Header.Set("Authorization", "Bearer "+adminSecret)
-	response, err := client.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	mediaType, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
-	return answer{response.StatusCode, mediaType, string(body)}
 }
 
 func writeFile(t *testing.T, content string) string {

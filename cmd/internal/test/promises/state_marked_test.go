@@ -2,13 +2,7 @@
 
 package promises
 
-import (
-	"encoding/json"
-	"os"
-	"testing"
-
-	"ticketing.internal/cmd/internal/test/rig"
-)
+import "testing"
 
 // The wanted values were read from the files by the tables of docs/internals/state-file.md, without this code.
 func TestFormat4IsReadWhole(t *testing.T) {
@@ -18,6 +12,9 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		home      = "home 427b108a9f65a79c624474e8305da452 generation 1 changing 0 leases 1000 1000 "
 		seats     = `successor "" age 0 02d20c71c3df75d23ce0406dc31ca9fe=127.0.0.1:15321 ` +
 			"427b108a9f65a79c624474e8305da452=127.0.0.1:15322 8b77441742ad2ab889a414df9b863190=127.0.0.1:15323 marked"
+		releaseHome  = "home ced0c16930a1e71993cb09b88ba490a2 generation 1 changing 0 leases 1000 1000 "
+		releaseSeats = `successor "" age 0 0dd7a42ddd1c484a47779d8fb93ac742=127.0.0.1:15321 ` +
+			"ced0c16930a1e71993cb09b88ba490a2=127.0.0.1:15322 3fa0f07437bdc1788eac628bceedc2c6=127.0.0.1:15323 marked"
 	)
 	for fixture, want := range map[string]struct{ marker, roster string }{
 		"lost/seat-2": {
@@ -30,6 +27,16 @@ func TestFormat4IsReadWhole(t *testing.T) {
 				addresses + "voter 26d118ee5ea39042773a7cdbd6877882 2=26d118ee5ea39042773a7cdbd6877882",
 			home + "earlier [442ebc037f1b6485997e77253e4bcd35] " + seats,
 		},
+		"0.4.0-lost/seat-2": {
+			"domain 203fc55dabb41013b36e539dedd28a66 seat 2 opened true mark 2305843009247248384 end 1798505561006 " +
+				addresses + "voter ced0c16930a1e71993cb09b88ba490a2 2=ced0c16930a1e71993cb09b88ba490a2",
+			releaseHome + "earlier [] " + releaseSeats,
+		},
+		"0.4.0-successor": {
+			"domain de9e4e7f63f298548566a9a73e5ee61e seat 2 opened true mark 2305843009280802816 end 1798505672429 " +
+				addresses + "voter 83afb8d9a28f04dedfff3af30032ac24 2=83afb8d9a28f04dedfff3af30032ac24",
+			releaseHome + "earlier [203fc55dabb41013b36e539dedd28a66] " + releaseSeats,
+		},
 	} {
 		dir := copyOf(t, "format-4/"+fixture)
 		if got := describeState(t, dir); got != want.marker {
@@ -38,35 +45,5 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		if got, err := describeRoster(dir); got != want.roster {
 			t.Errorf("%s: the roster is read as\n%s (%v), want\n%s", fixture, got, err, want.roster)
 		}
-	}
-}
-
-// Seat 1 has missed the successor that seats 2 and 3 once founded, and only seat 2 has its token mark. These two are
-// a majority. Seat 3 comes late, with a disk from before that successor.
-func TestAMajorityOfALostClusterOfFormat4IsRefounded(t *testing.T) {
-	t.Parallel()
-	if os.Getenv("IN_NAMESPACE") == "" {
-		runAgainInNamespace(t)
-		return
-	}
-	const successorMark = 2305843009280802816
-	c := clusterOfFixtures(t, "format-4/lost/seat-1", "format-4/successor", "format-4/lost/seat-3")
-	c.WaitWhenEmpty()
-	c.Env = append(c.Env, rig.RefoundMajority)
-	c.Start(c.Nodes[0])
-	c.Start(c.Nodes[1])
-	expectTokenAbove(c, successorMark)
-	c.StartLate(c.Nodes[2])
-}
-
-// expectTokenAbove waits for a lock, and compares its fencing token with the mark of the lost cluster.
-func expectTokenAbove(c *rig.Cluster, mark uint64) {
-	c.T.Helper()
-	out := rig.Run(c.T, c.ClientEnv(), "acquire", "--json", "--wait", "1m", "--lease", "1s", "key").Expect(c.T, 0)
-	var grant struct {
-		Token uint64 `json:",string"`
-	}
-	if err := json.Unmarshal([]byte(out.Stdout), &grant); err != nil || grant.Token <= mark {
-		c.T.Errorf("the token of %s is not above %d, the mark of the lost cluster (%v)", out.Stdout, mark, err)
 	}
 }

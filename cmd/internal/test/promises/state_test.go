@@ -33,6 +33,8 @@ import (
 //	0.3.0-bootstrapped  seat 2 of three waiting nodes, killed after their first `cluster bootstrap`
 //	0.3.0-lost          three waiting nodes, killed after `cluster bootstrap --after-loss` had replaced 0.2.0-lost
 //	0.3.0-joining       their successors, killed when a wiped seat 2 had written its first marker, which has format 2
+//	0.4.0-lost          like "lost"
+//	0.4.0-successor     like "successor"
 
 const (
 	fixtureBoot     = "725e9919701d4ded8afac3b54a17d436"
@@ -97,6 +99,10 @@ func TestStateDirectoriesAreReadWhole(t *testing.T) {
 			"reserved 2305843009230471168 longest 0 clean true",
 		"format-2/0.3.0-single-killed": "boot 75f0f46a13dd4a2eb3d49db64e9173aa horizon 597128747593 " +
 			"reserved 2305843009230471169 longest 200000 clean false",
+		"format-2/0.4.0-single-stopped": "boot c9a260f86b93478b8c140cdae8504eb1 horizon 0 " +
+			"reserved 2305843009230471168 longest 0 clean true",
+		"format-2/0.4.0-single-killed": "boot c9a260f86b93478b8c140cdae8504eb1 horizon 683534286317 " +
+			"reserved 2305843009247248384 longest 200000 clean false",
 		"format-3/0.3.0-joining/seat-2": "domain 78fe67899f55527e583cb7fb6410972c seat 2 opened false mark 0 " +
 			"end 1798300472186 at 127.0.0.1:15322 peers [127.0.0.1:15321 127.0.0.1:15323] " +
 			"voter 00000000000000000000000000000000 0=319bf26660a860b03f479b019e8e66d6",
@@ -113,7 +119,7 @@ func TestStateDirectoriesAreReadWhole(t *testing.T) {
 
 func TestASingleServerGoesOnFromAnEarlierFormat(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-1/", "format-2/", "format-2/0.2.0-", "format-2/0.3.0-"} {
+	for _, format := range []string{"format-1/", "format-2/", "format-2/0.2.0-", "format-2/0.3.0-", "format-2/0.4.0-"} {
 		dir := copyOf(t, format+"single-stopped")
 		floor := uint64(fixtureReserved)
 		for range 2 { // the second start reads what this build has made of the file

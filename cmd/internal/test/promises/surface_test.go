@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && clusters
 
 package promises
 
@@ -75,18 +75,18 @@ func TestSurfaceOfTheReleasesIsStillThere(t *testing.T) {
 		for _, name := range slices.Sorted(maps.Keys(s.facts)) {
 			lines = append(lines, name+": "+s.facts[name])
 		}
-		writeRecord(t, release, "surface.txt", lines)
+		addToRecord(t, "surface", release, lines)
 		return
 	}
-	for _, release := range releases(t) {
-		for _, line := range readRecord(t, release, "surface.txt") {
+	for _, promised := range readRecord(t, "surface") {
+		for _, line := range promised.facts {
 			name, want, _ := strings.Cut(line, ": ")
 			got, found := s.facts[name]
 			switch {
 			case !found:
-				t.Errorf("%s of release %s is gone", name, release)
+				t.Errorf("%s of release %s is gone", name, promised.release)
 			case got != want && got != anyValue && want != anyValue:
-				t.Errorf("%s is %q; in release %s it is %q", name, got, release, want)
+				t.Errorf("%s is %q; in release %s it is %q", name, got, promised.release, want)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && clusters
 
 package promises
 
@@ -30,6 +30,26 @@ func (c *upgradedCluster) oldHas(command string) bool {
 func (c *upgradedCluster) isMarked(n *rig.Node) bool {
 	roster, _ := describeRoster(filepath.Join(n.Dir, "state"))
 	return strings.HasSuffix(roster, " marked")
+}
+
+// marksRosters reports whether a release has TICKETING_AFTER_LOSS=refound-majority, which came with state format 4.
+func marksRosters(t *testing.T, binary string) bool {
+	version := rig.RunCommand(t, rig.CommandOf(t, binary, nil, "version")).Expect(t, 0).Stdout
+	return regexp.MustCompile(`(?m)^state +format 1 to ([4-9]|\d\d)$`).MatchString(version)
+}
+
+// goBackAndForth restarts each node with the earlier release, and then with this build. Each version thus starts from
+// a marked roster that the other one has written.
+func (c *upgradedCluster) goBackAndForth() {
+	for _, binary := range []string{c.old, rig.Binary(c.T)} {
+		for _, n := range c.Nodes {
+			n.Binary = binary
+			c.restart(n)
+			if !c.isMarked(n) {
+				c.T.Fatalf("seat %d has no marked roster under %s", n.Seat, binary)
+			}
+		}
+	}
 }
 
 // takeSetting restarts node by node with the setting. Until the last node has it, the first one can go back.

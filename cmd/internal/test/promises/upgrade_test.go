@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && clusters
 
 package promises
 
@@ -74,6 +74,7 @@ func (k *contest) compete(t *testing.T, c *caller, grants *atomic.Int64) {
 }
 
 // startEarlierCluster starts three nodes of a release: waiting nodes if the release has them, or else by a credential.
+// If a majority can refound a cluster of that release, the nodes have that setting, as `cluster init` gives it to them.
 func startEarlierCluster(t *testing.T, binary string) *rig.Cluster {
 	c := rig.NewClusterOf(t, binary, 3)
 	c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m", "TICKETING_DRAIN_TIMEOUT=1s")
@@ -82,7 +83,11 @@ func startEarlierCluster(t *testing.T, binary string) *rig.Cluster {
 		return c
 	}
 	c.WaitWhenEmpty()
+	marks := marksRosters(t, binary)
 	for _, n := range c.Nodes {
+		if marks {
+			n.Env = append(n.Env, rig.RefoundMajority)
+		}
 		c.Start(n)
 	}
 	c.Run("cluster", "bootstrap", "--no-pause", "--max-lease", "250s").Expect(t, 0)
@@ -116,7 +121,8 @@ func holdKeys(t *testing.T, holders []*caller) (expectKept func()) {
 }
 
 // The steps are those of docs/operation/upgrades.md. Clients of both versions hold locks throughout, and contend for
-// another. The cluster then gets the setting with which a majority refounds it, and is lost.
+// another. A cluster that has the setting with which a majority refounds it then goes back to the release, and is
+// upgraded again. Any other cluster gets that setting. At the end the cluster is lost.
 func TestAClusterUpgradesNodeByNode(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" {
@@ -167,12 +173,19 @@ func TestAClusterUpgradesNodeByNode(t *testing.T) {
 
 	expectKept = holdKeys(t, holders)
 	upgraded := &upgradedCluster{c, old, restart}
-	upgraded.takeSetting()
+	canGoBack := marksRosters(t, old)
+	if canGoBack {
+		upgraded.goBackAndForth()
+	} else {
+		upgraded.takeSetting()
+	}
 	expectKept()
 	t.Logf("grants: %d to the earlier client, %d to this one", grants[0].Load(), grants[1].Load())
 	key.over.Store(true)
 	load.Wait()
 
-	upgraded.expectOldRefused()
+	if !canGoBack {
+		upgraded.expectOldRefused()
+	}
 	upgraded.survivePowerCuts(t)
 }
