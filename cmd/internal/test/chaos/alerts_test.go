@@ -226,8 +226,7 @@ func testAlertsOfADisk(t *testing.T) {
 // All nodes are restarted as documented, under load, which is no reason for an alert. Then one is lost, and another.
 // At last the cluster is refounded.
 func testAlertsOfLosses(t *testing.T) {
-	c := newChaosCluster(t, 3)
-	c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
+	c := newChaosCluster(t, 3, "TICKETING_STOP_PATIENCE=5m") // which is the default
 	c.startAll()
 	p := startPrometheus(t, c.adminURLs()...)
 	end := c.steadyCalls()
@@ -291,7 +290,7 @@ func testDashboard(t *testing.T, p *prometheus) {
 
 // Whoever leads five nodes stands still, until another node leads, again and again.
 func testAlertsOfLeaders(t *testing.T) {
-	c := newChaosCluster(t, 5)
+	c := newChaosCluster(t, 5, rig.Failover)
 	c.startAll()
 	p := startPrometheus(t, c.adminURLs()...)
 	for round := 1; !slices.Contains(p.fired(), "LeadersChange"); round++ {

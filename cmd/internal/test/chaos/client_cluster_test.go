@@ -19,7 +19,7 @@ import (
 
 func TestChaosLeaderKilledUnderTheGoClient(t *testing.T) {
 	t.Parallel()
-	c := rig.NewCluster(t, 3)
+	c := rig.NewCluster(t, 3, rig.Failover)
 	c.StartAll()
 	addrs := c.ClientAddrs()
 	b := connect(t, client.Config{Addrs: addrs, TryFor: rig.Patience})

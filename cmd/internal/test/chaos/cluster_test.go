@@ -31,10 +31,10 @@ type chaosCluster struct {
 	gates   *gates // at the peer ports of all nodes; nil: there are none
 }
 
-// newChaosCluster makes the credential of a cluster of n, and starts nothing.
-func newChaosCluster(t *testing.T, n int) *chaosCluster {
+// newChaosCluster makes the credential of a cluster of n with further variables, and starts nothing.
+func newChaosCluster(t *testing.T, n int, environ ...string) *chaosCluster {
 	t.Helper()
-	return &chaosCluster{Cluster: rig.NewCluster(t, n)}
+	return &chaosCluster{Cluster: rig.NewCluster(t, n, environ...)}
 }
 
 // requireChaos skips a test that takes long unless it is asked for.
@@ -63,10 +63,10 @@ func peerTLS(t *testing.T, hosts ...net.IP) []string {
 }
 
 // startChaosCluster bootstraps a cluster of n.
-func startChaosCluster(t *testing.T, n int) *chaosCluster {
+func startChaosCluster(t *testing.T, n int, environ ...string) *chaosCluster {
 	t.Helper()
 	requireChaos(t)
-	c := newChaosCluster(t, n)
+	c := newChaosCluster(t, n, environ...)
 	c.startAll()
 	return c
 }

@@ -43,7 +43,7 @@ func startMarkedCluster(t *testing.T, seats int) *markedCluster {
 	}
 	c.networkedCluster = newNetworkedCluster(t, seats, 0, false)
 	c.WaitWhenEmpty()
-	c.Env = append(c.Env, rig.RefoundMajority)
+	c.Env = append(c.Env, rig.RefoundMajority, rig.Failover)
 	c.StartEach(c.Nodes...)
 	bootstrap(c.Cluster, "--no-pause", "--max-lease", c.longestLease.String()).Expect(t, exitOK)
 	c.AwaitRosters()

@@ -22,7 +22,7 @@ import (
 
 func TestChaosLeaderKilled(t *testing.T) {
 	parallelChaos(t)
-	c := startChaosCluster(t, 3)
+	c := startChaosCluster(t, 3, rig.Failover)
 	l := c.load()
 	for range 3 {
 		l.progress()
@@ -38,7 +38,7 @@ func TestChaosLeaderKilled(t *testing.T) {
 // A leader that stood still for 5 s, for itself no time at all, is the leader no more when it goes on, and says nothing untrue.
 func TestChaosLeaderStopped(t *testing.T) {
 	parallelChaos(t)
-	c := startChaosCluster(t, 3)
+	c := startChaosCluster(t, 3, rig.Failover)
 	leader := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(leader)
 	l.progress()
@@ -82,7 +82,7 @@ func (u *uncommitted) pass(l *letter) bool {
 // a lock whose lease is over by then, which becomes no Ticket, and a release that took effect.
 func TestChaosLateReplies(t *testing.T) {
 	parallelChaos(t)
-	c := startGatedCluster(t, 3, onlySeat1Leads)
+	c := startGatedCluster(t, 3, onlySeat1Leads, rig.Failover)
 	h, leader := c.history, c.Leader()
 	conn, err := dialFrames(nil, leader.Client, h.now)
 	if err != nil {

@@ -40,7 +40,7 @@ func TestChaosPredecessorComesBack(t *testing.T) {
 	parallelChaos(t)
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
-			c := startChaosCluster(t, 3)
+			c := startChaosCluster(t, 3, rig.Failover)
 			l := c.load()
 			l.progress()
 			old := c.Leader()

@@ -69,7 +69,7 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// Another node that led before the cut would serve the loyal clients.
-			c := startGatedCluster(t, 3, onlySeat1Leads)
+			c := startGatedCluster(t, 3, onlySeat1Leads, rig.Failover)
 			old := c.Leader()
 			l, loyal := c.load(), c.loyalLoad(old)
 			l.progress()

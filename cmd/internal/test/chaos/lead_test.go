@@ -120,7 +120,7 @@ func (c *chaosCluster) restart(n *rig.Node, signal syscall.Signal) {
 
 func TestChaosLeadThroughTwentyKilledLeaders(t *testing.T) {
 	parallelLongChaos(t)
-	c := startChaosCluster(t, 3)
+	c := startChaosCluster(t, 3, rig.Failover)
 	e := c.startElection(12, 5*time.Second, 6*time.Second)
 	for range 20 {
 		c.restart(c.Leader(), syscall.SIGKILL)
@@ -222,7 +222,7 @@ func TestChaosLeadOutlastsDeadCandidates(t *testing.T) {
 // The node that has committed the leader's next key is killed before it answers.
 func TestChaosLeadThroughALostChangeOfKeys(t *testing.T) {
 	parallelChaos(t)
-	c := newChaosCluster(t, 3)
+	c := newChaosCluster(t, 3, rig.Failover)
 	instead := c.buildAnswerGates()
 	c.startAll()
 	lockFile := filepath.Join(t.TempDir(), "lock")

@@ -56,7 +56,7 @@ func TestChaosOnceRunsEachRoundOnce(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := startNetworkedCluster(t, 3, 0, false)
+			c := startNetworkedCluster(t, 3, 0, false, rig.Failover)
 			late, steps := schedule(c)
 			var machines []*rig.Running
 			start := func() {

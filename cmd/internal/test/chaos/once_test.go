@@ -82,7 +82,7 @@ func TestChaosOnce(t *testing.T) {
 	results := map[string]int{}
 	for first := 0; first < rounds; first += perCluster {
 		t.Run(fmt.Sprint("round ", first+1), func(t *testing.T) {
-			c := newChaosCluster(t, 3)
+			c := newChaosCluster(t, 3, rig.Failover)
 			instead := c.buildAnswerGates()
 			c.startAll()
 			for round := first; round < min(first+perCluster, rounds); round++ {

@@ -55,7 +55,7 @@ func TestChaosWaitersKeepTheirPlace(t *testing.T) {
 	}
 	const waiters, changes = 50, 10
 	const gap = 100 * time.Millisecond // between the first acquires: closer ones may swap
-	c := rig.NewCluster(t, 3)
+	c := rig.NewCluster(t, 3, rig.Failover)
 	c.StartAll()
 
 	var queue turns

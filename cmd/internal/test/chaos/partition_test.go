@@ -20,9 +20,10 @@ type networkedCluster struct {
 }
 
 // startNetworkedCluster bootstraps a cluster of so many seats on a network with spare hosts beyond.
-func startNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedCluster {
+func startNetworkedCluster(t *testing.T, seats, spare int, tls bool, environ ...string) *networkedCluster {
 	t.Helper()
 	c := newNetworkedCluster(t, seats, spare, tls)
+	c.Env = append(c.Env, environ...)
 	c.Init("--valid", "1m")
 	c.startAll()
 	return c
@@ -142,7 +143,7 @@ func TestChaosPartition(t *testing.T) {
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			c := startNetworkedCluster(t, p.seats, 0, p.tls)
+			c := startNetworkedCluster(t, p.seats, 0, p.tls, rig.Failover)
 			leader := c.Leader()
 			var followers []*fault.Host
 			for _, n := range c.Others(leader) {
@@ -194,7 +195,7 @@ func TestChaosPartialPartition(t *testing.T) {
 // A leader that is cut off, alive and taken for dead is replaced. When it is back it finds its seat taken, and ends.
 func TestChaosReplacedBehindPartition(t *testing.T) {
 	parallelChaos(t)
-	c := startNetworkedCluster(t, 3, 1, false)
+	c := startNetworkedCluster(t, 3, 1, false, rig.Failover)
 	old := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(old)
 	l.progress()
@@ -218,7 +219,7 @@ func TestChaosReplacedBehindPartition(t *testing.T) {
 // there: they make new connections.
 func TestChaosLongCut(t *testing.T) {
 	t.Parallel()
-	c := startNetworkedCluster(t, 3, 0, false)
+	c := startNetworkedCluster(t, 3, 0, false, rig.Failover)
 	l := c.load()
 	l.progress()
 	hosts := c.network.Hosts[:3]

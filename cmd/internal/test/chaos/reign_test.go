@@ -16,7 +16,7 @@ import (
 // before it knows: T for a lock that was given back would be untrue.
 func TestChaosLeaderBeforeItsNoop(t *testing.T) {
 	parallelChaos(t)
-	c := startGatedCluster(t, 3, nil)
+	c := startGatedCluster(t, 3, nil, rig.Failover)
 	l, leader := c.load(), c.Leader()
 	heir, third := c.Others(leader)[0], c.Others(leader)[1]
 	l.progress()
@@ -94,7 +94,7 @@ func (a *auditor) mustRound(t *testing.T, conn *frameConn, m move) {
 // A leader that stood still does not know of the locks that others granted meanwhile, and must not deny them.
 func TestChaosUnknownToken(t *testing.T) {
 	parallelChaos(t)
-	c := startChaosCluster(t, 3)
+	c := startChaosCluster(t, 3, rig.Failover)
 	leader := c.Leader()
 	var old []*frameConn
 	for range 8 {

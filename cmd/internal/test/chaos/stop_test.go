@@ -109,8 +109,7 @@ func TestChaosAllToldToStop(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			c := newChaosCluster(t, n)
-			c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
+			c := newChaosCluster(t, n, "TICKETING_STOP_PATIENCE=5m") // which is the default
 			c.startAll()
 			l := c.load()
 			end := c.steadyCalls()
@@ -140,8 +139,7 @@ func TestChaosTwoOperators(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			c := newChaosCluster(t, n)
-			c.Env = append(c.Env, "TICKETING_STOP_PATIENCE=5m") // which is the default
+			c := newChaosCluster(t, n, "TICKETING_STOP_PATIENCE=5m") // which is the default
 			c.startAll()
 			l := c.load()
 			end := c.steadyCalls()

@@ -53,7 +53,7 @@ func TestTogether(t *testing.T) {
 	if len(languages) == 0 {
 		t.Skip("needs the tools of other languages: client/test together runs it")
 	}
-	q := &queue{chaosCluster: newChaosCluster(t, 3), lines: make(chan said)}
+	q := &queue{chaosCluster: newChaosCluster(t, 3, rig.Failover), lines: make(chan said)}
 	q.startAll()
 	for _, language := range languages {
 		if language == "go" {

@@ -61,7 +61,7 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 	} else {
 		t.Parallel()
 	}
-	c := newChaosCluster(t, nodes)
+	c := newChaosCluster(t, nodes, rig.Failover)
 	c.startAll()
 
 	var keys [5]contendedKey

@@ -36,7 +36,7 @@ type machines struct {
 func startMachines(t *testing.T, environ ...string) *machines {
 	m := &machines{t: t, home: t.TempDir()}
 	args := initArguments(m.path("cluster"), freePeerAddr(t), freePeerAddr(t), freePeerAddr(t))
-	environ = append(environ, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_ELECTION_TIMEOUT=1s")
+	environ = append(environ, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout)
 	rig.Run(t, environ, append(args, "--tls", "--client-certificates")...).Expect(t, 0)
 	for i := range m.nodes {
 		m.copyFiles(fmt.Sprint("cluster/seat-", i+1), fmt.Sprint(i+1, "/etc"))

@@ -34,7 +34,7 @@ func TestBenchFindsTheLeader(t *testing.T) {
 // wait until they are judged dead, which takes 15 s.
 func TestLockLeavesALeaderThatIsSilent(t *testing.T) {
 	t.Parallel()
-	c := rig.NewCluster(t, 3)
+	c := rig.NewCluster(t, 3, rig.Failover)
 	c.StartAll()
 	s := commandsFor(c)
 	s.acquire("k")

@@ -77,7 +77,8 @@ func TestAClusterFromItsFolders(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "my cluster")
 	args := initArguments(dir, freePeerAddr(t), freePeerAddr(t), freePeerAddr(t))
 	args = append(args, "--tls", "--client-certificates")
-	rig.Run(t, []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_MAX_KEYS=77"}, args...).Expect(t, 0)
+	environ := []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_MAX_KEYS=77", rig.ElectionTimeout}
+	rig.Run(t, environ, args...).Expect(t, 0)
 	var nodes []*rig.Running
 	var seats [][]string
 	for _, seat := range []string{"seat-1", "seat-2", "seat-3"} {

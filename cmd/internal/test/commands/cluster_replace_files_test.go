@@ -14,7 +14,7 @@ import (
 func TestLaterFilesKeepRefoundingByAMajority(t *testing.T) {
 	t.Parallel()
 	peers := []string{freePeerAddr(t), freePeerAddr(t), freePeerAddr(t)}
-	dir, said := initHosts(t, []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}, peers...)
+	dir, said := initHosts(t, []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout}, peers...)
 	said.Expect(t, exitOK)
 	rig.Run(t, nil, "cluster", "renew", dir).Expect(t, exitOK)
 	for _, seat := range []string{"seat-1", "seat-2", "seat-3"} {
@@ -41,7 +41,7 @@ func TestTheReplacementOfAWaitingNodeWaitsToo(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "cluster")
 	peers := []string{freePeerAddr(t), freePeerAddr(t), freePeerAddr(t)}
-	environ := []string{waitWhenEmpty, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}
+	environ := []string{waitWhenEmpty, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout}
 	rig.Run(t, environ, initArguments(dir, peers...)...).Expect(t, 0)
 	for _, seat := range []string{"seat-1", "seat-2", "seat-3"} {
 		rig.Start(t, variablesOf(t, filepath.Join(dir, seat, seatVariables)), "server")

@@ -85,7 +85,8 @@ func (m *changingCluster) hold(lease time.Duration) (token uint64, end time.Time
 func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 	t.Parallel()
 	const lease = 2 * time.Second
-	m := &changingCluster{t: t, disks: t.TempDir(), operator: []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}}
+	m := &changingCluster{t: t, disks: t.TempDir()}
+	m.operator = []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout}
 	for range m.nodes {
 		m.peers = append(m.peers, freePeerAddr(t))
 	}

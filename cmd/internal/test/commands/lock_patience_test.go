@@ -11,7 +11,7 @@ import (
 // A planned change of leader and a killed leader cost those who wait nothing but their places.
 func TestLockAndAcquireWaitThroughChangesOfLeader(t *testing.T) {
 	t.Parallel()
-	c := rig.NewCluster(t, 3)
+	c := rig.NewCluster(t, 3, rig.Failover)
 	c.StartAll()
 	s := commandsFor(c)
 	held := s.acquire("k")

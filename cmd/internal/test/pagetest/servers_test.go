@@ -70,7 +70,6 @@ func (l *lab) start(s *server, variables ...string) *server {
 // startCluster returns three nodes, the leader first. Each has a disk of 4 MiB, if the test may mount one.
 func (l *lab) startCluster() (nodes []*server, smallDisks bool) {
 	c := rig.NewCluster(l, 3)
-	c.Env = append(c.Env, "TICKETING_ELECTION_TIMEOUT=3s") // so that the leader stays on a busy machine
 	for _, n := range c.Nodes {
 		mount := exec.Command("mount", "-t", "tmpfs", "-o", "size=4m,mode=700", "tmpfs", n.Dir)
 		if smallDisks = mount.Run() == nil; smallDisks {

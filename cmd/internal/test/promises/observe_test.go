@@ -179,8 +179,6 @@ func observeTLS(t *testing.T, s *surface) {
 // observeCluster adds what the cluster commands and a leader's admin endpoint answer.
 func observeCluster(t *testing.T, s *surface) {
 	c := rig.NewCluster(t, 3)
-	// With this timeout the leader stays, also on a busy machine.
-	c.Env = append(c.Env, "TICKETING_ELECTION_TIMEOUT=2s")
 	c.StartAll()
 	leader := c.Leader()
 	environ := []string{

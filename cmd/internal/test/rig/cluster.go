@@ -22,6 +22,14 @@ import (
 // ClusterSecret is the secret of the nodes of a Cluster.
 const ClusterSecret = "the cluster secret of the chaos tests"
 
+// The election timeouts of the tests.
+const (
+	// ElectionTimeout is long enough that a busy machine causes no election. Start gives it to every node.
+	ElectionTimeout = "TICKETING_ELECTION_TIMEOUT=1s"
+	// Failover restores the program's default, for the Env of a test that is about a change of cluster leader.
+	Failover = "TICKETING_ELECTION_TIMEOUT="
+)
+
 // Node is one node: its addresses, its state directory, and the process that runs for it, if one does.
 type Node struct {
 	Seat                int
@@ -53,10 +61,12 @@ func NewNode(t testing.TB, seat int) *Node {
 	return &Node{Seat: seat, Client: FreeAddr(t), Peer: FreeAddr(t), Admin: FreeAddr(t), Dir: t.TempDir()}
 }
 
-// NewCluster makes the credential of a cluster of n nodes, and starts nothing.
-func NewCluster(t testing.TB, n int) *Cluster {
+// NewCluster makes the credential of a cluster of n nodes with further variables, and starts nothing.
+func NewCluster(t testing.TB, n int, environ ...string) *Cluster {
 	t.Helper()
-	return NewClusterOf(t, "", n)
+	c := NewClusterOf(t, "", n)
+	c.Env = append(c.Env, environ...)
+	return c
 }
 
 // NewClusterOf is NewCluster for another version of the program.
@@ -102,7 +112,7 @@ func (c *Cluster) StartEach(nodes ...*Node) {
 // Start starts the process of a node. If the test fails, it shows the node's log.
 func (c *Cluster) Start(n *Node) *Running {
 	c.T.Helper()
-	environ := slices.Concat(c.Env, []string{
+	environ := slices.Concat([]string{ElectionTimeout}, c.Env, []string{
 		"TICKETING_LISTEN=" + n.Client,
 		"TICKETING_ADMIN_LISTEN=" + n.Admin,
 		"TICKETING_PEER_LISTEN=" + cmp.Or(n.Listen, n.Peer),

@@ -13,8 +13,7 @@ import (
 // be refounded after a loss.
 func StartWithRoster(t testing.TB, maxLease string, environ ...string) *Cluster {
 	t.Helper()
-	c := NewCluster(t, 3)
-	c.Env = append(c.Env, environ...)
+	c := NewCluster(t, 3, environ...)
 	c.Init("--max-lease", maxLease)
 	c.StartEach(c.Nodes...)
 	c.AwaitRosters()
