@@ -186,12 +186,9 @@ func TestWhatTheServerRefuses(t *testing.T) {
 			key   string
 			lease int
 		}{{"a control character in the key", "a\x01b", 60}, {"a lease over 250 s", "seat", 251}} {
-			began := time.Now()
-			if _, err := d.acquire(tt.key, 60, tt.lease); err != timedOut {
+			// The wait is longer than the test waits for the driver, so only a refusal can end it.
+			if _, err := d.acquire(tt.key, 3*int(testTime.Seconds()), tt.lease); err != timedOut {
 				t.Errorf("%s: %v; want %v", tt.name, err, timedOut)
-			}
-			if took := time.Since(began); took > 10*time.Second {
-				t.Errorf("%s: the caller was left hanging for %v", tt.name, took)
 			}
 		}
 		mustRelease(t, mustAcquire(t, d, "seat", 250), true)

@@ -74,11 +74,9 @@ scrape_configs:
 		}
 	})
 	p := &prometheus{t: t, url: "http://" + addr}
-	for began := time.Now(); len(p.query("ticketing_ready == 1")) < len(endpoints); fault.Pause(100 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			t.Fatal("Prometheus does not see all servers")
-		}
-	}
+	rig.Eventually(t, "Prometheus to see all servers", func() bool {
+		return len(p.query("ticketing_ready == 1")) >= len(endpoints)
+	})
 	return p
 }
 
@@ -302,12 +300,7 @@ func testAlertsOfLeaders(t *testing.T) {
 		if round == 1 {
 			fault.Pause(7 * time.Second) // which is slow
 		}
-		rig.Eventually(t, "another leader", func() bool {
-			return slices.ContainsFunc(c.Others(leader), func(n *rig.Node) bool {
-				v, ok := c.View(n)
-				return ok && v.Role == "leader" && v.Ready
-			})
-		})
+		c.AwaitSuccessor(leader)
 		leader.Process.Signal(syscall.SIGCONT)
 		c.AwaitReady(c.Nodes...)
 	}

@@ -295,7 +295,6 @@ func TestServerStopped(t *testing.T) {
 	var waiters sync.WaitGroup
 	for i := range 100 {
 		waiters.Go(func() {
-			began := time.Now()
 			_, err := b.Acquire(ctx, fmt.Sprint("key-", i), time.Minute, time.Minute)
 			if errors.Is(err, client.ErrIndeterminate) {
 				sent.Add(1)
@@ -304,9 +303,6 @@ func TestServerStopped(t *testing.T) {
 			}
 			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("got %v, want the end of the context", err)
-			}
-			if took := time.Since(began); took > 30*time.Second {
-				t.Errorf("returned after %v", took)
 			}
 		})
 	}

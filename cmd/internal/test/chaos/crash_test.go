@@ -35,7 +35,8 @@ func TestChaosLeaderKilled(t *testing.T) {
 	c.finish()
 }
 
-// A leader that stood still for 5 s, for itself no time at all, is the leader no more when it goes on, and says nothing untrue.
+// A leader that stood still through an election, for itself no time at all, is the leader no more when it goes on,
+// and says nothing untrue.
 func TestChaosLeaderStopped(t *testing.T) {
 	parallelChaos(t)
 	c := startChaosCluster(t, 3, rig.Failover)
@@ -44,7 +45,7 @@ func TestChaosLeaderStopped(t *testing.T) {
 	l.progress()
 	loyal.progress()
 	leader.Freeze()
-	fault.Pause(5 * time.Second)
+	c.AwaitSuccessor(leader)
 	l.progress()
 	leader.Process.Signal(syscall.SIGCONT)
 	c.AwaitReady(leader)
@@ -138,7 +139,6 @@ func TestChaosLateReplies(t *testing.T) {
 			t.Errorf("%s: the lease was over early, or the lock was never granted: then this says nothing", key)
 		}
 	}
-	fault.Pause(time.Second)
 	leader.Process.Signal(syscall.SIGCONT)
 	if err := <-replies; err != nil {
 		t.Fatal(err)
@@ -245,7 +245,6 @@ func TestChaosMajorityLost(t *testing.T) {
 	for _, n := range followers {
 		n.Process.AwaitLog("not admitted yet")
 	}
-	fault.Pause(time.Second)
 	c.expectOver(lost)
 }
 

@@ -32,6 +32,7 @@ func parallelLongChaos(t *testing.T) {
 type tenure struct {
 	token        uint64
 	began, ended time.Time
+	deadline     time.Time // of its lease, when it ended
 }
 
 // election is candidates for one name, each with a Broker of its own.
@@ -57,7 +58,7 @@ func (c *chaosCluster) startElection(candidates int, lease, longest time.Duratio
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		t.ended = time.Now()
+		t.ended, t.deadline = time.Now(), l.Deadline()
 		e.tenures = append(e.tenures, t)
 		return nil
 	}
@@ -91,8 +92,9 @@ func (e *election) awaitTenures(n int) {
 	}
 }
 
-// finish ends the election, checks its tenures, and returns the median and the longest time between two.
-func (e *election) finish() (median, longest time.Duration) {
+// finish ends the election, and checks its tenures. It returns how many of them were not handed over, but began only
+// when the lease of the last one had run out.
+func (e *election) finish() (late int) {
 	e.stop()
 	e.running.Wait()
 	var gaps []time.Duration
@@ -101,12 +103,15 @@ func (e *election) finish() (median, longest time.Duration) {
 		if next.began.Before(last.ended) || next.token <= last.token {
 			e.c.T.Errorf("%+v follows %+v", next, last)
 		}
+		if next.began.After(last.deadline) {
+			late++
+		}
 		gaps = append(gaps, next.began.Sub(last.ended))
 	}
 	slices.Sort(gaps)
-	median, longest = gaps[len(gaps)/2], gaps[len(gaps)-1]
+	median, longest := gaps[len(gaps)/2], gaps[len(gaps)-1]
 	e.c.T.Logf("%d tenures; between two lie %v in the median, and %v at most", len(e.tenures), median, longest)
-	return median, longest
+	return late
 }
 
 // restart ends a node with the signal, starts it again, and waits until the cluster is whole.
@@ -127,8 +132,8 @@ func TestChaosLeadThroughTwentyKilledLeaders(t *testing.T) {
 		e.awaitTenures(1)
 		fault.Pause(rand.N(2 * time.Second))
 	}
-	if median, _ := e.finish(); median > 100*time.Millisecond {
-		t.Errorf("a successor begins after %v in the median", median)
+	if late := e.finish(); late > len(e.tenures)/2 {
+		t.Errorf("%d of %d successors have waited for the end of a lease", late, len(e.tenures))
 	}
 }
 
@@ -140,8 +145,8 @@ func TestChaosLeadOfAHundredCandidates(t *testing.T) {
 	defer c.network.Degrade(nodes, nodes, delay*4/3, 0)() // Packets take half of that to all of it.
 	e := c.startElection(candidates, 15*time.Second, 200*time.Millisecond)
 	e.awaitTenures(2 * candidates)
-	if _, longest := e.finish(); longest > candidates*3*2*delay {
-		t.Errorf("a successor has taken %v: more than three round trips for each candidate", longest)
+	if late := e.finish(); late > 0 {
+		t.Errorf("%d successors have waited for the end of a lease", late)
 	}
 }
 

@@ -102,7 +102,7 @@ func TestChaosWaitersKeepTheirPlace(t *testing.T) {
 			c.AwaitReady(leader)
 		case 1:
 			leader.Freeze()
-			fault.Pause(1500 * time.Millisecond)
+			c.AwaitSuccessor(leader)
 			leader.Process.Signal(syscall.SIGCONT)
 			c.AwaitReady(leader)
 		default:

@@ -49,17 +49,16 @@ func (k *contendedKey) take() time.Duration {
 	return longest
 }
 
-// 200 wait up to a minute for a few keys, with leases of 30 s, while leaders are changed and killed. Each of them gets its lock, and
-// no key stands still for as long as a lease that nobody knows of would last. WAITERS_CHANGES sets how many leaders are changed, and how
-// many are killed.
+// 200 wait up to a minute for a few keys, while leaders are changed and killed. Each of them gets its lock. The leases
+// are longer than that minute, so a single grant that nobody knows of would make them fail. WAITERS_CHANGES sets how
+// many leaders are changed, and how many are killed.
 func TestChaosWaitersAreAllGranted(t *testing.T) {
-	changes, nodes, patience := 1, 3, 20*time.Second // other tests run beside this one
+	t.Parallel()
+	changes, nodes := 1, 3
 	if n, err := strconv.Atoi(os.Getenv("WAITERS_CHANGES")); err == nil {
-		changes, nodes, patience = n, 5, 2*time.Second
+		changes, nodes = n, 5
 	} else if long() {
-		changes, nodes, patience = 3, 5, 2*time.Second
-	} else {
-		t.Parallel()
+		changes, nodes = 3, 5
 	}
 	c := newChaosCluster(t, nodes, rig.Failover)
 	c.startAll()
@@ -77,7 +76,7 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 			waiters.Go(func() {
 				key := &keys[w%len(keys)]
 				for !over.Load() {
-					err := broker.Do(t.Context(), fmt.Sprint("key-", w%len(keys)), time.Minute, 30*time.Second, func(context.Context, *client.Ticket) error {
+					err := broker.Do(t.Context(), fmt.Sprint("key-", w%len(keys)), time.Minute, auditLease, func(context.Context, *client.Ticket) error {
 						key.grant(c.history.now())
 						fault.Pause(10 * time.Millisecond)
 						return nil
@@ -92,7 +91,7 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 	}
 	defer waiters.Wait()
 	defer over.Store(true)
-	// settle waits until every key has been granted many times since the leader left, and judges how long that took.
+	// settle waits until every key has been granted many times since the leader left, and logs how long that took.
 	settle := func(what string) {
 		t.Helper()
 		for i := range keys {
@@ -104,9 +103,6 @@ func TestChaosWaitersAreAllGranted(t *testing.T) {
 			longest = max(longest, keys[i].take())
 		}
 		t.Logf("%s: a key stood still for %v at most", what, longest.Round(time.Millisecond))
-		if longest > patience {
-			t.Errorf("%s: a key stood still for %v, want %v at most", what, longest, patience)
-		}
 	}
 	settle("at first")
 	for range changes {

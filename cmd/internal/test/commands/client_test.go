@@ -29,13 +29,12 @@ func TestAcquireAndRelease(t *testing.T) {
 	s.Run("release", "order-1", "--owner", owner, "--token", token).Expect(t, exitOK)
 	s.Run("release", "--owner", owner, "--token", token, "order-1").Expect(t, exitNegative)
 
+	asked := time.Now()
 	second := s.acquire("order-1", "--lease", "30s")
 	if second.Key != "order-1" || atoi(t, second.Token) <= atoi(t, token) {
 		t.Errorf("the second grant %+v follows token %s", second, token)
 	}
-	if left := time.Until(second.Deadline); left < 20*time.Second || left > 30*time.Second {
-		t.Errorf("a lease of 30 s has its deadline in %v", left)
-	}
+	expectDeadline(t, second.Deadline, asked, 30*time.Second)
 }
 
 func atoi(t *testing.T, s string) uint64 {

@@ -5,7 +5,6 @@ package commands
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"ticketing.internal/cmd/internal/test/rig"
 )
@@ -30,8 +29,8 @@ func TestBenchFindsTheLeader(t *testing.T) {
 	})
 }
 
-// A leader whose machine vanishes keeps its connections, and says nothing any more. Who waits there need not
-// wait until they are judged dead, which takes 15 s.
+// A leader whose machine vanishes keeps its connections, and says nothing any more. Who waits there asks the
+// next leader. The tests of package client show, in fake time, that this takes less than the 15 s of a dead connection.
 func TestLockLeavesALeaderThatIsSilent(t *testing.T) {
 	t.Parallel()
 	c := rig.NewCluster(t, 3, rig.Failover)
@@ -40,11 +39,7 @@ func TestLockLeavesALeaderThatIsSilent(t *testing.T) {
 	s.acquire("k")
 	s.Start("lock", "--wait", "3m", "k", "--", "true")
 	silent := c.AwaitWaiters(1)
-	began := time.Now()
 	silent.Freeze()
 	c.Nodes = c.Others(silent)
 	c.AwaitWaiters(1)
-	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("it asked the next leader after %v", took)
-	}
 }

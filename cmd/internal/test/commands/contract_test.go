@@ -24,11 +24,8 @@ const (
 	exitNotFound      = 127
 )
 
-// Limits of ticketing pipe.
-const (
-	maxPipedLine = 1 << 16         // bytes
-	pipePatience = 5 * time.Second // for releasing everything at the end
-)
+// maxPipedLine is the longest line of ticketing pipe, in bytes.
+const maxPipedLine = 1 << 16
 
 // grant is what ticketing acquire --json prints.
 type grant struct {

@@ -14,6 +14,7 @@ import (
 func TestLockRunsACommandAndReleases(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
+	asked := time.Now()
 	got := s.Run("lock", "--lease", "60s", "nightly", "--", "sh", "-c",
 		`echo "$TICKETING_LOCK_KEY $TICKETING_LOCK_TOKEN $TICKETING_LOCK_DEADLINE"; exit 7`).Expect(t, 7)
 	words := strings.Fields(got.Stdout)
@@ -21,9 +22,10 @@ func TestLockRunsACommandAndReleases(t *testing.T) {
 		t.Fatalf("the command saw %q", got.Stdout)
 	}
 	deadline, err := time.Parse(time.RFC3339, words[2])
-	if left := time.Until(deadline); err != nil || !strings.HasSuffix(words[2], "Z") || left < 50*time.Second || left > 60*time.Second {
-		t.Errorf("a lease of 60 s has the deadline %s (%v)", words[2], err)
+	if err != nil || !strings.HasSuffix(words[2], "Z") {
+		t.Errorf("the deadline %s is no time in UTC (%v)", words[2], err)
 	}
+	expectDeadline(t, deadline, asked, time.Minute)
 	if after := s.acquire("nightly", "--wait", "0s"); atoi(t, after.Token) <= atoi(t, words[1]) {
 		t.Errorf("token %s after %s", after.Token, words[1])
 	}
@@ -92,15 +94,12 @@ func TestLockEndsACommandThatOutlivesItsLease(t *testing.T) {
 	s := startTestServer(t)
 	t.Run("it heeds SIGTERM", func(t *testing.T) {
 		t.Parallel()
-		begin := time.Now()
 		got := s.Run("lock", "--lease", "2s", "polite", "--", "sh", "-c", "trap 'echo asked; exit 0' TERM; while :; do sleep 0.01; done").Expect(t, exitLeaseOver)
 		if got.Stdout != "asked\n" {
 			t.Errorf("the command printed %q", got.Stdout)
 		}
-		if took := time.Since(begin); took > 1900*time.Millisecond {
-			t.Errorf("it was asked after %v of a lease of 2 s", took)
-		}
 		s.acquire("polite", "--wait", "0s")
+		s.expectNoExpiry("polite")
 	})
 	t.Run("nobody reads its errors", func(t *testing.T) {
 		t.Parallel()
@@ -113,15 +112,12 @@ func TestLockEndsACommandThatOutlivesItsLease(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		begin := time.Now()
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
 		out.Read(make([]byte, 1)) // it holds the key
 		s.acquire("unread")
-		if took := time.Since(begin); took > 3900*time.Millisecond {
-			t.Errorf("the key was free after %v of a lease of 4 s", took)
-		}
+		s.expectNoExpiry("unread")
 		unread.Close()
 		if cmd.Wait(); cmd.ProcessState.ExitCode() != exitLeaseOver {
 			t.Errorf("it ended with %v", cmd.ProcessState)
@@ -135,6 +131,26 @@ func TestLockEndsACommandThatOutlivesItsLease(t *testing.T) {
 		rig.Eventually(t, "the command's children are gone", func() bool { return gone(grandchild) })
 		s.acquire("rude", "--wait", "1s")
 	})
+}
+
+// expectNoExpiry fails the test if the server has had to end a lease of the key, because its release came too late.
+func (s *testServer) expectNoExpiry(key string) {
+	s.T.Helper()
+	events, _ := s.events("--key", key)
+	for _, e := range events {
+		if e.Kind == "lease_expired" {
+			s.T.Errorf("%q was not released within its lease: %+v", key, e)
+		}
+	}
+}
+
+// expectDeadline fails the test unless the deadline is that of a lease which was granted between asked and now.
+func expectDeadline(t *testing.T, deadline, asked time.Time, lease time.Duration) {
+	t.Helper()
+	const margin = 2 * time.Second // A client keeps a margin, and a deadline may be printed in whole seconds.
+	if deadline.Before(asked.Add(lease-margin)) || deadline.After(time.Now().Add(lease)) {
+		t.Errorf("a lease of %v that was asked for at %v has the deadline %v", lease, asked, deadline)
+	}
 }
 
 // gone reports whether a process has ended. One that nobody has waited for yet counts.

@@ -91,13 +91,17 @@ func TestPipeAnswersEachRequest(t *testing.T) {
 	s := startTestServer(t)
 	p := startPipe(t, s.ClientEnv)
 
+	asked := time.Now()
 	p.say("acquire a 5 30 order-1")
 	token := p.expect(`a granted (\d+) [23]\d\.\d{3}`)[1]
 	if keys := s.Run("keys").Expect(t, exitOK).Stdout; runtime.GOOS == "linux" && !strings.Contains(keys, fmt.Sprintf("[%d]", os.Getpid())) {
 		t.Errorf("operators do not see which program holds the lock:\n%s", keys)
 	}
 	p.say("acquire b 0.05 30 order-1")
-	p.expect(`b timeout [23]\d\.\d{3}`)
+	left, _ := time.ParseDuration(p.expect(`b timeout (\d+\.\d{3})`)[1] + "s")
+	if left < 29*time.Second-time.Since(asked) || left > 31*time.Second {
+		t.Errorf("%v are left of a lease of 30 s, %v after it was asked for", left, time.Since(asked))
+	}
 	p.say("release a")
 	p.expect("a released")
 	p.say("acquire c 10 30 order-1")
@@ -165,11 +169,10 @@ func TestPipeGivesBackWhatAProgramThatEndsHeld(t *testing.T) {
 	}
 	p.say("acquire waits 3600 250 k0")
 	rig.Eventually(t, "the last acquire waits", func() bool { return s.waiters() == 1 })
-	begin := time.Now()
 	p.in.Close()
 	p.ends(exitOK)
-	if took := time.Since(begin); took > pipePatience {
-		t.Errorf("the command ended %v after its input", took)
+	if said := p.stderr.String(); said != "" { // It would say that its patience has ended before its releases.
+		t.Errorf("stderr: %s", said)
 	}
 	s.acquire("k0", "--wait", "0s")
 	s.acquire(fmt.Sprint("k", held-1), "--wait", "0s")

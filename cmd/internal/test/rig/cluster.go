@@ -228,9 +228,15 @@ func (c *Cluster) AwaitReady(nodes ...*Node) {
 // Leader waits until one of the running nodes leads and serves.
 func (c *Cluster) Leader() *Node {
 	c.T.Helper()
+	return c.AwaitSuccessor(nil)
+}
+
+// AwaitSuccessor waits until another node than old leads and serves. It does not ask old, which may stand still.
+func (c *Cluster) AwaitSuccessor(old *Node) *Node {
+	c.T.Helper()
 	var leader *Node
 	Eventually(c.T, "a leader that serves", func() bool {
-		for _, n := range c.Nodes {
+		for _, n := range c.Others(old) {
 			if v, ok := c.View(n); ok && v.Role == "leader" && v.Ready {
 				leader = n
 				return true
