@@ -45,11 +45,11 @@ func processes(t *testing.T, matches func(parent int, cmdline, environ []byte) b
 	return pids
 }
 
-// holders returns the processes of the lock of key: its command, and that's descendants.
-func holders(t *testing.T, key string) []int {
+// holders returns the processes of the locks whose keys have the prefix: their commands, and what those have started.
+func holders(t *testing.T, prefix string) []int {
 	t.Helper()
 	return processes(t, func(_ int, cmdline, environ []byte) bool {
-		return bytes.Contains(cmdline, []byte("\x00"+key+"\x00")) || bytes.Contains(environ, []byte("TICKETING_LOCK_KEY="+key+"\x00"))
+		return bytes.Contains(cmdline, []byte("\x00"+prefix)) || bytes.Contains(environ, []byte("TICKETING_LOCK_KEY="+prefix))
 	})
 }
 
@@ -73,22 +73,24 @@ func TestLockKilledAtAnyMomentLeavesNothing(t *testing.T) {
 		t.Run(strconv.Itoa(worker), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, uint64(worker)))
+			prefix := fmt.Sprintf("killed-%d-%d-", os.Getpid(), worker)
 			for i := range 25 {
-				key := fmt.Sprintf("killed-%d-%d", worker, i)
+				key := prefix + strconv.Itoa(i)
 				killed := ""
 				if i%2 == 0 {
 					killed = "kill -KILL $PPID; "
 				}
-				r := rig.Start(t, s.ClientEnv, "lock", key, "--", "sh", "-c", "sleep 100 & "+killed+"sleep 100")
+				script := "sleep 250 & " + killed + "sleep 250" // Neither this nor the lease ends during the test.
+				r := rig.Start(t, s.ClientEnv, "lock", "--lease", "250s", key, "--", "sh", "-c", script)
 				if killed == "" {
 					fault.Pause(time.Duration(random.Int64N(int64(span))))
 					r.Signal(syscall.SIGKILL)
 				}
 				<-r.Ended
-				// A process that is just executing a program shows neither arguments nor environment.
-				for clear := 0; clear < 3; clear++ {
-					rig.Eventually(t, "nothing of the command is left", func() bool { return len(holders(t, key)) == 0 })
-				}
+			}
+			// A process that is just executing a program shows neither arguments nor environment.
+			for range 3 {
+				rig.Eventually(t, "nothing of the commands is left", func() bool { return len(holders(t, prefix)) == 0 })
 			}
 		})
 	}
