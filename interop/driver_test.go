@@ -1,15 +1,13 @@
 package interop
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -72,12 +70,8 @@ const (
 
 // driver is a process that runs a published client.
 type driver struct {
-	cmd *exec.Cmd
-	in  io.Writer
-
-	mu      sync.Mutex
-	asked   int
-	answers map[string]chan string // by the id of the request
+	*driverProcess
+	asked atomic.Int64 // the ID of the last request
 }
 
 // start starts the driver with the servers at addrs, comma-separated. It is killed when the test ends.
@@ -91,31 +85,7 @@ func (p published) start(t *testing.T, addrs, token, ca string) *driver {
 		}
 		args = append(args, a)
 	}
-	d := &driver{cmd: exec.Command(args[0], args[1:]...), answers: map[string]chan string{}}
-	d.cmd.Stderr = os.Stderr
-	in, err := d.cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.in = in
-	out, err := d.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		d.read(out)
-		d.cmd.Wait()
-	}()
-	t.Cleanup(func() {
-		d.cmd.Process.Kill()
-		<-done
-	})
-	return d
+	return &driver{driverProcess: startProcess(t, exec.Command(args[0], args[1:]...), "")}
 }
 
 // startReady starts the driver and waits until it is connected.
@@ -138,41 +108,22 @@ func (p published) startReadyAt(t *testing.T, addrs ...string) *driver {
 	return d
 }
 
-func (d *driver) read(out io.Reader) {
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		id, outcome, _ := strings.Cut(lines.Text(), " ")
-		d.mu.Lock()
-		answer := d.answers[id]
-		d.mu.Unlock()
-		if answer != nil {
-			answer <- outcome
-		}
-	}
-}
-
 // ask sends a request and returns its id and what came of it. want is the word of success.
 func (d *driver) ask(want, op string, words ...string) (id, outcome string, err error) {
-	answer := make(chan string, 1)
-	d.mu.Lock()
-	d.asked++
-	id = strconv.Itoa(d.asked)
-	d.answers[id] = answer
-	_, err = fmt.Fprintln(d.in, strings.Join(append([]string{op, id}, words...), " "))
-	d.mu.Unlock()
-	if err != nil {
+	id = strconv.FormatInt(d.asked.Add(1), 10)
+	if _, err := fmt.Fprintln(d.input, strings.Join(append([]string{op, id}, words...), " ")); err != nil {
 		return id, "", fmt.Errorf("asking the driver: %w", err)
 	}
 	select {
-	case line := <-answer:
-		word, rest, _ := strings.Cut(line, " ")
-		switch word {
+	case answer := <-d.answersTo(id):
+		rest := strings.Join(answer[1:], " ")
+		switch answer[0] {
 		case want:
 			return id, rest, nil
 		case "failed":
 			return id, "", failed(rest)
 		}
-		return id, "", fmt.Errorf("the driver answers %q to %s", line, op)
+		return id, "", fmt.Errorf("the driver answers %q to %s", answer, op)
 	case <-time.After(2 * testTime):
 		return id, "", fmt.Errorf("the driver does not answer to %s %v", op, words)
 	}

@@ -35,13 +35,19 @@ func startDriver(t *testing.T, command, environ []string, folder string) *driver
 	t.Helper()
 	starting <- true
 	defer func() { <-starting }()
-	d := &driverProcess{exited: make(chan struct{}), answers: map[string]chan []string{}}
 	program, err := filepath.Abs(command[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.cmd = exec.Command(program, command[1:]...)
-	d.cmd.Env, d.cmd.Dir = environ, folder
+	cmd := exec.Command(program, command[1:]...)
+	cmd.Env, cmd.Dir = environ, folder
+	return startProcess(t, cmd, "ticketing 1")
+}
+
+// startProcess starts a driver that first says the greeting, if there is one, and then begins each line with an ID.
+func startProcess(t *testing.T, cmd *exec.Cmd, greeting string) *driverProcess {
+	t.Helper()
+	d := &driverProcess{cmd: cmd, exited: make(chan struct{}), answers: map[string]chan []string{}}
 	d.cmd.Stderr = os.Stderr
 	input, inErr := d.cmd.StdinPipe()
 	output, outErr := d.cmd.StdoutPipe()
@@ -50,8 +56,10 @@ func startDriver(t *testing.T, command, environ []string, folder string) *driver
 	}
 	d.input = input
 	lines := bufio.NewScanner(output)
-	lines.Scan()
-	greeting := lines.Text()
+	var first string
+	if greeting != "" && lines.Scan() {
+		first = lines.Text()
+	}
 	go func() {
 		defer close(d.exited)
 		defer d.cmd.Wait()
@@ -65,8 +73,8 @@ func startDriver(t *testing.T, command, environ []string, folder string) *driver
 		d.cmd.Process.Kill()
 		<-d.exited
 	})
-	if greeting != "ticketing 1" {
-		t.Fatalf("%s begins with %q", d.cmd, greeting)
+	if first != greeting {
+		t.Fatalf("%s begins with %q", d.cmd, first)
 	}
 	return d
 }

@@ -72,7 +72,7 @@ type nativeClient struct {
 	*load
 	language string
 	input    io.WriteCloser
-	ended    chan struct{} // closed when the process has ended
+	ended    chan struct{} // closed when the output of the process has ended
 
 	mu      sync.Mutex
 	lastID  int
@@ -85,22 +85,11 @@ func (l *load) startNativeClient(language string) *nativeClient {
 	cmd.Env = rig.Environ("TICKETING_ADDRS="+strings.Join(l.addrs(clientPort), ","), "TICKETING_TOKEN="+clientToken,
 		"TICKETING_TRANSPORT=native")
 	cmd.Stderr = l.create(fmt.Sprintf("%s-round%d.log", language, l.round))
-	input, err := cmd.StdinPipe()
-	l.must(err)
-	output, err := cmd.StdoutPipe()
-	l.must(err)
-	l.clients.Do(func() { err = rig.Tie(cmd).Start() })
-	l.must(err)
-	l.Cleanup(func() { cmd.Process.Kill() })
-	c.input = input
-	lines := bufio.NewScanner(output)
-	if lines.Scan(); lines.Text() != "ticketing 1" {
-		l.Fatalf("the client for %s begins with %q", language, lines.Text())
-	}
+	driver := rig.StartDriver(l, l.clients.Do, cmd)
+	c.input = driver.Input
 	go func() {
 		defer close(c.ended)
-		defer cmd.Wait()
-		for lines.Scan() {
+		for lines := bufio.NewScanner(driver.Out); lines.Scan(); {
 			c.deliver(strings.Fields(lines.Text()))
 		}
 	}()

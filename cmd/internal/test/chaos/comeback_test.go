@@ -243,18 +243,11 @@ func TestChaosClientsLeaveASurvivorThatIsCutOff(t *testing.T) {
 
 // startPipe starts `ticketing pipe` of a binary. The function takes a key through it, and records the grant.
 func (c *markedCluster) startPipe(binary string) (take func(key string)) {
-	cmd := rig.CommandOf(c.T, binary, c.ClientEnv(), "pipe")
-	input, err := cmd.StdinPipe()
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	var pipe *rig.Running
-	c.Place.Do(func() { pipe = rig.StartCommand(c.T, cmd) })
-	pipe.Line()
+	pipe := rig.StartDriver(c.T, c.Place, rig.CommandOf(c.T, binary, c.ClientEnv(), "pipe"))
 	return func(key string) {
 		c.T.Helper()
 		o := history.Op{Client: "pipe", Kind: history.Acquire, Key: key, Lease: loadLease, Sent: c.history.now()}
-		fmt.Fprintf(input, "acquire %s 55 %.0f %[1]s\n", key, loadLease.Seconds())
+		fmt.Fprintf(pipe.Input, "acquire %s 55 %.0f %[1]s\n", key, loadLease.Seconds())
 		answer := strings.Fields(pipe.Line())
 		if slices.Contains(answer, "ended") { // the lease of the key before
 			answer = strings.Fields(pipe.Line())

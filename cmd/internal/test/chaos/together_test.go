@@ -4,7 +4,6 @@ package chaos
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -97,38 +96,24 @@ func buildGoDriver(t *testing.T) string {
 // startWorker starts a driver, and opens its client. The worker is heard until its output ends.
 func (q *queue) startWorker(path, language, transport string) {
 	q.T.Helper()
-	cmd := exec.CommandContext(q.T.Context(), path)
-	cmd.Env = rig.Environ(q.ClientEnv()...)
+	cmd := rig.CommandOf(q.T, path, q.ClientEnv())
 	cmd.Stderr = os.Stderr
-	input, inErr := cmd.StdinPipe()
-	output, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		q.T.Fatal(err)
-	}
+	driver := rig.StartDriver(q.T, nil, cmd)
 	settings := append(q.ClientEnv(), "TICKETING_TRANSPORT="+transport, "TICKETING_BINARY="+rig.Binary(q.T))
-	fmt.Fprintln(input, "open 1/o", strings.Join(settings, " "))
-	lines := bufio.NewScanner(output)
-	for _, want := range []string{"ticketing 1", "1/o opened"} {
-		if lines.Scan(); lines.Text() != want {
-			q.T.Fatalf("the driver for %s says %q, want %q", language, lines.Text(), want)
-		}
+	fmt.Fprintln(driver.Input, "open 1/o", strings.Join(settings, " "))
+	if line := driver.Line(); line != "1/o opened" {
+		q.T.Fatalf("the driver for %s does not open a client: %q", language, line)
 	}
-	w := &worker{language + "-" + transport, input, map[string]int{}}
+	w := &worker{language + "-" + transport, driver.Input, map[string]int{}}
 	q.workers = append(q.workers, w)
-	ended := make(chan struct{})
 	go func() {
-		defer close(ended)
-		for lines.Scan() {
+		for lines := bufio.NewScanner(driver.Out); lines.Scan(); {
 			select {
 			case q.lines <- said{w, strings.TrimPrefix(lines.Text(), "1/k ")}:
 			case <-q.T.Context().Done():
 			}
 		}
 	}()
-	q.T.Cleanup(func() {
-		<-ended
-		cmd.Wait()
-	})
 }
 
 // judge takes what a worker has heard, and returns its first word. It is an error if that must not happen.

@@ -7,6 +7,7 @@
 //	cluster.go        a cluster
 //	waiting.go        a cluster whose nodes wait for `ticketing cluster bootstrap`
 //	loss.go           a cluster that loses its processes or its disks
+//	driver.go         a process that speaks the lines of `ticketing pipe`
 //	certificate.go    files for TLS
 //	console_linux.go  a shell on a terminal
 //
