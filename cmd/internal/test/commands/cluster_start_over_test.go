@@ -81,8 +81,15 @@ func (m *changingCluster) hold(lease time.Duration) (token uint64, end time.Time
 	return token, end
 }
 
-// The dropped nodes keep running, so they still have the state of the second cluster when they join the fourth.
 func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
+	t.Parallel()
+	t.Run("the added nodes are empty", func(t *testing.T) { startOverWith(t, 3, 5) })
+	// The dropped nodes keep running, so they still have the state of the first cluster when they join the third.
+	t.Run("the added nodes were dropped before", func(t *testing.T) { startOverWith(t, 5, 3, 5) })
+}
+
+// startOverWith starts a cluster with the first number of seats, and then starts over with each later one.
+func startOverWith(t *testing.T, first int, later ...int) {
 	t.Parallel()
 	const lease = 2 * time.Second
 	m := &changingCluster{t: t, disks: t.TempDir()}
@@ -90,9 +97,9 @@ func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 	for range m.nodes {
 		m.peers = append(m.peers, freePeerAddr(t))
 	}
-	m.giveFiles(3)
+	m.giveFiles(first)
 	before := bootstrapJSON(t, m.operator, "--no-pause", "--max-lease", lease.String())
-	for _, seats := range []int{5, 3, 5} {
+	for _, seats := range later {
 		m.giveFiles(seats)
 		if plain := bootstrapJSON(t, m.operator); plain.Started || plain.Domain != before.Domain {
 			t.Fatalf("the cluster has not survived its new files for %d seats: %+v", seats, plain)
