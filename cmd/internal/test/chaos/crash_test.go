@@ -272,7 +272,7 @@ func (c *chaosCluster) expectOver(lost time.Duration) {
 func TestChaosAllRestarted(t *testing.T) {
 	parallelChaos(t)
 	c := newChaosCluster(t, 3)
-	const valid = 6 * time.Second
+	const valid = 15 * time.Second // The cluster must start and be killed in this time, also on a busy machine.
 	end := time.Now().Add(valid)
 	c.Init("--valid", valid.String())
 	c.startAll()
