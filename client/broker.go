@@ -2,36 +2,10 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
-	randv2 "math/rand/v2"
-	"net"
-	"net/netip"
-	"sync"
 	"time"
-)
 
-// How a Broker works, for those who change it.
-//
-//	goroutine      started by    ends                  does
-//	peer.run       New, a hint   Close, hint outdated  dials, shakes hands, reads, pauses
-//	session.write  peer.attempt  with the session      writes what a caller could not write itself
-//	Broker.ring    New           Close                 pings, time limits, repeats of releases,
-//	                                                   ends of contexts (a timer but on Linux)
-//	peer.lookUp    peer.targets  after 30 s, Close     looks a name up
-//	call.resume    displace      with its Queue        asks again for a Queue that nobody waits for yet
-//	(no name)      endContexts   at once               ends the context of a Do whose function still runs
-//
-// No other goroutine works for a single caller. The caller queues its request under Broker.mu, writes it
-// if nobody else is writing, and waits until its waiter is woken by whoever settles the request,
-// most often the reader. If nothing else is in flight it reads the reply itself: see lend.go.
-//
-// There is one lock, Broker.mu. A hook or a log line is never called under it. Contexts of tickets
-// are cancelled under it, which runs no code of users.
-//
-// A request is always in exactly one place. An acquire: the caller's (before enqueue, after it was
-// woken), Broker.parked, or session.calls of one session. A release: nowhere, or in
-// Broker.releases, with the session that carries it, if any, in release.session.
+	"ticketing.internal/client/internal/core"
+)
 
 // Broker keeps the connections to the servers of one domain and takes locks over them. Make one with New and share
 // it: it is safe for concurrent use by any number of goroutines.
@@ -54,109 +28,22 @@ import (
 // dials the addresses of the last lookup. docs/internals/protocol.md has the other timers, and says
 // when a client moves to another domain.
 type Broker struct {
-	set     *settings
-	sys     system
-	created time.Duration
-
-	calls   sync.Pool // of *call
-	waiters sync.Pool // of *waiter
-
-	dialing context.Context // ends at Close
-	stop    context.CancelFunc
-	tasks   sync.WaitGroup // peers' and sessions' goroutines
-	resumed sync.WaitGroup // goroutines that ask again for a Queue
-	alarm   alarm          // calls ring
-
-	mu     sync.Mutex // guards what follows, and sessions, calls and releases; unlock with b.unlock
-	ready  waiters    // to be woken when mu is free
-	closed bool
-	owners *randv2.ChaCha8 // draws the owner of each acquire, which keeps others from releasing its lock
-
-	peers    []*peer
-	sessions []*session // live, of one domain
-	routes   []*session // of these, where acquires and releases go, in turn
-	next     int        // in routes
-	parked   []*call    // acquires that wait for a serving node, or for their group
-	group    regrouping
-	releases map[uint64]*release
-	changed  chan struct{} // closed at the next change of the connections
-
-	domain     domain
-	hasServed  bool // a node of the domain has served since this Broker entered it
-	lastServed time.Duration
-	unreleased unreleased
-	leader     string // as the newest hint says; "" for unknown
-	term       uint64 // of that hint
-	hinted     time.Duration
-
-	open    ticketHeap    // whose contexts have not ended
-	sweepAt time.Duration // when sweep is due
-	wakeAt  time.Duration // what the alarm is set to
-	stats   Stats         // its counters
-}
-
-// system is what a Broker takes from the system that it runs on. Tests replace it.
-type system struct {
-	clock       clock
-	random      func() float64             // in [0, 1), for the jitter of redials
-	direct      func(net.Conn) directWrite // nil, or returning nil, where writes may block
-	maxReleases int                        // releases under way at a time
-	lends       bool                       // callers may read their replies themselves: see lend.go
-
-	// resolve returns the addresses of a host in the order in which to try them; nil: the dialer resolves names.
-	resolve func(ctx context.Context, host string) ([]netip.Addr, error)
-}
-
-func newSystem() system {
-	return system{clock: newSystemClock(), random: randv2.Float64, direct: newDirectWrite, maxReleases: 1 << 16, lends: true}
+	core  *core.Core
+	hooks Hooks
 }
 
 // New checks cfg and starts the connections in the background. It does not wait for the network: its errors are
 // those of the configuration, all of them at once, and wrap ErrInvalid. Close ends what it starts.
-func New(cfg Config) (*Broker, error) { return newBroker(cfg, newSystem()) }
-
-func newBroker(cfg Config, sys system) (*Broker, error) {
-	set, err := newSettings(cfg)
+func New(cfg Config) (*Broker, error) {
+	config, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Dialer == nil && sys.resolve == nil {
-		sys.resolve = resolveShuffled
-	}
-	b := &Broker{
-		set: set, sys: sys, created: sys.clock.Now(),
-		releases: make(map[uint64]*release), changed: make(chan struct{}),
-	}
-	b.group.next()
-	var seed [32]byte
-	rand.Read(seed[:]) // never fails
-	b.owners = randv2.NewChaCha8(seed)
-	b.calls.New = func() any { return &call{waiter: newWaiter()} }
-	b.waiters.New = func() any { w := newWaiter(); return &w }
-	b.dialing, b.stop = context.WithCancel(context.Background())
-
-	b.mu.Lock()
-	defer b.unlock()
-	b.alarm = sys.clock.NewAlarm(b.ring)
-	b.sweepAt, b.wakeAt = never, never
-	b.sweepBy(sys.clock.Now() + sweepInterval)
-	for _, addr := range set.addrs {
-		b.addPeer(addr, false)
-	}
-	if len(set.addrs) == 1 {
-		b.addPeer(set.addrs[0], false)
-	}
-	return b, nil
+	return newBroker(config, cfg.Hooks), nil
 }
 
-// unlock ends a section that b.mu guards and wakes those whose answer it settled, each by a channel of its own.
-func (b *Broker) unlock() {
-	ready := b.ready
-	b.ready = waiters{}
-	b.mu.Unlock()
-	for w := ready.take(); w != nil; w = ready.take() {
-		w.wake <- struct{}{} // now it belongs to somebody else
-	}
+func newBroker(config core.Config, hooks Hooks) *Broker {
+	return &Broker{core: core.New(config), hooks: hooks}
 }
 
 // Close ends the Broker: what is pending fails with ErrClosed (and ErrIndeterminate or ErrUnconfirmed where it was
@@ -164,40 +51,8 @@ func (b *Broker) unlock() {
 // returns. Recalls end too: Stats.Waiting and Stats.Releases are 0 when none is under way. It is idempotent and
 // returns nil.
 func (b *Broker) Close() error {
-	b.mu.Lock()
-	if !b.closed {
-		b.closed = true
-		b.stop()
-		for _, s := range b.sessions {
-			s.end(ErrClosed)
-		}
-		b.announce()
-	}
-	b.unlock()
-	b.alarm.Stop()
-	b.tasks.Wait()
-
-	b.mu.Lock()
-	for _, c := range b.parked {
-		b.handBack(c, notSent(c.key, ErrClosed))
-	}
-	b.parked = nil
-	for _, r := range b.releases {
-		b.settleRelease(r, fmt.Errorf("%w: %w", ErrUnconfirmed, ErrClosed))
-	}
-	for _, t := range b.open {
-		t.endContexts(ErrClosed)
-	}
-	b.open = nil
-	b.unlock()
-	b.resumed.Wait()
+	b.core.Close()
 	return nil
-}
-
-// announce wakes those who wait for a change of the connections. b.mu is held.
-func (b *Broker) announce() {
-	close(b.changed)
-	b.changed = make(chan struct{})
 }
 
 // WaitReady returns nil once a serving node is connected. It returns an error that wraps ErrAuth as soon as every
@@ -205,27 +60,14 @@ func (b *Broker) announce() {
 // ctx.Err() and says of each address what stands in the way. That is syscall.EINPROGRESS to errors.Is
 // while the lookup of a name is slow.
 func (b *Broker) WaitReady(ctx context.Context) error {
-	began := b.sys.clock.Now()
-	for {
-		b.mu.Lock()
-		obstacles := b.obstacles()
-		ready, closed, hopeless := len(b.routes) > 0 && !b.twoDomains(), b.closed, b.refusedEverywhere()
-		changed := b.changed
-		b.unlock()
-		switch {
-		case closed:
-			return fmt.Errorf("wait for a serving node: %w", ErrClosed)
-		case ready:
-			return nil
-		case hopeless:
-			return fmt.Errorf("wait for a serving node: %w", obstacles)
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return fmt.Errorf("wait for a serving node: %w: %w", inWords(ctx.Err(), b.sys.clock.Now()-began), obstacles)
-		}
-	}
+	return b.core.WaitReady(ctx)
+}
+
+// LongestLease returns the longest lease that the servers grant: 250 s, unless their cluster was made with a shorter
+// one. A longer lease is refused with ErrInvalid. It waits until a serving node has told it, and has
+// the errors of WaitReady.
+func (b *Broker) LongestLease(ctx context.Context) (time.Duration, error) {
+	return b.core.LongestLease(ctx)
 }
 
 // Stats is a snapshot of a Broker. The second group counts from New on.
@@ -256,21 +98,14 @@ type Stats struct {
 
 // Stats returns what the Broker is doing and has done.
 func (b *Broker) Stats() Stats {
-	b.mu.Lock()
-	defer b.unlock()
-	s := b.stats
-	s.Connections = len(b.sessions)
-	s.Leader = b.leaderAddress()
-	s.Waiting = len(b.parked)
-	s.Releases = len(b.releases)
-	if b.domain != noDomain {
-		s.Domain = b.domain.String()
+	s := b.core.Stats()
+	return Stats{
+		Connections: s.Connections, Serving: s.Serving, Domain: s.Domain, Leader: s.Leader,
+		Waiting: s.Waiting, Releases: s.Releases,
+
+		Acquires: s.Acquires, Granted: s.Granted, TimedOut: s.TimedOut, Busy: s.Busy, Indeterminate: s.Indeterminate,
+		Lost: s.Lost, Recalled: s.Recalled, Compensated: s.Compensated,
+		Released: s.Released, NotHeld: s.NotHeld, Unconfirmed: s.Unconfirmed,
+		Dials: s.Dials, DialFailures: s.DialFailures, Redirects: s.Redirects, Unmatched: s.Unmatched,
 	}
-	for _, session := range b.sessions {
-		s.Waiting += len(session.calls)
-		if session.serves {
-			s.Serving++
-		}
-	}
-	return s
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/wire"
 )
 
@@ -177,7 +178,7 @@ func TestCancelRacesGrant(t *testing.T) {
 func cancelRacesGrant(t *testing.T, lends bool) {
 	inWorld(t, func(w *world) {
 		h := w.host("a:1")
-		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *system) { s.lends = lends })
+		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *core.Config) { s.Sockets.Lend = lends })
 		r := w.next(h)
 		returned, back := 0, 0
 		for i := range 5000 {

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"ticketing.internal/client/internal/lead"
+	"ticketing.internal/client/internal/requests"
 )
 
 // claimPause is how long Claim waits between two attempts.
@@ -22,7 +25,7 @@ func (b *Broker) Claim(ctx context.Context, attempt func() error) error {
 		err := attempt()
 		holderAbove := time.Duration(0)
 		if campaign, ok := errors.AsType[*campaignError](err); ok {
-			holderAbove = candidateLease // Only a leader has a longer lease.
+			holderAbove = lead.CandidateLease // Only a leader has a longer lease.
 			inDoubt = inDoubt || campaign.keyMayRemain
 		}
 		lost, isLost := errors.AsType[*IndeterminateError](err)
@@ -31,7 +34,7 @@ func (b *Broker) Claim(ctx context.Context, attempt func() error) error {
 		case errors.Is(err, ErrClosed), errors.Is(err, ErrAuth):
 			return err
 		case isLost:
-			if !b.awaitRecall(ctx, lost) {
+			if !b.core.AwaitRecall(ctx, requests.Refusal{Key: lost.Key, Owner: lost.Owner, Recall: lost.recall}) {
 				return err
 			}
 			err = unreached(lost.Key, lost.Cause)
@@ -52,10 +55,4 @@ func (b *Broker) Claim(ctx context.Context, attempt func() error) error {
 			return err
 		}
 	}
-}
-
-// awaitRecall reports whether the servers confirm, before ctx ends, that a lost acquire holds nothing.
-func (b *Broker) awaitRecall(ctx context.Context, lost *IndeterminateError) bool {
-	p := patience{b: b, began: b.sys.clock.Now(), until: never}
-	return ctx.Err() == nil && p.recall(ctx, lost) == nil
 }

@@ -11,11 +11,15 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/client/internal/core"
+	"ticketing.internal/client/internal/dial"
+	"ticketing.internal/client/internal/route"
 	"ticketing.internal/wire"
 )
 
@@ -63,77 +67,69 @@ type Hooks struct {
 	Reply   func(ctx context.Context, op wire.Op, err error, took time.Duration) // it has ended; err is what came of it
 }
 
-// settings are a Config that was checked and completed. Immutable after newSettings.
-type settings struct {
-	Config          // with its defaults
-	addrs  []string // distinct
-	name   []byte
-	domain domain // noDomain: the first one met
-}
-
-// domain is one life of a server or a cluster, within which tokens and terms are comparable.
-type domain [16]byte
-
-// noDomain is what a Broker is in before it has met a node.
-var noDomain = domain{}
-
-func (d domain) String() string { return hex.EncodeToString(d[:]) }
-
-const defaultPort = "5225"
-
-// newSettings returns every problem of cfg at once.
-func newSettings(cfg Config) (*settings, error) {
-	s := &settings{Config: cfg, name: []byte(cfg.Name)}
-	s.TLS = cfg.TLS.Clone()
-	s.TryFor = cmp.Or(cfg.TryFor, time.Second)
+// resolve checks c and fills in its defaults. It returns every problem at once.
+func (c Config) resolve() (core.Config, error) {
+	c.TLS = c.TLS.Clone()
+	r := core.Config{
+		TLS:    c.TLS != nil,
+		TryFor: cmp.Or(c.TryFor, time.Second),
+		Dialer: dial.Dialer{Name: []byte(c.Name), Credentials: c.credentials, Open: c.Dialer},
+		Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)),
+		Hooks:  c.Hooks.forCore(),
+		System: core.RealSystem(),
+	}
 	var problems []error
 	invalid := func(format string, args ...any) {
-		problems = append(problems, fmt.Errorf("client configuration: %w: "+format, append([]any{ErrInvalid}, args...)...))
+		problem := fmt.Sprintf(format, args...)
+		problems = append(problems, fmt.Errorf("client configuration: %w: %s", ErrInvalid, problem))
 	}
-	if len(cfg.Addrs) == 0 {
+	if len(c.Addrs) == 0 {
 		invalid("no address; give at least one host:port in Addrs")
 	}
-	seen := map[string]bool{}
-	for _, a := range cfg.Addrs {
-		addr, err := address(a)
+	for _, a := range c.Addrs {
+		addr, err := auth.ParseAddress(a, route.DefaultPort)
 		if err != nil {
 			invalid("address %.300q: %v", auth.ShowAddress(a), err)
-		} else if !seen[addr] {
-			seen[addr] = true
-			s.addrs = append(s.addrs, addr)
+		} else if !slices.Contains(r.Addrs, addr) {
+			r.Addrs = append(r.Addrs, addr)
 		}
 	}
-	if cfg.TryFor < 0 {
-		invalid("TryFor %v: want 0 or more", cfg.TryFor)
+	if c.TryFor < 0 {
+		invalid("TryFor %v: want 0 or more", c.TryFor)
 	}
-	if cfg.Name == "" {
-		s.name = defaultName()
+	if c.Name == "" {
+		r.Dialer.Name = defaultName()
 	}
-	if !wire.ValidName(s.name) {
-		invalid("name %q: use at most %d bytes of UTF-8 without control characters", s.name, wire.MaxName)
+	if !wire.ValidName(r.Dialer.Name) {
+		invalid("name %q: use at most %d bytes of UTF-8 without control characters", r.Dialer.Name, wire.MaxName)
 	}
-	if cfg.Domain != "" {
-		raw, err := hex.DecodeString(cfg.Domain)
-		if copy(s.domain[:], raw); err != nil || len(raw) != len(s.domain) {
-			invalid("domain %q: want 32 hexadecimal digits", cfg.Domain)
+	if c.Domain != "" {
+		raw, err := hex.DecodeString(c.Domain)
+		if copy(r.Domain[:], raw); err != nil || len(raw) != len(r.Domain) {
+			invalid("domain %q: want 32 hexadecimal digits", c.Domain)
 		}
 	}
-	if cfg.Dialer == nil {
-		s.Dialer = (&net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
-			Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 2,
-		}}).DialContext
+	if c.Dialer == nil {
+		r.Dialer.Open, r.Dialer.Resolve = dial.OpenTCP, dial.ResolveShuffled
 	}
-	if cfg.Logger == nil {
-		s.Logger = slog.New(slog.DiscardHandler)
+	if c.env != nil && c.env.warning != "" {
+		r.Logger.Warn(c.env.warning)
 	}
-	if cfg.env != nil && cfg.env.warning != "" {
-		s.Logger.Warn(cfg.env.warning)
-	}
-	return s, errors.Join(problems...)
+	return r, errors.Join(problems...)
 }
 
-// address returns a as host:port with a port.
-func address(a string) (string, error) { return auth.ParseAddress(a, defaultPort) }
+// forCore returns the hooks that the core calls.
+func (h Hooks) forCore() core.Hooks {
+	hooks := core.Hooks{
+		Dial: h.Dial, Connect: h.Connect, Disconnect: h.Disconnect, Redirect: h.Redirect, Request: h.Request,
+	}
+	if h.Reply != nil {
+		hooks.Reply = func(ctx context.Context, op wire.Op, err error, took time.Duration) {
+			h.Reply(ctx, op, exported(err), took)
+		}
+	}
+	return hooks
+}
 
 // defaultName is program@host[pid], cut to what fits, without what a name may not hold.
 func defaultName() []byte {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"encoding/hex"
 	"errors"
 	"io/fs"
 	"os"
@@ -34,7 +35,8 @@ func TestAddresses(t *testing.T) {
 		"::1:":              "",
 	}
 	for in, want := range tests {
-		got, err := address(in)
+		config, err := Config{Addrs: []string{in}}.resolve()
+		got := strings.Join(config.Addrs, ",")
 		if got != want || (err == nil) != (want != "") {
 			t.Errorf("%q gives %q, %v; want %q", in, got, err, want)
 		}
@@ -72,18 +74,19 @@ func TestConfigProblemsAreToldAtOnce(t *testing.T) {
 }
 
 func TestSettings(t *testing.T) {
-	s, err := newSettings(Config{Addrs: []string{"a", "a:5225", "b:1", "a"}, Domain: strings.Repeat("0F", 16)})
+	s, err := Config{Addrs: []string{"a", "a:5225", "b:1", "a"}, Domain: strings.Repeat("0F", 16)}.resolve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(s.addrs, []string{"a:5225", "b:1"}) {
-		t.Errorf("addresses %q", s.addrs)
+	if !slices.Equal(s.Addrs, []string{"a:5225", "b:1"}) {
+		t.Errorf("addresses %q", s.Addrs)
 	}
-	if s.domain.String() != strings.Repeat("0f", 16) {
-		t.Errorf("domain %v", s.domain)
+	if hex.EncodeToString(s.Domain[:]) != strings.Repeat("0f", 16) {
+		t.Errorf("domain %v", s.Domain)
 	}
-	if !wire.ValidName(s.name) || !strings.Contains(string(s.name), "@") || !strings.HasSuffix(string(s.name), "]") {
-		t.Errorf("default name %q", s.name)
+	name := s.Dialer.Name
+	if !wire.ValidName(name) || !strings.Contains(string(name), "@") || !strings.HasSuffix(string(name), "]") {
+		t.Errorf("default name %q", name)
 	}
 }
 

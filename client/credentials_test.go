@@ -17,8 +17,7 @@ func TestASecretOfTheProgramIsNotReplacedByTheFile(t *testing.T) {
 	}
 	for token, written := range map[string]string{cfg.Token: "of the file ", " own": " own"} {
 		cfg.Token = token
-		s, _ := newSettings(cfg)
-		if secret, _ := s.credentials(); secret.Clean != token || secret.Written != written {
+		if secret, _ := cfg.credentials(); secret.Clean != token || secret.Written != written {
 			t.Errorf("Token %q gives %q", token, secret)
 		}
 	}

@@ -1,15 +1,17 @@
 package client
 
 import (
+	"encoding/hex"
 	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/route"
 	"ticketing.internal/wire"
 )
 
-func inDomain(d domain) func(*host) { return func(h *host) { h.domain = d } }
+func inDomain(d route.Domain) func(*host) { return func(h *host) { h.domain = d } }
 
 // A restarted standalone server is another domain. With nothing unreleased it is taken at once.
 func TestNewDomainWithoutTickets(t *testing.T) {
@@ -27,7 +29,7 @@ func TestNewDomainWithoutTickets(t *testing.T) {
 			w.Errorf("taken after %v", took)
 		}
 		w.ticket(r, "k", 2)
-		if got := b.Stats().Domain; got != domainTwo.String() {
+		if got := b.Stats().Domain; got != hex.EncodeToString(domainTwo[:]) {
 			w.Errorf("domain %s", got)
 		}
 	})
@@ -42,7 +44,7 @@ func TestNewDomainWaitsForTickets(t *testing.T) {
 		w.change(r.host, func() { r.host.domain = domainTwo })
 		r.hangUp()
 		o := w.acquire(w.Context(), "other").fails(ErrBusy, wire.BusyNoLeader)
-		if !strings.Contains(o.err.Error(), domainTwo.String()) {
+		if !strings.Contains(o.err.Error(), hex.EncodeToString(domainTwo[:])) {
 			w.Errorf("%v does not name the domain", o.err)
 		}
 		for b.Stats().Connections == 0 {
@@ -81,7 +83,7 @@ func TestStranger(t *testing.T) {
 		if !rx.ended() {
 			w.Error("a stranger's connection is up")
 		}
-		if s := b.Stats(); s.Connections != 1 || s.Domain != domainOne.String() || s.DialFailures == 0 {
+		if s := b.Stats(); s.Connections != 1 || s.Domain != hex.EncodeToString(domainOne[:]) || s.DialFailures == 0 {
 			w.Errorf("stats %+v", s)
 		}
 		w.ticket(ra, "k", 1) // a stranger that does not serve disturbs nobody
@@ -99,7 +101,7 @@ func TestDomainThatNeverServedGivesWay(t *testing.T) {
 				w.host("follower:1", inDomain(domainTwo), follower("leader:1"))
 				leader := w.host("leader:1", inDomain(domainTwo))
 				w.pass(minBackoff)
-				if got := b.Stats(); got.Domain != domainTwo.String() || !leftover.ended() {
+				if got := b.Stats(); got.Domain != hex.EncodeToString(domainTwo[:]) || !leftover.ended() {
 					w.Fatalf("the client is still with the leftover node: %+v", got)
 				}
 				r := w.next(leader)
@@ -121,7 +123,7 @@ func TestTwoDomainsServe(t *testing.T) {
 		hx := w.host("x:1", inDomain(domainTwo))
 		w.next(hx)
 		o := w.acquire(w.Context(), "other").fails(ErrBusy)
-		if !errors.Is(o.err, errTwoDomains) || o.took != 0 {
+		if !errors.Is(o.err, route.ErrTwoDomains) || o.took != 0 {
 			w.Errorf("got %v after %v", o.err, o.took)
 		}
 		ra.silent()
@@ -164,7 +166,7 @@ func TestQuietDomainGivesWay(t *testing.T) {
 		ra.moved("", 1)
 		began := w.clock.Now()
 		hx := w.host("x:1", inDomain(domainTwo))
-		for b.Stats().Domain == domainOne.String() {
+		for b.Stats().Domain == hex.EncodeToString(domainOne[:]) {
 			w.pass(100 * time.Millisecond)
 		}
 		took := w.clock.Now() - began
@@ -202,7 +204,7 @@ func TestTermsBelongToADomain(t *testing.T) {
 func TestPinnedDomain(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.host("a:1", inDomain(domainTwo))
-		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Domain: domainOne.String()}, nil)
+		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Domain: hex.EncodeToString(domainOne[:])}, nil)
 		w.next(h)
 		o := w.acquire(w.Context(), "k").fails(ErrBusy)
 		if !strings.Contains(o.err.Error(), "Config.Domain") {

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/client/internal/route"
 	"ticketing.internal/tlsconf"
 )
 
@@ -43,9 +44,9 @@ func fromEnv(env auth.Environment, read auth.FileReader) (Config, error) {
 }
 
 func (c *Config) readAddrs(env auth.Environment) error {
-	list := cmp.Or(auth.CleanValue(env["TICKETING_ADDRS"]), "127.0.0.1:"+defaultPort)
+	list := cmp.Or(auth.CleanValue(env["TICKETING_ADDRS"]), "127.0.0.1:"+route.DefaultPort)
 	c.Addrs = auth.SplitList(list)
-	if _, err := auth.ParseAddresses(list, defaultPort); err != nil {
+	if _, err := auth.ParseAddresses(list, route.DefaultPort); err != nil {
 		return fmt.Errorf("TICKETING_ADDRS: %w", err)
 	}
 	return env.CheckMisspelled("TICKETING_ADDRS")

@@ -1,11 +1,11 @@
 package client
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/requests"
 	"ticketing.internal/wire"
 )
 
@@ -13,31 +13,31 @@ import (
 var (
 	// ErrTimeout: not granted within the wait. Somebody else holds the key. Nothing is left behind. The error is a
 	// *TimeoutError. From Lock and Do it may be ErrIndeterminate too: look for that first.
-	ErrTimeout = errors.New("not granted within the wait: the key is held by somebody else")
+	ErrTimeout = failure.ErrTimeout
 	// ErrBusy: not granted, and the request had no effect and never will. The error is a *BusyError that says why.
-	ErrBusy = errors.New("busy")
+	ErrBusy = failure.ErrBusy
 	// ErrIndeterminate: whether the lock was granted cannot be known. Stay out of the critical section. The error
 	// is an *IndeterminateError that says until when a grant that nobody knows of may stand.
-	ErrIndeterminate = errors.New("indeterminate")
+	ErrIndeterminate = failure.ErrIndeterminate
 	// ErrNotHeld: the server does not know this grant any more: it was released, or its lease ended.
-	ErrNotHeld = errors.New("not held: the lease ended or the lock was released before")
+	ErrNotHeld = failure.ErrNotHeld
 	// ErrUnconfirmed: a release was not confirmed within 5 s, or could not be queued. The lock is free at the latest
 	// at the end of its lease. Release may be called again.
-	ErrUnconfirmed = errors.New("release not confirmed: the lock is free at the end of its lease at the latest")
+	ErrUnconfirmed = failure.ErrUnconfirmed
 	// ErrClosed: the Broker is closed.
-	ErrClosed = errors.New("broker is closed")
+	ErrClosed = failure.ErrClosed
 	// ErrInvalid: an argument or the configuration is outside its range. Nothing was sent.
-	ErrInvalid = errors.New("invalid")
+	ErrInvalid = failure.ErrInvalid
 	// ErrAuth: the token, the server's proof, or a certificate was refused by one of the two sides.
-	ErrAuth = errors.New("authentication failed")
+	ErrAuth = failure.ErrAuth
 )
 
 // Why the Context of a Ticket ended: see context.Cause.
 var (
 	// ErrLeaseEnded: the Ticket's Deadline has passed. Another may hold the key.
-	ErrLeaseEnded = errors.New("lease ended")
+	ErrLeaseEnded = failure.ErrLeaseEnded
 	// ErrReleased: Release was called.
-	ErrReleased = errors.New("lock was released")
+	ErrReleased = failure.ErrReleased
 )
 
 // TimeoutError: the key was held for all of the wait. It is ErrTimeout to errors.Is. If the holder is the same Broker,
@@ -70,24 +70,11 @@ type BusyError struct {
 	Code       wire.Busy     // why; BusyNoLeader also when no serving node was connected in time
 	RetryAfter time.Duration // when trying again makes sense, as far as the server knows; at least 50 ms
 	Cause      error         // what stood in the way of a connection, if that was it; or nil
-
-	refuser string        // the address of the node that said so; "" for none
-	hint    time.Duration // RetryAfter as the node said it; 0: it did not
-	group   uint64        // see regrouping; 0: none
-}
-
-func newBusyError(key string, code wire.Busy, hint time.Duration, refuser string, cause error) *BusyError {
-	return &BusyError{Key: key, Code: code, RetryAfter: max(hint, minPause), Cause: cause, refuser: refuser, hint: hint}
-}
-
-// unreached says that no serving node was reached, and what stood in the way.
-func unreached(key string, cause error) *BusyError {
-	return newBusyError(key, wire.BusyNoLeader, 0, "", cause)
 }
 
 func (e *BusyError) Error() string {
 	text := fmt.Sprintf("acquire %q: busy: %v", e.Key, e.Code)
-	if e.RetryAfter > minPause {
+	if e.RetryAfter > requests.MinPause {
 		text += fmt.Sprintf(" (retry after %v)", e.RetryAfter)
 	}
 	if e.Cause != nil {
@@ -108,8 +95,7 @@ type IndeterminateError struct {
 	Until time.Time
 	Cause error // what hid the answer: the end of the connection, the end of the caller's context, silence
 
-	recall *release // that the Broker has started; nil: none
-	group  uint64   // see regrouping; 0: none
+	recall *requests.Release // that the Broker has started, or nil
 }
 
 func (e *IndeterminateError) Error() string {
@@ -124,21 +110,31 @@ func (e *IndeterminateError) Error() string {
 
 func (e *IndeterminateError) Unwrap() []error { return wrapped(e.Cause, ErrIndeterminate) }
 
-// leaseRefusal is an E invalid_lease in the server's words, which name the limit of its domain.
-type leaseRefusal string
-
-func (e leaseRefusal) Error() string { return string(e) }
-func (e leaseRefusal) Unwrap() error { return wire.InvalidLease }
-
-// invalidReason returns what an E reply says of a value that is out of range.
-func invalidReason(r *wire.Reply) error {
-	failure, text := wire.Failure(r.Code), string(r.Text)
-	printable := !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c > '~' })
-	if failure == wire.InvalidLease && printable && strings.HasPrefix(text, failure.String()+": ") {
-		return leaseRefusal(text)
+// exported turns an error of the core into the one that callers get.
+func exported(err error) error {
+	r, ok := err.(*requests.Refusal)
+	if !ok {
+		return err
 	}
-	return failure
+	switch r.Kind {
+	case ErrTimeout:
+		err = &TimeoutError{Key: r.Key, HolderLeft: r.HolderLeft, ownKey: r.OwnKey}
+	case ErrBusy:
+		err = &BusyError{Key: r.Key, Code: r.Code, RetryAfter: max(r.RetryAfter, requests.MinPause), Cause: r.Cause}
+	default:
+		err = &IndeterminateError{Owner: r.Owner, Key: r.Key, Until: r.Until, Cause: r.Cause, recall: r.Recall}
+	}
+	switch r.GaveUp {
+	case nil:
+		return err
+	case ErrTimeout:
+		return fmt.Errorf("%w, or granted to this caller and the answer lost: %w", &TimeoutError{Key: r.Key}, err)
+	}
+	return fmt.Errorf("%w; %w", err, r.GaveUp)
 }
+
+// unreached says that no serving node was reached, and what stood in the way.
+func unreached(key string, cause error) error { return exported(requests.Unreached(key, cause)) }
 
 // wrapped returns errs, and cause unless it is nil.
 func wrapped(cause error, errs ...error) []error {

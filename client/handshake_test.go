@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/client/internal/route"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/tlsconf/tlstest"
 	"ticketing.internal/wire"
@@ -186,13 +187,6 @@ func TestHandshakeTimeLimit(t *testing.T) {
 	}
 }
 
-func TestAdviceOnTLSIsGivenOnceForAnAddress(t *testing.T) {
-	b := &Broker{set: new(settings), peers: []*peer{{addr: "a:1", err: errPerhapsTLS}, {addr: "a:1"}, {addr: "b:1"}}}
-	if text := b.obstacles().Error(); strings.Count(text, "--tls-ca") != 2 || !strings.Contains(text, "b:1") {
-		t.Error(text)
-	}
-}
-
 // The welcome of a node that does not serve names the leader.
 func TestWelcomeOfFollower(t *testing.T) {
 	inWorld(t, func(w *world) {
@@ -211,7 +205,7 @@ func TestNodesWithoutALeaderLeadToAdvice(t *testing.T) {
 		ha := w.host("a:1", follower(""))
 		b := w.open("a:1")
 		w.next(ha)
-		if err := w.obstacle(b, time.Second); !errors.Is(err, errNoLeaderKnown) {
+		if err := w.obstacle(b, time.Second); !errors.Is(err, route.ErrNoLeaderKnown) {
 			w.Errorf("got %v", err)
 		}
 	})
@@ -257,8 +251,7 @@ func grantAll(conn net.Conn, binding []byte) {
 	var reply [wire.HeaderSize]byte
 	var q wire.Request
 	decode := func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) }
-	ended := errors.New("no request") // once: allocations are counted
-	for token := uint64(1); readFrame(in, ended, decode) == nil; {
+	for token := uint64(1); readFrame(in, decode) == nil; {
 		wire.PutReplyHeader(&reply, wire.Op(q.Op), 0, 0, q.Owner, q.Token) // A, R and P are answered by A, R and P
 		if q.Op == wire.OpAcquire {
 			wire.PutReplyHeader(&reply, wire.OpGranted, 0, 0, q.Owner, token)

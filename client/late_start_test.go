@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/failure"
 	"ticketing.internal/wire"
 )
 
@@ -32,7 +33,7 @@ func TestCallerGetsNoLockAfterItsLease(t *testing.T) {
 				r.grant(r.acquire("k"), 1)
 				call.pending()
 				r.notHeld(r.release("k", 1))
-				call.fails(ErrIndeterminate, errLateGrant)
+				call.fails(ErrIndeterminate, failure.ErrLateGrant)
 			})
 		})
 	}
@@ -47,7 +48,7 @@ func TestQueueReturnsNoTicketAfterItsLease(t *testing.T) {
 		call := w.start(outcome)
 		call.pending()
 		r.notHeld(r.release("k", 1))
-		call.fails(ErrIndeterminate, errLateGrant)
+		call.fails(ErrIndeterminate, failure.ErrLateGrant)
 	})
 }
 
@@ -80,7 +81,7 @@ func TestLeadStartsNoWorkAfterItsLoss(t *testing.T) {
 		w.clock.suspended.Add(int64(3 * time.Second))
 		close(ctx.resume)
 		r.notHeld(r.release("n#lead.1", 2))
-		call.fails(ErrBusy, errLateGrant)
+		call.fails(ErrBusy, failure.ErrLateGrant)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ticketing.internal/client/internal/lead"
 	"ticketing.internal/wire"
 )
 
@@ -39,7 +40,7 @@ func electWithLimit(ctx context.Context, w *world, r *remote, limit time.Duratio
 		return nil
 	}
 	l.running = w.start(func() (*Ticket, error) {
-		return nil, w.broker.lead(ctx, "n", Forever, 9*time.Second, limit, work)
+		return nil, w.broker.lead(ctx, lead.Terms{Name: "n", Wait: Forever, Lease: 9 * time.Second, Limit: limit}, work)
 	})
 	first := r.acquire("n#lead.0")
 	r.grant(first, 1)

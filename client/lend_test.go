@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/wire"
 )
 
@@ -14,35 +15,37 @@ import (
 func (w *world) lending() (*Broker, *remote) {
 	w.Helper()
 	h := w.host("a:1")
-	b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *system) { s.lends = true })
+	b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *core.Config) { s.Sockets.Lend = true })
 	r := w.next(h)
 	ticket := w.ticket(r, "first", 1)
 	release := w.release(w.Context(), ticket)
 	r.released(r.release("first", 1))
 	release.succeeds()
-	w.expectReading(true)
+	r.expectReader("nobody")
 	return b, r
 }
 
-// expectReading checks whether a caller may read the session.
-func (w *world) expectReading(offered bool) {
-	w.Helper()
+// reader says who waits for the replies of r. Only a caller reads with a deadline.
+func (r *remote) reader() (who string) {
 	synctest.Wait()
-	w.broker.mu.Lock()
-	defer w.broker.unlock()
-	if got := w.broker.sessions[0].offered; got != offered {
-		w.Errorf("a caller may read: %v, want %v", got, offered)
-	}
+	replies := r.conn.out
+	replies.set(func() {
+		switch {
+		case !replies.waited:
+			who = "nobody"
+		case replies.expires.IsZero():
+			who = "the reader"
+		default:
+			who = "a caller"
+		}
+	})
+	return who
 }
 
-// expectLoan checks that a caller reads the session.
-func (w *world) expectLoan() {
-	w.Helper()
-	w.expectReading(false)
-	w.broker.mu.Lock()
-	defer w.broker.unlock()
-	if !w.broker.sessions[0].loaned {
-		w.Error("the reader reads, and no caller")
+func (r *remote) expectReader(want string) {
+	r.Helper()
+	if got := r.reader(); got != want {
+		r.Errorf("%s reads, want %s", got, want)
 	}
 }
 
@@ -51,19 +54,19 @@ func TestCallerReadsItsReply(t *testing.T) {
 		_, r := w.lending()
 		for token := uint64(2); token < 100; token++ {
 			call := w.acquire(w.Context(), "k")
-			w.expectLoan()
+			r.expectReader("a caller")
 			r.grant(r.acquire("k"), token)
 			ticket := call.granted()
-			w.expectReading(true)
+			r.expectReader("nobody")
 			release := w.release(w.Context(), ticket)
-			w.expectLoan()
+			r.expectReader("a caller")
 			r.released(r.release("k", token))
 			if o := release.succeeds(); o.took != 0 {
 				w.Fatalf("took %v", o.took)
 			}
 		}
 		w.pass(2 * lendTime)
-		w.expectReading(false)
+		r.expectReader("the reader")
 	})
 }
 
@@ -74,7 +77,7 @@ func TestReplyAfterTheLoan(t *testing.T) {
 		ctx, cancel := context.WithCancel(w.Context())
 		call, other := w.acquire(w.Context(), "k"), w.acquire(ctx, "other")
 		w.pass(loanTime)
-		w.expectReading(false)
+		r.expectReader("the reader")
 		call.pending()
 		cancel()
 		if o := other.fails(context.Canceled, ErrIndeterminate); o.took != loanTime {
@@ -113,7 +116,7 @@ func TestBorrowerReadsForOthers(t *testing.T) {
 		first.pending()
 		r.grant(q1, 3)
 		first.granted()
-		w.expectReading(false) // for the third's
+		r.expectReader("the reader") // for the third's
 		r.grant(q3, 4)
 		third.granted()
 	})
@@ -167,9 +170,9 @@ func TestNobodyReads(t *testing.T) {
 			w.pass(lendTime * 3 / 4)
 			w.ticket(r, "k", token)
 		}
-		w.expectReading(true)
+		r.expectReader("nobody")
 		w.pass(2 * lendTime)
-		w.expectReading(false)
+		r.expectReader("the reader")
 		w.ticket(r, "k", 30)
 	})
 }
@@ -191,17 +194,6 @@ func TestCloseDuringTheLoan(t *testing.T) {
 	})
 }
 
-// Nobody borrows the reading for what the writer goroutine writes, so the reader has it back at once.
-func TestWriterGoroutineEndsTheOffer(t *testing.T) {
-	inWorld(t, func(w *world) {
-		b, _ := w.lending()
-		b.mu.Lock()
-		b.sessions[0].ping(w.clock.Now())
-		b.unlock()
-		w.expectReading(false)
-	})
-}
-
 // Callers that were answered together ask again together: one write serves them better than one each.
 func TestNoLendingAfterManyReplies(t *testing.T) {
 	inWorld(t, func(w *world) {
@@ -212,8 +204,8 @@ func TestNoLendingAfterManyReplies(t *testing.T) {
 			grants = append(grants, wire.Reply{Op: wire.OpGranted, Owner: r.acquire(key).Owner, Token: 2})
 		}
 		r.send(grants...)
-		w.expectReading(false)
+		r.expectReader("the reader")
 		w.ticket(r, "alone", 3)
-		w.expectReading(true)
+		r.expectReader("nobody")
 	})
 }

@@ -2,16 +2,12 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
-)
 
-const (
-	minPause = 50 * time.Millisecond // before a node is asked again, whatever it says
-	maxPause = time.Second           // the same, where the server names no time
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/lease"
+	"ticketing.internal/client/internal/requests"
 )
 
 // Lock is Acquire that uses the whole wait. After an answer that passes by itself (no leader, a restart, a limit) it asks
@@ -23,182 +19,67 @@ const (
 // too says that a recall was not answered: the holder may be this caller's own lost grant. If the caller
 // resumes only after the deadline of its grant, Lock releases it and returns ErrIndeterminate.
 func (b *Broker) Lock(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
-	t, err := b.lock(ctx, key, terms{wait: wait, lease: lease})
+	t, err := b.newTicket(b.core.Lock(ctx, key, requests.Terms{Wait: wait, Lease: lease}))
 	return b.unlessLate(ctx, t, err)
 }
 
-func (b *Broker) lock(ctx context.Context, key string, t terms) (*Ticket, error) {
-	t.began, t.retries = b.sys.clock.Now(), true
-	ticket, err := b.ask(ctx, key, &t, t.began)
-	return b.insist(ctx, key, &t, ticket, err)
+// Acquire asks for key and returns the Ticket of its grant.
+//
+// It waits at most wait (0 to 1 h; 0: one immediate attempt) in the key's queue, first come first served. The lease
+// (1 s to 250 s) counts from the grant. There is no renewal: longer work uses Lead, which does not
+// exclude a lock of the same name.
+// The same caller asking twice queues behind itself.
+// Both are cut to whole milliseconds, a wait upwards and a lease downwards.
+//
+// A nil error comes with a Ticket, always. Otherwise the error is one of ErrTimeout, ErrBusy, ErrIndeterminate,
+// ErrInvalid and ErrClosed to errors.Is. When ctx ends first, it wraps ctx.Err(), and if the request had been sent it is
+// ErrIndeterminate too; a grant that still arrives is given back, and one that never does is recalled.
+//
+// It is the exact primitive: one request, one answer. Lock also uses the rest of the wait when the answer is one that passes.
+func (b *Broker) Acquire(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
+	t, err := b.newTicket(b.core.Acquire(ctx, key, requests.Terms{Wait: wait, Lease: lease}))
+	return b.unlessLate(ctx, t, err)
+}
+
+// TryAcquire is Acquire with wait 0: it never queues.
+func (b *Broker) TryAcquire(ctx context.Context, key string, lease time.Duration) (*Ticket, error) {
+	return b.Acquire(ctx, key, 0, lease)
 }
 
 // Queue is Lock in two steps. It returns as soon as the acquire is on its way; the function that it returns waits for the
 // outcome, and must be called once. Acquires of one key that queue are granted in the order of these calls. They keep
 // their place at a change of leader as those of Lock do, also before the function is called.
 func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duration) func() (*Ticket, error) {
-	t := terms{wait: wait, lease: lease, began: b.sys.clock.Now(), retries: true, inOrder: true}
-	c, err := b.prepare(ctx, key, &t, t.began)
-	var (
-		taken  atomic.Bool // by the caller, or by the Broker when it has to ask again
-		done   = make(chan struct{})
-		ticket *Ticket
-	)
-	finish := func() {
-		if taken.CompareAndSwap(false, true) {
-			defer close(done)
-			ticket, err = b.await(ctx, c, err, t.began, t.began)
-			ticket, err = b.insist(ctx, key, &t, ticket, err)
-		}
-	}
-	if err == nil {
-		c.resume = finish
-		b.send(c, &t, t.began)
-	}
+	outcome := b.core.Queue(ctx, key, requests.Terms{Wait: wait, Lease: lease})
+	ticket := sync.OnceValues(func() (*Ticket, error) { return b.newTicket(outcome()) })
 	return func() (*Ticket, error) {
-		finish()
-		<-done
-		return b.unlessLate(ctx, ticket, err)
+		t, err := ticket()
+		return b.unlessLate(ctx, t, err)
 	}
 }
 
-// insist returns ticket, or, as long as it makes sense after err, asks again.
-func (b *Broker) insist(ctx context.Context, key string, t *terms, ticket *Ticket, err error) (*Ticket, error) {
-	if err == nil {
-		return ticket, nil
-	}
-	defer b.leaveGroup(t)
-	p := patience{b: b, began: t.began, until: b.waitUntil(t.began, t.wait), pause: minPause}
-	t.retry, t.inOrder = true, t.keepsPlace()
-	for err != nil {
-		if group := groupOf(err); group != nil {
-			t.group = *group
-		}
-		t.refuser = ""
-		if busy, ok := err.(*BusyError); ok {
-			t.refuser = busy.refuser
-		}
-		if err := p.outlast(ctx, err); err != nil {
-			return nil, err
-		}
-		ticket, err = b.ask(ctx, key, t, b.sys.clock.Now())
-	}
-	return ticket, nil
+// Release gives back a grant that is known by its key, owner and token alone, such as one that another process made.
+// Its errors are those of Ticket.Release, and ErrInvalid.
+func (b *Broker) Release(ctx context.Context, key string, owner, token uint64) error {
+	return b.core.ReleaseNamed(ctx, key, owner, token)
 }
 
-// patience is what a Lock knows between two acquires.
-type patience struct {
-	b     *Broker
-	began time.Duration
-	until time.Duration // the end of the wait
-	pause time.Duration // the next one, where the server names no time
-	hop   time.Duration // when another node may be asked at once again: two that refuse must not be asked in turn without end
+// newTicket turns the outcome of an acquire into what the caller gets.
+func (b *Broker) newTicket(grant lease.Grant, err error) (*Ticket, error) {
+	if err != nil {
+		return nil, exported(err)
+	}
+	t := &Ticket{core: b.core}
+	b.core.Hold(&t.held, grant)
+	return t, nil
 }
 
-// outlast returns nil when it makes sense to ask again after err, and else what the caller gets.
-func (p *patience) outlast(ctx context.Context, err error) error {
-	var lost *IndeterminateError
-	var busy *BusyError
-	switch {
-	case errors.Is(err, ErrClosed), ctx.Err() != nil && errors.Is(err, ctx.Err()):
-		return err
-	case errors.As(err, &lost):
-		if err := p.recall(ctx, lost); err != nil {
-			return err
-		}
-		busy = unreached(lost.Key, lost.Cause) // now it is known to hold nothing
-	case !errors.As(err, &busy):
-		return err
+// unlessLate returns t and err, unless the caller has resumed only after the deadline of t. Then it releases t.
+func (b *Broker) unlessLate(ctx context.Context, t *Ticket, err error) (*Ticket, error) {
+	if err != nil || !t.held.Lease.Expired() {
+		return t, err
 	}
-	return p.rest(ctx, busy)
-}
-
-// rest waits until it makes sense to ask again after busy. An error says that there is no more time for that.
-func (p *patience) rest(ctx context.Context, busy *BusyError) error {
-	now := p.b.sys.clock.Now()
-	delay := busy.RetryAfter
-	if busy.hint == 0 {
-		delay = p.pause
-		p.pause = min(2*p.pause, maxPause)
-	}
-	left := p.until - now
-	// Clients that were refused together do not come back together. None comes sooner than it was told, or too late.
-	delay += time.Duration(p.b.sys.random() * float64(max(0, min(delay, maxPause, left-delay))) / 2)
-	timer := time.NewTimer(min(delay, left))
-	defer timer.Stop()
-	for elsewhere := false; ; {
-		var changed <-chan struct{}
-		if !elsewhere {
-			elsewhere, changed = p.b.servesBeside(busy.refuser)
-			if elsewhere {
-				now = p.b.sys.clock.Now()
-				timer.Reset(min(max(0, p.hop-now), p.until-now))
-				p.hop = max(p.hop, now) + minPause
-			}
-		}
-		select {
-		case <-changed:
-		case <-p.b.dialing.Done():
-			return nil // The next acquire says that the Broker is closed.
-		case <-timer.C:
-			if p.b.sys.clock.Now() >= p.until {
-				return busy
-			}
-			return nil
-		case <-ctx.Done():
-			return fmt.Errorf("%w; %w", busy, p.over(ctx))
-		}
-	}
-}
-
-// over is the error of ctx, which has ended.
-func (p *patience) over(ctx context.Context) error {
-	return inWords(ctx.Err(), p.b.sys.clock.Now()-p.began)
-}
-
-// servesBeside reports whether a node other than that at addr serves, and returns what tells of the next change.
-func (b *Broker) servesBeside(addr string) (bool, <-chan struct{}) {
-	b.mu.Lock()
-	defer b.unlock()
-	return slices.ContainsFunc(b.routes, func(s *session) bool { return s.peer.addr != addr }), b.changed
-}
-
-// recall has the servers take back what a lost acquire may have been granted. nil: it holds nothing any more, and never will.
-func (p *patience) recall(ctx context.Context, lost *IndeterminateError) error {
-	now := p.b.sys.clock.Now()
-	limited, cancel := context.WithTimeout(ctx, p.until-now)
-	defer cancel()
-	for {
-		err := p.b.awaitRelease(limited, p.b.recalling(lost), now)
-		switch {
-		case err == nil, errors.Is(err, ErrNotHeld):
-			return nil
-		case errors.Is(err, ErrClosed):
-			return fmt.Errorf("%w; gave up: %w", lost, ErrClosed)
-		}
-		select { // before the next try: perhaps no more releases can be queued
-		case <-time.After(minPause):
-		case <-limited.Done():
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("%w; %w", lost, p.over(ctx))
-		}
-		if limited.Err() != nil {
-			return fmt.Errorf("%w, or granted to this caller and the answer lost: %w", &TimeoutError{Key: lost.Key}, lost)
-		}
-		now = p.b.sys.clock.Now()
-	}
-}
-
-// recalling returns the release that ends whatever lost was granted. One that is under way, because the grant came too late, is that.
-func (b *Broker) recalling(lost *IndeterminateError) *release {
-	b.mu.Lock()
-	defer b.unlock()
-	if r := b.releases[lost.Owner]; r != nil {
-		return r
-	}
-	if lost.recall != nil {
-		return lost.recall
-	}
-	return newRecall(lost.Key, lost.Owner)
+	_ = t.Release(ctx) // If this fails, the lease is about to end on the server too.
+	now := b.core.Clock().Wall()
+	return nil, &IndeterminateError{Owner: t.Owner(), Key: t.Key(), Until: now, Cause: failure.ErrLateGrant}
 }

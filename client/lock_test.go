@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/core"
+	"ticketing.internal/client/internal/requests"
 	"ticketing.internal/wire"
 )
 
@@ -33,11 +35,11 @@ func TestLockAsksAgain(t *testing.T) {
 		pauses []time.Duration
 	}{
 		{"the server says when", wire.BusyRecovering, 62_000, []time.Duration{62 * time.Second, 62 * time.Second}},
-		{"the server says at once", wire.BusyOverloaded, 1, []time.Duration{minPause, minPause, minPause}},
+		{"the server says at once", wire.BusyOverloaded, 1, []time.Duration{requests.MinPause, requests.MinPause, requests.MinPause}},
 		{"the server does not say", wire.BusyShuttingDown, 0, []time.Duration{
-			minPause, 2 * minPause, 4 * minPause, 8 * minPause, 16 * minPause, maxPause, maxPause}},
-		{"a limit", wire.BusyTooManyWaiters, 0, []time.Duration{minPause}},
-		{"no leader", wire.BusyNoLeader, 0, []time.Duration{minPause}},
+			requests.MinPause, 2 * requests.MinPause, 4 * requests.MinPause, 8 * requests.MinPause, 16 * requests.MinPause, maxPause, maxPause}},
+		{"a limit", wire.BusyTooManyWaiters, 0, []time.Duration{requests.MinPause}},
+		{"no leader", wire.BusyNoLeader, 0, []time.Duration{requests.MinPause}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -67,7 +69,7 @@ func TestLockAsksAgain(t *testing.T) {
 func TestLockPausesDiffer(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.host("a:1")
-		w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(sys *system) { sys.random = func() float64 { return 0.999 } })
+		w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(sys *core.Config) { sys.Random = func() float64 { return 0.999 } })
 		r := w.next(h)
 		call := w.lock(w.Context(), 10*time.Second)
 		q, _ := w.asked(r)
@@ -247,7 +249,7 @@ func TestLockRecallBehindItsAcquire(t *testing.T) {
 			w.Errorf("got %+v, want a recall", recall)
 		}
 		r.released(recall)
-		w.pass(minPause)
+		w.pass(requests.MinPause)
 		r.grant(r.seen(wire.OpAcquire), 8)
 		call.granted()
 	})

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ticketing.internal/client/internal/core"
 )
 
 // resolver answers for every name, after a delay.
@@ -17,8 +19,8 @@ type resolver struct {
 
 // openByName opens a Broker whose only address is a name that r resolves. Change r with w.change.
 func (w *world) openByName(r *resolver) *Broker {
-	return w.openWith(Config{Addrs: []string{"lock.test:1"}}, func(s *system) {
-		s.resolve = func(ctx context.Context, _ string) ([]netip.Addr, error) {
+	return w.openWith(Config{Addrs: []string{"lock.test:1"}}, func(s *core.Config) {
+		s.Dialer.Resolve = func(ctx context.Context, _ string) ([]netip.Addr, error) {
 			var now resolver
 			w.change(nil, func() { now = *r })
 			select {

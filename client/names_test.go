@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/clock"
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/wire"
 )
 
@@ -59,17 +61,13 @@ func TestOneNameForAllNodes(t *testing.T) {
 	port, addrs := nodesOf(t)
 	open := func(t *testing.T, cfg Config, addrs []netip.Addr) *Broker {
 		cfg.Addrs, cfg.Token = []string{"nodes.test:" + port}, testToken
-		sys := newSystem()
-		sys.resolve = func(_ context.Context, host string) ([]netip.Addr, error) {
+		resolve := func(_ context.Context, host string) ([]netip.Addr, error) {
 			if host != "nodes.test" {
 				return nil, errors.New("asked for " + host)
 			}
 			return addrs, nil
 		}
-		b, err := newBroker(cfg, sys)
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := newChanged(t, cfg, func(c *core.Config) { c.Dialer.Resolve = resolve })
 		t.Cleanup(func() { b.Close() })
 		return b
 	}
@@ -114,8 +112,8 @@ func TestNameOfNodesThatAreCutOff(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cutOff := func(h *host) { h.role, h.leader = wire.RoleNotLeader, "" }
 		first, second := w.host("10.0.0.1:1", cutOff), w.host("10.0.0.2:1")
-		w.openWith(Config{Addrs: []string{"nodes.test:1"}}, func(s *system) {
-			s.resolve = func(context.Context, string) ([]netip.Addr, error) {
+		w.openWith(Config{Addrs: []string{"nodes.test:1"}}, func(s *core.Config) {
+			s.Dialer.Resolve = func(context.Context, string) ([]netip.Addr, error) {
 				return []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")}, nil
 			}
 		})
@@ -136,7 +134,7 @@ func TestNameOfNodesThatAreCutOff(t *testing.T) {
 		}
 		w.pass(time.Second)
 		expect(2, 0)
-		w.pass(2 * sweepInterval)
+		w.pass(2 * clock.SweepInterval)
 		expect(2, 2)
 	})
 }

@@ -6,6 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/lead"
+	"ticketing.internal/client/internal/requests"
 )
 
 // Run describes the one run of a job in a round.
@@ -38,7 +42,7 @@ func (b *Broker) Once(
 		return false, fmt.Errorf("once %q: %w: %w", name, ErrInvalid, err)
 	}
 	c := &onceCall{broker: b, options: options, job: job}
-	c.run = Run{Name: name, Round: options.currentRound(b.sys.clock.Wall())}
+	c.run = Run{Name: name, Round: options.currentRound(b.core.Clock().Wall())}
 	defer c.maybeGiveBack(context.WithoutCancel(ctx)) // also when job panics
 	switch err = c.takeSteps(ctx); {
 	case c.started:
@@ -69,15 +73,15 @@ type onceCall struct {
 
 	window, leadLease time.Duration // both are cut to the longest lease of the cluster
 
-	ticket    *Ticket     // of the round's key, once it is granted
-	roundLead *Leadership // of the round's key, once it is won
-	started   bool        // the job was called
-	keep      bool        // the round stays taken when Once returns
+	ticket    *Ticket    // of the round's key, once it is granted
+	roundLead *lead.Lead // of the round's key, once it is won
+	started   bool       // the job was called
+	keep      bool       // the round stays taken when Once returns
 }
 
 // takeSteps takes the round and runs the job. It returns the error of the first step that fails, or that of the job.
 func (c *onceCall) takeSteps(ctx context.Context) error {
-	began := c.broker.sys.clock.Now()
+	began := c.broker.core.Clock().Now()
 	if err := c.cutLeases(ctx); err != nil {
 		return err
 	}
@@ -112,7 +116,7 @@ func (c *onceCall) cutLeases(ctx context.Context) error {
 	case c.options.Window == 0:
 		c.window = min(c.window, longest)
 	}
-	c.leadLease = max(min(onceLeadLease, longest), minLeadLease)
+	c.leadLease = max(min(onceLeadLease, longest), lead.MinLease)
 	return nil
 }
 
@@ -125,7 +129,7 @@ func (c *onceCall) claim(ctx context.Context, limit time.Duration, attempt func(
 
 // lockRound locks the round's key for the window. Its patience counts from began.
 func (c *onceCall) lockRound(ctx context.Context, key string, began time.Duration) error {
-	clock := c.broker.sys.clock
+	clock := c.broker.core.Clock()
 	until := began + c.patience()
 	late := fmt.Errorf("acquire %q: %w: it was not granted within %v, a quarter of the window",
 		key, ErrBusy, c.patience())
@@ -133,7 +137,7 @@ func (c *onceCall) lockRound(ctx context.Context, key string, began time.Duratio
 		return late
 	}
 	err := c.claim(ctx, until-clock.Now(), func() (err error) {
-		c.ticket, err = c.broker.lock(ctx, key, terms{lease: c.window})
+		c.ticket, err = c.broker.newTicket(c.broker.core.Lock(ctx, key, requests.Terms{Lease: c.window}))
 		return err
 	})
 	if err == nil && clock.Now() > until { // The window of another instance may have ended meanwhile.
@@ -144,13 +148,12 @@ func (c *onceCall) lockRound(ctx context.Context, key string, began time.Duratio
 
 // leadRound makes one attempt to lead the round's key. The lead outlives ctx, and ends by itself with the round.
 func (c *onceCall) leadRound(ctx context.Context, key string) error {
-	limit := c.options.roundLimit(c.run.Round, c.broker.sys.clock.Wall())
-	l := newLeadership(context.WithoutCancel(ctx), c.broker, key, 0, c.leadLease, limit)
-	if err := l.campaign(ctx); err != nil {
-		l.cancelWork(nil)
-		return err
+	limit := c.options.roundLimit(c.run.Round, c.broker.core.Clock().Wall())
+	l := lead.New(context.WithoutCancel(ctx), c.broker.core, lead.Terms{Name: key, Lease: c.leadLease, Limit: limit})
+	if keyMayRemain, err := l.Campaign(ctx); err != nil {
+		return &campaignError{name: key, cause: exported(err), keyMayRemain: keyMayRemain}
 	}
-	context.AfterFunc(l.workContext, func() { l.step(l.state.end) })
+	l.Detach()
 	c.roundLead = l
 	return nil
 }
@@ -184,8 +187,8 @@ func (c *onceCall) runJob(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if c.ticket.expired() && !c.roundLead.Deadline().After(c.broker.sys.clock.Wall()) {
-		return unreached(c.ticket.Key(), errLateGrant) // Another instance may have taken the round meanwhile.
+	if c.ticket.held.Lease.Expired() && !c.roundLead.Deadline().After(c.broker.core.Clock().Wall()) {
+		return unreached(c.ticket.Key(), failure.ErrLateGrant) // Another instance may have taken the round meanwhile.
 	}
 	c.started, c.keep = true, !c.options.ReleaseOnFailure
 	run := c.run // The job may change its copy.
@@ -203,7 +206,7 @@ func (c *onceCall) maybeGiveBack(ctx context.Context) {
 	if c.roundLead != nil {
 		_ = c.roundLead.Release(ctx)
 	}
-	if c.ticket != nil && !c.ticket.expired() {
+	if c.ticket != nil && !c.ticket.held.Lease.Expired() {
 		_ = c.ticket.Release(ctx)
 	}
 }

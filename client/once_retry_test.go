@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/failure"
 	"ticketing.internal/wire"
 )
 
@@ -17,9 +18,7 @@ var errJobRan = errors.New("the job has run")
 // startOnce starts a call of Once with a patience of 4 s. Its result is errJobRan if the job runs, and nil for a skip.
 func startOnce(w *world, changes ...func(*OnceOptions)) (*running, *remote) {
 	b, r := w.one()
-	b.mu.Lock()
-	b.routes[0].longestLease = 250 * time.Second
-	b.unlock()
+	r.tellLongestLease(250 * time.Second)
 	return w.start(func() (*Ticket, error) {
 		options := OnceOptions{Round: time.Hour, Window: 16 * time.Second}
 		for _, change := range changes {
@@ -75,16 +74,13 @@ func TestOnceGivesBackALateGrant(t *testing.T) {
 // An attempt would be given back as too late, and meanwhile make the other instances skip the round.
 func TestOnceAsksForNoKeyWhenAShortLeaseHasUsedUpItsPatience(t *testing.T) {
 	inWorld(t, func(w *world) {
-		b, _ := w.one()
+		b, r := w.one()
 		call := w.start(func() (*Ticket, error) {
 			_, err := b.Once(w.Context(), "n", OnceOptions{Round: time.Hour}, nil)
 			return nil, err
 		})
 		w.pass(2 * time.Second)
-		b.mu.Lock()
-		b.routes[0].longestLease = 4 * time.Second
-		b.announce()
-		b.unlock()
+		r.tellLongestLease(4 * time.Second)
 		w.pass(time.Millisecond)
 		if asked := b.Stats().Waiting; asked != 0 {
 			w.Fatalf("%d acquires are under way", asked)
@@ -137,7 +133,7 @@ func TestClaimDoesNotMistakeItsUnreleasedKeyForALeader(t *testing.T) {
 	inWorld(t, func(w *world) {
 		b, _ := w.one()
 		outcomes := []error{
-			&campaignError{cause: unreached("n#lead.1", errLateGrant), keyMayRemain: true},
+			&campaignError{cause: unreached("n#lead.1", failure.ErrLateGrant), keyMayRemain: true},
 			&campaignError{cause: &TimeoutError{Key: "n#lead.1", HolderLeft: time.Minute}},
 		}
 		err := b.Claim(w.Context(), func() (err error) {

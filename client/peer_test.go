@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/wire"
 )
 
@@ -64,7 +65,7 @@ func TestJitter(t *testing.T) {
 		}
 		var all []*remote
 		for range 1000 {
-			w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *system) { s.random = jitter })
+			w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *core.Config) { s.Random = jitter })
 			all = append(all, w.next(h))
 		}
 		w.pass(time.Second)

@@ -21,6 +21,7 @@ type pipe struct {
 	onCut   func()
 	expires time.Time // of reads; zero: never
 	expiry  *time.Timer
+	waited  bool // a read waits for bytes
 }
 
 func newPipe() *pipe {
@@ -66,7 +67,9 @@ func (p *pipe) write(b []byte, mayBlock bool) (n int, err error) {
 func (p *pipe) read(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer func() { p.waited = false }()
 	for len(p.buf) == 0 && !p.closed {
+		p.waited = true
 		if !p.expires.IsZero() && !time.Now().Before(p.expires) {
 			return 0, os.ErrDeadlineExceeded
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/wire"
 )
 
@@ -203,7 +204,7 @@ func TestUnsentBytesAreDiscardedAtClose(t *testing.T) {
 				conn, err := w.dial(ctx, network, addr)
 				return lingering{conn, &discards}, err
 			}
-			w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Dialer: dial}, func(s *system) { s.direct = nil })
+			w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Dialer: dial}, func(s *core.Config) { s.Sockets.Direct = nil })
 			r := w.next(h)
 			if inFlight {
 				w.acquire(w.Context(), "k")

@@ -72,7 +72,7 @@ func TestWhoWaitsForFeatures(t *testing.T) {
 		w.pass(time.Second)
 		r.silent()
 		r.tells(wire.FeatureAge)
-		if q, want := r.acquire("parked"), millis(w.clock.Now()-began); q.Age != want {
+		if q, want := r.acquire("parked"), uint32((w.clock.Now() - began).Milliseconds()); q.Age != want {
 			w.Errorf("the age is %d ms, want %d", q.Age, want)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/wire"
 )
 
@@ -298,7 +299,7 @@ func TestConcurrentReleasesShareOne(t *testing.T) {
 func TestFullReleaseQueue(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.host("a:1")
-		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *system) { s.maxReleases = 2 })
+		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *core.Config) { s.MaxReleases = 2 })
 		r := w.next(h)
 		var tickets []*Ticket
 		for i := range 3 {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/wire"
@@ -47,8 +48,22 @@ func welcome(conn net.Conn, in *bufio.Reader, h *host, binding []byte) error {
 	return err
 }
 
+// readFrame reads until decode finds a whole frame, and consumes it.
+func readFrame(in *bufio.Reader, decode func([]byte) (int, error)) error {
+	for {
+		there, _ := in.Peek(in.Buffered())
+		if n, err := decode(there); n > 0 || err != nil {
+			in.Discard(n)
+			return err
+		}
+		if _, err := in.Peek(len(there) + 1); err != nil {
+			return err
+		}
+	}
+}
+
 func readHello(in *bufio.Reader) (hello wire.Hello, err error) {
-	err = readFrame(in, errors.New("no hello"), func(b []byte) (int, error) { return wire.DecodeHello(b, &hello) })
+	err = readFrame(in, func(b []byte) (int, error) { return wire.DecodeHello(b, &hello) })
 	hello.Name = bytes.Clone(hello.Name)
 	return hello, err
 }
@@ -56,7 +71,7 @@ func readHello(in *bufio.Reader) (hello wire.Hello, err error) {
 // next returns the next request.
 func (r *remote) next() (wire.Request, error) {
 	var q wire.Request
-	err := readFrame(r.in, errors.New("no request"), func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) })
+	err := readFrame(r.in, func(b []byte) (int, error) { return wire.DecodeRequest(b, &q) })
 	q.Key = bytes.Clone(q.Key)
 	return q, err
 }
@@ -166,6 +181,11 @@ func (r *remote) failure(q wire.Request, code wire.Failure) {
 
 func (r *remote) moved(leader string, term uint64) {
 	r.send(wire.Reply{Op: wire.OpMoved, Token: term, Text: []byte(leader)})
+}
+
+// tellLongestLease answers the client's question for the features.
+func (r *remote) tellLongestLease(longest time.Duration) {
+	r.send(wire.Reply{Op: wire.OpPong, Owner: wire.FeaturesOwner, Token: uint64(longest.Milliseconds()) << 32})
 }
 
 // hangUp ends the connection from the server's side.

@@ -84,13 +84,9 @@ func TestLeaderMoves(t *testing.T) {
 		}
 
 		// Nor is a claim to lead in a term that is over good for anything when nobody else is left.
-		b.mu.Lock()
-		for _, s := range b.sessions {
-			if s.peer.addr == "l:1" && s.serves {
-				w.Error("l:1 is taken for a leader by its claim of term 6")
-			}
+		if serving := b.Stats().Serving; serving != 1 {
+			w.Errorf("%d nodes serve: l:1 is taken for a leader by its claim of term 6", serving)
 		}
-		b.unlock()
 
 		// The new leader loses its quorum, and then knows of no leader.
 		ra.moved("", 8)
@@ -157,9 +153,7 @@ func TestHintsAreBounded(t *testing.T) {
 			w.host(fmt.Sprintf("x%d:1", i), func(h *host) { h.hold = true })
 			r.moved(fmt.Sprintf("x%d:1", i), uint64(i)+1)
 		}
-		b.mu.Lock()
-		n := len(b.peers)
-		b.unlock()
+		n := w.dialledHosts()
 		if n != 2+maxHinted {
 			w.Errorf("%d peers, want 2 and %d", n, maxHinted)
 		}
@@ -273,17 +267,27 @@ func TestNotLeader(t *testing.T) {
 	})
 }
 
+// oldestFirst sorts two connections of the Broker by their age. A Queue takes the older one.
+func (w *world) oldestFirst(one, other *remote) (older, younger *remote) {
+	outcome := w.broker.Queue(w.Context(), "probe", 0, time.Second)
+	for _, pair := range [][2]*remote{{one, other}, {other, one}} {
+		for q, ok := pair[0].buffered(); ok; q, ok = pair[0].buffered() {
+			if q.Op == wire.OpAcquire {
+				pair[0].heldFor(q, 0)
+				older, younger = pair[0], pair[1]
+			}
+		}
+	}
+	outcome()
+	return older, younger
+}
+
 // A stuck connection is passed over while another serves.
 func TestStuckConnectionIsPassedOver(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.host("a:1")
-		b := w.openWith(Config{Addrs: []string{"a:1"}}, nil)
-		stuck, fine := w.next(h), w.next(h)
-		b.mu.Lock()
-		if b.sessions[0].raw != stuck.near {
-			stuck, fine = fine, stuck
-		}
-		b.unlock()
+		w.openWith(Config{Addrs: []string{"a:1"}}, nil)
+		stuck, fine := w.oldestFirst(w.next(h), w.next(h))
 		stuck.choke(0)
 		w.acquire(w.Context(), "1")
 		w.acquire(w.Context(), "2")
@@ -310,12 +314,7 @@ func TestQueueStaysOnAStuckConnection(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.host("a:1")
 		b := w.openWith(Config{Addrs: []string{"a:1"}}, nil)
-		stuck, fine := w.next(h), w.next(h)
-		b.mu.Lock()
-		if b.sessions[0].raw != stuck.near {
-			stuck, fine = fine, stuck
-		}
-		b.mu.Unlock()
+		stuck, fine := w.oldestFirst(w.next(h), w.next(h))
 		stuck.choke(0)
 		for range 2 {
 			b.Queue(w.Context(), "k", 5*time.Second, 30*time.Second)

@@ -13,6 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ticketing.internal/client/internal/clock"
+	"ticketing.internal/client/internal/conn"
+	"ticketing.internal/client/internal/core"
+	"ticketing.internal/client/internal/route"
 	"ticketing.internal/wire"
 )
 
@@ -31,13 +35,34 @@ func (c *testClock) Now() time.Duration {
 func (c *testClock) Wall() time.Time {
 	return time.Now().Add(time.Duration(c.suspended.Load() + c.stepped.Load()))
 }
-func (c *testClock) NewAlarm(ring func()) alarm { return newRecheckAlarm(c, ring) }
+func (c *testClock) NewAlarm(ring func()) clock.Alarm { return clock.NewRecheckAlarm(c, ring) }
+
+// The client's timers and limits, as its documentation states them.
+const (
+	handshakeTime    = 5 * time.Second
+	minBackoff       = 100 * time.Millisecond
+	maxBackoff       = 3200 * time.Millisecond
+	deadAfter        = 15 * time.Second
+	afterStall       = time.Second
+	stuckAfter       = 50 * time.Millisecond
+	loanTime         = 250 * time.Microsecond
+	lendTime         = time.Millisecond
+	maxHinted        = 8
+	hintPatience     = time.Second
+	domainQuiet      = 250 * time.Second
+	maxPause         = time.Second
+	replyPatience    = 10 * time.Second
+	regroupPatience  = 100 * time.Millisecond
+	releaseTime      = 5 * time.Second
+	releaseRetry     = time.Second
+	overtakePatience = 250 * time.Millisecond
+)
 
 const testToken = "a token for tests only"
 
 var (
-	domainOne = domain{1}
-	domainTwo = domain{2}
+	domainOne = route.Domain{1}
+	domainTwo = route.Domain{2}
 )
 
 // world is a network in memory with one Broker in it, inside a synctest bubble. Its servers are scripts.
@@ -57,7 +82,7 @@ type world struct {
 type host struct {
 	conns  chan *remote
 	refuse error // of dialling
-	domain domain
+	domain route.Domain
 	role   wire.Role
 	leader string
 	limit  uint32
@@ -85,19 +110,8 @@ func inWorld(t *testing.T, test func(w *world)) {
 // checkEmpty looks for what a closed Broker must not keep.
 func (w *world) checkEmpty(b *Broker) {
 	w.Helper()
-	b.mu.Lock()
-	defer b.unlock()
-	if n := len(b.sessions) + len(b.routes) + len(b.parked) + len(b.releases); n != 0 || b.ready.first != nil {
-		w.Errorf("after Close there are sessions %d, routes %d, parked %d, releases %d, to wake %v",
-			len(b.sessions), len(b.routes), len(b.parked), len(b.releases), b.ready.first)
-	}
-	for _, p := range b.peers {
-		if p.session != nil {
-			w.Errorf("after Close %s has a session", p.addr)
-		}
-	}
-	if len(b.open) != 0 {
-		w.Errorf("after Close %d contexts are open", len(b.open))
+	if s := b.Stats(); s.Connections+s.Waiting+s.Releases != 0 {
+		w.Errorf("after Close there is %+v", s)
 	}
 }
 
@@ -171,7 +185,7 @@ func (w *world) open(addrs ...string) *Broker {
 }
 
 // openWith also lets the surroundings be changed.
-func (w *world) openWith(cfg Config, change func(*system)) *Broker {
+func (w *world) openWith(cfg Config, change func(*core.Config)) *Broker {
 	w.Helper()
 	cfg.Token = testToken
 	if cfg.Dialer == nil {
@@ -180,22 +194,27 @@ func (w *world) openWith(cfg Config, change func(*system)) *Broker {
 	if cfg.Name == "" {
 		cfg.Name = "test"
 	}
-	sys := system{
-		clock:       w.clock,
-		random:      func() float64 { return 0 },
-		direct:      func(c net.Conn) directWrite { return c.(*memoryConn).tryWrite },
-		maxReleases: 1 << 16,
-	}
-	if change != nil {
-		change(&sys)
-	}
-	b, err := newBroker(cfg, sys)
+	w.broker = newChanged(w.T, cfg, func(c *core.Config) {
+		c.Clock = w.clock
+		c.Random = func() float64 { return 0 }
+		c.Sockets = conn.Options{Direct: func(c net.Conn) conn.DirectWrite { return c.(*memoryConn).tryWrite }}
+		if change != nil {
+			change(c)
+		}
+	})
+	w.brokers = append(w.brokers, w.broker)
+	return w.broker
+}
+
+// newChanged is New that lets the surroundings be changed.
+func newChanged(t *testing.T, cfg Config, change func(*core.Config)) *Broker {
+	t.Helper()
+	config, err := cfg.resolve()
 	if err != nil {
-		w.Fatal(err)
+		t.Fatal(err)
 	}
-	w.brokers = append(w.brokers, b)
-	w.broker = b
-	return b
+	change(&config)
+	return newBroker(config, cfg.Hooks)
 }
 
 // one opens a Broker with one connection to one serving node and returns the node's end.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -14,6 +15,9 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"ticketing.internal/client/internal/dial"
+	"ticketing.internal/tlsconf"
 )
 
 // certificateCase is a row of auth/testdata/certificates.json, which explains the fields.
@@ -62,21 +66,21 @@ func (c *certificateCase) run(t *testing.T) (result string, err error) {
 	if err != nil {
 		return "unusable", err
 	}
-	raw, err := net.Dial("tcp", c.startServer(t))
-	if err != nil {
-		t.Fatal(err)
+	server := c.startServer(t)
+	config.Token = testToken
+	dialer := dial.Dialer{
+		Name:        []byte("test"),
+		Credentials: config.credentials,
+		Open:        func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", server) },
 	}
-	defer raw.Close()
-	conn, _, err := startTLS(t.Context(), raw, config.TLS, net.JoinHostPort(c.Host, "5225"))
+	greeted, err := dialer.NewAddress(net.JoinHostPort(c.Host, "5225"), func(error) {}).Connect(t.Context())
 	if errors.Is(err, ErrAuth) {
 		return "distrusted", err
 	}
-	if err == nil {
-		_, err = conn.Read(make([]byte, 1))
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	greeted.Stream.Close()
 	return "connects", nil
 }
 
@@ -107,7 +111,7 @@ func (c *certificateCase) save(t *testing.T, template string) string {
 	return path
 }
 
-// startServer returns the address of a server that sends one byte to its first client.
+// startServer returns the address of a server that greets its first client.
 func (c *certificateCase) startServer(t *testing.T) string {
 	der := func(name string) []byte {
 		block, _ := pem.Decode([]byte(c.blocks[name]))
@@ -133,8 +137,11 @@ func (c *certificateCase) startServer(t *testing.T) string {
 	t.Cleanup(func() { listener.Close() })
 	go func() {
 		if conn, err := listener.Accept(); err == nil {
-			conn.Write([]byte("!"))
-			conn.Close()
+			defer conn.Close()
+			if session := conn.(*tls.Conn); session.Handshake() == nil {
+				binding, _ := tlsconf.Binding(session.ConnectionState()) // Without it, the client refuses the proof.
+				grantAll(session, binding)
+			}
 		}
 	}()
 	return listener.Addr().String()

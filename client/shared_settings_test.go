@@ -35,7 +35,7 @@ func TestSharedEmptyAddresses(t *testing.T) {
 	}
 	readSharedCases(t, "settings.json", &cases)
 	for _, row := range cases.Rows {
-		if _, err := newSettings(Config{Addrs: []string{row.Text}}); !errors.Is(err, ErrInvalid) {
+		if _, err := New(Config{Addrs: []string{row.Text}}); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%q in Addrs: got %v, want ErrInvalid", row.Text, err)
 		}
 		config, err := FromEnviron([]string{"TICKETING_ADDRS=" + row.Text})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/clock"
 	"ticketing.internal/wire"
 )
 
@@ -49,7 +50,7 @@ func TestEveryContextEnds(t *testing.T) {
 			call := w.start(func() (*Ticket, error) { return b.Acquire(w.Context(), "k", 0, lease) })
 			r.grant(r.acquire("k"), uint64(i)+1)
 			ticket := call.granted()
-			due := ticket.release.deadline
+			due := ticket.held.Release.Deadline
 			context.AfterFunc(ticket.Context(), func() { ended <- w.clock.Now() - due })
 			if i == n/2 {
 				w.change(r.host, func() { r.host.refuse = context.Canceled })
@@ -94,7 +95,7 @@ func TestSuspension(t *testing.T) {
 			w.clock.suspended.Add(int64(time.Minute))
 			began := time.Now()
 			<-ctx.Done()
-			if took := time.Since(began); took > recheck {
+			if took := time.Since(began); took > clock.Recheck {
 				w.Errorf("noticed after %v", took)
 			}
 		})
@@ -255,23 +256,4 @@ func TestDoReleasesWhenWorkPanics(t *testing.T) {
 			w.Errorf("got %v", o.err)
 		}
 	})
-}
-
-// The alarm of this system, in real time.
-func TestSystemAlarm(t *testing.T) {
-	clock := newSystemClock()
-	rings := make(chan time.Duration, 10)
-	a := clock.NewAlarm(func() { rings <- clock.Now() })
-	for _, in := range []time.Duration{20 * time.Millisecond, 0, -time.Second, time.Millisecond} {
-		at := clock.Now() + in
-		a.Set(at)
-		if rang := <-rings; rang < at {
-			t.Errorf("rang %v early", at-rang)
-		}
-	}
-	a.Set(clock.Now() + time.Hour)
-	a.Stop()
-	if len(rings) != 0 {
-		t.Error("rang after Stop")
-	}
 }

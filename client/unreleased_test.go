@@ -46,27 +46,3 @@ func TestTimeoutSaysWhetherThisClientIsTheHolder(t *testing.T) {
 		expect("k", "somebody else")
 	})
 }
-
-func TestUnreleasedForgetsOnlyWhatIsOver(t *testing.T) {
-	var u unreleased
-	short := &grant{key: "short", owner: 1, deadline: time.Second}
-	long := &grant{key: "long", owner: 2, deadline: time.Minute}
-	u.add(short)
-	u.add(long)
-	u.prune(time.Second)
-	next := &grant{key: "next", owner: 3, deadline: time.Hour}
-	u.add(next)
-	u.remove(short)
-	if next.place != short.place || !u.has("next", time.Second) || !u.has("long", time.Second) {
-		t.Errorf("after a late release there is %+v", u)
-	}
-	u.remove(next)
-	if !u.any(time.Minute-1) || u.any(time.Minute) {
-		t.Errorf("one grant should last until its deadline: %+v", u)
-	}
-	u.remove(long)
-	u.remove(short)
-	if len(u.places) != 0 {
-		t.Errorf("after all releases there is %+v", u)
-	}
-}

@@ -5,13 +5,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"ticketing.internal/client/internal/conn"
+	"ticketing.internal/client/internal/core"
 	"ticketing.internal/tlsconf"
 )
 
@@ -31,14 +32,11 @@ func grantAllOverTLS(t *testing.T) (serve func(net.Conn), trusting *tls.Config) 
 // The socket takes a few bytes of each direct write, and the writer goroutine sends the rest of the records.
 func TestShortWritesOverTLS(t *testing.T) {
 	serve, trusting := grantAllOverTLS(t)
-	sys := newSystem()
-	sys.direct = func(conn net.Conn) directWrite {
-		return func(p []byte) (int, error) { return conn.Write(p[:min(len(p), 7)]) }
+	direct := func(socket net.Conn) conn.DirectWrite {
+		return func(p []byte) (int, error) { return socket.Write(p[:min(len(p), 7)]) }
 	}
-	b, err := newBroker(Config{Addrs: []string{listen(t, serve)}, Token: testToken, TLS: trusting}, sys)
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := Config{Addrs: []string{listen(t, serve)}, Token: testToken, TLS: trusting}
+	b := newChanged(t, config, func(c *core.Config) { c.Sockets.Direct = direct })
 	defer b.Close()
 	for _, goroutines := range []int{1, 3, 50} {
 		var all sync.WaitGroup
@@ -63,20 +61,17 @@ func TestShortWritesOverTLS(t *testing.T) {
 func TestFailedWriteOverTLSMayHaveArrived(t *testing.T) {
 	serve, trusting := grantAllOverTLS(t)
 	var failNext atomic.Bool
-	sys := newSystem()
-	sys.direct = func(conn net.Conn) directWrite {
+	direct := func(socket net.Conn) conn.DirectWrite {
 		return func(p []byte) (int, error) {
 			if failNext.CompareAndSwap(true, false) {
 				return 0, errors.New("the write has failed")
 			}
-			return conn.Write(p)
+			return socket.Write(p)
 		}
 	}
 	addrs := []string{listen(t, serve), listen(t, func(net.Conn) {})} // Only one connection serves.
-	b, err := newBroker(Config{Addrs: addrs, Token: testToken, TLS: trusting}, sys)
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := Config{Addrs: addrs, Token: testToken, TLS: trusting}
+	b := newChanged(t, config, func(c *core.Config) { c.Sockets.Direct = direct })
 	defer b.Close()
 	for {
 		if err := b.Do(t.Context(), "k", time.Minute, time.Minute, noWork); err != nil {
@@ -95,39 +90,3 @@ func TestFailedWriteOverTLSMayHaveArrived(t *testing.T) {
 }
 
 func noWork(context.Context, *Ticket) error { return nil }
-
-func TestDirectRead(t *testing.T) {
-	answer := make(chan struct{})
-	conn, err := net.Dial("tcp", listen(t, func(conn net.Conn) {
-		<-answer
-		conn.Write([]byte("reply"))
-	}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	borrowed := &lendable{Conn: conn, borrowed: true, directRead: newDirectRead(conn)}
-
-	conn.SetReadDeadline(time.Now().Add(time.Millisecond))
-	_, err = borrowed.Read(make([]byte, 1))
-	if timeout, ok := err.(net.Error); !ok || !timeout.Timeout() { // After any other error, TLS would read no more.
-		t.Errorf("at the deadline: %v", err)
-	}
-	conn.SetReadDeadline(time.Time{})
-	close(answer)
-	if got, err := io.ReadAll(borrowed); string(got) != "reply" || err != nil {
-		t.Errorf("read %q, %v", got, err)
-	}
-}
-
-func TestRequestJoinsTheBatchThatIsAboutToBeWritten(t *testing.T) {
-	idle, gathering := &session{greeted: greeted{inFlight: 1}}, &session{greeted: greeted{inFlight: 1}, writing: true}
-	b := &Broker{routes: []*session{gathering, idle}}
-	if b.route(true, 0) != gathering || b.route(false, 0) != gathering {
-		t.Error("a request does not join the batch")
-	}
-	gathering.writeBegan = 1
-	if b.route(true, 1) != idle {
-		t.Error("a request waits behind a write")
-	}
-}

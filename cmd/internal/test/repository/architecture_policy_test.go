@@ -43,7 +43,29 @@ var mayImport = map[string][]string{
 	"server/admin":   {"wire", "lock", "server/node/...", "server/config"},
 	"server":         {"wire", "auth", "lock", "raft", "tlsconf", "server/..."},
 
-	"client":              {"wire", "auth", "tlsconf"},
+	// The Go client is a facade over these parts, of which none knows it.
+	"client/internal/clock":   {},
+	"client/internal/failure": {},
+	"client/internal/waiting": {},
+	"client/internal/conn":    {"wire", "client/internal/clock", "client/internal/waiting"},
+	"client/internal/dial":    {"wire", "auth", "tlsconf", "client/internal/failure", "client/internal/conn"},
+	"client/internal/route":   {"auth", "client/internal/clock", "client/internal/failure"},
+	"client/internal/lease":   {"client/internal/clock", "client/internal/failure", "client/internal/waiting"},
+	"client/internal/requests": {
+		"wire", "client/internal/clock", "client/internal/failure", "client/internal/waiting",
+		"client/internal/conn", "client/internal/route", "client/internal/lease",
+	},
+	"client/internal/core": {
+		"wire", "client/internal/clock", "client/internal/failure", "client/internal/waiting",
+		"client/internal/conn", "client/internal/dial", "client/internal/route", "client/internal/lease",
+		"client/internal/requests",
+	},
+	"client/internal/lead": {
+		"wire", "client/internal/clock", "client/internal/failure", "client/internal/lease",
+		"client/internal/requests", "client/internal/core",
+	},
+
+	"client":              {"wire", "auth", "tlsconf", "client/internal/..."},
 	"client/fence":        {},
 	"cmd/ticketing/bench": {"wire", "auth"},
 	"cmd/ticketing/fault": {}, // for tests alone
@@ -171,7 +193,7 @@ var timers = map[string]bool{
 // A prefix covers the builds of one subject (clock_linux.go, clock_other.go).
 var clockFiles = map[string]string{
 	"server/system":         "clock",
-	"client":                "clock",
+	"client/internal/clock": "clock",
 	"cmd/ticketing/bench":   "",
 	"cmd/ticketing":         "",
 	"cmd/internal/test/rig": "",

@@ -1,0 +1,177 @@
+// Package core joins the parts of the Go client, and runs its goroutines.
+//
+//	goroutine        started by     ends                   does
+//	peer.run         New, a hint    Close, hint outdated   dials, shakes hands, reads, pauses
+//	conn.Conn.Write  peer.open      with its connection    writes what a caller could not write itself
+//	Core.ring        New            Close                  pings, time limits, repeats of releases,
+//	                                                       ends of contexts (a timer but on Linux)
+//	a lookup         dial.Address   after 30 s, Close      looks a name up
+//	Call.Resume      a refusal      with its Queue         asks again for a Queue that nobody waits for yet
+//	(no name)        lease.Table    at once                ends the context of a Do whose function still runs
+//
+// No other goroutine works for a single caller. The caller queues its request under the mutex, writes it if nobody
+// else is writing, and sleeps until whoever settles the request wakes it, which is most often the reader.
+//
+// The exported methods of a Core are safe for concurrent use, and take the mutex themselves. A hook or a logger is
+// never called under it. The contexts of tickets are cancelled under it, which runs no code of users.
+package core
+
+import (
+	"context"
+	"log/slog"
+	randv2 "math/rand/v2"
+	"sync"
+	"time"
+
+	"ticketing.internal/client/internal/clock"
+	"ticketing.internal/client/internal/conn"
+	"ticketing.internal/client/internal/dial"
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/lease"
+	"ticketing.internal/client/internal/requests"
+	"ticketing.internal/client/internal/route"
+	"ticketing.internal/client/internal/waiting"
+	"ticketing.internal/wire"
+)
+
+// stallNotice is how late the alarm must be for the client to assume that its own process has stood still.
+const stallNotice = time.Second
+
+// Config is the Config of package client after it was checked and completed.
+type Config struct {
+	Addrs  []string     // They are distinct, and have ports.
+	Domain route.Domain // It is zero if the first domain that is met will do.
+	TLS    bool
+	TryFor time.Duration
+	Dialer dial.Dialer
+	Logger *slog.Logger
+	Hooks  Hooks
+	System
+}
+
+// Hooks are those of package client that concern connections and requests. Each may be nil.
+type Hooks struct {
+	Dial       func(addr string)
+	Connect    func(addr string, took time.Duration)
+	Disconnect func(addr string, err error)
+	Redirect   func(from, leader string, term uint64)
+	Request    func(ctx context.Context, op wire.Op)
+	Reply      func(ctx context.Context, op wire.Op, err error, took time.Duration)
+}
+
+// System is what a client takes from the system that it runs on. Tests replace it.
+type System struct {
+	Clock       clock.Clock
+	Random      func() float64 // in [0, 1), for the jitter of pauses
+	Sockets     conn.Options
+	MaxReleases int // that may be under way at a time
+}
+
+// RealSystem returns the System of a program.
+func RealSystem() System {
+	return System{
+		Clock:       clock.System(),
+		Random:      randv2.Float64,
+		Sockets:     conn.Options{Direct: conn.NewDirectWrite, Lend: true},
+		MaxReleases: 1 << 16,
+	}
+}
+
+// Core keeps the connections to the nodes of one domain, and takes locks over them.
+type Core struct {
+	// Immutable after New.
+	config  Config
+	running context.Context // ends at Close
+	stop    context.CancelFunc
+	tasks   sync.WaitGroup // the goroutines of peers and connections
+
+	// Guarded by mu, which also guards what these parts contain.
+	mu       waiting.Mutex
+	schedule *clock.Schedule
+	router   *route.Router
+	leases   *lease.Table
+	requests *requests.Table
+	peers    map[*route.Peer]*peer
+	changed  chan struct{} // closed and replaced at each change of the connections
+	closed   bool
+
+	dials, dialFailures, redirects uint64
+}
+
+// New starts the connections in the background.
+func New(config Config) *Core {
+	c := &Core{config: config, peers: map[*route.Peer]*peer{}, changed: make(chan struct{})}
+	c.running, c.stop = context.WithCancel(context.Background())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.schedule = clock.NewSchedule(config.Clock, c.ring)
+	c.router = route.New(route.Config{Addrs: config.Addrs, Domain: config.Domain, TLS: config.TLS, Dial: c.dial})
+	c.leases = lease.NewTable(&c.mu, config.Clock, c.schedule)
+	c.requests = requests.New(requests.Config{
+		Mutex: &c.mu, Clock: config.Clock, Schedule: c.schedule, Router: c.router, Leases: c.leases,
+		TryFor: config.TryFor, MaxReleases: config.MaxReleases,
+	})
+	return c
+}
+
+// Clock returns the clock of the client.
+func (c *Core) Clock() clock.Clock { return c.config.Clock }
+
+// Running returns a context that ends at Close.
+func (c *Core) Running() context.Context { return c.running }
+
+// Close fails what is pending, and returns when no goroutine is left.
+func (c *Core) Close() {
+	c.mu.Lock()
+	if !c.closed {
+		c.closed = true
+		c.requests.Close()
+		c.stop()
+		for _, link := range c.router.Links() {
+			link.Conn.End(failure.ErrClosed)
+		}
+		c.announce()
+	}
+	c.mu.Unlock()
+	c.schedule.Stop(&c.mu)
+	c.tasks.Wait()
+
+	c.mu.Lock()
+	c.requests.FailAll()
+	c.leases.Close()
+	c.mu.Unlock()
+	c.requests.Acquires.AwaitResumed()
+}
+
+// ring is called by the alarm, perhaps too early. It does everything that a client does because time has passed.
+func (c *Core) ring() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return
+	}
+	now := c.config.Clock.Now()
+	sweep, late := c.schedule.Rang(now)
+	c.leases.EndDue(now)
+	if !sweep {
+		return
+	}
+	for _, link := range c.router.Links() {
+		c.schedule.SweepBy(requests.SessionOf(link).Sweep(now, late > stallNotice))
+	}
+	c.schedule.SweepBy(c.router.Sweep(now))
+	c.requests.Sweep(now)
+}
+
+// routesChanged must follow every change of the connections, their roles or the leader. The mutex is held.
+func (c *Core) routesChanged(now time.Duration) {
+	c.schedule.SweepBy(now) // That sweep finds out when the next one is due.
+	c.announce()
+	c.requests.Unpark(now)
+}
+
+// announce wakes those who wait for a change of the connections. The mutex is held.
+func (c *Core) announce() {
+	close(c.changed)
+	c.changed = make(chan struct{})
+}

@@ -1,0 +1,124 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/lease"
+	"ticketing.internal/client/internal/requests"
+	"ticketing.internal/wire"
+)
+
+// Acquire makes one acquire. Its error, like that of Lock and Queue, may be a *requests.Refusal.
+func (c *Core) Acquire(ctx context.Context, key string, terms requests.Terms) (lease.Grant, error) {
+	terms.Began = c.config.Clock.Now()
+	return c.ask(ctx, key, &terms, terms.Began)
+}
+
+// Lock is Acquire that asks again, for the rest of its wait, after an answer that passes by itself.
+func (c *Core) Lock(ctx context.Context, key string, terms requests.Terms) (lease.Grant, error) {
+	terms.Began, terms.Retries = c.config.Clock.Now(), true
+	grant, err := c.ask(ctx, key, &terms, terms.Began)
+	if err != nil {
+		return c.retry(ctx, key, &terms, err)
+	}
+	return grant, nil
+}
+
+// Queue is Lock in two steps. It returns as soon as the acquire is on its way, with a function that waits for the
+// outcome. Acquires of Queue do not overtake each other.
+func (c *Core) Queue(ctx context.Context, key string, terms requests.Terms) func() (lease.Grant, error) {
+	terms.Began, terms.Retries, terms.InOrder = c.config.Clock.Now(), true, true
+	call, err := c.prepare(ctx, key, &terms, terms.Began)
+	var (
+		taken atomic.Bool // by the caller, or by the client when it has to ask again
+		done  = make(chan struct{})
+		grant lease.Grant
+	)
+	finish := func() {
+		if !taken.CompareAndSwap(false, true) {
+			return
+		}
+		defer close(done)
+		if err == nil {
+			grant, err = c.requests.Acquires.Await(ctx, call, &terms)
+		}
+		c.report(ctx, wire.OpAcquire, err, terms.Began)
+		if err != nil {
+			grant, err = c.retry(ctx, key, &terms, err)
+		}
+	}
+	if err == nil {
+		call.Resume = finish
+		c.requests.Acquires.Send(call, &terms, terms.Began)
+	}
+	return func() (lease.Grant, error) {
+		finish()
+		<-done
+		return grant, err
+	}
+}
+
+// Hold fills in held for a grant that Acquire, Lock or Queue has returned.
+func (c *Core) Hold(held *requests.Held, grant lease.Grant) { c.requests.Releases.Hold(held, grant) }
+
+// Release starts r unless it is under way, and waits for its end.
+func (c *Core) Release(ctx context.Context, r *requests.Release) error {
+	began := c.config.Clock.Now()
+	if c.config.Hooks.Request != nil {
+		c.config.Hooks.Request(ctx, wire.OpRelease)
+	}
+	err := c.requests.Releases.Await(ctx, r, began)
+	if err != nil {
+		err = fmt.Errorf("release %q: %w", r.Key, err)
+	}
+	c.report(ctx, wire.OpRelease, err, began)
+	return err
+}
+
+// ReleaseNamed is Release for a grant that is known by its key, owner and token alone.
+func (c *Core) ReleaseNamed(ctx context.Context, key string, owner, token uint64) error {
+	request := wire.Request{Op: wire.OpRelease, Owner: owner, Token: token, Key: []byte(key)}
+	if problem, ok := wire.CheckRelease(&request); !ok {
+		return fmt.Errorf("release %q: %w: %w", key, failure.ErrInvalid, problem)
+	}
+	if token == 0 {
+		return fmt.Errorf("release %q: %w: no grant has the token 0", key, failure.ErrInvalid)
+	}
+	return c.Release(ctx, c.requests.Releases.Named(key, owner, token))
+}
+
+// ask makes one acquire at now. The wait of its terms may have begun earlier.
+func (c *Core) ask(ctx context.Context, key string, t *requests.Terms, now time.Duration) (g lease.Grant, _ error) {
+	call, err := c.prepare(ctx, key, t, now)
+	if err == nil {
+		c.requests.Acquires.Send(call, t, now)
+		g, err = c.requests.Acquires.Await(ctx, call, t)
+	}
+	c.report(ctx, wire.OpAcquire, err, now)
+	return g, err
+}
+
+// prepare makes the call of an acquire, or says why there is none.
+func (c *Core) prepare(ctx context.Context, key string, t *requests.Terms, now time.Duration) (*requests.Call, error) {
+	if c.config.Hooks.Request != nil {
+		c.config.Hooks.Request(ctx, wire.OpAcquire)
+	}
+	if err := t.Check(key); err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, requests.NotSent(key, failure.InWords(err, now-t.Began))
+	}
+	return c.requests.Acquires.NewCall(key, t), nil
+}
+
+// report tells the hook that a request has ended.
+func (c *Core) report(ctx context.Context, op wire.Op, err error, began time.Duration) {
+	if c.config.Hooks.Reply != nil {
+		c.config.Hooks.Reply(ctx, op, err, c.config.Clock.Now()-began)
+	}
+}

@@ -1,0 +1,173 @@
+package core
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"ticketing.internal/client/internal/conn"
+	"ticketing.internal/client/internal/dial"
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/route"
+)
+
+const (
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 3200 * time.Millisecond
+	shortLived = time.Second // A connection that has lived for less counts as a failure to connect.
+)
+
+// peer is the goroutine of one route.Peer. It dials, shakes hands, reads the connection to its end, and dials again.
+type peer struct {
+	core    *Core
+	state   *route.Peer // guarded by the mutex, except for its Addr
+	address *dial.Address
+	added   time.Duration // when its first dial was ordered
+	soon    chan struct{} // cuts a pause short; it holds one value
+}
+
+// dial starts the goroutine of a new peer, or cuts the pause of a known one short. The mutex is held.
+func (c *Core) dial(state *route.Peer) {
+	if p := c.peers[state]; p != nil {
+		select {
+		case p.soon <- struct{}{}:
+		default:
+		}
+		return
+	}
+	if c.closed {
+		return
+	}
+	p := &peer{core: c, state: state, added: c.config.Clock.Now(), soon: make(chan struct{}, 1)}
+	p.address = c.config.Dialer.NewAddress(state.Addr, p.noteSlowLookup)
+	c.peers[state] = p
+	c.tasks.Go(p.run)
+}
+
+func (p *peer) run() {
+	defer p.address.Wait()
+	for failures := 0; ; failures++ {
+		if lived := p.attempt(); lived >= shortLived {
+			failures = 0
+		}
+		if p.retire() || !p.pause(failures) {
+			return
+		}
+	}
+}
+
+// attempt dials once, and serves the connection to its end. It returns how long that lived, or 0 if there was none.
+func (p *peer) attempt() (lived time.Duration) {
+	config, addr := &p.core.config, p.state.Addr
+	if config.Hooks.Dial != nil {
+		config.Hooks.Dial(addr)
+	}
+	began := config.Clock.Now()
+	greeted, err := p.address.Connect(p.core.running)
+	opened := config.Clock.Now()
+	s := p.conclude(greeted, err, began, opened)
+	if s == nil {
+		return 0
+	}
+	domain := fmt.Sprintf("%x", greeted.Domain)
+	config.Logger.Info("connected", "addr", addr, "serving", greeted.Serves, "domain", domain)
+	if config.Hooks.Connect != nil {
+		config.Hooks.Connect(addr, opened-began)
+	}
+	err = s.serve()
+	config.Logger.Warn("connection ended", "addr", addr, "reason", err)
+	if config.Hooks.Disconnect != nil {
+		config.Hooks.Disconnect(addr, err)
+	}
+	return config.Clock.Now() - opened
+}
+
+// conclude takes the result of a dial, and returns its session, or nil if the dial has failed. It takes the mutex.
+func (p *peer) conclude(greeted *dial.Greeted, err error, began, now time.Duration) (s *session) {
+	c := p.core
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dials++
+	if err == nil {
+		if s, err = p.open(greeted, began, now); err == nil {
+			return s
+		}
+		c.mu.AfterUnlock(greeted.Stream.Close)
+	}
+	c.dialFailures++
+	level := slog.LevelWarn
+	if last := p.state.Err; last != nil && last.Error() == err.Error() {
+		level = slog.LevelDebug // An address that stays down is worth one warning.
+	}
+	if !c.closed {
+		c.mu.AfterUnlock(func() {
+			c.config.Logger.Log(c.running, level, "no connection", "addr", p.state.Addr, "reason", err)
+		})
+	}
+	c.router.Failed(p.state, err)
+	c.announce()
+	return nil
+}
+
+// open makes the session of a node that has proved itself, unless its domain is refused. The mutex is held.
+func (p *peer) open(g *dial.Greeted, dialed, now time.Duration) (*session, error) {
+	c, addr := p.core, p.state.Addr
+	if c.closed {
+		return nil, failure.ErrClosed
+	}
+	welcome := route.Welcome{Domain: g.Domain, Serves: g.Serves, Leader: g.Leader, HasOthers: g.HasOthers}
+	before := c.router.Domain()
+	if err := c.router.Admit(p.state, welcome, c.leases.HoldsAny(now), now); err != nil {
+		return nil, err
+	}
+	if before != g.Domain && before != (route.Domain{}) {
+		c.mu.AfterUnlock(func() {
+			c.config.Logger.Warn("the server has restarted, or a new cluster has taken its place",
+				"addr", addr, "domain", fmt.Sprintf("%x", g.Domain))
+		})
+	}
+	if p.state.Err == nil { // The first dial may have started late, which is no outage for the calls that waited.
+		dialed = p.added
+	}
+	s := &session{core: c, Session: c.requests.NewSession(addr, g.MaxAcquires, dialed)}
+	s.Conn = conn.New(g.Stream, s, &c.mu, c.config.Clock, c.config.Sockets)
+	s.AskFeatures()
+	s.link = c.router.Connected(p.state, s.Session, welcome, now)
+	c.routesChanged(now)
+	c.tasks.Go(s.Write)
+	return s, nil
+}
+
+// noteSlowLookup tells those who wait for a connection what stands in its way. It takes the mutex.
+func (p *peer) noteSlowLookup(obstacle error) {
+	p.core.mu.Lock()
+	defer p.core.mu.Unlock()
+	p.state.SlowLookup = obstacle
+	p.core.announce()
+}
+
+// retire gives the peer up if it is not to be dialled again, and returns whether it did. It takes the mutex.
+func (p *peer) retire() bool {
+	c := p.core
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	retired := c.closed || c.router.Retire(p.state)
+	if retired {
+		delete(c.peers, p.state)
+	}
+	return retired
+}
+
+// pause waits before the next attempt, longer after each failure. It returns false when the client is closed.
+func (p *peer) pause(failures int) bool {
+	delay := min(minBackoff<<min(failures, 9), maxBackoff)
+	// It waits between half of that and all of it, so that the clients of a server do not all come back at once.
+	delay -= time.Duration(p.core.config.Random() * float64(delay) / 2)
+	select {
+	case <-time.After(delay):
+	case <-p.soon:
+	case <-p.core.running.Done():
+		return false
+	}
+	return true
+}

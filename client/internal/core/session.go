@@ -1,0 +1,71 @@
+package core
+
+import (
+	"time"
+
+	"ticketing.internal/client/internal/requests"
+	"ticketing.internal/client/internal/route"
+	"ticketing.internal/wire"
+)
+
+// session is one live connection. It takes what its node says about itself, and leaves the answers to the Session.
+type session struct {
+	*requests.Session
+	core *Core
+	link *route.Link
+}
+
+// HandleReply takes one reply. The mutex is held.
+func (s *session) HandleReply(r *wire.Reply, now time.Duration) error {
+	switch {
+	case r.Op == wire.OpMoved:
+		s.handleMoved(string(r.Text), r.Token, now)
+	case r.Op == wire.OpPong && r.Owner == wire.FeaturesOwner:
+		s.TakeFeatures(wire.Features(r.Token), s.link.Serves())
+		s.core.announce()
+	default:
+		return s.Session.HandleReply(r, now)
+	}
+	return nil
+}
+
+// handleMoved takes the node's idea of who leads in a term. The mutex is held.
+func (s *session) handleMoved(named string, term uint64, now time.Duration) {
+	c := s.core
+	isNews, sendsAway := c.router.Moved(s.link, named, term, now)
+	c.routesChanged(now)
+	if sendsAway {
+		c.requests.Releases.MoveFrom(s.Session, now)
+	}
+	if !isNews {
+		return
+	}
+	c.redirects++
+	from, leader := s.link.Peer.Addr, c.router.Leader()
+	c.mu.AfterUnlock(func() {
+		c.config.Logger.Info("the leader moved", "from", from, "leader", leader, "term", term)
+		if c.config.Hooks.Redirect != nil {
+			c.config.Hooks.Redirect(from, leader, term)
+		}
+	})
+}
+
+// serve reads the connection to its end, clears its requests, and returns why it ended. It takes the mutex.
+func (s *session) serve() error {
+	c := s.core
+	err := s.Read()
+
+	c.mu.Lock()
+	s.End(err)
+	now := c.config.Clock.Now()
+	c.router.Disconnected(s.link, s.Reason(), now)
+	c.routesChanged(now)
+	c.mu.Unlock()
+
+	s.StopWriting() // Only now is it certain which requests may have been sent.
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests.Clear(s.Session, s.link.Peer.Err, c.config.Clock.Now())
+	return s.Reason()
+}

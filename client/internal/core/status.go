@@ -1,0 +1,123 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/requests"
+	"ticketing.internal/client/internal/route"
+)
+
+// Stats is a snapshot of a Core. The Stats of package client explain each field.
+type Stats struct {
+	Connections, Serving int
+	Domain, Leader       string
+	Waiting, Releases    int
+
+	requests.Counts
+	Dials, DialFailures, Redirects uint64
+}
+
+// Stats returns what the client is doing and has done.
+func (c *Core) Stats() Stats {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := Stats{
+		Connections: len(c.router.Links()), Leader: c.router.Leader(),
+		Counts: c.requests.Counts(), Dials: c.dials, DialFailures: c.dialFailures, Redirects: c.redirects,
+	}
+	s.Waiting, s.Releases = c.requests.Unanswered()
+	if domain := c.router.Domain(); domain != (route.Domain{}) {
+		s.Domain = fmt.Sprintf("%x", domain)
+	}
+	for _, link := range c.router.Links() {
+		if link.Serves() {
+			s.Serving++
+		}
+	}
+	return s
+}
+
+// WaitReady returns nil once a serving node is connected. It fails at once if every address has refused the client.
+func (c *Core) WaitReady(ctx context.Context) error {
+	began := c.config.Clock.Now()
+	for {
+		c.mu.Lock()
+		obstacles := c.router.Obstacles()
+		ready := len(c.router.Routes()) > 0 && !c.router.TwoDomains()
+		closed, hopeless, changed := c.closed, c.router.RefusedEverywhere(), c.changed
+		c.mu.Unlock()
+		switch {
+		case closed:
+			return fmt.Errorf("wait for a serving node: %w", failure.ErrClosed)
+		case ready:
+			return nil
+		case hopeless:
+			return fmt.Errorf("wait for a serving node: %w", obstacles)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for a serving node: %w: %w", c.gaveUp(ctx, began), obstacles)
+		}
+	}
+}
+
+// LongestLease waits until a serving node has told the longest lease that it grants.
+func (c *Core) LongestLease(ctx context.Context) (time.Duration, error) {
+	began := c.config.Clock.Now()
+	for {
+		longest, changed := c.askLongestLease()
+		if longest != 0 {
+			return longest, nil
+		}
+		if err := c.WaitReady(ctx); err != nil {
+			return 0, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return 0, fmt.Errorf("ask for the longest lease: the server does not answer: %w", c.gaveUp(ctx, began))
+		}
+	}
+}
+
+// Holds reports whether a caller of this client is known to hold key.
+func (c *Core) Holds(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leases.Holds(key, c.config.Clock.Now())
+}
+
+// Outage says what may keep the client from a grant in domain: that it has met another domain, or else the obstacles if
+// no node serves.
+func (c *Core) Outage(domain route.Domain) (otherDomain bool, obstacles error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.router.Routes()) == 0 {
+		obstacles = c.router.Obstacles()
+	}
+	return c.router.Domain() != domain || c.router.SeesStranger(), obstacles
+}
+
+// askLongestLease returns the longest lease if a serving node has told it. Otherwise it asks, and returns a channel
+// that is closed when it is worth looking again.
+func (c *Core) askLongestLease() (time.Duration, <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, link := range c.router.Routes() {
+		s := requests.SessionOf(link)
+		if longest := s.LongestLease(); longest != 0 {
+			return longest, nil
+		}
+		s.AskFeatures()
+	}
+	return 0, c.changed
+}
+
+// gaveUp is the error of ctx, which has ended, for a call that began then.
+func (c *Core) gaveUp(ctx context.Context, began time.Duration) error {
+	return failure.InWords(ctx.Err(), c.config.Clock.Now()-began)
+}

@@ -1,0 +1,99 @@
+// Package lease keeps the grants that the Go client holds, and ends their contexts when their leases end. It needs no
+// connection for that.
+package lease
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"ticketing.internal/client/internal/clock"
+	"ticketing.internal/client/internal/failure"
+)
+
+// Margin is the part of the distance between a deadline and the end of its lease that does not depend on the lease.
+const Margin = 50 * time.Millisecond
+
+// Grant is a lock that was granted to an owner.
+type Grant struct {
+	Key          string
+	Owner, Token uint64
+	Domain       [16]byte
+	Deadline     time.Duration // It is 0 if it is not known.
+
+	place int // in Table.unreleased
+}
+
+// Deadline is a moment before which the lease cannot have ended, whatever the server's clock says: the node read the
+// request after sentAt, and applied the grant no earlier than waited after that. The margin is for clocks that run at
+// different rates, and for stamps in whole milliseconds. waited is cut to the time that has passed here, because more
+// than that is the error of a clock.
+func Deadline(sentAt, now, waited, lease time.Duration) time.Duration {
+	waited = min(waited, now-sentAt)
+	return sentAt + waited + lease - Margin - lease/100 - waited/1000
+}
+
+// Lease is a Grant as its holder sees it. Its methods are safe for concurrent use, and take the mutex if they need it.
+type Lease struct {
+	grant      *Grant
+	table      *Table
+	releasedAt atomic.Int64 // when the holder first asked for the release; 0 until then
+
+	// Guarded by the mutex.
+	context *leaseContext // nil until it is asked for
+	work    *Work         // nil if there is none, or it has been ended
+	ended   error         // the cause with which these two were ended
+	place   int           // in Table.watched
+}
+
+// Deadline returns the deadline of the grant as a time of day, or the moment of its release if that was earlier.
+func (l *Lease) Deadline() time.Time {
+	deadline := l.grant.Deadline
+	if released := time.Duration(l.releasedAt.Load()); released != 0 {
+		deadline = min(deadline, released)
+	}
+	return clock.WallTime(l.table.clock, deadline)
+}
+
+// Expired reports whether the deadline of the grant has passed.
+func (l *Lease) Expired() bool { return l.table.clock.Now() >= l.grant.Deadline }
+
+// Context returns a context that ends at the deadline, at the release, or when the client is closed.
+func (l *Lease) Context() context.Context {
+	l.table.mu.Lock()
+	defer l.table.mu.Unlock()
+	if l.context == nil {
+		l.context = newLeaseContext(context.Background(), l)
+		l.table.watch(l)
+	}
+	return l.context
+}
+
+// CheckHeld returns ErrNotHeld or ErrClosed if the lock has ended.
+func (l *Lease) CheckHeld() error {
+	l.table.mu.Lock()
+	defer l.table.mu.Unlock()
+	switch {
+	case l.released() || l.Expired():
+		return fmt.Errorf("lock %q: %w", l.grant.Key, failure.ErrNotHeld)
+	case l.table.closed:
+		return fmt.Errorf("lock %q: %w", l.grant.Key, failure.ErrClosed)
+	}
+	return nil
+}
+
+func (l *Lease) released() bool { return l.releasedAt.Load() != 0 }
+
+// endContexts ends the contexts of l, also those that are made later. The mutex is held.
+func (l *Lease) endContexts(cause error) {
+	l.ended = cause
+	if l.context != nil {
+		l.context.cancel(cause)
+	}
+	if work := l.work; work != nil && !work.returned.Load() {
+		// This calls methods of the caller's context, which must not run under the mutex.
+		go func() { work.context().cancel(cause) }()
+	}
+	l.work = nil
+}

@@ -1,0 +1,116 @@
+package lease
+
+import (
+	"container/heap"
+	"time"
+
+	"ticketing.internal/client/internal/clock"
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/waiting"
+)
+
+// Table has the grants of one client that have not been released. The client's mutex guards it.
+type Table struct {
+	mu       *waiting.Mutex
+	clock    clock.Clock
+	schedule *clock.Schedule
+
+	unreleased unreleased
+	watched    leaseHeap // the leases with a context that has not ended
+	closed     bool
+}
+
+// NewTable returns an empty Table. Its owner must call EndDue whenever the alarm of schedule rings.
+func NewTable(mu *waiting.Mutex, clock clock.Clock, schedule *clock.Schedule) *Table {
+	return &Table{mu: mu, clock: clock, schedule: schedule}
+}
+
+// Add notes a grant that is about to reach its caller.
+func (t *Table) Add(g *Grant) { t.unreleased.add(g) }
+
+// Bind makes l the Lease of g, which is a copy of a grant that was added. It needs no mutex.
+func (t *Table) Bind(l *Lease, g *Grant) { l.table, l.grant = t, g }
+
+// Release notes that the holder has asked for the release of l, and ends its contexts. Only the first call counts.
+func (t *Table) Release(l *Lease, now time.Duration) {
+	if l.released() {
+		return
+	}
+	l.releasedAt.Store(int64(now))
+	t.unreleased.remove(l.grant)
+	if t.watched.has(l) {
+		heap.Remove(&t.watched, l.place)
+		l.endContexts(failure.ErrReleased)
+	}
+}
+
+// Holds reports whether a grant of key is before its deadline. Among very many grants it may miss one, so it serves
+// only to improve messages.
+func (t *Table) Holds(key string, now time.Duration) bool { return t.unreleased.has(key, now) }
+
+// HoldsAny reports whether any grant is before its deadline.
+func (t *Table) HoldsAny(now time.Duration) bool { return t.unreleased.any(now) }
+
+// EndDue ends the contexts whose deadline has passed, and has the alarm ring for the next one.
+func (t *Table) EndDue(now time.Duration) {
+	for len(t.watched) > 0 && t.watched[0].grant.Deadline <= now {
+		heap.Pop(&t.watched).(*Lease).endContexts(failure.ErrLeaseEnded)
+	}
+	if len(t.watched) > 0 {
+		t.schedule.WakeBy(t.watched[0].grant.Deadline)
+	}
+	t.unreleased.prune(now)
+}
+
+// Close ends all contexts, also those that are made later.
+func (t *Table) Close() {
+	t.closed = true
+	for _, l := range t.watched {
+		l.endContexts(failure.ErrClosed)
+	}
+	t.watched = nil
+}
+
+// watch has the contexts of l end when they must, which may be now.
+func (t *Table) watch(l *Lease) {
+	switch {
+	case l.ended != nil:
+		l.endContexts(l.ended)
+	case l.released():
+		l.endContexts(failure.ErrReleased)
+	case t.closed:
+		l.endContexts(failure.ErrClosed)
+	case l.context != nil && l.Expired(): // The lease of a Work has only just begun.
+		l.endContexts(failure.ErrLeaseEnded)
+	case !t.watched.has(l):
+		heap.Push(&t.watched, l)
+		t.schedule.WakeBy(l.grant.Deadline)
+	}
+}
+
+// leaseHeap is ordered by deadline.
+type leaseHeap []*Lease
+
+func (h leaseHeap) has(l *Lease) bool { return l.place < len(h) && h[l.place] == l }
+
+func (h leaseHeap) Len() int           { return len(h) }
+func (h leaseHeap) Less(i, j int) bool { return h[i].grant.Deadline < h[j].grant.Deadline }
+
+func (h leaseHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].place, h[j].place = i, j
+}
+
+func (h *leaseHeap) Push(x any) {
+	l := x.(*Lease)
+	l.place = len(*h)
+	*h = append(*h, l)
+}
+
+func (h *leaseHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return l
+}

@@ -1,0 +1,108 @@
+package requests
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/lease"
+	"ticketing.internal/client/internal/waiting"
+	"ticketing.internal/wire"
+)
+
+const (
+	// replyPatience is how long after the end of its wait an acquire may stay unanswered.
+	replyPatience = 10 * time.Second
+	// orphanWait is how long after its client has gone a server may still grant an acquire. Within that time it notices
+	// that the connection is silent.
+	orphanWait = 20 * time.Second
+)
+
+// Terms are what a caller asks for, and how. They pass from each of its acquires to the next.
+type Terms struct {
+	Wait, Lease time.Duration
+	Began       time.Duration // when the wait began
+	Retries     bool          // The caller asks again after an answer that passes.
+	Ageless     bool          // The caller wants no place back after a change of leader.
+	InOrder     bool          // The acquire must not overtake earlier ones that have this set.
+
+	number  uint64 // the place of the caller's first acquire among all; 0 until that is sent
+	retry   bool   // There was an acquire before this one.
+	refuser string // the address of the node that refused that acquire, or ""
+	group   uint64 // the group with which that acquire was displaced, or 0
+}
+
+// Retry makes t the terms of the acquire that follows a refused one.
+func (t *Terms) Retry(last *Refusal) {
+	t.retry, t.InOrder = true, t.keepsPlace()
+	t.refuser, t.group = last.Refuser, last.group
+}
+
+// Check returns an error if the key, the wait or the lease is out of range.
+func (t *Terms) Check(key string) error {
+	var text [wire.MaxKey + 1]byte
+	request := wire.Request{Owner: 1, Wait: millis(t.wholeWait()), Lease: millis(t.Lease.Truncate(time.Millisecond))}
+	request.Key = text[:copy(text[:], key)]
+	if problem, ok := wire.CheckAcquire(&request); !ok {
+		return fmt.Errorf("acquire %q: %w: %w", key, failure.ErrInvalid, problem)
+	}
+	return nil
+}
+
+// wholeWait returns the wait, rounded up to milliseconds.
+func (t *Terms) wholeWait() time.Duration {
+	if t.Wait <= 0 {
+		return t.Wait
+	}
+	return (t.Wait + time.Millisecond - 1).Truncate(time.Millisecond)
+}
+
+// keepsPlace reports whether the acquire tells its age.
+func (t *Terms) keepsPlace() bool { return t.Wait > 0 && !t.Ageless }
+
+// Call is one acquire. Its caller owns it before Send and after its wake-up, and in between the mutex guards it. A
+// caller that gives up leaves it behind, abandoned.
+type Call struct {
+	waiter      waiting.Waiter
+	lease.Grant // It has the key and the owner from the start, and the rest once it is granted.
+	Terms       // The wait and the lease are whole milliseconds here.
+
+	// Resume, if set, is started in a goroutine when the acquire should be repeated. Its caller may not be waiting yet.
+	Resume func()
+
+	waitUntil time.Duration // when a serving node must have been found
+	session   *Session      // nil while it is parked
+	queued    bool          // It is in the queue of its session, and not encoded yet.
+	abandoned bool          // Nobody waits for it, so a grant is to be given back.
+	settled   bool          // Its caller has been woken, or is about to be.
+	position  uint64        // of its first byte in the stream of its session
+	sentAt    time.Duration // read before the write
+	replyBy   time.Duration
+	recallAt  time.Duration // of an acquire that was withdrawn
+}
+
+func byNumber(a, b *Call) int { return cmp.Compare(a.number, b.number) }
+
+// waitLeft is what is left of the wait, but at least a millisecond: an acquire that may wait is never sent as one that
+// may not.
+func (c *Call) waitLeft(now time.Duration) time.Duration {
+	if c.Wait == 0 {
+		return 0
+	}
+	left := (c.waitUntil - now + time.Millisecond - 1).Truncate(time.Millisecond)
+	return min(max(left, time.Millisecond), c.Wait)
+}
+
+// mayStand returns for how long after now a grant of an unanswered acquire may stand. A server that still has the
+// acquire can grant it until the wait ends or it notices that the connection is silent. Then the lease runs.
+func (c *Call) mayStand(now time.Duration) time.Duration {
+	waits := min(max(0, c.replyBy-replyPatience-now), orphanWait)
+	return waits + c.Lease + c.Lease/100 + lease.Margin
+}
+
+// millis is d as the protocol says it. What does not fit, or is negative, is out of all its ranges.
+func millis(d time.Duration) uint32 {
+	return uint32(min(uint64(d)/uint64(time.Millisecond), math.MaxUint32))
+}

@@ -1,0 +1,52 @@
+package requests
+
+import (
+	"time"
+
+	"ticketing.internal/wire"
+)
+
+// features is what a Session knows of what its node can do.
+type features struct {
+	bits         wire.Features
+	known        bool
+	asked        bool          // The question is under way.
+	longestLease time.Duration // as the node said it while it served; 0 if it has not
+}
+
+// AskFeatures asks the node what it can do, unless that question is under way.
+func (s *Session) AskFeatures() {
+	if !s.features.asked {
+		s.features.asked = true
+		s.Send(&wire.Request{Op: wire.OpPing, Owner: wire.FeaturesOwner})
+	}
+}
+
+// TakeFeatures takes the answer to AskFeatures. serves is the present role of the node.
+func (s *Session) TakeFeatures(bits wire.Features, serves bool) {
+	s.features.bits, s.features.known = bits, true
+	s.features.asked = false
+	if serves { // A node that is still joining may not know the longest lease.
+		s.features.longestLease = time.Duration(bits.LongestLease()) * time.Millisecond
+	}
+	if len(s.acquireQueue) > 0 {
+		s.FlushSoon()
+	}
+}
+
+// LongestLease returns the longest lease that the node grants, or 0 if it has not told that yet.
+func (s *Session) LongestLease() time.Duration { return s.features.longestLease }
+
+// awaitsFeatures reports whether a queued acquire has an age to tell, and must wait to learn whether the node reads it.
+// The time that this connection took to open is not worth that round trip.
+func (s *Session) awaitsFeatures(c *Call) bool {
+	return !s.features.known && c.keepsPlace() && !c.abandoned && (c.retry || c.Began+MinPause < s.dialed)
+}
+
+// ageOf returns the age of an acquire at now as this node takes it, in milliseconds.
+func (s *Session) ageOf(c *Call, now time.Duration) uint32 {
+	if s.features.bits&wire.FeatureAge == 0 || !c.keepsPlace() {
+		return 0
+	}
+	return min(millis(max(now-c.Began, 0)), wire.MaxWaitMillis)
+}

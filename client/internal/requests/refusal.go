@@ -1,0 +1,65 @@
+package requests
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/wire"
+)
+
+// Refusal is the error of an acquire that has timed out, was refused, or has an unknown outcome. Package client turns
+// it into the exported error of its kind, so it must never be wrapped.
+type Refusal struct {
+	Kind  error // failure.ErrTimeout, ErrBusy or ErrIndeterminate
+	Key   string
+	Cause error // what stood in the way, or hid the answer; it may be nil
+	// GaveUp says why a caller that would have asked again did not, unless that was the end of its wait.
+	GaveUp error
+
+	// Of ErrTimeout.
+	HolderLeft time.Duration
+	OwnKey     bool // The holder is this client.
+
+	// Of ErrBusy.
+	Code       wire.Busy
+	RetryAfter time.Duration // as the node has said it; 0 if it has not
+	Refuser    string        // the address of that node; "" if no node has answered
+
+	// Of ErrIndeterminate.
+	Owner  uint64
+	Until  time.Time // A grant that nobody knows of has ended by then.
+	Recall *Release  // the recall that the client has started, or nil
+
+	group uint64 // see regrouping; 0 for none
+}
+
+// Unreached says that no serving node was reached, and what stood in the way.
+func Unreached(key string, cause error) *Refusal {
+	return &Refusal{Kind: failure.ErrBusy, Key: key, Code: wire.BusyNoLeader, Cause: cause}
+}
+
+func (r *Refusal) Error() string { return fmt.Sprintf("acquire %q: %v", r.Key, r.Kind) }
+
+// NotSent is the error of an acquire that no server has heard of.
+func NotSent(key string, cause error) error {
+	return fmt.Errorf("acquire %q: not sent: %w", key, cause)
+}
+
+// leaseRefusal is an E invalid_lease in the server's words, which name the limit of its domain.
+type leaseRefusal string
+
+func (e leaseRefusal) Error() string { return string(e) }
+func (e leaseRefusal) Unwrap() error { return wire.InvalidLease }
+
+// invalid is the error for an E reply about a value that is out of range.
+func invalid(key string, r *wire.Reply) error {
+	code, text := wire.Failure(r.Code), string(r.Text)
+	var reason error = code
+	printable := !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c > '~' })
+	if code == wire.InvalidLease && printable && strings.HasPrefix(text, code.String()+": ") {
+		reason = leaseRefusal(text)
+	}
+	return fmt.Errorf("acquire %q: the server says: %w: %w", key, failure.ErrInvalid, reason)
+}

@@ -1,0 +1,72 @@
+package route
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// domainQuiet is how long a domain must have had no serving node before another domain may take its place.
+const domainQuiet = 250 * time.Second
+
+// ErrTwoDomains is why nothing is acquired while nodes of two domains serve.
+var ErrTwoDomains = errors.New(
+	"two domains serve at once: some addresses lead to another server or cluster; correct them")
+
+// Domain names one life of a server or a cluster, within which tokens and terms can be compared. Zero stands for none.
+type Domain = [16]byte
+
+// servingStranger marks the refusal of a node that serves in another domain.
+type servingStranger struct{ error }
+
+// Domain returns the domain that the client is in.
+func (r *Router) Domain() Domain { return r.domain }
+
+// Admit refuses a node of another domain, unless that domain may take the place of the present one. The client then
+// leaves the present one. holdsLocks says that the client has a lock whose deadline has not passed.
+func (r *Router) Admit(p *Peer, w Welcome, holdsLocks bool, now time.Duration) error {
+	if only := r.config.Domain; only != (Domain{}) && w.Domain != only {
+		return fmt.Errorf("connect to %s: its domain is %x, and Config.Domain allows %x alone", p.Addr, w.Domain, only)
+	}
+	if w.Domain == r.domain {
+		return nil
+	}
+	if holdsLocks || !r.givesWay(w, now) {
+		err := fmt.Errorf("connect to %s: its domain is %x, and this client is in %x, which is not over: "+
+			"it has a connection, or tickets before their deadline", p.Addr, w.Domain, r.domain)
+		if w.Serves {
+			return servingStranger{err}
+		}
+		return err
+	}
+	for _, l := range r.links {
+		l.Conn.End(errors.New("its domain serves no more, and another has taken its place"))
+	}
+	r.domain, r.lastServed, r.hasServed = w.Domain, now, false
+	r.leader, r.term, r.hinted = "", 0, 0 // Terms of another domain mean nothing in this one.
+	for _, other := range r.peers {
+		other.stranger = false
+	}
+	return nil
+}
+
+// SeesStranger reports whether the last dial of some address has met a serving node of another domain.
+func (r *Router) SeesStranger() bool {
+	return slices.ContainsFunc(r.peers, func(p *Peer) bool { return p.stranger })
+}
+
+// TwoDomains reports whether a node of another domain serves while one of ours does. The client then cannot know which
+// of the two it should ask for a lock.
+func (r *Router) TwoDomains() bool { return len(r.routes) > 0 && r.SeesStranger() }
+
+// givesWay reports whether the domain of w may take the place of ours, if the client holds no lock.
+func (r *Router) givesWay(w Welcome, now time.Duration) bool {
+	switch {
+	case len(r.links) == 0:
+		return true
+	case !r.hasServed && (w.Serves || w.Leader != ""):
+		return true // Ours was only the first to answer. It may be a leftover node of an earlier cluster.
+	}
+	return len(r.routes) == 0 && now-r.lastServed >= domainQuiet
+}

@@ -1,0 +1,294 @@
+// Package route decides which addresses the Go client dials, which domain it stays in, and which node gets a request.
+//
+// A Router is a state machine without a clock, a goroutine or a socket. It is told when a connection opens or ends, and
+// whom the nodes name as their cluster leader. Requests go to the leader of the newest term if that node says itself
+// that it serves, and otherwise in turn to all nodes that say so. The client's mutex guards the Router.
+package route
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/client/internal/clock"
+)
+
+const (
+	// DefaultPort is the port of an address that names none.
+	DefaultPort = "5225"
+	// maxHinted bounds the addresses that are dialled only because a node has named them as the leader.
+	maxHinted = 8
+	// hintPatience is how long a connected node that others name as the leader may take to say so itself.
+	hintPatience = time.Second
+	// deposedPatience is how long a leader may take to say that its term is over, once a later leader is known.
+	deposedPatience = 250 * time.Millisecond
+	// leaderlessPatience is how long a node may know no leader before another address of its name is tried.
+	leaderlessPatience = 5 * time.Second
+)
+
+// unusableLeader stands for a leader whose address is refused. It is never dialled, but askAgain looks for it.
+const unusableLeader = "a node with an unusable address"
+
+// Conn is what the Router needs of a connection.
+type Conn interface {
+	End(reason error)
+	Reprieve() time.Duration      // Before that time, the node's silence proves nothing.
+	Gathering() bool              // A batch is about to be written.
+	Stuck(now time.Duration) bool // A write has blocked for long.
+	Full() bool                   // The node takes no further acquire on this connection.
+	InFlight() (acquires, releases int)
+}
+
+// Peer is an address that the client keeps dialling. It has at most one connection.
+type Peer struct {
+	Addr string
+	// Err is the error of the last dial or connection. It is nil before the first one, and while there is a connection.
+	Err error
+	// SlowLookup is not nil while the Peer waits for the first addresses of its name.
+	SlowLookup error
+
+	hinted   bool // A node has named it, and the configuration has not.
+	stranger bool // Its last dial has met a serving node of another domain.
+	link     *Link
+}
+
+// Welcome is what the Router needs to know of a new connection.
+type Welcome struct {
+	Domain    Domain
+	Serves    bool
+	Leader    string
+	HasOthers bool // The name that was dialled has other addresses too.
+}
+
+// Link is the connection of a Peer, with the role of its node.
+type Link struct {
+	Conn Conn
+	Peer *Peer
+
+	domain    Domain
+	serves    bool
+	hasOthers bool
+	opened    time.Duration
+}
+
+// Serves reports whether the node says that it serves.
+func (l *Link) Serves() bool { return l.serves }
+
+// Config is what a Router starts with.
+type Config struct {
+	Addrs  []string // They are distinct, and have ports.
+	Domain Domain   // If it is not zero, no other domain is accepted.
+	TLS    bool     // It only changes the advice in errors.
+	// Dial is called when a Peer is new, and when a Peer that has no connection should be dialled without a pause.
+	Dial func(*Peer)
+}
+
+// Router knows the nodes of one client.
+type Router struct {
+	config Config
+
+	peers  []*Peer
+	links  []*Link // of the peers that are connected, oldest first
+	routes []*Link // of the links, those that get requests
+	next   int     // whose turn it is in routes
+
+	domain     Domain
+	hasServed  bool          // A node of the domain has served since the client entered it.
+	lastServed time.Duration // when the last route was lost
+
+	leader string        // as the newest hint says; "" if none is known
+	term   uint64        // of that hint
+	hinted time.Duration // when that hint came
+}
+
+// New returns a Router, and has its addresses dialled. A single address gets two connections.
+func New(config Config) *Router {
+	r := &Router{config: config}
+	for _, addr := range config.Addrs {
+		r.addPeer(addr, false)
+	}
+	if len(config.Addrs) == 1 {
+		r.addPeer(config.Addrs[0], false)
+	}
+	return r
+}
+
+// Links returns the live connections, oldest first. The caller must not change or keep the slice.
+func (r *Router) Links() []*Link { return r.links }
+
+// Routes returns those of the Links that get requests.
+func (r *Router) Routes() []*Link { return r.routes }
+
+// Leader returns the address of the cluster leader, or "" if no usable one is known.
+func (r *Router) Leader() string {
+	if r.leader == unusableLeader {
+		return ""
+	}
+	return r.leader
+}
+
+// Connected notes the connection of p, whose domain Admit has accepted.
+func (r *Router) Connected(p *Peer, conn Conn, w Welcome, now time.Duration) *Link {
+	l := &Link{Conn: conn, Peer: p, domain: w.Domain, serves: w.Serves, hasOthers: w.HasOthers, opened: now}
+	r.links = append(r.links, l)
+	p.link, p.Err, p.stranger = l, nil, false
+	if leader, err := auth.ParseAddress(w.Leader, DefaultPort); err == nil {
+		if r.term == 0 { // A welcome names no term, so any hint with one is worth more.
+			r.leader, r.hinted = leader, now
+		}
+		r.seek(leader)
+	}
+	r.reroute(now)
+	return l
+}
+
+// Failed notes that a dial of p has brought no connection.
+func (r *Router) Failed(p *Peer, err error) {
+	_, p.stranger = errors.AsType[servingStranger](err)
+	p.Err = err
+}
+
+// Disconnected notes the end of a connection.
+func (r *Router) Disconnected(l *Link, reason error, now time.Duration) {
+	r.links = slices.DeleteFunc(r.links, func(other *Link) bool { return other == l })
+	l.Peer.link = nil
+	l.Peer.Err = fmt.Errorf("connection to %s ended: %w", l.Peer.Addr, reason)
+	r.reroute(now)
+}
+
+// Retire forgets p if only a hint had named it, and that hint no longer stands. It returns whether it did.
+func (r *Router) Retire(p *Peer) bool {
+	if !p.hinted || r.leader == p.Addr {
+		return false
+	}
+	r.peers = slices.DeleteFunc(r.peers, func(other *Peer) bool { return other == p })
+	return true
+}
+
+// Moved takes a hint of the node of l: whom it takes for the leader of a term, or "" for nobody. isNews says that the
+// Router now knows another leader or term, and sendsAway that the node wants its requests to go to another.
+func (r *Router) Moved(l *Link, leader string, term uint64, now time.Duration) (isNews, sendsAway bool) {
+	if l.domain != r.domain {
+		return false, false // The connection is ending, and its terms mean nothing in the present domain.
+	}
+	if leader != "" {
+		var err error
+		if leader, err = auth.ParseAddress(leader, DefaultPort); err != nil {
+			leader = unusableLeader
+		}
+	}
+	// A node knows whether it leads itself, but a claim to lead in a term that is over is void.
+	l.serves = leader == l.Peer.Addr && term >= r.term
+	isNews = term >= r.term && (term != r.term || leader != r.leader)
+	if isNews {
+		r.leader, r.term, r.hinted = leader, term, now
+		if r.Leader() != "" {
+			r.seek(leader)
+		}
+	}
+	r.reroute(now)
+	return isNews, !l.serves && leader != ""
+}
+
+// Sweep ends the connections that keep the client from finding the leader, and returns when it is due again.
+func (r *Router) Sweep(now time.Duration) (next time.Duration) {
+	switch due := max(r.hinted, r.lastServed) + hintPatience; {
+	case len(r.routes) > 0:
+		return r.endDeposed(now)
+	case r.leader == "":
+		r.lookElsewhere(now)
+	case now < due:
+		return due
+	default:
+		r.askAgain()
+	}
+	return clock.Never
+}
+
+func (r *Router) addPeer(addr string, hinted bool) {
+	p := &Peer{Addr: addr, hinted: hinted}
+	r.peers = append(r.peers, p)
+	r.config.Dial(p)
+}
+
+// seek makes sure that a named leader is dialled, and soon.
+func (r *Router) seek(leader string) {
+	hinted := 0
+	for _, p := range r.peers {
+		if p.Addr == leader {
+			if p.link == nil {
+				r.config.Dial(p)
+			}
+			return
+		}
+		if p.hinted {
+			hinted++
+		}
+	}
+	if hinted < maxHinted {
+		r.addPeer(leader, true)
+	}
+}
+
+// reroute works the routes out anew. It must follow every change of the links, their roles or the hint.
+func (r *Router) reroute(now time.Duration) {
+	before, led := len(r.routes), r.led()
+	r.routes = r.routes[:0]
+	for _, l := range r.links {
+		if l.serves && (!led || l.Peer.Addr == r.leader) {
+			r.routes = append(r.routes, l)
+		}
+	}
+	r.hasServed = r.hasServed || len(r.routes) > 0
+	if before > 0 && len(r.routes) == 0 {
+		r.lastServed = now
+	}
+}
+
+// led reports whether the leader that the newest hint names says itself that it serves.
+func (r *Router) led() bool {
+	return slices.ContainsFunc(r.links, func(l *Link) bool { return l.serves && l.Peer.Addr == r.leader })
+}
+
+// endDeposed ends the connections to a node that still says that it serves, although another leads in a later term. Its
+// machine has vanished, or is cut off. endDeposed returns when it is due again.
+func (r *Router) endDeposed(now time.Duration) (next time.Duration) {
+	next = clock.Never
+	if r.term == 0 || !r.led() {
+		return next
+	}
+	for _, l := range r.links {
+		switch due := max(r.hinted+deposedPatience, l.Conn.Reprieve()); {
+		case !l.serves || l.Peer.Addr == r.leader || l.opened >= r.hinted:
+		case now < due:
+			next = min(next, due)
+		default:
+			l.Conn.End(fmt.Errorf("%s leads in a later term, and nothing was heard of this node since", r.leader))
+		}
+	}
+	return next
+}
+
+// askAgain ends the connections that are older than the hint, while nobody serves. One of their nodes may lead without
+// having said so, and its next welcome tells its role. That is how the client finds a leader whose advertised address
+// differs from the one that it dials.
+func (r *Router) askAgain() {
+	for _, l := range r.links {
+		if l.opened < r.hinted {
+			l.Conn.End(fmt.Errorf("asking for its role again: %s is said to lead and nobody serves", r.leader))
+		}
+	}
+}
+
+// lookElsewhere ends idle connections to nodes that have known no leader for a while, if their names have other
+// addresses. The next dial may find a node that is not cut off.
+func (r *Router) lookElsewhere(now time.Duration) {
+	for _, l := range r.links {
+		acquires, releases := l.Conn.InFlight()
+		if l.hasOthers && acquires+releases == 0 && now >= max(l.opened, r.hinted, r.lastServed)+leaderlessPatience {
+			l.Conn.End(errors.New("it knows no leader, and its name has other addresses"))
+		}
+	}
+}

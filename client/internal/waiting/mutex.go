@@ -1,0 +1,36 @@
+// Package waiting has the one mutex of the Go client, and the means by which callers wait for their answers.
+//
+// All parts of a client share that mutex, so that a request costs few locks, and a batch of replies only one. In those
+// parts, a method expects its caller to hold the mutex, unless its comment says that it takes the mutex itself.
+package waiting
+
+import "sync"
+
+// Mutex is a mutex that puts off waking callers, and calling the code of users, until it is free.
+type Mutex struct {
+	mu    sync.Mutex
+	ready List     // to be woken at Unlock
+	after []func() // to be called at Unlock
+}
+
+// Lock takes the mutex.
+func (m *Mutex) Lock() { m.mu.Lock() }
+
+// Unlock frees the mutex, and then does what was put off.
+func (m *Mutex) Unlock() {
+	ready, after := m.ready, m.after
+	m.ready, m.after = List{}, nil
+	m.mu.Unlock()
+	for w := ready.Take(); w != nil; w = ready.Take() {
+		w.wake <- struct{}{} // From here on, w belongs to the goroutine that waits.
+	}
+	for _, f := range after {
+		f()
+	}
+}
+
+// Wake has w woken at Unlock.
+func (m *Mutex) Wake(w *Waiter) { m.ready.Add(w) }
+
+// AfterUnlock has f called at Unlock, when the mutex is free. Hooks and loggers must never run under the mutex.
+func (m *Mutex) AfterUnlock(f func()) { m.after = append(m.after, f) }

@@ -1,0 +1,62 @@
+package waiting
+
+import "context"
+
+// Waiter is where one goroutine waits for one answer. Its channel holds one wake-up, so that waking never blocks and
+// wakes nobody else.
+type Waiter struct {
+	Err error // The answer, which is written before the wake-up.
+
+	wake chan struct{}
+	next *Waiter // in a List
+}
+
+// NewWaiter returns a Waiter that has not been woken.
+func NewWaiter() Waiter { return Waiter{wake: make(chan struct{}, 1)} }
+
+// Alias returns a Waiter that is woken together with w, and shares no other memory with it.
+func (w *Waiter) Alias() Waiter { return Waiter{wake: w.wake} }
+
+// Woken reports whether a wake-up is there for Sleep to take.
+func (w *Waiter) Woken() bool { return len(w.wake) > 0 }
+
+// Sleep takes the wake-up. It returns false if ctx ends first.
+func (w *Waiter) Sleep(ctx context.Context) bool {
+	done := ctx.Done()
+	if done == nil { // ctx cannot end, and a plain receive is cheaper.
+		<-w.wake
+		return true
+	}
+	select {
+	case <-w.wake:
+		return true
+	case <-done:
+		return false
+	}
+}
+
+// List is a stack of waiters, linked through the waiters themselves. So a Waiter is in one List at most.
+type List struct{ first *Waiter }
+
+// Add puts w on top.
+func (l *List) Add(w *Waiter) { w.next, l.first = l.first, w }
+
+// Take removes and returns the top, or nil if the List is empty.
+func (l *List) Take() *Waiter {
+	w := l.first
+	if w != nil {
+		l.first, w.next = w.next, nil
+	}
+	return w
+}
+
+// Remove takes w out, and reports whether it was there.
+func (l *List) Remove(w *Waiter) bool {
+	for at := &l.first; *at != nil; at = &(*at).next {
+		if *at == w {
+			*at, w.next = w.next, nil
+			return true
+		}
+	}
+	return false
+}
