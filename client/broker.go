@@ -2,34 +2,31 @@ package client
 
 import (
 	"context"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"ticketing.internal/client/internal/core"
 )
 
-// Broker keeps the connections to the servers of one domain and takes locks over them. Make one with New and share
-// it: it is safe for concurrent use by any number of goroutines.
+// Broker is a client of the servers. Make one with New and share it: it is safe for concurrent use by any number of
+// goroutines, whose requests share its connections.
 //
-// A Broker keeps a connection to every address, two where there is only one, and dials again what
-// ends. In a cluster the leader alone grants; the Broker finds it and follows it. Requests of all
-// goroutines share the connections. All servers must know the Token, which is never sent, and be of
-// one domain: one life of a server or cluster, outside which tokens mean nothing.
+// A Broker keeps a connection to every address, or two if there is only one address, and dials again when one ends. It
+// finds the cluster leader, and follows it at a failover. All servers must know the secret, which is never sent. They
+// must also be of one domain: one life of a server or a cluster, outside which fencing tokens mean nothing.
 //
-// An Acquire is sent once. If its connection ends before the answer, that is ErrIndeterminate:
-// sending it again could take the lock twice. An Acquire that was not sent yet is tried elsewhere,
-// within its wait. Lock and Do recall what an unanswered Acquire may have been granted, and send a
-// new one. If the recall is not answered either, their error is ErrIndeterminate, perhaps beside
-// ErrTimeout: look for ErrIndeterminate first. The Broker goes on recalling after they have
-// returned, and also recalls an Acquire whose ctx has ended.
-//
-// Behind a firewall or proxy, expect up to 8 more connections if nodes name a leader at another
-// address. The Broker pings after 5 s of silence, and closes a connection after 15 s. It tries the
-// addresses of a name in random order, 0.3 s apart. If a lookup fails or takes longer than that, it
-// dials the addresses of the last lookup. docs/internals/protocol.md has the other timers, and says
-// when a client moves to another domain.
+// Behind a firewall or proxy, expect up to 8 more connections if nodes name a leader at another address. The Broker
+// pings after 5 s of silence, and closes a connection after 15 s. It tries the addresses of a name in random order, 0.3
+// s apart. If a lookup fails or takes longer than that, it dials the addresses of the last lookup.
+// docs/internals/protocol.md has the other timers, and says when a client moves to another domain.
 type Broker struct {
-	core  *core.Core
-	hooks Hooks
+	core   *core.Core
+	hooks  Hooks
+	logger *slog.Logger
+
+	leadsHeld atomic.Int64
+	leadsLost atomic.Uint64
 }
 
 // New checks cfg and starts the connections in the background. It does not wait for the network: its errors are
@@ -43,13 +40,18 @@ func New(cfg Config) (*Broker, error) {
 }
 
 func newBroker(config core.Config, hooks Hooks) *Broker {
-	return &Broker{core: core.New(config), hooks: hooks}
+	return &Broker{core: core.New(config), hooks: hooks, logger: config.Logger}
 }
 
-// Close ends the Broker: what is pending fails with ErrClosed (and ErrIndeterminate or ErrUnconfirmed where it was
-// sent), and contexts of tickets end. No lock is released behind its holder's back. No goroutine is left when it
-// returns. Recalls end too: Stats.Waiting and Stats.Releases are 0 when none is under way. It is idempotent and
-// returns nil.
+// Close finishes what the program has given up, and ends the Broker. Call it before the program exits.
+//
+// Calls that still wait fail with ErrClosed at once, and the contexts of tickets and leads end. Close then waits for
+// the releases that were asked for, also with a context that had ended. It takes back what a cancelled or waiting
+// acquire may have been granted. It returns as soon as the servers have answered all that, and after 2 s at most. If it
+// has to give up, it logs a warning, and those keys are free when their leases end.
+//
+// Close releases no lock or lead that is held, because its work may still run. So let your work return first. No
+// goroutine of the Broker is left after Close. It may be called again, and always returns nil.
 func (b *Broker) Close() error {
 	b.core.Close()
 	return nil
@@ -78,6 +80,7 @@ type Stats struct {
 	Leader      string // address that the newest hint names; "" for none
 	Waiting     int    // acquires without an answer, also of callers that have gone
 	Releases    int    // releases and compensations without an answer
+	LeadsHeld   int    // leads whose work runs, and that are not lost; Once has one only with NoOverlap
 
 	Acquires      uint64
 	Granted       uint64
@@ -94,6 +97,7 @@ type Stats struct {
 	DialFailures  uint64 // of the network, the handshake, and domains refused
 	Redirects     uint64
 	Unmatched     uint64 // replies that nobody waited for: late or repeated
+	LeadsLost     uint64 // leads that ended before their work did
 }
 
 // Stats returns what the Broker is doing and has done.
@@ -101,11 +105,12 @@ func (b *Broker) Stats() Stats {
 	s := b.core.Stats()
 	return Stats{
 		Connections: s.Connections, Serving: s.Serving, Domain: s.Domain, Leader: s.Leader,
-		Waiting: s.Waiting, Releases: s.Releases,
+		Waiting: s.Waiting, Releases: s.Releases, LeadsHeld: int(b.leadsHeld.Load()),
 
 		Acquires: s.Acquires, Granted: s.Granted, TimedOut: s.TimedOut, Busy: s.Busy, Indeterminate: s.Indeterminate,
 		Lost: s.Lost, Recalled: s.Recalled, Compensated: s.Compensated,
 		Released: s.Released, NotHeld: s.NotHeld, Unconfirmed: s.Unconfirmed,
 		Dials: s.Dials, DialFailures: s.DialFailures, Redirects: s.Redirects, Unmatched: s.Unmatched,
+		LeadsLost: b.leadsLost.Load(),
 	}
 }

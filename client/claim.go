@@ -13,12 +13,13 @@ import (
 // claimPause is how long Claim waits between two attempts.
 const claimPause = 25 * time.Millisecond
 
-// Claim repeats attempt until it succeeds, or until its refusal proves that another client holds the key. attempt
-// makes one call of Lock or Lead on this Broker with a wait of 0, and returns nil if that was granted. Claim is the
-// retry rule that [Broker.Once] and the command `ticketing once` share. Most programs should call Once.
+// Claim is a building block: it is the retry rule that [Broker.Once] and the command `ticketing once` share. Most
+// programs should call Once.
 //
-// Only a proof gives an error that is ErrTimeout without being ErrIndeterminate. When ctx ends, Claim begins no further
-// attempt, and its error is ErrBusy or ErrIndeterminate. Errors that a retry cannot fix are returned at once.
+// Claim repeats attempt until it succeeds, or until its refusal proves that another client holds the key. Only that
+// proof gives ErrTimeout. attempt makes one call of Lock or Lead on this Broker with a wait of 0, and returns nil if
+// that was granted. When ctx ends, Claim begins no further attempt, and its error is ErrBusy or ErrIndeterminate.
+// Errors that a retry cannot fix are returned at once.
 func (b *Broker) Claim(ctx context.Context, attempt func() error) error {
 	inDoubt := false // An earlier attempt for a lead may still hold one of its keys.
 	for {

@@ -17,6 +17,7 @@ func TestClose(t *testing.T) {
 		name  string
 		reach func(w *world) *running // brings the Broker to the point, and perhaps starts a call
 		want  []error                 // of the call
+		waits bool                    // for an answer, which never comes
 	}{
 		{"dialling", func(w *world) *running {
 			w.openWith(Config{Addrs: []string{"a:1"}, Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -24,62 +25,62 @@ func TestClose(t *testing.T) {
 				return nil, ctx.Err()
 			}}, nil)
 			return w.acquire(context.Background(), "k")
-		}, []error{ErrClosed}},
+		}, []error{ErrClosed}, false},
 		{"no greeting yet", func(w *world) *running {
 			w.handshakes(Config{})
 			return w.acquire(context.Background(), "k")
-		}, []error{ErrClosed}},
+		}, []error{ErrClosed}, false},
 		{"no welcome yet", func(w *world) *running {
 			_, r := w.handshakes(Config{})
 			r.write(wire.AppendGreeting(nil, []byte("aaaaaaaaaabbbbbbbbbbccccccccccddddddddddeee")))
 			return w.acquire(context.Background(), "k")
-		}, []error{ErrClosed}},
+		}, []error{ErrClosed}, false},
 		{"pausing", func(w *world) *running {
 			w.open("down:2")
 			w.pass(time.Minute)
 			return w.acquire(context.Background(), "k")
-		}, []error{ErrClosed}},
+		}, []error{ErrClosed}, false},
 		{"idle", func(w *world) *running {
 			w.one()
 			return nil
-		}, nil},
+		}, nil, false},
 		{"waiting in the queue", func(w *world) *running {
 			w.one()
 			return w.acquire(context.Background(), "k")
-		}, []error{ErrClosed, ErrIndeterminate}},
+		}, []error{ErrClosed, ErrIndeterminate}, true},
 		{"behind a stuck writer", func(w *world) *running {
 			_, r := w.one()
 			r.choke(0)
 			w.acquire(context.Background(), "first")
 			return w.acquire(context.Background(), "k")
-		}, []error{ErrClosed}},
+		}, []error{ErrClosed}, true},
 		{"a cancelled acquire unanswered", func(w *world) *running {
 			w.one()
 			ctx, cancel := context.WithCancel(context.Background())
 			w.acquire(ctx, "k")
 			cancel()
 			return nil
-		}, nil},
+		}, nil, true},
 		{"holding", func(w *world) *running {
 			_, r := w.one()
 			w.ticket(r, "k", 1).Context()
 			return nil
-		}, nil},
+		}, nil, false},
 		{"releasing", func(w *world) *running {
 			_, r := w.one()
 			return w.release(context.Background(), w.ticket(r, "k", 1))
-		}, []error{ErrClosed, ErrUnconfirmed}},
+		}, []error{ErrClosed, ErrUnconfirmed}, true},
 		{"releasing without a connection", func(w *world) *running {
 			_, r := w.one()
 			ticket := w.ticket(r, "k", 1)
 			w.change(r.host, func() { r.host.refuse = errors.New("down") })
 			r.hangUp()
 			return w.release(context.Background(), ticket)
-		}, []error{ErrClosed, ErrUnconfirmed}},
+		}, []error{ErrClosed, ErrUnconfirmed}, true},
 		{"waiting for readiness", func(w *world) *running {
 			b := w.open("down:2")
 			return w.start(func() (*Ticket, error) { return nil, b.WaitReady(context.Background()) })
-		}, []error{ErrClosed}},
+		}, []error{ErrClosed}, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -94,7 +95,7 @@ func TestClose(t *testing.T) {
 				for _, c := range closes {
 					c.succeeds()
 				}
-				if took := w.clock.Now() - began; took != 0 {
+				if took := w.clock.Now() - began; (took > 0) != tt.waits || took >= 2*time.Second {
 					w.Errorf("took %v", took)
 				}
 				if call != nil {

@@ -42,7 +42,7 @@ type Config struct {
 	// Dialer opens a connection, and gives up when ctx ends. It resolves names itself. Default: a net.Dialer with TCP
 	// keep-alive; of a name with several addresses each is tried, until a node proves itself.
 	Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Logger gets connections made and lost, refusals and warnings; no line a request. Default: silence.
+	// Logger is told of connections, of lost leads and of warnings, but not of each request. Default: silence.
 	Logger *slog.Logger
 	// Hooks are called as things happen, for metrics and traces.
 	Hooks Hooks
@@ -55,8 +55,8 @@ type Config struct {
 
 // Hooks are functions that a Broker calls. Each may be nil. They are called from many goroutines and must not block.
 //
-// Request and Reply are called in the caller's goroutine with its ctx, so that a span finds its parent. Lock and Do may make
-// several requests, and each is reported.
+// Request and Reply are called in the caller's goroutine with its ctx, so that a span finds its parent. Lock and Do
+// may make several requests, and each is reported.
 type Hooks struct {
 	Dial       func(addr string)                      // a connection is about to be opened
 	Connect    func(addr string, took time.Duration)  // its node has proved itself
@@ -65,6 +65,11 @@ type Hooks struct {
 
 	Request func(ctx context.Context, op wire.Op)                                // an acquire or a release begins
 	Reply   func(ctx context.Context, op wire.Op, err error, took time.Duration) // it has ended; err is what came of it
+
+	// Lead is called twice for each lead: with leading set before its work starts, and without when the lead ends. A
+	// loss is reported at once, with an err that is ErrLeadLost and says why. Otherwise err is nil. Both calls come
+	// before [Broker.Lead] returns.
+	Lead func(name string, leading bool, err error)
 }
 
 // resolve checks c and fills in its defaults. It returns every problem at once.

@@ -10,20 +10,23 @@ import (
 	"ticketing.internal/client/internal/requests"
 )
 
-// Do takes key as Lock does, calls work while holding it, and releases it. The context that work gets ends with ctx and with
-// the lease (its cause is then ErrLeaseEnded): work must stop when it does. Without the lock work is not called, and
-// the error is that of Lock; it is called once at most.
+// Do takes key as [Broker.Lock] does, calls work while it holds the key, and releases it. It calls work at most once.
+// If it does not get the key, it returns the error of Lock.
 //
-// Otherwise the error is what work returned, joined with that of the release: ErrNotHeld says that the lease ended
-// before work did, so that another may have been at it too. nil means that the lock was held until work returned.
-// If work fails after its context has ended with the lease, the error is ErrLeaseEnded too.
+// work must stop when its context ends, which it does with ctx and with the lease. At the end of the lease, that
+// context and those derived from it report context.DeadlineExceeded, with the cause ErrLeaseEnded.
 //
-// If work calls [Ticket.LeaveToLease], Do does not release the lock.
+// Do returns the error of work, joined with that of the release. nil means that the lock was held until work returned.
+// ErrNotHeld means that the lease ended first, so another holder may have worked at the same time. If work fails after
+// the end of the lease has ended its context, the error is ErrLeaseEnded too. If work calls [Ticket.LeaveToLease], Do
+// does not release the lock.
 //
-// Do starts no goroutine, and allocates only the Ticket unless work calls Done, derives a context, or
-// [Hooks] are set. Err of the context reads the clock, so it is right immediately after a pause of the
-// process. Done and derived contexts depend on a timer, and may end a moment later.
-func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, work func(ctx context.Context, t *Ticket) error) (err error) {
+// Do starts no goroutine, and allocates only the Ticket unless work calls Done, derives a context, or [Hooks] are set.
+// Err of the context reads the clock, so it is right immediately after a pause of the process. Done and derived
+// contexts depend on a timer, and may end a moment later.
+func (b *Broker) Do(
+	ctx context.Context, key string, wait, lease time.Duration, work func(ctx context.Context, t *Ticket) error,
+) (err error) {
 	grant, err := b.core.Lock(ctx, key, requests.Terms{Wait: wait, Lease: lease})
 	if err != nil {
 		return exported(err)
@@ -37,7 +40,7 @@ func (b *Broker) Do(ctx context.Context, key string, wait, lease time.Duration, 
 	held.Begin(ctx, &t.held.Lease)
 	defer func() { // also when work panics
 		if err != nil && held.Err() != nil && context.Cause(held) == ErrLeaseEnded && !errors.Is(err, ErrLeaseEnded) {
-			err = fmt.Errorf("%s: %w: %w", key, ErrLeaseEnded, err) // By itself, err may only say "context canceled".
+			err = fmt.Errorf("%s: %w: %w", key, ErrLeaseEnded, err) // By itself, err may only say "deadline exceeded".
 		}
 		held.Finish()
 		if t.left.Load() {

@@ -1,32 +1,67 @@
-// Package client takes distributed locks from Ticketing servers.
+// Package client takes distributed locks from Ticketing servers, elects leaders, and runs scheduled jobs on one
+// instance of many. Make one [Broker] for the process, and share it:
 //
-// A lock is a key that is granted to one holder at a time, for a lease: at most 250 s, after which
-// it is free again whatever became of the holder. Make one [Broker] for the process and share it:
+//	func run(ctx context.Context) error {
+//		config, err := client.FromEnv() // It reads TICKETING_ADDRS and TICKETING_TOKEN.
+//		if err != nil {
+//			return err
+//		}
+//		broker, err := client.New(config)
+//		if err != nil {
+//			return err
+//		}
+//		defer broker.Close()
 //
-//	broker, err := client.New(client.Config{Addrs: []string{"10.0.0.1:5225"}, Token: token})
-//	if err != nil { ... } // of the configuration: New does not wait for the network
-//	defer broker.Close()
-//
-//	err = broker.Do(ctx, "order-1234", 5*time.Second, 30*time.Second,
-//		func(ctx context.Context, t *client.Ticket) error {
-//			return work(ctx) // ctx ends when the lease does
+//		const wait, lease = 5 * time.Second, 30 * time.Second
+//		return broker.Do(ctx, "order-1234", wait, lease, func(ctx context.Context, t *client.Ticket) error {
+//			return ship(ctx, t.Token()) // ctx ends when the lease does.
 //		})
+//	}
 //
-// [Broker.Do] waits at most 5 s for its turn, runs the function while it holds the lock for at most
-// 30 s, and releases it. [Broker.Lock] and [Ticket.Release] are the same in two steps. Both ask
-// again when the leader changes or an answer is lost; [Broker.Acquire] asks once. An error says
-// what is known:
+// # Choose a call
 //
-//	ErrTimeout        not granted within the wait: somebody else holds the key
-//	ErrBusy           not granted, and never will be: no leader, a limit, a restart
-//	ErrIndeterminate  nobody knows whether it was granted: stay out of the critical section
+//   - [Broker.Do] queues for a key, runs a function, and releases the key. The lease (TTL) is at most 250 s and is
+//     never renewed, so the function must stop when its context ends.
+//   - [Broker.Lead] makes this client the only leader of a name, for work of any length.
+//   - [Broker.Once] runs a scheduled job on one of the instances that start it at the same time.
+//   - [Broker.Lock] and [Ticket.Release] are Do in two steps, for when a function does not fit.
 //
-// Waiters are served first come, first served. A caller that asks for the same key again waits for
-// itself. [Ticket] says what to do about a lease that ends during the work. There is no renewal: for
-// work of any length, or a standing leader, use [Broker.Lead]. A lock and a lead of one name do not
-// exclude each other: before you change a running program from one to the other, read docs/guides/recipes.md
-// (Switching from a lock to a lead).
+// [Broker.Acquire], [Broker.TryAcquire], [Broker.Queue] and [Broker.Claim] are building blocks, which most programs do
+// not need. Locks are not reentrant, and a lock and a lead of the same name do not exclude each other.
 //
-// To run a scheduled job on one instance of many, use [Broker.Once]. A lock with a wait of 0 does not
-// do that, because the first instance may have released it before the second one asks.
+// # Errors
+//
+// Test for these with [errors.Is]. After one of the first group, the work was not started:
+//
+//   - [ErrTimeout]: a server has answered that another caller holds the key. Skip the work, or try again.
+//   - [ErrBusy]: no server is reachable, or it cannot grant locks now. Try again later.
+//   - [ErrAuth], together with ErrBusy: the secret or a certificate was refused. Fix the settings.
+//   - [ErrIndeterminate]: the request was sent, and no answer was seen. Treat it as an outage, and try again later.
+//   - [ErrInvalid]: an argument or a setting is out of range. Fix the program.
+//   - [ErrClosed]: the Broker is closed. Stop.
+//   - The error and the cause of your context: you have cancelled the call. Test for this first, because the error is
+//     ErrIndeterminate too if the request had been sent.
+//
+// These come after the work has run, joined with its own error:
+//
+//   - [ErrLeaseEnded], [ErrNotHeld]: the lock ended before the work did. Use a longer lease or Lead, and fence writes.
+//   - [ErrLeadLost]: the lead ended before the work did, and another client may lead. Call Lead again to stand by.
+//   - [ErrUnconfirmed]: no server has answered the release. Do nothing: the key is free when its lease ends.
+//
+// The wait limits the time in the queue. If a server freezes, a call can return up to 10 s after its wait, with
+// ErrIndeterminate. A context with a deadline bounds the whole call, including the work.
+//
+// # Shutdown
+//
+// Cancel the context of your calls, wait for them to return, and then call [Broker.Close]. Close finishes the releases
+// that you have asked for, and takes back what a cancelled or waiting call may have been granted. It takes at most 2 s.
+// Neither Close nor the exit of the program releases a lock or a lead that is still held, because its work may still
+// run. Such a key is free when its lease ends.
+//
+// # Other packages
+//
+// Users need only a few packages of this module. Package client/fence makes a database reject a holder whose lease has
+// ended, and server/servertest runs a real server inside a test. Package tlsconf reads certificates for [Config], and
+// wire has the codes in errors and hooks. The adapter client/gocron is a module of its own. All other packages are
+// parts of the server and its tools. The guide, with a complete service, is docs/guides/client.md.
 package client

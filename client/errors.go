@@ -9,10 +9,10 @@ import (
 	"ticketing.internal/wire"
 )
 
-// What Acquire, TryAcquire, Do, Release and WaitReady return, to be told apart with errors.Is.
+// The kinds of errors, which errors.Is finds. The documentation of the package says what to do about each.
 var (
-	// ErrTimeout: not granted within the wait. Somebody else holds the key. Nothing is left behind. The error is a
-	// *TimeoutError. From Lock and Do it may be ErrIndeterminate too: look for that first.
+	// ErrTimeout: a server has answered that another caller held the key for the whole wait. Nothing is left behind.
+	// The error is a *TimeoutError, and never ErrIndeterminate too.
 	ErrTimeout = failure.ErrTimeout
 	// ErrBusy: not granted, and the request had no effect and never will. The error is a *BusyError that says why.
 	ErrBusy = failure.ErrBusy
@@ -95,10 +95,14 @@ type IndeterminateError struct {
 	Until time.Time
 	Cause error // what hid the answer: the end of the connection, the end of the caller's context, silence
 
-	recall *requests.Release // that the Broker has started, or nil
+	recall    *requests.Release // that the Broker has started, or nil
+	cancelled bool              // No answer was lost: the caller, or Close, has stopped waiting for it.
 }
 
 func (e *IndeterminateError) Error() string {
+	if e.cancelled {
+		return fmt.Sprintf("acquire %q (owner %d): cancelled before the answer came: %v", e.Key, e.Owner, e.Cause)
+	}
 	text := fmt.Sprintf("acquire %q (owner %d): indeterminate: the answer was lost, so do not start the work; "+
 		"the key may stay locked until %s",
 		e.Key, e.Owner, e.Until.Format(time.RFC3339))
@@ -122,15 +126,14 @@ func exported(err error) error {
 	case ErrBusy:
 		err = &BusyError{Key: r.Key, Code: r.Code, RetryAfter: max(r.RetryAfter, requests.MinPause), Cause: r.Cause}
 	default:
-		err = &IndeterminateError{Owner: r.Owner, Key: r.Key, Until: r.Until, Cause: r.Cause, recall: r.Recall}
+		err = &IndeterminateError{
+			Owner: r.Owner, Key: r.Key, Until: r.Until, Cause: r.Cause, recall: r.Recall, cancelled: r.Cancelled,
+		}
 	}
-	switch r.GaveUp {
-	case nil:
-		return err
-	case ErrTimeout:
-		return fmt.Errorf("%w, or granted to this caller and the answer lost: %w", &TimeoutError{Key: r.Key}, err)
+	if r.GaveUp != nil {
+		return fmt.Errorf("%w; %w", err, r.GaveUp)
 	}
-	return fmt.Errorf("%w; %w", err, r.GaveUp)
+	return err
 }
 
 // unreached says that no serving node was reached, and what stood in the way.

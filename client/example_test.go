@@ -3,6 +3,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,6 @@ import (
 	"ticketing.internal/client"
 	"ticketing.internal/server"
 	"ticketing.internal/server/config"
-	"ticketing.internal/wire"
 )
 
 // exampleServer runs a server in this process and returns a Broker of it, with what ends the two.
@@ -43,26 +43,7 @@ func exampleServer() (broker *client.Broker, end func()) {
 	}
 }
 
-// A critical section: acquire, work, release. The work ends when the lease does.
-func Example() {
-	// In a program: client.New(client.Config{Addrs: ..., Token: ...}), once, and broker.Close at its end.
-	broker, end := exampleServer()
-	defer end()
-	ctx := context.Background()
-
-	ticket, err := broker.Acquire(ctx, "order-1234", 5*time.Second, 30*time.Second)
-	if err != nil {
-		fmt.Println("not now:", err)
-		return
-	}
-	defer ticket.Release(ctx)
-
-	work := func(ctx context.Context) error { return ctx.Err() }
-	fmt.Println("worked on", ticket.Key(), "with", work(ticket.Context()))
-	// Output: worked on order-1234 with <nil>
-}
-
-// The same with a function: the release cannot be forgotten, and a lock that was lost on the way is an error.
+// Fifty workers change one counter. Do cannot forget the release, and reports a lock that was lost on the way.
 func ExampleBroker_Do() {
 	broker, end := exampleServer()
 	defer end()
@@ -86,150 +67,100 @@ func ExampleBroker_Do() {
 	// Output: 50
 }
 
-// A job that every machine starts at the same time and that must run once: whoever gets the key runs it, the others
-// leave. The lock is not released but left to its lease, which outlasts the differences between the machines' clocks.
-func ExampleBroker_Lock() {
+// The client keeps the lead for as long as the import takes. A standby worker would wait with client.Forever.
+func ExampleBroker_Lead() {
 	broker, end := exampleServer()
 	defer end()
 
-	report := func(machine string) {
-		ticket, err := broker.Lock(context.Background(), "report-2026-07-01", 0, 4*time.Minute)
-		switch {
-		case errors.Is(err, client.ErrTimeout) && !errors.Is(err, client.ErrIndeterminate):
-			fmt.Println("another machine does it")
-			return
-		case err != nil:
-			fmt.Println("perhaps nobody does it:", err)
-			return
-		}
-		_ = ticket.Context() // ends with the lease: hand it to the work
-		fmt.Println("the report is written")
-	}
-	for _, machine := range []string{"a", "b", "c"} {
-		report(machine)
+	const wait, lease = time.Minute, 15 * time.Second
+	err := broker.Lead(context.Background(), "import", wait, lease,
+		func(ctx context.Context, _ *client.Leadership) error {
+			for _, file := range []string{"north.csv", "south.csv"} {
+				if ctx.Err() != nil {
+					return context.Cause(ctx) // The lead is lost, or the caller has cancelled.
+				}
+				fmt.Println("importing", file)
+			}
+			return nil
+		})
+	if err != nil {
+		fmt.Println("the import has failed:", err)
 	}
 	// Output:
-	// the report is written
-	// another machine does it
-	// another machine does it
+	// importing north.csv
+	// importing south.csv
 }
 
-// A sale: 100 buyers, 3 seats, one buyer at a time in the order in which they came.
-func ExampleBroker_Acquire() {
-	broker, end := exampleServer()
-	defer end()
-
-	free := []string{"12A", "12B", "12C"}
-	sold := make(chan string, 100)
-	buy := func(ctx context.Context) error {
-		ticket, err := broker.Acquire(ctx, "flight-77", time.Minute, 10*time.Second)
-		if err != nil {
-			return err
-		}
-		defer ticket.Release(ctx)
-		if len(free) == 0 {
-			return errors.New("sold out")
-		}
-		sold <- free[0]
-		free = free[1:]
-		return nil
-	}
-	var buyers sync.WaitGroup
-	for range 100 {
-		buyers.Go(func() { buy(context.Background()) })
-	}
-	buyers.Wait()
-	close(sold)
-	for seat := range sold {
-		fmt.Println(seat)
-	}
-	// Output:
-	// 12A
-	// 12B
-	// 12C
-}
-
-// Fencing: the resource refuses what comes from a holder whose lease has ended without his noticing. Package
-// client/fence does this for a database.
+// Fencing: the resource refuses a holder whose lease has ended unnoticed, because a later holder has a larger token.
+// Package client/fence does this for a database.
 func ExampleTicket_Token() {
 	broker, end := exampleServer()
 	defer end()
-	ctx := context.Background()
 
-	var highest uint64 // the resource keeps it, beside what it guards
-	write := func(token uint64, what string) {
+	var highest uint64 // The resource keeps it, and compares it in the same transaction as the write.
+	write := func(token uint64, what string) error {
 		if token < highest {
-			fmt.Println("refused:", what)
-			return
+			return errors.New("refused: " + what)
 		}
 		highest = token
 		fmt.Println("written:", what)
+		return nil
 	}
 
-	paused, err := broker.Acquire(ctx, "file", 0, time.Second)
-	if err != nil {
-		fmt.Println(err)
-		return
+	var earlier uint64
+	for _, holder := range []string{"the first holder", "the second holder"} {
+		err := broker.Do(context.Background(), "file", time.Second, 10*time.Second,
+			func(_ context.Context, t *client.Ticket) error {
+				earlier = cmp.Or(earlier, t.Token())
+				return write(t.Token(), holder)
+			})
+		if err != nil {
+			fmt.Println(err)
+		}
 	}
-	// The process is paused for longer than its lease, and another takes over.
-	next, err := broker.Acquire(ctx, "file", 10*time.Second, 10*time.Second)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	write(next.Token(), "by the present holder")
-	write(paused.Token(), "by the one that was paused")
+	fmt.Println(write(earlier, "a delayed write of the first holder"))
 	// Output:
-	// written: by the present holder
-	// refused: by the one that was paused
+	// written: the first holder
+	// written: the second holder
+	// refused: a delayed write of the first holder
 }
 
-// Each error, and what to do about it.
-func ExampleBusyError() {
+// Each error of Do, and what to do about it.
+func Example_errors() {
 	broker, end := exampleServer()
 	defer end()
-	ctx := context.Background()
 
-	decide := func(err error) string {
-		var busy *client.BusyError
-		var unknown *client.IndeterminateError
+	try := func(ctx context.Context, lease time.Duration, work func() error) {
+		started := false
+		err := broker.Do(ctx, "account-7", 0, lease, func(context.Context, *client.Ticket) error {
+			started = true
+			return work()
+		})
 		switch {
 		case err == nil:
-			return "work, then release"
+			fmt.Println("done")
+		case started:
+			fmt.Println("the work has run, so check its result before a retry:", err)
+		case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
+			fmt.Println("cancelled")
 		case errors.Is(err, client.ErrTimeout):
-			return "somebody else has it: leave, or try again later"
-		case errors.As(err, &busy) && busy.Code == wire.BusyTooManyWaiters:
-			return "the queue is full: shed load"
-		case errors.As(err, &busy):
-			return fmt.Sprint("not granted, try again in ", max(busy.RetryAfter, time.Second))
-		case errors.As(err, &unknown):
-			return fmt.Sprint("perhaps it is ours: stay out, and try again after ", unknown.Until)
-		case errors.Is(err, client.ErrInvalid):
-			return "a mistake in the program"
-		case errors.Is(err, client.ErrClosed):
-			return "the program is ending"
-		default: // the end of ctx, before anything was sent
-			return "given up"
+			fmt.Println("another caller holds the key")
+		case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrAuth):
+			fmt.Println("fix the program or its settings")
+		default: // ErrBusy or ErrIndeterminate
+			fmt.Println("an outage, so try again later:", err)
 		}
 	}
 
-	ticket, err := broker.TryAcquire(ctx, "k", 10*time.Second)
-	fmt.Println(decide(err))
-	_, err = broker.TryAcquire(ctx, "k", 10*time.Second)
-	fmt.Println(decide(err))
-	_, err = broker.TryAcquire(ctx, "k", time.Hour)
-	fmt.Println(decide(err))
-
-	fmt.Println(ticket.Release(ctx))
-	fmt.Println(ticket.Release(ctx))
-	broker.Close()
-	_, err = broker.TryAcquire(ctx, "k", 10*time.Second)
-	fmt.Println(decide(err))
+	ctx := context.Background()
+	nothing := func() error { return nil }
+	try(ctx, 10*time.Second, func() error {
+		try(ctx, 10*time.Second, nothing)
+		return nil
+	})
+	try(ctx, time.Hour, nothing)
 	// Output:
-	// work, then release
-	// somebody else has it: leave, or try again later
-	// a mistake in the program
-	// <nil>
-	// release "k": not held: the lease ended or the lock was released before
-	// the program is ending
+	// another caller holds the key
+	// done
+	// fix the program or its settings
 }

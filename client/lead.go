@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"sync"
 	"time"
 
 	"ticketing.internal/client/internal/failure"
@@ -26,12 +28,14 @@ var ErrLeadLost = failure.ErrLeadLost
 
 // Lead waits until this client is the only leader of name, and calls work. It leads for as long as work takes.
 //
-// The wait is 0 (one attempt) to 1 h, or Forever. Candidates are served in no particular order. The lease is 3 s to
-// 250 s: a leader that dies is followed within that time, and a leader rides out an outage of two thirds of it. The
+// The wait is 0 (one attempt) to 1 h, or Forever. Candidates are served in no particular order. The lease is 3 s to 250
+// s: a standby takes over within that time if the leader dies, and a leader survives an outage of two thirds of it. The
 // name is a key of at most 121 bytes. A lock and a lead of one name do not exclude each other.
 //
-// work is called at most once, and must stop when its context ends. That happens when the lead is lost (the cause is
-// then ErrLeadLost), and when ctx ends. After the end of ctx the client still leads until work has returned.
+// work is called at most once, and must stop when its context ends. That happens when ctx ends, and when the lead is
+// lost. A loss is context.Canceled with the cause ErrLeadLost, because that context has no fixed deadline.
+// Config.Logger and Hooks.Lead are told of it too. After the end of ctx, the client still leads until work has
+// returned.
 //
 // If work was not called, the error is one of those of Lock. Otherwise it is what work returned, joined with
 // ErrLeadLost and its reason if the lead was lost, or with ErrUnconfirmed if the last release got no answer. nil means
@@ -63,19 +67,46 @@ func (b *Broker) lead(
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("lead %q: %w: %w", terms.Name, ErrInvalid, err)
 	}
-	if err := ctx.Err(); err != nil {
-		return requests.NotSent(terms.Name, failure.InWords(err, 0))
+	if ctx.Err() != nil {
+		return requests.NotSent(terms.Name, failure.OfContext(ctx, 0))
 	}
 	l := lead.New(ctx, b.core, terms)
 	if keyMayRemain, err := l.Campaign(ctx); err != nil {
 		return &campaignError{name: terms.Name, cause: exported(err), keyMayRemain: keyMayRemain}
 	}
+	var watching sync.WaitGroup
 	defer func() { // also when work panics
 		if ending := l.Finish(); ending != nil {
 			err = errors.Join(err, ending)
 		}
+		watching.Wait()
 	}()
+	b.leadBegan(terms.Name)
+	watching.Go(func() { b.leadEnded(terms.Name, l.AwaitEnd()) }) // A loss is told at once, even if work hangs.
 	return work(l.Context(), &Leadership{l})
+}
+
+func (b *Broker) leadBegan(name string) {
+	b.leadsHeld.Add(1)
+	if b.hooks.Lead != nil {
+		b.hooks.Lead(name, true, nil)
+	}
+}
+
+// leadEnded reports the end of a lead. loss is nil if it was given up.
+func (b *Broker) leadEnded(name string, loss error) {
+	b.leadsHeld.Add(-1)
+	if loss != nil {
+		b.leadsLost.Add(1)
+		level := slog.LevelWarn
+		if errors.Is(loss, ErrClosed) {
+			level = slog.LevelInfo // The program has asked for that.
+		}
+		b.logger.Log(context.Background(), level, "lead lost", "name", name, "reason", loss)
+	}
+	if b.hooks.Lead != nil {
+		b.hooks.Lead(name, false, loss)
+	}
 }
 
 // campaignError says why a candidate has not become the leader.

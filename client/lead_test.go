@@ -190,6 +190,6 @@ func TestLeadGivesUpAsLockDoes(t *testing.T) {
 		call = lead(ctx, "n", Forever, time.Minute)
 		r.acquire("n#lead.0")
 		cancel()
-		call.fails(context.Canceled)
+		call.fails(context.Canceled, ErrIndeterminate)
 	})
 }

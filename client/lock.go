@@ -10,45 +10,46 @@ import (
 	"ticketing.internal/client/internal/requests"
 )
 
-// Lock is Acquire that uses the whole wait. After an answer that passes by itself (no leader, a restart, a limit) it asks
-// again: at once if another node serves, else after a pause. After a lost answer it first recalls what may have been
-// granted. After a change of leader a waiter gets its place back when it asks again; until then others may be
-// served. With wait 0 it goes on for Config.TryFor.
+// Lock queues for key, and returns the Ticket of its grant. The caller must call [Ticket.Release]. Most programs should
+// use [Broker.Do], which cannot forget that.
 //
-// Its errors are those of Acquire, for the reason that stood until the end of the wait. ErrTimeout that is ErrIndeterminate
-// too says that a recall was not answered: the holder may be this caller's own lost grant. If the caller
-// resumes only after the deadline of its grant, Lock releases it and returns ErrIndeterminate.
+// Waiters are served in order, and a caller that already holds key waits for itself. The wait is 0 to 1 h, where 0 does
+// not queue. The lease is 1 s to 250 s, counts from the grant, and is never renewed. Both are rounded to milliseconds,
+// the wait up and the lease down.
+//
+// Lock asks again for the rest of its wait, or for Config.TryFor if that is 0, after a refusal that passes by itself,
+// such as during a failover. After a lost answer it first takes back what may have been granted. A waiter gets its
+// place in the queue back when it asks again, and until then others may be served.
+//
+// The error is ErrTimeout, ErrBusy, ErrIndeterminate, ErrInvalid or ErrClosed, for the reason that stood at the end of
+// the wait. If a server freezes, ErrIndeterminate may come up to 10 s after the wait. If ctx ends first, Lock returns
+// at once, and its error wraps ctx.Err() and the cause. It is ErrIndeterminate too if the acquire had been sent, and
+// the Broker then gives back a grant that still comes. If the caller resumes only after the deadline of its grant, Lock
+// releases the grant and returns ErrIndeterminate.
 func (b *Broker) Lock(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
 	t, err := b.newTicket(b.core.Lock(ctx, key, requests.Terms{Wait: wait, Lease: lease}))
 	return b.unlessLate(ctx, t, err)
 }
 
-// Acquire asks for key and returns the Ticket of its grant.
+// Acquire is a building block: it is [Broker.Lock] that sends one request, and returns its answer. So it also fails
+// during a failover, which Lock would outlast.
 //
-// It waits at most wait (0 to 1 h; 0: one immediate attempt) in the key's queue, first come first served. The lease
-// (1 s to 250 s) counts from the grant. There is no renewal: longer work uses Lead, which does not
-// exclude a lock of the same name.
-// The same caller asking twice queues behind itself.
-// Both are cut to whole milliseconds, a wait upwards and a lease downwards.
-//
-// A nil error comes with a Ticket, always. Otherwise the error is one of ErrTimeout, ErrBusy, ErrIndeterminate,
-// ErrInvalid and ErrClosed to errors.Is. When ctx ends first, it wraps ctx.Err(), and if the request had been sent it is
-// ErrIndeterminate too; a grant that still arrives is given back, and one that never does is recalled.
-//
-// It is the exact primitive: one request, one answer. Lock also uses the rest of the wait when the answer is one that passes.
+// If the connection ends before the answer, the error is ErrIndeterminate. The Broker then sends nothing more, and a
+// grant that nobody knows of ends with its lease. If ctx ends first, a grant is given back, as after Lock.
 func (b *Broker) Acquire(ctx context.Context, key string, wait, lease time.Duration) (*Ticket, error) {
 	t, err := b.newTicket(b.core.Acquire(ctx, key, requests.Terms{Wait: wait, Lease: lease}))
 	return b.unlessLate(ctx, t, err)
 }
 
-// TryAcquire is Acquire with wait 0: it never queues.
+// TryAcquire is a building block: it is [Broker.Acquire] with a wait of 0. Most programs should pass that wait to Do.
 func (b *Broker) TryAcquire(ctx context.Context, key string, lease time.Duration) (*Ticket, error) {
 	return b.Acquire(ctx, key, 0, lease)
 }
 
-// Queue is Lock in two steps. It returns as soon as the acquire is on its way; the function that it returns waits for the
-// outcome, and must be called once. Acquires of one key that queue are granted in the order of these calls. They keep
-// their place at a change of leader as those of Lock do, also before the function is called.
+// Queue is a building block: it is [Broker.Lock] in two steps. It returns as soon as the acquire is on its way. The
+// function that it returns waits for the outcome, and must be called once. Acquires of one key that queue are granted
+// in the order of these calls. They keep their place at a failover as those of Lock do, also before the function is
+// called.
 func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duration) func() (*Ticket, error) {
 	outcome := b.core.Queue(ctx, key, requests.Terms{Wait: wait, Lease: lease})
 	ticket := sync.OnceValues(func() (*Ticket, error) { return b.newTicket(outcome()) })

@@ -217,7 +217,7 @@ func TestLockWhoseRecallIsNotAnswered(t *testing.T) {
 		r.failure(lost, wire.Indeterminate)
 		w.calls.Go(r.pongs)
 		var unknown *IndeterminateError
-		if o := call.fails(ErrTimeout, ErrIndeterminate); o.took != 8*time.Second || !errors.As(o.err, &unknown) || unknown.Owner != lost.Owner {
+		if o := call.fails(ErrIndeterminate); o.took != 8*time.Second || !errors.As(o.err, &unknown) || unknown.Owner != lost.Owner {
 			w.Errorf("after %v: %v", o.took, o.err)
 		}
 		for n := 8; n > 0; n-- { // one each second

@@ -3,6 +3,8 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -101,6 +103,46 @@ func TestLogOfConnections(t *testing.T) {
 		}
 		if strings.Contains(log.String(), testToken) {
 			w.Error("the log holds the token")
+		}
+	})
+}
+
+func TestALeadCanBeWatched(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var log bytes.Buffer
+		events := make(chan string, 10)
+		hook := func(name string, leading bool, err error) {
+			events <- fmt.Sprint(name, " ", leading, " ", errors.Is(err, ErrLeadLost))
+		}
+		h := w.host("a:1")
+		logger := slog.New(slog.NewTextHandler(&log, nil))
+		b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Hooks: Hooks{Lead: hook}, Logger: logger}, nil)
+		r := w.next(h)
+		expect := func(event string, held int, lost uint64) {
+			w.Helper()
+			if s := b.Stats(); len(events) != 1 || <-events != event || s.LeadsHeld != held || s.LeadsLost != lost {
+				w.Fatalf("want only the event %q, %d leads held and %d lost: %+v", event, held, lost, s)
+			}
+		}
+
+		leader := elect(w.Context(), w, r)
+		expect("n true false", 1, 0)
+		leader.finish()
+		r.released(r.release("n#lead.1", 2))
+		leader.succeeds()
+		expect("n false false", 0, 0)
+
+		leader = elect(w.Context(), w, r)
+		expect("n true false", 1, 0)
+		w.pass(9 * time.Second) // The server is frozen, and the work goes on.
+		expect("n false true", 0, 1)
+		leader.expectLoss("the lease ended")
+		const want = `level=WARN msg="lead lost" name=n reason="lead \"n\": the lead was lost: the lease ended before`
+		if text := log.String(); strings.Count(text, "lead lost") != 1 || !strings.Contains(text, want) {
+			w.Errorf("the log has:\n%s", text)
+		}
+		if len(events) != 0 {
+			w.Errorf("a further event: %s", <-events)
 		}
 	})
 }

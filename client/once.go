@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"ticketing.internal/client/internal/failure"
@@ -41,27 +42,21 @@ func (b *Broker) Once(
 	if err := options.check(name); err != nil {
 		return false, fmt.Errorf("once %q: %w: %w", name, ErrInvalid, err)
 	}
-	c := &onceCall{broker: b, options: options, job: job}
+	c := &onceCall{broker: b, options: options, job: job, began: b.core.Clock().Now()}
+	c.allowClose = sync.OnceFunc(b.core.DelayClose())
+	defer c.allowClose()
 	c.run = Run{Name: name, Round: options.currentRound(b.core.Clock().Wall())}
 	defer c.maybeGiveBack(context.WithoutCancel(ctx)) // also when job panics
 	switch err = c.takeSteps(ctx); {
 	case c.started:
 		return true, err
-	case showsHolder(err):
+	case errors.Is(err, ErrTimeout):
 		return false, nil
 	}
-	if lost, ok := errors.AsType[*IndeterminateError](err); ok && !errors.Is(err, ErrClosed) {
-		err = lost // Lock adds ErrTimeout, which would suggest that another instance has the round.
-	}
 	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
-		err = fmt.Errorf("%w; %w", err, ctx.Err())
+		err = fmt.Errorf("%w; %w", err, failure.OfContext(ctx, b.core.Clock().Now()-c.began))
 	}
 	return false, fmt.Errorf("once %q: the job was not run here, and perhaps on no instance: %w", name, err)
-}
-
-// showsHolder reports whether an error of Claim proves that another client holds the key.
-func showsHolder(err error) bool {
-	return errors.Is(err, ErrTimeout) && !errors.Is(err, ErrIndeterminate)
 }
 
 // onceCall is one call of Once. It follows docs/internals/protocol-once.md.
@@ -70,6 +65,10 @@ type onceCall struct {
 	options OnceOptions
 	job     func(ctx context.Context, run *Run) error
 	run     Run
+	began   time.Duration
+
+	// Until the job starts, Close waits for this call, so that a round which it has begun to take is given back.
+	allowClose func()
 
 	window, leadLease time.Duration // both are cut to the longest lease of the cluster
 
@@ -81,12 +80,11 @@ type onceCall struct {
 
 // takeSteps takes the round and runs the job. It returns the error of the first step that fails, or that of the job.
 func (c *onceCall) takeSteps(ctx context.Context) error {
-	began := c.broker.core.Clock().Now()
 	if err := c.cutLeases(ctx); err != nil {
 		return err
 	}
 	key := roundKey(c.run.Name, c.run.Round)
-	if err := c.lockRound(ctx, key, began); err != nil {
+	if err := c.lockRound(ctx, key); err != nil {
 		return err
 	}
 	if err := c.claim(ctx, c.patience(), func() error { return c.leadRound(ctx, key) }); err != nil {
@@ -127,10 +125,10 @@ func (c *onceCall) claim(ctx context.Context, limit time.Duration, attempt func(
 	return c.broker.Claim(asking, attempt)
 }
 
-// lockRound locks the round's key for the window. Its patience counts from began.
-func (c *onceCall) lockRound(ctx context.Context, key string, began time.Duration) error {
+// lockRound locks the round's key for the window. Its patience counts from the start of the call.
+func (c *onceCall) lockRound(ctx context.Context, key string) error {
 	clock := c.broker.core.Clock()
-	until := began + c.patience()
+	until := c.began + c.patience()
 	late := fmt.Errorf("acquire %q: %w: it was not granted within %v, a quarter of the window",
 		key, ErrBusy, c.patience())
 	if clock.Now() > until { // The window was cut, and finding a server has taken longer than its patience.
@@ -174,7 +172,7 @@ func (c *onceCall) runAlone(ctx context.Context) error {
 	})
 	switch {
 	case err != nil:
-		c.keep = showsHolder(err) // An earlier run has not finished, so all instances skip this round.
+		c.keep = errors.Is(err, ErrTimeout) // An earlier run has not finished, so all instances skip this round.
 		return err
 	case errors.Is(leadErr, ErrLeadLost):
 		return errors.Join(jobErr, leadErr)
@@ -184,12 +182,13 @@ func (c *onceCall) runAlone(ctx context.Context) error {
 
 // runJob calls the job, unless ctx has ended or the round is lost, and decides whether the round stays taken.
 func (c *onceCall) runJob(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
+	if ctx.Err() != nil {
+		return failure.OfContext(ctx, c.broker.core.Clock().Now()-c.began)
 	}
 	if c.ticket.held.Lease.Expired() && !c.roundLead.Deadline().After(c.broker.core.Clock().Wall()) {
 		return unreached(c.ticket.Key(), failure.ErrLateGrant) // Another instance may have taken the round meanwhile.
 	}
+	c.allowClose()
 	c.started, c.keep = true, !c.options.ReleaseOnFailure
 	run := c.run // The job may change its copy.
 	err := c.job(ctx, &run)

@@ -92,7 +92,7 @@ func TestRecallEndsWithTheLease(t *testing.T) {
 		call := w.lock(w.Context(), 5*time.Second)
 		w.change(r.host, func() { r.host.refuse = errors.New("down") })
 		r.hangUp()
-		call.fails(ErrTimeout, ErrIndeterminate)
+		call.fails(ErrIndeterminate)
 		w.pass(31 * time.Second)
 		if s := b.Stats(); s.Releases != 0 || s.Lost != 1 || s.Recalled != 0 {
 			w.Errorf("stats %+v", s)

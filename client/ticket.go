@@ -38,14 +38,17 @@ func (t *Ticket) Owner() uint64 { return t.held.Release.Owner }
 // also after the machine was suspended: do not keep it. Once Release has been called, it lies in the past.
 func (t *Ticket) Deadline() time.Time { return t.held.Lease.Deadline() }
 
-// Context returns a context that ends at the Deadline (its cause, see context.Cause, is then ErrLeaseEnded), at
-// Release (ErrReleased), or when the Broker is closed (ErrClosed), whichever comes first.
+// Context returns a context that ends at the Deadline, at Release, or when the Broker is closed. At the Deadline it
+// reports context.DeadlineExceeded with the cause ErrLeaseEnded. Otherwise it reports context.Canceled, with the cause
+// ErrReleased or ErrClosed.
 func (t *Ticket) Context() context.Context { return t.held.Lease.Context() }
 
-// Release gives the lock back, and ends the Context. It returns nil when the server has confirmed it; ErrNotHeld when the
-// server no longer knows the grant, because its lease has ended or it was released before; and ErrUnconfirmed when 5 s
-// passed without an answer, or ctx ended: then it may be called again. The attempt goes on for those 5 s even if ctx ends, or
-// had ended before the call.
+// Release gives the lock back, and ends the Context. It returns nil when the server has confirmed the release, and
+// ErrNotHeld if the lease had ended or the lock was released before. It returns ErrUnconfirmed if ctx ends, or 5 s pass
+// without an answer, and may then be called again.
+//
+// The Broker keeps trying for those 5 s even if ctx has ended, and [Broker.Close] waits for that. So "defer
+// ticket.Release(ctx)" also works at a shutdown.
 func (t *Ticket) Release(ctx context.Context) error {
 	return t.core.Release(ctx, &t.held.Release)
 }

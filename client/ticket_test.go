@@ -80,8 +80,8 @@ func TestSuspension(t *testing.T) {
 		if ctx.Err() == nil || context.Cause(ctx) != ErrLeaseEnded {
 			w.Error("right after the suspension the context says that all is well")
 		}
-		if child.Err() == nil {
-			w.Error("a child says that all is well after its parent said that it is not")
+		if child.Err() != context.DeadlineExceeded {
+			w.Errorf("a child says %v after its parent has ended with the lease", child.Err())
 		}
 		if left := ticket.Deadline().Sub(w.clock.Wall()); left > -30*time.Second {
 			w.Errorf("%v are left", left)

@@ -61,7 +61,9 @@ func TestWorkContextKeepsItsFirstCause(t *testing.T) {
 						derive := func() {
 							child, cancel := context.WithCancel(d.ctx)
 							w.Cleanup(cancel)
-							contexts = append(contexts, child)
+							grandchild, cancel := context.WithTimeout(child, time.Hour)
+							w.Cleanup(cancel)
+							contexts = append(contexts, child, grandchild)
 						}
 						if early {
 							derive()
@@ -86,7 +88,11 @@ func TestWorkContextKeepsItsFirstCause(t *testing.T) {
 
 func checkEnded(w *world, ctx context.Context, cause error) {
 	w.Helper()
-	if ctx.Err() != context.Canceled || context.Cause(ctx) != cause {
+	want := context.Canceled
+	if cause == ErrLeaseEnded {
+		want = context.DeadlineExceeded
+	}
+	if ctx.Err() != want || context.Cause(ctx) != cause {
 		w.Errorf("ended with %v and the cause %v, want the cause %v", ctx.Err(), context.Cause(ctx), cause)
 	}
 	select {
@@ -110,6 +116,34 @@ func TestWorkContextErrAlone(t *testing.T) {
 			checkEnded(w, d.ctx, cause)
 		})
 	}
+}
+
+func TestWorkContextFollowsItsParentAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := startDoing(w, w.Context())
+		defer d.finish()
+		d.ctx.Done()
+		d.cancelParent(nil)
+		select {
+		case <-d.ctx.Done():
+		default:
+			w.Error("Done is open")
+		}
+	})
+}
+
+func TestDeadlineOfAContextNeverChanges(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := startDoing(w, w.Context())
+		defer d.finish()
+		first, _ := d.ctx.Deadline()
+		w.clock.stepped.Add(int64(time.Second))
+		for _, ctx := range []context.Context{d.ctx, d.held.Context()} {
+			if again, _ := ctx.Deadline(); again != first {
+				w.Errorf("the deadline has moved from %v to %v", first, again)
+			}
+		}
+	})
 }
 
 func TestContextOfTheTicketOfADo(t *testing.T) {
@@ -151,7 +185,7 @@ func TestDoTellsTheEndOfTheLeaseFromACancel(t *testing.T) {
 		want        string
 		leaseEnded  bool
 	}{
-		"work returns Err":     {time.Hour, context.Context.Err, "k: lease ended: context canceled", true},
+		"work returns Err":     {time.Hour, context.Context.Err, "k: lease ended: context deadline exceeded", true},
 		"work returns Cause":   {time.Hour, context.Cause, "lease ended", true},
 		"work has got through": {time.Hour, func(context.Context) error { return nil }, "<nil>", false},
 		"the caller cancels":   {time.Millisecond, context.Context.Err, "context canceled", false},

@@ -127,6 +127,7 @@ func (c *Conn) End(reason error) {
 		tcp.SetLinger(0) // It fails only if the connection is closed already.
 	}
 	c.stream.Close()
+	c.endOffer()
 }
 
 // Reason returns why the connection has ended, or nil while it lives.

@@ -26,7 +26,6 @@ import (
 	"ticketing.internal/client/internal/clock"
 	"ticketing.internal/client/internal/conn"
 	"ticketing.internal/client/internal/dial"
-	"ticketing.internal/client/internal/failure"
 	"ticketing.internal/client/internal/lease"
 	"ticketing.internal/client/internal/requests"
 	"ticketing.internal/client/internal/route"
@@ -80,10 +79,12 @@ func RealSystem() System {
 // Core keeps the connections to the nodes of one domain, and takes locks over them.
 type Core struct {
 	// Immutable after New.
-	config  Config
-	running context.Context // ends at Close
-	stop    context.CancelFunc
-	tasks   sync.WaitGroup // the goroutines of peers and connections
+	config                   Config
+	running                  context.Context // ends when Close begins
+	dialing                  context.Context // ends when Close has stopped waiting for answers
+	stopRunning, stopDialing context.CancelFunc
+	ended                    chan struct{}  // closed when Close is done
+	tasks                    sync.WaitGroup // the goroutines of peers and connections
 
 	// Guarded by mu, which also guards what these parts contain.
 	mu       waiting.Mutex
@@ -93,15 +94,24 @@ type Core struct {
 	requests *requests.Table
 	peers    map[*route.Peer]*peer
 	changed  chan struct{} // closed and replaced at each change of the connections
-	closed   bool
+	delays   int           // see DelayClose
+	closeBy  time.Duration // when Close stops waiting for answers; clock.Never before Close
+	closed   bool          // Close has stopped waiting, and the connections end.
 
 	dials, dialFailures, redirects uint64
 }
 
 // New starts the connections in the background.
 func New(config Config) *Core {
-	c := &Core{config: config, peers: map[*route.Peer]*peer{}, changed: make(chan struct{})}
-	c.running, c.stop = context.WithCancel(context.Background())
+	c := &Core{
+		config:  config,
+		ended:   make(chan struct{}),
+		peers:   map[*route.Peer]*peer{},
+		changed: make(chan struct{}),
+		closeBy: clock.Never,
+	}
+	c.running, c.stopRunning = context.WithCancel(context.Background())
+	c.dialing, c.stopDialing = context.WithCancel(context.Background())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.schedule = clock.NewSchedule(config.Clock, c.ring)
@@ -117,32 +127,6 @@ func New(config Config) *Core {
 // Clock returns the clock of the client.
 func (c *Core) Clock() clock.Clock { return c.config.Clock }
 
-// Running returns a context that ends at Close.
-func (c *Core) Running() context.Context { return c.running }
-
-// Close fails what is pending, and returns when no goroutine is left.
-func (c *Core) Close() {
-	c.mu.Lock()
-	if !c.closed {
-		c.closed = true
-		c.requests.Close()
-		c.stop()
-		for _, link := range c.router.Links() {
-			link.Conn.End(failure.ErrClosed)
-		}
-		c.announce()
-	}
-	c.mu.Unlock()
-	c.schedule.Stop(&c.mu)
-	c.tasks.Wait()
-
-	c.mu.Lock()
-	c.requests.FailAll()
-	c.leases.Close()
-	c.mu.Unlock()
-	c.requests.Acquires.AwaitResumed()
-}
-
 // ring is called by the alarm, perhaps too early. It does everything that a client does because time has passed.
 func (c *Core) ring() {
 	c.mu.Lock()
@@ -152,6 +136,7 @@ func (c *Core) ring() {
 	}
 	now := c.config.Clock.Now()
 	sweep, late := c.schedule.Rang(now)
+	c.schedule.WakeBy(c.closeBy)
 	c.leases.EndDue(now)
 	if !sweep {
 		return

@@ -110,8 +110,8 @@ func (c *Core) prepare(ctx context.Context, key string, t *requests.Terms, now t
 	if err := t.Check(key); err != nil {
 		return nil, err
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, requests.NotSent(key, failure.InWords(err, now-t.Began))
+	if ctx.Err() != nil {
+		return nil, requests.NotSent(key, failure.OfContext(ctx, now-t.Began))
 	}
 	return c.requests.Acquires.NewCall(key, t), nil
 }

@@ -63,7 +63,7 @@ func (p *peer) attempt() (lived time.Duration) {
 		config.Hooks.Dial(addr)
 	}
 	began := config.Clock.Now()
-	greeted, err := p.address.Connect(p.core.running)
+	greeted, err := p.address.Connect(p.core.dialing)
 	opened := config.Clock.Now()
 	s := p.conclude(greeted, err, began, opened)
 	if s == nil {
@@ -75,7 +75,9 @@ func (p *peer) attempt() (lived time.Duration) {
 		config.Hooks.Connect(addr, opened-began)
 	}
 	err = s.serve()
-	config.Logger.Warn("connection ended", "addr", addr, "reason", err)
+	if err != failure.ErrClosed {
+		config.Logger.Warn("connection ended", "addr", addr, "reason", err)
+	}
 	if config.Hooks.Disconnect != nil {
 		config.Hooks.Disconnect(addr, err)
 	}
@@ -101,7 +103,7 @@ func (p *peer) conclude(greeted *dial.Greeted, err error, began, now time.Durati
 	}
 	if !c.closed {
 		c.mu.AfterUnlock(func() {
-			c.config.Logger.Log(c.running, level, "no connection", "addr", p.state.Addr, "reason", err)
+			c.config.Logger.Log(c.dialing, level, "no connection", "addr", p.state.Addr, "reason", err)
 		})
 	}
 	c.router.Failed(p.state, err)
@@ -166,7 +168,7 @@ func (p *peer) pause(failures int) bool {
 	select {
 	case <-time.After(delay):
 	case <-p.soon:
-	case <-p.core.running.Done():
+	case <-p.core.dialing.Done():
 		return false
 	}
 	return true

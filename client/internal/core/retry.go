@@ -40,7 +40,7 @@ func (c *Core) retry(ctx context.Context, key string, t *requests.Terms, err err
 			return grant, err
 		}
 		t.Retry(refusal)
-		if isFinal(ctx, refusal) {
+		if refusal.Kind == failure.ErrTimeout || refusal.Cancelled {
 			return grant, refusal
 		}
 		if refusal.Kind == failure.ErrIndeterminate {
@@ -55,12 +55,6 @@ func (c *Core) retry(ctx context.Context, key string, t *requests.Terms, err err
 		grant, err = c.ask(ctx, key, t, c.config.Clock.Now())
 	}
 	return grant, nil
-}
-
-// isFinal reports whether a refusal is the server's last word, or comes from the end of the client or of ctx.
-func isFinal(ctx context.Context, r *requests.Refusal) bool {
-	cancelled := ctx.Err() != nil && errors.Is(r.Cause, ctx.Err())
-	return r.Kind == failure.ErrTimeout || cancelled || errors.Is(r.Cause, failure.ErrClosed)
 }
 
 // rest waits until it makes sense to ask again after busy. It returns false if the wait or ctx ends first.
@@ -109,27 +103,23 @@ func (r *retrying) recall(ctx context.Context, lost *requests.Refusal) bool {
 	releases, clock := r.core.requests.Releases, r.core.config.Clock
 	limited, cancel := context.WithTimeout(ctx, r.until-clock.Now())
 	defer cancel()
+	defer context.AfterFunc(r.core.running, cancel)() // The recall goes on without its caller.
 	for {
 		err := releases.Await(limited, releases.RecallOf(lost.Key, lost.Owner, lost.Recall), clock.Now())
-		switch {
-		case err == nil, errors.Is(err, failure.ErrNotHeld):
+		if err == nil || errors.Is(err, failure.ErrNotHeld) {
 			return true
-		case errors.Is(err, failure.ErrClosed):
-			lost.GaveUp = failure.ErrClosed
-			return false
 		}
 		select {
 		case <-time.After(requests.MinPause): // Perhaps no more releases can be queued.
+			continue
 		case <-limited.Done():
 		}
-		if ctx.Err() != nil {
+		if r.core.running.Err() != nil {
+			lost.GaveUp = failure.ErrClosed
+		} else if ctx.Err() != nil {
 			lost.GaveUp = r.core.gaveUp(ctx, r.began)
-			return false
 		}
-		if limited.Err() != nil {
-			lost.GaveUp = failure.ErrTimeout
-			return false
-		}
+		return false
 	}
 }
 

@@ -54,6 +54,7 @@ func (s *session) handleMoved(named string, term uint64, now time.Duration) {
 func (s *session) serve() error {
 	c := s.core
 	err := s.Read()
+	defer c.DelayClose()() // Until they are cleared, the requests of s are on no live connection.
 
 	c.mu.Lock()
 	s.End(err)

@@ -47,7 +47,7 @@ func (c *Core) WaitReady(ctx context.Context) error {
 		c.mu.Lock()
 		obstacles := c.router.Obstacles()
 		ready := len(c.router.Routes()) > 0 && !c.router.TwoDomains()
-		closed, hopeless, changed := c.closed, c.router.RefusedEverywhere(), c.changed
+		closed, hopeless, changed := c.running.Err() != nil, c.router.RefusedEverywhere(), c.changed
 		c.mu.Unlock()
 		switch {
 		case closed:
@@ -119,5 +119,5 @@ func (c *Core) askLongestLease() (time.Duration, <-chan struct{}) {
 
 // gaveUp is the error of ctx, which has ended, for a call that began then.
 func (c *Core) gaveUp(ctx context.Context, began time.Duration) error {
-	return failure.InWords(ctx.Err(), c.config.Clock.Now()-began)
+	return failure.OfContext(ctx, c.config.Clock.Now()-began)
 }

@@ -89,7 +89,7 @@ func describe(err error, success string) string {
 		return "failed"
 	case errors.Is(err, context.Canceled):
 		return "cancelled"
-	case errors.As(err, &unknown): // also beside a timeout
+	case errors.As(err, &unknown):
 		return "unknown " + secondsUntil(unknown.Until)
 	case errors.As(err, &timeout):
 		return "timeout " + show(timeout.HolderLeft) + " " + err.Error()

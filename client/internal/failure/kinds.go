@@ -15,6 +15,10 @@ var (
 	ErrAuth          = errors.New("authentication failed")
 )
 
+func kinds() []error {
+	return []error{ErrTimeout, ErrBusy, ErrIndeterminate, ErrNotHeld, ErrUnconfirmed, ErrClosed, ErrInvalid, ErrAuth}
+}
+
 // Why the context of a lock or a lead has ended. Package client exports these too.
 var (
 	ErrLeaseEnded = errors.New("lease ended")

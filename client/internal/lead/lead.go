@@ -55,6 +55,7 @@ type Lead struct {
 	workContext context.Context
 	cancelWork  context.CancelCauseFunc
 	ignoreClose func() bool   // stops watching for the end of the client
+	lost        chan struct{} // closed when the tenure is lost
 	done        chan struct{} // closed when state.done
 
 	// Guarded by mu, which is taken before the mutex of the client.
@@ -72,6 +73,7 @@ func New(ctx context.Context, client *core.Core, terms Terms) *Lead {
 		clock:    client.Clock(),
 		terms:    terms,
 		releases: context.WithoutCancel(ctx),
+		lost:     make(chan struct{}),
 		done:     make(chan struct{}),
 		extended: make(chan struct{}),
 	}
@@ -89,6 +91,7 @@ func New(ctx context.Context, client *core.Core, terms Terms) *Lead {
 // Campaign returns nil when the tenure has begun. After an error, which may be a *requests.Refusal, nothing is under
 // way any more. keyMayRemain then says that a key of this candidate may still be held, and look like that of a leader.
 func (l *Lead) Campaign(ctx context.Context) (keyMayRemain bool, err error) {
+	defer l.core.DelayClose()()
 	began, elected := l.clock.Now(), l.Extended()
 	l.tick()
 	select {
@@ -98,7 +101,7 @@ func (l *Lead) Campaign(ctx context.Context) (keyMayRemain bool, err error) {
 		}
 	case <-l.done:
 	case <-ctx.Done():
-		gaveUp := failure.InWords(ctx.Err(), l.clock.Now()-began)
+		gaveUp := failure.OfContext(ctx, l.clock.Now()-began)
 		l.step(func(now time.Duration) { l.state.giveUp(now, gaveUp) })
 	}
 	<-l.done
@@ -153,7 +156,7 @@ func (l *Lead) Release(ctx context.Context) error {
 	case <-l.done:
 		return cmp.Or(l.ending(), err)
 	case <-ctx.Done():
-		gaveUp := failure.InWords(ctx.Err(), l.clock.Now()-began)
+		gaveUp := failure.OfContext(ctx, l.clock.Now()-began)
 		return fmt.Errorf("lead %q: %w: %w", l.terms.Name, failure.ErrUnconfirmed, gaveUp)
 	}
 }
@@ -167,9 +170,27 @@ func (l *Lead) Finish() error {
 	return l.ending()
 }
 
-// Detach is for a lead that has no work to wait for. It is given up as soon as its tenure ends.
+// Detach is for a lead that has no work to wait for. It is given up as soon as its tenure ends, but Close leaves it to
+// its lease, because Close releases nothing that is held.
 func (l *Lead) Detach() {
-	context.AfterFunc(l.workContext, func() { l.step(l.state.end) })
+	context.AfterFunc(l.workContext, func() {
+		if l.core.Running().Err() != nil {
+			l.step(l.state.abandon)
+		} else {
+			l.step(l.state.end)
+		}
+	})
+}
+
+// AwaitEnd waits until the tenure is lost, or has been given up. It returns why it was lost, or nil.
+func (l *Lead) AwaitEnd() error {
+	select {
+	case <-l.lost:
+	case <-l.done:
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.loss()
 }
 
 // confirmTenure reports whether the tenure still lasts when the caller resumes. If not, the campaign has failed.
@@ -180,6 +201,14 @@ func (l *Lead) confirmTenure() (lasts bool) {
 
 // ending returns what is to be said of the tenure, once l.done is closed.
 func (l *Lead) ending() error {
+	if err := l.loss(); err != nil || l.state.unconfirmed == nil {
+		return err
+	}
+	return fmt.Errorf("lead %q: %w", l.terms.Name, l.state.unconfirmed)
+}
+
+// loss returns why the tenure was lost, or nil. l.mu is held, or l.done is closed.
+func (l *Lead) loss() error {
 	switch s := l.state; {
 	case l.obstacle == errOtherDomain:
 		return fmt.Errorf("lead %q: %w: %w", s.name, failure.ErrLeadLost, errOtherDomain)
@@ -187,8 +216,6 @@ func (l *Lead) ending() error {
 		return fmt.Errorf("lead %q: %w: %w: %s", s.name, failure.ErrLeadLost, s.loss, l.obstacle.Error())
 	case s.loss != nil:
 		return fmt.Errorf("lead %q: %w: %w", s.name, failure.ErrLeadLost, s.loss)
-	case s.unconfirmed != nil:
-		return fmt.Errorf("lead %q: %w", s.name, s.unconfirmed)
 	}
 	return nil
 }
@@ -211,9 +238,14 @@ func (l *Lead) step(input func(now time.Duration)) {
 	if s.loss != nil && !wasLost { // The work is told before its key is released.
 		l.cancelWork(failure.ErrLeadLost)
 		l.obstacle = l.findObstacle(held)
+		close(l.lost)
 	}
 	for _, a := range s.takeActions() {
-		go l.perform(a)
+		done := l.core.DelayClose() // The outcome may be a key that has to be given back.
+		go func() {
+			defer done()
+			l.perform(a)
+		}()
 	}
 	if s.deadline > deadline {
 		close(l.extended)

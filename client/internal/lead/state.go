@@ -88,6 +88,7 @@ type state struct {
 	loss        error // why the tenure ended before its work did
 	unconfirmed error // of the release at the end
 
+	gaveUp       bool // the caller has stopped waiting for the campaign
 	keyMayRemain bool // a candidate's release was not confirmed, so its key may look like that of a leader
 
 	actions []action
@@ -175,7 +176,11 @@ func (s *state) granted(now time.Duration, t *requests.Held) {
 func (s *state) refused(now time.Duration, err error, permanent bool) {
 	s.asking = false
 	s.checkDeadline(now)
+	refusal, _ := err.(*requests.Refusal)
 	switch {
+	case s.gaveUp && refusal != nil && refusal.Kind == failure.ErrIndeterminate:
+		refusal.Cause, refusal.GaveUp, refusal.Cancelled = s.failure, nil, true // The caller learns that it was sent.
+		s.failure = refusal
 	case !s.wantsKeys():
 	case permanent:
 		s.abort(now, err)
@@ -220,7 +225,7 @@ func (s *state) abort(now time.Duration, err error) {
 // giveUp ends the campaign because its caller no longer waits, even if the tenure has just begun.
 func (s *state) giveUp(now time.Duration, why error) {
 	if s.phase != ending {
-		s.failure = why
+		s.failure, s.gaveUp = why, true
 		s.end(now)
 	}
 }
@@ -246,6 +251,14 @@ func (s *state) leave(now time.Duration) {
 	if s.phase == leading {
 		s.left, s.askAt = true, clock.Never
 		s.maybeWithdraw()
+	}
+}
+
+// abandon is end that leaves the held key to its lease, also if the tenure is lost.
+func (s *state) abandon(now time.Duration) {
+	if s.phase != ending {
+		s.left = true
+		s.end(now)
 	}
 }
 
@@ -339,7 +352,7 @@ func (s *state) retry(now time.Duration, err error) {
 }
 
 // maybeWithdraw ends an acquire that is no longer needed. It lets the releases finish first: by then a grant that was
-// on its way has usually arrived, and is released before Lead returns and its caller closes the Broker.
+// on its way has usually arrived, and is released before Lead returns and the program exits.
 func (s *state) maybeWithdraw() {
 	if !s.wantsKeys() && s.asking && !s.withdrawn && s.releasing == 0 {
 		s.withdrawn = true

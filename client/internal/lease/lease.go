@@ -5,6 +5,7 @@ package lease
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,9 @@ type Lease struct {
 	grant      *Grant
 	table      *Table
 	releasedAt atomic.Int64 // when the holder first asked for the release; 0 until then
+
+	fixDeadline   sync.Once
+	fixedDeadline time.Time // what the contexts say
 
 	// Guarded by the mutex.
 	context *leaseContext // nil until it is asked for
@@ -89,11 +93,11 @@ func (l *Lease) released() bool { return l.releasedAt.Load() != 0 }
 func (l *Lease) endContexts(cause error) {
 	l.ended = cause
 	if l.context != nil {
-		l.context.cancel(cause)
+		l.context.end(cause)
 	}
 	if work := l.work; work != nil && !work.returned.Load() {
 		// This calls methods of the caller's context, which must not run under the mutex.
-		go func() { work.context().cancel(cause) }()
+		go func() { work.context().end(cause) }()
 	}
 	l.work = nil
 }

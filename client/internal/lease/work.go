@@ -8,8 +8,8 @@ import (
 )
 
 // Work is the context of the function of a Do. It behaves as a leaseContext below the caller's context, but
-// makes that only when it is needed: when Done is called, or when it ends early. Making it takes three allocations and
-// the lock of the parent, and a short function may need none of that.
+// makes that only when it is needed: when Done is called, or when it ends early. Making it takes several allocations
+// and the lock of the parent, and a short function may need none of that.
 type Work struct {
 	parent context.Context
 	lease  *Lease
@@ -61,7 +61,7 @@ func (c *Work) Finish() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if made := c.made.Load(); made != nil {
-		made.cancel(nil)
+		made.end(nil)
 	}
 	c.returned.Store(true)
 }
@@ -78,7 +78,7 @@ func (c *Work) context() *leaseContext {
 	case made != nil:
 	case c.returned.Load(): // What has become of the parent since then does not count.
 		made = newLeaseContext(context.WithoutCancel(c.parent), c.lease)
-		made.cancel(nil)
+		made.end(nil)
 	default:
 		made = newLeaseContext(c.parent, c.lease)
 	}

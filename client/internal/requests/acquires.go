@@ -29,6 +29,7 @@ type Acquires struct {
 	owners *randv2.ChaCha8 // draws the owner of each acquire, which keeps others from releasing its lock
 	parked []*Call         // the acquires that wait for a serving node, or for their group
 	group  regrouping
+	closed bool
 }
 
 func newAcquires(shared *shared, releases *Releases) *Acquires {
@@ -71,7 +72,7 @@ func (a *Acquires) Send(c *Call, t *Terms, now time.Duration) {
 // is given back. Await takes the mutex.
 func (a *Acquires) Await(ctx context.Context, c *Call, t *Terms) (lease.Grant, error) {
 	if !c.waiter.Sleep(ctx) {
-		if err := a.abandon(c, failure.InWords(ctx.Err(), a.Clock.Now()-t.Began)); err != nil {
+		if err := a.abandon(c, failure.OfContext(ctx, a.Clock.Now()-t.Began)); err != nil {
 			return lease.Grant{}, err
 		}
 		c.waiter.Sleep(context.Background())
@@ -79,6 +80,27 @@ func (a *Acquires) Await(ctx context.Context, c *Call, t *Terms) (lease.Grant, e
 	grant, err := c.Grant, c.waiter.Err
 	a.recycle(c)
 	return grant, err
+}
+
+// Close fails all acquires with ErrClosed, also those that come later. Those that were sent are withdrawn, and what
+// they are granted is given back.
+func (a *Acquires) Close(now time.Duration) {
+	a.closed = true
+	a.unpark(now) // Now enqueue fails them.
+	for _, link := range a.Router.Links() {
+		s := SessionOf(link)
+		unsent := s.acquireQueue
+		s.acquireQueue = nil
+		for _, c := range unsent {
+			delete(s.calls, c.Owner)
+		}
+		a.requeue(unsent, now)
+		for _, c := range s.calls {
+			if !c.abandoned {
+				a.stopWaiting(c, a.cancelled(c, failure.ErrClosed), now)
+			}
+		}
+	}
 }
 
 // AwaitResumed returns when the goroutines of Call.Resume have ended. The caller must not hold the mutex.
@@ -100,7 +122,7 @@ func (a *Acquires) abandon(c *Call, cause error) error {
 	case !c.queued:
 		a.counts.Indeterminate++
 		a.withdraw(c, now)
-		return a.indeterminate(c, cause)
+		return a.cancelled(c, cause)
 	}
 	return NotSent(c.Key, cause)
 }
@@ -208,13 +230,6 @@ func (a *Acquires) clear(s *Session, why error, now time.Duration) {
 	a.requeue(unsent, now)
 }
 
-func (a *Acquires) failParked() {
-	for _, c := range a.parked {
-		a.handBack(c, NotSent(c.Key, failure.ErrClosed))
-	}
-	a.parked = nil
-}
-
 // handBack gives c, which is in no table any more, back to its caller, if it still has one. A nil err means a grant.
 func (a *Acquires) handBack(c *Call, err error) {
 	if c.abandoned {
@@ -251,4 +266,11 @@ func (a *Acquires) recycle(c *Call) {
 func (a *Acquires) indeterminate(c *Call, cause error) *Refusal {
 	until := a.Clock.Wall().Add(c.mayStand(a.Clock.Now()))
 	return &Refusal{Kind: failure.ErrIndeterminate, Key: c.Key, Cause: cause, Owner: c.Owner, Until: until}
+}
+
+// cancelled is the error of an acquire that was sent, and whose answer the caller no longer waits for.
+func (a *Acquires) cancelled(c *Call, cause error) *Refusal {
+	refusal := a.indeterminate(c, cause)
+	refusal.Cancelled = true
+	return refusal
 }

@@ -22,7 +22,7 @@ const withdrawalPatience = time.Second
 func (a *Acquires) lose(c *Call, cause error, now time.Duration) {
 	a.counts.Lost++
 	refusal := a.indeterminate(c, cause)
-	if c.Retries || c.abandoned {
+	if c.Retries || c.abandoned || a.closed {
 		refusal.Recall = a.releases.recall(c, now)
 		refusal.Recall.lost = true
 	}
@@ -31,13 +31,13 @@ func (a *Acquires) lose(c *Call, cause error, now time.Duration) {
 
 // stopWaiting tells the caller of an acquire that was sent that its outcome is unknown. An abandoned copy stays in the
 // session, for a grant that may still arrive.
-func (a *Acquires) stopWaiting(c *Call, cause error, now time.Duration) {
+func (a *Acquires) stopWaiting(c *Call, unknown *Refusal, now time.Duration) {
 	orphan := *c
 	orphan.waiter = waiting.NewWaiter()
 	orphan.abandoned = true
 	c.session.calls[c.Owner] = &orphan
 	a.withdraw(&orphan, now)
-	a.handBack(c, a.indeterminate(c, cause))
+	a.handBack(c, unknown)
 }
 
 // withdraw tells the server that nobody waits for an acquire that was sent.
@@ -59,6 +59,9 @@ func (a *Acquires) maybeRecallWithdrawn(c *Call, now time.Duration) {
 		a.releases.recall(c, now)
 	}
 }
+
+// isRecalled reports whether maybeRecallWithdrawn has recalled c.
+func (c *Call) isRecalled() bool { return c.recallAt == clock.Never }
 
 // RecallOf returns the release that ends whatever a lost acquire was granted. That may be one which is under way
 // because the grant came too late. started is the Recall of the acquire's Refusal. RecallOf takes the mutex.

@@ -31,6 +31,8 @@ type Refusal struct {
 	Owner  uint64
 	Until  time.Time // A grant that nobody knows of has ended by then.
 	Recall *Release  // the recall that the client has started, or nil
+	// Cancelled says that no answer was lost: the caller, or Close, has stopped waiting for it.
+	Cancelled bool
 
 	group uint64 // see regrouping; 0 for none
 }

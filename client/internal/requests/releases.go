@@ -52,8 +52,11 @@ type Held struct {
 // Releases repeats each release until it is answered, or its time is up.
 type Releases struct {
 	*shared
-	pool    sync.Pool           // of *waiting.Waiter
-	byOwner map[uint64]*Release // those that are under way; guarded by the mutex
+	pool sync.Pool // of *waiting.Waiter
+
+	// Guarded by the mutex.
+	byOwner map[uint64]*Release // those that are under way
+	closed  bool
 }
 
 func newReleases(shared *shared) *Releases {
@@ -104,7 +107,7 @@ func (rs *Releases) Await(ctx context.Context, r *Release, began time.Duration) 
 		rs.Mutex.Unlock()
 		if unsettled {
 			rs.pool.Put(w)
-			return fmt.Errorf("%w: %w", failure.ErrUnconfirmed, failure.InWords(ctx.Err(), rs.Clock.Now()-began))
+			return fmt.Errorf("%w: %w", failure.ErrUnconfirmed, failure.OfContext(ctx, rs.Clock.Now()-began))
 		}
 		w.Sleep(context.Background()) // It was settled at the same moment.
 	}
@@ -123,6 +126,14 @@ func (rs *Releases) MoveFrom(s *Session, now time.Duration) {
 		if r.session == s {
 			rs.assign(r, now).flushSoon()
 		}
+	}
+}
+
+// Close gives up all releases, and refuses those that come later.
+func (rs *Releases) Close() {
+	rs.closed = true
+	for _, r := range rs.byOwner {
+		rs.settle(r, fmt.Errorf("%w: %w", failure.ErrUnconfirmed, failure.ErrClosed))
 	}
 }
 
@@ -290,12 +301,6 @@ func (rs *Releases) sweep(now time.Duration) {
 			rs.assign(r, now).flushSoon()
 		}
 		rs.Schedule.SweepBy(min(r.giveUpAt, r.retryAt))
-	}
-}
-
-func (rs *Releases) failAll() {
-	for _, r := range rs.byOwner {
-		rs.settle(r, fmt.Errorf("%w: %w", failure.ErrUnconfirmed, failure.ErrClosed))
 	}
 }
 

@@ -52,7 +52,7 @@ func (a *Acquires) sweepSession(s *Session, now time.Duration) {
 		case now < due:
 			a.Schedule.SweepBy(due)
 		default:
-			a.stopWaiting(c, errSilence, now)
+			a.stopWaiting(c, a.indeterminate(c, errSilence), now)
 		}
 	}
 }

@@ -42,7 +42,6 @@ type Counts struct {
 type shared struct {
 	Config
 	counts Counts
-	closed bool
 }
 
 // Table has all requests of one client. The client's mutex guards it.
@@ -93,11 +92,14 @@ func (t *Table) Clear(s *Session, why error, now time.Duration) {
 	t.Releases.MoveFrom(s, now)
 }
 
-// Close refuses all further requests.
-func (t *Table) Close() { t.shared.closed = true }
-
-// FailAll ends the requests that are left when all sessions have been cleared.
-func (t *Table) FailAll() {
-	t.Acquires.failParked()
-	t.Releases.failAll()
+// Settled reports whether the servers have answered everything that could leave a key held behind the caller's back.
+func (t *Table) Settled() bool {
+	for _, link := range t.shared.Router.Links() {
+		for _, c := range SessionOf(link).calls {
+			if !c.isRecalled() { // Otherwise the answer to the recall settles it.
+				return false
+			}
+		}
+	}
+	return len(t.Releases.byOwner) == 0
 }

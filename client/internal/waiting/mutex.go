@@ -4,13 +4,19 @@
 // parts, a method expects its caller to hold the mutex, unless its comment says that it takes the mutex itself.
 package waiting
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Mutex is a mutex that puts off waking callers, and calling the code of users, until it is free.
 type Mutex struct {
 	mu    sync.Mutex
 	ready List     // to be woken at Unlock
 	after []func() // to be called at Unlock
+
+	condition func() bool // of Await; nil while nobody sleeps there
+	awaiting  *Waiter
 }
 
 // Lock takes the mutex.
@@ -18,6 +24,10 @@ func (m *Mutex) Lock() { m.mu.Lock() }
 
 // Unlock frees the mutex, and then does what was put off.
 func (m *Mutex) Unlock() {
+	if m.condition != nil && m.condition() {
+		m.condition = nil
+		m.Wake(m.awaiting)
+	}
 	ready, after := m.ready, m.after
 	m.ready, m.after = List{}, nil
 	m.mu.Unlock()
@@ -26,6 +36,17 @@ func (m *Mutex) Unlock() {
 	}
 	for _, f := range after {
 		f()
+	}
+}
+
+// Await frees the mutex until condition holds, which each Unlock tests. Only one goroutine may do so at a time.
+func (m *Mutex) Await(condition func() bool) {
+	for !condition() {
+		w := NewWaiter()
+		m.condition, m.awaiting = condition, &w
+		m.Unlock()
+		w.Sleep(context.Background())
+		m.Lock()
 	}
 }
 

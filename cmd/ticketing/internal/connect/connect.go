@@ -120,7 +120,7 @@ func (f *ClientFlags) Config(p *cli.Process) (client.Config, error) {
 }
 
 // Connect returns a broker that is connected to a serving node. It waits for one as long as it would wait for the lock, but at
-// least 1 s. That long an attempt with wait 0 goes on, too. The broker is closed with the process, which does nothing else.
+// least 1 s. That long an attempt with wait 0 goes on, too.
 func (f *ClientFlags) Connect(ctx context.Context, p *cli.Process, wait time.Duration) (*client.Broker, error) {
 	broker, config, err := f.Open(p, max(wait, time.Second))
 	if err != nil {
@@ -157,17 +157,9 @@ func AwaitServer(ctx context.Context, broker *client.Broker, config client.Confi
 	return err
 }
 
-// Settled waits, for at most 2 s, until a cancelled acquire has left its queue or its grant has been given back. It reports
-// whether the servers have confirmed that, of this acquire and of those before it whose answers were lost.
+// Settled reports whether the servers have confirmed that no failed or cancelled acquire holds anything. After a
+// cancellation, close the broker first, which waits for that.
 func Settled(broker *client.Broker) bool {
-	for limit := time.After(2 * time.Second); ; {
-		if s := broker.Stats(); s.Waiting == 0 && s.Releases == 0 {
-			return s.Unconfirmed == 0 && s.Lost == s.Recalled
-		}
-		select {
-		case <-limit:
-			return false
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	s := broker.Stats()
+	return s.Waiting == 0 && s.Releases == 0 && s.Unconfirmed == 0 && s.Lost == s.Recalled
 }

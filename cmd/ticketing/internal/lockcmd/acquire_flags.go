@@ -64,10 +64,11 @@ func (f *lockFlags) acquire(ctx context.Context, p *cli.Process, key string) (*c
 	if err == nil {
 		return ticket, nil
 	}
+	broker.Close()
 	if ctx.Err() != nil && connect.Settled(broker) {
 		return nil, errInterrupted
 	}
-	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok && onlyTimeout(err) {
+	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok {
 		if isInsideLock(p, key) {
 			return nil, nestedError("lock", key)
 		}
@@ -89,12 +90,6 @@ func nestedError(kind, key string) error {
 }
 
 var errInterrupted = cli.WithExit(cli.ExitNotGranted, errors.New("interrupted before the lock was granted"))
-
-// onlyTimeout reports whether err says that another client holds the key. Beside an unknown outcome it does not: the
-// holder may be the caller's own lost grant.
-func onlyTimeout(err error) bool {
-	return errors.Is(err, client.ErrTimeout) && !errors.Is(err, client.ErrIndeterminate)
-}
 
 // heldByAnother words a time-out for a user at a shell.
 type heldByAnother struct{ *client.TimeoutError }

@@ -90,12 +90,13 @@ func (f *leadFlags) lead(r *job.Job, name string) error {
 	if err != nil {
 		return err
 	}
+	defer broker.Close() // A key that was asked for may still be on its way, and would keep the successor waiting.
 	if !f.leaseGiven {
 		f.lease = connect.CutLeadLease(ctx, broker, f.lease, connect.WaitLeft(wait, time.Since(begin)))
 	}
 	wait = connect.WaitLeft(wait, time.Since(begin))
 	led, err := runAsLeader(ctx, stop, r, broker, name, wait, f.lease, job.Permit{Key: name, Max: f.max})
-	if !led && onlyTimeout(err) {
+	if !led && errors.Is(err, client.ErrTimeout) {
 		if env := r.Env(); env["TICKETING_LOCK_KEY"] == name && env["TICKETING_LOCK_DEADLINE"] == "" {
 			return nestedError("lead", name)
 		}
@@ -148,7 +149,6 @@ func runAsLeader(
 		result = r.Run(p)
 		return nil
 	})
-	connect.Settled(broker) // A key that was asked for may still be on its way, and would keep the successor waiting.
 	switch {
 	case !led && errors.Is(err, context.Canceled):
 		return false, errInterrupted

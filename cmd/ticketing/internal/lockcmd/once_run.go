@@ -25,6 +25,7 @@ func (f *onceFlags) once(r *job.Job, name, key string) error {
 	if err != nil {
 		return f.notRun(r, err)
 	}
+	defer broker.Close()
 	p := job.Permit{Key: key, Token: ticket.Token(), Shown: ticket.Deadline()}
 	switch {
 	case f.noOverlap:
@@ -77,10 +78,11 @@ func (f *onceFlags) takeKey(ctx context.Context, p *cli.Process, key string) (*c
 	if err == nil {
 		return broker, ticket, nil
 	}
-	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok && onlyTimeout(err) {
+	broker.Close()
+	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok {
 		return nil, nil, fmt.Errorf("%w: %w", errTaken, heldByAnother{timeout})
 	}
-	if onlyTimeout(last) {
+	if errors.Is(last, client.ErrTimeout) {
 		err = cli.WithExit(cli.ExitNotGranted, fmt.Errorf("%q was neither free nor held, for %v", key, f.patience()))
 	}
 	switch {
@@ -113,7 +115,7 @@ func (f *onceFlags) runAlone(
 		return true, last
 	case errors.Is(err, client.ErrIndeterminate) || !cli.IsAny(err, client.ErrTimeout, client.ErrBusy):
 		return false, err
-	case !onlyTimeout(err):
+	case !errors.Is(err, client.ErrTimeout):
 		return false, cli.WithExit(cli.ExitNotGranted,
 			fmt.Errorf("whether an earlier run has ended is not known: %w", last))
 	case !connect.Settled(broker): // The holder may be an earlier attempt of this process.

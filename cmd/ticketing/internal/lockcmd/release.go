@@ -68,6 +68,7 @@ working until its lease ends.`,
 		if err != nil {
 			return err
 		}
+		defer broker.Close()
 		if err := broker.Release(ctx, key, *owner, *token); err != nil {
 			if errors.Is(err, client.ErrNotHeld) {
 				return cli.WithExit(cli.ExitNegative, fmt.Errorf("%q is not held with owner %d and token %d", key, *owner, *token))

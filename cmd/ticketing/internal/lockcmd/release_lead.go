@@ -28,6 +28,7 @@ func releaseLead(
 	if err != nil {
 		return err
 	}
+	defer broker.Close()
 	for range 3 { // The leader may change its key at any moment.
 		lead := inspect.HeldLead{Name: name}
 		for index := range 2 {

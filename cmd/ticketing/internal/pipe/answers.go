@@ -73,7 +73,7 @@ func refusal(err error) string {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return "cancelled"
-	case errors.As(err, &unknown): // also beside a timeout
+	case errors.As(err, &unknown):
 		return "unknown " + formatSeconds(max(0, time.Until(unknown.Until))+time.Millisecond)
 	case errors.As(err, &timeout):
 		return "timeout " + formatSeconds(timeout.HolderLeft)

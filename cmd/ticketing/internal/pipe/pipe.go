@@ -154,7 +154,7 @@ func (s *pipe) run(in io.Reader, out io.Writer) error {
 	released := make(chan struct{})
 	go func() {
 		s.tasks.Wait()
-		connect.Settled(s.broker) // withdrawals, too
+		s.broker.Close() // It waits for the withdrawals.
 		s.answers.close()
 		close(released)
 	}()
