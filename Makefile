@@ -27,10 +27,14 @@ help: ## list the targets
 
 # Most tests of real processes wait, so more of them run at once than there are cores. The slow packages start first.
 RUNTESTS := $(GO) run ./cmd/internal/test/runtests -count=1 -timeout 30m
+# Linking the tests takes a quarter of the time. With -o, go test keeps the binaries and links only those that have
+# changed. It names them after their folders, so no two packages with tests may have the same name.
+KEEP      = -o .scratch/test-binaries/$@/
 PACKAGES := ./server/node/simulation ./server ./cmd/... ./...
 
+# With -short, random tests try fewer seeds, and a few slow tests are left out. .ci/run switches it off.
 test: ## the quick tests: in memory, against one server, and a few of a real cluster. LONG=1 adds the long ones
-	$(RUNTESTS) -p 4 -parallel 8 $(TESTFLAGS) $(PACKAGES)
+	$(RUNTESTS) $(KEEP) -p 4 -parallel 8 $(if $(LONG),,-short) $(TESTFLAGS) $(PACKAGES)
 	@echo 'More tests: make test-clusters, make race, make chaos and client/test. LONG=1 adds the long ones.'
 	@echo '.ci/run runs all that a change must pass. docs/internals/testing.md lists every command.'
 
@@ -39,7 +43,7 @@ CLUSTER_FILES = $(shell grep -rlE --include='*_test.go' '^//go:build.*[ &]cluste
 CLUSTER_TESTS = $(shell sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $(CLUSTER_FILES) </dev/null | paste -sd '|' -)
 
 test-clusters: ## the other tests of real clusters, which have the build tag "clusters". LONG=1 adds the long ones
-	@$(RUNTESTS) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' -skip '^TestChaos' $(TESTFLAGS) \
+	@$(RUNTESTS) $(KEEP) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' -skip '^TestChaos' $(TESTFLAGS) \
 		$(addprefix ./,$(sort $(dir $(CLUSTER_FILES))))
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone
@@ -82,7 +86,7 @@ lint: ## gofmt, go vet, staticcheck and govulncheck, and each language's linter 
 UNTHREADED := /(lock|raft|alone|simulation|repository|promises)$$
 
 race: ## the tests of concurrent code under the race detector (needs a C compiler). LONG=1: of all packages
-	CGO_ENABLED=1 $(RUNTESTS) -race -tags clusters -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
+	CGO_ENABLED=1 $(RUNTESTS) $(KEEP) -race -tags clusters -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
 		$$($(GO) list -tags clusters $(PACKAGES) $(if $(LONG),,| grep -vE '$(UNTHREADED)'))
 
 fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time

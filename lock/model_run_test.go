@@ -434,11 +434,15 @@ func (r *modelRun) run(each int) {
 
 // TestManagerAgainstNaiveModel runs random operations through both. A failing seed prints itself, and fails again.
 func TestManagerAgainstNaiveModel(t *testing.T) {
+	seeds := []uint64{0, 1, 2, 3, 4, 5, 6, 7}
+	if testing.Short() {
+		seeds = []uint64{0}
+	}
 	for name, odds := range map[string][3]int{
 		"applied at once": {0, 0, 1}, "decided later": {0, 1, 0}, "decided later or refused": {1, 4, 0}, "mixed": {1, 4, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(8) {
+			for _, seed := range seeds {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					r := newModelRun(t, &seeded{rand.New(rand.NewPCG(seed, 0)), 1000}, odds)
 					r.scatters = seed == 7

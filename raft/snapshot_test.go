@@ -86,9 +86,9 @@ func TestSnapshotAttemptsAreBounded(t *testing.T) {
 	var at []uint64
 	held := 0
 	for range 17_000 {
-		before := count(l, EventSnapshotStarted)
+		l.events = nil
 		c.tick(1)
-		if count(l, EventSnapshotStarted) > before {
+		if count(l, EventSnapshotStarted) > 0 {
 			at = append(at, l.now)
 		}
 		if l.state().HoldBack {

@@ -7,6 +7,7 @@ import (
 
 // Nodes of one bootstrap that were given different credentials are told so, whoever looks.
 func TestBootstrapWithDifferentCredentials(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	mine := c.start(0, nil)
 	c.mint([16]byte{9})

@@ -14,6 +14,7 @@ import (
 
 // Dates of certificates that are wrong are told where an operator looks: at the start, at a reload, and by --check.
 func TestCertificateDatesAreTold(t *testing.T) {
+	t.Parallel()
 	ended := time.Now().Add(-time.Minute).Truncate(time.Second)
 	cert, key, _ := writeCertificateUntil(t, ended)
 	want := "TICKETING_TLS_CERT: TLS certificate " + cert + " expired at " + ended.UTC().Format(time.RFC3339)
@@ -56,6 +57,7 @@ func TestCertificateDatesAreTold(t *testing.T) {
 }
 
 func TestCertificateWarningsOfThePeerPort(t *testing.T) {
+	t.Parallel()
 	now := time.Now()
 	cert, key, _ := writeCertificateUntil(t, now.Add(time.Hour))
 	c := config.Default()

@@ -50,6 +50,7 @@ type testServer struct {
 	done  chan error
 	kill  context.CancelFunc // ends it without any wait
 	once  sync.Once
+	alone bool // no other server runs in this process, so its loops wait as those of the program do
 }
 
 // starter starts a server, whose configuration and parts may be changed (nil: they are not) before it runs.
@@ -85,6 +86,14 @@ func startServer(t testing.TB, adjust func(*config.Config)) *testServer {
 	return runServer(t, openServer(t, 1, adjust), nil)
 }
 
+// startAlone is startServer for a test that is not parallel.
+func startAlone(t testing.TB) *testServer {
+	t.Helper()
+	ts := openServer(t, 1, nil)
+	ts.alone = true
+	return runServer(t, ts, nil)
+}
+
 // openServer opens a server without running it.
 func openServer(t testing.TB, loops int, adjust func(*config.Config)) *testServer {
 	t.Helper()
@@ -104,6 +113,9 @@ func openServer(t testing.TB, loops int, adjust func(*config.Config)) *testServe
 // runServer runs ts, changed by tweak, until the test ends.
 func runServer(t testing.TB, ts *testServer, tweak func(*Server)) *testServer {
 	t.Helper()
+	if !ts.alone {
+		ts.loops.ShareProcessors()
+	}
 	if tweak != nil {
 		tweak(ts.Server)
 	}
@@ -136,13 +148,11 @@ func (ts *testServer) waitLog(t testing.TB, text string) {
 // await polls for something that happens outside of the test's own connections.
 func await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
 	over := time.NewTimer(patience)
 	defer over.Stop()
-	for !ok() {
+	for pause := time.Millisecond; !ok(); pause = min(pause+pause/4, 50*time.Millisecond) {
 		select {
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-over.C:
 			t.Fatalf("%s did not come", what)
 		}

@@ -155,6 +155,7 @@ const (
 
 // The rows of the table at decide.
 func TestStartTable(t *testing.T) {
+	t.Parallel()
 	bootstrap, join := "TICKETING_BOOTSTRAP="+bootstrapText(t, nil), "TICKETING_JOIN="+joinText(t, nil)
 	used := "TICKETING_JOIN=" + joinText(t, func(c *auth.JoinCredential) { c.NodeID = 6 })
 	const seat2, off = "TICKETING_SEAT=2", "TICKETING_REJOIN=off"
@@ -209,6 +210,7 @@ func TestStartTable(t *testing.T) {
 
 // Whatever makes a node of a cluster keeps it from coming up as a standalone server.
 func TestEveryClusterVariableNeedsAChoice(t *testing.T) {
+	t.Parallel()
 	for _, entry := range []string{
 		"TICKETING_SEAT=1", "TICKETING_PEER_LISTEN=:5325", "TICKETING_PEER_ADVERTISE=n1:1", "TICKETING_PEERS=n1:1", "TICKETING_CLUSTER_SECRET=" + longSecret,
 		"TICKETING_REJOIN=auto", "TICKETING_REJOIN=off", "TICKETING_HEARTBEAT=100ms", "TICKETING_ELECTION_TIMEOUT=1s", "TICKETING_LOG_MEMORY=4MiB",
@@ -230,6 +232,7 @@ func TestEveryClusterVariableNeedsAChoice(t *testing.T) {
 }
 
 func TestStartWithCredentialsThatDoNotCount(t *testing.T) {
+	t.Parallel()
 	bootstrap, join := "TICKETING_BOOTSTRAP="+bootstrapText(t, nil), "TICKETING_JOIN="+joinText(t, nil)
 	const seat2, otherSecret = "TICKETING_SEAT=2", "TICKETING_CLUSTER_SECRET=another cluster secret"
 	rotated := "TICKETING_CLUSTER_SECRET=another cluster secret," + clusterSecret
@@ -270,6 +273,7 @@ func TestStartWithCredentialsThatDoNotCount(t *testing.T) {
 }
 
 func TestStartAgainstTheEnvironment(t *testing.T) {
+	t.Parallel()
 	bootstrap, join := "TICKETING_BOOTSTRAP="+bootstrapText(t, nil), "TICKETING_JOIN="+joinText(t, nil)
 	const at2, at3 = "TICKETING_PEER_ADVERTISE=n2:5325", "TICKETING_PEER_ADVERTISE=n3:5325"
 	five := "TICKETING_BOOTSTRAP=" + bootstrapText(t, func(c *auth.BootstrapCredential) {
@@ -307,6 +311,7 @@ func TestStartAgainstTheEnvironment(t *testing.T) {
 
 // A marker makes a node, and what it lacks is said at once.
 func TestStartOfANodeWithoutItsEnvironment(t *testing.T) {
+	t.Parallel()
 	_, err := startTest{env: []string{"-"}, kept: cluster.Kept{Marker: lifeIn(newDomain)}, ramDisk: "tmpfs"}.decide(t, "")
 	problems := problemsOf(t, err)
 	want := []string{"TICKETING_PEER_LISTEN: required", "TICKETING_CLUSTER_SECRET: required", "RAM file system", "holds the state file of a node"}
@@ -316,6 +321,7 @@ func TestStartOfANodeWithoutItsEnvironment(t *testing.T) {
 }
 
 func TestStartKnowsItsCredential(t *testing.T) {
+	t.Parallel()
 	secrets := testSecrets(t, clusterSecret)
 	text := bootstrapText(t, nil)
 	_, id, err := auth.ParseBootstrap(secrets, text)
@@ -338,6 +344,7 @@ func TestStartKnowsItsCredential(t *testing.T) {
 
 // planStart on real directories.
 func TestPlanStart(t *testing.T) {
+	t.Parallel()
 	node := func(dir string, more ...string) *config.Config {
 		env := append([]string{"TICKETING_STATE_DIR=" + dir, "TICKETING_PEER_LISTEN=127.0.0.1:5325", "TICKETING_CLUSTER_SECRET=" + clusterSecret,
 			"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes"}, more...)

@@ -20,6 +20,13 @@ import (
 
 const testClusterSecret = "the secret of the test cluster"
 
+const (
+	// steadyElection is an election timeout so long that a busy machine causes no election.
+	steadyElection = 2 * time.Second
+	// failoverElection is for the tests that wait until the nodes miss their leader.
+	failoverElection = 500 * time.Millisecond
+)
+
 // testCluster is a cluster whose nodes run in this process.
 type testCluster struct {
 	t          *testing.T
@@ -28,6 +35,7 @@ type testCluster struct {
 	clients    []string
 	dirs       []string
 	nodes      []*testServer
+	election   time.Duration // the election timeout of the nodes that are started from now on
 }
 
 // operator asks the cluster behind these peer addresses.
@@ -49,13 +57,21 @@ func inTime(t testing.TB) context.Context {
 // newCluster makes a credential for n nodes, and starts none.
 func newCluster(t *testing.T, n int) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, nodes: make([]*testServer, n)}
+	c := &testCluster{t: t, nodes: make([]*testServer, n), election: steadyElection}
 	for i := range n {
 		c.seats = append(c.seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: freeport.Addr(t)})
 		c.clients = append(c.clients, freeport.Addr(t))
 		c.dirs = append(c.dirs, t.TempDir())
 	}
 	c.mint([16]byte{1, 2, 3})
+	return c
+}
+
+// newFailoverCluster is newCluster for a test that ends a leader or a majority.
+func newFailoverCluster(t *testing.T, n int) *testCluster {
+	t.Helper()
+	c := newCluster(t, n)
+	c.election = failoverElection
 	return c
 }
 
@@ -92,7 +108,7 @@ func (c *testCluster) configure(i int, cfg *config.Config) {
 	cfg.Cluster.Seat, cfg.Cluster.PeerListen = i+1, c.seats[i].PeerAddr
 	cfg.Cluster.Secrets = []config.Secret{testClusterSecret}
 	cfg.Cluster.Bootstrap = config.Secret(c.credential)
-	cfg.Cluster.Heartbeat, cfg.Cluster.ElectionTimeout = 100*time.Millisecond, 500*time.Millisecond // for the race detector on a busy machine
+	cfg.Cluster.Heartbeat, cfg.Cluster.ElectionTimeout = 100*time.Millisecond, c.election
 }
 
 // startAll bootstraps the cluster and waits until it serves.
@@ -156,7 +172,7 @@ func (ts *testServer) ready() bool { return ts.Ready().Code == "" }
 // A leader that stops hands over first; a node that comes back becomes a voter again, under another identity.
 func TestClusterRollingReboot(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3).startAll()
+	c := newFailoverCluster(t, 3).startAll()
 	token := uint64(0)
 	for round := range c.nodes {
 		for i, ts := range c.nodes {
@@ -191,7 +207,7 @@ func TestClusterRollingReboot(t *testing.T) {
 // A grant whose answer was lost with the leader is given back through the next one, by its owner alone.
 func TestRecallAfterTheLeaderIsGone(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3).startAll()
+	c := newFailoverCluster(t, 3).startAll()
 	leader := c.leader()
 	a := leader.session(t)
 	a.send(acquire(7, "k", 0, 250_000))
@@ -234,7 +250,7 @@ func TestClusterSecretRotation(t *testing.T) {
 // do, and so does one that has come back in vain.
 func TestClusterLosesItsMajority(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3).startAll()
+	c := newFailoverCluster(t, 3).startAll()
 	leader := c.leader()
 	await(t, "a follower that knows the others", func() bool {
 		i := slices.IndexFunc(c.nodes, func(ts *testServer) bool { return ts != leader })

@@ -74,6 +74,7 @@ func (c wire3Client) expect(op byte) string {
 
 // A client of wire 3 that reads anything but a greeting never comes back.
 func TestFullSecondPortSaysNothing(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { withSecondPort(c); c.MaxConnections = 2 })
 	ts.session(t)
 	ts.wire3(t)
@@ -83,6 +84,7 @@ func TestFullSecondPortSaysNothing(t *testing.T) {
 }
 
 func TestSecondPortDrains(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { withSecondPort(c); c.DrainTimeout = time.Hour })
 	holder, waiter := ts.wire3(t), ts.wire3(t)
 	holder.ask('A', "\x00\x3ck")
@@ -103,6 +105,7 @@ func TestSecondPortDrains(t *testing.T) {
 }
 
 func TestSecondPortInUse(t *testing.T) {
+	t.Parallel()
 	cfg := config.Default()
 	cfg.Listen, cfg.AdminListen, cfg.Compat.Listen = "127.0.0.1:0", "", startServer(t, nil).Addr().String()
 	_, err := newServer(cfg, system.NewLogger(io.Discard, "info", "text"), 1)
@@ -113,6 +116,7 @@ func TestSecondPortInUse(t *testing.T) {
 
 // Each of the sets shares a key with the two others. Their grants go from one event loop to another.
 func TestSetsExcludeEachOtherAcrossLoops(t *testing.T) {
+	t.Parallel()
 	ts := runServer(t, openServer(t, 3, withSecondPort), nil)
 	var inside atomic.Int64
 	var all sync.WaitGroup

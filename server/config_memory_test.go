@@ -29,6 +29,7 @@ func memorySum(change func(*config.Config)) (mebibytes float64) {
 
 // The memory that is described is that of the limits: each one counts, and the sum adds up.
 func TestDescribeMemory(t *testing.T) {
+	t.Parallel()
 	node := func(c *config.Config) { c.Cluster.PeerListen = ":5325" }
 	both := func(f, g func(*config.Config)) func(*config.Config) { return func(c *config.Config) { f(c); g(c) } }
 	for name, test := range map[string]struct{ before, after func(*config.Config) }{
@@ -50,6 +51,7 @@ func TestDescribeMemory(t *testing.T) {
 
 // What bounds a node is counted with the bounds themselves.
 func TestMemoryOfANodeFollowsItsBounds(t *testing.T) {
+	t.Parallel()
 	c := config.Default()
 	c.Cluster.PeerListen = ":5325"
 	var log int64
@@ -166,6 +168,7 @@ type quiet struct{ testing.TB }
 func (quiet) Cleanup(func()) {}
 
 func TestDescribeOfANode(t *testing.T) {
+	t.Parallel()
 	c, err := config.Read(nodeEnv("TICKETING_SEAT=2", "TICKETING_BOOTSTRAP=tkb1.hunter.hunter"), secretFiles(nil))
 	if err != nil {
 		t.Fatal(err)

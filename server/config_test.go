@@ -14,6 +14,7 @@ import (
 )
 
 func TestSecretsDoNotShow(t *testing.T) {
+	t.Parallel()
 	c := config.Default()
 	c.Tokens, c.AdminToken = []config.Secret{"hunter2hunter2", "hunter3hunter3"}, "hunter4hunter4"
 	c.Cluster.Secrets = []config.Secret{"hunter5hunter5"}
@@ -37,6 +38,7 @@ func TestSecretsDoNotShow(t *testing.T) {
 }
 
 func TestDescribe(t *testing.T) {
+	t.Parallel()
 	c, err := config.Read([]string{"TICKETING_LISTEN=:5225", "TICKETING_TOKEN_FILE=/run/token", "TICKETING_MAX_KEYS=10", "TICKETING_ADMIN_LISTEN=off"},
 		secretFiles(map[string]string{"/run/token": longSecret + "\n" + longSecret}))
 	if err != nil {
@@ -69,6 +71,7 @@ func TestDescribe(t *testing.T) {
 }
 
 func TestExitCode(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	openTestState(t, dir)
 	_, inUse := system.OpenStateFile(dir)

@@ -11,6 +11,7 @@ import (
 
 // Clients on several loops, over TLS or not, contend for few keys. One holds at a time, and tokens of a key only grow.
 func TestContention(t *testing.T) {
+	t.Parallel()
 	t.Run("three loops", func(t *testing.T) {
 		ts := runServer(t, openServer(t, 3, nil), nil)
 		contend(t, ts, func() *testClient { return ts.session(t) })

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 
 	"ticketing.internal/wire"
@@ -31,7 +32,13 @@ func TestFloodOfTheClientPort(t *testing.T) {
 			for range handshakePlaces + 100 {
 				from(2)
 			}
-			over.ts.waitLog(t, "too many are in their handshake")
+			// On a busy machine, the first handshakes may have timed out before the last have begun.
+			await(t, "a flood that takes all places", func() bool {
+				for range 20 {
+					from(2)
+				}
+				return strings.Contains(over.ts.log.String(), "too many are in their handshake")
+			})
 			over.ts.waitLog(t, "from=127.0.0.2:")
 			for i := range 20 {
 				for _, host := range []byte{1, 3} {

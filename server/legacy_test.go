@@ -12,6 +12,7 @@ import (
 )
 
 func TestLegacyQueuesWithV1InOneFIFO(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	holder, old, young := ts.session(t), ts.legacy(t), ts.session(t)
 	holder.send(acquire(1, "k", 0, 30_000))
@@ -30,6 +31,7 @@ func TestLegacyQueuesWithV1InOneFIFO(t *testing.T) {
 }
 
 func TestLegacyReleaseMeansTheConnectionsOwnOldestGrant(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.legacy(t), ts.legacy(t)
 	a.send(acquireV0("k", 1, 60))
@@ -44,6 +46,7 @@ func TestLegacyReleaseMeansTheConnectionsOwnOldestGrant(t *testing.T) {
 
 // A grant that nobody gave back costs the next release of its key an N.
 func TestLegacyForgottenReleaseCostsTheNext(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	c := ts.legacy(t)
 	c.send(acquireV0("k", 5, 1))
@@ -56,6 +59,7 @@ func TestLegacyForgottenReleaseCostsTheNext(t *testing.T) {
 
 // Clients match replies by operation and key, first in first out: a younger acquire's T waits for an older's answer.
 func TestLegacyRepliesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	holder, c := ts.session(t), ts.legacy(t)
 	holder.send(acquire(1, "k", 0, 30_000))
@@ -69,6 +73,7 @@ func TestLegacyRepliesKeepTheirOrder(t *testing.T) {
 }
 
 func TestLegacyKeysWithNewlinesInTheFixedPart(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	c := ts.legacy(t)
 	c.send(acquireV0("k", 0x0a0a, 0x0a)) // wait 2570 s, lease 10 s
@@ -78,6 +83,7 @@ func TestLegacyKeysWithNewlinesInTheFixedPart(t *testing.T) {
 }
 
 func TestLegacyOff(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.Legacy = false })
 	c := ts.dial(t)
 	c.send([]byte("A"))
@@ -88,6 +94,7 @@ func TestLegacyOff(t *testing.T) {
 
 // A release that comes right behind its acquire waits for the acquire's fate, also where a majority has to record the grant first.
 func TestLegacyPipelinedPairsOnACluster(t *testing.T) {
+	t.Parallel()
 	leader := newCluster(t, 3).startAll().leader()
 	c, other := leader.legacy(t), leader.legacy(t)
 	for range 3 {
@@ -113,6 +120,7 @@ func TestLegacyPipelinedPairsOnACluster(t *testing.T) {
 
 // Where a grant waits for the disk, a release means none of a later acquire either: that may be granted in the moment when the release before is.
 func TestLegacyReleaseMeansNoLaterAcquire(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.StateDir, c.AllowVolatileStateDir = t.TempDir(), true })
 	c := ts.legacy(t)
 	c.send(join(acquireV0("k", 5, 60), releaseV0("k"), releaseV0("k"), acquireV0("k", 5, 60)))
@@ -125,6 +133,7 @@ func TestLegacyReleaseMeansNoLaterAcquire(t *testing.T) {
 
 // Answers that wait behind an older one cost memory: all connections together may have so many, and one that adds more is closed.
 func TestLegacyAnswersThatWaitAreBounded(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.MaxWaiters = 100 })
 	holder := ts.session(t)
 	holder.send(acquire(1, "k", 0, 30_000))

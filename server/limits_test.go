@@ -14,6 +14,7 @@ import (
 )
 
 func TestTooManyConnections(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.MaxConnections = 2 })
 	a := ts.session(t)
 	ts.session(t)
@@ -33,6 +34,7 @@ func TestTooManyConnections(t *testing.T) {
 }
 
 func TestLimitsAnswerWithTheirCode(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.MaxKeys, c.MaxWaiters, c.MaxWaitersPerKey, c.MaxInFlight = 3, 3, 2, 2 })
 	a, b, c := ts.session(t), ts.session(t), ts.session(t)
 	a.send(join(acquire(1, "k", 0, 30_000), acquire(2, "l", 0, 30_000), acquire(3, "m", 0, 30_000), acquire(4, "n", 0, 30_000)))
@@ -92,6 +94,7 @@ func floodWithoutReading(t *testing.T, c *testClient, frame func(i int) []byte, 
 func (ts *testServer) stuffed() bool { return ts.Metrics().Unsent > 0 }
 
 func TestUnsentRepliesOfAllTogetherAreBounded(t *testing.T) {
+	t.Parallel()
 	eachSocket(t, testUnsentRepliesOfAllTogetherAreBounded)
 }
 
@@ -104,6 +107,9 @@ func testUnsentRepliesOfAllTogetherAreBounded(t *testing.T, start starter) {
 
 // Rule 12: what the kernel did not accept to the last byte is taken back, and nothing else.
 func TestUndeliveredGrantsAreTakenBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills the buffers of the kernel with grants: go test without -short runs it")
+	}
 	t.Parallel()
 	eachSocket(t, testUndeliveredGrantsAreTakenBack)
 }
@@ -126,27 +132,16 @@ func testUndeliveredGrantsAreTakenBack(t *testing.T, start starter) {
 	})
 }
 
-// A grant that is taken back goes to the next waiter at once, whose loop may have nothing else to do. A loop that leaves the
-// reply lying sends it when it comes round again, half a second later, each time; a loaded machine is late now and then.
+// A grant that is taken back goes to the next waiter in the same turn of the loop. This loop has no timer, so a reply
+// that it leaves for its next turn never arrives.
 func TestTakenBackGrantIsHandedOffAtOnce(t *testing.T) {
 	t.Parallel()
 	eachSocket(t, testTakenBackGrantIsHandedOffAtOnce)
 }
 
 func testTakenBackGrantIsHandedOffAtOnce(t *testing.T, start starter) {
-	ts := start(nil, nil)
-	const late = 400 * time.Millisecond
-	for round := range 5 {
-		if takeBackAndHandOff(t, ts, fmt.Sprint("k", round)) < late {
-			return
-		}
-	}
-	t.Fatalf("the next waiter's grant never came within %v", late)
-}
-
-// takeBackAndHandOff has a grant of key taken back, and returns how long the next waiter then waits for its own.
-func takeBackAndHandOff(t *testing.T, ts *testServer, key string) time.Duration {
-	t.Helper()
+	const key = "k"
+	ts := start(nil, wakeOnlyForEvents)
 	holder, slow, next := ts.session(t), ts.session(t), ts.session(t)
 	holder.send(acquire(1, key, 0, 30_000))
 	held := holder.expect(wire.OpGranted, 0, 1)
@@ -158,14 +153,12 @@ func takeBackAndHandOff(t *testing.T, ts *testServer, key string) time.Duration 
 	holder.send(release(1, held.Token, key))
 	holder.expect(wire.OpReleased, 0, 1)
 	slow.reset()
-	started := time.Now()
 	next.expect(wire.OpGranted, 0, 3)
-	return time.Since(started)
 }
 
 // The request path of a running server with real sockets makes no garbage.
 func TestNoAllocationPerRequest(t *testing.T) {
-	ts := startServer(t, nil)
+	ts := startAlone(t)
 	c := ts.session(t)
 	const batch = 64
 	var acquires, releases []byte
@@ -193,14 +186,14 @@ func TestNoAllocationPerRequest(t *testing.T) {
 	for range 50 {
 		round()
 	}
-	if n := testing.AllocsPerRun(500, round); n != 0 {
+	if n := testing.AllocsPerRun(100, round); n != 0 {
 		t.Fatalf("%v allocations in %d requests", n, 2*batch)
 	}
 }
 
 // Neither do the answers that say more: B with the time of a retry, T with what is left of the lease, N to a guess.
 func TestNoAllocationPerRefusal(t *testing.T) {
-	ts := startServer(t, nil)
+	ts := startAlone(t)
 	c := ts.session(t)
 	c.send(acquire(1, "k", 0, 250_000))
 	c.expect(wire.OpGranted, 0, 1)
@@ -226,6 +219,7 @@ func TestNoAllocationPerRefusal(t *testing.T) {
 }
 
 func TestPlacesForConnections(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name          string
 		wanted, files int

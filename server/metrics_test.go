@@ -17,6 +17,7 @@ import (
 
 // What clients do shows in /metrics of a server as it ships.
 func TestMetricsOfAServer(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -77,6 +78,7 @@ func TestMetricsOfACluster(t *testing.T) {
 
 // A scrape does not wait while very many leases end, and shows one moment: what was granted is held or has ended.
 func TestMetricsDuringAMassExpiry(t *testing.T) {
+	t.Parallel()
 	const batch = 20_000
 	keys, err := strconv.Atoi(os.Getenv("EXPIRING_KEYS"))
 	if err != nil {

@@ -33,6 +33,7 @@ func TestKeysAsTheirNodeKnowsThem(t *testing.T) {
 
 // The sum that replicas compare is made of owners and tokens by steps that can be undone, and whoever may read /status sees the hash.
 func TestStatusHashTellsNoOwners(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	c := ts.session(t)
 	shown := func() string { return *ts.Status().StateHash }

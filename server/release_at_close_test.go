@@ -8,6 +8,7 @@ import (
 
 // Each way in which a client can end its connection releases the lock, and the lock is held until then.
 func TestReleaseAtClose(t *testing.T) {
+	t.Parallel()
 	endings := map[string]func(*testClient){
 		"close":                 func(c *testClient) { c.Close() },
 		"FIN without TLS's end": func(c *testClient) { c.tcp().Close() },

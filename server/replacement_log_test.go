@@ -68,7 +68,7 @@ func TestReplacementsAreLogged(t *testing.T) {
 // Nobody has come for a replacement when another node returns: the node is let in, and the newcomer that comes late is told why it is not.
 func TestForgottenReplacementGivesWay(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3).startAll()
+	c := newFailoverCluster(t, 3).startAll()
 	var peers []string
 	for _, s := range c.seats {
 		peers = append(peers, s.PeerAddr)

@@ -50,6 +50,7 @@ func notifications(t *testing.T, why error, onRestart func()) string {
 }
 
 func TestOnlyANodeThatNeedsANewProcessIsRestarted(t *testing.T) {
+	t.Parallel()
 	refounding := fmt.Errorf("a refounding: %w", succession.ErrRestartAsNew)
 	restarts := 0
 	restart := func() { restarts++ }

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAcquireReleaseHandOff(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -35,6 +36,7 @@ func TestAcquireReleaseHandOff(t *testing.T) {
 }
 
 func TestWelcomeNamesRoleLimitAndDomain(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.MaxInFlight = 17 })
 	a, b := ts.session(t), ts.session(t)
 	if a.welcome.Role != wire.RoleServing || a.welcome.InFlight != 17 || len(a.welcome.Leader) != 0 {
@@ -46,6 +48,7 @@ func TestWelcomeNamesRoleLimitAndDomain(t *testing.T) {
 }
 
 func TestGreetingsAreFresh(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	if a, b := ts.dial(t), ts.dial(t); string(a.nonce) == string(b.nonce) {
 		t.Fatalf("the same nonce twice: %s", a.nonce)
@@ -54,6 +57,7 @@ func TestGreetingsAreFresh(t *testing.T) {
 
 // A hello and the first requests in one write: allowed, if not what our client does.
 func TestRequestsRightBehindTheHello(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	c := ts.dial(t)
 	c.send(join(c.hello("", "eager"), acquire(1, "k", 0, 5_000)))
@@ -62,6 +66,7 @@ func TestRequestsRightBehindTheHello(t *testing.T) {
 }
 
 func TestFramesCutAtEveryByte(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	c := ts.session(t)
 	stream := join(acquire(1, "cut", 0, 5_000), ping(2), acquire(3, "cut", 0, 5_000))
@@ -74,6 +79,7 @@ func TestFramesCutAtEveryByte(t *testing.T) {
 }
 
 func TestWaitEndsWithT(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -103,6 +109,7 @@ func TestLeaseEndHandsOff(t *testing.T) {
 }
 
 func TestRecallOverAnotherConnection(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -117,6 +124,7 @@ func TestRecallOverAnotherConnection(t *testing.T) {
 }
 
 func TestReleaseFromAnotherAddressIsLogged(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 	nc, err := from.Dial("tcp", ts.Addr().String())
@@ -133,6 +141,7 @@ func TestReleaseFromAnotherAddressIsLogged(t *testing.T) {
 
 // Tokens can be guessed, for they count; who tries is seen.
 func TestReleasesByGuessingAreLogged(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	holder, thief := ts.session(t), ts.session(t)
 	holder.send(acquire(0x9e3779b97f4a7c15, "k", 0, 30_000))
@@ -152,6 +161,7 @@ func TestReleasesByGuessingAreLogged(t *testing.T) {
 }
 
 func TestWithdrawal(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b, c := ts.session(t), ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -169,6 +179,7 @@ func TestWithdrawal(t *testing.T) {
 }
 
 func TestWaiterDiesWithItsConnectionAndHolderDoesNot(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b, c := ts.session(t), ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -193,6 +204,7 @@ func (ts *testServer) stats() (s struct{ Held, Waiters int }) {
 
 // The end of the client's stream ends the connection; what is decided is written once more.
 func TestHalfCloseIsAnsweredAndEnds(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	c := ts.session(t)
 	c.send(join(acquire(1, "k", 0, 5_000), ping(2)))
@@ -203,6 +215,7 @@ func TestHalfCloseIsAnsweredAndEnds(t *testing.T) {
 }
 
 func TestOwnerInFlightCannotBeUsedTwice(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -212,6 +225,7 @@ func TestOwnerInFlightCannotBeUsedTwice(t *testing.T) {
 }
 
 func TestWrongTokenIsRefusedAndCounted(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.Tokens = []config.Secret{"a long enough secret"} })
 	c := ts.dial(t)
 	c.send(c.hello("another secret", "x"))
@@ -228,6 +242,7 @@ func TestWrongTokenIsRefusedAndCounted(t *testing.T) {
 }
 
 func TestEveryAcceptedTokenOpensASession(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.Tokens = []config.Secret{"the former secret", "the present secret"} })
 	for _, token := range []string{"the former secret", "the present secret"} {
 		ts.dial(t).login(token, "x").send(ping(1))
@@ -235,6 +250,7 @@ func TestEveryAcceptedTokenOpensASession(t *testing.T) {
 }
 
 func TestStrangersGetAReasonAndALogLine(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	for _, test := range []struct{ name, sent, log, got string }{
 		{"TLS", "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "speaks TLS to this port", ""},
@@ -257,6 +273,7 @@ func TestStrangersGetAReasonAndALogLine(t *testing.T) {
 }
 
 func TestMalformedHello(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	for name, change := range map[string]func([]byte) []byte{
 		"reserved byte": func(b []byte) []byte { b[2] = 1; return b },

@@ -16,6 +16,7 @@ import (
 
 // What --check says of a start, of which nothing is done.
 func TestCheckOfAStart(t *testing.T) {
+	t.Parallel()
 	home := t.TempDir()
 	in := func(name string) string { return filepath.Join(home, name) }
 	write := func(name string, content []byte) string {
@@ -104,6 +105,7 @@ func treeOf(t *testing.T, dir string) string {
 
 // The peer address of a node is its credential's or its marker's, unless the environment says the same.
 func TestCheckShowsTheAddressOfANode(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	node := []string{"TICKETING_PEER_LISTEN=127.0.0.1:5326", "TICKETING_CLUSTER_SECRET=" + clusterSecret, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
 		"TICKETING_STATE_DIR=" + dir}

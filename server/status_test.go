@@ -38,6 +38,7 @@ func (ts *testServer) fetchStatus(t *testing.T) (s admin.Status) {
 }
 
 func TestStatusTotalsAndTimes(t *testing.T) {
+	t.Parallel()
 	began := time.Now().Add(-time.Second)
 	ts := startServer(t, func(c *config.Config) { c.MaxKeys, c.DrainTimeout = 1, time.Minute })
 	c := ts.session(t)
@@ -107,6 +108,7 @@ func TestStuckEngineIsTold(t *testing.T) {
 }
 
 func TestFirstLogLineNamesTheVersion(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, func(c *config.Config) { c.Version = "v1.2.3" })
 	if first, _, _ := strings.Cut(ts.log.String(), "\n"); !strings.Contains(first, "version=v1.2.3") {
 		t.Error(first)

@@ -19,6 +19,7 @@ func (ts *testServer) stopped(t *testing.T) {
 }
 
 func TestStopSendsWaitersAwayAndWaitsForHolders(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a, b := ts.session(t), ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -40,6 +41,7 @@ func TestStopSendsWaitersAwayAndWaitsForHolders(t *testing.T) {
 }
 
 func TestStopWithNothingHeldIsImmediate(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a := ts.session(t)
 	a.send(acquire(1, "k", 0, 30_000))
@@ -51,6 +53,7 @@ func TestStopWithNothingHeldIsImmediate(t *testing.T) {
 }
 
 func TestKillDoesNotWait(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	a := ts.session(t)
 	a.send(acquire(1, "k", 0, 250_000))

@@ -18,6 +18,7 @@ func (c *testClient) shown() []byte {
 }
 
 func TestTLSEitherBindingIsAccepted(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	ts.dialTLS(t, trust).login("", "exporter") // login checks that the server proves itself with the same
 	c := ts.dialTLS(t, trust)
@@ -34,6 +35,7 @@ func TestTLSEitherBindingIsAccepted(t *testing.T) {
 }
 
 func TestTLSBindingOfTheExporterAlone(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, func(c *config.Config) { c.TLSExporterOnly = true })
 	ts.dialTLS(t, trust).login("", "exporter")
 	c := ts.dialTLS(t, trust)
@@ -62,6 +64,7 @@ func TestTLSBindingOfTheExporterAlone(t *testing.T) {
 
 // A relay shows the client a certificate of its own.
 func TestTLSRelayedCertificateBinding(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	relay, relayTrust := startTLS(t, nil)
 	c := ts.dialTLS(t, trust)
@@ -73,6 +76,7 @@ func TestTLSRelayedCertificateBinding(t *testing.T) {
 
 // A session keeps the certificate that it began with.
 func TestTLSCertificateBindingAcrossAReload(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	before := ts.dialTLS(t, trust)
 	cert, key, newTrust := writeCertificate(t)

@@ -101,6 +101,7 @@ func (s *sealer) raw(b []byte) {
 }
 
 func TestTLSWithNewKeys(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	c, s := ts.dialSealed(t, trust)
 	c.login("", "x")
@@ -114,6 +115,7 @@ func TestTLSWithNewKeys(t *testing.T) {
 
 // New keys cost the loop time, which others are waiting for: a client that does little else is cut off, also if it sends a byte now and then.
 func TestTLSWithNothingButNewKeys(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	other := ts.dialTLS(t, trust).login("", "other")
 	_, s := ts.dialSealed(t, trust)
@@ -131,6 +133,7 @@ func TestTLSWithNothingButNewKeys(t *testing.T) {
 }
 
 func TestTLSRecordOfManyFrames(t *testing.T) {
+	t.Parallel()
 	eachSocket(t, func(t *testing.T, start starter) {
 		ts := start(nil, nil)
 		if ts.trust != nil {
@@ -154,6 +157,7 @@ func TestTLSRecordOfManyFrames(t *testing.T) {
 
 // Records arrive in parts, and clients vanish in the middle of one.
 func TestTLSRecordCutAtEveryByte(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	other := ts.dialTLS(t, trust).login("", "other")
 	other.send(acquire(1, "k", 0, 250_000))

@@ -52,6 +52,7 @@ func openTLS(t *testing.T, adjust func(*config.Config)) (*testServer, *tls.Confi
 
 // A client dials several connections and keeps the first that works: the others end in their TLS handshake, and did nothing wrong.
 func TestTLSHandshakeThatIsGivenUp(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	for range 20 {
 		for _, hello := range []bool{false, true} {
@@ -79,6 +80,7 @@ func TestTLSHandshakeThatIsGivenUp(t *testing.T) {
 }
 
 func TestTLSSessionsQueueLikeOthers(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	a, b := ts.dialTLS(t, trust).login("", "a"), ts.dialTLS(t, trust).login("", "b")
 	a.send(acquire(1, "k", 0, 30_000))
@@ -92,6 +94,7 @@ func TestTLSSessionsQueueLikeOthers(t *testing.T) {
 
 // A wait ends in time although nothing else happens.
 func TestTLSWaitEnds(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	a, b := ts.dialTLS(t, trust).login("", "a"), ts.dialTLS(t, trust).login("", "b")
 	a.send(acquire(1, "k", 0, 30_000))
@@ -102,6 +105,7 @@ func TestTLSWaitEnds(t *testing.T) {
 
 // A relay that ends TLS on both sides has another exporter on each: the proof does not hold.
 func TestTLSProofIsBoundToTheSession(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	c := ts.dialTLS(t, trust)
 	c.binding = make([]byte, 32)
@@ -111,6 +115,7 @@ func TestTLSProofIsBoundToTheSession(t *testing.T) {
 }
 
 func TestTLSWithoutExporterServesV0Only(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	trust.MaxVersion = tls.VersionTLS12
 	nc, err := tls.Dial("tcp", ts.Addr().String(), trust)
@@ -130,6 +135,7 @@ func TestTLSWithoutExporterServesV0Only(t *testing.T) {
 }
 
 func TestPlaintextToTLSGetsALogLine(t *testing.T) {
+	t.Parallel()
 	ts, _ := startTLS(t, nil)
 	nc, err := net.Dial("tcp", ts.Addr().String())
 	if err != nil {
@@ -142,6 +148,7 @@ func TestPlaintextToTLSGetsALogLine(t *testing.T) {
 }
 
 func TestTLSLegacyKeepAliveAndMalformed(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, func(c *config.Config) { c.IdleTimeout = 200 * time.Millisecond })
 	c := ts.dialTLS(t, trust).login("", "x")
 	c.expectEnd() // silent for too long
@@ -153,6 +160,7 @@ func TestTLSLegacyKeepAliveAndMalformed(t *testing.T) {
 }
 
 func TestTLSConnectionsLeaveNothing(t *testing.T) {
+	t.Parallel()
 	ts, trust := startTLS(t, nil)
 	for range 20 {
 		c := ts.dialTLS(t, trust).login("", "x")

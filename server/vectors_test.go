@@ -51,6 +51,7 @@ func (c *vectorCase) bytes(t *testing.T) []byte {
 }
 
 func TestMalformedVectorsEndTheConnection(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	for _, v := range readVectors(t, "client-v1-frames.json")["malformed"] {
 		t.Run(v.Name, func(t *testing.T) {
@@ -65,6 +66,7 @@ func TestMalformedVectorsEndTheConnection(t *testing.T) {
 }
 
 func TestRejectedVectorsAreAnsweredAndTheConnectionLives(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	for _, v := range readVectors(t, "client-v1-frames.json")["rejected"] {
 		t.Run(v.Name, func(t *testing.T) {
@@ -82,6 +84,7 @@ func TestRejectedVectorsAreAnsweredAndTheConnectionLives(t *testing.T) {
 }
 
 func TestLegacyMalformedVectorsEndTheConnection(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	for _, v := range readVectors(t, "client-v0.json")["malformed"] {
 		t.Run(v.Name, func(t *testing.T) {
@@ -94,6 +97,7 @@ func TestLegacyMalformedVectorsEndTheConnection(t *testing.T) {
 }
 
 func TestLegacyRejectedVectorsAreAnsweredAndTheConnectionLives(t *testing.T) {
+	t.Parallel()
 	ts := startServer(t, nil)
 	for _, v := range readVectors(t, "client-v0.json")["rejected"] {
 		t.Run(v.Name, func(t *testing.T) {

@@ -37,6 +37,9 @@ func readFile(t *testing.T, path string) string {
 
 // Each alert comes when it should and says what it should, and a rolling restart raises none.
 func TestAlertsWithPromtool(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: go test without -short runs it")
+	}
 	promtool := needPromtool(t)
 	readFile(t, rulesFile) // for the cache of go test, which does not see what promtool reads
 	cases := readFile(t, "testdata/alerts.yaml")

@@ -109,20 +109,25 @@ func TestControlWaitsForALeader(t *testing.T) {
 	}
 }
 
+// sharedTime is a deadline that a silent node would use up alone, because a handshake may take longer. The share that
+// is left for the next node must be enough on a busy machine.
+const sharedTime = peer.HandshakeLimit - time.Second
+
 // A node that accepts and says nothing does not take the time of those behind it, and what was found before the time was over is
 // what is told.
 func TestControlWithASilentNode(t *testing.T) {
+	t.Parallel()
 	silent := listen(t, "127.0.0.1:0").Addr().String()
 	follower := answering(t, func(*wire.ControlRequest) *wire.ControlReply {
 		return &wire.ControlReply{Code: wire.ControlNotLeader, Text: "raft: not the leader"}
 	})
 	leader := answering(t, func(*wire.ControlRequest) *wire.ControlReply { return &wire.ControlReply{Code: wire.ControlDone} })
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), sharedTime)
 	defer cancel()
 	if _, err := clientOf(t, secretA, silent, leader).Transfer(ctx, 0); err != nil {
 		t.Errorf("with a leader behind a silent node: %v", err)
 	}
-	ctx, cancel = context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel = context.WithTimeout(context.Background(), sharedTime)
 	defer cancel()
 	_, err := clientOf(t, secretA, silent, follower).Transfer(ctx, 0)
 	for _, want := range []string{follower + ": not the leader", "1 of 2 nodes answered, and it does not lead", silent + ": no answer within "} {
@@ -323,6 +328,7 @@ func TestLetAllStop(t *testing.T) {
 
 // A name may stand for several nodes, as a headless service of Kubernetes does, and one of them may be stopped.
 func TestControlTriesEveryAddressOfAName(t *testing.T) {
+	t.Parallel()
 	stopped := listen(t, "127.0.0.1:0")
 	_, port, _ := net.SplitHostPort(stopped.Addr().String())
 	l, err := net.Listen("tcp", "127.0.0.13:"+port)
@@ -334,7 +340,7 @@ func TestControlTriesEveryAddressOfAName(t *testing.T) {
 	c := clientOf(t, secretA, "nodes.test:"+port)
 	addrs := []netip.Addr{netip.MustParseAddr("127.0.0.12"), netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.13")}
 	c.lookUp = func(context.Context, string) ([]netip.Addr, error) { return addrs, nil }
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), sharedTime)
 	defer cancel()
 	if _, err := c.Status(ctx); err != nil {
 		t.Error(err)

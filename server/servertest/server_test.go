@@ -20,6 +20,9 @@ import (
 
 const long = 2 * time.Minute // as a wait or a lease, it outlasts a test
 
+// steady sets an election timeout so long that a busy machine causes no election.
+func steady() servertest.Option { return servertest.Env("TICKETING_ELECTION_TIMEOUT=2s") }
+
 func lock(t *testing.T, broker *client.Broker, key string) *client.Ticket {
 	t.Helper()
 	ticket, err := broker.Lock(t.Context(), key, long, long)
@@ -34,8 +37,8 @@ func TestEndLeaseHandsTheKeyToTheNextWaiter(t *testing.T) {
 	for name, options := range map[string][]servertest.Option{
 		"a single server":   nil,
 		"with TLS":          {servertest.TLS()},
-		"three nodes":       {servertest.Nodes(3)},
-		"five, with TLS":    {servertest.Nodes(5), servertest.TLS()},
+		"three nodes":       {servertest.Nodes(3), steady()},
+		"five, with TLS":    {servertest.Nodes(5), servertest.TLS(), steady()},
 		"the test's secret": {servertest.Env("TICKETING_TOKEN=a secret of this test")},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -143,7 +146,7 @@ func TestEverythingEndsWithTheTest(t *testing.T) {
 	before := runtime.NumGoroutine()
 	var addrs []string
 	t.Run("cluster", func(t *testing.T) {
-		s := servertest.Start(t, servertest.Nodes(3))
+		s := servertest.Start(t, servertest.Nodes(3), steady())
 		lock(t, s.Broker(), "k")
 		addrs = s.Config().Addrs
 	})

@@ -183,7 +183,11 @@ func (l *lives) step() {
 
 func TestAcrossLives(t *testing.T) {
 	grants, restarts := 0, 0
-	for seed := range uint64(400) {
+	seeds := 400
+	if testing.Short() {
+		seeds = 40
+	}
+	for seed := range uint64(seeds) {
 		l := &lives{rig: &rig{t: t, store: &recordStore{}, now: lock.Time{Mono: processAge}}, random: rand.New(rand.NewPCG(seed, 0)), boot: 1}
 		l.start()
 		for step := 0; step < 600 && l.broken == nil; step++ {
@@ -194,7 +198,7 @@ func TestAcrossLives(t *testing.T) {
 		}
 		grants, restarts = grants+l.grants, restarts+l.restarts
 	}
-	if grants < 10_000 || restarts < 4_000 {
+	if grants < 25*seeds || restarts < 10*seeds {
 		t.Errorf("only %d grants in %d lives: the test shows little", grants, restarts)
 	}
 }

@@ -76,6 +76,9 @@ func TestAdviceForAnotherCredentialKeepsAfterLoss(t *testing.T) {
 // A domain that did not open is burned by its leader. Every node ends, and not before the others had time to hear of it: the last could not
 // know alone.
 func TestBurnedDomainEndsANodeThatHasToldTheOthers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("ticks through 15 minutes: go test without -short runs it")
+	}
 	n := newFirstNode(t, Config{}, false)
 	n.startsRaft()
 	for n.replica.state.Role == raft.RoleFollower {

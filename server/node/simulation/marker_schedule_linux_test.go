@@ -8,6 +8,7 @@ import (
 
 // The next process finds who was a voter, where the members are, and that the domain is open; and a disk that fails is noticed while the node runs.
 func TestScheduleMarkerOfARunningNode(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		h := s.others(s.leading())[0]

@@ -15,13 +15,17 @@ import (
 	"testing"
 )
 
-// promiseTests must find their mutants by the rule on promises, and not by a later consequence.
+// promiseTests must find their mutants by the rule on promises, and not by a later consequence. They are not
+// parallel, so that the first failure is always that of the same test.
 const promiseTests = "TestSchedule.*WaitsForTheDisk"
 
 // TestMutants shows that the tests find mistakes. It builds them once more with every mutant in them, and runs them
 // with one mutant at a time switched on. MUTANTS=all tries all, and MUTANTS=REGEXP those whose names match. Without
 // MUTANTS it tries those that are found at once.
 func TestMutants(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the tests once more: go test without -short runs it")
+	}
 	t.Parallel()
 	all := readMutants(t)
 	chosen, controls := chooseMutants(all, os.Getenv("MUTANTS"))

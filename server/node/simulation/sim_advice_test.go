@@ -31,6 +31,7 @@ func (s *schedule) forgetLogs() {
 }
 
 func TestScheduleShortStatesAdviseNothing(t *testing.T) {
+	t.Parallel()
 	for name, story := range map[string]func(s *schedule, hold *simHold){
 		"a bootstrap": func(*schedule, *simHold) {},
 		"the leader is wiped": func(s *schedule, _ *simHold) {
@@ -69,6 +70,7 @@ func TestScheduleShortStatesAdviseNothing(t *testing.T) {
 
 // An operator takes minutes to type the command. That wait says nothing about how long the new cluster takes to open.
 func TestScheduleLateBootstrapAdvisesNothing(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 6, func(s *schedule) {
 		s.startsEmpty()
 		s.pass(30 * sec)
@@ -81,6 +83,7 @@ func TestScheduleLateBootstrapAdvisesNothing(t *testing.T) {
 
 // Each node waits for the replacement of another, which finishes by itself.
 func TestScheduleWaitingForAnotherNodeAdvisesNothing(t *testing.T) {
+	t.Parallel()
 	for name, story := range map[string]func(s *schedule, two []*simHost){
 		"two are wiped":  func(s *schedule, two []*simHost) { s.comesBackEmpty(two...) },
 		"two are killed": func(s *schedule, two []*simHost) { s.losesPower(two...) },
@@ -99,6 +102,7 @@ func TestScheduleWaitingForAnotherNodeAdvisesNothing(t *testing.T) {
 }
 
 func TestScheduleLastingStatesAreAdvisedOnce(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		begin  func(s *schedule)
 		advice string

@@ -172,7 +172,7 @@ func TestSimAlone(t *testing.T) {
 	for _, f := range simAloneFaults {
 		must = append(must, f.name)
 	}
-	simulate(t, runAloneSeed, must)
+	simulate(t, runAloneSeed, 20, must)
 }
 
 // aloneWatch counts what the gate of a single server decides.

@@ -10,6 +10,7 @@ import (
 // A first node that restarts while the domain is being made keeps it from opening for ever. The others say so at once, and what to do: else
 // the others would wait for the credential's end, and the restarted one would be sent to `cluster replace`, which needs an open domain.
 func TestScheduleFirstNodeRestartsBeforeTheDomainIsOpen(t *testing.T) {
+	t.Parallel()
 	for name, withMarker := range map[string]bool{"before its marker": false, "after its marker": true} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -47,6 +48,7 @@ func TestScheduleFirstNodeRestartsBeforeTheDomainIsOpen(t *testing.T) {
 
 // A full disk costs a node its time and nothing else: neither a NodeID for each try, nor a new domain its opening.
 func TestScheduleMarkerCannotBeWritten(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		full := s.hosts[1]
 		full.disk.full = true

@@ -393,6 +393,7 @@ func (k *simConn) skipLegacyGuard(b []byte) (n int, more bool) {
 // A node restarts with a stale credential for another seat, and falls back to the seat of its marker. A client of
 // wire 3 that is greeted with a wrong slot never comes back.
 func TestScheduleWire3IsNeverGreetedWithAWrongSeat(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.secondPort = true
 		s.opens()

@@ -12,6 +12,7 @@ import (
 // A node that has dialled a newcomer before that had its NodeID does not keep the connection for long: no message of Raft may pass over it. Else
 // the two are deaf to each other when the newcomer's refusal is lost in a cut.
 func TestScheduleNewcomerIsDialledTooEarly(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -46,6 +47,7 @@ func TestScheduleNewcomerIsDialledTooEarly(t *testing.T) {
 
 // A node that comes back is given up by an operator at the moment when it is cut off, and nobody can tell it. It finds out by itself.
 func TestScheduleGivenUpWhileItIsCutOff(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		back := s.others(s.leading())[0]

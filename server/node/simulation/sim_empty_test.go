@@ -47,6 +47,7 @@ func (s *schedule) twinOf(h *simHost) *simHost {
 
 // Empty nodes cannot tell a first start from a cluster that runs on elsewhere.
 func TestScheduleEmptyNodesStartNoCluster(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.startsEmpty()
 		c := newSimClient(s.world, 0)
@@ -62,6 +63,7 @@ func TestScheduleEmptyNodesStartNoCluster(t *testing.T) {
 
 // The wiped node may have been the leader. Then the next leader has never heard its member.
 func TestScheduleEmptyNodeTakesItsSeat(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		playSeeds(t, nodes, 2, func(s *schedule) {
 			s.opensByCommand(60_000)
@@ -78,6 +80,7 @@ func TestScheduleEmptyNodeTakesItsSeat(t *testing.T) {
 }
 
 func TestScheduleEmptyNodeLeavesAMemberThatIsHeard(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(60_000)
 		member := s.leading()
@@ -93,6 +96,7 @@ func TestScheduleEmptyNodeLeavesAMemberThatIsHeard(t *testing.T) {
 
 // The member comes back while the empty node writes its marker.
 func TestScheduleEmptyNodeLooksAgainBeforeItsAdmission(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(60_000)
 		member := s.others(s.leading())[0]
@@ -111,6 +115,7 @@ func TestScheduleEmptyNodeLooksAgainBeforeItsAdmission(t *testing.T) {
 
 // An operator has moved the seat to another machine. The old one stays up, and does not take the seat back.
 func TestScheduleRetiredNodeWaits(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(60_000)
 		old, spare := s.others(s.leading())[0], s.hosts[3]
@@ -130,6 +135,8 @@ func TestScheduleRetiredNodeWaits(t *testing.T) {
 
 // Whatever the killed process has begun, the next one waits only for the silence of the old node in its seat.
 func TestScheduleEmptyNodeIsKilledWhileItJoins(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	steps := map[string]func(*simHost) bool{
 		"prepared":       func(h *simHost) bool { return h.running.Member.Plan.Mode == cluster.Join },
 		"marker written": func(h *simHost) bool { return h.disk.marker != nil },
@@ -163,6 +170,7 @@ func TestScheduleEmptyNodeIsKilledWhileItJoins(t *testing.T) {
 
 // The newcomer has applied nothing yet, so it knows the longest lease only from the leader's answer.
 func TestScheduleClusterIsLostWhileAnEmptyNodeTakesItsSeat(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(20_000)
 		h := s.others(s.leading())[0]
@@ -180,6 +188,7 @@ func TestScheduleClusterIsLostWhileAnEmptyNodeTakesItsSeat(t *testing.T) {
 
 // The credential of `cluster init` is still in the environment of the wiped node, and valid.
 func TestScheduleEmptyNodeWithAUsedCredential(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opens()
 		h := s.others(s.leading())[0]
@@ -192,6 +201,7 @@ func TestScheduleEmptyNodeWithAUsedCredential(t *testing.T) {
 
 // A volume of an earlier cluster is attached to a seat of the present one.
 func TestScheduleNodeWithTheStateOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(1000)
 		h := s.hosts[1]

@@ -32,6 +32,7 @@ func (s *schedule) recordsAlone(h *simHost, kind, text string) {
 
 // The leader alone records how locks end, and a change of leader shows on every node.
 func TestScheduleEventsOfLocksAndLeaders(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		first := s.leading()
@@ -54,6 +55,7 @@ func TestScheduleEventsOfLocksAndLeaders(t *testing.T) {
 }
 
 func TestScheduleEventsOfAMember(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -76,6 +78,7 @@ func TestScheduleEventsOfAMember(t *testing.T) {
 }
 
 func TestScheduleEventOfAStateFile(t *testing.T) {
+	t.Parallel()
 	play(t, 1, func(s *schedule) {
 		s.opens()
 		h := s.hosts[0]

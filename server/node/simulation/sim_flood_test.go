@@ -31,6 +31,7 @@ func (s *schedule) set(change func(*config.Config)) {
 // Answers to a client of v0 that wait behind an older one are few at a time, over all connections. What it was not told before it was sent
 // elsewhere is not counted any more.
 func TestScheduleLateAnswersOfV0(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.set(func(c *config.Config) { c.MaxWaiters = 20 })
 		s.opens()
@@ -58,6 +59,7 @@ func TestScheduleLateAnswersOfV0(t *testing.T) {
 
 // A token that is taken out of the list ends the connections that have proved it, whatever is on its way from them.
 func TestScheduleTokenIsTakenAway(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -82,6 +84,7 @@ func TestScheduleTokenIsTakenAway(t *testing.T) {
 
 // Somebody opens connections and says nothing. Others are served all the same.
 func TestScheduleHalfOpenClients(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.set(func(c *config.Config) { c.MaxConnections = 40 })
 		s.opens()
@@ -102,6 +105,7 @@ func TestScheduleHalfOpenClients(t *testing.T) {
 
 // Somebody does the same to the peer ports. From one address it keeps nobody out, and from many no member.
 func TestScheduleHalfOpenNodes(t *testing.T) {
+	t.Parallel()
 	for _, many := range []bool{false, true} {
 		t.Run(fmt.Sprintf("many addresses: %v", many), func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -154,6 +158,7 @@ func (d *simStranger) Refused(*peer.Introduction, peer.Refusal) {}
 
 // Whoever has the cluster secret cannot take a node's descriptors: few connections of processes that are no members are let in.
 func TestScheduleStrangersWithTheSecret(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -188,6 +193,7 @@ func TestScheduleStrangersWithTheSecret(t *testing.T) {
 
 // A client that gives back what nobody holds cannot fill the server's memory, while a majority is out of reach.
 func TestScheduleReleasesWithoutNumber(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -232,6 +238,7 @@ func (f *flood) read(b []byte) (n int) {
 
 // More acquires come than a cluster can record. Who gives a lock back is heard nevertheless, and a lease that has ended goes to who waits for it.
 func TestScheduleOverload(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.logMemory, s.opt.latency, s.opt.jitter = 64<<10, 20*ms, 0
 		s.opens()
@@ -255,6 +262,7 @@ func TestScheduleOverload(t *testing.T) {
 
 // Somebody guesses at the lock of somebody else. It stays held, and the log says who it was.
 func TestScheduleGuesses(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()

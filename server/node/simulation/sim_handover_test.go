@@ -70,6 +70,7 @@ func (s *schedule) grantsAbove(earlier *simHold) {
 }
 
 func TestScheduleBootstrapAfterAllDisksAreWiped(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		playSeeds(t, nodes, 2, func(s *schedule) {
 			s.opensByCommand(20_000)
@@ -83,6 +84,7 @@ func TestScheduleBootstrapAfterAllDisksAreWiped(t *testing.T) {
 
 // No disk remembers a token, and the clocks would start the tokens at 1. The operator's clock agrees with them.
 func TestScheduleBootstrapWithClocksThatAreNotSet(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(5000)
 		held := s.gets(s.client(s.leading()), "job", 5000)
@@ -100,6 +102,7 @@ func TestScheduleBootstrapWithClocksThatAreNotSet(t *testing.T) {
 }
 
 func TestScheduleBootstrapLeavesALiveClusterAlone(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(60_000)
 		b := s.bootstrap(afterLoss, 10*sec)
@@ -128,6 +131,7 @@ func TestScheduleBootstrapLeavesALiveClusterAlone(t *testing.T) {
 }
 
 func TestScheduleBootstrapLeavesALostClusterAlone(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(5000)
 		s.pass(sec)
@@ -144,6 +148,7 @@ func TestScheduleBootstrapLeavesALostClusterAlone(t *testing.T) {
 // One process has survived, and has a client. The survivors do not have TICKETING_WHEN_EMPTY=wait, and still have the
 // valid credential of the lost cluster in their environment.
 func TestScheduleBootstrapAfterALoss(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.limitLeases(10_000)
 		s.opens()
@@ -164,6 +169,7 @@ func TestScheduleBootstrapAfterALoss(t *testing.T) {
 }
 
 func TestScheduleBootstrapPausesForWhatASeatRemembers(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(30_000)
 		held := s.gets(s.client(s.leading()), "job", 30_000)
@@ -176,6 +182,7 @@ func TestScheduleBootstrapPausesForWhatASeatRemembers(t *testing.T) {
 
 // A node that was killed while it joined a pausing cluster does not know which leases may run.
 func TestScheduleBootstrapPausesLongestForAnUnknownLimit(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.startsEmpty()
 		s.bootstraps(succession.Bootstrap{MaxLeaseMillis: 30_000})
@@ -195,6 +202,7 @@ func TestScheduleBootstrapPausesLongestForAnUnknownLimit(t *testing.T) {
 
 // The cluster has granted, but no disk has learnt that it opened. So the bootstrap counts as interrupted.
 func TestScheduleBootstrapAfterAnUnopenedClusterHasGranted(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		for _, h := range s.seated() {
 			h.disk.hangs, h.disk.after = true, 1
@@ -216,6 +224,7 @@ func TestScheduleBootstrapAfterAnUnopenedClusterHasGranted(t *testing.T) {
 
 // Only one seat knows the old limit. Its disk is wiped after the others have accepted a bootstrap that never opens.
 func TestScheduleBootstrapPassesTheOldLimitOn(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(100_000)
 		s.pass(sec)
@@ -236,6 +245,7 @@ func TestScheduleBootstrapPassesTheOldLimitOn(t *testing.T) {
 
 // The command is killed in the midst of the hand-over, or a seat never accepts. The nodes wait again after 20 s.
 func TestScheduleInterruptedBootstrapIsRepeated(t *testing.T) {
+	t.Parallel()
 	for _, gives := range []int{1, 2, 3} {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			s.startsEmpty()
@@ -257,6 +267,7 @@ func TestScheduleInterruptedBootstrapIsRepeated(t *testing.T) {
 
 // Commands that took the seats in different orders would each get some, and no cluster would open.
 func TestScheduleBootstrapsCompete(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 8, func(s *schedule) {
 		s.startsEmpty()
 		order := succession.Bootstrap{NoPause: true}
@@ -269,6 +280,7 @@ func TestScheduleBootstrapsCompete(t *testing.T) {
 }
 
 func TestScheduleProcessTakesOneCredential(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.startsEmpty()
 		h := s.hosts[0]
@@ -286,6 +298,7 @@ func TestScheduleProcessTakesOneCredential(t *testing.T) {
 
 // All disks are wiped while the credential is still valid.
 func TestScheduleCredentialIsNotReplayed(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.startsEmpty()
 		request := s.recklessBootstrap(1000, false)
@@ -305,6 +318,7 @@ func TestScheduleCredentialIsNotReplayed(t *testing.T) {
 }
 
 func TestScheduleNodeRefusesOtherSeatsThanItsOwn(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		h := s.hosts[0]
 		h.sets = func(c *config.Config) { c.Cluster.Peers[2] = s.hosts[3].peerAddr }
@@ -316,6 +330,7 @@ func TestScheduleNodeRefusesOtherSeatsThanItsOwn(t *testing.T) {
 
 // The machine of seat 3 is gone, and its replacement has another address. The other nodes' environment does not say so.
 func TestScheduleBootstrapAfterALossMovesASeat(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(2000)
 		s.pass(sec)
@@ -334,6 +349,7 @@ func TestScheduleBootstrapAfterALossMovesASeat(t *testing.T) {
 
 // Version 0.2.0 rejects a report with a flag or a byte that it does not know.
 func TestScheduleSurveyOfAnOlderAsker(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.startsEmpty()
 		p := s.hosts[0].running
@@ -352,6 +368,7 @@ func TestScheduleSurveyOfAnOlderAsker(t *testing.T) {
 // Two seats have moved to addresses that TICKETING_PEERS lacks, and the three listed machines are wiped. Only the calls
 // of the members to seat 3 show that the cluster runs.
 func TestScheduleBootstrapLeavesAMovedClusterAlone(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.addSpare()
 		s.opensByCommand(60_000)

@@ -52,6 +52,8 @@ func (s *schedule) returnsUnnoticed(back *simHost, limit int64) {
 // A snapshot does not wait for a round trip after each chunk, which would take 7 s here. With SIM_KEYS=1000000 the
 // table has that many keys, of 32 bytes.
 func TestScheduleSnapshotOverADistance(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	keys, length := 70_000, 128
 	if n := simEnv("SIM_KEYS", 0); n != 0 {
 		keys, length = int(n), 32
@@ -64,6 +66,7 @@ func TestScheduleSnapshotOverADistance(t *testing.T) {
 
 // A node stands still again and again while it receives a snapshot, each time for longer than an election timeout.
 func TestScheduleSnapshotOutlastsPauses(t *testing.T) {
+	t.Parallel()
 	for _, pause := range []int64{300 * ms, 8 * sec} {
 		playSeeds(t, 3, 1, func(s *schedule) {
 			s.opensWithKeys(15_000, 128)
@@ -79,6 +82,7 @@ func TestScheduleSnapshotOutlastsPauses(t *testing.T) {
 
 // The connection that carries a snapshot breaks, with a window of chunks on its way. The snapshot goes on from there.
 func TestScheduleSnapshotOutlastsItsConnection(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		s.opensWithKeys(15_000, 128)
 		leader := s.leading()

@@ -96,6 +96,7 @@ func (s *schedule) joinsForGood() *simHost {
 
 // After each step the wiped node finds the credential of the first cluster, and no state file that says it was used.
 func TestScheduleLeftoverBootstrapCredential(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensWithLeftovers()
 		wiped := s.hosts[2]
@@ -121,6 +122,7 @@ func TestScheduleLeftoverBootstrapCredential(t *testing.T) {
 
 // A node that does not wait keeps its credential. Its next process would do the same, so a restart is of no use.
 func TestScheduleLeftoverCredentialOfANodeThatDoesNotWait(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opens()
 		s.losesADisk()
@@ -131,6 +133,7 @@ func TestScheduleLeftoverCredentialOfANodeThatDoesNotWait(t *testing.T) {
 }
 
 func TestScheduleLeftoverJoinCredential(t *testing.T) {
+	t.Parallel()
 	t.Run("the cluster is lost", func(t *testing.T) {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			s.opensByCommand(2000)

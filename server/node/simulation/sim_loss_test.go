@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -31,9 +30,6 @@ var simLossSteps = []string{
 
 // TestSimLosses is TestSim with power cuts, after which the clusters are refounded.
 func TestSimLosses(t *testing.T) {
-	if os.Getenv("SIM_SEEDS") == "" {
-		t.Setenv("SIM_SEEDS", "4") // each takes as long as two of TestSim
-	}
 	must := []string{
 		"a majority is killed", "a cluster is refounded", "a cluster is refounded after a replacement",
 		"a retired machine comes back", "two operators refound at once", "a founder is killed", "a founder asks nobody",
@@ -44,7 +40,7 @@ func TestSimLosses(t *testing.T) {
 	for _, step := range simLossSteps {
 		must = append(must, "an outage at the step "+step)
 	}
-	simulate(t, runLosses, must)
+	simulate(t, runLosses, 4, must)
 }
 
 func runLosses(seed uint64, only []string, log io.Writer) (*world, *simFailure) {

@@ -37,6 +37,7 @@ func (s *schedule) waitsForTheDisk(h *simHost, earlier *simHold) {
 }
 
 func TestScheduleFollowerCountsWhenItsDiskCovers(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		hold := s.opensMarked()
 		uncovered, other := s.joinsUncovered()
@@ -46,6 +47,7 @@ func TestScheduleFollowerCountsWhenItsDiskCovers(t *testing.T) {
 }
 
 func TestScheduleLeaderCountsWhenItsDiskCovers(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		hold := s.opensMarked()
 		uncovered, other := s.joinsUncovered()
@@ -57,6 +59,7 @@ func TestScheduleLeaderCountsWhenItsDiskCovers(t *testing.T) {
 
 // The leader keeps its office by the vote of a node that commits nothing, and so cannot let the third node in.
 func TestScheduleUncoveredNodeMakesWay(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		hold := s.opensMarked()
 		lost := s.leader().Domain
@@ -72,6 +75,7 @@ func TestScheduleUncoveredNodeMakesWay(t *testing.T) {
 // A new leader commits the entries of an earlier term only together with its no-op. So a node that has headroom for
 // some of them never uses it up, and is in the way all the same.
 func TestScheduleNodeWithTooLittleHeadroomMakesWay(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensMarked()
 		leader := s.leading()
@@ -98,6 +102,7 @@ func TestScheduleNodeWithTooLittleHeadroomMakesWay(t *testing.T) {
 
 // With a failed disk, the process may not start again. Then the survivor waits for that silent seat as well.
 func TestScheduleUncoveredNodeStaysAway(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		hold := s.opensMarked()
 		lost := s.leader().Domain
@@ -111,6 +116,7 @@ func TestScheduleUncoveredNodeStaysAway(t *testing.T) {
 }
 
 func TestScheduleLeaderWithAFailedDiskHandsOver(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		s.opensMarked()
 		first := s.leading()

@@ -33,6 +33,7 @@ func (s *schedule) grantsNothing(span int64) {
 
 // The leader and the newcomer have healthy disks. The replacement waits until a third has the note in both slots.
 func TestScheduleReplacementWaitsForAMajorityOfNotes(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensMarked()
 		others, spare := s.others(s.leading()), s.hosts[3]
@@ -82,6 +83,7 @@ func (s *schedule) foundNothing(old, witness *simHost) {
 }
 
 func TestScheduleOutdatedMajorityFoundsNothing(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensMarked()
 		old, witness := s.leavesBehind()
@@ -93,6 +95,7 @@ func TestScheduleOutdatedMajorityFoundsNothing(t *testing.T) {
 
 // The witness finds a successor, and is cut off again before that has admitted it.
 func TestScheduleLatecomerKeepsItsNote(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensMarked()
 		lost := s.leader().Domain
@@ -113,6 +116,7 @@ func TestScheduleLatecomerKeepsItsNote(t *testing.T) {
 // The witness's disk is unmounted, and an empty directory is in its place. A note in there would be gone when the disk
 // comes back at the next boot. The witness would then found a successor together with the replaced machine.
 func TestScheduleUnmountedDiskNotesNothing(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		hold := s.opensMarked()
 		leader, spare := s.leading(), s.hosts[3]
@@ -137,6 +141,7 @@ func TestScheduleUnmountedDiskNotesNothing(t *testing.T) {
 }
 
 func TestScheduleMinorityFoundsNothing(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 5, 1, func(s *schedule) {
 		s.opensMarked()
 		for _, h := range s.seated() {
@@ -152,6 +157,7 @@ func TestScheduleMinorityFoundsNothing(t *testing.T) {
 
 // One of four founders ends after its acceptance. The other three are a quorum, but they must found anew.
 func TestScheduleAcceptanceEndsWithItsProcess(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		hold := s.opensMarked()
 		s.hosts[4].vanishes()
@@ -171,6 +177,7 @@ func TestScheduleAcceptanceEndsWithItsProcess(t *testing.T) {
 // A copy of seat 1 founds a successor while the real node is down. That attempt fails, because the other founder calls
 // the real node's address. The copy must not begin the next attempts too.
 func TestScheduleCopyDoesNotSpoilEveryFounding(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 4, func(s *schedule) {
 		hold := s.opensMarked()
 		first, second := s.hosts[0], s.hosts[1]
@@ -196,6 +203,7 @@ func (s *schedule) restartsWith(h *simHost, sets func(*config.Config)) {
 }
 
 func TestScheduleSwitchToTheSetting(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.refoundByMajority()
 		last := s.hosts[2]
@@ -220,6 +228,7 @@ func TestScheduleSwitchToTheSetting(t *testing.T) {
 
 // Two nodes have the setting, but their leaders have not followed its rules.
 func TestScheduleUnmarkedRosterNeedsAllSeats(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		s.refoundByMajority()
 		last := s.hosts[2]

@@ -59,6 +59,7 @@ func (s *schedule) grantsWithin(limit int64, earlier *simHold) *simHold {
 }
 
 func TestScheduleMajorityComesBackAndTheOthersFollow(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		playSeeds(t, nodes, 2, func(s *schedule) {
 			hold := s.opensMarked()
@@ -81,6 +82,7 @@ func TestScheduleMajorityComesBackAndTheOthersFollow(t *testing.T) {
 }
 
 func TestScheduleSurvivorThatWasCutOffFollows(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		hold := s.opensMarked()
 		survivor := s.leading()
@@ -95,6 +97,7 @@ func TestScheduleSurvivorThatWasCutOffFollows(t *testing.T) {
 }
 
 func TestScheduleSurvivorWaitsForASilentSeat(t *testing.T) {
+	t.Parallel()
 	for name, returns := range map[string]bool{"it returns": true, "it stays away": false} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -117,6 +120,7 @@ func TestScheduleSurvivorWaitsForASilentSeat(t *testing.T) {
 
 // One founder has been out for long, while the two other nodes granted a lease. That must not shorten the pause.
 func TestScheduleVacantSeatHasNoAge(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensMarked()
 		long := s.others(s.leading())[0]
@@ -133,6 +137,7 @@ func TestScheduleVacantSeatHasNoAge(t *testing.T) {
 }
 
 func TestScheduleSurvivorSendsItsClientsAway(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensMarked()
 		survivor := s.leading()
@@ -157,6 +162,7 @@ func TestScheduleSurvivorSendsItsClientsAway(t *testing.T) {
 
 // The others can found a successor without a node that has missed the roster, so it must not keep its clients either.
 func TestScheduleNodeWithoutTheRosterSendsItsClientsAway(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.refoundByMajority()
 		late := s.missesTheOpening()[2]
@@ -174,6 +180,7 @@ func TestScheduleNodeWithoutTheRosterSendsItsClientsAway(t *testing.T) {
 
 // The nodes have had no leader while they waited for the operator. Each lets clients in as soon as it is ready.
 func TestScheduleLateBootstrapTurnsNoClientAway(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 3, func(s *schedule) {
 		s.refoundByMajority()
 		s.startsEmpty()
@@ -196,6 +203,8 @@ func TestScheduleLateBootstrapTurnsNoClientAway(t *testing.T) {
 
 // After a power cut, the first seat has a fault that lasts. The others need no second attempt.
 func TestScheduleFaultySeatBlocksNothing(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	faults := map[string]func(s *schedule, h *simHost){
 		"it cannot be reached": func(_ *schedule, h *simHost) { h.dropsIncoming = true },
 		"it cannot dial":       func(_ *schedule, h *simHost) { h.dropsOutgoing = true },
@@ -222,6 +231,8 @@ func TestScheduleFaultySeatBlocksNothing(t *testing.T) {
 
 // By the clocks, each node finds a founder in a lower seat than its own, except the first, which finds no majority.
 func TestScheduleNextFounderTriesInItsTurn(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	playSeeds(t, 5, 1, func(s *schedule) {
 		hold := s.opensMarked()
 		for i, skew := range []int64{-40_000, 0, 40_000, 40_000, 40_000} {
@@ -234,6 +245,8 @@ func TestScheduleNextFounderTriesInItsTurn(t *testing.T) {
 
 // A machine comes back with the disk of an earlier cluster, whose roster has a higher generation.
 func TestScheduleRosterOfAnotherCluster(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		hold, stranger := s.opensMarked(), s.hosts[0]
 		s.comesBackEmpty(s.hosts[1])
@@ -255,6 +268,8 @@ func TestScheduleRosterOfAnotherCluster(t *testing.T) {
 // Two of five nodes crash whenever they have accepted a successor, but only one of them in each attempt. The third
 // attempt must leave out both.
 func TestScheduleTwoSeatsDoNotSpoilEveryAttempt(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	playSeeds(t, 5, 4, func(s *schedule) {
 		hold, spoiled := s.opensMarked(), map[raft.Domain]bool{}
 		var spoil func()
@@ -277,6 +292,8 @@ func TestScheduleTwoSeatsDoNotSpoilEveryAttempt(t *testing.T) {
 
 // Seat 1 always has the first turn, and crashes each time after it has given the credential to one other seat.
 func TestScheduleSeatThatCrashesInItsOwnAttemptsIsLeftOut(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		hold, spoiled := s.opensMarked(), map[string]bool{"": true}
 		first := s.hosts[0]
@@ -298,6 +315,7 @@ func TestScheduleSeatThatCrashesInItsOwnAttemptsIsLeftOut(t *testing.T) {
 }
 
 func TestScheduleFounderThatMissedTheEndOfALongerPause(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		hold := s.opensMarked()
 		s.bootstraps(succession.Bootstrap{StartOver: true, MaxLeaseMillis: 5000})
@@ -314,6 +332,7 @@ func TestScheduleFounderThatMissedTheEndOfALongerPause(t *testing.T) {
 
 // The newcomer is in no roster, and has entered the Raft of a domain that never sends it anything.
 func TestScheduleNewcomerOfALostDomainTakesItsSeatInTheSuccessor(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		hold := s.opensMarked()
 		newcomer := s.others(s.leading())[0]
@@ -329,6 +348,7 @@ func TestScheduleNewcomerOfALostDomainTakesItsSeatInTheSuccessor(t *testing.T) {
 
 // A successor with a vacant seat looks like survivors beside a silent seat. Its pause must not extend the promise.
 func TestSchedulePauseOfASuccessorIsNoWaitForSilentSeats(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opensMarked()
 		s.hosts[0].vanishes()
@@ -343,6 +363,8 @@ func TestSchedulePauseOfASuccessorIsNoWaitForSilentSeats(t *testing.T) {
 // Machines stand still for two minutes while their clocks run on, and wake one after the other. A node's memory is the
 // only copy of its state, so no process may end for that.
 func TestScheduleLongStallEndsNoProcess(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for stalled := 1; stalled <= 3; stalled++ {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			s.opensMarked()

@@ -4,7 +4,6 @@ package simulation
 
 import (
 	"io"
-	"os"
 	"slices"
 	"testing"
 
@@ -35,9 +34,6 @@ var simMajoritySteps = append([]string{"noted", "noted"}, simLossSteps...)
 
 // TestSimMajority is TestSimWaiting with marked rosters, and without an operator wherever the promise holds.
 func TestSimMajority(t *testing.T) {
-	if os.Getenv("SIM_SEEDS") == "" {
-		t.Setenv("SIM_SEEDS", "4")
-	}
 	must := []string{
 		cameBack, cameBackAgain, latecomerJoins, latecomerEmpty, floorAboveClock, majorityFounder, switched,
 		exceptNote, exceptClocks, "a majority notes a replacement", "a node has had no leader for 30 s",
@@ -46,7 +42,7 @@ func TestSimMajority(t *testing.T) {
 	for _, fault := range simLastingFaults {
 		must = append(must, fault.name)
 	}
-	simulate(t, runMajority, must)
+	simulate(t, runMajority, 4, must)
 }
 
 func runMajority(seed uint64, only []string, log io.Writer) (*world, *simFailure) {

@@ -11,6 +11,7 @@ import (
 
 // A leader whose successor does not take over grants again after an election timeout.
 func TestScheduleSuccessorDoesNotTakeOver(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -25,6 +26,7 @@ func TestScheduleSuccessorDoesNotTakeOver(t *testing.T) {
 
 // A join credential is good for one process. The next one that has it, and no marker, is refused.
 func TestScheduleCredentialIsUsedTwice(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		old, spare := s.others(s.leading())[0], s.hosts[3]
@@ -42,6 +44,7 @@ func TestScheduleCredentialIsUsedTwice(t *testing.T) {
 
 // A replacement that was given up leaves nothing behind: the next newcomer is another member, and the credential of the first one is refused.
 func TestScheduleCredentialOfAGivenUpReplacement(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		old, spare := s.others(s.leading())[0], s.hosts[3]
@@ -60,6 +63,7 @@ func TestScheduleCredentialOfAGivenUpReplacement(t *testing.T) {
 // A leader that is cut off has put a joint configuration into its log, and nobody else has it. What the next leader puts in its place takes the
 // configuration along.
 func TestScheduleConfigurationOfALostEntry(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		first := s.leading()

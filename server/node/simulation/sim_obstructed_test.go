@@ -29,6 +29,8 @@ func (s *schedule) awaitsLearner() {
 
 // The peer port of a machine is blocked. The other nodes restart one after the other, and must not stay out behind it.
 func TestScheduleReturnBesideANodeThatCannotBeReached(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for name, restarts := range map[string]func(*schedule, ...*simHost){
 		"with its disk": (*schedule).losesPower, "with an empty disk": (*schedule).comesBackEmpty,
 	} {
@@ -61,6 +63,7 @@ func TestScheduleReturnBesideANodeThatCannotBeReached(t *testing.T) {
 
 // The copy gets the seat's admission while the real node is down, but the leader's calls go to the real node's address.
 func TestScheduleReturnBesideACopy(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opens()
 		s.pass(sec)
@@ -76,6 +79,7 @@ func TestScheduleReturnBesideACopy(t *testing.T) {
 
 // The copy has seen the real node at its address. So it stays out while that node reboots.
 func TestScheduleCopyStaysOutAndIsNamed(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opens()
 		s.pass(sec)
@@ -97,6 +101,7 @@ func TestScheduleCopyStaysOutAndIsNamed(t *testing.T) {
 
 // The directory was copied to move the node, and the old machine is switched off later.
 func TestScheduleCopyAsksAgainWhenItsOriginalIsGone(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 1, func(s *schedule) {
 		s.opens()
 		s.pass(sec)
@@ -111,6 +116,7 @@ func TestScheduleCopyAsksAgainWhenItsOriginalIsGone(t *testing.T) {
 
 // The copy would count itself as seat 1, whose real process still runs, and take the cluster for lost.
 func TestScheduleCopyDoesNotRefound(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.refoundAutomatically()
 		s.opens()
@@ -126,6 +132,7 @@ func TestScheduleCopyDoesNotRefound(t *testing.T) {
 
 // The machine of seat 3 has got a copy of the disk of seat 2.
 func TestScheduleDiskOfAnotherSeat(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensByCommand(60_000)
 		s.pass(sec)

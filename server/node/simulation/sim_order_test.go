@@ -89,6 +89,7 @@ func (t *simTurn) standsBefore(other *simTurn) bool {
 
 // The leader dies with six waiters. They ask the next one in the opposite order, behind a newcomer.
 func TestScheduleWaitersKeepTheirPlace(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		old := s.leading()

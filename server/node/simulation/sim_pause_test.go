@@ -11,6 +11,7 @@ import (
 
 // The machines last ran a cluster with short leases. The cluster that was lost ran elsewhere, with long ones.
 func TestSchedulePauseIsAtLeastTheNewLongestLease(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(3000)
 		s.opens()
@@ -25,6 +26,7 @@ func TestSchedulePauseIsAtLeastTheNewLongestLease(t *testing.T) {
 
 // The nodes' clocks may run 1 % faster than a holder's. So of 200 s that the nodes have waited, only 198 s count.
 func TestSchedulePauseAllowsForClocksThatDrift(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		s.pass(sec)
@@ -44,6 +46,7 @@ func TestSchedulePauseAllowsForClocksThatDrift(t *testing.T) {
 // the second still names the short leases of the cluster before. The second then gets its roster from the credential
 // of a successor. That must not make it speak for all seats, when the first has a damaged slot and names no lease.
 func TestSchedulePauseAfterARosterWasAdopted(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		hosts := s.hosts[:3]
 		s.limitLeases(3000)

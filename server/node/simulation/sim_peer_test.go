@@ -27,6 +27,7 @@ func (n slowThread) AfterBatch() {
 
 // Several threads serve a node. What one of them has to say on a new connection is not left lying because another one is just taking that up.
 func TestScheduleThreadsMeetOnANewConnection(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		for _, h := range s.hosts[:3] {
 			h.threads = true
@@ -39,6 +40,7 @@ func TestScheduleThreadsMeetOnANewConnection(t *testing.T) {
 
 // A newcomer is given one name for all nodes, and it is among them itself.
 func TestScheduleNameForAllNodes(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		old, spare := s.others(s.leading())[0], s.hosts[3]
@@ -50,6 +52,7 @@ func TestScheduleNameForAllNodes(t *testing.T) {
 
 // A node that was started without TLS says what the others have told it.
 func TestScheduleNodeWithoutTLS(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.tls = true
 		s.opens()
@@ -69,6 +72,7 @@ func TestScheduleNodeWithoutTLS(t *testing.T) {
 
 // A cut lasts so long that the kernels try again once in many seconds. Nodes find each other sooner.
 func TestSchedulePathHealsAfterLong(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		for _, h := range s.hosts {

@@ -42,6 +42,7 @@ func (h *simHost) loses(kinds ...raft.MessageKind) (again func()) {
 
 // All nodes have an entry of a leader that is gone. The next one does not take it for committed because they have it (figure 8 of the Raft paper).
 func TestScheduleEntryOfAnEarlierTerm(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		first := s.leading()
@@ -73,6 +74,7 @@ func TestScheduleEntryOfAnEarlierTerm(t *testing.T) {
 
 // A node that is being replaced leads in the midst of that, and an operator wants to give the replacement up. It is too late.
 func TestScheduleAbortBehindAJointConfiguration(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		first := s.leading()
@@ -110,6 +112,7 @@ func TestScheduleAbortBehindAJointConfiguration(t *testing.T) {
 
 // A snapshot comes once more when its receiver is further on.
 func TestScheduleSnapshotComesTwice(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -142,6 +145,7 @@ func TestScheduleSnapshotComesTwice(t *testing.T) {
 // The node of seat 1 loses its disk while the domain is being made, and proposes it once more as another process. Who has accepted the first
 // proposal does not accept the second.
 func TestScheduleDomainIsProposedTwice(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.hosts[1].disk.hangs = true
 		for _, h := range s.hosts[:3] {

@@ -51,6 +51,7 @@ func (s *schedule) replaces(old, by *simHost) {
 }
 
 func TestScheduleRefoundAfterAPowerCut(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		play(t, nodes, func(s *schedule) {
 			s.limitLeases(10_000)
@@ -81,6 +82,7 @@ func TestScheduleRefoundAfterAPowerCut(t *testing.T) {
 
 // The credential of the first domain is still in the environment, and valid. A restart does not go back to that domain.
 func TestScheduleRefoundedNodeIgnoresItsFirstCredential(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(1000)
 		s.opens()
@@ -96,6 +98,7 @@ func TestScheduleRefoundedNodeIgnoresItsFirstCredential(t *testing.T) {
 }
 
 func TestScheduleRefoundWithoutAnOperator(t *testing.T) {
+	t.Parallel()
 	for name, survivors := range map[string]int{"all restart": 0, "one survives": 1} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -111,6 +114,7 @@ func TestScheduleRefoundWithoutAnOperator(t *testing.T) {
 }
 
 func TestScheduleRefoundWaitsUnlessAllNodesAreSetToIt(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.refoundAutomatically()
 		s.hosts[2].sets = func(*config.Config) {}
@@ -124,6 +128,7 @@ func TestScheduleRefoundWaitsUnlessAllNodesAreSetToIt(t *testing.T) {
 
 // No node knows a leader, but the operator reaches them all: their processes could still elect one.
 func TestScheduleRefoundNotInAPartition(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		for _, h := range s.hosts {
@@ -140,6 +145,7 @@ func TestScheduleRefoundNotInAPartition(t *testing.T) {
 
 // A cluster can recover between a survey and the hand-over of the credential. Its nodes then refuse the credential.
 func TestScheduleRefoundIsRefusedByNodesThatHearALeader(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		s.pass(sec)
@@ -154,6 +160,7 @@ func TestScheduleRefoundIsRefusedByNodesThatHearALeader(t *testing.T) {
 }
 
 func TestScheduleRefoundNamesTheSeatInTheWay(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		hosts := s.others()
@@ -178,6 +185,7 @@ func TestScheduleRefoundNamesTheSeatInTheWay(t *testing.T) {
 
 // Minutes after a power cut, no lease can run any more.
 func TestScheduleRefoundCountsTheTimeSinceTheLoss(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		s.gets(s.client(s.leading()), "job", 250_000)
@@ -191,6 +199,7 @@ func TestScheduleRefoundCountsTheTimeSinceTheLoss(t *testing.T) {
 
 // One node has been away for long, and one has run for long. The two others granted until a moment ago.
 func TestScheduleRefoundCountsOnlyTheTimeWithoutAMajority(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(20_000)
 		s.opens()
@@ -211,6 +220,7 @@ func TestScheduleRefoundCountsOnlyTheTimeWithoutAMajority(t *testing.T) {
 
 // A cluster with short leases follows one with long leases, and is lost during its pause.
 func TestScheduleRefoundDuringALongerPause(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(40_000)
 		s.opens()
@@ -235,6 +245,7 @@ func TestScheduleRefoundDuringALongerPause(t *testing.T) {
 
 // A machine without a marker cannot say how long the leases were.
 func TestScheduleNewMachineMakesTheFullPause(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(2000)
 		s.opens()
@@ -250,6 +261,7 @@ func TestScheduleNewMachineMakesTheFullPause(t *testing.T) {
 
 // One node restarts after it has accepted the successor. That never opens, and the next attempt mends it.
 func TestScheduleRefoundIsInterrupted(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(1000)
 		s.opens()
@@ -269,6 +281,7 @@ func TestScheduleRefoundIsInterrupted(t *testing.T) {
 
 // Nobody mends a successor that is half made. Its nodes do not give up, and can still be refounded later.
 func TestScheduleRefoundOutlastsItsCredential(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(1000)
 		s.opens()
@@ -287,6 +300,7 @@ func TestScheduleRefoundOutlastsItsCredential(t *testing.T) {
 
 // The replaced machine comes back with the power, and has no part in the successor.
 func TestScheduleRefoundAfterAReplacement(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(1000)
 		s.refoundAutomatically()
@@ -306,6 +320,7 @@ func TestScheduleRefoundAfterAReplacement(t *testing.T) {
 
 // A machine that has joined has no credential that names the limit. It learns it from the others.
 func TestScheduleLongestLeaseOnANewcomer(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(5000)
 		s.opens()
@@ -318,6 +333,7 @@ func TestScheduleLongestLeaseOnANewcomer(t *testing.T) {
 
 // A successor grants at once, and is lost before any disk has noted that. The clocks then go back.
 func TestScheduleRefoundTwiceWithClocksSetBack(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.limitLeases(1000)
 		s.refoundAutomatically()
@@ -350,6 +366,7 @@ func TestScheduleRefoundTwiceWithClocksSetBack(t *testing.T) {
 
 // Only the newcomer has written the roster that names it. The others find it by the leader that let it in.
 func TestScheduleRefoundWhenOnlyTheNewcomerKnowsTheRoster(t *testing.T) {
+	t.Parallel()
 	for name, automatic := range map[string]bool{"by the command": false, "by themselves": true} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -388,6 +405,7 @@ func TestScheduleRefoundWhenOnlyTheNewcomerKnowsTheRoster(t *testing.T) {
 
 // One write of one disk after the first grant, the cluster can be refounded.
 func TestScheduleRefoundRightAfterTheOpening(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		for _, h := range s.hosts[:3] {
 			h.start()
@@ -421,6 +439,7 @@ func (s *schedule) missesTheOpening() []*simHost {
 // One disk has not noted the opening when the power fails, and the first credential has long ended when it returns.
 // That node learns from the others that it is needed.
 func TestScheduleRefoundWithANodeThatMissedTheOpening(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		hosts, late := s.missesTheOpening(), s.hosts[2]
 		s.gets(s.client(s.leading()), "job", 1000)
@@ -445,6 +464,7 @@ func TestScheduleRefoundWithANodeThatMissedTheOpening(t *testing.T) {
 
 // A node stops while its disk is busy with an earlier write. Its last write has the roster.
 func TestScheduleLastWriteHasTheRoster(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		slow := s.missesTheOpening()[2]
 		s.pass(sec)
@@ -458,6 +478,7 @@ func TestScheduleLastWriteHasTheRoster(t *testing.T) {
 // Only one disk has noted the opening. What it says of the leases holds for the successor: the domain's own limit, or
 // the full pause of a domain before that a new machine could not tell of.
 func TestScheduleRefoundPauseWhenOneDiskHasNotedTheOpening(t *testing.T) {
+	t.Parallel()
 	for name, pause := range map[string]int64{"the first domain": 3 * sec, "after a loss": 250 * sec} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -484,6 +505,8 @@ func TestScheduleRefoundPauseWhenOneDiskHasNotedTheOpening(t *testing.T) {
 
 // A node without a roster has taken a successor that never opens. It stays for the next attempt, as the others do.
 func TestScheduleRefoundFailsForANodeThatMissedTheOpening(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		hosts := s.missesTheOpening()
 		s.losesPower(hosts...)

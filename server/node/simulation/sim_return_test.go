@@ -21,6 +21,7 @@ func (h *simHost) unready() engine.NotReadyCode {
 
 // A process that was told of nobody whom it could ask says so, and does not wait for ever.
 func TestScheduleNobodyToAsk(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		old, spare := s.others(s.leading())[0], s.hosts[3]
@@ -32,6 +33,7 @@ func TestScheduleNobodyToAsk(t *testing.T) {
 
 // All nodes of a domain that cannot open end, also who heard last that it is burned.
 func TestScheduleBurnedDomain(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		for _, h := range s.hosts[:3] {
 			h.retiring = true
@@ -51,6 +53,7 @@ func TestScheduleBurnedDomain(t *testing.T) {
 
 // The answer to a node that comes back is lost, and it is given up before it asks again. Its next process comes back.
 func TestScheduleGivenUpBeforeItHeard(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -71,6 +74,7 @@ func TestScheduleGivenUpBeforeItHeard(t *testing.T) {
 
 // A node's marker does not know that the domain was opened, for it crashed at that moment. Whoever has seen it open tells it, also without a leader.
 func TestScheduleMarkerOfADomainThatHadJustOpened(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		for _, h := range s.hosts[:3] {
 			h.start()
@@ -97,6 +101,7 @@ func TestScheduleMarkerOfADomainThatHadJustOpened(t *testing.T) {
 // The marker does not know that the domain has opened, and the credential has long expired. Nobody answers the node, and
 // that does not show that the domain never opened.
 func TestScheduleSilenceDoesNotBurnADomain(t *testing.T) {
+	t.Parallel()
 	for name, hides := range map[string]func(*schedule, *simHost){
 		"it is cut off":        (*schedule).isolates,
 		"all ports are closed": func(_ *schedule, h *simHost) { h.tunnelClosed = true },
@@ -128,6 +133,7 @@ func TestScheduleSilenceDoesNotBurnADomain(t *testing.T) {
 
 // A node comes back, and of the others only the leader answers it. The rest costs it a second each, and only once.
 func TestScheduleReturnBesideSilentNodes(t *testing.T) {
+	t.Parallel()
 	play(t, 5, func(s *schedule) {
 		s.set(func(c *config.Config) { c.Cluster.ElectionTimeout = 2 * time.Second }) // so long the leader refuses it, and it asks again
 		s.opens()
@@ -156,6 +162,7 @@ func TestScheduleReturnBesideSilentNodes(t *testing.T) {
 
 // While leases of a lost domain may run, the loss of a majority is what an operator has to hear of.
 func TestScheduleMajorityIsLostDuringThePause(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		s.renew(0)
@@ -173,6 +180,7 @@ func TestScheduleMajorityIsLostDuringThePause(t *testing.T) {
 
 // Of five nodes another one may stop while one is away for long: a majority stays.
 func TestScheduleStopBesideANodeThatIsAway(t *testing.T) {
+	t.Parallel()
 	play(t, 5, func(s *schedule) {
 		s.opens()
 		others := s.others(s.leading())
@@ -185,6 +193,7 @@ func TestScheduleStopBesideANodeThatIsAway(t *testing.T) {
 
 // A leader's clock is minutes ahead. Who returned while it led returns as soon as ever when another one leads.
 func TestScheduleClockOfALeader(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()

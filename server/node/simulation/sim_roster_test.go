@@ -66,16 +66,19 @@ func (s *schedule) foundsNothing(outdated []*simHost) {
 
 // No marker has caught up with two replacements. The leader of the first had noted that it was about to make one.
 func TestScheduleOutdatedRosterWasChanging(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) { s.foundsNothing(s.outdates(false)) })
 }
 
 // One of the three knows a later roster.
 func TestScheduleOutdatedRosterIsKnownToBe(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) { s.foundsNothing(s.outdates(true)) })
 }
 
 // The newer slot of the only marker that knows is damaged.
 func TestScheduleOutdatedRosterAndADamagedSlot(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		outdated := s.outdates(false)
 		file := outdated[1].disk.files[system.StateName]
@@ -88,6 +91,7 @@ func TestScheduleOutdatedRosterAndADamagedSlot(t *testing.T) {
 
 // A directory that has come back by `cluster replace` is another home. It no longer stands for the one that it was.
 func TestScheduleOutdatedRosterAndADirectoryThatJoinsAgain(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		outdated := s.outdates(false)
 		b := outdated[1]
@@ -102,6 +106,7 @@ func TestScheduleOutdatedRosterAndADirectoryThatJoinsAgain(t *testing.T) {
 
 // A newcomer restarts as a learner, and so gets in by a rejoin. It still is another machine.
 func TestScheduleRosterChangesForALearnerThatRestarts(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader, spare := s.leading(), s.hosts[3]
@@ -119,6 +124,7 @@ func TestScheduleRosterChangesForALearnerThatRestarts(t *testing.T) {
 
 // A leader whose disk fails cannot note a replacement, and lets another node make it.
 func TestScheduleLeaderThatCannotNoteAReplacement(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -130,6 +136,7 @@ func TestScheduleLeaderThatCannotNoteAReplacement(t *testing.T) {
 
 // A cluster of the version before is upgraded node by node, with a lock held. There is a way back until the last node.
 func TestScheduleUpgradeNodeByNode(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		for _, h := range s.hosts {
 			h.older = true

@@ -31,11 +31,11 @@ func play(t *testing.T, nodes int, story func(s *schedule)) {
 	playSeeds(t, nodes, 4, story)
 }
 
-// playSeeds is play with n seeds.
+// playSeeds is play with n seeds. Without LONG=1, both play only the first seed.
 func playSeeds(t *testing.T, nodes, n int, story func(s *schedule)) {
 	t.Helper()
 	from := simEnv("SIM_SEED", 1)
-	if os.Getenv("SIM_SEED") != "" {
+	if os.Getenv("SIM_SEED") != "" || os.Getenv("LONG") == "" {
 		n = 1
 	}
 	for seed := from; seed < from+uint64(n) && !t.Failed(); seed++ {
@@ -53,6 +53,14 @@ func playSeeds(t *testing.T, nodes, n int, story func(s *schedule)) {
 		if os.Getenv("SIM_SEED") != "" {
 			simOutput(t).Write(log.Bytes())
 		}
+	}
+}
+
+// skipIfShort leaves a schedule out of `make test`. It is for those that take half a second of CPU or more.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("plays a long story: go test without -short runs it")
 	}
 }
 
@@ -230,6 +238,7 @@ func (s *schedule) gives(c *simClient, h *simHold) wire.Op {
 
 // A lock outlives the leader that granted it, and the killed node comes back by itself.
 func TestScheduleLeaderIsKilled(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		killed := s.leading()
@@ -250,6 +259,7 @@ func TestScheduleLeaderIsKilled(t *testing.T) {
 
 // A leader that is cut off grants nothing, and another machine can take its seat before it is heard of again.
 func TestScheduleSeatOfALostLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		lost, spare := s.leading(), s.hosts[3]
@@ -271,6 +281,7 @@ func TestScheduleSeatOfALostLeaderIsReplaced(t *testing.T) {
 
 // Who held a lock when the whole cluster was lost keeps it until its lease has ended, and later tokens are larger though all clocks went back.
 func TestScheduleClusterIsLost(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		lock := s.gets(s.client(s.leading()), "job", 200_000)
@@ -293,6 +304,7 @@ func TestScheduleClusterIsLost(t *testing.T) {
 
 // A lease that ends while nobody leads is ended by the next leader, though nobody asks for the key.
 func TestScheduleLeaseEndsWithoutALeader(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		s.gets(s.client(s.leading()), "job", 2000)

@@ -23,6 +23,7 @@ func (s *schedule) tellsAllToStop(restarts bool) (before map[*simHost]int) {
 
 // All nodes are told to stop. When the first has, one of the others is silent for long. The third waits for it.
 func TestScheduleSilenceDuringAReboot(t *testing.T) {
+	t.Parallel()
 	for name, silence := range map[string]func(s *schedule, h *simHost){
 		"it stands still": func(_ *schedule, h *simHost) { h.pauses(15 * sec) },
 		"it is cut off": func(s *schedule, h *simHost) {
@@ -46,6 +47,8 @@ func TestScheduleSilenceDuringAReboot(t *testing.T) {
 
 // A node without a leader stops early only if it knows that a majority has ended.
 func TestScheduleStopWithoutALeader(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	crash := func(_ *schedule, h *simHost) { h.crashes() }
 	restart := func(_ *schedule, h *simHost) { h.vanishes(); h.start() }
 	switchOff := func(s *schedule, h *simHost) { h.vanishes(); s.isolates(h) }
@@ -85,6 +88,7 @@ func TestScheduleStopWithoutALeader(t *testing.T) {
 
 // A node is told to stop when its machine can make no new connection. It asks over those that are open.
 func TestScheduleStopWithoutNewConnections(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(h *simHost){
 		"the resolver has stopped":   func(h *simHost) { h.resolver = resolverStopped },
 		"the resolver is silent":     func(h *simHost) { h.resolver = resolverSilent },
@@ -109,6 +113,7 @@ func TestScheduleStopWithoutNewConnections(t *testing.T) {
 
 // All machines reboot. The resolver of each stops before its node, and is back before the next process.
 func TestScheduleRebootWithoutResolvers(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		lock := s.gets(s.client(s.leading()), "job", 250_000)
@@ -124,6 +129,7 @@ func TestScheduleRebootWithoutResolvers(t *testing.T) {
 
 // The first server in resolv.conf is silent, so each lookup takes longer than a handshake may.
 func TestScheduleSlowResolver(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		for _, h := range s.hosts {
 			h.resolver = resolverSlow
@@ -138,6 +144,8 @@ func TestScheduleSlowResolver(t *testing.T) {
 
 // A leader ends, with 80 ms between the nodes in each direction. The first vote elects the next one.
 func TestScheduleElectionOverADistance(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			playSeeds(t, nodes, 1, func(s *schedule) {
@@ -178,6 +186,7 @@ func (s *schedule) firstInRank(leader *simHost) *simHost {
 
 // The status shows the round trip to each other member. A pause does not count as distance.
 func TestScheduleStatusShowsRoundTrips(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.latency = 30 * ms
 		s.opens()
@@ -202,6 +211,7 @@ func TestScheduleStatusShowsRoundTrips(t *testing.T) {
 
 // The last answer of a resolver that has stopped was wrong. The node still finds the member where it was.
 func TestScheduleLastLookupLedAstray(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -217,6 +227,7 @@ func TestScheduleLastLookupLedAstray(t *testing.T) {
 
 // A node has never resolved the name of a newcomer, which then leads. It asks for its turn where the leader comes from.
 func TestScheduleStopUnderALeaderThatWasNeverResolved(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		followers, newcomer := s.others(s.leading()), s.hosts[3]

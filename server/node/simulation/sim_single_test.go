@@ -31,6 +31,7 @@ func (h *simHost) misplaces(span int64) {
 
 // The state directory of a single server is removed, and comes back. Meanwhile nothing is granted that the next process could not know of.
 func TestScheduleStateDirectoryIsRemoved(t *testing.T) {
+	t.Parallel()
 	play(t, 1, func(s *schedule) {
 		s.opens()
 		server := s.hosts[0]
@@ -54,6 +55,7 @@ func TestScheduleStateDirectoryIsRemoved(t *testing.T) {
 
 // A full disk costs a single server nothing, though its file has to follow the leases.
 func TestScheduleSingleServerWithAFullDisk(t *testing.T) {
+	t.Parallel()
 	play(t, 1, func(s *schedule) {
 		s.opens()
 		s.hosts[0].disk.full = true
@@ -67,6 +69,7 @@ func TestScheduleSingleServerWithAFullDisk(t *testing.T) {
 
 // A write of the state file is torn, and then the server crashes. What was written before is still there.
 func TestScheduleStateFileIsTorn(t *testing.T) {
+	t.Parallel()
 	play(t, 1, func(s *schedule) {
 		s.opens()
 		server := s.hosts[0]
@@ -90,6 +93,7 @@ func TestScheduleStateFileIsTorn(t *testing.T) {
 // A machine stands still in the midst of a batch that grants. The leases begin late, and last longer than the state file says: who was granted the
 // lock is not told, and it passes to the next one.
 func TestScheduleGrantsOfAFrozenBatch(t *testing.T) {
+	t.Parallel()
 	play(t, 1, func(s *schedule) {
 		s.opt.loops = 2
 		s.opens()
@@ -115,6 +119,7 @@ func TestScheduleGrantsOfAFrozenBatch(t *testing.T) {
 
 // The same happens, and then the server crashes. Whoever was told of a lease has all of it.
 func TestScheduleCrashBehindAFrozenBatch(t *testing.T) {
+	t.Parallel()
 	play(t, 1, func(s *schedule) {
 		s.opens()
 		server := s.hosts[0]
@@ -133,6 +138,7 @@ func TestScheduleCrashBehindAFrozenBatch(t *testing.T) {
 // The clocks that measure leases begin anew at a boot. So what a lease had left at a clean stop is waited for after the
 // reboot, however long that took, and a lease that had ended costs nothing.
 func TestScheduleCleanRebootOfASingleServer(t *testing.T) {
+	t.Parallel()
 	for _, left := range []int64{-100 * sec, 34 * sec} {
 		playSeeds(t, 1, 1, func(s *schedule) {
 			s.opens()
@@ -155,6 +161,7 @@ func TestScheduleCleanRebootOfASingleServer(t *testing.T) {
 // The state file is written ahead of the leases. A clean stop takes that back, unless the server still pauses for the
 // leases of an earlier process.
 func TestScheduleCleanRebootWithNothingHeld(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 1, 1, func(s *schedule) {
 		s.opens()
 		h := s.hosts[0]

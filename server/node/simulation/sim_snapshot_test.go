@@ -36,6 +36,7 @@ func (h *simHost) silences(other *simHost) (hears func()) {
 
 // A snapshot is damaged in somebody's memory. Who gets it votes with no table, and its next process gets a whole one.
 func TestScheduleDamagedSnapshot(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -63,6 +64,7 @@ func TestScheduleDamagedSnapshot(t *testing.T) {
 
 // A node that hears nothing for a moment gets what it has missed, though that is more than the log is meant to hold, and no snapshot.
 func TestScheduleBehindForAMoment(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.logMemory = 64 << 10
 		s.opens()
@@ -84,6 +86,7 @@ func TestScheduleBehindForAMoment(t *testing.T) {
 // A leader is cut off with many proposals, and gets a snapshot of the next one that ends in their midst, before an entry that is none of them.
 // When it leads again, what it records is not taken for their fate.
 func TestScheduleProposalsBehindASnapshot(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.logMemory = 64 << 10
 		s.opens()
@@ -118,6 +121,7 @@ func TestScheduleProposalsBehindASnapshot(t *testing.T) {
 
 // Leadership is handed to a node that is just being sent a snapshot. It leads once it has that, though nobody asks for anything.
 func TestScheduleTransferDuringASnapshot(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.logMemory = 64 << 10
 		s.opens()

@@ -62,6 +62,7 @@ func (s *schedule) looksUntil(b *simBootstrapper, step succession.Step) {
 }
 
 func TestScheduleStartOverChangesTheLongestLease(t *testing.T) {
+	t.Parallel()
 	for _, limit := range []int64{0, 2000, 30_000} {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			s.opensToStartOver(3)
@@ -74,6 +75,7 @@ func TestScheduleStartOverChangesTheLongestLease(t *testing.T) {
 }
 
 func TestScheduleStartOverOnFiveSeats(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		s.opensToStartOver(3)
 		s.listsSeats(5)
@@ -87,6 +89,7 @@ func TestScheduleStartOverOnFiveSeats(t *testing.T) {
 // A dropped node is the cluster leader. Later, the dropped nodes can reach only one machine of the new cluster, which
 // has restarted. With its old home, the three would be a majority of the old roster.
 func TestScheduleStartOverOnThreeSeats(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		s.opensToStartOver(5)
 		s.listsSeats(3)
@@ -113,6 +116,7 @@ func TestScheduleStartOverOnThreeSeats(t *testing.T) {
 
 // Only seats 1 and 2 of the listed ones are in the cluster. Seat 3 has moved, so it would go on with 4 and 5.
 func TestScheduleStartOverEndsNothingWithTooFewHomes(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		s.opensToStartOver(5)
 		s.hosts[5].sets = func(c *config.Config) {
@@ -137,6 +141,7 @@ func TestScheduleStartOverEndsNothingWithTooFewHomes(t *testing.T) {
 
 // Seat 3 loses its disk while the listed nodes restart. The machine of its old home may only be out of reach.
 func TestScheduleStartOverChecksTheHomesOfTheNewProcesses(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		s.opensToStartOver(5)
 		s.listsSeats(3)
@@ -150,6 +155,7 @@ func TestScheduleStartOverChecksTheHomesOfTheNewProcesses(t *testing.T) {
 
 // The operator loses sight of the nodes once they have restarted, and they refound the old cluster meanwhile.
 func TestScheduleStartOverBeginsAgainAfterARefounding(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		s.opensToStartOver(3)
 		before, starts := s.leader().Domain, s.hosts[0].starts
@@ -170,6 +176,7 @@ func TestScheduleStartOverBeginsAgainAfterARefounding(t *testing.T) {
 // The command is killed after it has handed the credential to some seats, or the new cluster does not open because a
 // disk hangs. In the second case, a majority has given up its homes.
 func TestScheduleInterruptedStartOver(t *testing.T) {
+	t.Parallel()
 	for _, gives := range []int{0, 1, 2, 3} {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			s.opensToStartOver(3)
@@ -196,6 +203,7 @@ func TestScheduleInterruptedStartOver(t *testing.T) {
 }
 
 func TestScheduleStartOversCompete(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 8, func(s *schedule) {
 		s.opensToStartOver(3)
 		held, before := s.gets(s.client(s.leading()), "job", 20_000), s.leader().Domain
@@ -210,6 +218,7 @@ func TestScheduleStartOversCompete(t *testing.T) {
 
 // A disk is lost when all seats have taken the credential of a successor, which needs all of them.
 func TestScheduleBootstrapDoesNotWaitForADoomedRefounding(t *testing.T) {
+	t.Parallel()
 	playSeeds(t, 3, 4, func(s *schedule) {
 		s.opensByCommand(5000)
 		held := s.gets(s.client(s.leading()), "job", 5000)

@@ -37,6 +37,7 @@ func (s *schedule) nextLives(before map[*simHost]int) {
 
 // Everybody is told to stop at the same moment, by a tool that restarts them all. The cluster outlives it, again and again, and so do its locks.
 func TestScheduleAllRestartAtOnce(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			play(t, nodes, func(s *schedule) {
@@ -58,6 +59,7 @@ func TestScheduleAllRestartAtOnce(t *testing.T) {
 
 // The patience is for one other node at a time: whenever one is back it counts anew.
 func TestSchedulePatienceCountsAnew(t *testing.T) {
+	t.Parallel()
 	play(t, 5, func(s *schedule) {
 		for _, h := range s.hosts {
 			h.patience = 3 * time.Second
@@ -78,6 +80,7 @@ func TestSchedulePatienceCountsAnew(t *testing.T) {
 
 // A node that was told to stop serves on while another one is away, and stops once it is back.
 func TestScheduleStopWaitsForACrashedNode(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		others := s.others(s.leading())
@@ -93,6 +96,7 @@ func TestScheduleStopWaitsForACrashedNode(t *testing.T) {
 
 // Another node crashes while the one that has its yes waits for a client to give a lock back. It asks once more, and stays.
 func TestScheduleCrashWhileAnotherDrains(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		told := s.leading()
@@ -110,6 +114,7 @@ func TestScheduleCrashWhileAnotherDrains(t *testing.T) {
 
 // Two nodes have drained, each by the yes of another leader, when the third crashes. They let it in again, and then stop in turn.
 func TestScheduleTwoHaveDrained(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opt.latency = 20 * ms
 		s.opens()
@@ -133,6 +138,7 @@ func TestScheduleTwoHaveDrained(t *testing.T) {
 
 // Nobody waits for ever: after its patience, without a leader, and at another signal a node stops, and says what that means.
 func TestScheduleStopsWithoutPermission(t *testing.T) {
+	t.Parallel()
 	for name, story := range map[string]func(s *schedule, told, away *simHost){
 		"another signal": func(s *schedule, told, away *simHost) {
 			told.stops(false)
@@ -175,6 +181,8 @@ func TestScheduleStopsWithoutPermission(t *testing.T) {
 
 // `ticketing cluster can-stop --all`: the end of a cluster on purpose.
 func TestScheduleEverybodyStops(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		all := s.others()
@@ -212,6 +220,8 @@ func TestScheduleEverybodyStops(t *testing.T) {
 
 // Two operators go from machine to machine, each with a loop over `can-stop --seat`, and the machines go down two seconds after the yes.
 func TestScheduleTwoOperatorsWithLoops(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			play(t, nodes, func(s *schedule) {
@@ -287,6 +297,7 @@ func (l *heldAnswers) Query(now lock.Time, addr string, request *wire.ControlReq
 
 // A yes holds as long as the leader that gave it leads: the next one may have let somebody else go.
 func TestScheduleYesOfAnEarlierLeader(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		first := s.leading()
@@ -315,6 +326,7 @@ func TestScheduleYesOfAnEarlierLeader(t *testing.T) {
 
 // Operators wait for the turn of the other seats while the leader, whose turn it is, is told to stop. It goes at once: nobody else can before it.
 func TestScheduleLeaderWithItsTurnGoes(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -335,6 +347,7 @@ func TestScheduleLeaderWithItsTurnGoes(t *testing.T) {
 
 // Whose turn it is outlives the leader that said so: the operator's machine may go down at any moment, and its node cannot ask the next one.
 func TestScheduleTurnOutlivesItsLeader(t *testing.T) {
+	t.Parallel()
 	for _, whose := range []string{"a follower", "the leader"} {
 		t.Run(whose, func(t *testing.T) {
 			play(t, 3, func(s *schedule) {
@@ -366,6 +379,7 @@ func TestScheduleTurnOutlivesItsLeader(t *testing.T) {
 
 // A yes that the node itself has not heard of is none: the next leader could not know.
 func TestScheduleTurnThatItsNodeDidNotHear(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -391,6 +405,7 @@ func (l *lostQuestions) Query(_ lock.Time, _ string, _ *wire.ControlRequest, _ t
 
 // A voter that has crashed a moment ago is not counted among those that stay, though the leader has heard it just before.
 func TestScheduleYesCountsOnlyWhoAnswersIt(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		both := s.others(s.leading())
@@ -406,6 +421,7 @@ func TestScheduleYesCountsOnlyWhoAnswersIt(t *testing.T) {
 
 // A yes that comes late is void, though the same leader leads: another node may have crashed since.
 func TestScheduleYesThatComesLate(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		followers := s.others(s.leading())
@@ -424,6 +440,7 @@ func TestScheduleYesThatComesLate(t *testing.T) {
 
 // `ticketing cluster can-stop --all` holds for 10 minutes. A reboot after that does not end the cluster.
 func TestScheduleEverybodyMayStopForTenMinutes(t *testing.T) {
+	t.Parallel()
 	for seconds, left := range map[int64]int{590: 0, 601: 2} {
 		play(t, 3, func(s *schedule) {
 			s.opens()
@@ -442,6 +459,8 @@ func TestScheduleEverybodyMayStopForTenMinutes(t *testing.T) {
 // One machine does not come back, and the others are rebooted all the same. They give up waiting, and the cluster comes
 // back by itself in the designed time.
 func TestScheduleGivingUpTheWaitCostsOneRefounding(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for name, limit := range map[string]int64{"both are told": 75 * sec, "one is told": 105 * sec} {
 		t.Run(name, func(t *testing.T) {
 			playSeeds(t, 3, 1, func(s *schedule) {

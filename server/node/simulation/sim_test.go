@@ -41,10 +41,11 @@ func simOutput(t *testing.T) io.Writer {
 
 // TestSim runs clusters of the shipped node: SIM_SEEDS of them from SIM_FROM on, on all cores, or with SIM_SEED that one, with its
 // log. A run that fails is shrunk.
-func TestSim(t *testing.T) { simulate(t, runSeed, simMust()) }
+func TestSim(t *testing.T) { simulate(t, runSeed, 20, simMust()) }
 
-// simulate runs seeds by run, each of which must see now and then what must names.
-func simulate(t *testing.T, run simRun, must []string) {
+// simulate runs seeds by run, each of which must see now and then what must names. It runs so many seeds, or one
+// with -short, unless SIM_SEEDS gives their number.
+func simulate(t *testing.T, run simRun, seeds uint64, must []string) {
 	if os.Getenv("SIM_SEED") != "" {
 		if _, failure := run(simEnv("SIM_SEED", 1), simOnly(), simOutput(t)); failure != nil {
 			t.Errorf("%s: %s", failure.rule, failure.text)
@@ -52,7 +53,10 @@ func simulate(t *testing.T, run simRun, must []string) {
 		return
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run's garbage is small and short-lived
-	first, count, began := simEnv("SIM_FROM", 1), simEnv("SIM_SEEDS", 20), time.Now()
+	if testing.Short() {
+		seeds = 1
+	}
+	first, count, began := simEnv("SIM_FROM", 1), simEnv("SIM_SEEDS", seeds), time.Now()
 	var (
 		next, failures atomic.Uint64
 		wait           sync.WaitGroup
@@ -114,7 +118,11 @@ func simSeen(cover map[string]int, must []string) string {
 
 // TestSimSameSeedSameRun runs seeds twice: nothing but the seed may matter, down to the last byte of the log.
 func TestSimSameSeedSameRun(t *testing.T) {
-	for seed := uint64(1); seed <= 6; seed++ {
+	seeds := uint64(6)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := uint64(1); seed <= seeds; seed++ {
 		var a, b bytes.Buffer
 		runSeed(seed, nil, &a)
 		runSeed(seed, nil, &b)

@@ -10,6 +10,7 @@ import (
 
 // A follower that the leader cannot reach, or that stood still, costs nobody the leader: those who hear it give no vote.
 func TestScheduleDeafFollowerChangesNoLeader(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -34,6 +35,7 @@ func TestScheduleDeafFollowerChangesNoLeader(t *testing.T) {
 
 // A leader's machine goes, and no connection ends. Another one serves within 400 ms, whoever has the longest log.
 func TestScheduleSilentLeader(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5} {
 		play(t, nodes, func(s *schedule) {
 			s.opens()
@@ -58,6 +60,7 @@ func TestScheduleSilentLeader(t *testing.T) {
 
 // A node that stands still for 200 ms causes no election, wherever between two heartbeats that begins.
 func TestScheduleShortStandstill(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		term := s.leading().running.term()

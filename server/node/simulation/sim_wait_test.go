@@ -34,6 +34,7 @@ func (s *schedule) stall(leader *simHost, meanwhile func()) {
 
 // A recall also ends an acquire that still waits, on another connection. Nobody is granted a key who has been told that he holds none.
 func TestScheduleRecallEndsWhatWaits(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -52,6 +53,7 @@ func TestScheduleRecallEndsWhatWaits(t *testing.T) {
 
 // A recall that comes while the grant is being recorded finds it.
 func TestScheduleRecallFindsWhatIsUndecided(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -73,6 +75,7 @@ func TestScheduleRecallFindsWhatIsUndecided(t *testing.T) {
 
 // A withdrawal is answered when its acquire is, for that may be granted yet. Others of the same acquire do not wait: there may be any number of them.
 func TestScheduleWithdrawalOfWhatIsUndecided(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		leader := s.leading()
@@ -94,6 +97,7 @@ func TestScheduleWithdrawalOfWhatIsUndecided(t *testing.T) {
 
 // Who asks again with the owner of a lock that it holds is refused at once: it would wait for itself.
 func TestScheduleAcquireIsRepeatedByTheHolder(t *testing.T) {
+	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		s.opens()
 		c := s.client(s.leading())
@@ -109,6 +113,7 @@ func TestScheduleAcquireIsRepeatedByTheHolder(t *testing.T) {
 // Releases that have come in time are honoured, though a busy server reads them when the leases are over, and those of others first. A stall that
 // is long enough to be noticed has all event loops read first.
 func TestScheduleReleasesBehindOthers(t *testing.T) {
+	t.Parallel()
 	for loops, pause := range map[int]int64{1: 90 * ms, 2: 200 * ms} {
 		t.Run(fmt.Sprint(loops, " event loops"), func(t *testing.T) { releasesBehindOthers(t, loops, pause) })
 	}
@@ -145,6 +150,7 @@ func releasesBehindOthers(t *testing.T, loops int, pause int64) {
 
 // What a client of v0 sends right behind each other is answered by a cluster as by a single server: the release waits for its acquire.
 func TestSchedulePairOfV0(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			play(t, nodes, func(s *schedule) {

@@ -4,7 +4,6 @@ package simulation
 
 import (
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -37,9 +36,6 @@ var simWaitingSteps = []string{
 
 // TestSimWaiting is TestSimLosses with nodes that wait, wiped disks, and `ticketing cluster bootstrap`.
 func TestSimWaiting(t *testing.T) {
-	if os.Getenv("SIM_SEEDS") == "" {
-		t.Setenv("SIM_SEEDS", "3")
-	}
 	must := []string{
 		"a disk is wiped", "all disks are wiped", "an empty node takes its seat", "a majority is killed",
 		"a cluster is refounded", "a cluster is bootstrapped", "a cluster is bootstrapped after a loss",
@@ -51,7 +47,7 @@ func TestSimWaiting(t *testing.T) {
 	for _, step := range simWaitingSteps {
 		must = append(must, "a fault at the step "+step)
 	}
-	simulate(t, runWaiting, must)
+	simulate(t, runWaiting, 3, must)
 }
 
 func runWaiting(seed uint64, only []string, log io.Writer) (*world, *simFailure) {

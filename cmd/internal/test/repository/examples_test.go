@@ -161,6 +161,9 @@ func alike(line string) string {
 const firstSteps = "docs/guides/start.md"
 
 func TestExamplesOfReadme(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a clone: go test without -short runs it")
+	}
 	t.Parallel()
 	machine := ownMachine(t)
 	for _, tool := range []string{"make", "bash", "python3"} {
@@ -404,6 +407,9 @@ func commandPath(t *testing.T) string {
 }
 
 func TestExamplesOfHelp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs benchmarks: go test without -short runs it")
+	}
 	t.Parallel()
 	var c *terminal
 	ownMachine(t).Do(func() { c = openTerminal(t, t.TempDir(), commandPath(t)) })
@@ -413,31 +419,4 @@ func TestExamplesOfHelp(t *testing.T) {
 		}
 	}
 	c.paste("kill %1; wait %1")
-}
-
-// The examples of the cluster commands take its addresses from the environment, as make cluster and docs/operation/cluster.md set it.
-func TestExamplesOfHelpForACluster(t *testing.T) {
-	t.Parallel()
-	script, folder := threeNodes(t), t.TempDir()
-	var said rig.Buffer
-	nodes := script(folder, freeOffset(t))
-	nodes.Stdout, nodes.Stderr = &said, &said
-	if err := nodes.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nodes.Wait() })
-	rig.Eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
-	c := openTerminal(t, t.TempDir(), commandPath(t))
-	c.paste(". " + folder + "/env")
-	for _, command := range commandNames(t) {
-		switch {
-		case command == "cluster refound": // it refuses a cluster that serves
-			wrote, _ := c.paste(strings.TrimSpace(helpExample(t, command)) + "; test $? = 1")
-			if !strings.Contains(strings.Join(wrote, "\n"), "the cluster is not lost") {
-				t.Errorf("the example of %s says %q", command, wrote)
-			}
-		case strings.HasPrefix(command, "cluster "):
-			c.paste(helpExample(t, command))
-		}
-	}
 }

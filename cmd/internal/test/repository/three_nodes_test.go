@@ -1,8 +1,11 @@
+//go:build clusters
+
 package repository
 
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +13,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/server/servertest/freeport"
@@ -115,14 +117,14 @@ func TestThreeNodesEndWithTheirFirst(t *testing.T) {
 	if err := syscall.Bind(socket, &syscall.SockaddrInet4{Port: 5226 + offset, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
 		t.Fatal(err)
 	}
-	begun := time.Now()
 	out, err := script(t.TempDir(), offset).CombinedOutput()
 	for _, want := range []string{"the node of seat 2 ", "has ended with 1: ", "address already in use", "all nodes have ended"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}
 	}
-	if err == nil || time.Since(begun) > rig.Patience {
-		t.Errorf("it ended with %v after %v", err, time.Since(begun))
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) || exit.ExitCode() != 1 || strings.Contains(string(out), "the nodes are not ready") {
+		t.Errorf("it ended with %v, and should exit with 1 before it gives up waiting:\n%s", err, out)
 	}
 }
