@@ -1,9 +1,12 @@
 # shellcheck shell=bash disable=SC2154 # client/test sources this file, and sets the variables.
 
+# The folder is kept, so that the next run does not compile the dependencies again.
+rust_target=${CARGO_TARGET_DIR:-${PWD%/*}/.scratch/rust-tests}
+
 # rust_cargo runs cargo on the client. All builds share one target folder, because compiling takes most of the time.
 rust_cargo() {
   RUSTFLAGS='-D warnings' RUSTDOCFLAGS='-D warnings' CARGO_PROFILE_DEV_DEBUG=false \
-    CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$scratch/target} \
+    CARGO_TARGET_DIR=$rust_target \
     timeout 900 cargo "$1" --manifest-path rust/Cargo.toml "${@:2}"
 }
 
@@ -11,7 +14,7 @@ rust_cargo() {
 rust_libraries() {
   local name library
   rust_cargo build --quiet --lib --example stock --message-format json-render-diagnostics >"$scratch/rust-artifacts"
-  rust_options=(--edition 2021 -L "${CARGO_TARGET_DIR:-$scratch/target}/debug/deps")
+  rust_options=(--edition 2021 -L "$rust_target/debug/deps")
   for name in ticketing_locks tokio; do
     library=$(grep -o "[^\"]*/lib${name}[-0-9a-f]*\.rlib" "$scratch/rust-artifacts")
     rust_options+=(--extern "$name=$library")
@@ -47,7 +50,7 @@ rust() {
   rust_libraries
   TICKETING_TRANSPORT=native timeout 300 rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
   for transport in native pipe; do
-    TICKETING_TRANSPORT=$transport example "${CARGO_TARGET_DIR:-$scratch/target}/debug/examples/stock"
+    TICKETING_TRANSPORT=$transport example "$rust_target/debug/examples/stock"
   done
   if [ -z "${LONG:-}" ]; then
     missing+=("rust: the examples of cargo doc, and the builds without dependencies: LONG=1 runs them")
