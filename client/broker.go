@@ -80,7 +80,7 @@ type Stats struct {
 	Leader      string // address that the newest hint names; "" for none
 	Waiting     int    // acquires without an answer, also of callers that have gone
 	Releases    int    // releases and compensations without an answer
-	LeadsHeld   int    // leads whose work runs, and that are not lost; Once has one only with NoOverlap
+	LeadsHeld   int    // leads that are neither lost nor given up; Once has one only with NoOverlap
 
 	Acquires      uint64
 	Granted       uint64

@@ -130,10 +130,8 @@ func TestCloseGivesBackARoundWhoseJobHasNotStarted(t *testing.T) {
 	inWorld(t, func(w *world) {
 		call, r := startOnce(w)
 		r.grant(r.acquire(scriptedRound), 1)
-		first := r.acquire(scriptedRound + "#lead.0")
+		r.heldFor(r.acquire(scriptedRound+"#lead.0"), 0) // Once pauses, and nothing is in flight.
 		closing := w.close()
-		r.release(scriptedRound+"#lead.0", 0)
-		r.heldFor(first, 0)
 		back := r.release(scriptedRound, 1)
 		closing.endsWith(func() { r.released(back) })
 		call.fails(ErrClosed)

@@ -21,9 +21,9 @@ import (
 // the end of the lease has ended its context, the error is ErrLeaseEnded too. If work calls [Ticket.LeaveToLease], Do
 // does not release the lock.
 //
-// Do starts no goroutine, and allocates only the Ticket unless work calls Done, derives a context, or [Hooks] are set.
 // Err of the context reads the clock, so it is right immediately after a pause of the process. Done and derived
-// contexts depend on a timer, and may end a moment later.
+// contexts may end a moment later. Do allocates only the Ticket, unless work calls Done or derives a context, or
+// [Hooks] are set.
 func (b *Broker) Do(
 	ctx context.Context, key string, wait, lease time.Duration, work func(ctx context.Context, t *Ticket) error,
 ) (err error) {

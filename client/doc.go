@@ -31,25 +31,25 @@
 //
 // # Errors
 //
-// Test for these with [errors.Is]. After one of the first group, the work was not started:
-//
-//   - [ErrTimeout]: a server has answered that another caller holds the key. Skip the work, or try again.
-//   - [ErrBusy]: no server is reachable, or it cannot grant locks now. Try again later.
-//   - [ErrAuth], together with ErrBusy: the secret or a certificate was refused. Fix the settings.
-//   - [ErrIndeterminate]: the request was sent, and no answer was seen. Treat it as an outage, and try again later.
-//   - [ErrInvalid]: an argument or a setting is out of range. Fix the program.
-//   - [ErrClosed]: the Broker is closed. Stop.
-//   - The error and the cause of your context: you have cancelled the call. Test for this first, because the error is
-//     ErrIndeterminate too if the request had been sent.
-//
-// These come after the work has run, joined with its own error:
+// Test for these with [errors.Is], in this order. The first group comes after the work has run, joined with its error:
 //
 //   - [ErrLeaseEnded], [ErrNotHeld]: the lock ended before the work did. Use a longer lease or Lead, and fence writes.
 //   - [ErrLeadLost]: the lead ended before the work did, and another client may lead. Call Lead again to stand by.
 //   - [ErrUnconfirmed]: no server has answered the release. Do nothing: the key is free when its lease ends.
 //
-// The wait limits the time in the queue. If a server freezes, a call can return up to 10 s after its wait, with
-// ErrIndeterminate. A context with a deadline bounds the whole call, including the work.
+// If your own context has ended, the error wraps its error and its cause, and the work may have begun. If the call was
+// still waiting, the error may be ErrIndeterminate or ErrBusy too. Otherwise these say that the work was not started:
+//
+//   - [ErrTimeout]: a server has answered that another caller holds the key. Skip the work, or try again.
+//   - [ErrAuth]: the secret or a certificate was refused. Fix the settings.
+//   - [ErrBusy]: no server is reachable, or it cannot grant locks now. Try again later.
+//   - [ErrClosed]: the Broker is closed. Stop.
+//   - [ErrIndeterminate]: the request was sent, and no answer was seen. Treat it as an outage, and try again later.
+//   - [ErrInvalid]: an argument or a setting is out of range. Fix the program.
+//
+// The wait limits the time in the queue, and not the call. If a server freezes, an acquire fails only 10 s after its
+// wait. To return sooner, pass a context with a deadline, which then limits the work too. A call that holds a key also
+// waits up to 5 s for the answer to each release, whatever its context says.
 //
 // # Shutdown
 //

@@ -93,7 +93,7 @@ type IndeterminateError struct {
 	// Until is the earliest moment at which trying again makes sense: a grant by a standalone server that nobody
 	// knows of has ended by then. A cluster that stood without a quorum may still grant later.
 	Until time.Time
-	Cause error // what hid the answer: the end of the connection, the end of the caller's context, silence
+	Cause error // why no answer was seen: the end of the connection, silence, the caller's context, or Close
 
 	recall    *requests.Release // that the Broker has started, or nil
 	cancelled bool              // No answer was lost: the caller, or Close, has stopped waiting for it.

@@ -47,9 +47,9 @@ func (b *Broker) TryAcquire(ctx context.Context, key string, lease time.Duration
 }
 
 // Queue is a building block: it is [Broker.Lock] in two steps. It returns as soon as the acquire is on its way. The
-// function that it returns waits for the outcome, and must be called once. Acquires of one key that queue are granted
-// in the order of these calls. They keep their place at a failover as those of Lock do, also before the function is
-// called.
+// function that it returns waits for the outcome. Call it once, and before Close, because a grant that has arrived
+// counts as held. Acquires of one key that queue are granted in the order of these calls. They keep their
+// place at a failover as those of Lock do, also before the function is called.
 func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duration) func() (*Ticket, error) {
 	outcome := b.core.Queue(ctx, key, requests.Terms{Wait: wait, Lease: lease})
 	ticket := sync.OnceValues(func() (*Ticket, error) { return b.newTicket(outcome()) })

@@ -42,7 +42,7 @@ const (
 	ending // the work has returned, or never began: everything is given back
 )
 
-// op is what a action asks for.
+// op is what an action asks for.
 type op uint8
 
 const (

@@ -20,7 +20,7 @@ type leaseContext struct {
 }
 
 func newLeaseContext(parent context.Context, l *Lease) *leaseContext {
-	c := &leaseContext{relay: relay{parent: parent, done: make(chan struct{})}, lease: l}
+	c := &leaseContext{relay: relay{parent: parent, open: l.table.open}, lease: l}
 	c.Context, c.cancel = context.WithCancelCause(&c.relay)
 	if parent.Done() != nil {
 		c.ignoreParent = context.AfterFunc(parent, c.followParent)

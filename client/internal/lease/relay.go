@@ -13,8 +13,8 @@ import (
 // do not serve, because its timers stand still while the machine is suspended.
 type relay struct {
 	parent context.Context // It gives the values. Its end is not passed on by itself.
-	done   chan struct{}
-	notify func() // ends the child
+	open   <-chan struct{} // It is never closed, because the only child is told through notify.
+	notify func()          // ends the child
 
 	once  sync.Once
 	model atomic.Pointer[context.Context] // the argument of endAs
@@ -24,7 +24,6 @@ type relay struct {
 func (r *relay) endAs(model context.Context) {
 	r.once.Do(func() {
 		r.model.Store(new(model))
-		close(r.done)
 		r.notify()
 	})
 }
@@ -37,7 +36,7 @@ func (r *relay) AfterFunc(notify func()) (stop func() bool) {
 
 func (r *relay) Deadline() (time.Time, bool) { return r.parent.Deadline() }
 
-func (r *relay) Done() <-chan struct{} { return r.done }
+func (r *relay) Done() <-chan struct{} { return r.open }
 
 func (r *relay) Err() error {
 	if model := r.model.Load(); model != nil {

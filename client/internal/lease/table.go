@@ -14,6 +14,7 @@ type Table struct {
 	mu       *waiting.Mutex
 	clock    clock.Clock
 	schedule *clock.Schedule
+	open     chan struct{} // shared by all relays, which saves an allocation for each context
 
 	unreleased unreleased
 	watched    leaseHeap // the leases with a context that has not ended
@@ -22,7 +23,7 @@ type Table struct {
 
 // NewTable returns an empty Table. Its owner must call EndDue whenever the alarm of schedule rings.
 func NewTable(mu *waiting.Mutex, clock clock.Clock, schedule *clock.Schedule) *Table {
-	return &Table{mu: mu, clock: clock, schedule: schedule}
+	return &Table{mu: mu, clock: clock, schedule: schedule, open: make(chan struct{})}
 }
 
 // Add notes a grant that is about to reach its caller.

@@ -68,6 +68,9 @@ func (f *lockFlags) acquire(ctx context.Context, p *cli.Process, key string) (*c
 	if ctx.Err() != nil && connect.Settled(broker) {
 		return nil, errInterrupted
 	}
+	if unknown, ok := errors.AsType[*client.IndeterminateError](err); ok && errors.Is(unknown.Cause, context.Canceled) {
+		return nil, fmt.Errorf("%w; the key may stay locked until %s", err, unknown.Until.Format(time.RFC3339))
+	}
 	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok {
 		if isInsideLock(p, key) {
 			return nil, nestedError("lock", key)
