@@ -58,6 +58,9 @@ func TestKeys(t *testing.T) {
 }
 
 func TestKeysInPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a second: go test without -short runs it")
+	}
 	const n = maxScan + 5000
 	f := newFixture(t, Limits{Keys: n + 1, Waiters: 1, WaitersPerKey: 1, InFlight: 1})
 	s := f.open("10.0.0.1:1")

@@ -84,6 +84,9 @@ func TestSnapshotLayout(t *testing.T) {
 }
 
 func TestSnapshotWhileTheTableChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a second: go test without -short runs it")
+	}
 	for _, budget := range []int{1, 3, 50, 1000} {
 		t.Run(fmt.Sprint("budget ", budget), func(t *testing.T) {
 			f := newFixture(t, roomy)

@@ -159,6 +159,9 @@ func TestWheelSlotIsTakenInParts(t *testing.T) {
 
 // TestTimersAreNeverEarly lets a loop sleep until NextDeadline, always, and looks when leases and waits end.
 func TestTimersAreNeverEarly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a second: go test without -short runs it")
+	}
 	const tickNanos = 1 << tickShift
 	rnd := rand.New(rand.NewPCG(3, 4))
 	f := newFixture(t, roomy)

@@ -32,6 +32,9 @@ func parsePackage(t *testing.T, fset *token.FileSet, imports types.Importer, dir
 
 // TestArchitectureFindsBreaches proves that each rule can fail: every source breaks exactly one.
 func TestArchitectureFindsBreaches(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: go test without -short runs it")
+	}
 	t.Parallel()
 	fset := token.NewFileSet()
 	imports := importer.ForCompiler(fset, "gc", nil)
