@@ -21,7 +21,9 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nodes.Wait() })
-	rig.Eventually(t, "the nodes to be ready", func() bool { return strings.Contains(said.String(), "Three nodes are ready") })
+	rig.Eventually(t, "the nodes to be ready", func() bool {
+		return strings.Contains(said.String(), "Three nodes are ready")
+	})
 	c := openTerminal(t, t.TempDir(), commandPath(t))
 	c.paste(". " + folder + "/env")
 	for _, command := range commandNames(t) {
