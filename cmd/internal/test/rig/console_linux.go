@@ -22,6 +22,9 @@ type Console struct {
 }
 
 // OpenConsole starts an interactive shell with the environment.
+//
+// The shell reports a background job only at its next prompt, so wait for the job. With `set -b` bash would report it
+// from a signal handler, which can crash bash.
 func OpenConsole(t testing.TB, environ []string) *Console {
 	t.Helper()
 	bash, err := exec.LookPath("bash")
@@ -67,7 +70,7 @@ func OpenConsole(t testing.TB, environ []string) *Console {
 		shell.Wait()
 		keys.Close()
 	})
-	c.Enter("stty -echo; set -b; bind 'set enable-bracketed-paste off'; echo shell is ready")
+	c.Enter("stty -echo; bind 'set enable-bracketed-paste off'; echo shell is ready")
 	c.Await("shell is ready")
 	return c
 }
