@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"time"
 
@@ -47,30 +46,6 @@ func handleEvent(ctx context.Context, db *sql.DB, id string,
 		return err // The event is not acknowledged, so the sender delivers it again.
 	}
 	return acknowledge()
-}
-
-func standBy(ctx context.Context, b *client.Broker,
-	work func(context.Context, *client.Leadership) error) {
-	for ctx.Err() == nil {
-		if err := b.Lead(ctx, "worker", client.Forever, 15*time.Second, work); err != nil {
-			log.Print("not leading: ", err)
-			time.Sleep(time.Second)
-		}
-	}
-}
-
-func handler(b *client.Broker, pay func(context.Context, *client.Ticket) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		err := b.Do(r.Context(), "account-"+r.PathValue("id"), time.Second, 10*time.Second, pay)
-		switch {
-		case errors.Is(err, client.ErrInvalid):
-			http.Error(w, "bad account", http.StatusBadRequest)
-		case errors.Is(err, client.ErrTimeout):
-			http.Error(w, "the account is busy: try again", http.StatusConflict)
-		case err != nil:
-			http.Error(w, "check the payment before you retry", http.StatusServiceUnavailable)
-		}
-	}
 }
 
 func fenced(ctx context.Context, db *sql.DB, key string, token uint64,

@@ -3,8 +3,6 @@ package fencetest
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -147,42 +145,15 @@ func TestRecipeWithAMargin(t *testing.T) {
 	}), nil)
 }
 
-func TestRecipesOfAHandlerAndOfSeveralKeys(t *testing.T) {
+func TestRecipeOfSeveralKeys(t *testing.T) {
 	t.Parallel()
 	broker := servertest.Start(t).Broker()
-	expectStatus := func(account string, result error, want int) {
-		t.Helper()
-		response, request := httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil)
-		request.SetPathValue("id", account)
-		handler(broker, func(context.Context, *client.Ticket) error { return result })(response, request)
-		if response.Code != want {
-			t.Errorf("the account %q gets the status %d, want %d", account, response.Code, want)
-		}
-	}
 	keys := []string{"account-2", "account-1", "account-2"}
 	expectError(t, withKeys(t.Context(), broker, keys, func(context.Context) error {
+		expectHeld(t, broker, "account-1")
 		expectHeld(t, broker, "account-2")
-		expectStatus("1", nil, http.StatusConflict)
 		return nil
 	}), nil)
-	expectStatus("1", nil, http.StatusOK)
-	expectStatus("2", errOnPurpose, http.StatusServiceUnavailable)
-	expectStatus("a b", nil, http.StatusBadRequest)
-}
-
-func TestRecipeOfAStandbyLeadsAgain(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	leads := 0
-	standBy(ctx, servertest.Start(t).Broker(), func(context.Context, *client.Leadership) error {
-		if leads++; leads == 1 {
-			return errOnPurpose
-		}
-		cancel()
-		return nil
-	})
-	if leads != 2 {
-		t.Errorf("the worker has led %d times, want 2", leads)
-	}
+	expectFree(t, broker, "account-1")
+	expectFree(t, broker, "account-2")
 }

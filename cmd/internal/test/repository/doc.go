@@ -3,5 +3,6 @@
 //	architecture_test.go  the order of imports, and the house rules
 //	docs_test.go          links, and the names that pages and comments use
 //	examples_test.go      the examples of the manual and of the help, in real shells
+//	service_test.go       the service of the Go guide, with signals and faults
 //	three_nodes_test.go   deploy/three-nodes
 package repository

@@ -233,7 +233,10 @@ func expectLines(t *testing.T, wrote []string, want string) {
 	}
 }
 
-// runElsewhere reports whether a test outside this package runs the block.
+// isService reports whether the block is the service that service_test.go runs.
+func isService(b block) bool { return strings.Contains(b.text, "ListenAndServe") }
+
+// runElsewhere reports whether a test outside this file runs the block.
 func runElsewhere(t *testing.T, page string, b block) bool {
 	switch page + " " + b.language {
 	case "docs/operation/install.md sh", // deploy/package/test
@@ -245,8 +248,8 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return true
 	case "docs/guides/client.md sh": // client/gocron/install_test.go
 		return true
-	case "docs/guides/client.md go": // if it is a test that runs
-		return strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
+	case "docs/guides/client.md go": // if it is the service, or a test that runs
+		return isService(b) || strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "docs/guides/jobs.md go": // if it is part of an example that runs
 		return strings.Contains(readPage(t, "client/once_example_test.go"), b.text)
 	case "docs/guides/recipes.md go", "docs/guides/recipes.md sql": // client/fence/fencetest
@@ -304,7 +307,6 @@ func TestExamplesOfDocs(t *testing.T) {
 				wrote, _ = c.paste(fmt.Sprintf("go -C '%s' run '%s'", rig.Root(t), program))
 				return wrote
 			}
-			functions := ""
 			for _, b := range blocks {
 				switch b.language {
 				case "sh":
@@ -312,16 +314,8 @@ func TestExamplesOfDocs(t *testing.T) {
 				case "text":
 					expectLines(t, wrote, b.text)
 				case "go":
-					if strings.HasPrefix(b.text, "package main") {
-						wrote = runGo(b.text)
-					} else {
-						functions += b.text
-					}
+					wrote = runGo(b.text)
 				}
-			}
-			if functions != "" { // The program that calls them is named after the page.
-				caller := strings.TrimSuffix(filepath.Base(name), ".md") + ".go.txt"
-				runGo(readPage(t, "cmd/internal/test/repository/testdata/"+caller) + functions)
 			}
 		})
 	}

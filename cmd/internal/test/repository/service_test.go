@@ -1,0 +1,271 @@
+//go:build linux && clusters
+
+package repository
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+// oneWay is the least time for which the slow network holds bytes back, in each direction.
+const oneWay = 100 * time.Millisecond
+
+func TestServiceOfTheGuide(t *testing.T) {
+	t.Parallel()
+	program := buildService(t)
+	run := func(name string, test func(t *testing.T, program string)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, program)
+		})
+	}
+	run("a held key", serviceMeetsAHeldKey)
+	run("a killed server", serviceLosesItsServer)
+	run("a frozen server", serviceMeetsAFrozenServer)
+	run("a wrong secret", serviceHasAWrongSecret)
+	run("a port that is taken", serviceCannotListen)
+	// With 0 payments, the signal comes while the first grants are on their way.
+	for _, payments := range slices.Repeat([]int32{0, 1, 8}, 5) {
+		run(fmt.Sprintf("SIGTERM to the leader after %d payments", payments),
+			func(t *testing.T, program string) { stopLeadingService(t, program, payments) })
+		run(fmt.Sprintf("SIGTERM to a standby after %d payments", payments),
+			func(t *testing.T, program string) { stopStandbyService(t, program, payments) })
+	}
+}
+
+func buildService(t *testing.T) string {
+	t.Helper()
+	blocks := blocksOf(readPage(t, "docs/guides/client.md"))
+	index := slices.IndexFunc(blocks, isService)
+	if index < 0 {
+		t.Fatal("the guide has no service")
+	}
+	program := filepath.Join(t.TempDir(), "service")
+	if err := os.WriteFile(program+".go", []byte(blocks[index].text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("go", "build", "-o", program, program+".go").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return program
+}
+
+func serviceMeetsAHeldKey(t *testing.T, program string) {
+	server := rig.StartServer(t)
+	server.Run("acquire", "--lease", "60s", "account-held").Expect(t, 0)
+	s := startService(t, program, server)
+	s.awaitLog("working")
+	s.expectStatus("held", http.StatusConflict)
+	s.expectStatus("free", http.StatusOK)
+	s.expectStatus("a%20b", http.StatusBadRequest)
+}
+
+func serviceLosesItsServer(t *testing.T, program string) {
+	server := rig.StartServer(t)
+	kill := func(toServer, fromService net.Conn) {
+		buffer := make([]byte, 4096)
+		for {
+			n, err := fromService.Read(buffer)
+			if err != nil {
+				return
+			}
+			if bytes.Contains(buffer[:n], []byte("account-free")) {
+				server.Kill()
+				return
+			}
+			toServer.Write(buffer[:n])
+		}
+	}
+	s := startService(t, program, server, through(t, server, kill, nil))
+	s.awaitLog("working")
+	s.expectStatus("free", http.StatusServiceUnavailable)
+	if !server.HasEnded() {
+		t.Error("the acquire was never sent")
+	}
+	s.expectStatus("free", http.StatusServiceUnavailable)
+}
+
+func serviceMeetsAFrozenServer(t *testing.T, program string) {
+	server := rig.StartServer(t)
+	s := startService(t, program, server)
+	s.awaitLog("working")
+	defer fault.Freeze(server.Process)()
+	s.expectStatus("free", http.StatusServiceUnavailable)
+	s.awaitLog("gave up after") // The context has ended the call, before the limit of the client.
+}
+
+func serviceHasAWrongSecret(t *testing.T, program string) {
+	s := startService(t, program, rig.StartServer(t), "TICKETING_TOKEN=not the secret of the server")
+	s.awaitLog("authentication failed")
+	s.expectStatus("free", http.StatusServiceUnavailable)
+	rig.Eventually(t, "a second attempt to lead", func() bool {
+		return strings.Count(s.Log.String(), "not leading") >= 2
+	})
+}
+
+func serviceCannotListen(t *testing.T, program string) {
+	server := rig.StartServer(t)
+	environ := append(slices.Clone(server.ClientEnv), "HTTP_ADDR="+server.Addr)
+	rig.RunCommand(t, rig.CommandOf(t, program, environ)).Said(t, "the service", 1, "address already in use")
+	expectNoKeys(t, server)
+}
+
+func stopLeadingService(t *testing.T, program string, payments int32) {
+	server, network := rig.StartServer(t), new(slowNetwork)
+	s := startService(t, program, server, through(t, server, network.delay, network.delay))
+	s.awaitLog("working")
+	s.stopUnderLoad(network, payments, func() {})
+	network.awaitSilence(t)
+	expectNoKeys(t, server)
+}
+
+// The other leader resigns together with the signal, so the standby is granted a key that it no longer wants.
+func stopStandbyService(t *testing.T, program string, payments int32) {
+	server, network := rig.StartServer(t), new(slowNetwork)
+	leader := server.Start("lead", "worker", "--", "sh", "-c", "echo leading; exec sleep 600")
+	leader.Line()
+	s := startService(t, program, server, through(t, server, network.delay, network.delay))
+	s.stopUnderLoad(network, payments, func() { leader.Signal(syscall.SIGTERM) })
+	leader.Await()
+	network.awaitSilence(t)
+	expectNoKeys(t, server)
+}
+
+func expectNoKeys(t *testing.T, server *rig.Server) {
+	t.Helper()
+	if keys := server.Run("keys", "--json").Expect(t, 0).Stdout; strings.Contains(keys, `"key"`) {
+		t.Errorf("keys stay held:\n%s", keys)
+	}
+}
+
+// through starts a proxy to the server, and returns the variable with which a client uses the proxy.
+func through(t *testing.T, server *rig.Server, toServer, toClient fault.Filter) string {
+	filters := func() (fault.Filter, fault.Filter) { return toServer, toClient }
+	return "TICKETING_ADDRS=" + fault.Proxy{Server: server.Addr, Filters: filters}.Start(t, "127.0.0.1:0")
+}
+
+// slowNetwork delays bytes, and loses none.
+type slowNetwork struct {
+	open   atomic.Int32 // counts the directions of connections that may still carry bytes
+	loaded atomic.Bool  // reports whether a request for an account has passed
+}
+
+func (n *slowNetwork) delay(dst, src net.Conn) {
+	n.open.Add(1)
+	defer n.open.Add(-1)
+	buffer := make([]byte, 64<<10)
+	for {
+		size, err := src.Read(buffer)
+		fault.Pause(oneWay)
+		if err != nil {
+			return
+		}
+		dst.Write(buffer[:size])
+		if bytes.Contains(buffer[:size], []byte("account-")) {
+			n.loaded.Store(true)
+		}
+	}
+}
+
+func (n *slowNetwork) awaitSilence(t *testing.T) {
+	t.Helper()
+	rig.Eventually(t, "the last bytes to arrive", func() bool { return n.open.Load() == 0 })
+}
+
+// service is a process of the guide's service.
+type service struct {
+	*rig.Running
+	addr string
+}
+
+func startService(t *testing.T, program string, server *rig.Server, environ ...string) *service {
+	t.Helper()
+	addr := rig.FreeAddr(t)
+	environ = slices.Concat(server.ClientEnv, []string{"HTTP_ADDR=" + addr}, environ)
+	s := &service{rig.StartCommand(t, rig.CommandOf(t, program, environ)), addr}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the log of the service:\n%s", s.Log.String())
+		}
+	})
+	rig.Eventually(t, "the service to listen", func() bool { return s.post(t.Context(), "no%20key") != 0 })
+	return s
+}
+
+func (s *service) awaitLog(text string) {
+	s.T.Helper()
+	rig.Eventually(s.T, "the service to log "+text, func() bool { return strings.Contains(s.Log.String(), text) })
+}
+
+// post asks for a payment, and returns the status of the answer, or 0 if there is none.
+func (s *service) post(ctx context.Context, account string) int {
+	url := "http://" + s.addr + "/accounts/" + account + "/payments"
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
+	if err != nil {
+		s.T.Error(err)
+		return 0
+	}
+	transport := &http.Transport{DisableKeepAlives: true}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	io.Copy(io.Discard, response.Body)
+	return response.StatusCode
+}
+
+func (s *service) expectStatus(account string, want int) {
+	s.T.Helper()
+	if got := s.post(s.T.Context(), account); got != want {
+		s.T.Errorf("the account %q gets the status %d, want %d", account, got, want)
+	}
+}
+
+// stopUnderLoad lets 16 callers compete for 4 accounts until so many payments are made. Then it calls meanwhile, sends
+// SIGTERM, and waits for the exit. Each caller hangs up after a random time. All the callers hang up soon after the
+// signal, as they do when a load balancer drops the instance.
+func (s *service) stopUnderLoad(network *slowNetwork, payments int32, meanwhile func()) {
+	s.T.Helper()
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	load, hangUp := context.WithCancel(s.T.Context())
+	defer hangUp()
+	var paid atomic.Int32
+	for caller := range 16 {
+		callers.Go(func() {
+			for load.Err() == nil {
+				patience, cancel := context.WithTimeout(load, rand.N(20*oneWay))
+				if s.post(patience, fmt.Sprint(caller%4)) == http.StatusOK {
+					paid.Add(1)
+				}
+				cancel()
+				fault.Pause(oneWay / 10)
+			}
+		})
+	}
+	rig.Eventually(s.T, "the load", func() bool { return network.loaded.Load() && paid.Load() >= payments })
+	meanwhile()
+	s.Signal(syscall.SIGTERM)
+	fault.Pause(rand.N(oneWay / 2))
+	hangUp()
+	s.Await().Expect(s.T, 0)
+}
