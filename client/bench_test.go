@@ -174,7 +174,7 @@ func dialEcho(b *testing.B) net.Conn {
 // TestEchoProcess is the other end of the echo; by itself it does nothing.
 func TestEchoProcess(t *testing.T) {
 	if os.Getenv("TICKETING_BENCH_ECHO") == "" {
-		t.Skip("runs as a process of BenchmarkLatency only")
+		t.Skip("BenchmarkLatency runs it")
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,8 +13,9 @@ import (
 // Do takes key as [Broker.Lock] does, calls work while it holds the key, and releases it. It calls work at most once.
 // If it does not get the key, it returns the error of Lock.
 //
-// work must stop when its context ends, which it does with ctx and with the lease. At the end of the lease, that
-// context and those derived from it report context.DeadlineExceeded, with the cause ErrLeaseEnded.
+// work must stop when its context ends, which it does with ctx and with the lease. It should then return an error, such
+// as that of the context, because nil says that it has finished. At the end of the lease, the context and those derived
+// from it report context.DeadlineExceeded, with the cause ErrLeaseEnded.
 //
 // Do returns the error of work, joined with that of the release. nil means that the lock was held until work returned.
 // ErrNotHeld means that the lease ended first, so another holder may have worked at the same time. If work fails after
@@ -47,7 +48,11 @@ func (b *Broker) Do(
 			err = errors.Join(err, t.held.Lease.CheckHeld())
 			return
 		}
-		err = errors.Join(err, t.Release(b.endless(ctx)))
+		released := t.Release(b.endless(ctx))
+		if errors.Is(released, ErrUnconfirmed) && t.held.Lease.ReleasedLate() { // No server could say "not held".
+			released = fmt.Errorf("%s: %w: %w", key, ErrLeaseEnded, released)
+		}
+		err = errors.Join(err, released)
 	}()
 	return work(held, t)
 }

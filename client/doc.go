@@ -37,8 +37,8 @@
 //   - [ErrLeadLost]: the lead ended before the work did, and another client may lead. Call Lead again to stand by.
 //   - [ErrUnconfirmed]: no server has answered the release. Do nothing: the key is free when its lease ends.
 //
-// If your own context has ended, the error wraps its error and its cause, and the work may have begun. If the call was
-// still waiting, the error may be ErrIndeterminate or ErrBusy too. Otherwise these say that the work was not started:
+// If your context ends while the call waits, the error wraps its error and its cause, and may be ErrIndeterminate or
+// ErrBusy too. If it ends during the work, you get what the work returns. These say that the work was not started:
 //
 //   - [ErrTimeout]: a server has answered that another caller holds the key. Skip the work, or try again.
 //   - [ErrAuth]: the secret or a certificate was refused. Fix the settings.

@@ -73,12 +73,12 @@ type BusyError struct {
 }
 
 func (e *BusyError) Error() string {
+	if e.Cause != nil { // No node has answered, so the Code's explanation would mislead, as for a wrong secret.
+		return fmt.Sprintf("acquire %q: busy: %s: %v", e.Key, e.Code.String(), e.Cause)
+	}
 	text := fmt.Sprintf("acquire %q: busy: %v", e.Key, e.Code)
 	if e.RetryAfter > requests.MinPause {
 		text += fmt.Sprintf(" (retry after %v)", e.RetryAfter)
-	}
-	if e.Cause != nil {
-		text += ": " + e.Cause.Error()
 	}
 	return text
 }

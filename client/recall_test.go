@@ -204,7 +204,8 @@ func TestUnsentBytesAreDiscardedAtClose(t *testing.T) {
 				conn, err := w.dial(ctx, network, addr)
 				return lingering{conn, &discards}, err
 			}
-			w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Dialer: dial}, func(s *core.Config) { s.Sockets.Direct = nil })
+			config := Config{Addrs: []string{"a:1", "down:1"}, Dialer: dial}
+			w.openWith(config, func(c *core.Config) { c.Sockets.Direct = nil })
 			r := w.next(h)
 			if inFlight {
 				w.acquire(w.Context(), "k")

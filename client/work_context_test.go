@@ -217,6 +217,24 @@ func TestDoTellsTheEndOfTheLeaseFromACancel(t *testing.T) {
 	}
 }
 
+func TestDoReportsAnOverrunAlsoDuringAnOutage(t *testing.T) {
+	for took, overrun := range map[time.Duration]bool{time.Second / 2: false, 2 * time.Second: true} {
+		inWorld(t, func(w *world) {
+			b, r := w.one()
+			call := w.start(func() (*Ticket, error) {
+				return nil, b.Do(w.Context(), "k", 0, time.Second, func(context.Context, *Ticket) error {
+					<-time.After(took)
+					return nil
+				})
+			})
+			r.grant(r.acquire("k"), 1)
+			if err := call.fails(ErrUnconfirmed).err; errors.Is(err, ErrLeaseEnded) != overrun {
+				w.Errorf("after work of %v: %v", took, err)
+			}
+		})
+	}
+}
+
 func TestNestedDoEndsWithTheOuterLease(t *testing.T) {
 	inWorld(t, func(w *world) {
 		b, r := w.one()

@@ -63,6 +63,9 @@ func (l *Lease) Deadline() time.Time {
 // Expired reports whether the deadline of the grant has passed.
 func (l *Lease) Expired() bool { return l.table.clock.Now() >= l.grant.Deadline }
 
+// ReleasedLate reports whether the holder has asked for the release only after the deadline.
+func (l *Lease) ReleasedLate() bool { return time.Duration(l.releasedAt.Load()) >= l.grant.Deadline }
+
 // Context returns a context that ends at the deadline, at the release, or when the client is closed.
 func (l *Lease) Context() context.Context {
 	l.table.mu.Lock()
