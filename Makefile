@@ -43,7 +43,7 @@ CLUSTER_FILES = $(shell grep -rlE --include='*_test.go' '^//go:build.*[ &]cluste
 CLUSTER_TESTS = $(shell sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $(CLUSTER_FILES) </dev/null | paste -sd '|' -)
 
 test-clusters: ## the other tests of real clusters, which have the build tag "clusters". LONG=1 adds the long ones
-	@$(RUNTESTS) $(KEEP) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' -skip '^TestChaos' $(TESTFLAGS) \
+	@$(RUNTESTS) $(KEEP) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' $(TESTFLAGS) \
 		$(addprefix ./,$(sort $(dir $(CLUSTER_FILES))))
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone

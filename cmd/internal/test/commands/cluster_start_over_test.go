@@ -91,7 +91,7 @@ func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 // startOverWith starts a cluster with the first number of seats, and then starts over with each later one.
 func startOverWith(t *testing.T, first int, later ...int) {
 	t.Parallel()
-	const lease = 2 * time.Second
+	const lease = 5 * time.Second // longer than a start-over and an election, which the pause must outlast
 	m := &changingCluster{t: t, disks: t.TempDir()}
 	m.operator = []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout}
 	for range m.nodes {
@@ -108,7 +108,7 @@ func startOverWith(t *testing.T, first int, later ...int) {
 			fmt.Sprintf("seats, not %d", seats), "--start-over")
 		oldToken, oldLeaseEnd := m.hold(lease)
 		after := bootstrapJSON(t, m.operator, "--start-over")
-		want := bootstrapped{Domain: after.Domain, Started: true, MaxLeaseMillis: 2000, PauseMillis: 2000}
+		want := bootstrapped{Domain: after.Domain, Started: true, MaxLeaseMillis: 5000, PauseMillis: 5000}
 		if after != want || after.Domain == before.Domain {
 			t.Fatalf("on %d seats, %+v follows %+v", seats, after, before)
 		}
@@ -185,7 +185,7 @@ func TestStartOverRefusesBeforeItEndsAnything(t *testing.T) {
 func TestStartOverRefusesANodeOfAnOlderVersion(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" || rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster", "bootstrap")).Code != exitOK {
-		t.Skip("needs a release from 0.3.0 on: OLD_BINARY=PATH runs it")
+		t.Skip("needs a release from 0.3.0 on: .ci/older runs it")
 	}
 	if strings.Contains(rig.RunCommand(t, rig.CommandOf(t, old, nil, "help", "cluster")).Stdout, "--start-over") {
 		t.Skip("the release in OLD_BINARY can start over")

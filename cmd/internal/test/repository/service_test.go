@@ -107,9 +107,13 @@ func serviceMeetsAFrozenServer(t *testing.T, program string) {
 	server := rig.StartServer(t)
 	s := startService(t, program, server)
 	s.awaitLog("working")
-	defer fault.Freeze(server.Process)()
+	thaw := fault.Freeze(server.Process)
+	defer thaw()
 	s.expectStatus("free", http.StatusServiceUnavailable)
 	s.awaitLog("gave up after") // The context has ended the call, before the limit of the client.
+	s.awaitLog("lead lost")
+	thaw()
+	rig.Eventually(t, "a second lead", func() bool { return strings.Count(s.Log.String(), "working") == 2 })
 }
 
 func serviceHasAWrongSecret(t *testing.T, program string) {

@@ -25,7 +25,7 @@ const ClusterSecret = "the cluster secret of the chaos tests"
 // The election timeouts of the tests.
 const (
 	// ElectionTimeout is long enough that a busy machine causes no election. Start gives it to every node.
-	ElectionTimeout = "TICKETING_ELECTION_TIMEOUT=1s"
+	ElectionTimeout = "TICKETING_ELECTION_TIMEOUT=2s"
 	// Failover restores the program's default, for the Env of a test that is about a change of cluster leader.
 	Failover = "TICKETING_ELECTION_TIMEOUT="
 )
