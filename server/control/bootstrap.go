@@ -2,16 +2,11 @@ package control
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"sync"
 	"time"
 
-	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/wire"
@@ -39,27 +34,10 @@ type Bootstrapped struct {
 	StateInSeat int `json:"state_in_seat"`
 }
 
-// openingGrace is how long beyond the wait an attempt may take that has begun: two surveys, and the opening.
-const openingGrace = 2*surveyLimit + confirmPause + succession.OpeningLimit
-
 // silentSeat is an ErrClusterUnreachable that says in its own words which seat does not answer.
 type silentSeat struct{ error }
 
 func (silentSeat) Is(target error) bool { return target == ErrClusterUnreachable }
-
-// bootstrapRun is one call of Client.Bootstrap.
-type bootstrapRun struct {
-	client   *Client
-	order    succession.Bootstrap
-	progress func(string)
-
-	earlier succession.Verdict // of the survey before
-	started Bootstrapped       // the last cluster whose credential was handed out
-	opening bool               // all seats have taken that credential
-	acted   bool               // a process has been asked to restart, or to take a credential
-
-	silentSince int64 // mono ns since which each survey has had a silent seat
-}
 
 // Bootstrap starts a new cluster on nodes that wait for one, and returns when it has opened. If a cluster has a leader
 // already, it changes nothing, unless o.StartOver is set. The client's peers must be the addresses of all seats, in
@@ -68,23 +46,32 @@ func (c *Client) Bootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrapp
 	if err := errors.Join(config.CheckSeatAddresses(c.peers), o.check()); err != nil {
 		return nil, err
 	}
-	run := bootstrapRun{client: c, progress: withoutRepeats(o.Progress), order: succession.Bootstrap{
-		Peers: c.peers, MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), TokenFloor: o.TokenFloor,
-		NoPause: o.NoPause, AfterLoss: o.AfterLoss, StartOver: o.StartOver,
-	}}
-	result, err := run.untilOpen(ctx, o.Wait)
-	if err != nil && o.StartOver && run.acted {
+	run := &succession.BootstrapRun{
+		Order: succession.Bootstrap{
+			Peers: c.peers, MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), TokenFloor: o.TokenFloor,
+			NoPause: o.NoPause, AfterLoss: o.AfterLoss, StartOver: o.StartOver,
+		},
+		Until: c.clock.Mono() + int64(o.Wait), Secrets: c.secrets, NewDomain: newDomain,
+		Progress: withoutRepeats(o.Progress), Denial: c.refusedAccess,
+	}
+	c.drive(ctx, run.Start())
+	err := run.Err
+	if err == nil {
+		return bootstrapped(run), nil
+	}
+	if errors.Is(err, succession.ErrSilentSeat) {
+		err = silentSeat{fmt.Errorf("%s\n%w", run.Verdict.Why, errors.Join(problemsOf(run.Survey)...))}
+	}
+	if o.StartOver && run.Acted {
 		err = fmt.Errorf("%w\n%s", err, unfinishedStartOver)
 	}
-	return result, err
+	return nil, err
 }
 
 // unfinishedStartOver follows an error that has come after the old cluster was asked to end.
 const unfinishedStartOver = "The old cluster may have ended. If --start-over now refuses because the nodes have " +
 	"given up their old state directories, finish with `ticketing cluster bootstrap --after-loss`, and give it the " +
 	"same --max-lease"
-
-var errInterrupted = errors.New("interrupted: run this command again")
 
 func (o *BootstrapOptions) check() error {
 	if o.StartOver && (o.AfterLoss || o.NoPause) {
@@ -93,143 +80,23 @@ func (o *BootstrapOptions) check() error {
 	return errors.Join(checkMaxLease(o.MaxLease), checkTokenFloor(o.TokenFloor))
 }
 
-// untilOpen surveys the seats and follows the verdicts, until a cluster runs or the wait is over.
-func (r *bootstrapRun) untilOpen(ctx context.Context, wait time.Duration) (*Bootstrapped, error) {
-	c := r.client
-	for began := c.clock.Mono(); ; {
-		survey := c.askSeats(ctx)
-		verdict := r.order.Judge(survey)
-		if verdict.Step == succession.Runs {
-			return r.result(&verdict), nil
-		}
-		if ctx.Err() != nil {
-			return nil, errInterrupted
-		}
-		if err := c.refusedAccess(survey); err != nil {
-			return nil, err
-		}
-		obstacle := r.follow(ctx, verdict, survey)
-		limit := wait
-		if r.acted || verdict.Step == succession.Start || verdict.Step == succession.Restart {
-			limit += openingGrace
-		}
-		if verdict.Step == succession.Refuse || time.Duration(c.clock.Mono()-began) >= limit {
-			return nil, obstacle
-		}
-		pause(ctx, r.nextLook())
-	}
-}
-
-// follow does what a verdict asks for, and returns why no cluster runs yet.
-func (r *bootstrapRun) follow(ctx context.Context, v succession.Verdict, survey *succession.Survey) error {
-	confirmed := v.Confirms(&r.earlier)
-	if r.earlier.Step != succession.Silent || v.Step != succession.Silent {
-		r.silentSince = r.client.clock.Mono()
-	}
-	r.earlier = v
-	var err error
-	switch {
-	case v.Step == succession.Refuse:
-		return errors.New(v.Why)
-	case v.Step == succession.Silent:
-		r.reportSilence(v.Why)
-		return silentSeat{fmt.Errorf("%s\n%w", v.Why, errors.Join(problemsOf(survey)...))}
-	case v.Step == succession.Wait:
-		if !r.opening {
-			r.progress("waiting: " + v.Why)
-		}
-		return errors.New(v.Why)
-	case !confirmed:
-		r.opening = false
-		return errors.New("the answers of the nodes kept changing: run this command again when all nodes stay up")
-	case v.Step == succession.Restart:
-		err = r.restart(ctx, &v)
-	default:
-		err = r.start(ctx, &v)
-	}
-	r.earlier, r.acted = succession.Verdict{}, true
-	if err != nil {
-		r.progress("this attempt has failed: " + err.Error())
-		return err
-	}
-	return errors.New("the new cluster has not opened yet: run this command again")
-}
-
-// silencePatience is how long a seat may be silent before the operator is told to act. A restart takes less.
-const silencePatience = 10 * time.Second
-
-// reportSilence says which seat does not answer. The advice in why follows its colon.
-func (r *bootstrapRun) reportSilence(why string) {
-	if time.Duration(r.client.clock.Mono()-r.silentSince) < silencePatience {
-		why, _, _ = strings.Cut(why, ": ")
-	}
-	r.progress("waiting: " + why)
-}
-
-// restart ends the processes that can take no credential. Their next ones can.
-func (r *bootstrapRun) restart(ctx context.Context, v *succession.Verdict) error {
-	requests := r.order.Restarts(v)
-	problems := make([]error, len(requests))
-	var asking sync.WaitGroup
-	for i, h := range requests {
-		asking.Go(func() { problems[i] = r.client.handOver(ctx, h) })
-	}
-	asking.Wait()
-	why := "has been in another cluster"
-	if r.order.StartOver {
-		why = "leaves the old cluster"
-	}
-	for i, h := range slices.Backward(requests) {
-		if problems[i] == nil {
-			r.progress(fmt.Sprintf("seat %d (%s) %s, and restarts", h.Seat, h.Addr, why))
-		}
-	}
-	return errors.Join(problems...)
-}
-
-// start hands the credential of a new domain to every seat.
-func (r *bootstrapRun) start(ctx context.Context, v *succession.Verdict) error {
-	var domain raft.Domain
-	rand.Read(domain[:])
-	f, err := r.order.Found(v, r.client.secrets, domain, r.client.clock.Wall().UnixMilli())
-	if err != nil {
-		return err
-	}
-	r.started = Bootstrapped{
-		Domain: hex.EncodeToString(domain[:]), Started: true,
-		MaxLeaseMillis: f.MaxLeaseMillis, PauseMillis: f.PauseMillis, StateInSeat: int(f.StateIn),
-	}
-	for _, h := range f.Handovers {
-		if err := r.client.handOver(ctx, h); err != nil {
-			return err
-		}
-	}
-	r.opening = true
-	r.progress("all seats have taken the credential of domain " + r.started.Domain)
-	return nil
-}
-
-// nextLook returns the pause before the next survey.
-func (r *bootstrapRun) nextLook() time.Duration {
-	if step := r.earlier.Step; step == succession.Start || step == succession.Restart {
-		return confirmPause
-	}
-	return retryPause
-}
-
-// result describes the domain that has a leader. It warns if that has other seats or another longest lease.
-func (r *bootstrapRun) result(v *succession.Verdict) *Bootstrapped {
+// bootstrapped describes the domain that has a leader. It warns if that has other seats or another longest lease.
+func bootstrapped(r *succession.BootstrapRun) *Bootstrapped {
+	v := &r.Verdict
 	domain := hex.EncodeToString(v.Domain[:])
-	if domain == r.started.Domain {
-		return &r.started
+	if f := r.Founding; f != nil && f.Domain == v.Domain {
+		return &Bootstrapped{
+			Domain: domain, Started: true,
+			MaxLeaseMillis: f.MaxLeaseMillis, PauseMillis: f.PauseMillis, StateInSeat: int(f.StateIn),
+		}
 	}
-	if has, wanted := v.MaxLeaseMillis, r.order.MaxLeaseMillis; has != 0 && wanted != 0 && has != wanted {
-		r.progress(fmt.Sprintf("warning: the cluster's longest lease is %gs, not %gs. To change it, which loses the "+
+	if has, wanted := v.MaxLeaseMillis, r.Order.MaxLeaseMillis; has != 0 && wanted != 0 && has != wanted {
+		r.Progress(fmt.Sprintf("warning: the cluster's longest lease is %gs, not %gs. To change it, which loses the "+
 			"held locks, run `ticketing cluster bootstrap --start-over --max-lease %[2]gs`",
 			float64(has)/1000, float64(wanted)/1000))
 	}
-	if has, wanted := v.SeatCount, len(r.order.Peers); has != 0 && has != wanted {
-		r.progress(fmt.Sprintf("warning: the cluster has %d seats, not %d. To change the number, which loses the held "+
+	if has, wanted := v.SeatCount, len(r.Order.Peers); has != 0 && has != wanted {
+		r.Progress(fmt.Sprintf("warning: the cluster has %d seats, not %d. To change the number, which loses the held "+
 			"locks, run `ticketing cluster bootstrap --start-over`", has, wanted))
 	}
 	return &Bootstrapped{Domain: domain}

@@ -141,7 +141,8 @@ func TestBootstrapActsOnlyOnTwoSurveysThatAgree(t *testing.T) {
 	if !slices.Equal(s.requests, want) {
 		t.Errorf("the requests are %+v", s.requests)
 	}
-	if s.surveys[1].Sub(s.surveys[0]) < confirmPause || s.surveys[3].Sub(s.surveys[2]) < confirmPause {
+	if s.surveys[1].Sub(s.surveys[0]) < succession.ConfirmPause ||
+		s.surveys[3].Sub(s.surveys[2]) < succession.ConfirmPause {
 		t.Errorf("the surveys that must agree follow each other too closely: %v", s.surveys)
 	}
 	if s.said("waiting") > 0 {

@@ -10,5 +10,6 @@
 //	domain.go   the credential of a new cluster
 //	refound.go  a new cluster on the machines of a lost one
 //	bootstrap.go  a new cluster on nodes that wait for one
+//	attempt.go  carries the requests of these two
 //	survey.go   what a server asks the other members for /status
 package control

@@ -103,7 +103,7 @@ func (b *Bootstrap) judgeProcesses(s *Survey) Verdict {
 			v.Step = Restart
 		}
 	}
-	if why := b.firstSeat(s, (*Answer).hindrance); why != "" && v.Step == Start {
+	if why := b.firstSeat(s, (*Answer).whyUnavailable); why != "" && v.Step == Start {
 		return Verdict{Step: Wait, Why: why}
 	}
 	return v
@@ -182,9 +182,9 @@ func (s *Survey) underWay(a *Answer) string {
 }
 
 // unsetClock objects if the fencing tokens cannot start from a node's clock, and the operator has named no floor. A
-// clock that differs from the operator's is a hindrance instead, because it may be set in a moment.
+// clock that differs from the operator's makes the node unavailable instead, because it may be set in a moment.
 func (b *Bootstrap) unsetClock(a *Answer) string {
-	if b.TokenFloor != 0 || raft.ClockTokenBase(a.Report.WallMillis) != 0 || a.hindrance() != "" {
+	if b.TokenFloor != 0 || raft.ClockTokenBase(a.Report.WallMillis) != 0 || a.whyUnavailable() != "" {
 		return ""
 	}
 	return fmt.Sprintf("has a clock that says %s, and fencing tokens start from the clock: set the clocks, or give "+
@@ -296,14 +296,14 @@ func (v *Verdict) Confirms(earlier *Verdict) bool {
 
 // Restarts returns the requests of the step Restart. They are to be sent at the same time, or else a node could be back
 // in its cluster before the next one has left.
-func (b *Bootstrap) Restarts(v *Verdict) (requests []Handover) {
+func (b *Bootstrap) Restarts(v *Verdict) (requests []*Request) {
 	kind := wire.ControlRestart
 	if b.StartOver {
 		kind = wire.ControlStartOver
 	}
 	for i, r := range slices.Backward(v.seats) {
 		if r.Standing.Spent {
-			requests = append(requests, handover(i, b.Peers[i], r, kind, ""))
+			requests = append(requests, request(i, b.Peers[i], r, kind, ""))
 		}
 	}
 	return requests
@@ -311,9 +311,10 @@ func (b *Bootstrap) Restarts(v *Verdict) (requests []Handover) {
 
 // Founding is a new cluster, as the step Start hands it over.
 type Founding struct {
-	// Handovers are to be sent in order, until one fails. Of two commands, only one then gets beyond the first, because
+	// Requests are to be sent in order, until one fails. Of two commands, only one then gets beyond the first, because
 	// a process takes one credential.
-	Handovers      []Handover
+	Requests       []*Request
+	Domain         raft.Domain
 	MaxLeaseMillis uint32
 	PauseMillis    uint32    // how long the cluster grants nothing after it has opened
 	StateIn        raft.Seat // the first seat that has a state file; 0: none has
@@ -324,7 +325,7 @@ func (b *Bootstrap) Found(
 	v *Verdict, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64,
 ) (*Founding, error) {
 	b.founded = domain
-	f := &Founding{MaxLeaseMillis: b.maxLease(v)}
+	f := &Founding{Domain: domain, MaxLeaseMillis: b.maxLease(v)}
 	h := &auth.CredentialHandOver{PriorLeaseMillis: f.MaxLeaseMillis, Overrides: b.AfterLoss || b.StartOver}
 	c := auth.BootstrapCredential{
 		Domain: domain, MaxLeaseMillis: f.MaxLeaseMillis, HandOver: h, AfterLoss: !b.NoPause,
@@ -352,7 +353,7 @@ func (b *Bootstrap) Found(
 		return nil, fmt.Errorf("making the credential of the new cluster: %w", err)
 	}
 	for i, r := range slices.Backward(v.seats) {
-		f.Handovers = append(f.Handovers, handover(i, b.Peers[i], r, wire.ControlBootstrap, credential))
+		f.Requests = append(f.Requests, request(i, b.Peers[i], r, wire.ControlBootstrap, credential))
 	}
 	return f, nil
 }

@@ -23,7 +23,7 @@ func found(t *testing.T, order *Bootstrap, reports []*Report) (*Founding, *auth.
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, _, err := auth.ParseBootstrap(secrets, f.Handovers[0].Request.Credential)
+	c, _, err := auth.ParseBootstrap(secrets, f.Requests[0].Control.Credential)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,15 +106,15 @@ func TestBootstrapRefusesANodeWithoutSurveys(t *testing.T) {
 func TestBootstrapAsksTheRightProcessesInAFixedOrder(t *testing.T) {
 	reports := seatsOf("euu")
 	f, _ := found(t, new(Bootstrap), reports)
-	if f.StateIn != 2 || len(f.Handovers) != 3 || f.Handovers[0].Seat != 3 || f.Handovers[2].Seat != 1 {
+	if f.StateIn != 2 || len(f.Requests) != 3 || f.Requests[0].Seat != 3 || f.Requests[2].Seat != 1 {
 		t.Errorf("the founding is %+v", f)
 	}
 	order := new(Bootstrap)
 	reports[1].Standing.Spent = true
 	v := judge(order, reports)
 	requests := order.Restarts(&v)
-	if len(requests) != 1 || requests[0].Addr != addrOf(2) || requests[0].Request.Kind != wire.ControlRestart ||
-		requests[0].Request.Self.Incarnation != reports[1].Self.Incarnation {
+	if len(requests) != 1 || requests[0].Addr != addrOf(2) || requests[0].Control.Kind != wire.ControlRestart ||
+		requests[0].Control.Self.Incarnation != reports[1].Self.Incarnation {
 		t.Errorf("the restarts are %+v", requests)
 	}
 }

@@ -32,7 +32,7 @@ func (b *Bootstrap) judgeStartOver(s *Survey) Verdict {
 	if why := b.firstSeat(s, s.otherLeader); why != "" {
 		return Verdict{Step: Wait, Why: why}
 	}
-	if why := b.firstSeat(s, (*Answer).hindrance); why != "" {
+	if why := b.firstSeat(s, (*Answer).whyUnavailable); why != "" {
 		return Verdict{Step: Wait, Why: why}
 	}
 	v := b.judgeProcesses(s)

@@ -157,7 +157,7 @@ func TestStartOverEndsEveryClusterButItsOwn(t *testing.T) {
 	serve(reports...)
 	v := judge(order, reports)
 	requests := order.Restarts(&v)
-	if len(requests) != 3 || requests[0].Request.Kind != wire.ControlStartOver {
+	if len(requests) != 3 || requests[0].Control.Kind != wire.ControlStartOver {
 		t.Errorf("after the nodes have refounded by themselves, the requests are %+v", requests)
 	}
 	for _, r := range reports {

@@ -173,7 +173,7 @@ func TestBootstrapLimitAndPause(t *testing.T) {
 		if err != nil || f.MaxLeaseMillis != test.maxLease || f.PauseMillis != test.pause {
 			t.Fatalf("%+v: %+v, %v", test, f, err)
 		}
-		c, _, err := auth.ParseBootstrap(secrets, f.Handovers[0].Request.Credential)
+		c, _, err := auth.ParseBootstrap(secrets, f.Requests[0].Control.Credential)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
 // Package succession decides whether the machines of a lost domain may found a successor. Reports of nodes come in.
-// An obstacle goes out, or the credential of the successor. `ticketing cluster refound` and the nodes use the same
-// rule, and carry the requests themselves.
+// An obstacle goes out, or the credential of the successor. `ticketing cluster refound` and the nodes drive the same
+// Attempt, and only carry its requests.
 //
 // The rule: every seat of the newest roster answers, is the state directory that the roster names, and knows of no
 // later roster. A leader notes on its disk that the roster may change before it lets another directory in. So each
@@ -12,10 +12,13 @@
 // `ticketing cluster bootstrap` uses the same survey for another rule: a new cluster may start if the process in every
 // seat is empty, or has only the state of a bootstrap that it has not seen open.
 //
-//	report.go     what one node says, and which rosters it accepts
-//	survey.go     what the reports of all seats mean together
-//	founders.go   which seats found the successor of a marked roster
-//	restarts.go   which seats are in a crash loop
-//	trigger.go    when a node founds a successor without an operator
-//	bootstrap.go  whether a new cluster may start on the seats, and with which credential
+//	attempt.go        the sequence of surveys and hand-overs, as a state machine: start here
+//	report.go         what one node says, and which rosters it accepts
+//	survey.go         what the reports of all seats mean together
+//	founders.go       which seats found the successor of a marked roster
+//	restarts.go       which seats are in a crash loop
+//	refounding.go     the attempt of `ticketing cluster refound`
+//	trigger.go        when a node founds a successor without an operator
+//	bootstrap.go      whether a new cluster may start on the seats, and with which credential
+//	bootstrap_run.go  the attempt of `ticketing cluster bootstrap`
 package succession

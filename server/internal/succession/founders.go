@@ -84,7 +84,7 @@ func (s *Survey) Silent() SeatSet {
 // homes returns the seats whose state directory answers, and accepts the newest roster.
 func (s *Survey) homes() SeatSet {
 	roster := s.Roster()
-	return s.seatsWhere(func(seat raft.Seat, a *Answer) bool { return a.notHome(seat, roster) == "" })
+	return s.seatsWhere(func(seat raft.Seat, a *Answer) bool { return a.whyNotHome(seat, roster) == "" })
 }
 
 // homesSuffice reports whether the nodes at these addresses hold homes that could refound the newest roster: a majority
@@ -100,22 +100,21 @@ func (s *Survey) homesSuffice(among []string) bool {
 // candidates returns the homes that can take a credential now.
 func (s *Survey) candidates() SeatSet {
 	homes := s.homes()
-	return s.seatsWhere(func(seat raft.Seat, a *Answer) bool { return homes.Has(seat) && a.hindrance() == "" })
+	return s.seatsWhere(func(seat raft.Seat, a *Answer) bool { return homes.Has(seat) && a.whyUnavailable() == "" })
 }
 
-// Confirms reports whether s and an earlier survey, which may be nil, have found enough of the same candidates in the
-// same state. Only those seats can become founders, so a node in a crash loop blocks nothing.
-func (s *Survey) Confirms(earlier *Survey) bool {
+// ConfirmedFounders is Founders among the candidates that an earlier survey, which may be nil, has found in the same
+// state. So a node in a crash loop blocks nothing. The set is empty if those candidates are too few.
+func (s *Survey) ConfirmedFounders(earlier *Survey) SeatSet {
 	roster := s.Roster()
 	if earlier == nil || roster.IsZero() || !roster.Equal(earlier.Roster()) {
-		return false
+		return 0
 	}
 	both := s.candidates() & earlier.candidates()
 	steady := s.seatsWhere(func(seat raft.Seat, a *Answer) bool {
 		return both.Has(seat) && sameProcess(a.Report, earlier.At(a.Addr).Report)
 	})
-	s.unsteady = ^steady
-	return steady.count() >= needed(roster)
+	return s.foundersAmong(steady)
 }
 
 // sameProcess reports whether two reports are of one process, whose part in Raft has not changed in between.
@@ -128,9 +127,10 @@ func sameProcess(a, b *Report) bool {
 // less, because a seat may only have preferred another attempt. Next, the blame from outside the set decides: often
 // only one node knows the culprit, and leaving that node out would not help. Among equals it is the largest set, and
 // then the one with the lowest seats.
-func (s *Survey) Founders() (best SeatSet) {
-	roster, candidates := s.Roster(), s.candidates()&^s.unsteady
-	fewest := 0
+func (s *Survey) Founders() SeatSet { return s.foundersAmong(s.candidates()) }
+
+func (s *Survey) foundersAmong(candidates SeatSet) (best SeatSet) {
+	roster, fewest := s.Roster(), 0
 	for set := SeatSet(1); set <= candidates; set++ {
 		if set&^candidates != 0 || set.count() < needed(roster) {
 			continue
@@ -199,9 +199,9 @@ func (s *Survey) tooFewFounders() *Obstacle {
 	var reasons []string
 	for _, seat := range (SetOf(1, 2, 3, 4, 5) >> (raft.MaxVoters - len(roster.Seats)) &^ s.candidates()).Seats() {
 		addr := roster.Seats[seat-1].PeerAddr
-		why := s.At(addr).notHome(seat, roster)
+		why := s.At(addr).whyNotHome(seat, roster)
 		if why == "" {
-			why = s.At(addr).hindrance()
+			why = s.At(addr).whyUnavailable()
 		}
 		if o.Seat == 0 {
 			o.Seat = seat

@@ -103,20 +103,21 @@ func TestNodeInACrashLoopIsNoFounder(t *testing.T) {
 	reports[2].Self.Incarnation[5]++
 	reports[5] = nil
 	s := reports.survey()
-	if !s.Confirms(earlier) || s.Founders() != SetOf(1, 3, 4) {
-		t.Fatalf("the founders are %v", s.Founders().Seats())
+	founders := s.ConfirmedFounders(earlier)
+	if founders != SetOf(1, 3, 4) || s.Founders() != SetOf(1, 2, 3, 4) {
+		t.Fatalf("the founders are %v, and by one survey %v", founders.Seats(), s.Founders().Seats())
 	}
 	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
-	handovers, err := s.Found(secrets, raft.Domain{7}, testWall)
+	handovers, err := s.Found(founders, secrets, raft.Domain{7}, testWall)
 	if err != nil || len(handovers) != 3 || handovers[0].Seat != 4 || handovers[2].Addr != addrOf(1) {
 		t.Fatalf("%+v, %v", handovers, err)
 	}
-	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Request.Credential)
+	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Control.Credential)
 	if err != nil || SeatSet(c.VacantSeats) != SetOf(2, 5) || !RosterOf(c).Equal(s.Roster()) || c.TokenBase != 1<<60+3 {
 		t.Errorf("the credential is %+v, %v", c, err)
 	}
 	reports[3].Self.Incarnation[5]++
-	if reports.survey().Confirms(earlier) {
+	if reports.survey().ConfirmedFounders(earlier) != 0 {
 		t.Error("two surveys agree, though only two of five processes are the same")
 	}
 }
@@ -126,7 +127,8 @@ func foundsAfter(reports seatReports, seat raft.Seat) time.Duration {
 	var trigger Trigger
 	for now := int64(0); now < int64(time.Minute); {
 		s := reports.survey()
-		found, next := trigger.Judge(s, s.Obstacle(), reports[seat].Self, now, now)
+		s.began = now
+		found, next := trigger.Judge(s, s.Obstacle(), reports[seat].Self, now)
 		if found {
 			return time.Duration(now)
 		}
@@ -166,7 +168,8 @@ func judgeOf(reports seatReports, seat raft.Seat) func(now time.Duration) bool {
 	var trigger Trigger
 	return func(now time.Duration) bool {
 		s := reports.survey()
-		found, _ := trigger.Judge(s, s.Obstacle(), reports[seat].Self, int64(now), int64(now))
+		s.began = int64(now)
+		found, _ := trigger.Judge(s, s.Obstacle(), reports[seat].Self, int64(now))
 		return found
 	}
 }

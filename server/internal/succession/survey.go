@@ -35,7 +35,7 @@ type Answer struct {
 type Survey struct {
 	Answers []Answer
 
-	unsteady SeatSet // the seats that Confirms has not found in the earlier survey
+	began int64 // mono ns
 }
 
 // Obstacle is why a cluster cannot be refounded now.
@@ -260,9 +260,9 @@ func (s *Survey) signOfLife() *Obstacle {
 
 // obstacle says why the answer keeps a seat of roster from taking part, if all seats must. It is "" if nothing does.
 func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster, afterLoss string) string {
-	switch why := a.notHome(seat, roster); {
+	switch why := a.whyNotHome(seat, roster); {
 	case why == "":
-		return a.hindrance()
+		return a.whyUnavailable()
 	case a != nil && a.Older:
 		return why
 	case a == nil || a.Report == nil:
@@ -272,8 +272,8 @@ func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster, afterLoss string) 
 	}
 }
 
-// notHome says why the answer, which may be nil, is not that of a seat's home that accepts roster. It is "" if it is.
-func (a *Answer) notHome(seat raft.Seat, roster raft.Roster) string {
+// whyNotHome says why the answer, which may be nil, is not that of a seat's home that accepts roster. It is "" if it is.
+func (a *Answer) whyNotHome(seat raft.Seat, roster raft.Roster) string {
 	switch {
 	case a != nil && a.Older:
 		return "runs an older version: upgrade it"
@@ -285,8 +285,8 @@ func (a *Answer) notHome(seat raft.Seat, roster raft.Roster) string {
 	return a.Report.Refusal(roster)
 }
 
-// hindrance says why the node that has answered cannot take any credential now. It is "" if it can.
-func (a *Answer) hindrance() string {
+// whyUnavailable says why the node that has answered cannot take any credential now. It is "" if it can.
+func (a *Answer) whyUnavailable() string {
 	switch {
 	case a.Report.Busy != "":
 		return a.Report.Busy
@@ -303,25 +303,19 @@ func (s *Survey) Replaced(own *Report) bool {
 	})
 }
 
-// Handover is the request that gives one seat the credential of a new domain, or has it restart for one.
-type Handover struct {
-	Seat    raft.Seat
-	Addr    string
-	Request *wire.ControlRequest
-}
-
-// handover makes a request to the process that has given the report r at addr. index is that of its seat.
-func handover(index int, addr string, r *Report, kind wire.ControlKind, credential string) Handover {
+// request makes a request to the process that has given the report r at addr. index is that of its seat.
+func request(index int, addr string, r *Report, kind wire.ControlKind, credential string) *Request {
 	self := wire.PeerPair{NodeID: uint32(r.Self.NodeID), Incarnation: r.Self.Incarnation}
-	request := &wire.ControlRequest{Kind: kind, Self: self, Credential: credential}
-	return Handover{Seat: raft.Seat(index + 1), Addr: addr, Request: request}
+	control := &wire.ControlRequest{Kind: kind, Self: self, Credential: credential}
+	return &Request{Seat: raft.Seat(index + 1), Addr: addr, Control: control}
 }
 
-// Found makes the credential of the successor, by a survey without an obstacle. domain is 16 random bytes, and
-// nowMillis the clock in Unix ms. The requests are to be sent in order, until one fails. Of two founders, only one
-// then gets beyond the first, for a process takes one credential. The lowest seat comes last.
-func (s *Survey) Found(secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64) ([]Handover, error) {
-	newest, founders := s.newest(), s.Founders()
+// Found makes the credential of the successor, and returns a request for each founder, the highest seat first. domain
+// is 16 random bytes, and nowMillis the clock in Unix ms.
+func (s *Survey) Found(
+	founders SeatSet, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64,
+) (requests []*Request, err error) {
+	newest := s.newest()
 	c := auth.BootstrapCredential{
 		Domain: domain, TokenBase: raft.ClockTokenBase(nowMillis), AfterLoss: true,
 		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + Validity.Milliseconds(),
@@ -334,7 +328,7 @@ func (s *Survey) Found(secrets *auth.ClusterSecrets, domain raft.Domain, nowMill
 			c.VacantSeats |= uint8(SetOf(raft.Seat(i + 1)))
 		}
 	}
-	reports := s.founderReports()
+	reports := s.reportsOf(founders)
 	for _, r := range reports {
 		c.TokenBase = max(c.TokenBase, r.TokenMark)
 	}
@@ -342,10 +336,9 @@ func (s *Survey) Found(secrets *auth.ClusterSecrets, domain raft.Domain, nowMill
 	if err != nil {
 		return nil, fmt.Errorf("making the credential of the new cluster: %w", err)
 	}
-	var handovers []Handover
 	for _, r := range slices.Backward(reports) {
 		i := int(r.Seat) - 1
-		handovers = append(handovers, handover(i, c.Seats[i].PeerAddr, r, wire.ControlFound, credential))
+		requests = append(requests, request(i, c.Seats[i].PeerAddr, r, wire.ControlFound, credential))
 	}
-	return handovers, nil
+	return requests, nil
 }

@@ -96,11 +96,11 @@ func TestObstacles(t *testing.T) {
 func TestSurveysAgreeOnlyOnTheSameProcesses(t *testing.T) {
 	reports := restarted()
 	first := surveyOf(reports)
-	if first.Confirms(nil) || !surveyOf(reports).Confirms(first) {
+	if first.ConfirmedFounders(nil) != 0 || surveyOf(reports).ConfirmedFounders(first) == 0 {
 		t.Error("one survey is enough, or two equal ones are not")
 	}
 	reports[addrOf(3)].Self.Incarnation[5]++
-	if surveyOf(reports).Confirms(first) {
+	if surveyOf(reports).ConfirmedFounders(first) != 0 {
 		t.Error("two surveys agree, though a node has restarted in between")
 	}
 }
@@ -108,11 +108,11 @@ func TestSurveysAgreeOnlyOnTheSameProcesses(t *testing.T) {
 func TestCredentialOfTheSuccessor(t *testing.T) {
 	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
 	survey := surveyOf(restarted())
-	handovers, err := survey.Found(secrets, raft.Domain{7}, testWall)
+	handovers, err := survey.Found(survey.Founders(), secrets, raft.Domain{7}, testWall)
 	if err != nil || len(handovers) != 3 || handovers[0].Addr != addrOf(3) || handovers[2].Seat != 1 {
 		t.Fatalf("%+v, %v", handovers, err)
 	}
-	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Request.Credential)
+	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Control.Credential)
 	if err != nil || !RosterOf(c).Equal(survey.Roster()) || c.MaxLeaseMillis != 30_000 || c.TokenBase != 1<<60+2 ||
 		!c.AfterLoss || c.NotAfterMillis != testWall+120_000 {
 		t.Errorf("the credential is %+v, %v", c, err)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"ticketing.internal/lock"
@@ -19,12 +18,11 @@ import (
 // loss is what a node without a leader finds out about its cluster: whether it is lost, and can be refounded. All times
 // are mono ns.
 type loss struct {
-	lookAt      int64 // when to look again
-	surveyAt    int64 // when to survey again; never while a survey or a founding is under way
-	surveyBegan int64 // of the last survey
-	heardAt     int64 // when a leader was last known to be heard, or the process began
-	progressAt  int64 // when the node last headed for another domain, or found that the cluster can be refounded
+	lookAt     int64 // when to look again
+	heardAt    int64 // when a leader was last known to be heard, or the process began
+	progressAt int64 // when the node last headed for another domain, or found that the cluster can be refounded
 
+	attempt  succession.Attempt
 	trigger  succession.Trigger
 	restarts succession.Restarts
 	silent   succession.SeatSet // that did not answer the last survey
@@ -88,78 +86,75 @@ func (m *Node) watchLoss(now lock.Time) {
 		return
 	}
 	m.tellAdvice(now.Mono)
-	if now.Mono < l.surveyAt {
-		l.lookAt = min(l.lookAt, l.surveyAt)
+	if due := l.attempt.Deadline(); now.Mono < due {
+		l.lookAt = min(l.lookAt, due)
 		return
 	}
 	if m.entry.HasRoster() || m.entry.Marker != nil && (m.cfg.Refound || m.Plan.waits) || m.mayHaveMissedRoster() {
-		l.surveyAt, l.surveyBegan = engine.Never, now.Mono
-		m.continueSurvey(now, new(succession.Survey))
+		l.attempt.Peers = []string{m.Plan.PeerAddr}
+		if !m.entry.HasRoster() {
+			l.attempt.Peers = append(l.attempt.Peers, m.Plan.LookAt...)
+		}
+		m.sendForAttempt(now, l.attempt.Begin(succession.Time(now)))
 	}
 }
-
-// surveyAgainAt plans the next survey.
-func (l *loss) surveyAgainAt(at int64) { l.surveyAt, l.lookAt = at, min(l.lookAt, at) }
 
 // mayHaveMissedRoster reports whether the process before this one ended before it had noted that its domain is open.
 // The other seats may have a roster that names this directory.
 func (m *Node) mayHaveMissedRoster() bool { return m.Plan.Mode == Rejoin && !m.entry.Marker.Opened }
 
-// continueSurvey asks all addresses that the survey still lacks at once, or judges it.
-func (m *Node) continueSurvey(now lock.Time, survey *succession.Survey) {
-	if survey.At(m.Plan.PeerAddr) == nil {
-		survey.Add(m.Plan.PeerAddr, m.surveyReply(wire.PeerVersion), nil, false, now.Wall)
-	}
-	var first []string // beside the seats of the newest roster
-	if !m.entry.HasRoster() {
-		first = m.Plan.LookAt
-	}
-	addrs := survey.Unasked(first)
-	if len(addrs) == 0 {
-		m.judgeSurvey(now, survey)
-		return
-	}
-	request, whole := &wire.ControlRequest{Kind: wire.ControlSurvey}, len(survey.Answers)+len(addrs)
-	for _, addr := range addrs {
-		m.Link.Query(now, addr, request, surveyPatience, func(now lock.Time, reply *wire.ControlReply, err error) {
-			survey.Add(addr, reply, err, errors.Is(err, peer.ErrOlderNode), now.Wall)
-			if len(survey.Answers) == whole && !m.isEnding() {
-				m.continueSurvey(now, survey)
+// sendForAttempt carries requests of the attempt, and those that follow from their answers.
+func (m *Node) sendForAttempt(now lock.Time, requests []*succession.Request) {
+	l := &m.loss
+	l.lookAt = min(l.lookAt, l.attempt.Deadline())
+	for _, r := range requests {
+		answered := func(now lock.Time, reply *wire.ControlReply, err error) {
+			if !m.isEnding() {
+				older := errors.Is(err, peer.ErrOlderNode)
+				m.sendForAttempt(now, l.attempt.Answered(succession.Time(now), r, reply, err, older))
 			}
-		})
+		}
+		if r.Addr == m.Plan.PeerAddr || r.Control.Self == peer.PairOf(m.Self) {
+			m.Control(now, nil, r.Control, func(reply *wire.ControlReply) { answered(now, reply, nil) })
+		} else {
+			m.Link.Query(now, r.Addr, r.Control, surveyPatience, answered)
+		}
 	}
 }
 
 // judgeSurvey says what a complete survey has found. In the automatic mode, it founds the successor when it is this
 // node's turn.
-func (m *Node) judgeSurvey(now lock.Time, survey *succession.Survey) {
-	l := &m.loss
+func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succession.Plan {
+	l, obstacle := &m.loss, survey.Obstacle()
 	l.silent = survey.Silent()
 	l.restarts.Note(survey)
-	l.surveyAgainAt(now.Mono + int64(succession.SurveyPause))
+	again := succession.Plan{At: now.Mono + int64(succession.SurveyPause)}
 	if m.entry.AwaitsNewCluster(m.view()) { // The roster is of the cluster before, which the operator has given up.
-		obstacle := survey.Obstacle()
 		l.earlierRuns = obstacle != nil && obstacle.Alive
-		return
+		return again
 	}
 	if m.handle(entry.Surveyed{Survey: survey}) {
-		return
+		return again
 	}
 	if survey.Roster().IsZero() && !m.cfg.Refound {
-		return // nothing is known beyond what the node says already
+		return again // nothing is known beyond what the node says already
 	}
-	obstacle := survey.Obstacle()
-	found, next := l.trigger.Judge(survey, obstacle, m.Self, l.surveyBegan, now.Mono)
+	found, next := l.trigger.Judge(survey, obstacle, m.Self, now.Mono)
 	if obstacle != nil {
 		m.noteObstacle(obstacle)
 	} else {
-		m.notePossible(now.Mono, survey.IsAutomatic())
+		m.notePossible(now.Mono, survey.IsAutomatic(l.trigger.Founders()))
 	}
-	if found {
-		m.foundSuccessor(now, survey)
-	} else {
-		l.surveyAgainAt(next)
+	if !found {
+		return succession.Plan{At: next}
 	}
+	var domain raft.Domain
+	m.engine.Random.Read(domain[:])
+	plan, err := l.trigger.Found(m.Self, m.Transport.Secrets, domain, now)
+	if err != nil {
+		return m.foundingFailed(now, err)
+	}
+	return plan
 }
 
 // notePossible says that the cluster can be refounded, and who does it.
@@ -191,49 +186,22 @@ func (m *Node) noteObstacle(obstacle *succession.Obstacle) {
 	m.loss.verdict, m.loss.advice = &engine.StatusRefound{Why: why}, why+more
 }
 
-// foundSuccessor hands the credential of a successor to its founders. This node comes last, because it ends when it
-// has taken the credential.
-func (m *Node) foundSuccessor(now lock.Time, survey *succession.Survey) {
-	var domain raft.Domain
-	m.engine.Random.Read(domain[:])
-	handovers, err := survey.Found(m.Transport.Secrets, domain, now.Wall)
-	if err != nil {
-		m.foundingFailed(now, err)
-		return
+// handOverFailed blames the seats that did not take the credential. If all take it, this process ends instead.
+func (m *Node) handOverFailed(now succession.Time, sent []*succession.Request) succession.Plan {
+	var culprits succession.SeatSet
+	var err error
+	for _, r := range succession.Failed(sent) {
+		culprits |= succession.SetOf(r.Seat)
+		err = errors.Join(err, fmt.Errorf("seat %d (%s): %w", r.Seat, r.Addr, r.Err))
 	}
-	isOwn := func(h succession.Handover) bool { return h.Request.Self == peer.PairOf(m.Self) }
-	own := slices.IndexFunc(handovers, isOwn)
-	m.loss.surveyAt = engine.Never
-	m.handOverSuccessor(now, slices.Concat(handovers[:own], handovers[own+1:], handovers[own:own+1]))
+	m.loss.culprits = succession.Blame(culprits, m.loss.culprits, len(m.entry.Marker.Roster.Seats))
+	return m.foundingFailed(now, err)
 }
 
-// handOverSuccessor sends the first request, and the others after it has succeeded. The last one is for this node.
-func (m *Node) handOverSuccessor(now lock.Time, handovers []succession.Handover) {
-	next := handovers[0]
-	answered := func(now lock.Time, reply *wire.ControlReply, err error) {
-		if err == nil && reply.Code != wire.ControlDone {
-			err = errors.New(reply.Text)
-		}
-		switch {
-		case err != nil:
-			seats := len(m.entry.Marker.Roster.Seats)
-			m.loss.culprits = succession.Blame(succession.SetOf(next.Seat), m.loss.culprits, seats)
-			m.foundingFailed(now, fmt.Errorf("seat %d (%s): %w", next.Seat, next.Addr, err))
-		case len(handovers) > 1 && !m.isEnding():
-			m.handOverSuccessor(now, handovers[1:])
-		}
-	}
-	if len(handovers) == 1 {
-		m.Control(now, nil, next.Request, func(reply *wire.ControlReply) { answered(now, reply, nil) })
-		return
-	}
-	m.Link.Query(now, next.Addr, next.Request, surveyPatience, answered)
-}
-
-func (m *Node) foundingFailed(now lock.Time, err error) {
+func (m *Node) foundingFailed(now succession.Time, err error) succession.Plan {
 	m.engine.Log.Warn("an attempt to refound the cluster has failed: trying again", "why", err)
 	m.loss.trigger = succession.Trigger{}
-	m.loss.surveyAgainAt(now.Mono + int64(succession.SurveyPause))
+	return succession.Plan{At: now.Mono + int64(succession.SurveyPause)}
 }
 
 // describeRefound fills in what /status says of refounding.

@@ -11,6 +11,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
@@ -91,6 +92,7 @@ func New(cfg Config, plan Plan, secrets *auth.ClusterSecrets, e *engine.Engine, 
 	m.keeper = rosterKeeper{node: m, capable: map[raft.Member]capability{}}
 	m.slots.guarded = cfg.RefoundMajority || plan.Marker != nil && plan.Marker.Roster.Marked
 	m.loss = loss{lookAt: engine.Never}
+	m.loss.attempt = succession.Attempt{Surveyed: m.judgeSurvey, HandedOver: m.handOverFailed}
 	m.replica = replica{
 		node: m, engine: e, tickAt: engine.Never, giveUpAt: engine.Never,
 		electionPatience: max(leastElectionPatience, 4*int64(cfg.ElectionTimeout)), // twice the longest time-out

@@ -3,6 +3,8 @@
 package simulation
 
 import (
+	"math"
+
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
@@ -37,94 +39,29 @@ func (h *simHost) wipe() {
 	h.disk.files, h.disk.marker, h.disk.id = map[string][]byte{}, nil, 0
 }
 
-// simBootstrapper is an operator who runs `ticketing cluster bootstrap`. It takes the same steps as
-// control.Client.Bootstrap.
+// simBootstrapper is an operator who runs `ticketing cluster bootstrap`.
 type simBootstrapper struct {
-	simFounder
-	order   succession.Bootstrap
-	until   int64 // when it gives up
-	verdict succession.Verdict
-	handed  *succession.Founding // that it has begun to hand over last
+	simCommand
+	succession.BootstrapRun
 }
 
-// bootstrap runs the command for so many ns at most.
+// bootstrap runs the command, with a --wait of so many ns.
 func (w *world) bootstrap(order succession.Bootstrap, wait int64) *simBootstrapper {
 	if order.Peers == nil {
 		order.Peers = w.seatAddrs()
 	}
-	b := &simBootstrapper{simFounder: simFounder{w: w, reaches: w.hosts, gives: simHosts}, order: order}
-	b.until = w.now + wait
-	w.after(0, b.look)
+	b := &simBootstrapper{simCommand: simCommand{w: w, reaches: w.hosts, gives: math.MaxInt}}
+	b.Order, b.Until, b.Secrets, b.Progress = order, w.now+wait, w.secrets, w.tellOperator
+	b.Denial = func(*succession.Survey) error { return nil }
+	b.NewDomain = func() raft.Domain {
+		b.Order.NoPause = b.Order.NoPause && (w.waiting == nil || w.waiting.mayOmitPause())
+		return w.freshDomain()
+	}
+	b.drive(b.Start(), nil, func() {
+		b.done = true
+		w.tellOperator(b.Verdict.Why)
+	})
 	return b
-}
-
-// look surveys the seats, and does what the verdict says.
-func (b *simBootstrapper) look() {
-	w, survey := b.w, new(succession.Survey)
-	if b.done = w.now > b.until; b.done {
-		return
-	}
-	b.askAll(survey, b.order.Peers, func() {
-		earlier := b.verdict
-		b.verdict = b.order.Judge(survey)
-		if b.verdict.Why != earlier.Why {
-			w.logf("   bootstrap: %s", b.verdict.Why)
-			w.check.heard(b.verdict.Why)
-		}
-		switch step := b.verdict.Step; {
-		case step == succession.Runs, step == succession.Refuse:
-			b.done = true
-		case step == succession.Silent, step == succession.Wait:
-			w.after(250*ms, b.look)
-		case !b.verdict.Confirms(&earlier):
-			w.after(2*sec, b.look)
-		case step == succession.Restart:
-			w.cover["a bootstrap has processes restart"]++
-			b.send(b.order.Restarts(&b.verdict))
-		default:
-			b.start()
-		}
-	})
-}
-
-// start makes the credential, and hands it to as many seats as the command lives for.
-func (b *simBootstrapper) start() {
-	w := b.w
-	if w.waiting != nil && !w.waiting.mayOmitPause() {
-		b.order.NoPause = false
-	}
-	var err error
-	if b.handed, err = b.order.Found(&b.verdict, w.secrets, w.freshDomain(), w.wall()); err != nil {
-		w.fail("credential", "%v", err)
-	}
-	requests := b.handed.Handovers
-	if b.gives < len(requests) {
-		requests, b.until = requests[:b.gives], 0
-	}
-	b.send(requests)
-}
-
-// send puts the requests one after the other until one fails, and then looks again.
-func (b *simBootstrapper) send(requests []succession.Handover) {
-	again := func() {
-		b.verdict = succession.Verdict{}
-		b.w.after(250*ms, b.look)
-	}
-	if len(requests) == 0 {
-		again()
-		return
-	}
-	if r := requests[0].Request; r.Kind == wire.ControlStartOver {
-		b.w.startsOver = append(b.w.startsOver, r.Self.Incarnation)
-	}
-	b.ask(requests[0].Addr, requests[0].Request, func(reply *wire.ControlReply, err error) {
-		if err == nil && reply.Code == wire.ControlDone {
-			b.send(requests[1:])
-			return
-		}
-		b.w.cover["a hand-over fails"]++
-		again()
-	})
 }
 
 // recklessBootstrap asks nobody. It returns the request that hands a new domain to the processes that run now, whatever
@@ -153,7 +90,7 @@ func (w *world) recklessBootstrap(maxLease uint32, overrides bool) *wire.Control
 
 // tellAll sends a request to every seat, and ignores the answers.
 func (w *world) tellAll(request *wire.ControlRequest) {
-	f := &simFounder{w: w, reaches: w.hosts}
+	f := &simCommand{w: w, reaches: w.hosts}
 	for _, addr := range w.seatAddrs() {
 		f.ask(addr, request, func(*wire.ControlReply, error) {})
 	}

@@ -18,34 +18,80 @@ import (
 
 var errSimNoAnswer = errors.New("no answer")
 
+// simCommand carries the requests of an operator's command.
+type simCommand struct {
+	w       *world
+	reaches []*simHost // the machines that answer this operator
+	gives   int        // to so many seats a credential is handed, before the command is killed
+	done    bool       // it has ended, or was killed
+}
+
 // simFounder is an operator who runs `ticketing cluster refound`.
 type simFounder struct {
-	w        *world
-	reaches  []*simHost           // the machines that answer this operator
-	gives    int                  // to so many seats the credential is handed, before the command is killed
-	obstacle *succession.Obstacle // that the last survey has found
-	done     bool
+	simCommand
+	*succession.Refounding
 }
 
 // refound runs the command against some machines.
 func (w *world) refound(reaches []*simHost, gives int) *simFounder {
-	f := &simFounder{w: w, reaches: reaches, gives: gives}
-	f.survey(new(succession.Survey), func(first *succession.Survey) {
-		w.after(2*sec, func() {
-			f.survey(new(succession.Survey), func(second *succession.Survey) {
-				if f.done = !second.Confirms(first); f.done {
-					return
-				}
-				handovers, err := second.Found(w.secrets, w.freshDomain(), w.wall())
-				if err != nil {
-					w.fail("credential", "%v", err)
-				}
-				f.handOver(handovers[:min(f.gives, len(handovers))])
-			})
-		})
+	var peers []string
+	for _, h := range reaches {
+		if h.waits || w.waiting == nil { // Where nodes wait, the operator has their TICKETING_PEERS.
+			peers = append(peers, h.peerAddr)
+		}
+	}
+	f := &simFounder{simCommand{w: w, reaches: reaches, gives: gives}, succession.NewRefounding(peers)}
+	w.after(10*sec, func() { f.Interrupted = true }) // --timeout
+	f.drive(&f.Attempt, nil, func() {
+		if f.done = f.Obstacle != nil; f.done {
+			w.tellOperator(f.Obstacle.Why)
+			return
+		}
+		if err := f.Found(w.secrets, w.freshDomain(), w.operatorTime()); err != nil {
+			w.fail("credential", "%v", err)
+		}
+		f.drive(&f.Attempt, nil, func() { f.done = true })
 	})
 	return f
 }
+
+// drive sends requests of an attempt, and all that follow. It calls ended when the attempt is over.
+func (c *simCommand) drive(a *succession.Attempt, requests []*succession.Request, ended func()) {
+	w := c.w
+	if a.IsOver() {
+		ended()
+	} else if due := a.Deadline(); due != succession.Never {
+		w.after(due-w.now, func() { c.drive(a, a.Begin(w.operatorTime()), ended) })
+	}
+	for _, r := range requests {
+		if r.Control.Credential != "" {
+			c.gives--
+		}
+		if c.done = c.done || c.gives < 0; c.done {
+			return
+		}
+		if r.Control.Kind == wire.ControlRestart {
+			w.cover["a bootstrap has processes restart"]++
+		}
+		if r.Control.Kind == wire.ControlStartOver {
+			w.startsOver = append(w.startsOver, r.Control.Self.Incarnation)
+		}
+		c.ask(r.Addr, r.Control, func(reply *wire.ControlReply, err error) {
+			c.drive(a, a.Answered(w.operatorTime(), r, reply, err, errors.Is(err, peer.ErrOlderNode)), ended)
+			if r.Err != nil {
+				w.cover["a hand-over fails"]++
+			}
+		})
+	}
+}
+
+// tellOperator shows a line of a command.
+func (w *world) tellOperator(line string) {
+	w.logf("   command: %s", line)
+	w.check.heard(line)
+}
+
+func (w *world) operatorTime() succession.Time { return succession.Time{Mono: w.now, Wall: w.wall()} }
 
 // wall is the operator's clock, in Unix ms.
 func (w *world) wall() int64 { return simEpoch + w.operatorSkew + w.now/ms }
@@ -55,55 +101,9 @@ func (w *world) freshDomain() (d raft.Domain) {
 	return d
 }
 
-// survey asks all seats, and calls then unless there is an obstacle.
-func (f *simFounder) survey(s *succession.Survey, then func(*succession.Survey)) {
-	var peers []string
-	for _, h := range f.reaches {
-		if h.waits || f.w.waiting == nil { // Where nodes wait, the operator has their TICKETING_PEERS.
-			peers = append(peers, h.peerAddr)
-		}
-	}
-	f.askAll(s, peers, func() {
-		if f.obstacle = s.Obstacle(); f.obstacle == nil {
-			then(s)
-			return
-		}
-		f.w.logf("   refound: %s", f.obstacle.Why)
-		f.w.check.heard(f.obstacle.Why)
-		f.done = true
-	})
-}
-
-// askAll asks peers and the seats that they name, and calls then when the survey is complete.
-func (f *simFounder) askAll(s *succession.Survey, peers []string, then func()) {
-	addrs := s.Unasked(peers)
-	whole := len(s.Answers) + len(addrs)
-	for _, addr := range addrs {
-		f.ask(addr, &wire.ControlRequest{Kind: wire.ControlSurvey}, func(reply *wire.ControlReply, err error) {
-			if s.Add(addr, reply, err, errors.Is(err, peer.ErrOlderNode), f.w.wall()); len(s.Answers) == whole {
-				f.askAll(s, peers, then)
-			}
-		})
-	}
-	if len(addrs) == 0 {
-		then()
-	}
-}
-
-func (f *simFounder) handOver(handovers []succession.Handover) {
-	if f.done = len(handovers) == 0; f.done {
-		return
-	}
-	f.ask(handovers[0].Addr, handovers[0].Request, func(reply *wire.ControlReply, err error) {
-		if f.done = err != nil || reply.Code != wire.ControlDone; !f.done {
-			f.handOver(handovers[1:])
-		}
-	})
-}
-
 // ask puts a request to the machine at addr, and calls then once, within 3 s.
-func (f *simFounder) ask(addr string, request *wire.ControlRequest, then func(*wire.ControlReply, error)) {
-	w, over := f.w, false
+func (c *simCommand) ask(addr string, request *wire.ControlRequest, then func(*wire.ControlReply, error)) {
+	w, over := c.w, false
 	once := func(reply *wire.ControlReply, err error) {
 		if !over {
 			over = true
@@ -112,12 +112,12 @@ func (f *simFounder) ask(addr string, request *wire.ControlRequest, then func(*w
 	}
 	w.after(3*sec, func() { once(nil, errSimNoAnswer) })
 	w.after(w.delay(), func() {
-		i := slices.IndexFunc(f.reaches, func(h *simHost) bool { return h.peerAddr == addr && h.running != nil })
-		if i < 0 || f.reaches[i].dropsIncoming {
+		i := slices.IndexFunc(c.reaches, func(h *simHost) bool { return h.peerAddr == addr && h.running != nil })
+		if i < 0 || c.reaches[i].dropsIncoming {
 			once(nil, errSimNoAnswer)
 			return
 		}
-		p := f.reaches[i].running
+		p := c.reaches[i].running
 		if p.older {
 			once(nil, peer.ErrOlderNode)
 			return
@@ -145,7 +145,7 @@ func (w *world) foundRecklessly(of *simHost, to []*simHost, vacant ...raft.Seat)
 	if err != nil {
 		w.fail("credential", "%v", err)
 	}
-	f := &simFounder{w: w, reaches: to}
+	f := &simCommand{w: w, reaches: to}
 	for _, h := range to {
 		if h.running != nil {
 			self := peer.PairOf(h.running.Member.Self)

@@ -23,7 +23,7 @@ func (s *schedule) ends(b *simBootstrapper) {
 		if b.done {
 			return ""
 		}
-		return "it still runs: " + b.verdict.Why
+		return "it still runs: " + b.Verdict.Why
 	})
 }
 
@@ -31,13 +31,13 @@ func (s *schedule) ends(b *simBootstrapper) {
 func (s *schedule) bootstraps(order succession.Bootstrap) {
 	b := s.bootstrap(order, 60*sec)
 	s.ends(b)
-	s.check(b.verdict.Step == succession.Runs && b.handed != nil, "no cluster is started: %s", b.verdict.Why)
+	s.check(b.Verdict.Step == succession.Runs && b.Founding != nil, "no cluster is started: %s", b.Verdict.Why)
 }
 
 // startsNothing waits for the end of a command that must change nothing, and must say why.
 func (s *schedule) startsNothing(b *simBootstrapper, says string) {
 	s.ends(b)
-	s.check(b.handed == nil && strings.Contains(b.verdict.Why, says), "the command says %q", b.verdict.Why)
+	s.check(b.Founding == nil && strings.Contains(b.Verdict.Why, says), "the command says %q", b.Verdict.Why)
 }
 
 // losesADisk ends all processes, and wipes the disk of the last seat.
@@ -107,7 +107,7 @@ func TestScheduleBootstrapLeavesALiveClusterAlone(t *testing.T) {
 		s.opensByCommand(60_000)
 		b := s.bootstrap(afterLoss, 10*sec)
 		s.ends(b)
-		s.check(b.verdict.Step == succession.Runs && b.handed == nil, "the verdict is %+v", b.verdict)
+		s.check(b.Verdict.Step == succession.Runs && b.Founding == nil, "the verdict is %+v", b.Verdict)
 		leader := s.leading()
 		self := peer.PairOf(leader.running.Member.Self)
 		reply := s.asks(leader, &wire.ControlRequest{Kind: wire.ControlRestart, Self: self})
@@ -232,10 +232,11 @@ func TestScheduleBootstrapPassesTheOldLimitOn(t *testing.T) {
 		s.losesPower(knows)
 		s.comesBackEmpty(s.hosts[:2]...)
 		knows.disk.hangs, knows.disk.after = true, 1
-		s.bootstrap(succession.Bootstrap{AfterLoss: true, MaxLeaseMillis: 2000}, 5*sec)
+		first := s.bootstrap(succession.Bootstrap{AfterLoss: true, MaxLeaseMillis: 2000}, 5*sec)
 		s.until("two seats have accepted", func() bool {
 			return s.hosts[0].disk.marker != nil && s.hosts[1].disk.marker != nil
 		})
+		first.done = true // The operator ends the command.
 		s.comesBackEmpty(knows)
 		knows.disk.hangs = false
 		s.bootstraps(succession.Bootstrap{MaxLeaseMillis: 2000})
@@ -275,7 +276,7 @@ func TestScheduleBootstrapsCompete(t *testing.T) {
 		s.await("a cluster serves", 5*sec, s.world.whole)
 		s.ends(first)
 		s.ends(second)
-		s.check(first.verdict.Domain == second.verdict.Domain, "the commands name different domains")
+		s.check(first.Verdict.Domain == second.Verdict.Domain, "the commands name different domains")
 	})
 }
 

@@ -269,7 +269,7 @@ func (l *simLosses) comeBack() {
 		}
 		f := w.refound(w.hosts, gives)
 		w.run(w.now + 5*sec)
-		if o := f.obstacle; o != nil && strings.Contains(o.Why, "--after-loss") && l.isBeyondRefounding(o.Why) {
+		if o := f.Obstacle; o != nil && strings.Contains(o.Why, "--after-loss") && l.isBeyondRefounding(o.Why) {
 			w.cover["a lost cluster cannot be refounded"]++
 			w.renew(0)
 			w.run(w.now + 10*sec)

@@ -28,8 +28,8 @@ func (s *schedule) losesPower(hosts ...*simHost) {
 func (s *schedule) refounds(hosts ...*simHost) (why string) {
 	f := s.refound(hosts, simHosts)
 	s.until("the command ends", func() bool { return f.done })
-	if f.obstacle != nil {
-		return f.obstacle.Why
+	if f.Obstacle != nil {
+		return f.Obstacle.Why
 	}
 	return ""
 }

@@ -54,10 +54,10 @@ func (s *schedule) grantsAfter(held *simHold, before raft.Domain) {
 // looksUntil lets a command run until it has come to a step.
 func (s *schedule) looksUntil(b *simBootstrapper, step succession.Step) {
 	s.await("the command gets there", 60*sec, func() string {
-		if b.verdict.Step == step {
+		if b.Verdict.Step == step {
 			return ""
 		}
-		return "it says: " + b.verdict.Why
+		return "it says: " + b.Verdict.Why
 	})
 }
 
@@ -168,7 +168,7 @@ func TestScheduleStartOverBeginsAgainAfterARefounding(t *testing.T) {
 		s.check(successor != before, "the nodes have not refounded")
 		b.reaches = s.hosts
 		s.ends(b)
-		s.check(b.verdict.Step == succession.Runs && b.handed != nil, "no cluster is started: %s", b.verdict.Why)
+		s.check(b.Verdict.Step == succession.Runs && b.Founding != nil, "no cluster is started: %s", b.Verdict.Why)
 		s.grantsAfter(held, successor)
 	})
 }
@@ -189,8 +189,8 @@ func TestScheduleInterruptedStartOver(t *testing.T) {
 				return
 			}
 			s.hosts[2].disk.hangs = true
-			s.until("the credential is handed over", func() bool { return b.handed != nil })
-			b.until = 0
+			s.until("the credential is handed over", func() bool { return b.Founding != nil })
+			b.done = true
 			s.pass(25 * sec)
 			s.hosts[2].crashes()
 			s.hosts[2].disk.hangs = false
@@ -230,7 +230,7 @@ func TestScheduleBootstrapDoesNotWaitForADoomedRefounding(t *testing.T) {
 		s.pass(sec)
 		b := s.bootstrap(afterLoss, 10*sec)
 		s.ends(b)
-		s.check(b.verdict.Step == succession.Runs, "no cluster is started within 10 s: %s", b.verdict.Why)
+		s.check(b.Verdict.Step == succession.Runs, "no cluster is started within 10 s: %s", b.Verdict.Why)
 		s.grantsAbove(held)
 	})
 }

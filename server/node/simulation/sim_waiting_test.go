@@ -301,7 +301,7 @@ func (s *simWaiting) comeBack() {
 		if !s.automatic {
 			w.refound(w.hosts, simHosts)
 		}
-		if strings.Contains(last.verdict.Why, "stop that node") && spare.running != nil {
+		if strings.Contains(last.Verdict.Why, "stop that node") && spare.running != nil {
 			spare.crashes()
 			w.after(7*sec, spare.start)
 		}

@@ -1,0 +1,67 @@
+package control
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/peer"
+	"ticketing.internal/wire"
+)
+
+// handOverLimit is how long a node may take to put the credential of a successor on its disk.
+const handOverLimit = 15 * time.Second
+
+// drive carries the requests of an attempt until it is over. The end of ctx cuts a survey short, but no hand-over.
+func (c *Client) drive(ctx context.Context, a *succession.Attempt) {
+	var mu sync.Mutex // guards a
+	var asking sync.WaitGroup
+	var send func([]*succession.Request)
+	send = func(requests []*succession.Request) {
+		for _, r := range requests {
+			asking.Go(func() {
+				reply, err := c.carry(ctx, r)
+				mu.Lock()
+				defer mu.Unlock()
+				a.Interrupted = ctx.Err() != nil
+				send(a.Answered(c.now(), r, &reply, err, errors.Is(err, peer.ErrOlderNode)))
+			})
+		}
+	}
+	for !a.IsOver() {
+		pause(ctx, time.Duration(a.Deadline()-c.clock.Mono()))
+		send(a.Begin(c.now()))
+		asking.Wait()
+	}
+}
+
+// carry sends one request of an attempt, and waits for its reply.
+func (c *Client) carry(ctx context.Context, r *succession.Request) (wire.ControlReply, error) {
+	if r.Control.Kind == wire.ControlSurvey {
+		ctx, cancel := context.WithTimeout(ctx, succession.SurveyLimit)
+		defer cancel()
+		return c.askNext(ctx, r.Addr, 0, r.Control)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverLimit)
+	defer cancel()
+	reply, err := c.askNext(ctx, r.Addr, 0, r.Control)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("seat %d: %w", r.Seat, err)
+	case reply.Code != wire.ControlDone:
+		err = fmt.Errorf("%w: seat %d (%s) %s", ErrRejected, r.Seat, r.Addr, reply.Text)
+	}
+	return reply, err
+}
+
+func (c *Client) now() succession.Time { return succession.Time(c.clock.Now()) }
+
+func newDomain() (domain raft.Domain) {
+	rand.Read(domain[:])
+	return domain
+}

@@ -1,0 +1,60 @@
+package succession
+
+import (
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/raft"
+)
+
+// ConfirmPause is the time between the two surveys of a command that must agree.
+const ConfirmPause = 2 * time.Second
+
+// Refounding is the Attempt of `ticketing cluster refound`. It ends at an obstacle, or when two surveys agree. In the
+// second case, Found lets it go on with the hand-over.
+type Refounding struct {
+	Attempt
+	Survey   *Survey    // the last one that counts
+	Obstacle *Obstacle  // why it has ended without founders
+	Founders SeatSet    // on which two surveys agree
+	Sent     []*Request // of the hand-over, once that has ended
+}
+
+// NewRefounding returns the attempt of an operator who knows these peer addresses.
+func NewRefounding(peers []string) *Refounding {
+	r := new(Refounding)
+	r.Attempt = Attempt{Peers: peers, Surveyed: r.surveyed, HandedOver: r.handedOver}
+	return r
+}
+
+func (r *Refounding) surveyed(now Time, s *Survey) Plan {
+	earlier := r.Survey
+	if earlier != nil && r.Interrupted {
+		r.Obstacle = &Obstacle{
+			Why: "the answers of the nodes kept changing: wait until all nodes run, or give a longer --timeout",
+		}
+		return Plan{At: Never}
+	}
+	if r.Survey, r.Obstacle = s, s.Obstacle(); r.Obstacle != nil {
+		return Plan{At: Never}
+	}
+	if r.Founders = s.ConfirmedFounders(earlier); r.Founders != 0 {
+		return Plan{At: Never}
+	}
+	return Plan{At: now.Mono + int64(ConfirmPause)}
+}
+
+// Found plans the hand-over of a successor to the Founders. Of two commands, only one gets beyond the first seat,
+// because a process takes one credential.
+func (r *Refounding) Found(secrets *auth.ClusterSecrets, domain raft.Domain, now Time) error {
+	requests, err := r.Survey.Found(r.Founders, secrets, domain, now.Wall)
+	if err == nil {
+		r.plan = Plan{HandOver: oneByOne(requests)}
+	}
+	return err
+}
+
+func (r *Refounding) handedOver(_ Time, sent []*Request) Plan {
+	r.Sent = sent
+	return Plan{At: Never}
+}
