@@ -14,9 +14,6 @@ import (
 	"ticketing.internal/wire"
 )
 
-// handOverLimit is how long a node may take to put the credential of a successor on its disk.
-const handOverLimit = 15 * time.Second
-
 // drive carries the requests of an attempt until it is over. The end of ctx cuts a survey short, but no hand-over.
 func (c *Client) drive(ctx context.Context, a *succession.Attempt) {
 	var mu sync.Mutex // guards a
@@ -42,15 +39,15 @@ func (c *Client) drive(ctx context.Context, a *succession.Attempt) {
 
 // carry sends one request of an attempt, and waits for its reply.
 func (c *Client) carry(ctx context.Context, r *succession.Request) (wire.ControlReply, error) {
-	if r.Control.Kind == wire.ControlSurvey {
-		ctx, cancel := context.WithTimeout(ctx, succession.SurveyLimit)
-		defer cancel()
-		return c.askNext(ctx, r.Addr, 0, r.Control)
+	isSurvey := r.Control.Kind == wire.ControlSurvey
+	if !isSurvey {
+		ctx = context.WithoutCancel(ctx)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverLimit)
+	ctx, cancel := context.WithTimeout(ctx, succession.AnswerLimit(r.Control.Kind))
 	defer cancel()
 	reply, err := c.askNext(ctx, r.Addr, 0, r.Control)
 	switch {
+	case isSurvey:
 	case err != nil:
 		err = fmt.Errorf("seat %d: %w", r.Seat, err)
 	case reply.Code != wire.ControlDone:

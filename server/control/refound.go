@@ -142,7 +142,7 @@ func (c *Client) Refound(ctx context.Context, loss *Loss) (domain string, err er
 	c.drive(context.WithoutCancel(ctx), &r.Attempt)
 	if err := succession.Problems(r.Sent); err != nil {
 		if len(r.Sent) > 1 {
-			err = fmt.Errorf("%w; the seats above it have taken the new cluster, and start again", err)
+			err = fmt.Errorf("%w; the other seats have taken the new cluster, and start again", err)
 		}
 		return "", fmt.Errorf("%w; run `ticketing cluster refound` again", err)
 	}

@@ -123,6 +123,3 @@ func Problems(sent []*Request) (all error) {
 	}
 	return all
 }
-
-// oneByOne returns groups that send the requests one after the other.
-func oneByOne(requests []*Request) [][]*Request { return slices.Collect(slices.Chunk(requests, 1)) }

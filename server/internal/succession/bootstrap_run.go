@@ -12,10 +12,8 @@ import (
 )
 
 const (
-	// SurveyLimit is how long a node may take to answer the survey of a command.
-	SurveyLimit = 3 * time.Second
 	// openingGrace is how long beyond the wait a bootstrap may take that has begun: two surveys, and the opening.
-	openingGrace = 2*SurveyLimit + ConfirmPause + OpeningLimit
+	openingGrace = 2*surveyLimit + ConfirmPause + OpeningLimit
 	// retryPause is the time until the next survey while something stands in the way.
 	retryPause = 250 * time.Millisecond
 	// silencePatience is how long a seat may be silent before the operator is told to act. A restart takes less.
@@ -94,7 +92,7 @@ func (r *BootstrapRun) surveyed(now Time, s *Survey) Plan {
 		return r.failed(now, err)
 	}
 	r.Founding = founding
-	return Plan{HandOver: oneByOne(founding.Requests)}
+	return Plan{HandOver: slices.Collect(slices.Chunk(founding.Requests, 1))} // A node answers before it writes.
 }
 
 func (r *BootstrapRun) handedOver(now Time, sent []*Request) Plan {

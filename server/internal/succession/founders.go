@@ -16,8 +16,12 @@ import (
 const (
 	// SurvivorPatience is how long a process that has survived waits for a leader before it gives its cluster up.
 	SurvivorPatience = 30 * time.Second
-	// FoundingLimit is how long a process that founds the successor of a marked roster keeps other attempts away.
+	// FoundingLimit is how long a process that founds the successor of a marked roster keeps other attempts away,
+	// if its disk is quick. No rule of safety rests on it.
 	FoundingLimit = 10 * time.Second
+	// AttemptWrites is how many writes of a slow disk an attempt is given on top. Up to eight follow each other: two
+	// for the hand-over, three on the founder that proposes, two on the others, and one for the first tokens.
+	AttemptWrites = 10
 )
 
 // SeatSet has bit i set if seat i+1 is in it.
@@ -158,7 +162,7 @@ func (s *Survey) majorityObstacle() *Obstacle {
 	roster, candidates := s.Roster(), s.candidates()
 	switch {
 	case s.isBeingFounded():
-		return &Obstacle{Passes: true, Why: beingFounded}
+		return &Obstacle{Passes: true, Why: BeingFounded}
 	case candidates.count() < needed(roster):
 		return s.tooFewFounders()
 	case s.survivorsMayGoOn():

@@ -108,7 +108,7 @@ func TestNodeInACrashLoopIsNoFounder(t *testing.T) {
 		t.Fatalf("the founders are %v, and by one survey %v", founders.Seats(), s.Founders().Seats())
 	}
 	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
-	handovers, err := s.Found(founders, secrets, raft.Domain{7}, testWall)
+	handovers, err := s.Found(founders, secrets, raft.Domain{7}, testWall, Validity)
 	if err != nil || len(handovers) != 3 || handovers[0].Seat != 4 || handovers[2].Addr != addrOf(1) {
 		t.Fatalf("%+v, %v", handovers, err)
 	}

@@ -5,10 +5,23 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
+	"ticketing.internal/wire"
 )
 
-// ConfirmPause is the time between the two surveys of a command that must agree.
-const ConfirmPause = 2 * time.Second
+const (
+	// ConfirmPause is the time between the two surveys of a command that must agree.
+	ConfirmPause = 2 * time.Second
+	// surveyLimit is how long a node may take to answer the survey of a command.
+	surveyLimit = 3 * time.Second
+)
+
+// AnswerLimit returns how long a command waits for an answer. Only a survey needs no write.
+func AnswerLimit(kind wire.ControlKind) time.Duration {
+	if kind == wire.ControlSurvey {
+		return surveyLimit
+	}
+	return 15 * time.Second
+}
 
 // Refounding is the Attempt of `ticketing cluster refound`. It ends at an obstacle, or when two surveys agree. In the
 // second case, Found lets it go on with the hand-over.
@@ -45,11 +58,11 @@ func (r *Refounding) surveyed(now Time, s *Survey) Plan {
 }
 
 // Found plans the hand-over of a successor to the Founders. Of two commands, only one gets beyond the first seat,
-// because a process takes one credential.
+// because a process takes one credential. The other seats are then asked side by side.
 func (r *Refounding) Found(secrets *auth.ClusterSecrets, domain raft.Domain, now Time) error {
-	requests, err := r.Survey.Found(r.Founders, secrets, domain, now.Wall)
+	requests, err := r.Survey.Found(r.Founders, secrets, domain, now.Wall, Validity)
 	if err == nil {
-		r.plan = Plan{HandOver: oneByOne(requests)}
+		r.plan = Plan{HandOver: [][]*Request{requests[:1], requests[1:]}}
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// Validity is how long the nodes have to start again and find each other.
+	// Validity is how long the nodes have to start again and find each other, if their disks are quick.
 	Validity = 2 * time.Minute
 	// clockSlack is how far a node's clock may be behind the founder's.
 	clockSlack = time.Minute
@@ -48,7 +48,8 @@ type Obstacle struct {
 	Passes     bool // it passes by itself within seconds
 }
 
-const beingFounded = "the cluster is being refounded already: wait, and check that the nodes reach each other"
+// BeingFounded is the obstacle while an attempt is under way.
+const BeingFounded = "the cluster is being refounded already: wait, and check that the nodes reach each other"
 
 // Unasked returns the addresses to be asked next: those of first and of the newest roster that have no answer yet. The
 // survey is complete when there are none. A node that had begun a replacement adds where its newcomer may be, for that
@@ -186,7 +187,7 @@ func (s *Survey) firstObstacle() *Obstacle {
 	}
 	seats := s.Seats()
 	if !slices.ContainsFunc(seats, func(r *Report) bool { return !r.Founding || r.Domain != seats[0].Domain }) {
-		return &Obstacle{Why: beingFounded}
+		return &Obstacle{Why: BeingFounded}
 	}
 	return nil
 }
@@ -311,14 +312,14 @@ func request(index int, addr string, r *Report, kind wire.ControlKind, credentia
 }
 
 // Found makes the credential of the successor, and returns a request for each founder, the highest seat first. domain
-// is 16 random bytes, and nowMillis the clock in Unix ms.
+// is 16 random bytes, nowMillis the clock in Unix ms, and validity how long the credential holds.
 func (s *Survey) Found(
-	founders SeatSet, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64,
+	founders SeatSet, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64, validity time.Duration,
 ) (requests []*Request, err error) {
 	newest := s.newest()
 	c := auth.BootstrapCredential{
 		Domain: domain, TokenBase: raft.ClockTokenBase(nowMillis), AfterLoss: true,
-		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + Validity.Milliseconds(),
+		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + validity.Milliseconds(),
 		MaxLeaseMillis: newest.MaxLeaseMillis, Generation: newest.Roster.Generation, Marked: newest.Roster.Marked,
 	}
 	for i, seat := range newest.Roster.Seats {

@@ -108,7 +108,7 @@ func TestSurveysAgreeOnlyOnTheSameProcesses(t *testing.T) {
 func TestCredentialOfTheSuccessor(t *testing.T) {
 	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
 	survey := surveyOf(restarted())
-	handovers, err := survey.Found(survey.Founders(), secrets, raft.Domain{7}, testWall)
+	handovers, err := survey.Found(survey.Founders(), secrets, raft.Domain{7}, testWall, Validity)
 	if err != nil || len(handovers) != 3 || handovers[0].Addr != addrOf(3) || handovers[2].Seat != 1 {
 		t.Fatalf("%+v, %v", handovers, err)
 	}

@@ -78,15 +78,19 @@ func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, now int
 	return now >= due, min(next, due)
 }
 
-// Found makes the credential of the successor when Judge has said so, and plans the hand-over by the process self. That
-// process comes last, because it ends when it has taken the credential.
-func (t *Trigger) Found(self raft.Member, secrets *auth.ClusterSecrets, domain raft.Domain, now Time) (Plan, error) {
-	requests, err := t.past[len(t.past)-1].Found(t.founders, secrets, domain, now.Wall)
+// Found makes the credential of the successor when Judge has said so, and plans the hand-over by the process self. The
+// other founders are asked side by side. That process comes last, because it ends when it has taken the credential.
+// slowWrite is how long a founder's disk may take for a write; 0: the disks are quick.
+func (t *Trigger) Found(
+	self raft.Member, secrets *auth.ClusterSecrets, domain raft.Domain, now Time, slowWrite time.Duration,
+) (Plan, error) {
+	survey := t.past[len(t.past)-1]
+	requests, err := survey.Found(t.founders, secrets, domain, now.Wall, Validity+AttemptWrites*slowWrite)
 	if err != nil {
 		return Plan{}, err
 	}
 	own := slices.IndexFunc(requests, func(r *Request) bool { return r.Control.Self.Incarnation == self.Incarnation })
-	return Plan{HandOver: oneByOne(slices.Concat(requests[:own], requests[own+1:], requests[own:own+1]))}, nil
+	return Plan{HandOver: [][]*Request{slices.Concat(requests[:own], requests[own+1:]), {requests[own]}}}, nil
 }
 
 // Founders returns the founders of the last survey.

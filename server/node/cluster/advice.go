@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 )
 
@@ -41,6 +42,8 @@ func (m *Node) advice(code engine.NotReadyCode) string {
 		if code == engine.NotReadyBootstrap && !m.entry.FirstNodeRestarted() { // Other reasons include their advice.
 			return m.entry.BootstrapAdvice()
 		}
+	case strings.HasSuffix(m.loss.advice, succession.BeingFounded) && (m.slowWrite() != 0 || m.writes.Failure != nil):
+		return "the cluster is being refounded already, which takes longer on slow disks: wait"
 	case m.loss.advice != "":
 		return m.loss.advice
 	case code.LacksMajority() && (m.entry.HasRoster() || m.Plan.waits):

@@ -23,6 +23,7 @@ const MostRedirects = entry.MostRedirects
 // view returns what the way in needs to know of the rest of the node.
 func (m *Node) view() entry.View {
 	v := entry.View{Now: m.engine.Now, Running: m.running, DiskFailing: m.writes.Failure != nil}
+	v.SlowWrite = m.slowWrite()
 	if node := m.replica.raft; node != nil {
 		v.Open, v.Burned, v.HearsLeader = node.Registry().Open, node.Registry().Burned, m.hearsLeader()
 		v.BootstrapHeld = v.Open || node.Status().BootstrapHeld
@@ -133,7 +134,7 @@ func (m *Node) startRaft(start raft.Start) {
 		return
 	}
 	m.replica.raft, m.replica.tickAt = node, m.engine.Now.Mono
-	m.choresAt = m.engine.Now.Mono + chorePause
+	m.choresAt, m.loss.progressAt = m.engine.Now.Mono+chorePause, m.engine.Now.Mono
 	m.engine.SetSeat(int(route.Seat))
 	m.connectToMembers()
 }

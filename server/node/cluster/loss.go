@@ -28,6 +28,9 @@ type loss struct {
 	silent   succession.SeatSet // that did not answer the last survey
 	culprits succession.SeatSet // that did not take the last credentials that this node has made
 
+	handOverAt int64         // when the last hand-over began
+	unanswered time.Duration // how long the last hand-over that ran out of time has waited; 0: none has
+
 	verdict *engine.StatusRefound
 	advice  string // the verdict, as it follows the reason why the node is not ready
 	told    string // the last advice in the log
@@ -39,7 +42,7 @@ type loss struct {
 func (l *loss) forget() {
 	l.verdict, l.advice, l.told = nil, "", ""
 	l.trigger, l.silent, l.culprits = succession.Trigger{}, 0, 0
-	l.restarts = succession.Restarts{}
+	l.restarts, l.unanswered = succession.Restarts{}, 0
 }
 
 // leaderless returns how long the process has had no leader, at least. It may have heard one until its next look.
@@ -114,13 +117,20 @@ func (m *Node) sendForAttempt(now lock.Time, requests []*succession.Request) {
 				m.sendForAttempt(now, l.attempt.Answered(succession.Time(now), r, reply, err, older))
 			}
 		}
-		if r.Addr == m.Plan.PeerAddr || r.Control.Self == peer.PairOf(m.Self) {
+		switch {
+		case r.Addr == m.Plan.PeerAddr || r.Control.Self == peer.PairOf(m.Self):
 			m.Control(now, nil, r.Control, func(reply *wire.ControlReply) { answered(now, reply, nil) })
-		} else {
+		case r.Control.Kind == wire.ControlFound: // Its write may have to wait for another one.
+			m.Link.Query(now, r.Addr, r.Control, surveyPatience+3*m.foundersWrite(), answered)
+		default:
 			m.Link.Query(now, r.Addr, r.Control, surveyPatience, answered)
 		}
 	}
 }
+
+// foundersWrite returns how long a founder's disk may take for a write, as far as this node has seen. It is 0 for quick
+// disks.
+func (m *Node) foundersWrite() time.Duration { return max(m.slowWrite(), m.loss.unanswered) }
 
 // judgeSurvey says what a complete survey has found. In the automatic mode, it founds the successor when it is this
 // node's turn.
@@ -150,7 +160,8 @@ func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succe
 	}
 	var domain raft.Domain
 	m.engine.Random.Read(domain[:])
-	plan, err := l.trigger.Found(m.Self, m.Transport.Secrets, domain, now)
+	l.handOverAt = now.Mono
+	plan, err := l.trigger.Found(m.Self, m.Transport.Secrets, domain, now, m.foundersWrite())
 	if err != nil {
 		return m.foundingFailed(now, err)
 	}
@@ -193,6 +204,9 @@ func (m *Node) handOverFailed(now succession.Time, sent []*succession.Request) s
 	for _, r := range succession.Failed(sent) {
 		culprits |= succession.SetOf(r.Seat)
 		err = errors.Join(err, fmt.Errorf("seat %d (%s): %w", r.Seat, r.Addr, r.Err))
+	}
+	if errors.Is(err, peer.ErrRequestSent) {
+		m.loss.unanswered = time.Duration(now.Mono - m.loss.handOverAt)
 	}
 	m.loss.culprits = succession.Blame(culprits, m.loss.culprits, len(m.entry.Marker.Roster.Seats))
 	return m.foundingFailed(now, err)

@@ -200,9 +200,14 @@ func (m *Node) endWith(err error) {
 
 // Written implements engine.Authority.
 func (m *Node) Written(now lock.Time, err error) {
+	wasQuick := m.slowWrite() == 0
 	m.writes.End(now.Mono, err)
 	if !m.running {
 		return
+	}
+	if wasQuick && m.slowWrite() != 0 {
+		m.engine.Note(engine.EventReadiness, slog.LevelWarn, "this node's disk is slow, so joining or refounding a "+
+			"cluster takes longer", "write_took", m.slowWrite().String())
 	}
 	if err == nil && m.slots.noteWritten() {
 		m.writes.Wanted = true
@@ -241,6 +246,9 @@ func (m *Node) noteMarker(now int64) {
 // must not stop the next node.
 func (m *Node) Unready(now int64) engine.NotReady {
 	why := m.unready(now)
+	if took := m.slowWrite(); took != 0 && why.Code != "" && !m.hearsLeader() {
+		why.Why += fmt.Sprintf("; this node's disk is slow: a write of its state file took %v", took)
+	}
 	why.Advice = m.advice(why.Code)
 	return why
 }

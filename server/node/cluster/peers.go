@@ -36,7 +36,7 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 	switch {
 	case why == raft.RefuseOtherIncarnation:
 		m.handle(entry.PeerRestarted{Seat: in.Seat})
-	case why == raft.RefuseDomain && m.Boot != nil && !m.entry.Route.IsHandedOver() && in.Credential != (raft.CredentialID{}):
+	case why == raft.RefuseDomain && m.entry.FoundsByEnvironment() && in.Credential != (raft.CredentialID{}):
 		m.handle(entry.OtherCredential{Seat: in.Seat})
 		return peer.Refusal{Reason: why, Text: "another bootstrap credential: " + entry.SameCredential}
 	case why == raft.RefuseDomain:

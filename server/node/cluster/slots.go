@@ -65,6 +65,14 @@ func (m *Node) headroom() uint64 {
 	return mark - min(mark, m.engine.Manager.LastToken())
 }
 
+// slowWrite returns how long the last write has taken. It is 0 if that was less than a second.
+func (m *Node) slowWrite() time.Duration {
+	if took := time.Duration(m.writes.Took); took >= time.Second {
+		return took.Round(100 * time.Millisecond)
+	}
+	return 0
+}
+
 // handOverAtDiskFailure lets another node lead when the disk of this one fails. It does that once for each failure, or
 // nodes whose disks are all full would pass the lead around for ever.
 func (m *Node) handOverAtDiskFailure() {

@@ -31,6 +31,9 @@ func (t *Transport) Query(now lock.Time, addr string, request *wire.ControlReque
 	if request.Kind == wire.ControlSurvey { // It is answered at once, and a lost cluster waits for the whole survey.
 		until = min(until, now.Mono+2*int64(patience))
 	}
+	if request.Kind == wire.ControlFound { // It is answered after a write, and the asker knows how slow disks are.
+		until = max(until, now.Mono+int64(patience))
+	}
 	attempt := &call{t: t, target: Target{Addr: addr}, role: wire.PeerRoleJoin}
 	if !request.Kind.AllowedIn(attempt.role) || t.driver.Identity(raft.Member{}).Domain == (raft.Domain{}) {
 		attempt.role = wire.PeerRoleControl

@@ -36,6 +36,7 @@ type Writes struct {
 	retryAt  int64 // mono ns before which no other one begins
 	Failure  error // why the disk does not have what it should; nil: it does, or soon will
 	Failures uint64
+	Took     int64 // ns that the last successful write has taken
 }
 
 const (
@@ -60,7 +61,9 @@ func (w *Writes) End(now int64, err error) {
 	if err != nil {
 		w.Failures++
 		w.Wanted, w.retryAt = true, now+Retry
+		return
 	}
+	w.Took = now - w.StartAt
 }
 
 // Lose takes it that nothing is left of what was written.

@@ -101,7 +101,7 @@ func (w *world) freshDomain() (d raft.Domain) {
 	return d
 }
 
-// ask puts a request to the machine at addr, and calls then once, within 3 s.
+// ask puts a request to the machine at addr, and calls then once, within the limit of the real command.
 func (c *simCommand) ask(addr string, request *wire.ControlRequest, then func(*wire.ControlReply, error)) {
 	w, over := c.w, false
 	once := func(reply *wire.ControlReply, err error) {
@@ -110,7 +110,7 @@ func (c *simCommand) ask(addr string, request *wire.ControlRequest, then func(*w
 			then(reply, err)
 		}
 	}
-	w.after(3*sec, func() { once(nil, errSimNoAnswer) })
+	w.after(int64(succession.AnswerLimit(request.Kind)), func() { once(nil, errSimNoAnswer) })
 	w.after(w.delay(), func() {
 		i := slices.IndexFunc(c.reaches, func(h *simHost) bool { return h.peerAddr == addr && h.running != nil })
 		if i < 0 || c.reaches[i].dropsIncoming {

@@ -99,6 +99,10 @@ func (m *simMajority) strikeMinority() []*simHost {
 			h.skew = simPick(w.rng, -most, 0, most)
 		}
 	}
+	if w.seed%4 == 1 && w.takes("slow disks", m.trials) {
+		w.cover[slowDisks]++
+		w.slowsDisks(simPick(w.rng, sec, 2*sec, 4*sec, 8*sec), w.hosts...)
+	}
 	for _, h := range minority {
 		fault := simLastingFaults[max(w.rng.IntN(len(simLastingFaults)+3)-3, 0)]
 		w.cover[fault.name]++
@@ -106,6 +110,14 @@ func (m *simMajority) strikeMinority() []*simHost {
 		m.keep(fault, h, m.trials)
 	}
 	return minority
+}
+
+// slowsDisks adds so many ns to each write of these machines, until the world is healed.
+func (w *world) slowsDisks(span int64, hosts ...*simHost) {
+	w.logf("== writes take %d s longer on %d machines", span/sec, len(hosts))
+	for _, h := range hosts {
+		h.disk.slow = span
+	}
 }
 
 // keep applies a fault until its trial has ended.

@@ -25,6 +25,7 @@ const (
 	cameBackAgain   = "a successor is lost, and a majority comes back again"
 	latecomerJoins  = "a latecomer joins with its disk"
 	latecomerEmpty  = "a latecomer has lost its disk"
+	slowDisks       = "all disks are slow"
 	floorAboveClock = "the token floor is above the clock"
 	majorityFounder = "a founder asks nobody, and leaves seats vacant"
 )
@@ -37,7 +38,7 @@ func TestSimMajority(t *testing.T) {
 	must := []string{
 		cameBack, cameBackAgain, latecomerJoins, latecomerEmpty, floorAboveClock, majorityFounder, switched,
 		exceptNote, exceptClocks, "a majority notes a replacement", "a node has had no leader for 30 s",
-		"a retired machine comes back", "an outage at the step noted", slotIsDamaged, copyRuns,
+		"a retired machine comes back", "an outage at the step noted", slotIsDamaged, copyRuns, slowDisks,
 	}
 	for _, fault := range simLastingFaults {
 		must = append(must, fault.name)

@@ -90,9 +90,10 @@ type simDisk struct {
 	broken  bool            // or hangs: after so many more writes
 	hangs   bool
 	after   int
-	away    bool // the directory is not at its path
-	other   bool // the state file is not there, or another one is
-	left    bool // the directory that was at the path before still exists
+	slow    int64 // ns that are added to each write
+	away    bool  // the directory is not at its path
+	other   bool  // the state file is not there, or another one is
+	left    bool  // the directory that was at the path before still exists
 }
 
 func (d *simDisk) Follow() (changed bool, err error) {
@@ -463,7 +464,7 @@ type simWriter struct {
 
 func (s simWriter) Start(slot []byte) {
 	p := s.p
-	p.w.after(p.w.between(0, p.w.opt.diskDelay), func() {
+	p.w.after(p.h.disk.slow+p.w.between(0, p.w.opt.diskDelay), func() {
 		if p.sealed || p.h.starts != p.id {
 			return // a later write has the last word, or the next process has the directory to itself
 		}

@@ -29,6 +29,7 @@ const (
 	simFailedDisk    = 20 * sec // if a leader needs a voter whose disk has failed, until that process ends
 	simFailedAttempt = 20 * sec // for each attempt that a fault has spoiled
 	simDistantNodes  = 10 * sec // if a round trip takes over 100 ms, so that handovers are slow and elections split
+	simSlowWrites    = 15       // so many writes of the slowest disk, for each attempt
 
 	// simAdviceLimit is how long the nodes may take to say that an exception holds.
 	simAdviceLimit = 20 * sec
@@ -218,8 +219,9 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	}
 	o.waits = o.waits || c.survivorsWait() // A seat may fall silent at any time.
 	o.stuck = o.stuck || c.waitsForADisk()
-	faulty := 0
+	faulty, slowest := 0, int64(0)
 	for _, h := range w.hosts {
+		slowest = max(slowest, h.disk.slow)
 		if p := h.running; p != nil && p.isFounding() {
 			o.noteAttempt(hex.EncodeToString(p.Member.Plan.Domain[:]))
 		}
@@ -232,7 +234,8 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 		failed--
 	}
 	// One attempt may be left from the faults before, and each of the other machines may spoil one more.
-	limit := c.longest + simComebackLimit + int64(min(failed, 1+faulty))*simFailedAttempt
+	spoiled := int64(min(failed, 1+faulty))
+	limit := c.longest + simComebackLimit + spoiled*simFailedAttempt + (1+spoiled)*simSlowWrites*slowest
 	if o.waits {
 		limit += simSurvivorWait
 	}
@@ -376,7 +379,7 @@ func (c *simComeback) checkNoteIsCleared(h *simHost) {
 	decided := h.votes() && h.running.Member.Raft().Registry().Replacement == nil
 	if !decided || !h.isHealthy() || h.disk.fails || h.disk.marker.Changing == 0 {
 		*age = 0
-	} else if *age += simComebackPeriod; *age > simNoteLimit {
+	} else if *age += simComebackPeriod; *age > simNoteLimit+3*h.disk.slow {
 		c.w.fail("a note is cleared", "%v is a voter, no replacement is under way, and it keeps its note", h.running)
 	}
 }

@@ -61,13 +61,17 @@ func (m *Machine) BootstrapAdvice() string {
 		"already, check that the nodes reach each other", strings.Join(seats, " and "))
 }
 
-// bootstrapWait says whom a bootstrap waits for; other is a seat whose node was given another credential, or 0.
-func bootstrapWait(missing []raft.Seat, other raft.Seat) string {
+// bootstrapWait says whom a bootstrap waits for, and whether those have connected; other is a seat whose node was
+// given another credential, or 0.
+func bootstrapWait(missing []raft.Seat, connected bool, other raft.Seat) string {
 	verb := "do"
 	if len(missing) == 1 {
 		verb = "does"
 	}
 	text := fmt.Sprintf("waiting for the nodes of the bootstrap: %s %s not take part yet", seatsText(missing), verb)
+	if connected {
+		text += ", perhaps because of a slow disk"
+	}
 	if other != 0 {
 		text += fmt.Sprintf("; the node of seat %d was given another credential than this one: %s",
 			other, SameCredential)

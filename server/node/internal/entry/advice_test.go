@@ -11,7 +11,7 @@ func TestWhomABootstrapWaitsFor(t *testing.T) {
 		"waiting for the nodes of the bootstrap: seat 3 does not take part yet":   {3},
 		"waiting for the nodes of the bootstrap: seats 1, 3 do not take part yet": {1, 3},
 	} {
-		if got := bootstrapWait(missing, 0); got != want {
+		if got := bootstrapWait(missing, false, 0); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -1,6 +1,8 @@
 package entry
 
 import (
+	"time"
+
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
@@ -11,8 +13,9 @@ import (
 // View is what the rest of the node knows at the moment of an event or a question.
 type View struct {
 	Now         lock.Time
-	Running     bool // the process has started, and has not ended its work
-	DiskFailing bool // the last write of the marker has failed, or hangs
+	Running     bool          // the process has started, and has not ended its work
+	DiskFailing bool          // the last write of the marker has failed, or hangs
+	SlowWrite   time.Duration // how long the last write that succeeded has taken; 0: it was quick
 
 	// These say what the process's Raft knows. They are false until it has started.
 

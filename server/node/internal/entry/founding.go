@@ -3,6 +3,7 @@ package entry
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"ticketing.internal/raft"
@@ -75,6 +76,9 @@ func (m *Machine) startFounding(Started) {
 	m.state.founding.beganAt = m.view.Now.Mono
 	m.do(Connect{m.Route.LookAt})
 	m.dueIn(0)
+	if m.Route.Succeeds() && m.Route.Bootstrap.Marked {
+		m.do(Write{}) // This promises nothing. It shows how slow the disk is, and so how long the attempt may take.
+	}
 }
 
 // foundingDue does what can be done now for the new domain.
@@ -101,13 +105,27 @@ func (m *Machine) foundingDue(Due) {
 	if f.missing == nil || m.view.Now.Wall <= m.Route.CredentialEnd { // later, nodes end one after the other
 		f.missing = f.boot.Missing()
 	}
-	m.waiting = engine.NotReady{Code: engine.NotReadyBootstrap, Why: bootstrapWait(f.boot.Missing(), f.otherCredential)}
+	awaited, connected := m.awaitedSeats()
+	m.waiting = engine.NotReady{
+		Code: engine.NotReadyBootstrap, Why: bootstrapWait(awaited, connected, f.otherCredential),
+	}
 	m.do(StillWaiting{})
 	m.askAboutCredential()
 	m.suspectCopy()
 	if m.isTooLate(m.view) {
 		m.neverOpened(f.missing)
 	}
+}
+
+// awaitedSeats returns the seats for which this founding waits, and whether those have connected. If so, their next
+// step is a write.
+func (m *Machine) awaitedSeats() (seats []raft.Seat, connected bool) {
+	f := m.state.founding
+	seats = f.boot.Missing()
+	if f.accepting == nil && slices.Contains(seats, m.Route.Seat) {
+		return seats[:1], true // The lowest seat has not proposed yet.
+	}
+	return seats, f.accepting != nil
 }
 
 func (m *Machine) proposed(e Proposed) { m.accept(e.Initial) }

@@ -25,6 +25,11 @@ func (m *Machine) HasBeenIn(domain raft.Domain) bool {
 	return k != nil && (k.Domain == domain || slices.Contains(k.Earlier, domain))
 }
 
+// FoundsByEnvironment reports whether this process makes a domain with a credential from its environment.
+func (m *Machine) FoundsByEnvironment() bool {
+	return m.isIn(first) && !m.Route.IsHandedOver() && !m.Route.Succeeds()
+}
+
 // hasUnusedCredential reports whether this process has a bootstrap credential from its environment, and has promised
 // nothing under it. The next process would take the same credential again.
 func (m *Machine) hasUnusedCredential() bool {

@@ -21,7 +21,8 @@ func (m *Machine) Report(v View) *succession.Report {
 	restartIsInVain := m.hasUnusedCredential() && v.Now.Wall <= m.Route.CredentialEnd
 	r.Outlook = new(succession.Outlook)
 	if m.Route.Succeeds() && m.Route.Bootstrap.Marked && f != nil && !v.Open {
-		r.Founding = r.Founding && v.Now.Mono < f.beganAt+int64(succession.FoundingLimit)
+		limit := succession.FoundingLimit + succession.AttemptWrites*v.SlowWrite
+		r.Founding = r.Founding && v.Now.Mono < f.beganAt+int64(limit)
 		if !r.Founding {
 			r.Outlook.Blames = m.culprits()
 		}
@@ -41,7 +42,7 @@ func (m *Machine) Report(v View) *succession.Report {
 // culprits returns the seats that have made this founding fail, if a majority remains without them.
 func (m *Machine) culprits() succession.SeatSet {
 	f := m.state.founding
-	seats := f.boot.Missing()
+	seats, _ := m.awaitedSeats()
 	if f.restarted != 0 {
 		seats = []raft.Seat{f.restarted}
 	}
@@ -56,7 +57,7 @@ func (m *Machine) culprits() succession.SeatSet {
 func (m *Machine) whyBusy(v View) string {
 	switch {
 	case v.DiskFailing:
-		return "cannot write its state file: repair its disk"
+		return "cannot write its state file, because its disk is slow or has failed: wait, or repair its disk"
 	case m.IsEnding(v):
 		return "is about to end: wait until it has started again"
 	case m.isIn(Reserving|Claiming) || m.isIn(Admitted) && m.Route.Path == Join:
