@@ -86,6 +86,9 @@ func (m *Manager) Oldest() (*Command, bool) {
 	return &m.command, true
 }
 
+// OldestProposedAt returns when the oldest undecided proposal was made, in mono ns. There must be one.
+func (m *Manager) OldestProposedAt() int64 { return m.proposals.at(0).at }
+
 // ApplyOldest applies the oldest undecided proposal, which is committed, and answers what waited for it.
 func (m *Manager) ApplyOldest(now Time) { m.decide(now, applied, 0) }
 

@@ -154,7 +154,7 @@ func (r *replica) apply(now lock.Time, c *raft.Committed) {
 
 func (r *replica) applyCommand(now lock.Time, c *raft.Committed) {
 	if c.Own && r.decided(1) == 1 {
-		r.engine.Manager.ApplyOldest(now)
+		r.engine.ApplyCommitted(now)
 		return
 	}
 	var cmd lock.Command

@@ -181,10 +181,7 @@ func (c compatConn) Send(b []byte) {
 	o.bytes = append(o.bytes, b...)
 }
 
-func (c compatConn) Granted(ref uint32, token uint64) {
-	o := c.box()
-	o.grants = append(o.grants, sentMark{end: len(o.bytes), ref: ref, token: token})
-}
+func (c compatConn) Granted(ref uint32, token uint64) { c.noteUntimedGrant(ref, token) }
 
 func (c compatConn) Wake() {
 	c.loop.post(mail{do: func() {

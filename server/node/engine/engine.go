@@ -59,10 +59,11 @@ type Engine struct {
 	admission
 
 	// The present batch.
-	current *Loop // who has entered; nil: no loop
-	Now     lock.Time
-	waking  []*Loop      // loops that got mail
-	request wire.Request // scratch of the request path
+	current  *Loop // who has entered; nil: no loop
+	Now      lock.Time
+	replyAge int64        // ns before Now at which the lease of the present reply may have begun
+	waking   []*Loop      // loops that got mail
+	request  wire.Request // scratch of the request path
 
 	// Deadlines, in mono ns.
 	nextChore int64
@@ -320,7 +321,7 @@ func (e *Engine) Reply(s lock.Session, r *lock.Reply) {
 
 // mailAnswer leaves a reply for the connection's loop. It is apart so that Reply needs no room for the mail.
 func (c *Conn) mailAnswer(r *lock.Reply) {
-	m := mail{to: c, reply: *r}
+	m := mail{to: c, reply: *r, leaseBeganAt: c.loop.Engine.leaseBeganAt()}
 	m.reply.Key = nil
 	c.loop.post(m)
 }

@@ -29,8 +29,9 @@ type host struct {
 	clients []*client // by descriptor
 	why     NotReady  // acquires are refused for it
 
-	withholds bool    // The grants of a batch may not leave.
-	toldIn    []*Loop // in whose batch each piece of news of the disk has come; nil stands for no loop
+	withholds bool          // The grants of a batch may not leave.
+	stalls    time.Duration // The process stands still for so long behind the next batch.
+	toldIn    []*Loop       // in whose batch each piece of news of the disk has come; nil stands for no loop
 }
 
 // client is one end of a connection, with what the kernel holds on either side.
@@ -271,4 +272,4 @@ func (h *host) Written(lock.Time, error)                                   { h.t
 func (h *host) Mislaid(lock.Time, error)                                   { h.toldIn = append(h.toldIn, h.current) }
 func (h *host) Final(lock.Time) []byte                                     { return nil }
 func (h *host) Unwritten(lock.Time, error) error                           { return nil }
-func (h *host) AfterBatch()                                                {}
+func (h *host) AfterBatch()                                                { h.now, h.stalls = h.now+int64(h.stalls), 0 }

@@ -222,7 +222,7 @@ func (c *Conn) tellLegacy(k *legacyKey, call *legacyCall) {
 		o.bytes = wire.AppendLegacyReply(o.bytes, &wire.LegacyReply{Op: call.outcome, Token: call.token, Text: []byte(k.name)})
 	}
 	if call.outcome == wire.OpGranted {
-		o.grants = append(o.grants, sentMark{end: len(o.bytes), ref: call.ref, token: call.token})
+		c.noteUntimedGrant(call.ref, call.token)
 	}
 }
 

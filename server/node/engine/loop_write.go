@@ -51,6 +51,11 @@ func (l *Loop) write(c *Conn) {
 
 // send reports whether something of c's outbox has left. If nothing leaves any more, c is doomed.
 func (l *Loop) send(c *Conn) bool {
+	if c.hasLateGrant() {
+		c.doomed = true
+		return false
+	}
+	c.out.sendBy = Never // What the kernel does not take now waits for a client that is slow to read.
 	n, err := l.Sockets.Write(&c.socket, c.out.bytes[c.out.sent:])
 	c.out.sent += n
 	l.moved.BytesOut += uint64(n)

@@ -10,6 +10,8 @@ type mail struct {
 	to    *Conn
 	reply lock.Reply // its Key is not kept
 	do    func()     // nil: it is an answer
+
+	leaseBeganAt int64 // mono ns at the earliest, if the answer is a grant
 }
 
 // post puts m into the loop's mail. It is called inside a batch.
@@ -43,7 +45,9 @@ func (l *Loop) workOff(now lock.Time) {
 		case m.do != nil:
 			m.do()
 		case m.to.state == stateOpen:
+			l.Engine.replyAge = l.Engine.Now.Mono - m.leaseBeganAt
 			m.to.answer(l.Engine, &m.reply)
+			l.Engine.replyAge = 0
 		case m.reply.Op == wire.OpGranted: // the connection has ended meanwhile: the grant reached nobody
 			l.Engine.Manager.TakeBack(now, m.reply.Ref, m.reply.Token)
 		}

@@ -12,6 +12,7 @@ type outbox struct {
 	bytes  []byte
 	sent   int        // of bytes, those that the kernel has accepted
 	grants []sentMark // the A replies in bytes, oldest first
+	sendBy int64      // mono ns after which a grant that is new since the last write is too late; Never: none is
 
 	overfull bool // it has passed maxUnsent since the last write
 }
@@ -85,7 +86,7 @@ func (l *Loop) lend() *outbox {
 		l.spare = l.spare[:n-1]
 		return o
 	}
-	return &outbox{bytes: make([]byte, 0, initialOutbox)}
+	return &outbox{bytes: make([]byte, 0, initialOutbox), sendBy: Never}
 }
 
 // takeOutbox takes back c's outbox, whose content has been dealt with.
@@ -95,6 +96,6 @@ func (l *Loop) takeOutbox(c *Conn) {
 	if o == nil || len(l.spare) >= keptOutboxes || cap(o.bytes) > keptOutbox {
 		return
 	}
-	*o = outbox{bytes: o.bytes[:0], grants: o.grants[:0]}
+	*o = outbox{bytes: o.bytes[:0], grants: o.grants[:0], sendBy: Never}
 	l.spare = append(l.spare, o)
 }

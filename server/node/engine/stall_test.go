@@ -83,3 +83,18 @@ func TestTwoStallsInARow(t *testing.T) {
 		t.Errorf("the second stall is not noticed: %v, hold until %d", l.stalled, l.Engine.holdTick)
 	}
 }
+
+// A client of v0 counts its lease from the reply. A client of v1 counts it from its request, so no reply is too late.
+func TestGrantThatWaitedOutAStallIsTakenBackFromV0(t *testing.T) {
+	for stall, withheld := range map[time.Duration]bool{900 * time.Millisecond: false, 3 * time.Second: true} {
+		h := newHost(t)
+		v0, v1 := h.legacy(), h.session()
+		v0.in, v1.in, h.stalls = []byte("A\x00\x05\x00\x1eold\n"), acquire(1, "new", 0), stall
+		h.turn()
+		expect(t, v1.replies(), "A1")
+		told, held := len(v0.took()) > 0, h.Manager.Holder([]byte("old")).Token != 0
+		if told == withheld || held == withheld || v0.reset != withheld {
+			t.Errorf("after %v: the client is told: %v, the key is held: %v, reset: %v", stall, told, held, v0.reset)
+		}
+	}
+}
