@@ -8,9 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/node/cluster"
+	"ticketing.internal/wire"
 )
 
 // writesUntil lets a disk that hangs take one write after the other, until something is true.
@@ -241,5 +245,56 @@ func TestScheduleUnmarkedRosterNeedsAllSeats(t *testing.T) {
 		s.grantsNothing(40 * sec)
 		last.start()
 		s.opensAnew(lost)
+	})
+}
+
+// Of five seats, the leader and one witness have the note. The replacement waits for a third disk.
+func TestScheduleReplacementAmongFiveWaitsForThreeNotes(t *testing.T) {
+	t.Parallel()
+	playSeeds(t, 5, 2, func(s *schedule) {
+		s.opensMarked()
+		hanging, spare := s.others(s.leading())[1:], s.hosts[5]
+		for _, h := range hanging {
+			h.disk.hangs = true
+		}
+		spare.joins(s.prepares(hanging[0].seat, spare, 60_000))
+		s.pass(3 * sec)
+		s.check(s.roster().Generation == 1, "the replacement has not waited")
+		hanging[1].disk.hangs = false
+		s.until("the newcomer has the seat", spare.votes)
+	})
+}
+
+// misledLink sends the requests for a note that are meant for one address to another.
+type misledLink struct {
+	cluster.Link
+	from, to string
+}
+
+func (l misledLink) Query(now lock.Time, addr string, request *wire.ControlRequest, patience time.Duration,
+	answer func(lock.Time, *wire.ControlReply, error),
+) {
+	if addr == l.from && request.Kind == wire.ControlNote {
+		addr = l.to
+	}
+	l.Link.Query(now, addr, request, patience, answer)
+}
+
+// The name of a voter leads to another member for a while. That member's note must not count for the voter too.
+func TestScheduleNoteCountsOnlyForTheVoterThatHasIt(t *testing.T) {
+	t.Parallel()
+	playSeeds(t, 5, 2, func(s *schedule) {
+		s.opensMarked()
+		leader, spare := s.leading(), s.hosts[5]
+		witness, hanging := s.others(leader)[0], s.others(leader)[1:]
+		for _, h := range hanging {
+			h.disk.hangs = true
+		}
+		leader.running.Member.Link = misledLink{leader.running.link, hanging[1].peerAddr, witness.peerAddr}
+		spare.joins(s.prepares(hanging[0].seat, spare, 60_000))
+		s.pass(3 * sec)
+		s.check(witness.disk.marker.Changing != 0 && s.roster().Generation == 1, "the replacement has not waited")
+		hanging[2].disk.hangs = false
+		s.until("the newcomer has the seat", spare.votes)
 	})
 }

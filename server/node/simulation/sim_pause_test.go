@@ -88,3 +88,25 @@ func (s *schedule) damagesOlderSlot(h *simHost) {
 	s.check(err == nil, "%v", err)
 	file[(1-newest.Index)*restart.SlotSize+restart.HeaderSize] ^= 1
 }
+
+// Two of five nodes have been away for long, while the three others granted a lease. Only the median counts.
+func TestSchedulePauseOfFiveCountsOnlyTheTimeWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	play(t, 5, func(s *schedule) {
+		s.limitLeases(20_000)
+		s.opens()
+		leader := s.leading()
+		away := s.others(leader)[:2]
+		for _, h := range away {
+			s.isolates(h)
+		}
+		s.losesPower(away...)
+		s.pass(12 * sec)
+		s.gets(s.client(leader), "job", 20_000)
+		s.losesPower(s.others(away...)...)
+		s.connect()
+		s.check(s.refounds(s.others()...) == "", "the command refuses")
+		s.opensAnew(s.domain)
+		s.check(s.pauseLeft() > 15*sec, "it pauses for %d ms", s.pauseLeft()/ms)
+	})
+}
