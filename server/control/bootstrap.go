@@ -3,12 +3,15 @@ package control
 import (
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
 )
 
@@ -57,7 +60,11 @@ func (c *Client) Bootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrapp
 	c.drive(ctx, run.Start())
 	err := run.Err
 	if err == nil {
-		return bootstrapped(run), nil
+		result := bootstrapped(run)
+		if !result.Started && o.TokenFloor != 0 {
+			c.warnOfTokenFloor(ctx, o.TokenFloor, run.Progress)
+		}
+		return result, nil
 	}
 	if errors.Is(err, succession.ErrSilentSeat) {
 		err = silentSeat{fmt.Errorf("%s\n%w", run.Verdict.Why, errors.Join(problemsOf(run.Survey)...))}
@@ -100,6 +107,22 @@ func bootstrapped(r *succession.BootstrapRun) *Bootstrapped {
 			"locks, run `ticketing cluster bootstrap --start-over`", has, wanted))
 	}
 	return &Bootstrapped{Domain: domain}
+}
+
+// warnOfTokenFloor warns unless the fencing tokens of a cluster that runs are known to be above floor.
+func (c *Client) warnOfTokenFloor(ctx context.Context, floor uint64, tell func(string)) {
+	ctx, cancel := context.WithTimeout(ctx, peer.HandshakeLimit)
+	defer cancel()
+	var status engine.Status
+	found := "may be below"
+	if data, err := c.Status(ctx); err == nil && json.Unmarshal(data, &status) == nil && status.Token != nil {
+		if *status.Token >= floor {
+			return
+		}
+		found = fmt.Sprintf("are at %d, below", *status.Token)
+	}
+	tell(fmt.Sprintf("warning: the cluster's fencing tokens %s the floor of %d. To raise them, which loses the held "+
+		"locks, run `ticketing cluster bootstrap --start-over --token-floor %[2]d`", found, floor))
 }
 
 // refusedAccess returns the error of a survey in which a seat has refused the secret or a certificate. Waiting does not

@@ -72,6 +72,8 @@ func (s *scriptedSeats) answer(seat int, r *wire.ControlRequest) *wire.ControlRe
 	case wire.ControlSurvey:
 		report.WallMillis = time.Now().UnixMilli()
 		return &wire.ControlReply{Code: wire.ControlDone, Data: report.Encode()}
+	case wire.ControlStatus:
+		return &wire.ControlReply{Code: wire.ControlDone, Data: []byte(`{"token": "5000"}`)}
 	case wire.ControlBootstrap:
 		c, _, err := auth.ParseBootstrap(secretsOf(s.t, secretA), r.Credential)
 		if err != nil {
@@ -232,6 +234,18 @@ func TestBootstrapWarnsOfAnotherLongestLease(t *testing.T) {
 		_, err := s.bootstrap(inTime(t), BootstrapOptions{MaxLease: test.wanted})
 		if err != nil || s.said("--start-over") != test.warnings {
 			t.Errorf("%+v: %v, after %q", test, err, s.progress)
+		}
+	}
+}
+
+func TestBootstrapWarnsOfAFloorAboveTheTokens(t *testing.T) {
+	t.Parallel()
+	for floor, warnings := range map[uint64]int{0: 0, 5000: 0, 5001: 1} {
+		s := newScriptedSeats(t)
+		s.reports[0].Domain, s.reports[0].HearsLeader = testDomain, true
+		_, err := s.bootstrap(inTime(t), BootstrapOptions{TokenFloor: floor})
+		if err != nil || len(s.progress) != warnings || s.said("--start-over --token-floor 5001") != warnings {
+			t.Errorf("a floor of %d: %v, after %q", floor, err, s.progress)
 		}
 	}
 }
