@@ -41,7 +41,8 @@ func (m *Node) Admit(in *peer.Introduction) peer.Refusal {
 		return peer.Refusal{Reason: why, Text: "another bootstrap credential: " + entry.SameCredential}
 	case why == raft.RefuseDomain:
 		m.noteForeignCall(in)
-		if in.Role == wire.PeerRoleJoin && in.Credential != (raft.CredentialID{}) && m.entry.HasBeenIn(in.Domain) {
+		isFirstNode := in.Credential != (raft.CredentialID{}) && in.Sender.NodeID != 0 && in.Term == 0
+		if in.Role == wire.PeerRoleJoin && isFirstNode && m.entry.HasBeenIn(in.Domain) {
 			return peer.Refusal{Reason: why, Text: entry.SpentCredential}
 		}
 	}

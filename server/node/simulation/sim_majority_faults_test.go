@@ -99,7 +99,7 @@ func (m *simMajority) strikeMinority() []*simHost {
 			h.skew = simPick(w.rng, -most, 0, most)
 		}
 	}
-	if w.seed%4 == 1 && w.takes("slow disks", m.trials) {
+	if w.seed%4 == 1 && w.takes("slowness", m.trials) {
 		w.cover[slowDisks]++
 		w.slowsDisks(simPick(w.rng, sec, 2*sec, 4*sec, 8*sec), w.hosts...)
 	}

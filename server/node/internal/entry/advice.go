@@ -115,8 +115,12 @@ func (m *Machine) initCommand() string {
 
 // ReplaceAdvice says how this node gets into its seat of a cluster that runs.
 func (m *Machine) ReplaceAdvice() string {
-	return fmt.Sprintf("run `ticketing cluster replace --seat %d --peer-addr %s`, and start this node with the "+
-		"TICKETING_JOIN that it prints, and without TICKETING_BOOTSTRAP", m.Route.Seat, m.Route.PeerAddr)
+	advice := fmt.Sprintf("run `ticketing cluster replace --seat %d --peer-addr %s`, and start this node with the "+
+		"TICKETING_JOIN that it prints", m.Route.Seat, m.Route.PeerAddr)
+	if !m.cfg.Waits {
+		advice += ", and without TICKETING_BOOTSTRAP"
+	}
+	return advice
 }
 
 // retiredAdvice is for a node whose seat another machine has taken over.
