@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -40,7 +41,8 @@ var faultOffsets = func() *[2]atomic.Int64 {
 `
 
 // Build compiles the program of the module at root, and returns its path. It differs from what
-// ships in one thing: it adds a Clock to each reading of the time. The sources stay as they are.
+// ships in two things: it adds a Clock to each reading of the time, and it obeys SlowSync. The
+// sources stay as they are.
 func Build(t testing.TB, root string) string {
 	t.Helper()
 	system, err := filepath.Abs(filepath.Join(root, "server", "system"))
@@ -50,16 +52,20 @@ func Build(t testing.TB, root string) string {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return filepath.Join(dir, name)
 	}
-	shift := func(name, reading, offset string) {
-		text, err := os.ReadFile(filepath.Join(system, name))
+	change := func(name, call, changed string) {
+		path := filepath.Join(system, name)
+		text, err := os.ReadFile(cmp.Or(replaced[path], path))
 		must(t, err)
-		if !strings.Contains(string(text), reading) {
-			t.Fatalf("%s has no %s any more: tell fault.Build how it reads the clock", name, reading)
+		if !strings.Contains(string(text), call) {
+			t.Fatalf("%s has no %s any more: tell fault.Build what has taken its place", name, call)
 		}
-		replaced[filepath.Join(system, name)] = write(name, strings.ReplaceAll(string(text), reading, reading+offset))
+		replaced[path] = write(name, strings.ReplaceAll(string(text), call, changed))
 	}
-	shift("clock.go", "time.Now()", ".Add(time.Duration(faultOffsets[0].Load()))")
-	shift("clock_linux.go", "ts.Nano()", " + faultOffsets[1].Load()")
+	change("clock.go", "time.Now()", "time.Now().Add(time.Duration(faultOffsets[0].Load()))")
+	change("clock_linux.go", "ts.Nano()", "ts.Nano() + faultOffsets[1].Load()")
+	change("state_dir.go", "d.self.Sync()", "faultSync(d.self)")
+	change("state_dir.go", "f.Sync()", "faultSync(f)")
+	replaced[filepath.Join(system, "fault_sync.go")] = write("fault_sync.go", syncDelayer)
 	replaced[filepath.Join(system, "fault.go")] = write("fault.go", clockReader)
 	overlay, err := json.Marshal(map[string]any{"Replace": replaced})
 	must(t, err)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -46,3 +47,18 @@ func RefuseWrites(p *os.Process) (end func()) {
 	limit(0)
 	return func() { limit(unix.RLIM_INFINITY) }
 }
+
+// SlowSync returns the variable that adds a delay to each fsync of the state file, for a server that Build made.
+func SlowSync(delay time.Duration) string { return "FAULT_FSYNC=" + delay.String() }
+
+// syncDelayer is the other end of SlowSync.
+const syncDelayer = `package system
+
+import ("os"; "time")
+
+func faultSync(f *os.File) error {
+	delay, _ := time.ParseDuration(os.Getenv("FAULT_FSYNC"))
+	time.Sleep(delay)
+	return f.Sync()
+}
+`

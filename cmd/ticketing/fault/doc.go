@@ -3,7 +3,7 @@
 //	network_linux.go  hosts around a switch; cuts, delay and loss
 //	flood_linux.go    connections that prove nothing
 //	process.go        a process that stands still, or is slow
-//	disk_linux.go     a disk that is full, or refuses writes
+//	disk_linux.go     a disk that is full or slow, or refuses writes
 //	clock_linux.go    a server whose clocks jump
 //	proxy.go          a TCP proxy whose filters drop, delay or change bytes
 //
