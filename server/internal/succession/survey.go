@@ -273,7 +273,8 @@ func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster, afterLoss string) 
 	}
 }
 
-// whyNotHome says why the answer, which may be nil, is not that of a seat's home that accepts roster. It is "" if it is.
+// whyNotHome says why the answer, which may be nil, is not that of a seat's home that accepts roster. It is "" if
+// it is.
 func (a *Answer) whyNotHome(seat raft.Seat, roster raft.Roster) string {
 	switch {
 	case a != nil && a.Older:

@@ -272,4 +272,5 @@ func (h *host) Written(lock.Time, error)                                   { h.t
 func (h *host) Mislaid(lock.Time, error)                                   { h.toldIn = append(h.toldIn, h.current) }
 func (h *host) Final(lock.Time) []byte                                     { return nil }
 func (h *host) Unwritten(lock.Time, error) error                           { return nil }
-func (h *host) AfterBatch()                                                { h.now, h.stalls = h.now+int64(h.stalls), 0 }
+
+func (h *host) AfterBatch() { h.now, h.stalls = h.now+int64(h.stalls), 0 }
