@@ -29,12 +29,24 @@ func NewClock() *Clock { return &Clock{started: time.Now()} }
 
 // Now is a fresh reading; call it after the read whose input it stamps.
 func (c *Clock) Now() lock.Time {
-	mono := c.Mono()
+	mono := c.read()
 	if mono >= c.measureAt.Load() {
 		c.measureAt.Store(mono + measurePause)
 		c.wallOffset.Store(time.Now().UnixMilli() - mono/int64(time.Millisecond))
 	}
 	return lock.Time{Mono: mono, Wall: mono/int64(time.Millisecond) + c.wallOffset.Load()}
+}
+
+// Mono is Now().Mono, for a caller that acts on it at once. A process is often stopped at the end of a system call,
+// such as this reading. Go's own clock needs none, and so shows whether the reading must be repeated.
+func (c *Clock) Mono() int64 {
+	for {
+		before := time.Since(c.started)
+		mono := c.read()
+		if time.Since(c.started)-before < 100*time.Millisecond {
+			return mono
+		}
+	}
 }
 
 // Started is when this process began.

@@ -4,8 +4,8 @@ package system
 
 import "time"
 
-// Mono is the time since the start of the process, in nanoseconds. Systems without CLOCK_BOOTTIME are for developers: this
+// read is the time since the start of the process, in nanoseconds. Systems without CLOCK_BOOTTIME are for developers: this
 // clock may stand still while the machine sleeps.
-func (c *Clock) Mono() int64 {
+func (c *Clock) read() int64 {
 	return int64(time.Since(c.started))
 }
