@@ -66,6 +66,9 @@ func (a *Attempt) Deadline() int64 {
 // IsOver reports whether the attempt has ended.
 func (a *Attempt) IsOver() bool { return a.plan.At == Never }
 
+// IsHandingOver reports whether a hand-over is under way.
+func (a *Attempt) IsHandingOver() bool { return a.sent != nil }
+
 // Begin ends a pause, and returns the requests to send.
 func (a *Attempt) Begin(now Time) []*Request {
 	if a.plan.HandOver == nil {

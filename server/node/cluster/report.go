@@ -36,6 +36,11 @@ func (m *Node) report() *succession.Report {
 	if r.InRaft = m.isInOpenDomain(); r.InRaft {
 		r.Configuration = m.replica.raft.Status().Configuration
 	}
+	// While the other founders write, a seat that was left out could otherwise win this node for another attempt.
+	handingFor := time.Duration(m.engine.Now.Mono - m.loss.handOverAt)
+	if r.Busy == "" && m.loss.attempt.IsHandingOver() && handingFor < succession.FoundingLimit+3*m.foundersWrite() {
+		r.Busy = "is handing out the credential of a new cluster: wait"
+	}
 	r.Outlook.Avoids = m.loss.silent
 	r.Outlook.Blames |= m.loss.culprits | m.loss.restarts.Looping()
 	r.Outlook.LeaderlessMillis = uint32(min(m.loss.leaderless(m.engine.Now.Mono).Milliseconds(), math.MaxUint32))

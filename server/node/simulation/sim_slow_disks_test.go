@@ -82,3 +82,16 @@ func TestScheduleCommandAsksSlowDisksSideBySide(t *testing.T) {
 		s.opensAnew(s.domain)
 	})
 }
+
+// Seat 1 is no founder, but can dial the others. It must not hand its own credential to seat 2 while that waits for
+// the disk of seat 3.
+func TestScheduleSlowHandOverIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		hold := s.opensMarked()
+		s.hosts[0].dropsIncoming = true
+		s.losesPowerAndSlows(4500*ms, s.seated()...)
+		s.grantsWithin(120*sec, hold)
+		s.check(s.hosts[1].count(simTakesCredential) == 1, "the first attempt has failed")
+	})
+}
