@@ -265,17 +265,18 @@ func TestScheduleReplacementAmongFiveWaitsForThreeNotes(t *testing.T) {
 	})
 }
 
-// misledLink sends the requests for a note that are meant for one address to another.
+// misledLink sends the requests of one kind that are meant for some addresses to others.
 type misledLink struct {
 	cluster.Link
-	from, to string
+	kind    wire.ControlKind
+	instead map[string]string
 }
 
 func (l misledLink) Query(now lock.Time, addr string, request *wire.ControlRequest, patience time.Duration,
 	answer func(lock.Time, *wire.ControlReply, error),
 ) {
-	if addr == l.from && request.Kind == wire.ControlNote {
-		addr = l.to
+	if other, ok := l.instead[addr]; ok && request.Kind == l.kind {
+		addr = other
 	}
 	l.Link.Query(now, addr, request, patience, answer)
 }
@@ -290,7 +291,8 @@ func TestScheduleNoteCountsOnlyForTheVoterThatHasIt(t *testing.T) {
 		for _, h := range hanging {
 			h.disk.hangs = true
 		}
-		leader.running.Member.Link = misledLink{leader.running.link, hanging[1].peerAddr, witness.peerAddr}
+		instead := map[string]string{hanging[1].peerAddr: witness.peerAddr}
+		leader.running.Member.Link = misledLink{leader.running.link, wire.ControlNote, instead}
 		spare.joins(s.prepares(hanging[0].seat, spare, 60_000))
 		s.pass(3 * sec)
 		s.check(witness.disk.marker.Changing != 0 && s.roster().Generation == 1, "the replacement has not waited")

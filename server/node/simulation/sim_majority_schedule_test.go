@@ -9,6 +9,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/wire"
 )
 
 // refoundByMajority sets TICKETING_AFTER_LOSS=refound-majority on all machines, and checks its promise from now on.
@@ -290,16 +291,20 @@ func TestScheduleTwoSeatsDoNotSpoilEveryAttempt(t *testing.T) {
 	})
 }
 
-// Seat 1 always has the first turn, and crashes each time after it has given the credential to one other seat.
+// Seat 1 always has the first turn, and crashes each time after its credential has reached only one other seat.
 func TestScheduleSeatThatCrashesInItsOwnAttemptsIsLeftOut(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	playSeeds(t, 5, 2, func(s *schedule) {
 		hold, spoiled := s.opensMarked(), map[string]bool{"": true}
-		first := s.hosts[0]
+		first, off := s.hosts[0], s.hosts[3].peerAddr
+		lost := map[string]string{s.hosts[1].peerAddr: off, s.hosts[2].peerAddr: off}
 		var spoil func()
 		spoil = func() {
 			s.after(ms/10, spoil)
+			if p := first.running; p != nil {
+				p.Member.Link = misledLink{p.link, wire.ControlFound, lost}
+			}
 			for _, h := range s.hosts[1:5] {
 				if credential := h.disk.marker.Successor; !spoiled[credential] && first.running != nil {
 					spoiled[credential], first.loops = true, true
