@@ -64,6 +64,7 @@ func (m *Node) watchLeader(now int64) {
 	if m.hearsLeader() {
 		l.heardAt = now
 		l.forget()
+		m.writes.Took = 0 // An old stall must not prolong every later attempt.
 	}
 	// A node without a roster may have missed one that is marked.
 	mayBeMarked := m.hasMarkedRoster() || m.cfg.RefoundMajority && !m.entry.HasRoster()

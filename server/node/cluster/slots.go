@@ -65,7 +65,8 @@ func (m *Node) headroom() uint64 {
 	return mark - min(mark, m.engine.Manager.LastToken())
 }
 
-// slowWrite returns how long the last write has taken. It is 0 if that was less than a second.
+// slowWrite returns how long the slowest write has taken since this node last heard a leader. It is 0 if that was less
+// than a second.
 func (m *Node) slowWrite() time.Duration {
 	if took := time.Duration(m.writes.Took); took >= time.Second {
 		return took.Round(100 * time.Millisecond)

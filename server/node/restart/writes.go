@@ -36,7 +36,7 @@ type Writes struct {
 	retryAt  int64 // mono ns before which no other one begins
 	Failure  error // why the disk does not have what it should; nil: it does, or soon will
 	Failures uint64
-	Took     int64 // ns that the last successful write has taken
+	Took     int64 // ns that the slowest successful write has taken, since the owner last set this to 0
 }
 
 const (
@@ -63,7 +63,7 @@ func (w *Writes) End(now int64, err error) {
 		w.Wanted, w.retryAt = true, now+Retry
 		return
 	}
-	w.Took = now - w.StartAt
+	w.Took = max(w.Took, now-w.StartAt)
 }
 
 // Lose takes it that nothing is left of what was written.

@@ -102,6 +102,9 @@ func (m *simMajority) strikeMinority() []*simHost {
 	if w.seed%4 == 1 && w.takes("slowness", m.trials) {
 		w.cover[slowDisks]++
 		w.slowsDisks(simPick(w.rng, sec, 2*sec, 4*sec, 8*sec), w.hosts...)
+		for _, h := range w.hosts {
+			h.disk.varies = w.seed%8 == 5
+		}
 	}
 	for _, h := range minority {
 		fault := simLastingFaults[max(w.rng.IntN(len(simLastingFaults)+3)-3, 0)]

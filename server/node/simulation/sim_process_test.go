@@ -91,6 +91,7 @@ type simDisk struct {
 	hangs   bool
 	after   int
 	slow    int64 // ns that are added to each write
+	varies  bool  // half of the writes are quick all the same
 	away    bool  // the directory is not at its path
 	other   bool  // the state file is not there, or another one is
 	left    bool  // the directory that was at the path before still exists
@@ -464,7 +465,11 @@ type simWriter struct {
 
 func (s simWriter) Start(slot []byte) {
 	p := s.p
-	p.w.after(p.h.disk.slow+p.w.between(0, p.w.opt.diskDelay), func() {
+	slow := p.h.disk.slow
+	if p.h.disk.varies && p.w.chance(500) {
+		slow = 0
+	}
+	p.w.after(slow+p.w.between(0, p.w.opt.diskDelay), func() {
 		if p.sealed || p.h.starts != p.id {
 			return // a later write has the last word, or the next process has the directory to itself
 		}

@@ -42,6 +42,33 @@ func TestScheduleSlowDisksNeedOneAttempt(t *testing.T) {
 	}
 }
 
+// Each write takes 8 s or 2 ms. A quick write must not make a founder forget the slow ones.
+func TestScheduleDisksOfVaryingSpeed(t *testing.T) {
+	t.Parallel()
+	play(t, 5, func(s *schedule) {
+		hold := s.opensMarked()
+		for _, h := range s.seated() {
+			h.disk.varies = true
+		}
+		s.losesPowerAndSlows(8*sec, s.seated()...)
+		s.grantsWithin(150*sec, hold)
+	})
+}
+
+func TestScheduleSlowWriteIsForgottenWithALeader(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		hold := s.opensMarked()
+		s.losesPowerAndSlows(2*sec, s.seated()...)
+		s.grantsWithin(120*sec, hold)
+		h := s.hosts[0]
+		s.isolates(h)
+		s.pass(5 * sec)
+		why := h.running.Status().WhyNotReady
+		s.check(why != "" && !strings.Contains(why, "disk is slow"), "the status says %q", why)
+	})
+}
+
 // The quick seats go on without the slow one, although it is the one that proposes.
 func TestScheduleOneSlowDiskIsLeftOut(t *testing.T) {
 	t.Parallel()

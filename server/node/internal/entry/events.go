@@ -15,7 +15,7 @@ type View struct {
 	Now         lock.Time
 	Running     bool          // the process has started, and has not ended its work
 	DiskFailing bool          // the last write of the marker has failed, or hangs
-	SlowWrite   time.Duration // how long the last write that succeeded has taken; 0: it was quick
+	SlowWrite   time.Duration // how long the slowest write since the last leader has taken; 0: all were quick
 
 	// These say what the process's Raft knows. They are false until it has started.
 
