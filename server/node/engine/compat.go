@@ -181,7 +181,14 @@ func (c compatConn) Send(b []byte) {
 	o.bytes = append(o.bytes, b...)
 }
 
-func (c compatConn) Granted(ref uint32, token uint64) { c.noteUntimedGrant(ref, token) }
+func (c compatConn) Granted(ref uint32, token uint64) {
+	if c.compat.Protocol != compat.Wire3 {
+		c.noteUntimedGrant(ref, token)
+		return
+	}
+	o := c.box() // A client of wire 3 counts its lease from its request, so no grant is too late.
+	o.grants = append(o.grants, sentMark{end: len(o.bytes), ref: ref, token: token})
+}
 
 func (c compatConn) Wake() {
 	c.loop.post(mail{do: func() {

@@ -93,6 +93,16 @@ const (
 	ownerRequest = "A\x00\x3c\x00\x1e\x00\x00\x00\x00\x00\x00\x00\x07k\n"
 )
 
+// A client of wire 3 counts its lease from its request, so no reply is too late for it.
+func TestCompatLateGrantStillReachesWire3(t *testing.T) {
+	h := newCompatHost(t, 0)
+	c := h.wire3()
+	c.in, h.stalls = []byte(setRequest), 3*time.Second
+	h.turn()
+	c.expectBytes("S\x00\x10" + eightBytes(1) + eightBytes(2))
+	h.expectHeld(2, 0)
+}
+
 func TestCompatStreamIsCutAtEveryByte(t *testing.T) {
 	for cut := range 44 + len(ownerRequest) {
 		h := newCompatHost(t, 0)

@@ -1,7 +1,7 @@
 package engine
 
-// The replies of v0, wire 3 and the owner protocol do not say when a lease began, so their clients may count it from
-// the reply. If the process stalls, or hears late of a commit, that lease may be over before the reply leaves.
+// The replies of v0 and the owner protocol do not say when a lease began, so their clients may count it from the
+// reply. If the process stalls, or hears late of a commit, that lease may be over before the reply leaves.
 
 import (
 	"time"

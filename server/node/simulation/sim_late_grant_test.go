@@ -2,8 +2,7 @@
 
 package simulation
 
-// Clients of v0, of wire 3 and of the owner protocol are not told when their lease began, so a grant must not reach
-// them late.
+// Clients of v0 and of the owner protocol are not told when their lease began, so a grant must not reach them late.
 
 import (
 	"slices"
@@ -21,7 +20,7 @@ func (s *schedule) asksUntimed(h *simHost, protocol string) (granted func() bool
 		return func() bool { return slices.Contains(c.said, "A job") }
 	}
 	c := newSimClient(s.world, h.index)
-	c.quiet, c.legacy, c.compat = true, true, &simCompat{simClient: c, wire3: protocol == "wire 3"}
+	c.quiet, c.legacy, c.compat = true, true, &simCompat{simClient: c}
 	c.connect()
 	s.until("the client is connected", func() bool { return c.conn != nil && c.conn.open })
 	c.compat.send(&simCompatCall{keys: []string{"job"}, wait: 4900, lease: 1000}, []byte{5, 1})
@@ -45,7 +44,7 @@ func TestScheduleLateGrantIsWithheld(t *testing.T) {
 		},
 	}
 	for name, delay := range delays {
-		for _, protocol := range []string{"v0", "wire 3", "the owner protocol"} {
+		for _, protocol := range []string{"v0", "the owner protocol"} {
 			t.Run(name+", "+protocol, func(t *testing.T) {
 				play(t, 3, func(s *schedule) {
 					s.opt.secondPort = true
