@@ -52,6 +52,8 @@ func (l *Loop) write(c *Conn) {
 // send reports whether something of c's outbox has left. If nothing leaves any more, c is doomed.
 func (l *Loop) send(c *Conn) bool {
 	if c.hasLateGrant() {
+		l.Engine.Log.Warn("a grant is more than 1 s old, and its client may count the lease from the reply: "+
+			"the connection is reset instead", "from", c.Remote)
 		c.doomed = true
 		return false
 	}

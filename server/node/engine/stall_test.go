@@ -96,5 +96,8 @@ func TestGrantThatWaitedOutAStallIsTakenBackFromV0(t *testing.T) {
 		if told == withheld || held == withheld || v0.reset != withheld {
 			t.Errorf("after %v: the client is told: %v, the key is held: %v, reset: %v", stall, told, held, v0.reset)
 		}
+		if warned := strings.Contains(h.log.String(), "a grant is more than 1 s old"); warned != withheld {
+			t.Errorf("after %v, the log says %q", stall, h.logged())
+		}
 	}
 }
