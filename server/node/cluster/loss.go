@@ -29,7 +29,7 @@ type loss struct {
 	culprits succession.SeatSet // that did not take the last credentials that this node has made
 
 	handOverAt int64         // when the last hand-over began
-	unanswered time.Duration // how long the last hand-over that ran out of time has waited; 0: none has
+	unanswered time.Duration // the longest wait of a hand-over that got no answer, up to 1 min; 0: all got one
 
 	verdict *engine.StatusRefound
 	advice  string // the verdict, as it follows the reason why the node is not ready
@@ -207,7 +207,8 @@ func (m *Node) handOverFailed(now succession.Time, sent []*succession.Request) s
 		err = errors.Join(err, fmt.Errorf("seat %d (%s): %w", r.Seat, r.Addr, r.Err))
 	}
 	if errors.Is(err, peer.ErrRequestSent) {
-		m.loss.unanswered = time.Duration(now.Mono - m.loss.handOverAt)
+		waited := time.Duration(now.Mono - m.loss.handOverAt)
+		m.loss.unanswered = min(max(m.loss.unanswered, waited), time.Minute)
 	}
 	m.loss.culprits = succession.Blame(culprits, m.loss.culprits, len(m.entry.Marker.Roster.Seats))
 	return m.foundingFailed(now, err)
