@@ -178,10 +178,8 @@ func (c *Client) do(ctx context.Context, request *wire.ControlRequest) (reply wi
 			return reply, err
 		}
 		leaderless = err
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, retryPause) {
 			return reply, err
-		case <-time.After(retryPause):
 		}
 	}
 }

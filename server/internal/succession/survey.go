@@ -134,13 +134,9 @@ func (s *Survey) reports() (reports []*Report) {
 }
 
 // Seats returns the reports of the newest roster's seats, in their order. One that did not answer is left out.
-func (s *Survey) Seats() (reports []*Report) {
-	for _, seat := range s.Roster().Seats {
-		if a := s.At(seat.PeerAddr); a != nil && a.Report != nil {
-			reports = append(reports, a.Report)
-		}
-	}
-	return reports
+func (s *Survey) Seats() []*Report {
+	answered := s.seatsWhere(func(_ raft.Seat, a *Answer) bool { return a != nil && a.Report != nil })
+	return s.reportsOf(answered)
 }
 
 // Obstacle says why the cluster cannot be refounded by this complete survey. It is nil if it can.
