@@ -3,57 +3,101 @@
 package job
 
 import (
-	"os/exec"
+	"fmt"
+	"strings"
 	"syscall"
 )
 
-// family is a command with the processes that it has started. There are two ways to find them all.
+// family is a command with the processes that it has started.
 //
-// Without a terminal the command leads a process group of its own, which one system call can kill.
+// On Linux the command runs below a keeper: a process that adopts orphans, so that the whole family descends from it.
+// The family is then the keeper's descendants in its session. On other systems, and without a usable /proc, there is
+// no keeper, and the family is the command's process group.
 //
-// A terminal serves one process group at a time. A command in a group of its own would compete for it with the rest of
-// its pipeline, and take Control-C away from its script. So on a terminal the command stays in the group of its job,
-// below a keeper: a process that adopts orphans, so that the whole family descends from it. That needs Linux.
+// The command leads a process group of its own, so that `kill 0` in it does not hit the script that has called
+// ticketing. The exception is a command below a keeper on a terminal. A terminal serves one process group at a time, so
+// a command in a group of its own would compete for it with the rest of its pipeline, and take Control-C away from its
+// script. That command stays in the group of its job.
 type family struct {
-	pid  int // of the command, or of its keeper
-	kept bool
+	command int // Its pid, or 0 while a keeper has not started it.
+	group   int // The process group that the command leads, or 0.
+	keeper  int // Its pid, or 0.
+	session int // The session of ticketing.
+	heir    int // The process that has adopted the children of a keeper that was killed, or 0.
 }
 
-// kill sends SIGKILL to the whole family.
+// process is a member of a family.
+type process struct {
+	pid, parent, group int
+	name               string
+	began              uint64 // In clock ticks since the boot.
+	ended              bool   // It is a zombie.
+}
+
+// members returns the processes of the family that have not ended. Without a keeper they are not known one by one.
+// Then one entry stands for the whole group, with the negative number that kill(2) takes for it.
+func (f family) members() []process {
+	if f.keeper != 0 {
+		return f.descendants()
+	}
+	if syscall.Kill(-f.group, 0) == syscall.ESRCH {
+		return nil
+	}
+	return []process{{pid: -f.group, group: f.group}}
+}
+
+// isEmpty reports whether all processes of the family have ended. It looks twice, because one look can miss a process
+// whose parent starts it and ends meanwhile.
+func (f family) isEmpty() bool {
+	for range 2 {
+		if len(f.members()) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// signal sends sig to each process of the family once.
+func (f family) signal(sig syscall.Signal) {
+	groupIsSignalled := false
+	for _, p := range f.members() {
+		switch {
+		case f.group == 0 || p.group != f.group:
+			syscall.Kill(p.pid, sig)
+		case !groupIsSignalled: // A signal to the group also reaches a process that is born just now.
+			syscall.Kill(-f.group, sig)
+			groupIsSignalled = true
+		}
+	}
+}
+
+// kill sends SIGKILL to the whole family, also to processes that are born meanwhile.
 func (f family) kill() {
-	if !f.kept {
-		syscall.Kill(-f.pid, syscall.SIGKILL)
-		return
-	}
-	killDescendants(f.pid)
-	syscall.Kill(f.pid, syscall.SIGKILL) // That also ends a command that has left the session.
-}
-
-// unlessWitnessed is added to the number of a signal on a keeper's pipe. The keeper then passes the signal on only if
-// it has not got it too, as it does when the terminal or the shell signals the whole job.
-const unlessWitnessed = 0x80
-
-// startKeeper starts a keeper. With killRest it kills what the command leaves behind.
-func startKeeper(cmd *exec.Cmd, killRest bool, program []string) (*helper, error) {
-	rest := "leave"
-	if killRest {
-		rest = "kill"
-	}
-	// With "ticketing" in its name, `pkill -f ticketing` would look like a signal to the whole job.
-	cmd.Args = []string{"keeper"}
-	return startHelper(cmd, "lock-keeper", append([]string{rest}, program...)...)
-}
-
-// killDescendants kills the processes of root's session that descend from it, also those that are born meanwhile.
-func killDescendants(root int) {
 	killed := make(map[int]bool)
-	for found := true; found; {
-		found = false
-		for _, pid := range descendants(root) {
-			if !killed[pid] {
-				killed[pid], found = true, true
-				syscall.Kill(pid, syscall.SIGKILL)
+	for quietLooks := 0; quietLooks < 2; quietLooks++ { // isEmpty says why one is not enough.
+		for _, p := range f.members() {
+			if !killed[p.pid] && syscall.Kill(p.pid, syscall.SIGKILL) == nil {
+				killed[p.pid] = true
+				quietLooks = -1
 			}
 		}
 	}
+}
+
+// describe names processes for a message, as in `"sleep" (pid 17) and 2 more`.
+func describe(processes []process) string {
+	const mostNamed = 3
+	var names []string
+	for _, p := range processes[:min(len(processes), mostNamed)] {
+		if p.pid < 0 {
+			names = append(names, fmt.Sprintf("process group %d", p.group))
+		} else {
+			names = append(names, fmt.Sprintf("%q (pid %d)", p.name, p.pid))
+		}
+	}
+	text := strings.Join(names, ", ")
+	if len(processes) > mostNamed {
+		text += fmt.Sprintf(" and %d more", len(processes)-mostNamed)
+	}
+	return text
 }

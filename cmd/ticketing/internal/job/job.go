@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/server/config"
 )
@@ -35,6 +37,7 @@ type Permit struct {
 	Deadline func() time.Time // it may move; nil: the command may take any time, and leave processes behind
 	Tenure   context.Context  // ends if the permit is taken away before its deadline; nil: it is not
 	Grace    time.Duration    // between SIGTERM and SIGKILL
+	Lease    time.Duration    // how long other processes may outlast a command that was told to stop
 	Max      time.Duration    // SIGTERM comes after that long at the latest; 0: no limit
 	Warning  func() string    // why the command gets SIGTERM
 }
@@ -42,24 +45,27 @@ type Permit struct {
 // Job is the command of lock, lead or once.
 type Job struct {
 	*cli.Process
-	Name    string // lock, lead or once
-	path    string // the command's file
-	argv    []string
-	signals chan os.Signal
+	Name           string // lock, lead or once
+	path           string // the command's file
+	argv           []string
+	signals        chan os.Signal
+	ignoresSIGPIPE bool     // the parent of this process has asked for that
+	terminal       *os.File // the controlling one; nil: none
+	own            int      // this process's group
 
 	// Set by Run.
 	Permit
-	guard    *helper
-	launch   *helper // becomes the command, or stays as its keeper
-	family   family
-	terminal *os.File      // the controlling one; nil: none
-	own      int           // this process's group
-	until    time.Duration // when the command gets SIGKILL, on cli.SuspendClock
-	latest   time.Duration // a bound of until, which only moves back
-	maxEnd   time.Duration // the bound that Permit.Max sets
-	guarded  time.Duration // until, as the guard knows it
-	overdue  bool          // it was told to end, because its time is over
-	Began    bool          // the command was executed
+	guard       *helper
+	launch      *helper // the keeper, or the process that becomes the command
+	family      family
+	sharesGroup bool          // the command is in this process's group
+	until       time.Duration // when the command gets SIGKILL, on cli.SuspendClock
+	latest      time.Duration // a bound of until, which only moves back
+	maxEnd      time.Duration // the bound that Permit.Max sets
+	guarded     time.Duration // until, as the guard knows it
+	said        chan struct{} // closed when the last line of say is written; nil: there was none
+	Began       bool          // the command was executed
+	Outlived    bool          // a process has outlived SIGKILL, so the key must be left to its lease
 
 	dieBy syscall.Signal // that has ended the whole job, during the wait or the run; 0: none
 }
@@ -87,6 +93,7 @@ func New(p *cli.Process, name string, args []string) (key string, r *Job, err er
 	r.own = syscall.Getpgrp()
 	// SIGPIPE is caught so that writing to a closed stderr does not end us.
 	cli.Catch(r.signals, append(forwardedSignals(), syscall.SIGPIPE)...)
+	r.ignoresSIGPIPE = inheritsIgnoredSIGPIPE()
 	return args[0], r, nil
 }
 
@@ -122,13 +129,19 @@ func (r *Job) UntilSignalled() (ctx context.Context, stop func() (signalled bool
 // Exit returns err, unless a signal to the whole job has ended the command or the wait. Then this process dies by that
 // signal too: only so does a shell know that it must end its script or loop.
 func (r *Job) Exit(err error) error {
+	if r.said != nil {
+		select {
+		case <-r.said:
+		case <-time.After(time.Second): // Nobody reads stderr.
+		}
+	}
 	if r.dieBy == 0 {
 		return err
 	}
 	return r.DieAfter(r.Name, err, r.dieBy)
 }
 
-// Run starts the command and sees it through. Its error is ErrOverdue, or has the exit code.
+// Run starts the command, and returns when its family has ended. Its error is ErrOverdue, or has the exit code.
 func (r *Job) Run(permit Permit) error {
 	// The command dies with the thread that starts it: this one, which lasts until the process ends.
 	runtime.LockOSThread()
@@ -142,75 +155,99 @@ func (r *Job) Run(permit Permit) error {
 		return fmt.Errorf("starting the process that watches over the command: %w", err)
 	}
 	if err := r.startLaunch(); err != nil {
-		r.guard.end()
+		endHelpers(r.guard)
 		return cli.WithExit(cli.ExitNotExecutable, fmt.Errorf("starting the process that becomes the command: %w", err))
 	}
-	if !r.family.kept { // Otherwise this process must stop with the command, so that the shell sees it.
+	if !r.sharesGroup { // Otherwise this process must stop with the command, so that the shell sees it.
 		signal.Ignore(syscall.SIGTTOU) // for handTerminal; the command must not inherit that
 	}
 	defer r.reclaimTerminal(cli.Foreground(r.terminal) == r.own)
-	child := childWait{pid: r.launch.cmd.Process.Pid}
-	r.updateDeadline()
-	r.guarded = r.until
-	switch err = r.guard.watch(r.family, r.until); {
-	case err != nil:
-		err = fmt.Errorf("the process that watches over the command: %w", err)
-	case r.left() <= 0:
-		r.overdue = true
-	default:
-		if !r.family.kept {
-			handTerminal(r.Stdin, r.own, r.family.pid)
-		}
-		r.launch.pipe.Write([]byte{1}) // an error means that it has ended, which is noticed anyway
-		r.watch(&child)
-		<-r.launch.left
-		r.Began = !r.launch.failed
+	if err := r.startCommand(); err != nil {
+		endHelpers(r.guard, r.launch)
+		return err
 	}
-	// The child is not reaped yet, so its number cannot have been reused. A keeper has killed the rest itself.
-	if !r.Began || r.Deadline != nil && !r.family.kept {
-		r.family.kill()
+	r.Began = true
+	w := newWatch(r)
+	w.run()
+	if r.family.keeper != 0 {
+		endHelpers(r.guard, r.launch)
+	} else {
+		endHelpers(r.guard)
 	}
-	r.guard.end()
-	status, reapErr := child.reap()
-	if err != nil || reapErr != nil {
-		return errors.Join(err, reapErr)
-	}
-	return r.outcome(status)
+	return r.outcome(w.status, w.ending.overdue)
 }
 
-// startLaunch starts the process that becomes the command, or on a terminal its keeper.
+// startLaunch starts the keeper, or the process that becomes the command.
 func (r *Job) startLaunch() (err error) {
 	cmd := &exec.Cmd{Env: r.commandEnviron(), Stdin: r.Stdin, Stdout: r.Stdout, Stderr: r.Stderr}
-	program := append([]string{r.Name, r.path}, r.argv...)
-	if r.family.kept = r.terminal != nil && adoptOrphans(); r.family.kept {
-		r.launch, err = startKeeper(cmd, r.Deadline != nil, program)
+	kept := adoptOrphans()
+	r.sharesGroup = kept && r.terminal != nil
+	if kept {
+		// In a group of its own, the keeper survives a SIGKILL for the group of ticketing.
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: !r.sharesGroup}
+		r.launch, err = startHelper(cmd, "keeper")
 	} else {
 		cmd.SysProcAttr = dieWithParent()
 		cmd.SysProcAttr.Setpgid = true
-		cli.Catch(r.signals, syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH)
-		r.launch, err = startHelper(cmd, "lock-launch", program...)
+		r.launch, err = startHelper(cmd, "launch")
 	}
 	if err != nil {
 		return err
 	}
-	r.family.pid = cmd.Process.Pid
+	if pid := cmd.Process.Pid; kept {
+		r.family.keeper = pid
+		r.family.session, _ = unix.Getsid(0)
+	} else {
+		r.family.command, r.family.group = pid, pid
+	}
+	if !r.sharesGroup {
+		cli.Catch(r.signals, syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH)
+	}
 	return r.launch.ready()
 }
 
-// outcome turns the end of the child into the error of Run.
-func (r *Job) outcome(status syscall.WaitStatus) error {
-	killed := status.Signaled() && status.Signal() == syscall.SIGKILL
+// startCommand has the command executed as soon as the guard is ready, and waits for that. Signals stay in their
+// channel meanwhile, because the command would miss them.
+func (r *Job) startCommand() error {
+	r.updateDeadline()
+	r.guarded = r.until
+	if err := r.guard.watch(r.family, r.until); err != nil {
+		return fmt.Errorf("the process that watches over the command: %w", err)
+	}
+	if r.left() <= 0 {
+		return ErrOverdue
+	}
+	if r.family.keeper == 0 {
+		handTerminal(r.Stdin, r.own, r.family.group)
+	}
+	order := launchOrder{
+		name: r.Name, path: r.path, argv: r.argv, ownGroup: !r.sharesGroup, ignoresSIGPIPE: r.ignoresSIGPIPE,
+	}
+	r.launch.pipe.WriteString(order.encode()) // an error means that it has ended, which is noticed anyway
+	switch first := <-r.launch.reports; first.kind {
+	case failed:
+		return cli.ExitWith(cli.ExitNotExecutable)
+	case started:
+		r.family.command = first.number
+		if !r.sharesGroup {
+			r.family.group = first.number
+		}
+		r.guard.tell(r.family, r.until) // A guard that has ended is replaced later.
+	}
+	return nil
+}
+
+// outcome turns the end of the command into the error of Run.
+func (r *Job) outcome(status syscall.WaitStatus, overdue bool) error {
 	interrupted := status.Signaled() && status.Signal() == syscall.SIGINT
 	switch {
-	case r.overdue, shellCode(status) == 128+int(syscall.SIGKILL) && r.left() <= 0:
+	case overdue, shellCode(status) == 128+int(syscall.SIGKILL) && r.left() <= 0:
+		r.dieBy = 0
 		return ErrOverdue // While this process was stopped, the guard may have been first.
-	case r.family.kept && killed: // What the keeper has left belongs to this process now.
-		killDescendants(os.Getpid())
-	case r.family.kept && status.Signaled():
-		r.dieBy = status.Signal()
-	case interrupted && cli.Foreground(r.terminal) == r.own:
+	case !interrupted || r.family.keeper != 0:
+	case cli.Foreground(r.terminal) == r.own:
 		r.dieBy = syscall.SIGINT
-	case interrupted && cli.Foreground(r.terminal) == r.family.pid:
+	case cli.Foreground(r.terminal) == r.family.group:
 		r.dieBy = syscall.SIGINT
 		syscall.Kill(0, syscall.SIGINT) // The command had the terminal, so the rest of the job has missed Control-C.
 	}
@@ -239,69 +276,18 @@ func (r *Job) commandEnviron() []string {
 	return append(environ, "TICKETING_LOCK_DEADLINE="+r.Shown.UTC().Format("2006-01-02T15:04:05.000Z07:00"))
 }
 
-// watch passes signals on and enforces the permit, until the command has ended.
-func (r *Job) watch(child *childWait) {
-	// Signals are held back until the command is executed: the process that waits to become it would lose some.
-	var signals chan os.Signal
-	begun := r.launch.left
-	if r.family.kept { // A keeper's pipe holds them back.
-		signals = r.signals
-	}
-	var lost <-chan struct{}
-	if r.Tenure != nil {
-		lost = r.Tenure.Done()
-	}
-	stops := make(chan syscall.Signal)
+// say writes a line to stderr, behind the earlier ones. It does not wait: perhaps stderr is not read, and that must
+// delay neither a signal nor the release.
+func (r *Job) say(format string, args ...any) {
+	earlier, written := r.said, make(chan struct{})
+	r.said = written
 	go func() {
-		defer close(stops)
-		for stop := child.next(); stop != 0; stop = child.next() {
-			stops <- stop
+		defer close(written)
+		if earlier != nil {
+			<-earlier
 		}
+		cli.WriteError(r.Stderr, r.Name, fmt.Sprintf(format, args...))
 	}()
-	look := time.NewTimer(0)
-	defer look.Stop()
-	for {
-		select {
-		case stop, running := <-stops:
-			if !running {
-				return
-			}
-			r.followStop(stop)
-		case <-begun:
-			begun, signals = nil, r.signals
-		case sig := <-signals:
-			r.forward(sig.(syscall.Signal))
-		case <-lost:
-			lost = nil
-			look.Reset(0)
-		case <-look.C:
-			// Timers stand still while the machine is suspended, and the lease does not.
-			look.Reset(min(max(r.enforce(), 10*time.Millisecond), 250*time.Millisecond))
-		}
-	}
-}
-
-// forward passes on a signal that this process has got.
-func (r *Job) forward(sig syscall.Signal) {
-	switch {
-	case sig == syscall.SIGPIPE:
-	case sig == syscall.SIGCONT:
-		r.resume()
-	case r.family.kept:
-		r.launch.pipe.Write([]byte{byte(sig) | unlessWitnessed})
-	default:
-		r.signal(sig)
-	}
-}
-
-// signal sends sig to the command and the processes that it has started.
-func (r *Job) signal(sig syscall.Signal) {
-	if !r.family.kept {
-		syscall.Kill(-r.family.pid, sig)
-		return
-	}
-	r.launch.pipe.Write([]byte{byte(sig)})
-	syscall.Kill(r.family.pid, syscall.SIGCONT) // A keeper that is stopped would not read it.
 }
 
 // left is the time until the command must have ended.
@@ -323,35 +309,13 @@ func (r *Job) updateDeadline() {
 	r.until = min(now+left, r.latest)
 }
 
-// enforce sends the signal that is due, and returns the time until the next one is.
-func (r *Job) enforce() (next time.Duration) {
-	r.updateDeadline()
-	defer r.keepGuard()
-	switch left := r.left(); {
-	case left <= 0:
-		r.overdue = true
-		r.family.kill()
-		return never
-	case r.overdue:
-		return left
-	case left > r.Grace:
-		return left - r.Grace
-	}
-	r.overdue, r.latest = true, r.until
-	r.signal(syscall.SIGTERM)
-	r.signal(syscall.SIGCONT) // A stopped process would not notice.
-	// Perhaps stderr is not read, and that must not delay the release.
-	go cli.WriteError(r.Stderr, r.Name, r.Warning()+": the command gets SIGTERM")
-	return r.left()
-}
-
 // keepGuard tells the guard of a new deadline, and replaces one that was killed. If that fails, the next call tries.
 func (r *Job) keepGuard() {
 	const noise = 10 * time.Millisecond // Two readings of one deadline differ a little.
 	select {
-	case <-r.guard.left:
+	case <-r.guard.reports: // A guard reports nothing, so it has ended.
 		if next, err := startGuard(); err == nil && next.watch(r.family, r.until) == nil {
-			r.guard.end()
+			endHelpers(r.guard)
 			r.guard, r.guarded = next, r.until
 		}
 	default:

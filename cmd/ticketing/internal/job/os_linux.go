@@ -1,7 +1,10 @@
 package job
 
 import (
+	"os"
+	"os/signal"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,13 +16,30 @@ func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsi
 // kernel keeps that setting per thread, and the thread that executes need not be the first one.
 func keepDyingWithParent() { unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(syscall.SIGKILL), 0, 0, 0) }
 
-// hasEnded waits until a child stops or ends, and reports whether it has ended. It is not reaped.
-func hasEnded(pid int) bool {
-	const stopped = 5 // CLD_STOPPED, from <asm-generic/siginfo.h>
-	var info unix.Siginfo
-	err := error(unix.EINTR)
-	for err == unix.EINTR {
-		err = unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WSTOPPED|unix.WNOWAIT, nil)
+// inheritsIgnoredSIGPIPE reports whether this process was started with SIGPIPE ignored, as systemd starts a service.
+// Call it before anything can raise that signal.
+//
+// The Go runtime installs its own handler before main, and signal.Ignored does not report what was there before. But
+// the runtime remembers it: a SIGPIPE on a thread that runs no goroutine is treated as it would have been without Go.
+// So it is dropped if it was ignored, and reaches signal.Notify otherwise. The runtime's monitor, which is the second
+// thread of the process, is such a thread. If a later Go changes that, the answer is no, and a test fails.
+func inheritsIgnoredSIGPIPE() bool {
+	threads := listNumbers("/proc/self/task")
+	if len(threads) < 2 {
+		return false
 	}
-	return err != nil || info.Code != stopped
+	arrived := make(chan os.Signal, 2)
+	signal.Notify(arrived, syscall.SIGPIPE, barrierSignal)
+	defer signal.Stop(arrived)
+	for _, sig := range []syscall.Signal{syscall.SIGPIPE, barrierSignal} {
+		if unix.Tgkill(os.Getpid(), threads[1], sig) != nil {
+			return false
+		}
+	}
+	select {
+	case first := <-arrived:
+		return first == barrierSignal
+	case <-time.After(barrierWait):
+		return false
+	}
 }

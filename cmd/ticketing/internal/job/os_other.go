@@ -12,5 +12,5 @@ func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{} }
 // keepDyingWithParent is for Linux alone.
 func keepDyingWithParent() {}
 
-// hasEnded cannot wait here without reaping the child. So that is done a moment early, and the number of its process group is free.
-func hasEnded(int) bool { return false }
+// inheritsIgnoredSIGPIPE can be found out only on Linux.
+func inheritsIgnoredSIGPIPE() bool { return false }

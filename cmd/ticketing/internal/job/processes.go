@@ -4,14 +4,9 @@ package job
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
-	"os/signal"
-	"runtime"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -21,21 +16,49 @@ import (
 	"ticketing.internal/cmd/internal/cli"
 )
 
-// helper is a process of this very program that lock starts, at the other end of a pipe. There are three kinds.
+// helper is a process of this very program that ticketing starts, at the other end of a pipe. Lines of text go down
+// the pipe as orders, and come back as reports. There are three kinds of helper.
 //
-// The launch leads the command's process group, and executes the command when it is told to, once the guard knows the group. So
-// whenever the lock command is killed, either nothing of the command has run or the guard ends all of it.
+// The guard kills the family when ticketing cannot, because it has been killed (its end of the pipe closes) or stopped
+// (the deadline passes). The signal that the kernel sends at a parent's death reaches only the command, and none of
+// its children.
 //
-// The keeper takes the place of the launch on a terminal: see family.
+// The keeper is the parent of the command: see family. It starts the command when it is told to, once the guard is
+// ready. So whenever ticketing is killed, either nothing of the command has run or all of it is ended.
 //
-// The guard kills the family when the lock command cannot, because it has been killed (its end of the pipe closes) or stopped (the
-// deadline passes). The signal that the kernel sends at a parent's death reaches only the command, and none of its children.
+// The launch takes the place of the keeper where there can be none. It leads a process group, and becomes the command.
 type helper struct {
-	cmd    *exec.Cmd
-	pipe   *os.File
-	left   chan struct{} // closed when the process has closed its end of the pipe: it has ended, or executes the command
-	failed bool          // it could not execute the command; valid once left is closed
+	cmd     *exec.Cmd
+	pipe    *os.File
+	reports chan report // It is closed when the process has ended, or has become the command.
+	answers chan report // It gets the reports witnessed and missed, and is closed at the same time.
 }
+
+// report is a line from a helper.
+type report struct {
+	kind   reportKind
+	number int
+}
+
+type reportKind int
+
+const (
+	started    reportKind = iota + 1 // The command runs, and the number is its pid.
+	failed                           // The command could not be executed.
+	stopped                          // The signal of that number has stopped the command.
+	jobEndedBy                       // The signal of that number has ended the command, and the keeper has had it too.
+	exited                           // The command has ended, and the number is its syscall.WaitStatus.
+	childless                        // The keeper has no child left.
+	witnessed                        // The helper has had the signal about which it was asked.
+	missed                           // The helper has not had that signal.
+)
+
+const (
+	// signalQuestion asks a helper whether it has just had a signal.
+	signalQuestion = "signal %d\n"
+	// helperPatience is how long ticketing waits for a helper, which may be stopped.
+	helperPatience = time.Second
+)
 
 var errHelperOnly = cli.UsageError("lock alone starts it")
 
@@ -44,8 +67,9 @@ func HelperCommands() cli.HiddenTable {
 	return cli.HiddenTable{"lock-guard": runGuard, "lock-launch": runLaunch, "lock-keeper": runKeeper}
 }
 
-// startHelper starts `ticketing NAME NUMBER ARGS...`. NUMBER is that of its end of the pipe. cmd says how it runs.
-func startHelper(cmd *exec.Cmd, name string, args ...string) (*helper, error) {
+// startHelper starts this program as `KIND lock-KIND NUMBER`. NUMBER is that of its end of the pipe. cmd says how it
+// runs.
+func startHelper(cmd *exec.Cmd, kind string) (*helper, error) {
 	cmd.Path = "/proc/self/exe" // also if the file has been replaced meanwhile
 	if _, err := os.Stat(cmd.Path); err != nil {
 		if cmd.Path, err = os.Executable(); err != nil {
@@ -56,14 +80,12 @@ func startHelper(cmd *exec.Cmd, name string, args ...string) (*helper, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("socketpair", err)
 	}
-	h := &helper{cmd: cmd, pipe: pipeEnd(pair[0]), left: make(chan struct{})}
+	h := &helper{cmd: cmd, pipe: pipeEnd(pair[0]), reports: make(chan report, 16), answers: make(chan report, 16)}
 	// The other end is inherited under its own number. As one of ExtraFiles it could take the number of a file that our
 	// parent has opened for the command.
 	defer unix.Close(pair[1])
-	if cmd.Args == nil {
-		cmd.Args = []string{"ticketing"}
-	}
-	cmd.Args = slices.Concat(cmd.Args, []string{name, strconv.Itoa(pair[1])}, args)
+	// With "ticketing" in its arguments, `pkill -f ticketing` would look like a signal to every process.
+	cmd.Args = []string{kind, "lock-" + kind, strconv.Itoa(pair[1])}
 	return h, cmd.Start()
 }
 
@@ -74,112 +96,83 @@ func pipeEnd(number int) *os.File {
 	return os.NewFile(uintptr(number), "pipe")
 }
 
-// ready waits until the process says that it is.
+// ready waits until the process says that it is. From then on its reports are read.
 func (h *helper) ready() error {
 	if n, _ := h.pipe.Read(make([]byte, 1)); n == 0 {
-		h.end()
+		endHelpers(h)
 		return fmt.Errorf("%v at its start: see whether the limits of processes and memory leave room", h.cmd.ProcessState)
 	}
-	go func() {
-		defer close(h.left)
-		said, _ := io.Copy(io.Discard, h.pipe)
-		h.failed = said > 0
-	}()
+	go h.readReports()
 	return nil
 }
 
-// end ends the process before it can see its pipe close.
-func (h *helper) end() {
-	h.cmd.Process.Kill()
-	h.cmd.Wait()
-	h.pipe.Close()
+func (h *helper) readReports() {
+	defer close(h.reports)
+	defer close(h.answers)
+	for lines := bufio.NewScanner(h.pipe); lines.Scan(); {
+		var r report
+		fmt.Sscan(lines.Text(), &r.kind, &r.number)
+		if r.kind == witnessed || r.kind == missed {
+			h.answers <- r
+		} else {
+			h.reports <- r
+		}
+	}
 }
 
-// startGuard starts a guard, in a session of its own, out of reach of the terminal's signals.
-func startGuard() (*helper, error) {
-	return startHelper(&exec.Cmd{
-		Env: []string{"GOMAXPROCS=1"}, // no secrets, and little memory
-		Dir: "/", SysProcAttr: &syscall.SysProcAttr{Setsid: true},
-	}, "lock-guard")
-}
-
-// watch tells a new guard which family to kill at until, on cli.SuspendClock. The pipe keeps that until the guard has
-// started, also if the lock command is killed meanwhile.
-func (h *helper) watch(f family, until time.Duration) error {
-	h.tell(f, until) // an error means that it has ended, which ready notices
-	return h.ready()
-}
-
-// tell gives a guard its deadline. It does not wait for one that is stopped.
-func (h *helper) tell(f family, until time.Duration) error {
-	h.pipe.SetWriteDeadline(time.Now().Add(time.Second))
-	_, err := fmt.Fprintln(h.pipe, f.pid, f.kept, int64(until))
+// order sends a short line. It does not wait long for a process that is stopped.
+func (h *helper) order(format string, args ...any) error {
+	h.pipe.SetWriteDeadline(time.Now().Add(helperPatience))
+	_, err := fmt.Fprintf(h.pipe, format, args...)
 	return err
 }
 
-// helperPipe is a helper's end of the pipe, over which it says that it is ready.
-func helperPipe(args []string) (*os.File, error) {
-	if len(args) > 0 {
-		if number, err := strconv.Atoi(args[0]); err == nil {
-			pipe := pipeEnd(number)
-			_, err = pipe.Write([]byte{1})
-			return pipe, err
-		}
+// hasHad asks a guard or a keeper whether it has just had sig. No answer counts as no.
+func (h *helper) hasHad(sig syscall.Signal) bool {
+	for len(h.answers) > 0 { // These have come too late.
+		<-h.answers
 	}
-	return nil, errHelperOnly
+	if h.order(signalQuestion, int(sig)) != nil {
+		return false
+	}
+	select {
+	case answer := <-h.answers:
+		return answer == report{witnessed, int(sig)}
+	case <-time.After(helperPatience):
+		return false
+	}
 }
 
-// runGuard is the guard's process.
-func runGuard(p *cli.Process, args []string) error {
-	// Stopping a whole service signals this process too, while the command may still need time to end.
-	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	pipe, err := helperPipe(args)
+// endHelpers ends the processes, in this order, before they can see their pipes close.
+func endHelpers(helpers ...*helper) {
+	for _, h := range helpers {
+		h.cmd.Process.Kill()
+	}
+	for _, h := range helpers {
+		h.cmd.Wait()
+		h.pipe.Close()
+	}
+}
+
+// parentPipe is a helper's end of the pipe.
+type parentPipe struct {
+	file   *os.File
+	orders *bufio.Reader
+}
+
+// openParentPipe opens the pipe whose number is the helper's argument, and says that the helper is ready.
+func openParentPipe(args []string) (*parentPipe, error) {
+	if len(args) != 1 {
+		return nil, errHelperOnly
+	}
+	number, err := strconv.Atoi(args[0])
 	if err != nil {
-		return err
+		return nil, errHelperOnly
 	}
-	var f family
-	var until time.Duration
-	orders := bufio.NewReader(pipe)
-	if _, err := fmt.Fscanln(orders, &f.pid, &f.kept, &until); err != nil || f.pid <= 1 {
-		return cli.ExitWith(cli.ExitNegative) // the lock command has ended, and started nothing
-	}
-	defer f.kill()
-	for {
-		// Timers stand still while the machine is suspended, and the lease does not. After a pause of this process a
-		// later deadline may wait in the pipe, so that is read once more.
-		left := until - cli.SuspendClock()
-		pipe.SetReadDeadline(time.Now().Add(min(max(left, time.Millisecond), 250*time.Millisecond)))
-		line, err := orders.ReadString('\n')
-		if err == nil {
-			fmt.Sscan(line, new(int), new(bool), &until)
-		} else if left <= 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-			return nil
-		}
-	}
+	file := pipeEnd(number)
+	file.Write([]byte{1}) // If ticketing has been killed, the pipe may still hold an order for the guard.
+	return &parentPipe{file: file, orders: bufio.NewReader(file)}, nil
 }
 
-// runLaunch is the launch's process. Behind the number are the name of our command, and CMD's file and arguments.
-func runLaunch(p *cli.Process, args []string) error {
-	runtime.LockOSThread()
-	keepDyingWithParent()
-	pipe, err := helperPipe(args)
-	if err != nil || len(args) < 4 {
-		return errHelperOnly
-	}
-	return launchOnRequest(p, pipe, args[1:], func(path string, argv []string) error {
-		return syscall.Exec(path, argv, p.Environ)
-	})
-}
-
-// launchOnRequest waits for the word of the lock command, and has execute start the program. It reports a failure.
-func launchOnRequest(p *cli.Process, pipe *os.File, program []string, execute func(string, []string) error) error {
-	if n, _ := pipe.Read(make([]byte, 1)); n == 0 {
-		return cli.ExitWith(cli.ExitNegative) // the lock command has ended
-	}
-	if err := executeProgram(program[1], program[2:], execute); err != nil {
-		pipe.Write([]byte{1})
-		cli.WriteError(p.Stderr, program[0], err.Error())
-		return cli.ExitWith(cli.ExitNotExecutable)
-	}
-	return nil
-}
+// report sends a line to ticketing. An error means that ticketing has ended, which the next read shows.
+func (p *parentPipe) report(kind reportKind, number int) { fmt.Fprintln(p.file, int(kind), number) }

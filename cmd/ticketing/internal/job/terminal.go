@@ -24,7 +24,7 @@ func handTerminal(file *os.File, from, to int) {
 // reclaimTerminal takes the terminal back from a command that has ended. wasOurs: this job had it at the start.
 func (r *Job) reclaimTerminal(wasOurs bool) {
 	holder := cli.Foreground(r.terminal)
-	if holder == r.family.pid || wasOurs && holder > 0 && syscall.Kill(-holder, 0) == syscall.ESRCH {
+	if holder > 0 && (holder == r.family.group || wasOurs && syscall.Kill(-holder, 0) == syscall.ESRCH) {
 		signal.Ignore(syscall.SIGTTOU)
 		handTerminal(r.terminal, holder, r.own)
 	}
@@ -34,10 +34,10 @@ func (r *Job) reclaimTerminal(wasOurs bool) {
 func (r *Job) followStop(stop syscall.Signal) {
 	wantsTerminal := stop == syscall.SIGTTIN || stop == syscall.SIGTTOU
 	switch {
-	case r.family.kept:
+	case r.sharesGroup:
 	case wantsTerminal && cli.Foreground(r.terminal) == r.own:
 		// A shell that brings a running job to the foreground sends no signal.
-		handTerminal(r.terminal, r.own, r.family.pid)
+		handTerminal(r.terminal, r.own, r.family.group)
 		r.resume()
 	case wantsTerminal || stop == syscall.SIGTSTP:
 		r.suspend()
@@ -47,7 +47,7 @@ func (r *Job) followStop(stop syscall.Signal) {
 // suspend stops this process's own group, as job control stopped the command's, until the shell continues it. The
 // guard goes on: at the deadline it kills the command, stopped or not.
 func (r *Job) suspend() {
-	handTerminal(r.terminal, r.family.pid, r.own)
+	handTerminal(r.terminal, r.family.group, r.own)
 	// Not SIGTSTP: once it has been caught, package signal does not restore its default action.
 	syscall.Kill(0, syscall.SIGTTIN)
 	// If no shell could continue the group, the kernel has dropped the signal. If one can, this timer stops too.
@@ -59,6 +59,6 @@ func (r *Job) resume() {
 	if r.left() <= 0 {
 		return
 	}
-	handTerminal(r.Stdin, r.own, r.family.pid)
-	r.signal(syscall.SIGCONT)
+	handTerminal(r.Stdin, r.own, r.family.group)
+	syscall.Kill(-r.family.group, syscall.SIGCONT)
 }

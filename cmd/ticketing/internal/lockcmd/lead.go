@@ -137,6 +137,7 @@ func runAsLeader(
 			return context.Canceled
 		}
 		p.Token, p.Deadline, p.Tenure, p.Grace = l.Token(), l.Deadline, tenure, max(lease/10, time.Second)
+		p.Lease = lease
 		p.Warning = func() string {
 			switch {
 			case r.OverMax():
@@ -147,6 +148,9 @@ func runAsLeader(
 			return fmt.Sprintf("the lease of %q ends soon, and the next one has not been granted", name)
 		}
 		result = r.Run(p)
+		if r.Outlived {
+			l.LeaveToLease()
+		}
 		return nil
 	})
 	switch {

@@ -32,8 +32,9 @@ func LockCommand() *cli.Command {
 		Args:    "[--wait 10s] [--lease 60s] KEY -- CMD ARGS...",
 		Takes:   cli.KeyAndCommand,
 		Summary: "run CMD while holding KEY",
-		Details: `Waits for KEY, runs CMD, and releases KEY when CMD exits. Other callers queue for KEY, and run their
-commands afterwards. To run a cron job on only one machine, use ticketing once instead.
+		Details: `Waits for KEY, runs CMD, and releases KEY when CMD and the processes that it has started have
+ended. Other callers queue for KEY, and run their commands afterwards. To run a cron job on only one machine, use
+ticketing once instead.
 
 The lease is the longest time for which you can hold KEY, and it is never renewed. CMD gets SIGTERM when 10 % of the
 lease is left, and SIGKILL when the lease ends. If CMD may take over 250 s, use ticketing lead. ` + switchWarning + `.
@@ -77,11 +78,14 @@ func runLocked(r *job.Job, f *lockFlags, key string) error {
 		Shown:    ticket.Deadline(),
 		Deadline: ticket.Deadline,
 		Grace:    termLead(f.lease, time.Until(ticket.Deadline())),
+		Lease:    f.lease,
 		Warning:  func() string { return fmt.Sprintf("the lease of %q ends soon", key) },
 	})
-	failed := ticket.Release(context.Background())
-	if failed != nil && !(err == job.ErrOverdue && errors.Is(failed, client.ErrNotHeld)) { // That is no news.
-		cli.WriteError(r.Stderr, "lock", failed.Error())
+	if !r.Outlived {
+		failed := ticket.Release(context.Background())
+		if failed != nil && !(err == job.ErrOverdue && errors.Is(failed, client.ErrNotHeld)) { // That is no news.
+			cli.WriteError(r.Stderr, "lock", failed.Error())
+		}
 	}
 	if err == job.ErrOverdue {
 		return cli.WithExit(cli.ExitLeaseOver, fmt.Errorf("the lease of %q ran out and the command was ended: "+

@@ -40,7 +40,7 @@ func (f *onceFlags) once(r *job.Job, name, key string) error {
 	default:
 		err = r.Run(p)
 	}
-	if err != nil && (f.releaseOnFailure || !r.Began) && time.Until(ticket.Deadline()) > 0 {
+	if err != nil && (f.releaseOnFailure || !r.Began) && !r.Outlived && time.Until(ticket.Deadline()) > 0 {
 		if failed := ticket.Release(context.Background()); failed != nil {
 			cli.WriteError(r.Stderr, "once", failed.Error())
 		}

@@ -1,0 +1,107 @@
+package job
+
+import (
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// adoptOrphans makes this process the parent of those descendants whose own parent ends. It reports whether that has
+// worked, and descendants can be found.
+func adoptOrphans() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid()) && unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil
+}
+
+// descendants returns the members of a family that has a keeper.
+func (f family) descendants() []process {
+	table := make(processTable)
+	var found []process
+	for _, pid := range listNumbers("/proc") {
+		// Asking for the session is much cheaper than reading a file. The command counts even if it has left.
+		if session, _ := unix.Getsid(pid); session != f.session && pid != f.command {
+			continue
+		}
+		if p, exists := table.get(pid); exists && !p.ended && f.includes(p, table) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// includes reports whether a process of the session belongs to the family.
+func (f family) includes(p process, table processTable) bool {
+	if f.group != 0 && p.group == f.group { // This still holds when ticketing and the keeper have both been killed.
+		session, _ := unix.Getsid(p.pid)
+		return session == f.session
+	}
+	// The table is not read at one instant, so a number that is used again could close a circle.
+	for seen := make(map[int]bool); !seen[p.pid]; {
+		seen[p.pid] = true
+		if p.parent == f.keeper {
+			return true
+		}
+		if f.heir != 0 && p.parent == f.heir {
+			// The heir has older children too: the guard, and the tee of `ticketing ... > >(tee log)`.
+			keeper, _ := table.get(f.keeper)
+			return p.began > keeper.began || p.began == keeper.began && p.pid > keeper.pid
+		}
+		p, _ = table.get(p.parent)
+	}
+	return false
+}
+
+// processTable holds the processes that have been read from /proc, by pid.
+type processTable map[int]process
+
+// get returns a process, which it reads at most once.
+func (t processTable) get(pid int) (p process, exists bool) {
+	if p, exists = t[pid]; exists {
+		return p, true
+	}
+	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if p, exists = parseStat(string(stat)); exists {
+		t[pid] = p
+	}
+	return p, exists
+}
+
+// parseStat parses the file that proc_pid_stat(5) describes. The name may contain spaces and parentheses.
+func parseStat(stat string) (p process, ok bool) {
+	const state, parent, group, threads, began = 0, 1, 2, 17, 19 // These count the fields behind the name.
+	opening, closing := strings.Index(stat, " ("), strings.LastIndex(stat, ") ")
+	if opening < 0 || closing < opening {
+		return process{}, false
+	}
+	fields := strings.Fields(stat[closing+1:])
+	if len(fields) <= began {
+		return process{}, false
+	}
+	p.name = stat[opening+2 : closing]
+	p.pid, _ = strconv.Atoi(stat[:opening])
+	p.parent, _ = strconv.Atoi(fields[parent])
+	p.group, _ = strconv.Atoi(fields[group])
+	p.began, _ = strconv.ParseUint(fields[began], 10, 64)
+	// A process whose first thread has ended is shown as a zombie, while its other threads work on.
+	p.ended = fields[state] == "X" || fields[state] == "Z" && fields[threads] == "1"
+	return p, true
+}
+
+// listNumbers returns the entries of a folder that are numbers, in the kernel's order.
+func listNumbers(path string) []int {
+	folder, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer folder.Close()
+	names, _ := folder.Readdirnames(0)
+	var numbers []int
+	for _, name := range names {
+		if number, err := strconv.Atoi(name); err == nil {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}

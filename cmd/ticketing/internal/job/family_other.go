@@ -1,0 +1,8 @@
+//go:build unix && !linux
+
+package job
+
+// adoptOrphans is for Linux alone, and so there is no keeper here.
+func adoptOrphans() bool { return false }
+
+func (family) descendants() []process { return nil }

@@ -1,0 +1,91 @@
+//go:build unix
+
+package job
+
+import (
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"ticketing.internal/cmd/internal/cli"
+)
+
+// runKeeper is the keeper's process. It starts the command, reports what becomes of it, and lives until ticketing kills
+// it. If ticketing ends first, the keeper kills the family.
+func runKeeper(p *cli.Process, args []string) error {
+	runtime.LockOSThread() // The command dies with this thread.
+	seen := newWitness()
+	if !adoptOrphans() {
+		return errHelperOnly
+	}
+	parent, err := openParentPipe(args)
+	if err != nil {
+		return err
+	}
+	f := family{keeper: os.Getpid()}
+	f.session, _ = unix.Getsid(0)
+	err = launchOnRequest(p, parent, func(order launchOrder, path string, argv []string) (err error) {
+		seen.forget() // The command has missed these signals.
+		attributes := &syscall.ProcAttr{Env: p.Environ, Files: []uintptr{0, 1, 2}, Sys: dieWithParent()}
+		attributes.Sys.Setpgid = order.ownGroup
+		f.command, err = syscall.ForkExec(path, argv, attributes)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	parent.report(started, f.command)
+	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU) // only now, or the command would inherit it
+	go reapFamily(f.command, parent, seen)
+	for {
+		line, err := parent.orders.ReadString('\n')
+		if err != nil {
+			f.kill()
+			return cli.ExitWith(cli.ExitNegative)
+		}
+		seen.answer(line, parent)
+	}
+}
+
+// reapFamily waits for the command and for the orphans that the keeper adopts, until no child is left.
+func reapFamily(command int, parent *parentPipe, seen *witness) {
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil)
+		switch {
+		case err == syscall.ECHILD:
+			parent.report(childless, 0)
+			return
+		case pid != command:
+		case status.Stopped():
+			parent.report(stopped, int(status.StopSignal()))
+		default:
+			command = 0 // An orphan may get the same number.
+			if sig := syscall.Signal(shellCode(status) - 128); endsSilently(sig) && seen.hasEverHad(sig) {
+				parent.report(jobEndedBy, int(sig))
+			}
+			if !reapEnded(-1) { // This comes first, and saves ticketing a search for other processes.
+				parent.report(childless, 0)
+			}
+			parent.report(exited, int(status))
+		}
+	}
+}
+
+// reapEnded reaps the children that have ended, of those that wait4(2) selects by which. It reports whether others of
+// them remain.
+func reapEnded(which int) (othersRemain bool) {
+	for {
+		if pid, err := syscall.Wait4(which, nil, syscall.WNOHANG, nil); pid <= 0 {
+			return err != syscall.ECHILD
+		}
+	}
+}
+
+// endsSilently reports whether the Go runtime dies by sig as a C program does.
+func endsSilently(sig syscall.Signal) bool {
+	return sig == syscall.SIGINT || sig == syscall.SIGTERM || sig == syscall.SIGHUP
+}

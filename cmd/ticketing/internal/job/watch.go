@@ -1,0 +1,232 @@
+//go:build unix
+
+package job
+
+import (
+	"os"
+	"syscall"
+	"time"
+
+	"ticketing.internal/cmd/internal/cli"
+)
+
+const (
+	// longestSleep limits each wait, because timers stand still while the machine is suspended, and the lease does not.
+	longestSleep = 250 * time.Millisecond
+	// restSleep is the time between two looks for the processes that a command has left behind. Nothing reports that
+	// one of them has left the session, and without a keeper nothing reports that they have ended.
+	restSleep = 50 * time.Millisecond
+)
+
+// watch follows a command from its start to the end of its family. It tells an ending what happens, and takes the
+// steps that the ending returns.
+type watch struct {
+	*Job
+	ending    *ending
+	reports   <-chan report      // They tell what becomes of the command.
+	status    syscall.WaitStatus // The command has ended like this. It is SIGKILL until a report says otherwise.
+	childless bool               // The keeper has no child, so the family is empty.
+
+	otherGroups map[int]bool            // The family had these groups beside the job's when the last signal came.
+	passed      map[syscall.Signal]bool // These signals have been passed on before.
+}
+
+func newWatch(r *Job) *watch {
+	w := &watch{
+		Job:     r,
+		ending:  newEnding(r.Permit, r.family.keeper != 0),
+		reports: r.launch.reports,
+		status:  syscall.WaitStatus(syscall.SIGKILL),
+		passed:  make(map[syscall.Signal]bool),
+	}
+	if r.family.keeper == 0 {
+		w.reports = reportsOfChild(r.family.command)
+	}
+	return w
+}
+
+// run returns when the family has ended, or cannot be ended.
+func (w *watch) run() {
+	var lost <-chan struct{}
+	if w.Tenure != nil {
+		lost = w.Tenure.Done()
+	}
+	for {
+		for len(w.reports) > 0 { // After a pause of this process, the command may have ended in time.
+			w.handleReport(<-w.reports)
+		}
+		w.updateDeadline()
+		now := cli.SuspendClock()
+		next := w.ending.advance(now, w.until, w.ending.hasExited() && w.othersRemain())
+		w.take(next, now)
+		if next.action == finish || next.action == giveUp {
+			return
+		}
+		if next.action != wait {
+			continue
+		}
+
+		if !w.ending.hasKilled() {
+			w.keepGuard()
+		}
+		sleep := min(next.at-now, longestSleep)
+		if w.ending.hasExited() {
+			sleep = min(sleep, restSleep)
+		}
+		select {
+		case r, open := <-w.reports:
+			if open {
+				w.handleReport(r)
+			} else {
+				w.handleLostKeeper()
+			}
+		case sig := <-w.signals:
+			w.handleSignal(sig.(syscall.Signal))
+		case <-lost:
+			lost = nil
+		case <-time.After(sleep):
+		}
+	}
+}
+
+// othersRemain reports whether a process of the family is left. Call it after the command's exit.
+func (w *watch) othersRemain() bool {
+	if w.family.keeper == 0 {
+		reapEnded(-w.family.group) // As process 1, this process adopts orphans, and their zombies would count.
+	}
+	return !w.childless && !w.family.isEmpty()
+}
+
+func (w *watch) handleReport(r report) {
+	switch r.kind {
+	case stopped:
+		w.followStop(syscall.Signal(r.number))
+	case jobEndedBy:
+		if w.sharesGroup {
+			w.dieBy = syscall.Signal(r.number)
+		}
+	case exited:
+		w.status = syscall.WaitStatus(r.number)
+		w.ending.exited(cli.SuspendClock())
+	case childless:
+		w.childless = true
+	}
+}
+
+// handleLostKeeper ends the family of a keeper that was killed. The command has died with it.
+func (w *watch) handleLostKeeper() {
+	w.reports = nil
+	w.family.heir = os.Getpid()
+	now := cli.SuspendClock()
+	w.ending.exited(now)
+	w.ending.abort(now)
+}
+
+// handleSignal deals with a signal that this process has got.
+func (w *watch) handleSignal(sig syscall.Signal) {
+	switch sig {
+	case syscall.SIGPIPE:
+	case syscall.SIGCONT:
+		w.resume()
+	case syscall.SIGTERM, syscall.SIGINT:
+		if w.sharesGroup && !w.ending.isHeld(sig) {
+			w.noteOtherGroups()
+		}
+		w.ending.signalled(cli.SuspendClock(), sig)
+	case syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2:
+		if !w.ending.hasExited() && !w.jobHasHad(sig) && w.family.command != 0 {
+			syscall.Kill(w.family.command, sig)
+		}
+	default:
+		if w.family.group != 0 {
+			syscall.Kill(-w.family.group, sig)
+		} else if !w.jobHasHad(sig) {
+			w.family.signal(sig)
+		}
+	}
+}
+
+// jobHasHad reports whether the command is in the process group of the job, and that group has just had sig.
+func (w *watch) jobHasHad(sig syscall.Signal) bool { return w.sharesGroup && w.launch.hasHad(sig) }
+
+// noteOtherGroups notes who would miss a signal to the job. A group that is made later may belong to the command's
+// answer to that signal, as in `trap 'timeout 5 tidy-up' INT`.
+func (w *watch) noteOtherGroups() {
+	w.otherGroups = make(map[int]bool)
+	for _, p := range w.family.members() {
+		if p.group != w.own {
+			w.otherGroups[p.group] = true
+		}
+	}
+}
+
+// take takes a step of the ending.
+func (w *watch) take(next step, now time.Duration) {
+	switch next.action {
+	case passOn:
+		w.passOn(next.signal)
+	case warn:
+		w.latest = w.until
+		w.terminate()
+		w.say("%s: the command gets SIGTERM", w.Warning())
+	case terminateRest:
+		if rest := w.family.members(); len(rest) > 0 {
+			w.terminate()
+			w.say("the command has left %s running: sending SIGTERM, and SIGKILL within %v",
+				describe(rest), (next.at - now).Round(100*time.Millisecond))
+		}
+	case killSlowRest:
+		rest := w.family.members()
+		w.kill()
+		if len(rest) > 0 {
+			w.say("%s did not end within %v after the command: sending SIGKILL", describe(rest), w.Lease)
+		}
+	case kill:
+		w.kill()
+	case giveUp:
+		if rest := w.family.members(); len(rest) > 0 {
+			w.Outlived = true
+			w.say("SIGKILL did not end %s: the key is not released, and becomes free when its lease ends",
+				describe(rest))
+		}
+	}
+}
+
+// passOn sends SIGTERM or SIGINT to the processes of the family that have not had it. The witnesses tell who has.
+func (w *watch) passOn(sig syscall.Signal) {
+	w.wakeKeeper()
+	keeperHasHad := w.family.keeper != 0 && w.launch.hasHad(sig)
+	// `killall /usr/bin/ticketing` reaches both witnesses and misses the family. Repeating it must help.
+	allHaveHad := keeperHasHad && !w.passed[sig] && w.guard.hasHad(sig)
+	w.passed[sig] = true
+	switch {
+	case allHaveHad:
+	case keeperHasHad && w.sharesGroup:
+		for _, p := range w.family.members() {
+			if w.otherGroups[p.group] {
+				syscall.Kill(p.pid, sig)
+			}
+		}
+	default:
+		w.family.signal(sig)
+	}
+}
+
+// terminate sends SIGTERM to the whole family.
+func (w *watch) terminate() {
+	w.family.signal(syscall.SIGTERM)
+	w.family.signal(syscall.SIGCONT) // A stopped process would not notice.
+	w.wakeKeeper()
+}
+
+func (w *watch) kill() {
+	w.family.kill()
+	w.wakeKeeper()
+}
+
+// wakeKeeper continues the keeper, which would not report anything if somebody had stopped it.
+func (w *watch) wakeKeeper() {
+	if w.family.keeper != 0 {
+		syscall.Kill(w.family.keeper, syscall.SIGCONT)
+	}
+}
