@@ -212,6 +212,15 @@ class CeleryTest(RecipeCase):
         self.start_locked_tasks("prefork")
         self.assertEqual(self.results(self.send("locked_tasks.die_once", str(self.place / "died"))), ["done"])
 
+    def test_retries_finish_the_jobs_of_once(self):
+        self.start_workers("once_tasks", "prefork")
+        self.app = celery.Celery(broker=self.url, backend=self.url, set_as_current=False)
+        self.addCleanup(self.app.close)
+        for task in "fail_once", "fail_once_in_a_pool", "fail_once_without_the_context", "die_once":
+            with self.subTest(task):
+                self.assertEqual(self.results(self.send(f"once_tasks.{task}")), [True], self.output())
+                self.assertEqual(self.output().count(f"the job {task} begins"), 2)
+
     @needs("flask")
     def test_flask(self):
         self.check_framework("flask")

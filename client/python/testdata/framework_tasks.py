@@ -27,7 +27,9 @@ else:
     app = celery.Celery("shop")
     app.config_from_object("django.conf:settings", namespace="CELERY")
     app.autodiscover_tasks()
-    options = {"base": type("Base", (LockedTask, importlib.import_module("celery.contrib.django.task").DjangoTask), {})}
+    has_own_base = celery.VERSION >= (5, 4)
+    base = importlib.import_module("celery.contrib.django.task").DjangoTask if has_own_base else celery.Task
+    options = {"base": type("Base", (LockedTask, base), {})}
 
 
 def visit(number: int) -> tuple[float, float]:

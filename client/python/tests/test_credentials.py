@@ -4,6 +4,7 @@ import importlib.util
 import ssl
 import subprocess
 import sys
+import unittest
 
 from test_servers import PATCH
 
@@ -75,6 +76,19 @@ class TlsTest(Case):
                     self.skipTest(f"no {module}")
                 program = patch + "import ticketing_locks\nticketing_locks.Locks().lock('k').acquire()"
                 subprocess.run([sys.executable, "-c", program], env=self.environment(**variables), check=True)
+
+    @unittest.skipUnless(importlib.util.find_spec("truststore"), "no truststore: LONG=1 client/test python installs it")
+    def test_truststore_does_not_widen_the_trust(self):
+        self.start()
+        variables = {f"TICKETING_{name}": value for name, value in self.settings.items()}
+        variables["SSL_CERT_FILE"] = self.settings["TLS_CA"]  # The system trusts the server.
+        inject = "import truststore\ntruststore.inject_into_ssl()\n"
+        take = "try:\n    locks.lock(key, wait=60).acquire()\nexcept tl.Misconfigured:\n    print('refused')\n"
+        for ca, output in (self.settings["TLS_CA"], ""), (self.other_ca, "refused\n"), ("", ""):
+            variables.update(TICKETING_TLS_CA=ca)
+            with self.subTest(ca=ca):
+                self.run_program(take, output, before_import=inject, **variables)
+                self.run_program("import ticketing_locks._native.tls\n" + inject + take, output, **variables)
 
     def test_server_that_demands_the_exporter(self):
         self.start(TLS_BINDING="exporter")

@@ -37,6 +37,13 @@ os.register_at_fork(
 )
 
 
+def restore_headers(request: Any) -> None:
+    """Puts our headers into request.headers. Celery 5.2 gives them only as attributes, which a retry does not copy."""
+    with _headers_mutex:
+        if ours := {name: value for name, value in vars(request).items() if name.startswith("ticketing_")}:
+            request.headers = {**ours, **(request.headers or {})}
+
+
 class Attempt:
     """One delivery of a task's message."""
 
@@ -46,12 +53,13 @@ class Attempt:
         self.stray_failures: dict[str, BaseException] = {}  # by round key, of jobs in threads that know of no task
         self._sent_rounds: list[str] | None = None  # the unfinished rounds in the retry, once it has been sent
         self._request = task.request
+        restore_headers(self._request)
         self.task_id: str | None = self._request.id
         self.retries: int = self._request.retries or 0
         self.inherited = self._unfinished() if self.retries else []  # The header may later list a job that still runs.
         self._acks_late = task.acks_late  # Other tasks are redelivered only unstarted.
         if self._acks_late and (self._request.delivery_info or {}).get("redelivered"):
-            began = vars(self._request).setdefault("ticketing_began", time.time_ns() // 1_000_000)
+            began = vars(self._request).setdefault("_ticketing_began", time.time_ns() // 1_000_000)
             self._set_header(_REDELIVERED, f"{self.task_id}@{began}")
 
     def may_have_crashed_in(self, schedule: Schedule, start: datetime) -> bool:

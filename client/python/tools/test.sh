@@ -20,10 +20,12 @@ python() {
     done
     type -P redis-server >/dev/null || missing+=("python: real Celery workers need redis-server")
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests/test_celery*.py)
-    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests.test_credentials.TlsTest.test_green_threads)
+    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k green_threads -k truststore tests.test_credentials)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k fake_clocks tests.test_process)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k eventlet tests.test_exit_files)
     (cd python && timeout 600 "$scratch/venv/bin/python" -m unittest test_fence_databases)
+    python3 -m pip --python "$scratch/venv/bin/python" install --quiet celery==5.2.0 # the oldest that jobs.md allows
+    (cd python && timeout 900 "$scratch/venv/bin/python" -m unittest test_recipes.CeleryTest)
   fi
   cp -r python "$scratch"
   python3 -m pip wheel --quiet --no-deps --wheel-dir "$scratch" "$scratch/python"

@@ -22,7 +22,8 @@ _BASIC_CONSTRAINTS = bytes.fromhex("0603551d13")
 
 def new_context(ca: bytes | None, certificate: bytes | None, key: bytes | None, insecure: bool) -> ssl.SSLContext:
     """Returns the context for the contents of PEM files. Raises ValueError."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # TLS 1.2 or later
+    kind = ssl.SSLContext if ca is None else _standard_context_class()
+    context = kind(ssl.PROTOCOL_TLS_CLIENT)  # TLS 1.2 or later
     context.check_hostname = False  # Session checks the name, by the same rules as the other clients.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA may be trusted, as in other clients.
     if insecure:
@@ -37,6 +38,14 @@ def new_context(ca: bytes | None, certificate: bytes | None, key: bytes | None, 
     except OSError as error:
         raise ValueError(f"OpenSSL cannot use the files: {error}") from error
     return context
+
+
+def _standard_context_class() -> type[ssl.SSLContext]:
+    """Returns Python's own SSLContext. truststore replaces it with a subclass that also trusts the system's CAs."""
+    standard = next(kind for kind in ssl.SSLContext.__mro__ if kind.__module__ == "ssl")
+    # Python's setters look up the name ssl.SSLContext, and call themselves for ever if it stands for a subclass.
+    setters = {name: getattr(standard.__base__, name) for name in ("verify_flags", "verify_mode")}
+    return type("SSLContext", (standard,), setters)
 
 
 def _load_authorities(context: ssl.SSLContext, content: bytes) -> None:

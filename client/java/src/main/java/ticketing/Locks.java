@@ -204,8 +204,8 @@ public final class Locks implements AutoCloseable {
 
     /**
      * Releases every lock and lead, fails every waiting acquire, and ends the client's threads and its child process.
-     * Stop the work under the locks first. If no server answers, it blocks for a little over 5 s. An adapter can
-     * postpone all that with {@link #keepOpenUntil}.
+     * Stop the work under the locks first: a later release or end of a {@code try} block throws NotHeld. If no server
+     * answers, it blocks for a little over 5 s. An adapter can postpone all that with {@link #keepOpenUntil}.
      */
     @Override
     public void close() {
@@ -454,6 +454,9 @@ public final class Locks implements AutoCloseable {
             }
             if (judged == Outcome.NOT_HELD) {
                 throw new LockException.NotHeld(key());
+            }
+            if (judged == Outcome.UNCONFIRMED && closed && claim.hasEnded(Clock.now()) && !claim.isLeftToLease()) {
+                throw new LockException.NotHeld(key(), "the lock ended before the release: its client was closed");
             }
             if (judged == Outcome.UNCONFIRMED) {
                 throw new LockException.Unconfirmed(key()).causedBy(claim.cause);

@@ -110,6 +110,19 @@ abstract class Behaviour {
     }
 
     @Test
+    void theEndOfTheBlockSaysThatTheClientWasClosedDuringIt() throws Exception {
+        var finished = locks.acquire(key, WAIT, LEASE);
+        finished.release();
+        var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key, WAIT, LEASE));
+        locks.close();
+        for (var lock : held) {
+            var error = assertThrows(LockException.NotHeld.class, lock::close);
+            assertTrue(error.getMessage().contains("its client was closed"), error::getMessage);
+        }
+        finished.close();
+    }
+
+    @Test
     void whatIsLeftToItsLeaseSurvivesItsBlockAndItsClient() throws Exception {
         var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key, WAIT, LEASE));
         for (var lock : held) {
@@ -123,6 +136,7 @@ abstract class Behaviour {
         for (var lock : held) {
             assertTrue(lock.left().isZero() && lock.ended().isDone());
             lock.leaveToLease();
+            lock.close(); // The server still holds it, so that is no loss.
         }
     }
 

@@ -246,8 +246,8 @@ class InsideAProcessTest {
         assertTrue(earlier.isDone() && held.ended().isDone() && lead.ended().isDone());
         assertTrue(held.left().isZero() && lead.left().isZero());
         assertInstanceOf(LockException.Busy.class, failureOf(waiting));
-        assertThrows(LockException.Unconfirmed.class, held::release);
-        assertInstanceOf(LockException.Unconfirmed.class, failureOf(lead.releaseAsync()));
+        assertThrows(LockException.NotHeld.class, held::release);
+        assertInstanceOf(LockException.NotHeld.class, failureOf(lead.releaseAsync()));
         assertThrows(IllegalStateException.class, () -> locks.acquire(key, WAIT, LEASE));
         var other = open(transport);
         other.acquire(key, WAIT, LEASE).release();

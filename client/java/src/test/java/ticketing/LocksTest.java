@@ -84,7 +84,7 @@ class LocksTest {
         locks.close();
         assertEquals(Duration.ZERO, held.left());
         held.ended().get(10, TimeUnit.SECONDS);
-        held.close();
+        assertThrows(LockException.NotHeld.class, held::close);
         assertEquals(LockException.Busy.class, assertThrows(ExecutionException.class, waits::get).getCause().getClass());
         assertThrows(IllegalStateException.class, () -> acquire("token-1"));
     }

@@ -1,0 +1,49 @@
+"""The retries of jobs.md, for test_recipes.py. The first attempt at each job goes wrong."""
+
+import contextvars
+import importlib
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+from ticketing_locks import Busy, Locks, Run
+
+YEAR = 366 * 24 * 3600
+
+app = importlib.import_module("celery").Celery("once_tasks")
+locks = Locks()
+
+
+def run_job(name: str, dies: bool = False) -> bool:
+    def job(run: Run) -> None:
+        print(f"the job {name} begins")
+        if not os.path.exists(name):
+            os.mkdir(name)
+            if dies:
+                os.kill(os.getpid(), 9)
+            raise OSError
+
+    return locks.once(name, job, round=YEAR)
+
+
+def fail_once() -> bool:
+    return run_job("fail_once")
+
+
+def fail_once_in_a_pool() -> bool:
+    with ThreadPoolExecutor() as pool:
+        return pool.submit(contextvars.copy_context().run, run_job, "fail_once_in_a_pool").result()
+
+
+def fail_once_without_the_context() -> bool:
+    with ThreadPoolExecutor() as pool:
+        return pool.submit(run_job, "fail_once_without_the_context").result()
+
+
+def die_once() -> bool:
+    return run_job("die_once", dies=True)
+
+
+for function in fail_once, fail_once_in_a_pool, fail_once_without_the_context:
+    app.task(function, autoretry_for=(OSError,), default_retry_delay=0)
+redelivery = {"acks_late": True, "reject_on_worker_lost": True}
+app.task(die_once, autoretry_for=(Busy,), default_retry_delay=5, max_retries=20, **redelivery)
