@@ -121,14 +121,12 @@ func TestCommandDiesWithItsLockAlsoWithoutAGuard(t *testing.T) {
 	s := startTestServer(t)
 	r, child, grandchild := startTree(t, s, "k")
 	for _, guard := range guards(t, r.Process.Pid) {
-		syscall.Kill(guard, syscall.SIGSTOP)
-		defer syscall.Kill(guard, syscall.SIGCONT)
+		r.Signal(syscall.SIGSTOP) // Otherwise it would replace the guard.
+		rig.Eventually(t, "lock has stopped", func() bool { return stateOf(r.Process.Pid) == "T" })
+		syscall.Kill(guard, syscall.SIGKILL)
 	}
 	r.Signal(syscall.SIGKILL)
-	rig.Eventually(t, "the command is gone", func() bool { return gone(child) })
-	if gone(grandchild) {
-		t.Error("the guard was not stopped, so that this shows nothing")
-	}
+	rig.Eventually(t, "the command and its child are gone", func() bool { return gone(child) && gone(grandchild) })
 }
 
 func TestLockHandsItsCommandWhatItWasGiven(t *testing.T) {

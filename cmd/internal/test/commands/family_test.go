@@ -1,0 +1,296 @@
+//go:build linux
+
+package commands
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+const (
+	underLock = "exec $T lock --lease 250s"
+	underLead = "exec $T lead --lease 250s"
+	// stepInItsOwnGroup is a line of a script. timeout makes a process group.
+	stepInItsOwnGroup = `timeout 200 sh -c 'echo $$ >step.pid; exec sleep 200'`
+	// longerThanTheWaitForWitnesses gives a signal that must not come the time to come.
+	longerThanTheWaitForWitnesses = 300 * time.Millisecond
+)
+
+func TestAStepInAGroupOfItsOwnEndsWithTheLock(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for name, c := range map[string]struct {
+		command string
+		signal  syscall.Signal
+		code    int
+	}{
+		"the lease ends": {"exec $T lock --lease 4s", 0, exitLeaseOver},
+		"SIGTERM":        {underLock, syscall.SIGTERM, 143},
+		"SIGKILL":        {underLock, syscall.SIGKILL, 137},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
+				j.start(c.command, stepInItsOwnGroup+"; exit")
+				step := j.pidOf("step")
+				syscall.Kill(j.pid, c.signal)
+				j.expectExit(c.code)
+				if c.signal == syscall.SIGKILL {
+					j.awaitEndOf("step")
+				} else if !gone(step) {
+					t.Error("the step works on after the release")
+				}
+			})
+		})
+	}
+}
+
+func TestAWorkerBehindAScriptTidiesUpUnderTheKey(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for name, c := range map[string]struct {
+		command, flags string
+		signal         syscall.Signal
+		code           int
+	}{
+		"SIGTERM for lead": {"lead", "", syscall.SIGTERM, 143},
+		"SIGTERM for lock": {"lock", "", syscall.SIGTERM, 143},
+		"its time is over": {"lead", " --max 3s", 0, exitLeaseOver},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
+				j.start("exec $T "+c.command+" --lease 250s"+c.flags, "sh worker w; exit")
+				j.pidOf("w")
+				syscall.Kill(j.pid, c.signal)
+				j.awaitEndOf("job")
+				j.awaitLog("w", "TERM")
+				j.expectRival(c.command, exitNotGranted)
+				j.write("gate", "")
+				j.expectExit(c.code, "w TERM", "w done")
+				j.expectRival(c.command, exitOK)
+			})
+		})
+	}
+}
+
+// The filter writes only when the script has ended. It is never killed without a word, but a machine that stalls for
+// half a second may make it a leftover. So it ignores SIGTERM.
+func TestALogThroughAPipeKeepsItsLastLines(t *testing.T) {
+	t.Parallel()
+	inEverySetting(t, startTestServer(t), func(t *testing.T, j *scriptedJob) {
+		const filter = `trap "" TERM; lines=$(cat); sleep 0.1; echo "$lines" | tee log >/dev/null`
+		redirect := "exec > >(" + filter + ")"
+		if j.shell == "dash" {
+			redirect = "mkfifo pipe; (" + filter + ") <pipe & exec >pipe"
+		}
+		j.start(underLock, redirect+"; echo first; echo last; exit 3")
+		j.expectExit(3, "first", "last")
+	})
+}
+
+func TestALeftoverIsAskedToEndAndNamed(t *testing.T) {
+	t.Parallel()
+	inEverySetting(t, startTestServer(t), func(t *testing.T, j *scriptedJob) {
+		j.start(underLock, `setsid sh -c 'echo $$ >daemon.pid; exec sleep 200' &
+			sh -c 'trap "echo w TERM >>log; exit" TERM; sleep 200 & echo $$ >w.pid; wait' &
+			until [ -s w.pid -a -s daemon.pid ]; do sleep 0.01; done; exit 3`)
+		j.expectExit(3, "w TERM")
+		if said := j.read("stderr"); strings.Count(said, "\n") != 1 || !strings.Contains(said, `"sh" (pid `) {
+			t.Errorf("stderr has %q", said)
+		}
+		if gone(j.pidOf("daemon")) {
+			t.Error("a process that had left the session was ended")
+		}
+	})
+}
+
+func TestOnceLeavesBackgroundProcessesRunning(t *testing.T) {
+	t.Parallel()
+	inEverySetting(t, startTestServer(t), func(t *testing.T, j *scriptedJob) {
+		j.start("exec $T once", "sh worker w &")
+		j.expectExit(exitOK)
+		j.write("gate", "")
+		j.awaitLog("w", "done")
+	})
+}
+
+func TestEachProcessGetsOneSIGTERM(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	const twoWorkers = "sh worker child & exec sh worker command"
+	expectOneEach := func(j *scriptedJob) {
+		j.awaitLog("command", "TERM")
+		j.awaitLog("child", "TERM")
+		fault.Pause(longerThanTheWaitForWitnesses)
+		j.write("gate", "")
+		j.expectExit(exitOK, "command TERM", "child TERM", "command done", "child done")
+	}
+	t.Run("from a supervisor that signals all", func(t *testing.T) {
+		t.Parallel()
+		inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
+			j.start(underLead, twoWorkers)
+			for _, worker := range []string{"command", "child"} { // A second signal must not merge with this one.
+				syscall.Kill(j.pidOf(worker), syscall.SIGTERM)
+				j.awaitLog(worker, "TERM")
+			}
+			for _, pid := range append(j.helpers(), j.pid) {
+				syscall.Kill(pid, syscall.SIGTERM)
+			}
+			expectOneEach(j)
+		})
+	})
+	t.Run("under two locks", func(t *testing.T) {
+		t.Parallel()
+		inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
+			j.start(underLead+" "+j.key+" -- env TICKETING_TOKEN='"+rig.ClientSecret+"' $T lock", twoWorkers)
+			j.pidOf("command")
+			j.pidOf("child")
+			syscall.Kill(j.pid, syscall.SIGTERM)
+			expectOneEach(j)
+		})
+	})
+}
+
+func TestControlCReachesAStepInAGroupOfItsOwn(t *testing.T) {
+	t.Parallel()
+	j := newScriptedJob(t, startTestServer(t), "bash", true)
+	j.start(underLock, "set -m; sh worker step & set +m; exec sh worker command")
+	j.pidOf("step")
+	j.pidOf("command")
+	j.console.Press(3)
+	j.awaitLog("step", "INT")
+	j.write("gate", "")
+	j.expectExit(exitOK, "command INT", "step INT", "command done", "step done")
+}
+
+func TestASignalToReloadReachesTheCommandAlone(t *testing.T) {
+	t.Parallel()
+	inEverySetting(t, startTestServer(t), func(t *testing.T, j *scriptedJob) {
+		j.start(underLead, "sh worker child & exec sh worker command")
+		j.pidOf("child")
+		j.pidOf("command")
+		for name, sig := range map[string]syscall.Signal{
+			"HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2,
+		} {
+			syscall.Kill(j.pid, sig)
+			j.awaitLog("command", name)
+		}
+		j.write("gate", "")
+		j.expectExit(exitOK, "command HUP", "command USR1", "command USR2", "command done", "child done")
+	})
+}
+
+func TestTheCommandInheritsWhetherSIGPIPEIsIgnored(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for trap, code := range map[string]int{"trap '' PIPE": exitOK, "trap - PIPE": 141} {
+		t.Run(trap, func(t *testing.T) {
+			t.Parallel()
+			inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
+				j.start(trap+"; "+underLead, "kill -PIPE $$")
+				j.expectExit(code)
+			})
+		})
+	}
+}
+
+func TestWithoutATerminalTheCommandLeadsAGroup(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	t.Run("kill 0 spares the caller", func(t *testing.T) {
+		t.Parallel()
+		j := newScriptedJob(t, s, "dash", false)
+		j.start(underLock, "trap 'kill 0' EXIT; kill -0 -$$ && echo leads >log")
+		j.expectExit(143, "leads")
+	})
+	t.Run("the group dies with ticketing and its keeper", func(t *testing.T) {
+		t.Parallel()
+		j := newScriptedJob(t, s, "dash", false)
+		j.start(underLock, "echo $PPID >parent.pid; sh worker child & exec sh worker command")
+		j.pidOf("child")
+		j.pidOf("command")
+		syscall.Kill(j.pid, syscall.SIGUSR1) // Once that is passed on, the guard has been told of the group.
+		j.awaitLog("command", "USR1")
+		for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
+			syscall.Kill(j.pidOf("parent"), sig)
+			syscall.Kill(j.pid, sig)
+		}
+		j.awaitEndOf("child")
+	})
+	t.Run("a step dies with the group of ticketing", func(t *testing.T) {
+		t.Parallel()
+		j := newScriptedJob(t, s, "dash", false)
+		j.start("exec setsid $T lock", stepInItsOwnGroup+"; exit")
+		j.pidOf("step")
+		syscall.Kill(-j.pid, syscall.SIGKILL)
+		j.awaitEndOf("step")
+	})
+}
+
+func TestAKilledKeeperTakesOnlyTheFamilyAlong(t *testing.T) {
+	t.Parallel()
+	inEverySetting(t, startTestServer(t), func(t *testing.T, j *scriptedJob) {
+		// Like the tee of `ticketing ... > >(tee log)`, the neighbour is a child of ticketing.
+		j.start("sh worker neighbour & "+underLock, "echo $PPID >parent.pid; "+stepInItsOwnGroup+"; exit")
+		step := j.pidOf("step")
+		syscall.Kill(j.pidOf("parent"), syscall.SIGKILL)
+		j.expectExit(137)
+		if !gone(step) {
+			t.Error("the step works on after the release")
+		}
+		j.write("gate", "")
+		j.awaitLog("neighbour", "done")
+	})
+}
+
+// In a new namespace of pids, the old /proc is of no use. Other systems take the same way.
+func TestWithoutAKeeperTheGroupIsTheFamily(t *testing.T) {
+	t.Parallel()
+	const unshare = "unshare --map-root-user --pid --fork"
+	if exec.Command("sh", "-c", unshare+" true").Run() != nil {
+		t.Skip("needs unshare(1) and user namespaces")
+	}
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	j.start("exec "+unshare+" $T lock", `
+		sh -c 'trap "echo w TERM >>log; exit" TERM; sleep 200 & echo $$ >w.pid; wait' &
+		until [ -s w.pid ]; do sleep 0.01; done; exit 3`)
+	j.expectExit(3, "w TERM")
+	if said := j.read("stderr"); strings.Count(said, "\n") != 1 || !strings.Contains(said, "process group") {
+		t.Errorf("stderr has %q", said)
+	}
+	j.expectRival("lock", exitOK)
+}
+
+func TestAProcessThatOutlivesSIGKILLKeepsTheKeyTaken(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits for 8 s: -short=false runs it")
+	}
+	if _, err := exec.LookPath("setpriv"); err != nil || os.Getuid() != 0 {
+		t.Skip("needs root and setpriv(1)")
+	}
+	s := startTestServer(t)
+	for _, command := range []string{"lock", "lead"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			// Without that capability, root cannot signal the process of another user.
+			j := newScriptedJob(t, s, "dash", false)
+			j.start("exec setpriv --bounding-set -kill --inh-caps -kill $T "+command+" --lease 250s",
+				`setpriv --reuid 65534 sleep 200 &
+				until [ "$(cat /proc/$!/comm)" = sleep ]; do sleep 0.01; done; exit 3`)
+			j.expectExit(3)
+			if said := j.read("stderr"); !strings.Contains(said, `SIGKILL did not end "sleep"`) {
+				t.Errorf("stderr has %q", said)
+			}
+			j.expectRival(command, exitNotGranted)
+		})
+	}
+}
