@@ -108,7 +108,7 @@ func (j *scriptedJob) read(name string) string {
 func (j *scriptedJob) number(name string) int {
 	j.t.Helper()
 	rig.Eventually(j.t, "there is a line in "+name, func() bool { return strings.HasSuffix(j.read(name), "\n") })
-	return atoi(j.t, strings.TrimSpace(j.read(name)))
+	return int(atoi(j.t, strings.TrimSpace(j.read(name))))
 }
 
 // pidOf waits until the process of that name has begun.
