@@ -1,7 +1,9 @@
 package job
 
 import (
+	"cmp"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,7 +17,8 @@ func adoptOrphans() bool {
 	return self == strconv.Itoa(os.Getpid()) && unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil
 }
 
-// descendants returns the members of a family that has a keeper.
+// descendants returns the members of a family that has a keeper, the oldest first. A shell that is signalled after its
+// child could begin the next step of its script.
 func (f family) descendants() []process {
 	table := make(processTable)
 	var found []process
@@ -28,7 +31,13 @@ func (f family) descendants() []process {
 			found = append(found, p)
 		}
 	}
+	slices.SortFunc(found, compareStart)
 	return found
+}
+
+// compareStart orders processes by their start. Within one clock tick, the pid decides.
+func compareStart(a, b process) int {
+	return cmp.Or(cmp.Compare(a.began, b.began), cmp.Compare(a.pid, b.pid))
 }
 
 // includes reports whether a process of the session belongs to the family.
@@ -46,7 +55,7 @@ func (f family) includes(p process, table processTable) bool {
 		if f.heir != 0 && p.parent == f.heir {
 			// The heir has older children too: the guard, and the tee of `ticketing ... > >(tee log)`.
 			keeper, _ := table.get(f.keeper)
-			return p.began > keeper.began || p.began == keeper.began && p.pid > keeper.pid
+			return compareStart(p, keeper) > 0
 		}
 		p, _ = table.get(p.parent)
 	}
