@@ -20,7 +20,7 @@ python() {
     done
     type -P redis-server >/dev/null || missing+=("python: real Celery workers need redis-server")
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests/test_celery*.py)
-    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k green_threads -k truststore tests.test_credentials)
+    (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest tests.test_credentials.TlsTest)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k fake_clocks tests.test_process)
     (cd python && timeout 300 "$scratch/venv/bin/python" -m unittest -k eventlet tests.test_exit_files)
     (cd python && timeout 600 "$scratch/venv/bin/python" -m unittest test_fence_databases)
