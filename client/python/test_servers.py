@@ -96,7 +96,8 @@ assert os.waitpid(pid, 0)[1] == 0
 
 
 def needs(*modules):
-    missing = [module for module in modules if not importlib.util.find_spec(module)]
+    # find_spec fails for Celery 5.2 once that is imported.
+    missing = [module for module in modules if module not in sys.modules and not importlib.util.find_spec(module)]
     return unittest.skipIf(missing, f"{sys.executable} has no {', '.join(missing)}")
 
 
