@@ -81,6 +81,30 @@ func (j *scriptedJob) start(command, script string) {
 	j.pid = j.pidOf("ticketing")
 }
 
+// startInTime is start for a command line that ends with a flag for a time limit, such as --lease. The process of that
+// name must begin within the limit. If the machine is too slow for that, a new job gets twice the time.
+func (j *scriptedJob) startInTime(command, script, name string) *scriptedJob {
+	j.t.Helper()
+	hasBegun := func() bool { return strings.HasSuffix(j.read(name+".pid"), "\n") }
+	for seconds := 3; seconds < 30; seconds *= 2 {
+		j.start(fmt.Sprintf("%s %ds", command, seconds), script)
+		rig.Eventually(j.t, name+" begins, or the job ends", func() bool { return hasBegun() || j.read("code") != "" })
+		if hasBegun() {
+			return j
+		}
+		j = j.again()
+	}
+	j.t.Fatal(name + " never begins")
+	return nil
+}
+
+// again returns a job in the same setting for another attempt, with a new folder and a new key.
+func (j *scriptedJob) again() *scriptedJob {
+	next := newScriptedJob(j.t, j.server, j.shell, j.terminal)
+	next.key = j.key + "x"
+	return next
+}
+
 // killAll kills what still runs in the job's folder.
 func (j *scriptedJob) killAll() {
 	links, _ := filepath.Glob("/proc/[0-9]*/cwd")

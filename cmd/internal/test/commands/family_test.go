@@ -27,18 +27,21 @@ func TestAStepInAGroupOfItsOwnEndsWithTheLock(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	for name, c := range map[string]struct {
-		command string
-		signal  syscall.Signal
-		code    int
+		signal syscall.Signal
+		code   int
 	}{
-		"the lease ends": {"exec $T lock --lease 4s", 0, exitLeaseOver},
-		"SIGTERM":        {underLock, syscall.SIGTERM, 143},
-		"SIGKILL":        {underLock, syscall.SIGKILL, 137},
+		"the lease ends": {0, exitLeaseOver},
+		"SIGTERM":        {syscall.SIGTERM, 143},
+		"SIGKILL":        {syscall.SIGKILL, 137},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
-				j.start(c.command, stepInItsOwnGroup+"; exit")
+				if script := stepInItsOwnGroup + "; exit"; c.signal == 0 {
+					j = j.startInTime("exec $T lock --lease", script, "step")
+				} else {
+					j.start(underLock, script)
+				}
 				step := j.pidOf("step")
 				syscall.Kill(j.pid, c.signal)
 				j.expectExit(c.code)
@@ -56,18 +59,23 @@ func TestAWorkerBehindAScriptTidiesUpUnderTheKey(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	for name, c := range map[string]struct {
-		command, flags string
-		signal         syscall.Signal
-		code           int
+		command string
+		signal  syscall.Signal
+		code    int
 	}{
-		"SIGTERM for lead": {"lead", "", syscall.SIGTERM, 143},
-		"SIGTERM for lock": {"lock", "", syscall.SIGTERM, 143},
-		"its time is over": {"lead", " --max 3s", 0, exitLeaseOver},
+		"SIGTERM for lead": {"lead", syscall.SIGTERM, 143},
+		"SIGTERM for lock": {"lock", syscall.SIGTERM, 143},
+		"its time is over": {"lead", 0, exitLeaseOver},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
-				j.start("exec $T "+c.command+" --lease 250s"+c.flags, "sh worker w; exit")
+				const script = "sh worker w; exit"
+				if command := "exec $T " + c.command + " --lease 250s"; c.signal == 0 {
+					j = j.startInTime(command+" --max", script, "w")
+				} else {
+					j.start(command, script)
+				}
 				j.pidOf("w")
 				syscall.Kill(j.pid, c.signal)
 				j.awaitEndOf("job")
@@ -126,10 +134,11 @@ func TestEachProcessGetsOneSIGTERM(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	const twoWorkers = "sh worker child & exec sh worker command"
-	expectOneEach := func(j *scriptedJob) {
+	awaitSignals := func(j *scriptedJob) {
 		j.awaitLog("command", "TERM")
 		j.awaitLog("child", "TERM")
-		fault.Pause(longerThanTheWaitForWitnesses)
+	}
+	expectOneEach := func(j *scriptedJob) {
 		j.write("gate", "")
 		j.expectExit(exitOK, "command TERM", "child TERM", "command done", "child done")
 	}
@@ -143,17 +152,47 @@ func TestEachProcessGetsOneSIGTERM(t *testing.T) {
 			}
 			for _, pid := range append(j.helpers(), j.pid) {
 				syscall.Kill(pid, syscall.SIGTERM)
+				syscall.Kill(pid, syscall.SIGCONT) // systemd sends both.
 			}
+			fault.Pause(longerThanTheWaitForWitnesses)
+			expectOneEach(j)
+		})
+	})
+	t.Run("from a tool that signals ticketing and its helpers", func(t *testing.T) {
+		t.Parallel()
+		inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
+			j.start(underLead, twoWorkers)
+			j.pidOf("command")
+			j.pidOf("child")
+			for _, pid := range append(j.helpers(), j.pid) {
+				syscall.Kill(pid, syscall.SIGTERM)
+			}
+			awaitSignals(j)
+			fault.Pause(longerThanTheWaitForWitnesses)
 			expectOneEach(j)
 		})
 	})
 	t.Run("under two locks", func(t *testing.T) {
 		t.Parallel()
 		inEverySetting(t, s, func(t *testing.T, j *scriptedJob) {
-			j.start(underLead+" "+j.key+" -- env TICKETING_TOKEN='"+rig.ClientSecret+"' $T lock", twoWorkers)
-			j.pidOf("command")
-			j.pidOf("child")
-			syscall.Kill(j.pid, syscall.SIGTERM)
+			// Each ticketing waits for 100 ms. If the first signals take longer than both waits, the outer one may have
+			// been the slow supervisor that causes a second signal. Only then is the attempt repeated.
+			const bothWaits, attempts = 200 * time.Millisecond, 5
+			for attempt := 1; ; attempt++ {
+				j.start(underLead+" "+j.key+" -- env TICKETING_TOKEN='"+rig.ClientSecret+"' $T lock", twoWorkers)
+				j.pidOf("command")
+				j.pidOf("child")
+				begin := time.Now()
+				syscall.Kill(j.pid, syscall.SIGTERM)
+				awaitSignals(j)
+				wasSlow := time.Since(begin) >= bothWaits
+				fault.Pause(longerThanTheWaitForWitnesses)
+				if !wasSlow || strings.Count(j.read("log"), "TERM") == 2 || attempt == attempts {
+					break
+				}
+				j.write("gate", "")
+				j = j.again()
+			}
 			expectOneEach(j)
 		})
 	})
@@ -169,6 +208,54 @@ func TestControlCReachesAStepInAGroupOfItsOwn(t *testing.T) {
 	j.awaitLog("step", "INT")
 	j.write("gate", "")
 	j.expectExit(exitOK, "command INT", "step INT", "command done", "step done")
+}
+
+func TestAStepInAGroupOfItsOwnDiesWithAKilledJob(t *testing.T) {
+	t.Parallel()
+	j := newScriptedJob(t, startTestServer(t), "dash", true)
+	j.start(underLock, `echo $PPID >keeper.pid; timeout 200 env -i sh -c 'echo $$ >step.pid; exec sleep 200'; exit`)
+	j.pidOf("step")
+	j.console.Press(26)
+	j.console.Await("[1]+  Stopped")
+	// The same key with another fencing token belongs to another holder.
+	j.console.Enter("TICKETING_LOCK_KEY=" + j.key + " TICKETING_LOCK_TOKEN=1 sh worker neighbour &")
+	j.pidOf("neighbour")
+	// The keeper dies with the job. It goes first here, so that the guard cannot be quicker by luck.
+	rig.Eventually(t, "ticketing has stopped", func() bool { return stateOf(j.pid) == "T" })
+	syscall.Kill(j.pidOf("keeper"), syscall.SIGKILL)
+	j.awaitEndOf("keeper")
+	syscall.Kill(-j.pid, syscall.SIGKILL)
+	j.awaitEndOf("step")
+	j.write("gate", "")
+	j.awaitLog("neighbour", "done")
+}
+
+func TestControlCDuringTheWaitForLeftoversEndsTheCallingScript(t *testing.T) {
+	t.Parallel()
+	j := newScriptedJob(t, startTestServer(t), "dash", true)
+	j.start(`exec bash -c '"$@"; echo the script goes on >>log' bash $T lock --lease 250s`,
+		"sh worker w & until [ -s w.pid ]; do sleep 0.01; done")
+	j.awaitLog("w", "TERM")
+	j.console.Press(3)
+	fault.Pause(longerThanTheWaitForWitnesses)
+	j.write("gate", "")
+	if code := j.number("code"); code != 130 || strings.Contains(j.read("log"), "goes on") {
+		t.Errorf("the exit code is %d, and the log is %q", code, j.read("log"))
+	}
+}
+
+// With the mount option hidepid, /proc hides a setuid command in the same way.
+func TestACommandThatProcHidesGetsItsSignal(t *testing.T) {
+	t.Parallel()
+	const unshare, hide = "unshare --map-root-user --mount", "mount -t tmpfs none /proc/$$"
+	if exec.Command("sh", "-c", unshare+" sh -c '"+hide+"'").Run() != nil {
+		t.Skip("needs unshare(1) and user namespaces")
+	}
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	j.start("exec "+unshare+" $T lock --lease 250s", hide+" && echo $$ >hidden.pid && exec sleep 200")
+	j.pidOf("hidden")
+	syscall.Kill(j.pid, syscall.SIGTERM)
+	j.expectExit(143)
 }
 
 func TestASignalToReloadReachesTheCommandAlone(t *testing.T) {

@@ -26,7 +26,7 @@ const (
 	wait          action = iota // Nothing is due before step.at.
 	passOn                      // Send step.signal to the processes that have not had it.
 	warn                        // The time of the permit is nearly over: send SIGTERM to all.
-	terminateRest               // The command has exited: send SIGTERM to the others. SIGKILL follows at step.at.
+	terminateRest               // The command has exited: send SIGTERM to the others. SIGKILL follows by step.at.
 	kill                        // Send SIGKILL to all.
 	killSlowRest                // The same, because the others are still there one lease after the command's exit.
 	giveUp                      // A process has outlived SIGKILL.
@@ -84,10 +84,12 @@ func (e *ending) signalled(now time.Duration, sig syscall.Signal) {
 	if !e.isHeld(sig) {
 		e.held = append(e.held, step{action: passOn, signal: sig, at: now + e.witnessWait})
 	}
-	// A signal to all processes may end the command before ticketing notices its own. So a stop can still begin after
-	// the command's exit, until the leftovers have had SIGTERM.
-	if !e.terminated {
+	// A signal to all processes may end the command before ticketing notices its own. So a stop can still begin just
+	// after the command's exit. A later SIGTERM only begins the last seconds of the leftovers.
+	if now <= e.exitedAt+witnessWait {
 		e.stopping = true
+	} else if sig == syscall.SIGTERM && !e.stopping {
+		e.abortAt = min(e.abortAt, now+leftoverGrace)
 	}
 }
 
@@ -142,7 +144,7 @@ func (e *ending) advance(now, deadline time.Duration, othersRemain bool) step {
 		if !e.stopping {
 			e.abortAt = now + leftoverGrace
 		}
-		return step{action: terminateRest, at: min(deadline, e.abortAt, slowAt)}
+		return step{action: terminateRest, at: min(e.abortAt, slowAt)} // The deadline may still move.
 	}
 	return step{action: wait, at: min(deadline, e.abortAt, slowAt, passAt, warnAt, restAt)}
 }

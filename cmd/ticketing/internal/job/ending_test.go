@@ -73,6 +73,16 @@ func (st story) play() string {
 	return strings.Join(steps, ", ")
 }
 
+func TestTheAnnouncedTimeOfSIGKILLHoldsWhenTheDeadlineMoves(t *testing.T) {
+	t.Parallel()
+	e := newEnding(Permit{Grace: 1 * s, Lease: 4 * s, Deadline: time.Now}, true)
+	e.exited(0)
+	announced := e.advance(drainTime, 3*s, true)
+	if next := e.advance(announced.at, never, true); announced.action != terminateRest || next.action != kill {
+		t.Errorf("%+v is followed by %+v", announced, next)
+	}
+}
+
 func TestEnding(t *testing.T) {
 	t.Parallel()
 	type signals = map[time.Duration]syscall.Signal
@@ -94,6 +104,15 @@ func TestEnding(t *testing.T) {
 		"a signal gives a leftover that has had SIGTERM no more time": {
 			story{exits: 1 * s, signals: signals{2 * s: syscall.SIGTERM}, restEnds: 7 * s},
 			"1.5s terminate the rest, 2.1s terminated, 6.5s kill, 7s finish"},
+		"SIGTERM after the exit begins no stop": {
+			story{deadline: 12 * s, exits: 1 * s, signals: signals{1200 * ms: syscall.SIGTERM}, restEnds: 7 * s},
+			"1.3s terminated, 6.2s kill, 7s finish"},
+		"SIGINT after the exit begins no stop": {
+			story{exits: 1 * s, signals: signals{1200 * ms: syscall.SIGINT}, restEnds: 7 * s},
+			"1.3s interrupt, 1.5s terminate the rest, 6.5s kill, 7s finish"},
+		"a second SIGTERM does not shorten a stop": {
+			story{signals: signals{1 * s: syscall.SIGTERM, 3 * s: syscall.SIGTERM}, exits: 2 * s, restEnds: 20 * s},
+			"1.1s terminated, 3.1s terminated, 20s finish"},
 
 		"a command may take any time after SIGTERM": {story{signals: term}, "1.1s terminated"},
 		"two signals in one moment count once": {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // family is a command with the processes that it has started.
@@ -24,6 +26,10 @@ type family struct {
 	keeper  int // Its pid, or 0.
 	session int // The session of ticketing.
 	heir    int // The process that has adopted the children of a keeper that was killed, or 0.
+
+	// mark is the key and the fencing token, as they stand in the environment of the command. Only the guard knows it.
+	// If ticketing and the keeper are killed together, as by `kill -9 %1`, nothing else shows whose the orphans are.
+	mark [2]string
 }
 
 // process is a member of a family.
@@ -57,17 +63,25 @@ func (f family) isEmpty() bool {
 	return true
 }
 
-// signal sends sig to each process of the family once.
-func (f family) signal(sig syscall.Signal) {
-	groupIsSignalled := false
-	for _, p := range f.members() {
-		switch {
-		case f.group == 0 || p.group != f.group:
-			syscall.Kill(p.pid, sig)
-		case !groupIsSignalled: // A signal to the group also reaches a process that is born just now.
-			syscall.Kill(-f.group, sig)
-			groupIsSignalled = true
+// signal sends the signals to each process of the family once.
+func (f family) signal(signals ...syscall.Signal) {
+	members := f.members()
+	for _, sig := range signals {
+		f.signalGroup(sig)
+		for _, p := range members {
+			if f.group == 0 || p.group != f.group {
+				syscall.Kill(p.pid, sig)
+			}
 		}
+	}
+}
+
+// signalGroup sends sig to the group that the command leads, if there is one. That also reaches a process that is born
+// just now, or that /proc hides.
+func (f family) signalGroup(sig syscall.Signal) {
+	// Once the group has ended, a process of another session may get its number.
+	if session, err := unix.Getsid(f.group); f.group != 0 && (err != nil || session == f.session) {
+		syscall.Kill(-f.group, sig)
 	}
 }
 
@@ -82,6 +96,7 @@ func (f family) kill() {
 			}
 		}
 	}
+	f.signalGroup(syscall.SIGKILL)
 }
 
 // describe names processes for a message, as in `"sleep" (pid 17) and 2 more`.

@@ -49,7 +49,7 @@ func (f family) includes(p process, table processTable) bool {
 	// The table is not read at one instant, so a number that is used again could close a circle.
 	for seen := make(map[int]bool); !seen[p.pid]; {
 		seen[p.pid] = true
-		if p.parent == f.keeper {
+		if p.parent == f.keeper || f.hasMarked(p) {
 			return true
 		}
 		if f.heir != 0 && p.parent == f.heir {
@@ -60,6 +60,16 @@ func (f family) includes(p process, table processTable) bool {
 		p, _ = table.get(p.parent)
 	}
 	return false
+}
+
+// hasMarked reports whether a process other than the keeper was started with the family's mark in its environment.
+func (f family) hasMarked(p process) bool {
+	if f.mark[0] == "" || p.pid == f.keeper {
+		return false
+	}
+	environ, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/environ")
+	entries := strings.Split(string(environ), "\x00")
+	return slices.Contains(entries, f.mark[0]) && slices.Contains(entries, f.mark[1])
 }
 
 // processTable holds the processes that have been read from /proc, by pid.

@@ -17,10 +17,11 @@ import (
 const watchOrder = "watch %d %d %d %d %d\n"
 
 // startGuard starts a guard, in a process group of its own, out of reach of the terminal's signals. It stays in the
-// session, so that it is signalled with the rest if ticketing itself runs under another ticketing.
-func startGuard() (*helper, error) {
+// session, so that it is signalled with the rest if ticketing itself runs under another ticketing. Its
+// environment has the two halves of family.mark under other names, so that the guard is not marked itself.
+func startGuard(key string, token uint64) (*helper, error) {
 	return startHelper(&exec.Cmd{
-		Env: []string{"GOMAXPROCS=1"}, // no secrets, and little memory
+		Env: []string{"GOMAXPROCS=1", "KEY=" + key, fmt.Sprint("FENCE=", token)}, // no secrets, and little memory
 		Dir: "/", SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}, "guard")
 }
@@ -38,14 +39,15 @@ func (h *helper) tell(f family, until time.Duration) error {
 }
 
 // runGuard is the guard's process.
-func runGuard(_ *cli.Process, args []string) error {
+func runGuard(p *cli.Process, args []string) error {
 	// Stopping a whole service signals this process too, while the command may still need time to end.
 	seen := newWitness()
 	parent, err := openParentPipe(args)
 	if err != nil {
 		return err
 	}
-	var f family
+	env := p.Env()
+	f := family{mark: [2]string{"TICKETING_LOCK_KEY=" + env["KEY"], "TICKETING_LOCK_TOKEN=" + env["FENCE"]}}
 	until := never
 	for {
 		// Timers stand still while the machine is suspended, and the lease does not. After a pause of this process a

@@ -151,7 +151,7 @@ func (r *Job) Run(permit Permit) error {
 	}
 	r.latest = r.maxEnd
 	var err error
-	if r.guard, err = startGuard(); err != nil {
+	if r.guard, err = startGuard(r.Key, r.Token); err != nil {
 		return fmt.Errorf("starting the process that watches over the command: %w", err)
 	}
 	if err := r.startLaunch(); err != nil {
@@ -194,9 +194,9 @@ func (r *Job) startLaunch() (err error) {
 	if err != nil {
 		return err
 	}
+	r.family.session, _ = unix.Getsid(0)
 	if pid := cmd.Process.Pid; kept {
 		r.family.keeper = pid
-		r.family.session, _ = unix.Getsid(0)
 	} else {
 		r.family.command, r.family.group = pid, pid
 	}
@@ -314,7 +314,7 @@ func (r *Job) keepGuard() {
 	const noise = 10 * time.Millisecond // Two readings of one deadline differ a little.
 	select {
 	case <-r.guard.reports: // A guard reports nothing, so it has ended.
-		if next, err := startGuard(); err == nil && next.watch(r.family, r.until) == nil {
+		if next, err := startGuard(r.Key, r.Token); err == nil && next.watch(r.family, r.until) == nil {
 			endHelpers(r.guard)
 			r.guard, r.guarded = next, r.until
 		}

@@ -56,7 +56,7 @@ func (r *Job) suspend() {
 
 // resume continues the command, in the foreground if this process is there now, unless the lock has ended meanwhile.
 func (r *Job) resume() {
-	if r.left() <= 0 {
+	if r.left() <= 0 || r.family.group == 0 { // There is no group if the keeper died before it reported the start.
 		return
 	}
 	handTerminal(r.Stdin, r.own, r.family.group)

@@ -27,8 +27,7 @@ type watch struct {
 	status    syscall.WaitStatus // The command has ended like this. It is SIGKILL until a report says otherwise.
 	childless bool               // The keeper has no child, so the family is empty.
 
-	otherGroups map[int]bool            // The family had these groups beside the job's when the last signal came.
-	passed      map[syscall.Signal]bool // These signals have been passed on before.
+	otherGroups map[int]bool // The family had these groups beside the job's when the last signal came.
 }
 
 func newWatch(r *Job) *watch {
@@ -37,7 +36,6 @@ func newWatch(r *Job) *watch {
 		ending:  newEnding(r.Permit, r.family.keeper != 0),
 		reports: r.launch.reports,
 		status:  syscall.WaitStatus(syscall.SIGKILL),
-		passed:  make(map[syscall.Signal]bool),
 	}
 	if r.family.keeper == 0 {
 		w.reports = reportsOfChild(r.family.command)
@@ -133,6 +131,9 @@ func (w *watch) handleSignal(sig syscall.Signal) {
 			w.noteOtherGroups()
 		}
 		w.ending.signalled(cli.SuspendClock(), sig)
+		if sig == syscall.SIGINT && !w.ending.isAtWork() && cli.Foreground(w.terminal) == w.own {
+			w.dieBy = sig // Control-C has come too late for the command, but it must still end the calling script.
+		}
 	case syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2:
 		if !w.ending.hasExited() && !w.jobHasHad(sig) && w.family.command != 0 {
 			syscall.Kill(w.family.command, sig)
@@ -196,26 +197,23 @@ func (w *watch) take(next step, now time.Duration) {
 func (w *watch) passOn(sig syscall.Signal) {
 	w.wakeKeeper()
 	keeperHasHad := w.family.keeper != 0 && w.launch.hasHad(sig)
-	// `killall /usr/bin/ticketing` reaches both witnesses and misses the family. Repeating it must help.
-	allHaveHad := keeperHasHad && !w.passed[sig] && w.guard.hasHad(sig)
-	w.passed[sig] = true
+	bothHaveHad := keeperHasHad && w.guard.hasHad(sig)
 	switch {
-	case allHaveHad:
-	case keeperHasHad && w.sharesGroup:
+	case bothHaveHad && w.guard.hasHad(syscall.SIGCONT):
+	case keeperHasHad && !bothHaveHad && w.sharesGroup:
 		for _, p := range w.family.members() {
 			if w.otherGroups[p.group] {
 				syscall.Kill(p.pid, sig)
 			}
 		}
 	default:
-		w.family.signal(sig)
+		w.family.signal(sig, syscall.SIGCONT)
 	}
 }
 
 // terminate sends SIGTERM to the whole family.
 func (w *watch) terminate() {
-	w.family.signal(syscall.SIGTERM)
-	w.family.signal(syscall.SIGCONT) // A stopped process would not notice.
+	w.family.signal(syscall.SIGTERM, syscall.SIGCONT) // A stopped process would not notice.
 	w.wakeKeeper()
 }
 

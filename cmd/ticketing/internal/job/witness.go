@@ -5,6 +5,7 @@ package job
 import (
 	"fmt"
 	"os"
+	"os/signal"
 	"sync"
 	"syscall"
 	"time"
@@ -24,9 +25,10 @@ const (
 
 // witness remembers the signals that a helper process has got. They tell ticketing who else has had a signal.
 //
-// The guard has a process group of its own, so a signal that reaches both it and the keeper was sent to every process,
-// as systemd does. On a terminal the keeper is in the process group of the job, so a signal that reaches the keeper
-// alone was sent to that group, as Control-C is.
+// On a terminal the keeper is in the process group of the job, so a signal that reaches the keeper alone was sent to
+// that group, as Control-C is. The guard has a process group of its own. A signal that reaches both helpers was sent to
+// every process if SIGCONT comes with it, because systemd sends that pair, and so does an outer ticketing. Tools that
+// pick processes by their program or their parent reach both helpers too, but send no SIGCONT.
 type witness struct {
 	barrier  sync.Mutex    // It is held while a barrierSignal is on its way.
 	caughtUp chan struct{} // It gets a value for each barrierSignal.
@@ -39,7 +41,8 @@ type witness struct {
 func newWitness() *witness {
 	w := &witness{caughtUp: make(chan struct{}, 16), last: make(map[os.Signal]time.Time)}
 	signals := make(chan os.Signal, 64)
-	cli.Catch(signals, append(forwardedSignals(), barrierSignal)...)
+	cli.Catch(signals, forwardedSignals()...)
+	signal.Notify(signals, syscall.SIGCONT, barrierSignal) // Catch would panic on a system without barrierSignal.
 	go func() {
 		for sig := range signals {
 			if sig == barrierSignal {
