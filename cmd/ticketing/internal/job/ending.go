@@ -11,6 +11,8 @@ import (
 const (
 	// witnessWait is how long a supervisor that signals one process after the other may take for that.
 	witnessWait = 100 * time.Millisecond
+	// doubtWait is how long a command that may have had a signal gets to exit, before the family is sent that signal.
+	doubtWait = 3 * time.Second
 	// drainTime is how long the processes that a command leaves behind are left alone. A tee needs it to finish.
 	drainTime = 500 * time.Millisecond
 	// leftoverGrace is the time between SIGTERM and SIGKILL for those processes, if the command has exited by itself.
@@ -25,6 +27,7 @@ type action int
 const (
 	wait          action = iota // Nothing is due before step.at.
 	passOn                      // Send step.signal to the processes that have not had it.
+	passToAll                   // Send step.signal to all.
 	warn                        // The time of the permit is nearly over: send SIGTERM to all.
 	terminateRest               // The command has exited: send SIGTERM to the others. SIGKILL follows by step.at.
 	kill                        // Send SIGKILL to all.
@@ -53,6 +56,7 @@ type ending struct {
 	leavesRest  bool          // The processes that the command leaves behind may go on.
 
 	held       []step        // These signals are held back, each until its time, with the earliest first.
+	doubted    step          // The family gets this signal at its time, unless the command has exited: see doubt.
 	stopping   bool          // A stop has begun.
 	overdue    bool          // The permit has run out before the work was done.
 	terminated bool          // The family has had SIGTERM.
@@ -68,6 +72,7 @@ func newEnding(permit Permit, hasWitnesses bool) *ending {
 		grace:      permit.Grace,
 		lease:      permit.Lease,
 		leavesRest: permit.Deadline == nil,
+		doubted:    step{at: never},
 		exitedAt:   never,
 		abortAt:    never,
 		killedAt:   never,
@@ -93,8 +98,16 @@ func (e *ending) signalled(now time.Duration, sig syscall.Signal) {
 	}
 }
 
+// doubt notes that the witnesses cannot tell whether the family has had the signal of a passOn.
+func (e *ending) doubt(now time.Duration, sig syscall.Signal) {
+	e.doubted = step{action: passToAll, signal: sig, at: min(e.doubted.at, now+doubtWait)}
+}
+
 // exited notes that the command has exited.
-func (e *ending) exited(now time.Duration) { e.exitedAt = min(e.exitedAt, now) }
+func (e *ending) exited(now time.Duration) {
+	e.exitedAt = min(e.exitedAt, now)
+	e.doubted.at = never
+}
 
 // abort has the family killed at once.
 func (e *ending) abort(now time.Duration) { e.abortAt, e.leavesRest = now, false }
@@ -136,6 +149,9 @@ func (e *ending) advance(now, deadline time.Duration, othersRemain bool) step {
 		e.held = e.held[1:]
 		e.terminated = e.terminated || next.signal == syscall.SIGTERM
 		return next
+	case now >= e.doubted.at:
+		e.doubted.at = never
+		return e.doubted
 	case now >= warnAt:
 		e.stopping, e.overdue, e.terminated = true, true, true
 		return step{action: warn}
@@ -146,7 +162,7 @@ func (e *ending) advance(now, deadline time.Duration, othersRemain bool) step {
 		}
 		return step{action: terminateRest, at: min(e.abortAt, slowAt)} // The deadline may still move.
 	}
-	return step{action: wait, at: min(deadline, e.abortAt, slowAt, passAt, warnAt, restAt)}
+	return step{action: wait, at: min(deadline, e.abortAt, slowAt, passAt, e.doubted.at, warnAt, restAt)}
 }
 
 // isAtWork reports whether the family is more than the leftovers of a command that has exited by itself.

@@ -83,6 +83,23 @@ func TestTheAnnouncedTimeOfSIGKILLHoldsWhenTheDeadlineMoves(t *testing.T) {
 	}
 }
 
+func TestASignalInDoubtIsSentOnceAndOnlyIfTheCommandStays(t *testing.T) {
+	t.Parallel()
+	for exits, want := range map[bool]action{false: passToAll, true: wait} {
+		e := newEnding(Permit{Grace: 1 * s, Lease: 30 * s, Deadline: time.Now}, true)
+		e.signalled(0, syscall.SIGTERM)
+		e.doubt(witnessWait, e.advance(witnessWait, never, true).signal)
+		due := e.advance(witnessWait, never, true)
+		if exits {
+			e.exited(1 * s)
+		}
+		got, after := e.advance(due.at, never, true), e.advance(due.at, never, true)
+		if due.action != wait || due.at != witnessWait+doubtWait || got.action != want || after.action != wait {
+			t.Errorf("the command exits: %v; the steps are %+v, %+v and %+v", exits, due, got, after)
+		}
+	}
+}
+
 func TestEnding(t *testing.T) {
 	t.Parallel()
 	type signals = map[time.Duration]syscall.Signal

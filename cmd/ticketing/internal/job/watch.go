@@ -165,7 +165,9 @@ func (w *watch) noteOtherGroups() {
 func (w *watch) take(next step, now time.Duration) {
 	switch next.action {
 	case passOn:
-		w.passOn(next.signal)
+		w.passOn(now, next.signal)
+	case passToAll:
+		w.family.signal(next.signal, syscall.SIGCONT)
 	case warn:
 		w.latest = w.until
 		w.terminate()
@@ -194,13 +196,15 @@ func (w *watch) take(next step, now time.Duration) {
 }
 
 // passOn sends SIGTERM or SIGINT to the processes of the family that have not had it. The witnesses tell who has.
-func (w *watch) passOn(sig syscall.Signal) {
+func (w *watch) passOn(now time.Duration, sig syscall.Signal) {
 	w.wakeKeeper()
 	keeperHasHad := w.family.keeper != 0 && w.launch.hasHad(sig)
 	bothHaveHad := keeperHasHad && w.guard.hasHad(sig)
 	switch {
 	case bothHaveHad && w.guard.hasHad(syscall.SIGCONT):
-	case keeperHasHad && !bothHaveHad && w.sharesGroup:
+	case bothHaveHad:
+		w.ending.doubt(now, sig)
+	case keeperHasHad && w.sharesGroup:
 		for _, p := range w.family.members() {
 			if w.otherGroups[p.group] {
 				syscall.Kill(p.pid, sig)

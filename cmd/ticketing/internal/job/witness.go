@@ -27,8 +27,8 @@ const (
 //
 // On a terminal the keeper is in the process group of the job, so a signal that reaches the keeper alone was sent to
 // that group, as Control-C is. The guard has a process group of its own. A signal that reaches both helpers was sent to
-// every process if SIGCONT comes with it, because systemd sends that pair, and so does an outer ticketing. Tools that
-// pick processes by their program or their parent reach both helpers too, but send no SIGCONT.
+// every process if SIGCONT comes with it, because systemd sends that pair, and so does an outer ticketing. Without
+// SIGCONT it is in doubt: it may come from another supervisor, or from a tool that picks processes by their program.
 type witness struct {
 	barrier  sync.Mutex    // It is held while a barrierSignal is on its way.
 	caughtUp chan struct{} // It gets a value for each barrierSignal.
