@@ -87,6 +87,7 @@ func (f family) signalGroup(sig syscall.Signal) {
 
 // kill sends SIGKILL to the whole family, also to processes that are born meanwhile.
 func (f family) kill() {
+	f.signalGroup(syscall.SIGKILL) // This comes first, because a search can outlast the margin of the deadline.
 	killed := make(map[int]bool)
 	for quietLooks := 0; quietLooks < 2; quietLooks++ { // isEmpty says why one is not enough.
 		for _, p := range f.members() {
@@ -96,7 +97,6 @@ func (f family) kill() {
 			}
 		}
 	}
-	f.signalGroup(syscall.SIGKILL)
 }
 
 // describe names processes for a message, as in `"sleep" (pid 17) and 2 more`.

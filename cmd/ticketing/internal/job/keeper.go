@@ -27,10 +27,11 @@ func runKeeper(p *cli.Process, args []string) error {
 	}
 	f := family{keeper: os.Getpid()}
 	f.session, _ = unix.Getsid(0)
+	var sharesGroup bool
 	err = launchOnRequest(p, parent, func(order launchOrder, path string, argv []string) (err error) {
 		seen.forget() // The command has missed these signals.
 		attributes := &syscall.ProcAttr{Env: p.Environ, Files: []uintptr{0, 1, 2}, Sys: dieWithParent()}
-		attributes.Sys.Setpgid = order.ownGroup
+		attributes.Sys.Setpgid, sharesGroup = order.ownGroup, !order.ownGroup
 		f.command, err = syscall.ForkExec(path, argv, attributes)
 		return err
 	})
@@ -39,7 +40,7 @@ func runKeeper(p *cli.Process, args []string) error {
 	}
 	parent.report(started, f.command)
 	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU) // only now, or the command would inherit it
-	go reapFamily(f.command, parent, seen)
+	go reapFamily(f.command, sharesGroup, parent, seen)
 	for {
 		line, err := parent.orders.ReadString('\n')
 		if err != nil {
@@ -51,7 +52,7 @@ func runKeeper(p *cli.Process, args []string) error {
 }
 
 // reapFamily waits for the command and for the orphans that the keeper adopts, until no child is left.
-func reapFamily(command int, parent *parentPipe, seen *witness) {
+func reapFamily(command int, sharesGroup bool, parent *parentPipe, seen *witness) {
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil)
@@ -64,7 +65,8 @@ func reapFamily(command int, parent *parentPipe, seen *witness) {
 			parent.report(stopped, int(status.StopSignal()))
 		default:
 			command = 0 // An orphan may get the same number.
-			if sig := syscall.Signal(shellCode(status) - 128); endsSilently(sig) && seen.hasEverHad(sig) {
+			sig := syscall.Signal(shellCode(status) - 128)
+			if sharesGroup && endsSilently(sig) && seen.hasEverHad(sig) {
 				parent.report(jobEndedBy, int(sig))
 			}
 			if !reapEnded(-1) { // This comes first, and saves ticketing a search for other processes.

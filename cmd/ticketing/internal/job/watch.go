@@ -100,9 +100,7 @@ func (w *watch) handleReport(r report) {
 	case stopped:
 		w.followStop(syscall.Signal(r.number))
 	case jobEndedBy:
-		if w.sharesGroup {
-			w.dieBy = syscall.Signal(r.number)
-		}
+		w.dieBy = syscall.Signal(r.number)
 	case exited:
 		w.status = syscall.WaitStatus(r.number)
 		w.ending.exited(cli.SuspendClock())

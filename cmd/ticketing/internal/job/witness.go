@@ -74,13 +74,21 @@ func (w *witness) answer(line string, parent *parentPipe) {
 	parent.report(witnessed, int(sig))
 }
 
-// hasEverHad reports whether this process has got sig at any time.
+// hasEverHad reports whether this process has got sig at any time. It waits before it says no, because the barrier can
+// overtake a signal whose thread was interrupted on a busy machine.
 func (w *witness) hasEverHad(sig syscall.Signal) bool {
-	w.catchUp()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	_, had := w.last[sig]
-	return had
+	isNoted := func() bool {
+		w.catchUp()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		_, noted := w.last[sig]
+		return noted
+	}
+	if isNoted() {
+		return true
+	}
+	<-time.After(witnessWait)
+	return isNoted()
 }
 
 // forget drops the signals that have been sent to this process so far.
