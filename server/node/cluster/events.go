@@ -16,6 +16,7 @@ type told struct {
 	term     uint64        // whose leader was named
 	silent   []raft.Member // that do not answer this leader
 	markerAt int64         // mono ns at which to repeat that the marker cannot be written; 0: it can
+	slowDisk bool          // A process warns of that once.
 }
 
 // markerReminder is how often that is repeated, in ns.

@@ -200,12 +200,12 @@ func (m *Node) endWith(err error) {
 
 // Written implements engine.Authority.
 func (m *Node) Written(now lock.Time, err error) {
-	wasQuick := m.slowWrite() == 0
 	m.writes.End(now.Mono, err)
 	if !m.running {
 		return
 	}
-	if wasQuick && m.slowWrite() != 0 {
+	if !m.told.slowDisk && m.slowWrite() != 0 {
+		m.told.slowDisk = true
 		m.engine.Note(engine.EventReadiness, slog.LevelWarn, "this node's disk is slow, so joining or refounding a "+
 			"cluster takes longer", "write_took", m.slowWrite().String())
 	}

@@ -100,6 +100,9 @@ func (e *ending) signalled(now time.Duration, sig syscall.Signal) {
 
 // doubt notes that the witnesses cannot tell whether the family has had the signal of a passOn.
 func (e *ending) doubt(now time.Duration, sig syscall.Signal) {
+	if e.hasExited() && e.stopping { // The signal has ended the command, so the others have had it too.
+		return
+	}
 	e.doubted = step{action: passToAll, signal: sig, at: min(e.doubted.at, now+doubtWait)}
 }
 

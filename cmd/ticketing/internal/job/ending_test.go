@@ -85,17 +85,21 @@ func TestTheAnnouncedTimeOfSIGKILLHoldsWhenTheDeadlineMoves(t *testing.T) {
 
 func TestASignalInDoubtIsSentOnceAndOnlyIfTheCommandStays(t *testing.T) {
 	t.Parallel()
-	for exits, want := range map[bool]action{false: passToAll, true: wait} {
+	const due = witnessWait + doubtWait
+	for exits, want := range map[string]action{"never": passToAll, "at once": wait, "later": wait} {
 		e := newEnding(Permit{Grace: 1 * s, Lease: 30 * s, Deadline: time.Now}, true)
 		e.signalled(0, syscall.SIGTERM)
+		if exits == "at once" {
+			e.exited(0)
+		}
 		e.doubt(witnessWait, e.advance(witnessWait, never, true).signal)
-		due := e.advance(witnessWait, never, true)
-		if exits {
+		early := e.advance(witnessWait, never, true)
+		if exits == "later" {
 			e.exited(1 * s)
 		}
-		got, after := e.advance(due.at, never, true), e.advance(due.at, never, true)
-		if due.action != wait || due.at != witnessWait+doubtWait || got.action != want || after.action != wait {
-			t.Errorf("the command exits: %v; the steps are %+v, %+v and %+v", exits, due, got, after)
+		got, after := e.advance(due, never, true), e.advance(due, never, true)
+		if early.action != wait || want == passToAll && early.at != due || got.action != want || after.action != wait {
+			t.Errorf("the command exits %s, and the steps are %+v, %+v and %+v", exits, early, got, after)
 		}
 	}
 }

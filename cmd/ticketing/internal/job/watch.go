@@ -206,6 +206,7 @@ func (w *watch) passOn(now time.Duration, sig syscall.Signal) {
 		for _, p := range w.family.members() {
 			if w.otherGroups[p.group] {
 				syscall.Kill(p.pid, sig)
+				syscall.Kill(p.pid, syscall.SIGCONT)
 			}
 		}
 	default:
