@@ -46,8 +46,7 @@ func runGuard(p *cli.Process, args []string) error {
 	if err != nil {
 		return err
 	}
-	env := p.Env()
-	f := family{mark: [2]string{"TICKETING_LOCK_KEY=" + env["KEY"], "TICKETING_LOCK_TOKEN=" + env["FENCE"]}}
+	var f family
 	until := never
 	for {
 		// Timers stand still while the machine is suspended, and the lease does not. After a pause of this process a
@@ -67,6 +66,10 @@ func runGuard(p *cli.Process, args []string) error {
 	}
 	f.kill()
 	if f.keeper != 0 {
+		// Reading the environments of a whole session is slow, so it must not delay the first SIGKILL.
+		env := p.Env()
+		f.mark = [2]string{"TICKETING_LOCK_KEY=" + env["KEY"], "TICKETING_LOCK_TOKEN=" + env["FENCE"]}
+		f.kill()
 		syscall.Kill(f.keeper, syscall.SIGKILL) // It may be about to start the command.
 	}
 	return nil
