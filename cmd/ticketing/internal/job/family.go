@@ -34,10 +34,8 @@ type family struct {
 
 // process is a member of a family.
 type process struct {
-	pid, parent, group int
-	name               string
-	began              uint64 // In clock ticks since the boot.
-	ended              bool   // It is a zombie.
+	pid, group int
+	name       string
 }
 
 // members returns the processes of the family that have not ended. Without a keeper they are not known one by one.

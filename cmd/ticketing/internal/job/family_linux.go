@@ -10,6 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// procEntry is what /proc says of a process.
+type procEntry struct {
+	process
+	parent int
+	began  uint64 // In clock ticks since the boot.
+	ended  bool   // It is a zombie.
+}
+
 // adoptOrphans makes this process the parent of those descendants whose own parent ends. It reports whether that has
 // worked, and descendants can be found.
 func adoptOrphans() bool {
@@ -21,7 +29,7 @@ func adoptOrphans() bool {
 // child could begin the next step of its script.
 func (f family) descendants() []process {
 	table := make(processTable)
-	var found []process
+	var found []procEntry
 	for _, pid := range listNumbers("/proc") {
 		// Asking for the session is much cheaper than reading a file. The command counts even if it has left.
 		if session, _ := unix.Getsid(pid); session != f.session && pid != f.command {
@@ -32,16 +40,20 @@ func (f family) descendants() []process {
 		}
 	}
 	slices.SortFunc(found, compareStart)
-	return found
+	members := make([]process, len(found))
+	for i, p := range found {
+		members[i] = p.process
+	}
+	return members
 }
 
 // compareStart orders processes by their start. Within one clock tick, the pid decides.
-func compareStart(a, b process) int {
+func compareStart(a, b procEntry) int {
 	return cmp.Or(cmp.Compare(a.began, b.began), cmp.Compare(a.pid, b.pid))
 }
 
 // includes reports whether a process of the session belongs to the family.
-func (f family) includes(p process, table processTable) bool {
+func (f family) includes(p procEntry, table processTable) bool {
 	if f.group != 0 && p.group == f.group { // This still holds when ticketing and the keeper have both been killed.
 		session, _ := unix.Getsid(p.pid)
 		return session == f.session
@@ -63,7 +75,7 @@ func (f family) includes(p process, table processTable) bool {
 }
 
 // hasMarked reports whether a process other than the keeper was started with the family's mark in its environment.
-func (f family) hasMarked(p process) bool {
+func (f family) hasMarked(p procEntry) bool {
 	if f.mark[0] == "" || p.pid == f.keeper {
 		return false
 	}
@@ -73,10 +85,10 @@ func (f family) hasMarked(p process) bool {
 }
 
 // processTable holds the processes that have been read from /proc, by pid.
-type processTable map[int]process
+type processTable map[int]procEntry
 
 // get returns a process, which it reads at most once.
-func (t processTable) get(pid int) (p process, exists bool) {
+func (t processTable) get(pid int) (p procEntry, exists bool) {
 	if p, exists = t[pid]; exists {
 		return p, true
 	}
@@ -88,15 +100,15 @@ func (t processTable) get(pid int) (p process, exists bool) {
 }
 
 // parseStat parses the file that proc_pid_stat(5) describes. The name may contain spaces and parentheses.
-func parseStat(stat string) (p process, ok bool) {
+func parseStat(stat string) (p procEntry, ok bool) {
 	const state, parent, group, threads, began = 0, 1, 2, 17, 19 // These count the fields behind the name.
 	opening, closing := strings.Index(stat, " ("), strings.LastIndex(stat, ") ")
 	if opening < 0 || closing < opening {
-		return process{}, false
+		return procEntry{}, false
 	}
 	fields := strings.Fields(stat[closing+1:])
 	if len(fields) <= began {
-		return process{}, false
+		return procEntry{}, false
 	}
 	p.name = stat[opening+2 : closing]
 	p.pid, _ = strconv.Atoi(stat[:opening])

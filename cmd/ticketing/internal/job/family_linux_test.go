@@ -7,10 +7,10 @@ func TestParseStat(t *testing.T) {
 	stat := func(state, threads string) string {
 		return "17 (a) (b) c) " + state + " 5 6 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 " + threads + " 0 4711 0 0\n"
 	}
-	running := process{pid: 17, parent: 5, group: 6, name: "a) (b) c", began: 4711}
+	running := procEntry{process: process{pid: 17, group: 6, name: "a) (b) c"}, parent: 5, began: 4711}
 	zombie := running
 	zombie.ended = true
-	for text, want := range map[string]process{
+	for text, want := range map[string]procEntry{
 		stat("S", "1"): running,
 		stat("Z", "1"): zombie,
 		stat("Z", "2"): running, // Only its first thread has ended.
