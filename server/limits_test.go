@@ -110,7 +110,7 @@ func TestUndeliveredGrantsAreTakenBack(t *testing.T) {
 	if testing.Short() {
 		t.Skip("fills the buffers of the kernel with grants: go test without -short runs it")
 	}
-	t.Parallel()
+	// It is not parallel: under the race detector, the flood needs the processors to fill the buffers in time.
 	eachSocket(t, testUndeliveredGrantsAreTakenBack)
 }
 

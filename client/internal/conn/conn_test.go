@@ -42,6 +42,7 @@ func withConn(t *testing.T, test func(t *testing.T, f *fixture)) {
 		var running sync.WaitGroup
 		running.Go(f.Write)
 		running.Go(func() { f.Read() })
+		synctest.Wait()
 		test(t, f)
 		f.do(func() { f.End(errors.New("the test is over")) })
 		f.StopWriting()
