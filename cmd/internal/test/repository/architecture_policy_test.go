@@ -76,6 +76,7 @@ var mayImport = map[string][]string{
 	// The server alone. Whatever these import is in its resident memory, so none imports the client or a command.
 	"cmd/ticketing-server":   {"cmd/internal/cli", "cmd/internal/release", "cmd/internal/servercmd"},
 	"cmd/internal/cli":       {"auth"},
+	"cmd/internal/nodes":     {"auth", "server/config"},
 	"cmd/internal/release":   {"wire"},
 	"cmd/internal/servercmd": {"server", "server/config", "server/system", "cmd/internal/cli"},
 
@@ -96,7 +97,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/ticketing/internal/clustercmd": {
 		"wire", "auth", "tlsconf", "server/admin", "server/config", "server/control",
-		"cmd/internal/cli", "cmd/ticketing/internal/inspect",
+		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/inspect",
 	},
 	"cmd/ticketing/internal/pipe": {
 		"wire", "client",

@@ -14,6 +14,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 	"ticketing.internal/tlsconf"
 )
@@ -99,29 +100,29 @@ func (f *folder) write(out *newFiles, dir, variables string, public ...string) {
 
 // seatFolder returns the folder of a node without its credential. A replacement that does not wait
 // gets no TICKETING_SEAT, because its credential names the seat.
-func (s *clusterSetup) seatFolder(seat int, first bool, at seatAddresses, now time.Time) *folder {
+func (s *clusterSetup) seatFolder(seat int, first bool, at nodes.Node, now time.Time) *folder {
 	f := newFolder(config.Folder, fmt.Sprintf("The node in seat %d, at %s. These files belong in %s there.\n"+
-		"After a change, run ticketing-check and restart the service.", seat, at.host, config.Folder))
+		"After a change, run ticketing-check and restart the service.", seat, at.Host, config.Folder))
 	if first || s.waits() {
 		f.set("TICKETING_SEAT", strconv.Itoa(seat))
 	}
-	f.set("TICKETING_LISTEN", listenAddress(at.client))
-	f.set("TICKETING_ADVERTISE", at.client)
-	f.set("TICKETING_PEER_LISTEN", listenAddress(at.peer))
-	f.set("TICKETING_PEER_ADVERTISE", at.peer)
+	f.set("TICKETING_LISTEN", nodes.ListenAddress(at.Client))
+	f.set("TICKETING_ADVERTISE", at.Client)
+	f.set("TICKETING_PEER_LISTEN", nodes.ListenAddress(at.Peer))
+	f.set("TICKETING_PEER_ADVERTISE", at.Peer)
 	f.set("TICKETING_PEERS", strings.Join(s.peers, ","))
 	f.set("TICKETING_ADMIN_LISTEN", s.adminListenAddress(at))
 	f.set("TICKETING_STATE_DIR", "/var/lib/ticketing")
 	s.addShared(f)
 	name := fmt.Sprintf("seat %d", seat)
 	if s.nodeCA != nil {
-		subject := tlsconf.Subject{Name: name, Hosts: []string{at.host}, Usage: tlsconf.ForNode}
+		subject := tlsconf.Subject{Name: name, Hosts: []string{at.Host}, Usage: tlsconf.ForNode}
 		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
 		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.bundle())
 	}
 	if s.serverCA != nil {
-		subject := tlsconf.Subject{Name: name, Hosts: []string{at.host}, Usage: tlsconf.ForServer}
-		if listenAddress(at.client) != at.client || s.admin == adminOnLoopback {
+		subject := tlsconf.Subject{Name: name, Hosts: []string{at.Host}, Usage: tlsconf.ForServer}
+		if nodes.ListenAddress(at.Client) != at.Client || s.admin == adminOnLoopback {
 			subject.Hosts = append(subject.Hosts, "localhost", "127.0.0.1", "::1")
 		}
 		f.addCertificate("TLS", "server", s.serverCA, subject, now)
@@ -154,10 +155,10 @@ func (f *folder) checkAsServer() error {
 	return nil
 }
 
-func (s *clusterSetup) clientFolder(seats []seatAddresses, now time.Time) *folder {
+func (s *clusterSetup) clientFolder(seats []nodes.Node, now time.Time) *folder {
 	f := newFolder(config.Folder, "For clients. These files belong in "+config.Folder+" on their machines.\n"+
 		"Load it with: set -a; . "+path.Join(config.Folder, clientVariables)+"; set +a")
-	f.set("TICKETING_ADDRS", joinSeats(seats, func(at seatAddresses) string { return at.client }))
+	f.set("TICKETING_ADDRS", joinSeats(seats, func(at nodes.Node) string { return at.Client }))
 	secret := secretFiles()[0]
 	f.addSecret(secret, s.secrets[secret.file])
 	s.addClientTLS(f, "client", now)
@@ -165,12 +166,12 @@ func (s *clusterSetup) clientFolder(seats []seatAddresses, now time.Time) *folde
 }
 
 // operatorFolder returns the folder that stays at home. It alone has the keys of the CAs.
-func (s *clusterSetup) operatorFolder(home string, seats []seatAddresses, now time.Time) *folder {
+func (s *clusterSetup) operatorFolder(home string, seats []nodes.Node, now time.Time) *folder {
 	f := newFolder(filepath.ToSlash(home), "For the operator. If you move this folder, change the paths below.\n"+
 		"Load it with: set -a; . ./"+operatorVariables+"; set +a")
-	f.set("TICKETING_ADDRS", joinSeats(seats, func(at seatAddresses) string { return at.client }))
+	f.set("TICKETING_ADDRS", joinSeats(seats, func(at nodes.Node) string { return at.Client }))
 	if s.admin == adminOnNetwork {
-		f.set("TICKETING_ADMIN_ADDRS", joinSeats(seats, func(at seatAddresses) string { return s.adminURL(at.admin) }))
+		f.set("TICKETING_ADMIN_ADDRS", joinSeats(seats, func(at nodes.Node) string { return s.adminURL(at.Admin) }))
 	}
 	f.set("TICKETING_PEERS", strings.Join(s.peers, ","))
 	s.addClientTLS(f, "operator", now)
@@ -217,7 +218,7 @@ func (s *clusterSetup) adminURL(address string) string {
 	return "http://" + address
 }
 
-func joinSeats(seats []seatAddresses, address func(seatAddresses) string) string {
+func joinSeats(seats []nodes.Node, address func(nodes.Node) string) string {
 	var list []string
 	for _, at := range seats {
 		list = append(list, address(at))

@@ -4,6 +4,7 @@ package clustercmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -14,6 +15,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 )
@@ -31,10 +33,15 @@ func (f *initFolders) runWithHosts(
 	if err := f.checkFlagsWithHosts(c); err != nil {
 		return err
 	}
-	peers, err := peersOfHosts(args[1:])
-	if err != nil {
-		return err
+	list, err := nodes.ParseHosts(args[1:])
+	if errors.Is(err, nodes.ErrCount) {
+		return cli.UsageError("%v, so name as many hosts after the folder, not %d. Use: %s",
+			nodes.ErrCount, len(args)-1, hostsUsage)
 	}
+	if err != nil {
+		return cli.WithExit(cli.ExitUsage, err)
+	}
+	peers := nodes.Peers(list)
 	*f.dir, f.tls = auth.CleanPath(args[0]), !f.noTLS
 	if err := checkNewFolder(*f.dir); err != nil {
 		return err
@@ -72,38 +79,6 @@ func (f *initFolders) checkFlagsWithHosts(c *cli.Command) error {
 	return nil
 }
 
-// peersOfHosts returns the peer addresses of the seats, in their order.
-func peersOfHosts(hosts []string) (peers []string, err error) {
-	if len(hosts) != 3 && len(hosts) != 5 {
-		return nil, cli.UsageError("a cluster has 3 or 5 nodes, so name as many hosts after the folder, not %d. "+
-			"Use: %s", len(hosts), hostsUsage)
-	}
-	for i, host := range hosts {
-		parsed, err := config.ParsePeers(host)
-		if err != nil {
-			return nil, cli.UsageError("host %d, %q: %v", i+1, auth.ShowAddress(host), err)
-		}
-		if len(parsed) != 1 {
-			return nil, cli.UsageError("host %d, %q: give each host as an argument of its own", i+1, host)
-		}
-		if first := indexOfPeer(peers, parsed[0]); first >= 0 {
-			return nil, cli.UsageError("hosts %d and %d are both %s: give each node a machine of its own, or at "+
-				"least another peer port, as in HOST:5326", first+1, i+1, parsed[0])
-		}
-		peers = append(peers, parsed[0])
-	}
-	return peers, nil
-}
-
-// indexOfPeer finds addr among peers, however its name or IP address is spelled. It returns -1 if it is not there.
-func indexOfPeer(peers []string, addr string) int {
-	ip, notIP := netip.ParseAddrPort(addr)
-	return slices.IndexFunc(peers, func(peer string) bool {
-		other, _ := netip.ParseAddrPort(peer)
-		return strings.EqualFold(peer, addr) || notIP == nil && other == ip
-	})
-}
-
 // checkNewFolder returns an error unless dir is a new or empty folder.
 func checkNewFolder(dir string) error {
 	_, notIP := netip.ParseAddr(dir)
@@ -122,7 +97,7 @@ func checkNewFolder(dir string) error {
 func loadedCluster(env auth.Environment, peers []string) []string {
 	loaded, err := config.ParsePeers(auth.CleanValue(env["TICKETING_PEERS"]))
 	hasSecret := firstSet(env, "TICKETING_CLUSTER_SECRET", "TICKETING_CLUSTER_SECRET_FILE") != ""
-	stays := slices.ContainsFunc(loaded, func(addr string) bool { return indexOfPeer(peers, addr) >= 0 })
+	stays := slices.ContainsFunc(loaded, func(addr string) bool { return nodes.IndexOfPeer(peers, addr) >= 0 })
 	if err != nil || !hasSecret || !stays || config.CheckSeatAddresses(loaded) != nil {
 		return nil
 	}
@@ -133,7 +108,7 @@ func loadedCluster(env auth.Environment, peers []string) []string {
 func (f *initFolders) checkChange(env auth.Environment, loaded, peers []string) error {
 	const orUnload = "To write the files of another cluster, use a shell in which operator.env is not loaded"
 	for i, addr := range loaded {
-		if at := indexOfPeer(peers, addr); at >= 0 && (at != i || peers[at] != addr) {
+		if at := nodes.IndexOfPeer(peers, addr); at >= 0 && (at != i || peers[at] != addr) {
 			return cli.UsageError("the node at %s has seat %d in the cluster of TICKETING_PEERS, and must keep "+
 				"that seat and that spelling: give it as host %[2]d. %s", addr, i+1, orUnload)
 		}

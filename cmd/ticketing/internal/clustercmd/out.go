@@ -12,6 +12,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 )
@@ -115,9 +116,9 @@ func (f *initFolders) run(
 	}
 	var text strings.Builder
 	for i, at := range seats {
-		fmt.Fprintf(&text, "%s: copy its files to %s on %s\n", folders[i], config.Folder, at.host)
+		fmt.Fprintf(&text, "%s: copy its files to %s on %s\n", folders[i], config.Folder, at.Host)
 		if f.settings != nil { // A host's port is easily mistaken for that of the clients.
-			fmt.Fprintf(&text, "  for clients %s, peers %s, admin %s\n", at.client, at.peer, at.admin)
+			fmt.Fprintf(&text, "  for clients %s, peers %s, admin %s\n", at.Client, at.Peer, at.Admin)
 		}
 	}
 	fmt.Fprintf(&text, "%s: copy its files to %s on the machines of clients\n", folders[len(seats)], config.Folder)
@@ -126,36 +127,25 @@ func (f *initFolders) run(
 }
 
 // addressesOfSeats returns the addresses of the seats from 1 on, which must all differ.
-func addressesOfSeats(peers map[int]string) (seats []seatAddresses, err error) {
-	taken := map[string]bool{}
+func addressesOfSeats(peers map[int]string) ([]nodes.Node, error) {
+	var list []string
 	for seat := 1; seat <= len(peers); seat++ {
-		at, err := addressesOfSeat(peers[seat])
-		if err != nil {
-			return nil, err
-		}
-		for _, addr := range []string{at.client, at.peer, at.admin} {
-			if taken[addr] {
-				return nil, cli.UsageError(
-					"two seats would listen on %s: each also takes the ports %d below and above "+
-						"its peer port", addr, portDistance)
-			}
-			taken[addr] = true
-		}
-		seats = append(seats, at)
+		list = append(list, peers[seat])
 	}
-	return seats, nil
+	seats, err := nodes.AtPeers(list)
+	return seats, cli.WithExit(cli.ExitUsage, err)
 }
 
 // writeCluster writes all folders, or none. It returns those of the seats, of the clients and of the operator.
 func (s *clusterSetup) writeCluster(
-	dir string, seats []seatAddresses, credential string, now time.Time,
+	dir string, seats []nodes.Node, credential string, now time.Time,
 ) (folders []string, err error) {
 	home, err := filepath.Abs(filepath.Join(dir, "operator"))
 	if err != nil {
 		return nil, err
 	}
 	for _, at := range seats {
-		s.peers = append(s.peers, at.peer)
+		s.peers = append(s.peers, at.Peer)
 	}
 	var out newFiles
 	write := func(f *folder, name, variables string, public ...string) {
@@ -192,9 +182,9 @@ func (r *replacementFolder) run(ctx context.Context, p *cli.Process, client *con
 	if err != nil {
 		return err
 	}
-	at, err := addressesOfSeat(r.peer)
+	at, err := nodes.AtPeer(r.peer)
 	if err != nil {
-		return err
+		return cli.WithExit(cli.ExitUsage, err)
 	}
 	if s.waits() {
 		s.peers, err = peersAfterMove(p.Env(), r.seat, r.peer)
@@ -204,7 +194,7 @@ func (r *replacementFolder) run(ctx context.Context, p *cli.Process, client *con
 	if err != nil {
 		return err
 	}
-	if err := s.keepSecurity(p.Env(), []seatAddresses{at}); err != nil {
+	if err := s.keepSecurity(p.Env(), []nodes.Node{at}); err != nil {
 		return err
 	}
 	now := time.Now()
@@ -230,7 +220,7 @@ func (r *replacementFolder) run(ctx context.Context, p *cli.Process, client *con
 		return cli.WriteJSON(p.Stdout, writtenFolders{prepared.Expires.UTC(), []string{r.dir}})
 	}
 	text := fmt.Sprintf("%s: copy its files to %s on %s\nStart the node before %s: systemctl enable --now "+
-		"ticketing\nThen put its address into %s and %s.\n", r.dir, config.Folder, at.host,
+		"ticketing\nThen put its address into %s and %s.\n", r.dir, config.Folder, at.Host,
 		prepared.Expires.UTC().Format(time.RFC3339), operatorVariables, clientVariables)
 	if s.waits() {
 		text += fmt.Sprintf("If the address is new, set TICKETING_PEERS=%s on every node, in every seat's folder "+

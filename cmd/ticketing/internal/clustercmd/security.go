@@ -12,6 +12,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 )
 
@@ -27,12 +28,12 @@ const (
 // matchSecurity makes the folders of these seats as strict as the cluster that env describes, or refuses. env has the
 // operator's variables or those of a node. The secrets and sharedSettings are already in s. This handles the settings
 // that cannot simply be copied, because they name a file or an address of one machine.
-func (s *clusterSetup) matchSecurity(env auth.Environment, seats []seatAddresses) error {
+func (s *clusterSetup) matchSecurity(env auth.Environment, seats []nodes.Node) error {
 	return cmp.Or(s.checkTLSIsKept(env), s.keepClientCertificates(env), s.keepListeners(env, seats))
 }
 
 // keepSecurity is matchSecurity for a command that also works without --out.
-func (s *clusterSetup) keepSecurity(env auth.Environment, seats []seatAddresses) error {
+func (s *clusterSetup) keepSecurity(env auth.Environment, seats []nodes.Node) error {
 	if err := s.matchSecurity(env, seats); err != nil {
 		return cli.WithExit(cli.ExitConfig, fmt.Errorf("%w. Or leave out --out: the command then prints only a "+
 			"credential, and you keep the nodes' own settings", err))
@@ -130,7 +131,7 @@ func containsAll(list, wanted []*x509.Certificate) bool {
 
 // keepListeners keeps an admin port that is off or on loopback. It refuses a port that env binds to another interface
 // than the peer port, because the folders put all ports of a seat on one address.
-func (s *clusterSetup) keepListeners(env auth.Environment, seats []seatAddresses) error {
+func (s *clusterSetup) keepListeners(env auth.Environment, seats []nodes.Node) error {
 	peerHost, _, err := net.SplitHostPort(auth.CleanValue(env["TICKETING_PEER_LISTEN"]))
 	isNode := err == nil
 	for _, name := range []string{"TICKETING_ADMIN_LISTEN", "TICKETING_LISTEN"} {
@@ -147,13 +148,13 @@ func (s *clusterSetup) keepListeners(env auth.Environment, seats []seatAddresses
 		case host == "" || address.IsUnspecified():
 		case isAdmin && config.IsLoopback(host):
 			s.admin = adminOnLoopback
-		case host == peerHost || config.IsLoopback(host) && config.IsLoopback(seats[0].host):
-		case !slices.ContainsFunc(seats, func(at seatAddresses) bool { return at.host == host }):
+		case host == peerHost || config.IsLoopback(host) && config.IsLoopback(seats[0].Host):
+		case !slices.ContainsFunc(seats, func(at nodes.Node) bool { return at.Host == host }):
 			return fmt.Errorf("%s keeps its port on %s, but the new files would open it on each seat's peer address. "+
 				"If you want that, set %[1]s=0.0.0.0:0 for this command", name, host)
 		}
 	}
-	if !slices.ContainsFunc(seats, func(at seatAddresses) bool { return !config.IsLoopback(at.host) }) &&
+	if !slices.ContainsFunc(seats, func(at nodes.Node) bool { return !config.IsLoopback(at.Host) }) &&
 		s.admin == adminOnLoopback {
 		s.admin = adminOnNetwork // the seats' own addresses are on loopback
 	}
@@ -161,20 +162,19 @@ func (s *clusterSetup) keepListeners(env auth.Environment, seats []seatAddresses
 }
 
 // adminListenAddress returns the TICKETING_ADMIN_LISTEN of a seat.
-func (s *clusterSetup) adminListenAddress(at seatAddresses) string {
+func (s *clusterSetup) adminListenAddress(at nodes.Node) string {
 	if s.admin == adminOff {
 		return "off"
 	}
-	return listenAddress(s.localAdmin(at))
+	return nodes.ListenAddress(s.localAdmin(at))
 }
 
 // localAdmin returns the address at which a seat's own machine reaches its admin port.
-func (s *clusterSetup) localAdmin(at seatAddresses) string {
+func (s *clusterSetup) localAdmin(at nodes.Node) string {
 	if s.admin != adminOnLoopback {
-		return at.admin
+		return at.Admin
 	}
-	_, port, _ := net.SplitHostPort(at.admin)
-	return net.JoinHostPort("127.0.0.1", port)
+	return nodes.OnLoopback(at.Admin)
 }
 
 // tellSecurity prints what an operator could otherwise miss about the folders that `cluster init` has written. After

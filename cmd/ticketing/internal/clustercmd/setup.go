@@ -7,15 +7,12 @@ import (
 	"io"
 	"maps"
 	"net"
-	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
-	"ticketing.internal/server/config"
 )
 
 // clusterSetup is what all machines of a cluster share. folders.go writes it out.
@@ -145,31 +142,4 @@ func (s *clusterSetup) loadAuthorities(env auth.Environment) (err error) {
 		}
 	}
 	return nil
-}
-
-// seatAddresses are the addresses of one node, as others reach it.
-type seatAddresses struct{ host, client, peer, admin string }
-
-// portDistance is how far the client port lies below the peer port, and the admin port above it.
-const portDistance = 100
-
-func addressesOfSeat(peer string) (seatAddresses, error) {
-	host, port, err := config.SplitAddress(peer)
-	if err != nil || port <= portDistance || port > 65535-portDistance {
-		return seatAddresses{}, cli.UsageError(
-			"%q: the client port is %d below the peer port, and the admin port as far "+
-				"above it: use another peer port, such as 5325", peer, portDistance)
-	}
-	at := func(port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-	return seatAddresses{host: host, client: at(port - portDistance), peer: peer, admin: at(port + portDistance)}, nil
-}
-
-// listenAddress returns where to listen in order to be reached at addr. For a name that is every address: on its own
-// machine a name often stands for a loopback address.
-func listenAddress(addr string) string {
-	host, port, _ := net.SplitHostPort(addr)
-	if _, err := netip.ParseAddr(host); err == nil || config.IsLoopback(host) {
-		return addr
-	}
-	return ":" + port
 }
