@@ -33,7 +33,7 @@ groups:
           severity: critical
         annotations:
           summary: 'One more failure ends {{ $labels.job }}: seat {{ $labels.seat }} is away'
-          description: 'Start the node of seat {{ $labels.seat }}, or replace it with `ticketing cluster replace`. Do not stop another node until it is back.'
+          description: 'Start the node of seat {{ $labels.seat }}, or set up a new machine at its address. Do not stop another node until it is back.'
           runbook: docs/operation/runbook.md#one-more-failure-ends-the-cluster
 
       # A process that ends loses its vote. What is counted here are the processes that still have one.

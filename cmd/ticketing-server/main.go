@@ -19,6 +19,10 @@ var version, commit string
 
 func main() {
 	p := &cli.Process{Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+	if cli.AsksForVersion(os.Args[1:]) {
+		err := p.Print(release.ThisBuild(version, commit).Text())
+		os.Exit(cli.ExitCodeOr(err, cli.ExitNegative))
+	}
 	err := p.Run(commands, nil, append([]string{"server"}, os.Args[1:]...))
 	os.Exit(cli.ExitCodeOr(err, cli.ExitNegative))
 }

@@ -68,7 +68,7 @@ func TestUsageErrorsSayWhatToType(t *testing.T) {
 		"status --host a":                    "did you mean --admin?",
 		"--addr 127.0.0.1:1 lock k -- true":  "the command goes before its flags: write `ticketing lock FLAGS",
 		"--peer=127.0.0.1:1 cluster refound": "write `ticketing cluster refound FLAGS",
-		"--no-such-flag":                     "ticketing help server lists them",
+		"--no-such-flag":                     "--help lists them",
 		"cluster":                            "refound",
 	} {
 		rig.Run(t, nil, strings.Fields(line)...).Said(t, line, cli.ExitUsage, advice)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/internal/listen"
 	"ticketing.internal/server/node/engine"
 )
 
@@ -81,9 +82,9 @@ func New(c *config.Config, certificates *tls.Config, source Source, log *slog.Lo
 	if c.AdminListen == "" {
 		return nil, nil
 	}
-	l, err := net.Listen("tcp", c.AdminListen)
+	l, err := listen.TCP("TICKETING_ADMIN_LISTEN", c.AdminListen)
 	if err != nil {
-		return nil, fmt.Errorf("listening on TICKETING_ADMIN_LISTEN=%s: %w; stop what uses the port, choose another, or set it to off", c.AdminListen, err)
+		return nil, err
 	}
 	name, _, _ := config.SplitAddress(c.AdminListen)
 	e := &Endpoint{source: source, log: log, places: &places{Listener: l}, asking: make(chan struct{}, mostAsking), access: access{name: name}}

@@ -5,13 +5,13 @@ package network
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
 	"time"
 
+	"ticketing.internal/server/internal/listen"
 	"ticketing.internal/tlsconf"
 )
 
@@ -25,13 +25,13 @@ type port struct {
 	secured  *tlsconf.Reloader // nil: plaintext
 }
 
-// openPort opens a port for somebody, at the address that a variable gives.
-func openPort(whom, variable, address string, secured *tlsconf.Reloader, log *slog.Logger) (*port, error) {
+// openPort opens a port at the address that a variable gives.
+func openPort(variable, address string, secured *tlsconf.Reloader, log *slog.Logger) (*port, error) {
 	p := &port{log: log, secured: secured}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	l, err := net.Listen("tcp", address)
+	l, err := listen.TCP(variable, address)
 	if err != nil {
-		return p, fmt.Errorf("listening for %s on %s=%s: %w; stop what uses the port, or choose another", whom, variable, address, err)
+		return p, err
 	}
 	p.listener = l.(*net.TCPListener)
 	return p, nil

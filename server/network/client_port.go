@@ -30,13 +30,13 @@ type ClientPort struct {
 
 // OpenClientPort listens at address. Nothing is accepted before Run.
 func OpenClientPort(address string, n *node.Node, loops Loops, secured *tlsconf.Reloader) (*ClientPort, error) {
-	p, err := openPort("clients", "TICKETING_LISTEN", address, secured, n.Engine.Log)
+	p, err := openPort("TICKETING_LISTEN", address, secured, n.Engine.Log)
 	return &ClientPort{port: p, node: n, loops: loops}, err
 }
 
 // OpenCompatPort is OpenClientPort for the second port, which speaks wire 3 and the owner protocol.
 func OpenCompatPort(address string, n *node.Node, loops Loops, secured *tlsconf.Reloader) (*ClientPort, error) {
-	p, err := openPort("published clients", "TICKETING_COMPAT_LISTEN", address, secured, n.Engine.Log)
+	p, err := openPort("TICKETING_COMPAT_LISTEN", address, secured, n.Engine.Log)
 	return &ClientPort{port: p, node: n, loops: loops, compat: true}, err
 }
 

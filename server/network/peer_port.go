@@ -41,7 +41,7 @@ const (
 // OpenPeerPort listens at address for t, whose connections use TLS unless secured is nil. batch enters the engine. Nothing is accepted before
 // Start.
 func OpenPeerPort(address string, t *peer.Transport, secured *tlsconf.Reloader, log *slog.Logger, batch func(func(now lock.Time))) (*PeerPort, error) {
-	p, err := openPort("other nodes", "TICKETING_PEER_LISTEN", address, secured, log)
+	p, err := openPort("TICKETING_PEER_LISTEN", address, secured, log)
 	return &PeerPort{port: p, transport: t, batch: batch}, err
 }
 

@@ -49,13 +49,15 @@ func (n *Notifier) Status(text string) error {
 }
 
 // Alive is called by the engine's own loop as often as it likes, with the time (mono ns); it passes a sign of life on when one
-// is due.
+// is due. If that cannot be sent, the next one is due soon, because a whole period later would be too late.
 func (n *Notifier) Alive(now int64) {
 	if n == nil || n.watchdog == 0 || now < n.next {
 		return
 	}
 	n.next = now + n.watchdog
-	n.tell("WATCHDOG=1")
+	if n.tell("WATCHDOG=1") != nil {
+		n.next = now + min(n.watchdog/10, int64(time.Second))
+	}
 }
 
 func (n *Notifier) tell(message string) error {

@@ -110,6 +110,25 @@ func TestNotifierDoesNotBlock(t *testing.T) {
 	}
 }
 
+func TestNotifierRepeatsASignOfLifeThatWasNotSent(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "notify")
+	messages := messagesOf(t, listenAsManager(t, name))
+	n, err := NewNotifier(name, 10*time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.End()
+	for n.Ready() == nil { // until the manager's socket is full
+	}
+	n.Alive(0)
+	messages()
+	n.Alive(1 * second)
+	n.Alive(2 * second)
+	if got := strings.Join(messages(), " "); got != "WATCHDOG=1" {
+		t.Errorf("after the socket has room again, the manager gets %q", got)
+	}
+}
+
 func TestNotifierWithoutManager(t *testing.T) {
 	n, err := NewNotifier("", time.Second)
 	if n != nil || err != nil {

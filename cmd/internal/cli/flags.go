@@ -47,7 +47,7 @@ func (c *Command) parse(args []string) (rest []string, err error) {
 			if c.Flags.Lookup("addr") != nil && auth.AsksForNamespace(name) {
 				return rest, UsageError("unknown flag %q: %s", typed, auth.NoNamespaces)
 			}
-			return rest, UsageError("unknown flag %q%s: ticketing help %s lists them", typed, c.flagHint(name), c.Name)
+			return rest, UsageError("unknown flag %q%s: --help lists them", typed, c.flagHint(name))
 		}
 		switch b, ok := f.Value.(interface{ IsBoolFlag() bool }); {
 		case given:

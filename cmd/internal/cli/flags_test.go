@@ -32,7 +32,7 @@ func TestParseFlags(t *testing.T) {
 		{name: "second dashes", args: "k -- cmd -- x", rest: "k -- cmd -- x"},
 		{name: "a dash alone", args: "- -- cmd", rest: "- -- cmd"},
 		{name: "unknown", args: "k --forse", err: `unknown flag "--forse" (did you mean --force?)`},
-		{name: "unknown and far", args: "--zzzzzz", err: `unknown flag "--zzzzzz": ticketing help x lists them`},
+		{name: "unknown and far", args: "--zzzzzz", err: `unknown flag "--zzzzzz": --help lists them`},
 		{name: "no value", args: "--wait", err: "--wait needs a value"},
 		{name: "bad value", args: "--wait soon", err: `--wait "soon": want a duration with its unit, such as`},
 		{name: "bad bool", args: "--force=perhaps", err: `--force "perhaps"`},

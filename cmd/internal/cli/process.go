@@ -109,6 +109,12 @@ func commandName(args []string) (string, []string) {
 	return args[0], args[1:]
 }
 
+// AsksForVersion reports whether args are `version`, `--version` or another spelling of it, and nothing else.
+func AsksForVersion(args []string) bool {
+	name, rest := commandName(args)
+	return name == "version" && len(rest) == 0
+}
+
 // Interruptible returns a context that ends when this process is told to end, by one of these signals too, unless nohup has it ignored.
 func Interruptible(others ...os.Signal) context.Context {
 	ctx, _ := signal.NotifyContext(context.Background(), append(slices.DeleteFunc(others, signal.Ignored), syscall.SIGINT, syscall.SIGTERM)...)

@@ -66,20 +66,22 @@ TICKETING_STATE_DIR=$PWD/state ticketing server 2> server.log &`,
 		} else {
 			err = serve(p, cfg, self)
 		}
-		return cli.WithExit(config.ExitCode(err), err)
+		return cli.WithExit(cli.ExitCodeOr(err, config.ExitCode(err)), err)
 	}
 	return c
 }
 
 // serve runs the server until a signal ends it.
-func serve(p *cli.Process, cfg config.Config, self *restarter) error {
+func serve(p *cli.Process, cfg config.Config, self *restarter) (err error) {
 	// If nobody reads the log any more, that must not end the server.
 	signal.Ignore(syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Stop(signals)
 
-	log := system.NewLogger(p.Stderr, cfg.LogLevel, cfg.LogFormat)
+	stderr := newLogWriter(p.Stderr)
+	defer func() { err = stderr.report(err) }()
+	log := system.NewLogger(stderr, cfg.LogLevel, cfg.LogFormat)
 	offerProfiling(log)
 	needsRestart := false // Run sets it before it returns.
 	if cfg.Cluster.WaitWhenEmpty {

@@ -122,7 +122,8 @@ function* absentNodes(status) {
     } else if (isSilent(member)) {
       yield problem('bad', `${node} is down or cut off`,
         `${member.client_addr || member.peer_addr} has not answered for ${duration(member.last_heard_ms)}.`,
-        'Start it again, or replace it with `ticketing cluster replace`. Stop no other node before that.')
+        'Start it again. If its machine is gone, set up a new one at the same address, which takes the seat by itself. ' +
+        'Stop no other node before that.')
     } else if (isBehind(member)) {
       yield problem('warn', `${node} is far behind`, `It lacks ${several(member.lag, 'change')}.`,
         'Look at its processor and its network.')

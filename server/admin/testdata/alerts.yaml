@@ -38,7 +38,7 @@ tests:
           - exp_labels: {job: ticketing, seat: "3", severity: critical}
             exp_annotations:
               summary: 'One more failure ends ticketing: seat 3 is away'
-              description: 'Start the node of seat 3, or replace it with `ticketing cluster replace`. Do not stop another node until it is back.'
+              description: 'Start the node of seat 3, or set up a new machine at its address. Do not stop another node until it is back.'
               runbook: docs/operation/runbook.md#one-more-failure-ends-the-cluster
 
   - name: all nodes restart, and the cluster is refounded after four minutes

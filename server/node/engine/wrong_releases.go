@@ -53,14 +53,15 @@ func (w *wrongReleases) report(now int64, e *Engine) {
 	for _, from := range slices.SortedFunc(maps.Keys(w.from), func(a, b netip.Addr) int {
 		return cmp.Or(cmp.Compare(w.from[b].releases, w.from[a].releases), cmp.Compare(w.from[b].recalls, w.from[a].recalls), a.Compare(b))
 	}) {
-		c, source, level := w.from[from], "other addresses", slog.LevelInfo
+		c, source := w.from[from], "other addresses"
 		if from.IsValid() {
 			source = from.String()
 		}
-		if c.releases > 0 { // a recall names a lock of others after a lost connection; a release never does
-			level = slog.LevelWarn
+		if c.releases == 0 { // After any failover, a client that was waiting recalls its acquire of a held key.
+			e.Log.Info("a client has withdrawn acquires after a lost connection", "from", source, "recalls", c.recalls)
+			continue
 		}
-		e.Note(eventWrongReleases, level, "a client tried to release locks that others hold: nothing was released", "from", source, "releases", c.releases, "recalls", c.recalls)
+		e.Note(eventWrongReleases, slog.LevelWarn, "a client tried to release locks that others hold: nothing was released", "from", source, "releases", c.releases, "recalls", c.recalls)
 	}
 	clear(w.from)
 }

@@ -28,7 +28,7 @@ func TestWrongReleasesAreReportedByAddress(t *testing.T) {
 	}
 	lines := h.logged()
 	if len(lines) != 2 || !strings.Contains(lines[0], "level=WARN") || !strings.HasSuffix(lines[0], "from=10.0.0.2 releases=2 recalls=0") ||
-		!strings.Contains(lines[1], "level=INFO") || !strings.HasSuffix(lines[1], "from=10.0.0.1 releases=0 recalls=1") {
+		!strings.Contains(lines[1], "level=INFO") || !strings.HasSuffix(lines[1], `after a lost connection" from=10.0.0.1 recalls=1`) {
 		t.Errorf("the log says\n%s", lines)
 	}
 }

@@ -46,6 +46,16 @@ func TestBothServerProgramsEndAlike(t *testing.T) {
 	}
 }
 
+func TestBothServerProgramsTellTheirVersion(t *testing.T) {
+	t.Parallel()
+	want := rig.Run(t, nil, "--version").Expect(t, exitOK)
+	for _, arg := range []string{"--version", "version"} {
+		if got := rig.RunCommand(t, rig.CommandOf(t, rig.ServerBinary(t), nil, arg)); got != want {
+			t.Errorf("ticketing-server %s ends with\n%+v\nand ticketing with\n%+v", arg, got, want)
+		}
+	}
+}
+
 func TestBothServerProgramsObeySignals(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{rig.Binary(t), rig.ServerBinary(t)} {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"ticketing.internal/cmd/internal/test/rig"
 )
@@ -133,4 +134,31 @@ func TestServerOutlivesItsLog(t *testing.T) {
 	if code := cmd.ProcessState.ExitCode(); code != exitOK {
 		t.Errorf("exit code %d: %v", code, cmd.ProcessState)
 	}
+}
+
+// The reader of the log is still there, but has stopped reading, so each write blocks. A node that restarts itself
+// goes through the same end and the same start.
+func TestServerStartsAndEndsWhileItsLogIsFull(t *testing.T) {
+	t.Parallel()
+	out, in, err := os.Pipe()
+	succeeds(t, err)
+	defer out.Close()
+	defer in.Close()
+	succeeds(t, in.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
+	for err == nil {
+		_, err = in.WriteString("x")
+	}
+	addr := rig.FreeAddr(t)
+	start := func() *rig.Running {
+		cmd := rig.Command(t, []string{"TICKETING_LISTEN=" + addr, "TICKETING_ADMIN_LISTEN=off"})
+		cmd.Stderr = in
+		return rig.StartCommand(t, cmd)
+	}
+	s := start()
+	rig.Eventually(t, "the server to grant a lock", func() bool {
+		return rig.Run(t, []string{"TICKETING_ADDRS=" + addr}, "lock", "key", "--", "true").Code == exitOK
+	})
+	start().Await().Expect(t, exitNegative) // Its port is in use.
+	s.Signal(syscall.SIGTERM)
+	s.Await().Expect(t, exitOK)
 }
