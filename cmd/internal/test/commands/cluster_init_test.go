@@ -89,7 +89,7 @@ func TestInitWithHostsRefusesBadInput(t *testing.T) {
 	run := func(args ...string) rig.Outcome {
 		return rig.Run(t, nil, append([]string{"cluster", "init"}, args...)...)
 	}
-	run().Said(t, "no argument", exitConfig, "FOLDER HOST HOST HOST")
+	run().Said(t, "no argument", exitConfig, "FOLDER --nodes HOST,HOST,HOST")
 	run("192.0.2.1", "a", "b", "c").Said(t, "no folder", exitUsage, "the first argument is the folder")
 
 	dir := t.TempDir()

@@ -46,13 +46,23 @@ const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ012
 
 func (f *folder) set(name, value string) {
 	f.variables = append(f.variables, name+"="+value)
+	f.fail(checkWritable(name, value))
+	fmt.Fprintf(&f.text, "%s=%s\n", name, quoted(value))
+}
+
+// checkWritable returns an error if no quotes would make all readers of a file of variables agree about the value.
+func checkWritable(name, value string) error {
 	if strings.ContainsAny(value, "'\r\n") {
-		f.fail(cli.UsageError("%s=%q cannot be written to a file: leave out apostrophes and line breaks", name, value))
+		return cli.UsageError("%s=%q cannot be written to a file: leave out apostrophes and line breaks", name, value)
 	}
+	return nil
+}
+
+func quoted(value string) string {
 	if strings.Trim(value, plainCharacters) != "" {
-		value = "'" + value + "'"
+		return "'" + value + "'"
 	}
-	fmt.Fprintf(&f.text, "%s=%s\n", name, value)
+	return value
 }
 
 // addFile adds a file, and the variable that names it.
@@ -112,31 +122,60 @@ func (s *clusterSetup) seatFolder(seat int, first bool, at nodes.Node, now time.
 	f.set("TICKETING_PEER_ADVERTISE", at.Peer)
 	f.set("TICKETING_PEERS", strings.Join(s.peers, ","))
 	f.set("TICKETING_ADMIN_LISTEN", s.adminListenAddress(at))
-	f.set("TICKETING_STATE_DIR", "/var/lib/ticketing")
-	s.addShared(f)
 	name := fmt.Sprintf("seat %d", seat)
-	if s.nodeCA != nil {
-		subject := tlsconf.Subject{Name: name, Hosts: []string{at.Host}, Usage: tlsconf.ForNode}
-		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
-		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.bundle())
-	}
-	if s.serverCA != nil {
-		subject := tlsconf.Subject{Name: name, Hosts: []string{at.Host}, Usage: tlsconf.ForServer}
-		if nodes.ListenAddress(at.Client) != at.Client || s.admin == adminOnLoopback {
-			subject.Hosts = append(subject.Hosts, "localhost", "127.0.0.1", "::1")
-		}
-		f.addCertificate("TLS", "server", s.serverCA, subject, now)
-		if s.clientCertificates {
-			f.set("TICKETING_TLS_CLIENT_CA", path.Join(f.home, serverCAFile))
-		}
-	}
-	f.text.WriteString("\n# For `ticketing status` on this machine.\n")
+	s.addServerFiles(f, name, []nodes.Node{at}, now)
+	f.text.WriteString(statusComment)
 	if s.admin != adminOff {
 		f.set("TICKETING_ADMIN_ADDRS", s.adminURL(s.localAdmin(at)))
 	}
 	s.addClientTLS(f, name, now)
 	f.fail(f.checkAsServer())
 	return f
+}
+
+const (
+	statusComment = "\n# For `ticketing status` on this machine.\n"
+	nodeName      = "node" // in the certificates that all nodes share
+)
+
+func newNodeFolder(hosts string) *folder {
+	f := newFolder(config.Folder, "These files belong in "+config.Folder+" on every node. After a change of this "+
+		"file, restart the service.\nTo change the list of nodes, run `ticketing cluster init` again.")
+	f.set(nodesName, hosts)
+	return f
+}
+
+// nodeFolder returns the folder that serves each node of the list.
+func (s *clusterSetup) nodeFolder(list []nodes.Node, now time.Time) *folder {
+	f := newNodeFolder(s.hosts)
+	s.addServerFiles(f, nodeName, list, now)
+	if s.serverCA != nil {
+		f.text.WriteString(statusComment)
+	}
+	s.addClientTLS(f, nodeName, now)
+	f.fail(s.seatFolder(1, true, list[0], now).err) // It has the same settings, and checks them as a server does.
+	return f
+}
+
+// addServerFiles adds the settings, secrets and certificates of a server that can be any node of the list.
+func (s *clusterSetup) addServerFiles(f *folder, name string, list []nodes.Node, now time.Time) {
+	f.set("TICKETING_STATE_DIR", "/var/lib/ticketing")
+	s.addShared(f)
+	if s.nodeCA != nil {
+		subject := tlsconf.Subject{Name: name, Hosts: certificateHosts(list, false), Usage: tlsconf.ForNode}
+		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
+		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.bundle())
+	}
+	if s.serverCA != nil {
+		subject := tlsconf.Subject{Name: name, Hosts: certificateHosts(list, true), Usage: tlsconf.ForServer}
+		if s.admin == adminOnLoopback {
+			subject.Hosts = addHosts(subject.Hosts, loopbackHosts()...)
+		}
+		f.addCertificate("TLS", "server", s.serverCA, subject, now)
+		if s.clientCertificates {
+			f.set("TICKETING_TLS_CLIENT_CA", path.Join(f.home, serverCAFile))
+		}
+	}
 }
 
 // credentialLines returns the end of a seat's variables.
@@ -165,9 +204,16 @@ func (s *clusterSetup) clientFolder(seats []nodes.Node, now time.Time) *folder {
 	return f
 }
 
+// publicClientFiles returns the files of the clients' folder that have no secret.
+func publicClientFiles() []string { return []string{clientVariables, serverCAFile, "client.crt"} }
+
 // operatorFolder returns the folder that stays at home. It alone has the keys of the CAs.
 func (s *clusterSetup) operatorFolder(home string, seats []nodes.Node, now time.Time) *folder {
-	f := newFolder(filepath.ToSlash(home), "For the operator. If you move this folder, change the paths below.\n"+
+	afterMove := "change the paths below"
+	if s.hosts != "" {
+		afterMove = "run `ticketing cluster init` on it again"
+	}
+	f := newFolder(filepath.ToSlash(home), "For the operator. If you move this folder, "+afterMove+".\n"+
 		"Load it with: set -a; . ./"+operatorVariables+"; set +a")
 	f.set("TICKETING_ADDRS", joinSeats(seats, func(at nodes.Node) string { return at.Client }))
 	if s.admin == adminOnNetwork {
@@ -180,6 +226,15 @@ func (s *clusterSetup) operatorFolder(home string, seats []nodes.Node, now time.
 		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
 		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.bundle())
 		f.files["node-ca.key"], f.files["ca.key"] = s.nodeCA.key(), s.serverCA.key()
+	}
+	if s.hosts != "" {
+		// The lists above follow from this one. They are there for programs that do not know it, and to replace the
+		// values that a shell has loaded earlier.
+		f.set(nodesName, s.hosts)
+		for _, secret := range secretFiles() {
+			f.set(secret.variable+"_FILE", path.Join(path.Dir(f.home), "node", secret.file))
+		}
+		return f
 	}
 	f.text.WriteString("\n# `cluster replace --out` gives these to a new machine: keep them as the nodes have them.\n")
 	s.addShared(f)

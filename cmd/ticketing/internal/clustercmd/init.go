@@ -13,20 +13,27 @@ import (
 	"ticketing.internal/wire"
 )
 
-const initDetails = `Name a new folder, and the 3 or 5 machines of the cluster. The first host gets seat 1, the second
-seat 2, and so on. The command writes a folder for each seat, one for the clients, and one for the operator. Then it
-prints the next steps. It contacts no node, and never overwrites a file.
+const initDetails = `Name a folder, and the 3 or 5 machines of the cluster. The first host gets seat 1, the second seat
+2, and so on. The command writes three folders: node has the files for /etc/ticketing on every node, client has those
+for the clients, and operator stays with you. Then it prints the next steps. It contacts no node.
 
 The cluster uses TLS, its nodes wait for ticketing cluster bootstrap, and it comes back by itself whenever a majority of
-its machines runs (TICKETING_WHEN_EMPTY=wait and TICKETING_AFTER_LOSS=refound-majority).
+its machines runs. A new folder takes secrets, CAs and server settings from the environment if they are set there.
 
-A host is a name or an IP address. It may have a peer port, as in node1:6325 or [fd00::1]:6325. The default is 5325.
-Each node's client port is 100 below its peer port, and its admin port is 100 above.
+A host is a name or an IP address. Prefer names, because a new machine can then take over the name of the old one. A
+host may have a peer port, as in node1:6325 or [fd00::1]:6325. The default is 5325. Each node's client port is 100 below
+its peer port, and its admin port is 100 above.
 
-The command copies secrets, CAs and server settings from its environment if they are set there. So to go from 3 nodes to
-5, or back, load operator.env, and name a new folder and the new list of hosts. Nodes that stay keep their seats.
+Run the command again to update the folder. It keeps the secrets, the CAs and your own lines, and issues certificates
+for the new list. It accepts one of three changes: another host in one place, two more hosts at the end, or the last two
+dropped. With the same list, it only repairs the paths and links of a folder that was moved or restored.
 
-The older form names each seat with a flag:
+Two older forms write a folder for each seat, and never overwrite a file. To convert such a folder, run the command
+above on it, with the same hosts. The first older form takes the hosts as arguments:
+
+  ticketing cluster init [--no-tls] FOLDER HOST HOST HOST [HOST HOST]
+
+The second names each seat with a flag:
 
   ticketing cluster init [--out FOLDER [--tls]] --seat 1=HOST:PORT ...
 
@@ -50,11 +57,12 @@ For all steps, see docs/operation/cluster.md.`
 func InitCommand() *cli.Command {
 	c := &cli.Command{
 		Name:    "cluster init",
-		Args:    "[--no-tls] FOLDER HOST HOST HOST [HOST HOST]",
+		Args:    "FOLDER --nodes HOST,HOST,HOST [--no-tls]",
 		Takes:   cli.AnyNumber,
-		Summary: "write the configuration, secrets and certificates of a new cluster",
+		Summary: "write or update the files of a cluster: the same for every node",
 		Details: initDetails,
 		OlderForms: []string{
+			"cluster init FOLDER HOST...\twrite a folder for each seat",
 			"cluster init --seat\twrite files with other defaults, or print a credential",
 			"cluster init --after-loss\treplace a lost cluster by a credential",
 		},
@@ -63,10 +71,10 @@ func InitCommand() *cli.Command {
 			clusterSecretHelp + "; the files get a new one if it is not set",
 		},
 		Exits: []string{
-			"0 done", cannotWrite, wrongUsage + ", or a file already exists",
+			"0 done", cannotWrite, wrongUsage + ", the change is not allowed, or a file already exists",
 			wrongSetting + ", or the clock is not set",
 		},
-		Example: "ticketing cluster init my-cluster 10.0.0.1 10.0.0.2 10.0.0.3",
+		Example: "ticketing cluster init my-cluster --nodes 10.0.0.1,10.0.0.2,10.0.0.3",
 	}
 	d := control.NewDomain{Seats: map[int]string{}}
 	c.Flags.Func("seat", "`N=HOST:PORT`: in the older form, the peer address of seat N; give it 3 or 5 times",
@@ -98,10 +106,12 @@ func InitCommand() *cli.Command {
 			return cli.UsageError("--max-lease 0s: allowed: 1s to 250s")
 		}
 		switch {
+		case len(folders.hosts) > 0:
+			return folders.runWithNodes(c, p, &d, args, *asJSON)
 		case len(args) > 0:
 			return folders.runWithHosts(c, p, &d, args, *asJSON)
 		case len(d.Seats) == 0 || folders.noTLS:
-			usage := "name a new folder, and the 3 or 5 hosts of the cluster: " + hostsUsage
+			usage := "name a new folder, and the 3 or 5 hosts of the cluster: " + nodesUsage
 			if _, err := clusterSecrets(p); err != nil && !folders.wanted() && !folders.noTLS {
 				return fmt.Errorf("%s\nwith --seat instead: %w", usage, err) // A missing secret has its own exit code.
 			}

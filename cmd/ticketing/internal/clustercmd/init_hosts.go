@@ -30,20 +30,20 @@ const (
 func (f *initFolders) runWithHosts(
 	c *cli.Command, p *cli.Process, d *control.NewDomain, args []string, asJSON bool,
 ) error {
-	if err := f.checkFlagsWithHosts(c); err != nil {
+	if err := f.checkFlagsWithHosts(c, hostsUsage); err != nil {
 		return err
 	}
 	list, err := nodes.ParseHosts(args[1:])
 	if errors.Is(err, nodes.ErrCount) {
 		return cli.UsageError("%v, so name as many hosts after the folder, not %d. Use: %s",
-			nodes.ErrCount, len(args)-1, hostsUsage)
+			nodes.ErrCount, len(args)-1, nodesUsage)
 	}
 	if err != nil {
 		return cli.WithExit(cli.ExitUsage, err)
 	}
 	peers := nodes.Peers(list)
 	*f.dir, f.tls = auth.CleanPath(args[0]), !f.noTLS
-	if err := checkNewFolder(*f.dir); err != nil {
+	if err := checkNewFolder(*f.dir, hostsUsage); err != nil {
 		return err
 	}
 	loaded := loadedCluster(p.Env(), peers)
@@ -64,10 +64,10 @@ func (f *initFolders) runWithHosts(
 	return f.run(c, p, env, d, asJSON)
 }
 
-func (f *initFolders) checkFlagsWithHosts(c *cli.Command) error {
+func (f *initFolders) checkFlagsWithHosts(c *cli.Command, usage string) error {
 	switch {
 	case c.Given("seat") || c.Given("out"):
-		return cli.UsageError("--seat and --out do not go with FOLDER and HOST arguments. Use: %s", hostsUsage)
+		return cli.UsageError("--seat and --out do not go with FOLDER and HOST arguments. Use: %s", usage)
 	case c.Given("after-loss"):
 		return cli.UsageError("a lost cluster needs no new files: start all nodes with the files that you have, " +
 			"and run `ticketing cluster bootstrap --after-loss`")
@@ -80,10 +80,10 @@ func (f *initFolders) checkFlagsWithHosts(c *cli.Command) error {
 }
 
 // checkNewFolder returns an error unless dir is a new or empty folder.
-func checkNewFolder(dir string) error {
+func checkNewFolder(dir, usage string) error {
 	_, notIP := netip.ParseAddr(dir)
 	if dir == "" || notIP == nil {
-		return cli.UsageError("the first argument is the folder to write, and not %q. Use: %s", dir, hostsUsage)
+		return cli.UsageError("the first argument is the folder to write, and not %q. Use: %s", dir, usage)
 	}
 	info, err := os.Stat(dir)
 	if entries, _ := os.ReadDir(dir); err == nil && (!info.IsDir() || len(entries) > 0) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -32,6 +33,7 @@ func folderFlag(c *cli.Command, name, usage string) *string {
 // initFolders are the flags of `cluster init` that make it write folders.
 type initFolders struct {
 	dir                            *string
+	hosts                          cli.ListFlag
 	tls, noTLS, clientCertificates bool
 
 	// Only the form with hosts sets these.
@@ -40,6 +42,7 @@ type initFolders struct {
 }
 
 func (f *initFolders) register(c *cli.Command) {
+	c.Flags.Var(&f.hosts, "nodes", "the 3 or 5 `hosts` of the cluster, with commas, in the order of their seats")
 	f.dir = folderFlag(c, "out", "with --seat: write the files into this `folder`")
 	c.Flags.BoolVar(&f.tls, "tls", false, "with --out: create certificate authorities, and use TLS on all ports")
 	c.Flags.BoolVar(&f.noTLS, "no-tls", false, "use no TLS; the traffic can then be read and altered")
@@ -77,10 +80,7 @@ func (f *initFolders) run(
 			return err
 		}
 	}
-	if d.Secrets, err = auth.NewClusterSecrets([]byte(s.secrets["cluster-secret"][0])); err != nil {
-		return cli.WithExit(cli.ExitConfig, fmt.Errorf("TICKETING_CLUSTER_SECRET: %w", err))
-	}
-	credential, ends, err := mintBootstrap(d, now) // This also checks the seats, and the clock that certificates need.
+	credential, ends, err := s.mintBootstrap(d, now)
 	if err != nil {
 		return err
 	}
@@ -106,11 +106,7 @@ func (f *initFolders) run(
 	if err != nil {
 		return err
 	}
-	if len(s.reused) > 0 {
-		fmt.Fprintf(p.Stderr, "taken from the environment: %s\n", strings.Join(s.reused, ", "))
-	}
-	s.tellSecurity(p.Stderr, env, d.AfterLoss)
-	warnIfShortened(p.Stderr, now, certificateLifetime, s.serverCA, s.nodeCA)
+	s.tellOrigins(p.Stderr, env, d.AfterLoss, now)
 	if asJSON {
 		return cli.WriteJSON(p.Stdout, writtenFolders{ends.UTC().Truncate(time.Millisecond), folders})
 	}
@@ -121,9 +117,30 @@ func (f *initFolders) run(
 			fmt.Fprintf(&text, "  for clients %s, peers %s, admin %s\n", at.Client, at.Peer, at.Admin)
 		}
 	}
-	fmt.Fprintf(&text, "%s: copy its files to %s on the machines of clients\n", folders[len(seats)], config.Folder)
-	fmt.Fprintf(&text, "%s: keep it, and load %s for commands\n", folders[len(seats)+1], operatorVariables)
-	return p.Print(text.String() + nextSteps)
+	return p.Print(text.String() + whereTheRestGoes(*f.dir) + nextSteps)
+}
+
+// mintBootstrap makes the credential of d. This also checks the seats, and the clock that certificates need.
+func (s *clusterSetup) mintBootstrap(d *control.NewDomain, now time.Time) (text string, ends time.Time, err error) {
+	if d.Secrets, err = auth.NewClusterSecrets([]byte(s.secrets["cluster-secret"][0])); err != nil {
+		return "", ends, cli.WithExit(cli.ExitConfig, fmt.Errorf("TICKETING_CLUSTER_SECRET: %w", err))
+	}
+	return mintBootstrap(d, now)
+}
+
+// tellOrigins says what new folders have taken from the environment, and warns of what they have not.
+func (s *clusterSetup) tellOrigins(w io.Writer, env auth.Environment, afterLoss bool, now time.Time) {
+	if len(s.reused) > 0 {
+		fmt.Fprintf(w, "taken from the environment: %s\n", strings.Join(s.reused, ", "))
+	}
+	s.tellSecurity(w, env, afterLoss)
+	warnIfShortened(w, now, certificateLifetime, s.serverCA, s.nodeCA)
+}
+
+// whereTheRestGoes says what to do with the folders of the clients and of the operator.
+func whereTheRestGoes(dir string) string {
+	return fmt.Sprintf("%s: copy its files to %s on the machines of clients\n%s: keep it, and load %s for commands\n",
+		filepath.Join(dir, "client"), config.Folder, filepath.Join(dir, "operator"), operatorVariables)
 }
 
 // addressesOfSeats returns the addresses of the seats from 1 on, which must all differ.
@@ -160,7 +177,7 @@ func (s *clusterSetup) writeCluster(
 		f.text.WriteString(credential)
 		write(f, fmt.Sprint("seat-", i+1), seatVariables)
 	}
-	write(s.clientFolder(seats, now), "client", clientVariables, clientVariables, serverCAFile, "client.crt")
+	write(s.clientFolder(seats, now), "client", clientVariables, publicClientFiles()...)
 	write(s.operatorFolder(home, seats, now), "operator", operatorVariables)
 	if out.err != nil {
 		return nil, out.undo(out.err)

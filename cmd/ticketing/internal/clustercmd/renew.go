@@ -26,8 +26,8 @@ key and new dates, signed by the certificate authorities (CAs) in FOLDER/operato
 change, so old and new certificates work together. A certificate cannot outlast its CA, and the command warns if it has
 to shorten one. Each file keeps its owner, group and permissions, and symbolic links stay.
 
-This command contacts no node. Afterwards, copy the .crt and .key files to their machines, and restart the nodes one
-after another.
+This command contacts no node. Afterwards, copy the .crt and .key files to their machines, and run systemctl reload
+ticketing on each node.
 
 To change the CAs, run the command three times: with --new-ca, with no flag, and with --drop-old-ca. After each run,
 copy the files to all nodes and clients before you continue.`,
@@ -103,15 +103,11 @@ func readRenewal(dir string) (*renewal, error) {
 	}
 	for _, name := range names {
 		path := filepath.Join(dir, name)
-		text, err := auth.ReadPEMFile(path)
+		first, err := readCertificate(path)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, err
 		}
-		list, err := parseCertificates(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		r.certificates = append(r.certificates, certificateFile{path, list[0]})
+		r.certificates = append(r.certificates, certificateFile{path, first})
 	}
 	return r, nil
 }

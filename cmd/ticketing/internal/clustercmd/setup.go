@@ -20,6 +20,7 @@ type clusterSetup struct {
 	secrets  map[string][]string // by the name of the file
 	settings map[string]string   // variables that are the same on every seat
 	peers    []string            // peer addresses
+	hosts    string              // the value of TICKETING_NODES; empty if each seat gets a folder of its own
 
 	nodeCA, serverCA   *authority // of the peer port, and of the other ports; nil on plaintext
 	clientCertificates bool       // clients must show one from serverCA

@@ -1,0 +1,186 @@
+package clustercmd
+
+// The form `cluster init FOLDER --nodes HOST,HOST,HOST`, which gives all nodes the same files.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/server/config"
+	"ticketing.internal/server/control"
+)
+
+const (
+	nodesUsage = "ticketing cluster init FOLDER --nodes HOST,HOST,HOST"
+	nodesName  = "TICKETING_NODES"
+)
+
+// New folders are written into the first of these, which gets the second name when they are complete. So the run after
+// an interrupted one can tell whether to drop them or to move them into place.
+const (
+	incompleteFolders = ".incomplete"
+	completeFolders   = ".complete"
+)
+
+// runWithNodes creates, updates or converts the folder that args name.
+func (f *initFolders) runWithNodes(
+	c *cli.Command, p *cli.Process, d *control.NewDomain, args []string, asJSON bool,
+) error {
+	if len(args) != 1 {
+		return cli.UsageError("name one folder, and give the hosts with commas and without spaces. Use: %s", nodesUsage)
+	}
+	if err := cmp.Or(f.checkFlagsWithHosts(c, nodesUsage), refuseCredentialFlags(c)); err != nil {
+		return err
+	}
+	hosts, dir := f.hosts.String(), auth.CleanPath(args[0])
+	list, err := nodes.Parse(hosts)
+	if err != nil {
+		return cli.UsageError("--nodes: %v", err)
+	}
+	if dir == "" {
+		return cli.UsageError("the name of the folder is empty. Use: %s", nodesUsage)
+	}
+	if err := moveIntoPlace(dir); err != nil {
+		return cli.WithExit(cli.ExitNegative, err)
+	}
+	u := &folderUpdate{dir: dir, hosts: hosts, list: list, now: time.Now()}
+	var text string
+	if exists(filepath.Join(dir, "node")) || len(u.seatFolders()) > 0 {
+		text, err = u.run(f)
+		fmt.Fprint(p.Stderr, u.warnings.String())
+	} else {
+		text, err = f.create(p, d, dir, list)
+	}
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		folders := []string{filepath.Join(dir, "node"), filepath.Join(dir, "client"), filepath.Join(dir, "operator")}
+		return cli.WriteJSON(p.Stdout, writtenFolders{Folders: folders})
+	}
+	return p.Print(text)
+}
+
+// create writes the folders of a new cluster, and returns what to tell the operator.
+func (f *initFolders) create(p *cli.Process, d *control.NewDomain, dir string, list []nodes.Node) (string, error) {
+	if err := checkNewFolder(dir, nodesUsage); err != nil {
+		return "", err
+	}
+	home, err := filepath.Abs(filepath.Join(dir, "operator"))
+	if err != nil {
+		return "", err
+	}
+	env, now := maps.Clone(p.Env()), time.Now()
+	delete(env, whenEmpty)
+	delete(env, afterLossName)
+	s, err := newSetup(env, !f.noTLS, now, p.Stderr)
+	if err != nil {
+		return "", err
+	}
+	s.clientCertificates, s.hosts, s.peers = f.clientCertificates, f.hosts.String(), nodes.Peers(list)
+	for i, peer := range s.peers {
+		d.Seats[i+1] = peer
+	}
+	if _, _, err := s.mintBootstrap(d, now); err != nil {
+		return "", err
+	}
+	node, client, operator := s.nodeFolder(list, now), s.clientFolder(list, now), s.operatorFolder(home, list, now)
+	if err := cmp.Or(node.err, client.err, operator.err); err != nil {
+		return "", err
+	}
+	err = addFolders(dir, func(out *newFiles, staged string) {
+		node.write(out, filepath.Join(staged, "node"), seatVariables)
+		client.write(out, filepath.Join(staged, "client"), clientVariables, publicClientFiles()...)
+		operator.write(out, filepath.Join(staged, "operator"), operatorVariables)
+		if out.err == nil {
+			out.fail(linkClientSecret(staged, p.Stderr))
+		}
+	})
+	if err != nil {
+		return "", err
+	}
+	s.tellOrigins(p.Stderr, env, false, now)
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s: copy its files to %s on every node\n", filepath.Join(dir, "node"), config.Folder)
+	for i, at := range list { // A host's port is easily mistaken for that of the clients.
+		fmt.Fprintf(&text, "  seat %d: for clients %s, peers %s, admin %s\n", i+1, at.Client, at.Peer, at.Admin)
+	}
+	text.WriteString(sharedMachineNote(list))
+	text.WriteString(whereTheRestGoes(dir))
+	return text.String() + bootstrapSteps(filepath.Join(dir, "operator", operatorVariables)), nil
+}
+
+// sharedMachineNote says what nodes need beside their files if they cannot tell their seats from their machines.
+func sharedMachineNote(list []nodes.Node) string {
+	for i, at := range list {
+		if slices.ContainsFunc(list[:i], func(other nodes.Node) bool { return other.Host == at.Host }) {
+			return "  Nodes that share a machine each need their own TICKETING_SEAT and TICKETING_STATE_DIR.\n"
+		}
+	}
+	return ""
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// addFolders adds the folders to dir that write puts into staged: all of them, or none.
+func addFolders(dir string, write func(out *newFiles, staged string)) error {
+	var out newFiles
+	staged := filepath.Join(dir, incompleteFolders)
+	if write(&out, staged); out.err == nil {
+		out.fail(os.Rename(staged, filepath.Join(dir, completeFolders)))
+	}
+	if out.err != nil {
+		return out.undo(out.err)
+	}
+	return cli.WithExit(cli.ExitNegative, moveIntoPlace(dir))
+}
+
+// moveIntoPlace finishes addFolders, also after that was interrupted.
+func moveIntoPlace(dir string) error {
+	if incomplete := filepath.Join(dir, incompleteFolders); exists(incomplete) {
+		return os.RemoveAll(incomplete)
+	}
+	complete := filepath.Join(dir, completeFolders)
+	if !exists(complete) {
+		return nil
+	}
+	for _, name := range []string{"operator", "client", "node"} {
+		err := os.Rename(filepath.Join(complete, name), filepath.Join(dir, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%w; fix that, and run the command again", err)
+		}
+	}
+	return os.Remove(complete)
+}
+
+// linkClientSecret makes client/token a link to node/token. On a file system without links, it makes a copy.
+func linkClientSecret(dir string, warnings io.Writer) error {
+	path, target := filepath.Join(dir, "client", "token"), filepath.Join("..", "node", "token")
+	next := filepath.Join(dir, "client", ".token.new")
+	os.Remove(next) // An interrupted run may have left it.
+	noLink := os.Symlink(target, next)
+	if noLink == nil {
+		return os.Rename(next, path)
+	}
+	fmt.Fprintf(warnings, "warning: client/token is a copy of node/token, so change both together: %v\n", noLink)
+	content, err := auth.ReadRegularSecretFile(filepath.Join(dir, "node", "token"))
+	if err != nil {
+		return err
+	}
+	return replaceFiles([]fileChange{{path, content}}, warnings)
+}
