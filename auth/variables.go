@@ -20,7 +20,7 @@ const knownVariables = `
 	TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
 	MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
 	IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-	SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+	NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
 	REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE`
 
 // otherWordsForAddrs are what other systems call their list of servers. Each may end in S.
@@ -57,7 +57,11 @@ func (e Environment) CheckMisspelled(name string) error {
 	if CleanValue(e[name]) != "" {
 		return nil
 	}
-	for _, other := range e.unknownNames() {
+	others := e.unknownNames()
+	if nodes := variablePrefix + "NODES"; CleanValue(e[nodes]) != "" { // Clients do not read it.
+		others = append(others, nodes)
+	}
+	for _, other := range others {
 		upper := strings.ToUpper(other)
 		word, ok := strings.CutPrefix(upper, strings.TrimSuffix(name, "ADDRS"))
 		synonym := ok && slices.Contains(strings.Fields(otherWordsForAddrs), strings.TrimSuffix(word, "S"))

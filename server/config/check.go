@@ -94,6 +94,10 @@ func (c *Config) checkNode(problems *Error) {
 	if c.StateDir == "" {
 		problems.add("TICKETING_STATE_DIR: required in a cluster: a directory on a disk that outlives the process and the machine's reboot")
 	}
+	if k.nodes != "" && lacks("TICKETING_PEERS") {
+		problems.add("TICKETING_NODES: only the programs ticketing and ticketing-server derive a node's settings from " +
+			"it; a server inside another program needs TICKETING_PEERS, TICKETING_SEAT and its addresses instead")
+	}
 	if k.PeerListen == "" && lacks("TICKETING_PEER_LISTEN") {
 		problems.add("TICKETING_PEER_LISTEN: required in a cluster: host:port, such as :5325")
 	}
@@ -142,6 +146,7 @@ func (c *Config) Warnings() (lines []string) {
 		warn("there is no TICKETING_TOKEN: whoever reaches %s can take and release locks", address)
 	}
 	lines = append(lines, c.addressWarnings()...)
+	lines = append(lines, c.derivedWarnings()...)
 	lines = append(lines, c.compatWarnings()...)
 	for i, t := range c.Tokens {
 		if len(t) < minSecret {

@@ -53,6 +53,9 @@ type Config struct {
 
 	Version string // what /status calls this build; not of the environment
 
+	// Derived names the variables whose values the program has derived from TICKETING_NODES. List marks them.
+	Derived []string
+
 	// What the service manager passes.
 	NotifySocket string        // NOTIFY_SOCKET; empty: nobody is notified
 	Watchdog     time.Duration // WATCHDOG_USEC; 0: no signs of life are asked for
@@ -87,6 +90,8 @@ type Cluster struct {
 	ElectionTimeout time.Duration // the minimum; the maximum is twice it
 	LogMemory       Size          // TICKETING_LOG_MEMORY
 	StopPatience    time.Duration // TICKETING_STOP_PATIENCE: the longest wait for permission to stop; 0 asks nobody
+
+	nodes string // TICKETING_NODES; the program has put the defaults that follow from it into the environment
 
 	secretFile, bootstrapFile, joinFile string
 	writtenSecrets                      writtenForms

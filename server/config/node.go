@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"io"
+	"slices"
 	"text/tabwriter"
 
 	"ticketing.internal/auth"
@@ -114,7 +115,9 @@ func (c *Config) List(w io.Writer, peerAddr string) {
 	follows["TICKETING_COMPAT_ADVERTISE"] = c.compatAddr()
 	for _, v := range variables {
 		text, note := v.value.String(), ""
-		if text == v.usual {
+		if slices.Contains(c.Derived, v.name) {
+			note = "(derived from TICKETING_NODES)"
+		} else if text == v.usual {
 			note = "(default)"
 		}
 		fmt.Fprintf(tabs, "%s\t%s\t%s\n", v.name, cmp.Or(text, follows[v.name], "-"), note)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -134,6 +135,17 @@ func dialAddresses(field *[]string) textValue {
 			return err
 		},
 	}
+}
+
+// hosts is the list of TICKETING_NODES. The program checks the rest when it derives the other variables from it.
+func hosts(field *string) textValue {
+	v := text(field, func(text string) error {
+		if _, err := ParsePeers(text); err != nil {
+			return errors.New("use 3 or 5 hosts")
+		}
+		return nil
+	})
+	return textValue{get: func() string { return strings.Join(auth.SplitList(*field), ",") }, set: v.set}
 }
 
 // within is what parse makes of a text, from least to most. allowed has a place for both.

@@ -55,6 +55,7 @@ func (c *Config) variables() []variable {
 // variables are those of which each makes the server a node of a cluster, even if it is given with its default.
 func (k *Cluster) variables() []variable {
 	return []variable{
+		{"TICKETING_NODES", "", hosts(&k.nodes)},
 		{"TICKETING_SEAT", "", seat(&k.Seat)},
 		{"TICKETING_BOOTSTRAP", "", secretValue{one: &k.Bootstrap, file: &k.bootstrapFile, credential: "tkb1"}},
 		{"TICKETING_JOIN", "", secretValue{one: &k.Join, file: &k.joinFile, credential: "tkj1"}},

@@ -24,7 +24,7 @@ OTHER_VARIABLES = """
     TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
     MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
     IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-    SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+    NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
     REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE
 """.split()
 _KNOWN = frozenset(PREFIX + name for name in CLIENT_VARIABLES + OTHER_VARIABLES)
@@ -97,6 +97,8 @@ def misspelled_addrs(environ: Mapping[str, str]) -> str | None:
     """Returns the variable that was meant to be TICKETING_ADDRS, if that is not set."""
     if clean_value(environ.get(ADDRS, "")):
         return None
+    if clean_value(environ.get(PREFIX + "NODES", "")):  # It is known, but clients do not read it.
+        return PREFIX + "NODES"
     return next(filter(_means_addrs, _unknown_names(environ)), None)
 
 

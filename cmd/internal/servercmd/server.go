@@ -42,7 +42,8 @@ The program ticketing-server is this command without the others. It takes the sa
 			"TICKETING_ADMIN_TOKEN its secret; release --force needs one (or TICKETING_ADMIN_TOKEN_FILE)",
 			"TICKETING_STATE_DIR directory for the small state file that must survive a restart",
 			"TICKETING_LOG_LEVEL debug, info, warn or error (default info)",
-			"TICKETING_PEER_LISTEN address for the other nodes of a cluster; see docs/operation/cluster.md",
+			"TICKETING_NODES the 3 or 5 hosts of a cluster, the same on each; see docs/operation/cluster.md",
+			"TICKETING_PEER_LISTEN address for the other nodes of a cluster",
 			"TICKETING_WHEN_EMPTY wait: a node without state waits for `ticketing cluster bootstrap`, or joins its cluster",
 			"... docs/reference/reference.md lists all variables; --check prints what is in effect",
 		},
@@ -56,15 +57,15 @@ TICKETING_STATE_DIR=$PWD/state ticketing server 2> server.log &`,
 	check := c.Flags.Bool("check", false, "print the configuration in effect and the worst-case memory, and do not start")
 	c.Run = func(p *cli.Process, args []string) error {
 		self := newRestarter(p.Environ)
-		cfg, err := config.FromEnv(p.Environ)
-		if err != nil {
-			return cli.WithExit(cli.ExitConfig, err)
+		cfg, err := configure(p, *check)
+		if cfg == nil || err != nil {
+			return cli.WithExit(config.ExitCode(err), err)
 		}
 		cfg.Version = version
 		if *check {
-			err = server.Describe(&cfg, p.Stdout, time.Now())
+			err = server.Describe(cfg, p.Stdout, time.Now())
 		} else {
-			err = serve(p, cfg, self)
+			err = serve(p, *cfg, self)
 		}
 		return cli.WithExit(cli.ExitCodeOr(err, config.ExitCode(err)), err)
 	}

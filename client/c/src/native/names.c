@@ -16,7 +16,7 @@ static const char known_variables[] =
     "TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR "
     "MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED "
     "IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT "
-    "SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA "
+    "NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA "
     "REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE";
 
 /* Reports whether a name is the prefix followed by one of the words. */
@@ -79,8 +79,9 @@ INTERNAL bool check_names(char *const *environment, char unknown[MESSAGE_BYTES],
         }
         bool is_near_miss = !has_addrs && means_addrs(upper);
         if (!is_near_miss && !starts_with(span_of(upper), NAME_PREFIX)) continue;
-        if (clean_value(value).size == 0 || is_listed(name, known_variables) || is_service_link(environment, name))
-            continue;
+        /* TICKETING_NODES is known, but clients do not read it, so it counts as a near miss too. */
+        bool is_known = !is_near_miss && is_listed(name, known_variables);
+        if (clean_value(value).size == 0 || is_known || is_service_link(environment, name)) continue;
         escape(shown, sizeof shown, name, false);
         if (is_near_miss)
             return fail_with(problem, "%s is set, and %s is not: rename it to %s", shown, ADDRS_NAME, ADDRS_NAME);

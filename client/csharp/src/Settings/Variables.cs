@@ -18,6 +18,7 @@ internal sealed class Variables
     public const string TlsClientKey = "TICKETING_TLS_CLIENT_KEY";
 
     private const string Prefix = "TICKETING_";
+    private const string Nodes = "TICKETING_NODES";
 
     /// <summary>
     /// One environment can serve clients, commands and a server. A test compares this with Go's list.
@@ -30,7 +31,7 @@ internal sealed class Variables
         TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
         MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
         IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-        SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+        NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
         REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE
         """.Split([' ', '\r', '\n'], StringSplitOptions.RemoveEmptyEntries).Select(word => Prefix + word).ToArray();
 
@@ -61,7 +62,9 @@ internal sealed class Variables
             .Where(name => !Known.Contains(name) && Values.Clean(this[name]) != "" && !IsServiceLink(name))
             .Order(StringComparer.Ordinal)
             .ToList();
-        if (Values.Clean(this[Addrs]) == "" && unknown.Find(IsNearAddrs) is { } misspelled)
+        // Clients do not read TICKETING_NODES, so it counts as a near miss too.
+        var misspelled = unknown.Find(IsNearAddrs) ?? (Values.Clean(this[Nodes]) == "" ? null : Nodes);
+        if (Values.Clean(this[Addrs]) == "" && misspelled is not null)
         {
             throw new FormatException(
                 $"\"{Locks.Escape(misspelled)}\" is set, and {Addrs} is not: rename it to {Addrs}, or set both");

@@ -24,7 +24,7 @@ const KNOWN_VARIABLES = new Set([...CLIENT_VARIABLES, ...prefixed(`
   TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
   MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
   IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-  SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+  NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
   REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE`)])
 
 const OTHER_WORDS_FOR_ADDRS = /^TICKETING_(ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?)$/i
@@ -122,7 +122,9 @@ function checkSettingName(name) {
 function checkVariableNames(environment) {
   const unknown = Object.keys(environment).sort().filter(name =>
     !KNOWN_VARIABLES.has(name) && cleanValue(environment[name]) !== '' && !isServiceLink(name, environment))
-  const misspelled = unknown.find(name => OTHER_WORDS_FOR_ADDRS.test(name) || nearest(name, [ADDRS]))
+  // Clients do not read TICKETING_NODES, so it counts as a near miss too.
+  const unread = cleanValue(environment.TICKETING_NODES) === '' ? unknown : [...unknown, 'TICKETING_NODES']
+  const misspelled = unread.find(name => OTHER_WORDS_FOR_ADDRS.test(name) || nearest(name, [ADDRS]))
   if (misspelled && cleanValue(environment[ADDRS]) === '') {
     throw new Error(`"${misspelled}" is set, and ${ADDRS} is not: rename it to ${ADDRS}, or set both`)
   }

@@ -77,19 +77,19 @@ var mayImport = map[string][]string{
 	// The server alone. Whatever these import is in its resident memory, so none imports the client or a command.
 	"cmd/ticketing-server":   {"cmd/internal/cli", "cmd/internal/release", "cmd/internal/servercmd"},
 	"cmd/internal/cli":       {"auth"},
-	"cmd/internal/nodes":     {"auth", "server/config"},
+	"cmd/internal/nodes":     {"auth", "server/config", "server/system"},
 	"cmd/internal/release":   {"wire"},
-	"cmd/internal/servercmd": {"server", "server/config", "server/system", "cmd/internal/cli"},
+	"cmd/internal/servercmd": {"auth", "server", "server/config", "server/system", "cmd/internal/cli", "cmd/internal/nodes"},
 
 	// The packages of the command.
 	"cmd/ticketing/internal/job": {"server/config", "cmd/internal/cli"},
 	"cmd/ticketing/internal/connect": {
 		"wire", "auth", "tlsconf", "client", "server/network", "server/control",
-		"cmd/internal/cli",
+		"cmd/internal/cli", "cmd/internal/nodes",
 	},
 	"cmd/ticketing/internal/inspect": {
 		"wire", "auth", "server/admin",
-		"cmd/internal/cli", "cmd/ticketing/internal/connect",
+		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/connect",
 	},
 	"cmd/ticketing/internal/lockcmd": {
 		"wire", "auth", "client",

@@ -12,6 +12,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 	"ticketing.internal/tlsconf"
@@ -33,6 +34,7 @@ const (
 // clusterEnviron returns the variables of a command that contacts nodes. peers says what it needs in TICKETING_PEERS.
 func clusterEnviron(peers string) []string {
 	return []string{
+		"TICKETING_NODES the hosts of the cluster, as its nodes have them; the default of TICKETING_PEERS",
 		"TICKETING_PEERS " + peers,
 		clusterSecretHelp,
 		"TICKETING_PEER_TLS_CERT this command's certificate, if the nodes use TLS; " +
@@ -93,7 +95,11 @@ func clusterClient(p *cli.Process, flagged cli.ListFlag) (*control.Client, error
 func peerAddresses(env auth.Environment, flagged cli.ListFlag) ([]string, error) {
 	list, from, code := flagged.String(), "--peer", cli.ExitUsage
 	if list == "" {
-		list, from, code = auth.CleanValue(env["TICKETING_PEERS"]), "TICKETING_PEERS", cli.ExitConfig
+		inEnv, err := nodes.PeerAddrs(env)
+		if err != nil {
+			return nil, cli.WithExit(cli.ExitConfig, err)
+		}
+		list, from, code = inEnv, "TICKETING_PEERS", cli.ExitConfig
 	}
 	if list == "" {
 		return nil, cli.WithExit(cli.ExitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS, "+

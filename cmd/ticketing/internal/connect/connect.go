@@ -14,6 +14,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
 )
@@ -22,6 +23,7 @@ import (
 func ClientEnviron() []string {
 	return []string{
 		"TICKETING_ADDRS comma-separated addresses of the servers; --addr overrides it (default 127.0.0.1:5225)",
+		"TICKETING_NODES the hosts of a cluster, as its nodes have them; the default of TICKETING_ADDRS",
 		"TICKETING_TOKEN the secret that clients share with the server (or TICKETING_TOKEN_FILE)",
 		"TICKETING_NAME the name that operators see for this client (default program@host[pid])",
 		"TICKETING_TLS_CA PEM file of the CAs that issued the servers' certificates; turns TLS on (--tls-ca)",
@@ -107,6 +109,12 @@ func (f *ClientFlags) Config(p *cli.Process) (client.Config, error) {
 			return client.Config{}, cli.WithExit(cli.ExitConfig, fmt.Errorf("--addr %w", err))
 		}
 		environ = append([]string{"TICKETING_ADDRS=" + f.Addrs.String()}, environ...)
+	} else if env := p.Env(); auth.CleanValue(env["TICKETING_ADDRS"]) == "" {
+		addrs, err := nodes.ClientAddrs(env)
+		if err != nil {
+			return client.Config{}, cli.WithExit(cli.ExitConfig, err)
+		}
+		environ = append([]string{"TICKETING_ADDRS=" + strings.Join(addrs, ",")}, environ...)
 	}
 	config, err := client.FromEnviron(environ)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/cmd/ticketing/internal/connect"
 )
 
@@ -74,8 +75,9 @@ func (f *AdminFlags) Endpoints(p *cli.Process) (list []*AdminEndpoint, err error
 	return list, nil
 }
 
-// adminsOfEnvironment returns TICKETING_ADMIN_ADDRS, or the endpoint of this machine. It says so if that may not be
-// the server which clients of this environment use. It does not guess the other's: the admin token would go there.
+// adminsOfEnvironment returns TICKETING_ADMIN_ADDRS, its default by TICKETING_NODES, or the endpoint of this machine.
+// It says so if that may not be the server which clients of this environment use. It does not guess the other's: the
+// admin token would go there.
 func adminsOfEnvironment(p *cli.Process) (urls cli.ListFlag, err error) {
 	env := p.Env()
 	if list := auth.CleanValue(env["TICKETING_ADMIN_ADDRS"]); list != "" {
@@ -83,6 +85,9 @@ func adminsOfEnvironment(p *cli.Process) (urls cli.ListFlag, err error) {
 			return nil, fmt.Errorf("TICKETING_ADMIN_ADDRS %q: %w", auth.ShowAddress(list), err)
 		}
 		return urls, nil
+	}
+	if addrs, err := nodes.AdminAddrs(env); addrs != nil || err != nil {
+		return addrs, err
 	}
 	if err := cmp.Or(env.CheckMisspelled("TICKETING_ADMIN_ADDRS"), env.CheckMisspelled("TICKETING_ADDRS")); err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ const NAMES_OF_OTHERS: &str = "
     TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
     MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
     IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-    SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+    NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
     REJOIN WHEN_EMPTY AFTER_LOSS HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE";
 
 /// The environment, with the settings of the program over it.
@@ -49,7 +49,9 @@ impl Variables {
         let is_set = |name: &str| !clean_value(&self.text(name)).is_empty();
         let names = self.0.keys().map(String::as_str);
         let unknown = names.filter(|name| !is_known(name) && is_set(name) && !self.is_service_link(name));
-        if let Some(name) = unknown.clone().find(|name| !is_set(ADDRS) && means_addresses(name)) {
+        // Clients do not read TICKETING_NODES, so it counts as a near miss too.
+        let mut unread = unknown.clone().chain(is_set("TICKETING_NODES").then_some("TICKETING_NODES"));
+        if let Some(name) = unread.find(|name| !is_set(ADDRS) && means_addresses(name)) {
             return Err(format!("{} is set, and {ADDRS} is not: rename it to {ADDRS}, or set both", quote(name)));
         }
         Ok(unknown.filter(|name| name.to_ascii_uppercase().starts_with(PREFIX)).collect())

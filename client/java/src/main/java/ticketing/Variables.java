@@ -1,5 +1,6 @@
 package ticketing;
 
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -25,7 +26,7 @@ final class Variables {
             TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
             MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
             IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-            SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+            NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
             REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE""".split("\\s+"));
 
     private static final String WORDS_FOR_ADDRS = "ADDR.*|(HOST|SERVER|ENDPOINT|URL|NODE)S?";
@@ -85,7 +86,11 @@ final class Variables {
 
     /** Refuses a near miss of TICKETING_ADDRS while that is not set: the client would lock on 127.0.0.1. */
     static void checkMisspelled(Environment environment) {
-        for (String name : unknownNames(environment)) {
+        List<String> names = new ArrayList<>(unknownNames(environment));
+        if (!environment.value(PREFIX + "NODES").isEmpty()) {
+            names.add(PREFIX + "NODES"); // It is known, but clients do not read it.
+        }
+        for (String name : names) {
             if (isLikeAddrs(name) && environment.value(ADDRS).isEmpty()) {
                 throw new IllegalArgumentException(Quoting.quote(name) + " is set, and " + ADDRS
                         + " is not: rename it to " + ADDRS + ", or set both");

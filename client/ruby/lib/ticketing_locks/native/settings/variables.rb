@@ -6,6 +6,7 @@ module Ticketing
     module Variables
       PREFIX = "TICKETING_"
       ADDRS = "TICKETING_ADDRS"
+      NODES = "TICKETING_NODES"
       # One environment can serve clients, commands and servers. A test compares this list with the server's.
       KNOWN = %w[
         ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
@@ -15,7 +16,7 @@ module Ticketing
         TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
         MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
         IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-        SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+        NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
         REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE
       ].map { |name| PREFIX + name }.freeze
 
@@ -28,6 +29,7 @@ module Ticketing
         # Returns the name that was meant to be TICKETING_ADDRS, if that variable is not set.
         def misspelled_addrs(environment)
           return unless Values.clean(environment.fetch(ADDRS, "")).empty?
+          return NODES unless Values.clean(environment.fetch(NODES, "")).empty? # Clients do not read it.
 
           foreign(environment).find { |name| means_addrs?(name.upcase) }
         end

@@ -1,0 +1,172 @@
+//go:build unix
+
+package servercmd
+
+// A node with TICKETING_NODES finds its seat, and with that its addresses, before the server is made.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/server/config"
+)
+
+// natAdvice is for a machine that will never have the address of its host.
+const natAdvice = "If the others reach this machine through NAT, set TICKETING_SEAT to its position in the list, and " +
+	"listen on its own addresses, as with TICKETING_LISTEN=:5225 and TICKETING_PEER_LISTEN=:5325"
+
+// seating is the way from an environment with TICKETING_NODES to the configuration of one node.
+type seating struct {
+	environ []string
+	list    []nodes.Node
+	machine nodes.Machine
+
+	seat   int           // 0 until it is known
+	source string        // what has told the seat
+	cfg    config.Config // until the seat is known, that of some seat
+}
+
+// newSeating checks all that can be checked without a lookup, so that no node waits for its address only to refuse its
+// variables then. It returns nil without TICKETING_NODES.
+func newSeating(environ []string) (*seating, error) {
+	env := auth.NewEnvironment(environ)
+	list, err := nodes.FromEnv(env)
+	if list == nil {
+		return nil, lasting(err)
+	}
+	s := &seating{environ: environ, list: list, machine: nodes.ThisMachine()}
+	given, err := nodes.GivenSeat(env, list)
+	if err != nil {
+		return nil, lasting(err)
+	}
+	kept, keptPeer, err := nodes.KeptSeat(env)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case given != 0:
+		err = s.take(given, "TICKETING_SEAT")
+	case kept > len(list):
+		err = lasting(fmt.Errorf("the state file in TICKETING_STATE_DIR is that of seat %d, and %s has only %d hosts. "+
+			"If this node has left the cluster, keep it stopped, and wipe that directory after `ticketing cluster "+
+			"bootstrap --start-over`. Otherwise correct the list", kept, nodes.Variable, len(list)))
+	case kept != 0:
+		err = s.take(kept, "the state file")
+	default:
+		err = s.tryAnySeat()
+	}
+	if err == nil && kept != 0 {
+		err = s.checkKept(kept, keptPeer)
+	}
+	return s, err
+}
+
+// lasting makes err, which may be nil, an error of the configuration.
+func lasting(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &config.Error{Problems: []string{err.Error()}}
+}
+
+// take makes seat this node's.
+func (s *seating) take(seat int, source string) (err error) {
+	s.seat, s.source = seat, source
+	s.cfg, err = s.configOf(seat)
+	return err
+}
+
+// tryAnySeat returns an error if the variables are wrong for every seat.
+func (s *seating) tryAnySeat() (err error) {
+	for seat := len(s.list); seat >= 1; seat-- {
+		if s.cfg, err = s.configOf(seat); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// configOf reads the configuration of a seat. An error tells which of the variables in it the operator has not set.
+func (s *seating) configOf(seat int) (config.Config, error) {
+	environ, derived := nodes.ServerEnviron(s.environ, s.list, seat)
+	cfg, err := config.FromEnv(environ)
+	cfg.Derived = derived
+	if problems, ok := errors.AsType[*config.Error](err); ok {
+		for i, problem := range problems.Problems {
+			named := slices.DeleteFunc(slices.Clone(derived), func(name string) bool {
+				return !strings.Contains(problem, name+"=")
+			})
+			if len(named) > 0 {
+				problems.Problems[i] += fmt.Sprintf(" (derived from %s: %s)", nodes.Variable, strings.Join(named, ", "))
+			}
+		}
+	}
+	return cfg, err
+}
+
+// checkKept refuses a list that gives this node another address than its state file has. The server would refuse that
+// too, but in terms of a variable that nobody has set. A credential may bring a new address, so the server judges that.
+func (s *seating) checkKept(kept int, keptPeer string) error {
+	k := &s.cfg.Cluster
+	if k.PeerAdvertise == keptPeer || k.Join != "" || k.Bootstrap != "" {
+		return nil
+	}
+	if s.seat != kept {
+		return lasting(fmt.Errorf("TICKETING_SEAT=%d, but the state file in TICKETING_STATE_DIR is that of seat %d, "+
+			"at %s: correct the variable, or give this node its own state directory", s.seat, kept, keptPeer))
+	}
+	return lasting(fmt.Errorf("the state file in TICKETING_STATE_DIR has seat %d at %s, and %s has it at %s. Keep the "+
+		"order and the spelling of the hosts. If the seat has moved to another machine, keep this node stopped. If "+
+		"this machine has the new address, wipe that directory, start the node, and run `ticketing cluster replace "+
+		"--seat %[1]d --peer-addr %[4]s`", kept, keptPeer, nodes.Variable, k.PeerAdvertise))
+}
+
+// findSeat looks for this machine in the list, unless the seat is known. An error that is not one of the configuration
+// may go away, as when the address or the name comes late at boot.
+func (s *seating) findSeat(ctx context.Context) error {
+	if s.seat != 0 {
+		return nil
+	}
+	seats, err := s.machine.Seats(ctx, s.list)
+	if err != nil {
+		return fmt.Errorf("%w. %s", err, natAdvice)
+	}
+	if len(seats) > 1 {
+		numbers := strings.ReplaceAll(strings.Trim(fmt.Sprint(seats), "[]"), " ", ", ")
+		return lasting(fmt.Errorf("several hosts of %s are this machine, those of the seats %s: set TICKETING_SEAT to "+
+			"this node's position in the list", nodes.Variable, numbers))
+	}
+	return s.take(seats[0], "this machine's address or name")
+}
+
+// checkAddresses returns an error if the node is to listen on an IP address that the machine does not have yet. A new
+// IPv6 address is on its interface for a moment before it can be used, so only binding tells.
+func (s *seating) checkAddresses() error {
+	for _, listen := range []struct{ name, address string }{
+		{"TICKETING_PEER_LISTEN", s.cfg.Cluster.PeerListen},
+		{"TICKETING_LISTEN", s.cfg.Listen},
+		{"TICKETING_ADMIN_LISTEN", s.cfg.AdminListen},
+	} {
+		at, err := netip.ParseAddrPort(listen.address)
+		if err != nil {
+			continue
+		}
+		probe, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), 0)))
+		if err == nil {
+			probe.Close()
+		} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
+			return fmt.Errorf("seat %d listens on %s, and this machine does not have that address. If the others "+
+				"reach this machine through NAT, keep TICKETING_SEAT=%[1]d, and set %[3]s=:%[4]d",
+				s.seat, at.Addr(), listen.name, at.Port())
+		}
+	}
+	return nil
+}
