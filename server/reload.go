@@ -68,11 +68,19 @@ func (s *Server) followFiles() (stop func()) {
 				certificate.Present() // It looks at its files, and logs what has changed.
 			}
 			s.lookAtSecrets(ctx, paths)
+			s.reviewPeers()
 		}
 	})
 	return func() {
 		cancel()
 		following.Wait()
+	}
+}
+
+// reviewPeers has the connections between nodes end whose secret or CA was removed.
+func (s *Server) reviewPeers() {
+	if s.peers != nil {
+		s.node.Batch(s.node.Member.Transport.Review)
 	}
 }
 

@@ -52,6 +52,7 @@ type serverConfig struct {
 	tls                 *tls.Config
 	valid               []validity          // of the certificate, of each CA behind it, and of a client CA
 	authorities         []*x509.Certificate // behind the certificate, and in the file of client CAs
+	trusted             map[string]bool     // the public keys of the client CAs
 }
 
 // NewServer reads the files. An error names the file and what is wrong with it.
@@ -89,6 +90,20 @@ func (r *Reloader) Validity() (notBefore, notAfter time.Time) {
 // and the one that expires first comes first. The caller must not change the certificates.
 func (r *Reloader) Authorities() []*x509.Certificate {
 	return slices.Clone(r.current.Load().authorities)
+}
+
+// Trusts reports whether one of the chains that a handshake has verified still leads to a client CA. A CA is known by
+// its key, and dates do not count: a connection outlasts the expiry of its certificates. Trusts reads no file.
+func (r *Reloader) Trusts(chains [][]*x509.Certificate) bool {
+	trusted := r.current.Load().trusted
+	for _, chain := range chains {
+		for _, certificate := range slices.Backward(chain) {
+			if trusted[string(certificate.RawSubjectPublicKeyInfo)] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Reload reads the files now, and tells OnDates what Dates says, if anything. After an error the configuration before stays in force.
@@ -166,6 +181,10 @@ func (r *Reloader) load() error {
 		c.tls.ClientCAs, c.tls.ClientAuth = pool, tls.RequireAndVerifyClientCert
 		c.valid = append(c.valid, lastingValidity("TLS client CA "+r.files.ClientCA, cas))
 		c.authorities = append(c.authorities, cas...)
+		c.trusted = map[string]bool{}
+		for _, ca := range cas {
+			c.trusted[string(ca.RawSubjectPublicKeyInfo)] = true
+		}
 	}
 	c.authorities = byExpiry(c.authorities)
 	r.current.Store(&c)

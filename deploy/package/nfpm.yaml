@@ -31,11 +31,11 @@ scripts:
   preremove: before-remove
   postremove: after-remove
 
-# For useradd, and for the kill of the unit's reload. A client needs no systemd; the unit needs 247, for LoadCredential.
+# For useradd. A client needs no systemd; the unit needs 247, for LoadCredential.
 deb:
   breaks: [systemd (<< 247)]
 overrides:
-  deb: {depends: [passwd, procps], suggests: [systemd (>= 247)]}
-  rpm: {depends: [/usr/sbin/useradd, /usr/sbin/groupadd, /usr/bin/kill], conflicts: [systemd < 247]}
+  deb: {depends: [passwd], suggests: [systemd (>= 247)]}
+  rpm: {depends: [/usr/sbin/useradd, /usr/sbin/groupadd], conflicts: [systemd < 247]}
 rpm:
   buildhost: localhost

@@ -72,6 +72,7 @@ func (p *ClientPort) open(c *engine.Conn, tcp *net.TCPConn) {
 	}
 	boundKernel(tcp, clientUnackedMillis, 0)
 	s, exporter, err := openSocket(p.ctx, tcp, tls.Server, config)
+	followTrust(s, p.secured, true)
 	if s != nil && (err == nil || errors.Is(err, tlsconf.ErrNoBinding)) {
 		if p.compat {
 			c.OpenCompat(*s)

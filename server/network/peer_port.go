@@ -99,5 +99,6 @@ func (p *PeerPort) Dial(where netip.AddrPort, host string, opened peer.Opened) (
 func (p *PeerPort) open(ctx context.Context, tcp *net.TCPConn, start startTLS, config *tls.Config, opened peer.Opened) {
 	boundKernel(tcp, PeerUnackedMillis, unsentBytes)
 	s, binding, err := openSocket(ctx, tcp, start, config)
+	followTrust(s, p.secured, false) // The transport chooses the moment.
 	p.batch(func(now lock.Time) { opened(now, s, binding, err) })
 }

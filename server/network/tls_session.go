@@ -5,6 +5,7 @@ package network
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,6 +26,11 @@ type Session struct {
 	net.Conn // carries the handshake; then nil
 	Kernel   ciphertext
 	Below    ports.Socket
+
+	// Set before a loop has the session.
+	chains     [][]*x509.Certificate // by which the other side's certificate was verified; nil: it has shown none
+	trust      *tlsconf.Reloader     // has the CAs that count now; nil: chains is not judged
+	endsAtOnce bool                  // Take fails as soon as the session is not trusted
 
 	// Owned by Take.
 	in     []byte             // ciphertext that has been taken from Below
@@ -81,10 +87,28 @@ func shakeHands(ctx context.Context, tcp *net.TCPConn, start startTLS, config *t
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, nil, fmt.Errorf("TLS: %w", tellApart(err))
 	}
-	s.Records, s.Conn = conn, nil
-	binding, err = tlsconf.Binding(conn.ConnectionState())
+	state := conn.ConnectionState()
+	s.Records, s.Conn, s.chains = conn, nil, state.VerifiedChains
+	binding, err = tlsconf.Binding(state)
 	return s, binding, err
 }
+
+// errDistrusted ends the session of a client.
+var errDistrusted = errors.New("TLS: the client's certificate comes from a CA that is no longer trusted")
+
+// followTrust has the other side's certificate, if it has shown one, judged by the CAs that trust has from time to
+// time. s may be nil, or plaintext.
+func followTrust(s *ports.Socket, trust *tlsconf.Reloader, endsAtOnce bool) {
+	if s == nil {
+		return
+	}
+	if session, ok := s.Tls.(*Session); ok && session.chains != nil {
+		session.trust, session.endsAtOnce = trust, endsAtOnce
+	}
+}
+
+// IsTrusted reports whether the CA that let the other side in is still trusted. peer.Transport asks that.
+func (s *Session) IsTrusted() bool { return s.trust == nil || s.trust.Trusts(s.chains) }
 
 // Read hands ciphertext to Records, and never goes beyond the present one. So behind the handshake nothing has been read that no event would
 // tell of.
@@ -151,6 +175,9 @@ func (s *Session) push(b []byte) error {
 // Take implements ports.Secrecy. Ciphertext goes to the back of b, and plaintext, which is never longer, to the front. So nothing stays in
 // Records but the beginning of a record, and no event is missed.
 func (s *Session) Take(b []byte) (n int, err error) {
+	if s.endsAtOnce && !s.IsTrusted() {
+		return 0, errDistrusted
+	}
 	back := b[maxRecord:]
 	n, err = s.Kernel.Read(&s.Below, back)
 	if err == ports.ErrNothing {

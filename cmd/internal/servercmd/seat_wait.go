@@ -28,7 +28,7 @@ const (
 
 // configure returns the configuration of the environment. With TICKETING_NODES a start waits until the machine has its
 // address or name, and a check does not. The configuration is nil if a signal has ended that wait.
-func configure(p *cli.Process, check bool) (*config.Config, error) {
+func configure(p *cli.Process, check bool, copies *workingCopies) (*config.Config, error) {
 	s, err := newSeating(p.Environ)
 	switch {
 	case err != nil:
@@ -39,7 +39,7 @@ func configure(p *cli.Process, check bool) (*config.Config, error) {
 	case check:
 		return &s.cfg, s.check(p.Stdout, p.Stderr)
 	}
-	return s.await(system.NewLogger(p.Stderr, s.cfg.LogLevel, s.cfg.LogFormat))
+	return s.await(system.NewLogger(p.Stderr, s.cfg.LogLevel, s.cfg.LogFormat), copies)
 }
 
 // check looks for the seat once. If it finds none, it lists the variables that do not depend on the seat.
@@ -78,7 +78,7 @@ func (s *seating) listWithoutSeat(w io.Writer) {
 // await returns the configuration when the seat is known, and its addresses are there. It returns nil if a signal
 // tells the process to stop first. Another goroutine searches, so that no lookup and no full log pipe delays a stop or
 // the watchdog.
-func (s *seating) await(log *slog.Logger) (*config.Config, error) {
+func (s *seating) await(log *slog.Logger, copies *workingCopies) (*config.Config, error) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // The files are read again when the wait is over.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -88,6 +88,10 @@ func (s *seating) await(log *slog.Logger) (*config.Config, error) {
 	}
 	defer notifier.End()
 
+	unseated, reloaded := s.cfg, false
+	if s.seat == 0 {
+		unseated.Cluster.PeerListen = "" // A reload must not ask a certificate to name the host of some seat.
+	}
 	reasons, ended := make(chan error), make(chan error, 1)
 	go func() { ended <- s.search(ctx, log, reasons) }()
 	began := time.Now()
@@ -104,9 +108,15 @@ func (s *seating) await(log *slog.Logger) (*config.Config, error) {
 			// after TimeoutStartSec, and the boot would wait for it until then.
 			notifier.Status("waiting: " + why.Error())
 			notifier.Ready()
+		case call := <-copies.socket.requests():
+			copies.answer(call, &unseated, func() error { return nil }, log)
+			reloaded = true
 		case err := <-ended:
 			if ctx.Err() != nil {
 				return nil, nil
+			}
+			if reloaded && err == nil { // The search may have read the files just before.
+				err = s.take(s.seat, s.source)
 			}
 			return &s.cfg, err
 		}

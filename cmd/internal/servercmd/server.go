@@ -19,7 +19,7 @@ import (
 func Command(version string) *cli.Command {
 	c := &cli.Command{
 		Name:    "server",
-		Args:    "[--check]",
+		Args:    "[--check | --reload]",
 		Summary: "run the server (the default)",
 		Details: `Without any variable, it runs a single server on 127.0.0.1:5225 that needs no secret. You configure the
 server with environment variables, not flags. It refuses to start if a TICKETING_ variable is unknown.
@@ -29,6 +29,7 @@ locks, or after TICKETING_DRAIN_TIMEOUT. A node of a cluster first keeps serving
 it, for at most TICKETING_STOP_PATIENCE. Each further signal skips one of these waits.
 
 The server notices changed certificates and secret files by itself, within two seconds. SIGHUP makes it read them now.
+Under systemd it reads copies of them, so run "systemctl reload ticketing" after a change.
 
 With TICKETING_WHEN_EMPTY=wait, a node that needs a new process restarts itself instead of exiting. It keeps its process
 id and its version.
@@ -55,17 +56,29 @@ export TICKETING_ADMIN_TOKEN_FILE=$PWD/admin-token
 TICKETING_STATE_DIR=$PWD/state ticketing server 2> server.log &`,
 	}
 	check := c.Flags.Bool("check", false, "print the configuration in effect and the worst-case memory, and do not start")
+	reload := c.Flags.Bool("reload", false,
+		"for the unit's ExecReload: hand the secrets and certificates in "+config.Folder+" to the running server")
 	c.Run = func(p *cli.Process, args []string) error {
+		copies := &workingCopies{service: newService(p.Env())}
+		switch {
+		case *reload && *check:
+			return cli.UsageError("--check and --reload: give only one of them")
+		case *reload:
+			return copies.service.reload(p.Stderr)
+		}
 		self := newRestarter(p.Environ)
-		cfg, err := configure(p, *check)
+		if !*check {
+			p.Environ = copies.open(p.Environ, self.restarts > 0)
+		}
+		cfg, err := configure(p, *check, copies)
 		if cfg == nil || err != nil {
-			return cli.WithExit(config.ExitCode(err), err)
+			return cli.WithExit(config.ExitCode(err), copies.withOriginalPaths(err))
 		}
 		cfg.Version = version
 		if *check {
 			err = server.Describe(cfg, p.Stdout, time.Now())
 		} else {
-			err = serve(p, *cfg, self)
+			err = serve(p, *cfg, self, copies)
 		}
 		return cli.WithExit(cli.ExitCodeOr(err, config.ExitCode(err)), err)
 	}
@@ -73,7 +86,7 @@ TICKETING_STATE_DIR=$PWD/state ticketing server 2> server.log &`,
 }
 
 // serve runs the server until a signal ends it.
-func serve(p *cli.Process, cfg config.Config, self *restarter) (err error) {
+func serve(p *cli.Process, cfg config.Config, self *restarter, copies *workingCopies) (err error) {
 	// If nobody reads the log any more, that must not end the server.
 	signal.Ignore(syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)
@@ -84,6 +97,10 @@ func serve(p *cli.Process, cfg config.Config, self *restarter) (err error) {
 	defer func() { err = stderr.report(err) }()
 	log := system.NewLogger(stderr, cfg.LogLevel, cfg.LogFormat)
 	offerProfiling(log)
+	if copies.unusable != nil {
+		log.Warn("`systemctl reload` will fail until the next restart, because the runtime directory cannot be used",
+			"why", copies.unusable)
+	}
 	needsRestart := false // Run sets it before it returns.
 	if cfg.Cluster.WaitWhenEmpty {
 		cfg.OnRestart = func() { needsRestart = true }
@@ -97,6 +114,8 @@ func serve(p *cli.Process, cfg config.Config, self *restarter) (err error) {
 	go func() { ended <- s.Run(context.Background()) }()
 	for toldToStop := false; ; {
 		select {
+		case call := <-copies.socket.requests():
+			copies.answer(call, &cfg, s.Reload, log)
 		case err := <-ended:
 			if needsRestart && !toldToStop && config.ExitCode(err) == config.ExitFailed {
 				return self.restart(&cfg, log, signals, err)
@@ -104,7 +123,7 @@ func serve(p *cli.Process, cfg config.Config, self *restarter) (err error) {
 			return err
 		case sig := <-signals:
 			if sig == syscall.SIGHUP {
-				s.Reload() // it logs how that went
+				copies.hangUp(&cfg, s.Reload, log)
 				continue
 			}
 			toldToStop = true

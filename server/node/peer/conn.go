@@ -25,6 +25,9 @@ type conn struct {
 	late  error // what ends it then; nil: nothing to tell of
 	shake Handshake
 
+	revoked  error // why the other side would no longer be let in; nil: it would
+	revokeAt int64 // mono ns at which it ends for that reason
+
 	// What it is for. An accepted connection has none of these until its handshake is over.
 	call    *call                                      // dialled: the attempt that it is part of, during its handshake
 	dialer  *dialer                                    // dialled, to carry frames

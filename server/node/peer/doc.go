@@ -8,5 +8,6 @@
 //	names.go, gone.go              lookups and the last address of a name; whether a member is known to have ended
 //	accept.go                      connections of others: places, bounds, who is let in
 //	conn.go, handshake.go          one connection, from its first byte to its end
+//	review.go                      the end of connections whose secret or CA was removed
 //	stream.go, queue.go, frames.go its bytes: written without waiting, and read by an event loop
 package peer

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -57,6 +58,8 @@ type Handshake struct {
 	own, other auth.PeerKey // with which each side makes its proofs
 	proved     bool         // the other side has proved the secret
 	intro      Introduction
+
+	statement, mac []byte // of the other side's Proof
 }
 
 // Dial begins the handshake of the dialing side. expected is the member at the other end, zero if it may be anybody. binding is of the TLS
@@ -136,7 +139,8 @@ func (h *Handshake) receiveProof(body []byte) error {
 	if err != nil {
 		return err
 	}
-	if !h.Secrets.VerifyPeer(mac, h.other, &h.transcript, byte(wire.PeerTypeProof), covered) {
+	h.statement, h.mac = bytes.Clone(covered), bytes.Clone(mac)
+	if !h.isProvedBy(h.Secrets) {
 		h.refuse(Refusal{Reason: raft.RefuseSecret})
 		return h.secretFault()
 	}
@@ -149,6 +153,11 @@ func (h *Handshake) receiveProof(body []byte) error {
 		h.say(wire.PeerTypeProof, h.proof())
 	}
 	return nil
+}
+
+// isProvedBy reports whether the other side has made its Proof with one of secrets.
+func (h *Handshake) isProvedBy(secrets *auth.ClusterSecrets) bool {
+	return secrets.VerifyPeer(h.mac, h.other, &h.transcript, byte(wire.PeerTypeProof), h.statement)
 }
 
 func (h *Handshake) secretFault() error {

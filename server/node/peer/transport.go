@@ -29,7 +29,7 @@ type Transport struct {
 	secured bool // connections use TLS
 
 	// Guarded by the engine's lock.
-	Secrets *auth.ClusterSecrets // for the handshakes to come; open connections stay when they change
+	Secrets *auth.ClusterSecrets // for the handshakes to come; Review judges the open connections by them
 	closed  bool
 	due     int64 // mono ns before which Step has nothing to do
 	self    raft.Member
@@ -66,6 +66,8 @@ func (t *Transport) Step(now lock.Time) {
 	for _, c := range slices.Clone(t.conns) {
 		if now.Mono >= c.until {
 			c.end(now, c.late)
+		} else if c.revoked != nil && now.Mono >= c.revokeAt {
+			c.end(now, c.revoked)
 		}
 	}
 	for _, d := range t.dialers {
@@ -84,6 +86,9 @@ func (t *Transport) Step(now lock.Time) {
 	}
 	for _, c := range t.conns {
 		t.wakeBy(c.until)
+		if c.revoked != nil {
+			t.wakeBy(c.revokeAt)
+		}
 	}
 	for _, d := range t.dialers {
 		t.wakeBy(d.at)
