@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"strconv"
 	"time"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 )
@@ -18,36 +20,45 @@ import (
 func ReplaceCommand() *cli.Command {
 	c := &cli.Command{
 		Name:    "cluster replace",
-		Args:    "--seat SEAT --peer-addr HOST:PORT [--out FOLDER]",
-		Summary: "give a seat to a new machine, for example at a new address",
-		Details: `Prepares the replacement of one node while the cluster keeps its locks. If your nodes have
-TICKETING_WHEN_EMPTY=wait, you need this command only for a new address: at the old address, an empty node takes its
-seat by itself.
+		Args:    "--seat SEAT",
+		Summary: "move a seat to a new address",
+		Details: `Gives a seat to a machine at a new address, while the cluster keeps its locks. At the old address you
+do not need this command, because an empty node takes its seat by itself.
 
-Load operator.env, and give --out. Copy the folder's files to /etc/ticketing on the new machine, and start the service
-before the credential in them expires. The new node gets the settings of operator.env, including TICKETING_WHEN_EMPTY.
-Without --out, the command only prints the credential. Give it to the new node as TICKETING_JOIN.
+First run ticketing cluster init with the new list, and load operator.env again. Copy the files to the nodes that stay,
+and reload them. Set up the new machine like any other. This command then gives the seat to its host in
+TICKETING_NODES, and waits until the new node has joined. If the old node still runs, it stops serving. Afterwards,
+restart the other nodes, so that they have the new list.
 
-The new node joins, copies the locks, and takes over the seat. If the old node still runs, it then stops serving.
-If the address has changed, update TICKETING_PEERS on all nodes and in operator.env.`,
-		Exits:   []string{"0 done", rejected, usageOrSeat, unknownOutcome},
-		Example: "ticketing cluster replace --seat 2 --peer-addr 10.0.0.9:5325",
+With --peer-addr, the command does not wait. It prints a credential, which a new node needs as TICKETING_JOIN unless it
+has TICKETING_NODES or TICKETING_WHEN_EMPTY=wait. For a cluster with a folder for each seat, --out writes the new
+machine's files with that credential, and with the settings of operator.env. Start the node before the credential
+expires, and update TICKETING_PEERS on all nodes and in operator.env.`,
+		Exits:   []string{"0 done", rejected + ", or the new node has not joined", usageOrSeat, unknownOutcome},
+		Example: "ticketing cluster replace --seat 2",
 	}
 	seat := seatFlag(c, "seat", "the `seat` whose node is replaced")
-	addr := c.Flags.String("peer-addr", "", "the `HOST:PORT` at which the other nodes reach the new node")
-	valid := c.Flags.Duration("valid", 15*time.Minute, "how long the credential is valid")
-	out := folderFlag(c, "out", "write the new machine's files into this `folder`")
+	addr := c.Flags.String("peer-addr", "",
+		"the `HOST:PORT` at which the other nodes reach the new node (default: by TICKETING_NODES)")
+	valid := c.Flags.Duration("valid", 15*time.Minute, "how long the new node may take to come")
+	out := folderFlag(c, "out", "with --peer-addr: write the new machine's files into this `folder`")
 	asJSON := c.Flags.Bool("json", false, "print JSON")
 	return asksCluster(c, func(ctx context.Context, p *cli.Process, client *control.Client) error {
+		if *valid < time.Second || *valid > 24*time.Hour {
+			return cli.UsageError("--valid %v: allowed: 1s to 24h", *valid)
+		}
+		if *out != "" && auth.CleanValue(p.Env()[nodes.Variable]) != "" {
+			return cli.UsageError("with %s, the new machine gets the same files as all nodes: leave out --out, and "+
+				"run `ticketing cluster init` with the new list", nodes.Variable)
+		}
 		if *seat == 0 || *addr == "" {
-			return cli.UsageError("--seat (1 to 5) and --peer-addr are required")
+			timeout := c.Flags.Lookup("timeout").Value.(flag.Getter).Get().(time.Duration)
+			move := seatMove{Seat: *seat, client: client, valid: *valid, timeout: timeout}
+			return move.run(ctx, p, *asJSON)
 		}
 		_, ambiguous := auth.ParseAddress(*addr, "")
 		if err := cmp.Or(config.CheckDialAddress(*addr), ambiguous); err != nil {
 			return cli.UsageError("--peer-addr %q: %v", auth.ShowAddress(*addr), err)
-		}
-		if *valid < time.Second || *valid > 24*time.Hour {
-			return cli.UsageError("--valid %v: allowed: 1s to 24h", *valid)
 		}
 		if *out != "" {
 			folder := replacementFolder{dir: *out, peer: *addr, seat: *seat, valid: *valid, asJSON: *asJSON}
@@ -59,6 +70,9 @@ If the address has changed, update TICKETING_PEERS on all nodes and in operator.
 		}
 		if *asJSON {
 			return cli.WriteJSON(p.Stdout, prepared)
+		}
+		if auth.CleanValue(p.Env()[nodes.Variable]) != "" {
+			fmt.Fprintln(p.Stderr, "a node that waits at that address now joins by itself, and needs no credential")
 		}
 		fmt.Fprintf(p.Stderr, "seat %d will be node %d at %s; TICKETING_JOIN of the new process, until %s:\n",
 			prepared.Seat, prepared.NodeID, prepared.PeerAddr, prepared.Expires.UTC().Format(time.RFC3339))

@@ -113,7 +113,7 @@ func (u *folderUpdate) convertVariables(seats []*variablesFile) error {
 			names = append(names, line.name)
 		}
 	}
-	dropped := append(credentialVariables(), "TICKETING_SEAT", "TICKETING_PEERS", "TICKETING_PEER_ADVERTISE", nodesName)
+	dropped := append(credentialVariables(), "TICKETING_SEAT", "TICKETING_PEERS", "TICKETING_PEER_ADVERTISE", nodes.Variable)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if name == "" || slices.Contains(dropped, name) {
 			continue
@@ -263,8 +263,8 @@ func (u *folderUpdate) convertOperator(f *variablesFile) {
 		}
 	}
 	f.lines = slices.DeleteFunc(f.lines, func(line variableLine) bool { return isGeneratedComment(line.text()) })
-	if f.value(nodesName) == "" {
-		f.add(nodesName, u.hosts)
+	if f.value(nodes.Variable) == "" {
+		f.add(nodes.Variable, u.hosts)
 	}
 }
 

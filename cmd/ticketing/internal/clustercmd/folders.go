@@ -141,7 +141,7 @@ const (
 func newNodeFolder(hosts string) *folder {
 	f := newFolder(config.Folder, "These files belong in "+config.Folder+" on every node. After a change of this "+
 		"file, restart the service.\nTo change the list of nodes, run `ticketing cluster init` again.")
-	f.set(nodesName, hosts)
+	f.set(nodes.Variable, hosts)
 	return f
 }
 
@@ -230,7 +230,7 @@ func (s *clusterSetup) operatorFolder(home string, seats []nodes.Node, now time.
 	if s.hosts != "" {
 		// The lists above follow from this one. They are there for programs that do not know it, and to replace the
 		// values that a shell has loaded earlier.
-		f.set(nodesName, s.hosts)
+		f.set(nodes.Variable, s.hosts)
 		for _, secret := range secretFiles() {
 			f.set(secret.variable+"_FILE", path.Join(path.Dir(f.home), "node", secret.file))
 		}

@@ -22,10 +22,7 @@ import (
 	"ticketing.internal/server/control"
 )
 
-const (
-	nodesUsage = "ticketing cluster init FOLDER --nodes HOST,HOST,HOST"
-	nodesName  = "TICKETING_NODES"
-)
+const nodesUsage = "ticketing cluster init FOLDER --nodes HOST,HOST,HOST"
 
 // New folders are written into the first of these, which gets the second name when they are complete. So the run after
 // an interrupted one can tell whether to drop them or to move them into place.

@@ -101,8 +101,8 @@ func (u *folderUpdate) readNode() (*variablesFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if u.old, err = nodes.Parse(settings.value(nodesName)); err != nil {
-		return nil, fmt.Errorf("%s in %s: %w; set it to the list that the nodes have", nodesName, settings.path, err)
+	if u.old, err = nodes.Parse(settings.value(nodes.Variable)); err != nil {
+		return nil, fmt.Errorf("%s in %s: %w; set it to the list that the nodes have", nodes.Variable, settings.path, err)
 	}
 	u.warnOfExports(settings)
 	return settings, checkChangeOfList(nodes.Peers(u.old), nodes.Peers(u.list))
@@ -161,7 +161,7 @@ func (u *folderUpdate) planOperator() error {
 	if err != nil {
 		return err
 	}
-	if list, err := nodes.Parse(f.value(nodesName)); err == nil {
+	if list, err := nodes.Parse(f.value(nodes.Variable)); err == nil {
 		u.earlier = append(u.earlier, list)
 	}
 	if len(u.seatFolders()) > 0 {
@@ -236,7 +236,7 @@ func readSecrets(path string) ([]string, error) {
 // written, such as one with other names for the clients, stays as it is.
 func (u *folderUpdate) planLists(f *variablesFile) {
 	for i, line := range f.lines {
-		if line.name == nodesName {
+		if line.name == nodes.Variable {
 			if list, _ := nodes.Parse(line.value()); !slices.Equal(list, u.list) {
 				f.set(i, u.hosts)
 			}
@@ -333,7 +333,7 @@ func (u *folderUpdate) nextSteps() string {
 		"ticketing cluster bootstrap --start-over"
 	switch {
 	case u.node != nil:
-		return numberedSteps("Upgrade all nodes first, because version 0.4.0 does not know "+nodesName,
+		return numberedSteps("Upgrade all nodes first, because version 0.4.0 does not know "+nodes.Variable,
 			load, copyTo(u.list)+", and restart them: "+restart)
 	case len(u.list) > len(u.old):
 		return numberedSteps(load, copyTo(u.old)+", and restart them: "+restart, setUp(u.list[len(u.old):]),

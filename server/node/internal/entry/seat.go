@@ -1,7 +1,8 @@
 package entry
 
 // A node with TICKETING_WHEN_EMPTY=wait that is in no domain never starts one. It looks for a leader, and replaces the
-// member in its seat when that member has fallen silent.
+// member in its seat when that member has fallen silent. If the seat is at another address, an operator must have
+// prepared the replacement.
 
 import (
 	"encoding/json"
@@ -43,6 +44,7 @@ type vacancy struct {
 	unheard      unheardMember // that the present leader has never heard
 	unheardSince int64         // mono ns at which this node first saw that
 	backOff      time.Duration // the pause after the last failed attempt
+	prepared     uint32        // the NodeID of the newcomer of the last replacement that this node has had prepared
 	ahead        uint32        // the NodeID of the newcomer of the last replacement that this node has waited for
 	aheadSince   int64         // mono ns at which this node first saw that replacement
 }
@@ -108,10 +110,10 @@ func (m *Machine) seekAnswered(e Answered) {
 		return
 	}
 	status := readStatus(reply)
-	switch why := m.whyOccupied(status); {
+	switch why := m.whyOccupied(reply); {
 	case why != "":
 		m.awaitVacancy(why)
-	case reply.PeerAddr == m.Route.PeerAddr: // An earlier process has had the replacement prepared, and was killed.
+	case reply.PeerAddr == m.Route.PeerAddr: // An operator has prepared it, or an earlier process that was killed.
 		m.becomeReserving(reply.Leader, reply)
 	default:
 		m.become(Preparing)
@@ -143,7 +145,8 @@ func readStatus(reply *wire.ControlReply) *engine.Status {
 
 // whyOccupied says why this node must not replace the member in its seat, by the status of a leader. It is "" if it
 // may.
-func (m *Machine) whyOccupied(status *engine.Status) string {
+func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
+	status := readStatus(reply)
 	if status == nil {
 		return "the status of its leader cannot be read"
 	}
@@ -157,14 +160,26 @@ func (m *Machine) whyOccupied(status *engine.Status) string {
 	member := &status.Members[i]
 	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)
 	switch {
+	case member.PeerAddr != m.Route.PeerAddr && m.isInvited(reply, status):
+		return "" // The operator has decided, so the old node need not be silent. The change retires it.
 	case member.PeerAddr != m.Route.PeerAddr:
-		return fmt.Sprintf("its seat %d is at %s, not at %s: if that is another cluster, correct TICKETING_PEERS; "+
-			"otherwise %s", seat, member.PeerAddr, m.Route.PeerAddr, m.retiredAdvice())
+		return fmt.Sprintf("its seat %d is at %s, not at %s: to move the seat to this node, run `ticketing cluster "+
+			"replace --seat %[1]d --peer-addr %[3]s`; if another machine has replaced this one, switch this node off; "+
+			"if that is another cluster, correct TICKETING_NODES or TICKETING_PEERS",
+			seat, member.PeerAddr, m.Route.PeerAddr)
 	case silence < vacantAfter:
 		return fmt.Sprintf("this node takes seat %d when the old node in that seat has been silent for %v",
 			seat, vacantAfter)
 	}
 	return ""
+}
+
+// isInvited reports whether a replacement is prepared for this node's seat at this node's address. One that this node
+// has asked for itself does not count, because the seat may have moved away while that request was on its way.
+func (m *Machine) isInvited(reply *wire.ControlReply, status *engine.Status) bool {
+	under := status.Replacement
+	return under != nil && under.Seat == int(m.Route.Seat) && under.NodeID != m.vacancy.prepared &&
+		reply.PeerAddr == m.Route.PeerAddr
 }
 
 // silence returns how long the leader of a term has not heard a member at now (mono ns), at least. A leader says
@@ -190,6 +205,7 @@ func (m *Machine) prepareAnswered(e Answered) {
 	case refused && raft.Reason(e.Reply.Reason) == raft.ReasonUnderWay: // It has begun since this node looked.
 		m.awaitVacancy("this node takes its seat when another replacement has finished")
 	case m.attemptGoesOn(e):
+		m.vacancy.prepared = e.Reply.Member.NodeID
 		m.becomeReserving(attempt.leader, e.Reply)
 	}
 }
@@ -219,7 +235,7 @@ func (m *Machine) becomeReserving(leader string, prepared *wire.ControlReply) {
 		m.attemptFailed(err.Error())
 		return
 	}
-	m.log(slog.LevelInfo, "the old node in this seat is silent: this node replaces it", "seat", join.Seat)
+	m.log(slog.LevelInfo, "this node replaces the old node in its seat", "seat", join.Seat)
 	route := m.Route
 	route.Path, route.Join, route.Domain, route.CredentialEnd = Join, join, join.Domain, join.NotAfterMillis
 	m.setRoute(route)
@@ -255,7 +271,7 @@ func (m *Machine) lookAnswered(e Answered) {
 	if !m.attemptGoesOn(e) {
 		return
 	}
-	if why := m.whyOccupied(readStatus(e.Reply)); why != "" {
+	if why := m.whyOccupied(e.Reply); why != "" {
 		m.attemptFailed(why)
 		return
 	}

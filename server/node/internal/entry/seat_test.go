@@ -87,6 +87,26 @@ func TestReplacementThatIsPreparedAlready(t *testing.T) {
 	seeking(t).due().answer(prepared(ownAddr, heardJustNow)).expect(Seeking)
 }
 
+func TestSeatThatAnOperatorMovesToThisNode(t *testing.T) {
+	moving := func(seat int, addr string, id uint32) *wire.ControlReply {
+		status := leaderStatus(heardJustNow, func(s *engine.Status) {
+			s.Members[2].PeerAddr = "n5:5325"
+			s.Replacement = &engine.StatusReplacement{Seat: seat, NodeID: id}
+		})
+		status.Member.NodeID, status.PeerAddr, status.ExpiresMillis = id, addr, credentialEnd
+		return status
+	}
+	invited := func() *process { return seeking(t).due().answer(moving(2, ownAddr, 7)).expect(Reserving).written() }
+	invited().answer(moving(2, ownAddr, 7)).expect(Claiming)
+	invited().answer(moving(2, "n4:5325", 8)).expect(Rejoining)
+	seeking(t).due().answer(moving(3, ownAddr, 7)).expect(Seeking)
+	p := seeking(t).due().answer(moving(2, "n4:5325", 7)).expect(Seeking)
+	p.says(p.why(), "`ticketing cluster replace --seat 2 --peer-addr "+ownAddr+"`")
+
+	// This node had asked for the replacement itself, and the seat has moved away meanwhile.
+	reserving(t).written().answer(moving(2, ownAddr, done().Member.NodeID)).expect(Rejoining)
+}
+
 func TestAttemptFails(t *testing.T) {
 	p := preparing(t).answer(rejected(raft.ReasonAddressInUse)).expect(Seeking)
 	p.due().answer(leaderStatus()).fails(errSilent).expect(Seeking)

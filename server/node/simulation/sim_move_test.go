@@ -1,0 +1,100 @@
+//go:build linux
+
+package simulation
+
+import (
+	"strings"
+	"testing"
+
+	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/engine"
+	"ticketing.internal/wire"
+)
+
+// waitsInPlaceOf starts the spare machine as an empty node, whose list has its own address in the seat of old. It
+// returns that machine and its list.
+func (s *schedule) waitsInPlaceOf(old *simHost) (next *simHost, list []string) {
+	next, list = s.hosts[s.opt.voters], s.seatAddrs()
+	next.seat, list[old.seat-1] = old.seat, next.peerAddr
+	next.start()
+	return next, list
+}
+
+// movesTo has the operator give a seat to the node that waits for it, and waits until that node serves.
+func (s *schedule) movesTo(next *simHost) {
+	s.prepares(next.seat, next, 60_000) // Nobody needs the credential.
+	s.until("the new node has the seat", func() bool { return next.running != nil && next.unready() == "" })
+	s.whole()
+}
+
+func TestScheduleSeatMovesToANodeThatWaits(t *testing.T) {
+	t.Parallel()
+	for name, oldOne := range map[string]func(*schedule) *simHost{
+		"the old node follows": func(s *schedule) *simHost { return s.others(s.leading())[0] },
+		"the old node leads":   (*schedule).leading,
+		"the old node is dead": func(s *schedule) *simHost {
+			old := s.others(s.leading())[0]
+			old.vanishes()
+			return old
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playSeeds(t, 3, 2, func(s *schedule) {
+				s.opensMarked()
+				old := oldOne(s)
+				next, _ := s.waitsInPlaceOf(old)
+				s.pass(20 * sec)
+				why := next.running.Ready().String()
+				s.check(next.disk.marker == nil && strings.Contains(why, "cluster replace --seat"), "it says %q", why)
+
+				lock := s.gets(s.client(s.leading()), "other", 60_000)
+				s.movesTo(next)
+				s.check(s.gives(s.client(s.leading()), lock) == wire.OpReleased, "the lock is lost")
+
+				// The old machine runs on, or comes back. It does not get the seat, even while the new one is silent.
+				if old.running == nil {
+					old.start()
+				}
+				s.until("the old node waits", func() bool {
+					return old.running != nil && old.unready() == engine.NotReadyEmpty
+				})
+				next.vanishes()
+				s.pass(20 * sec)
+				s.check(old.unready() == engine.NotReadyEmpty, "%s", s.describe())
+				next.start()
+				s.whole()
+			})
+		})
+	}
+}
+
+// The new list names two members and an empty node. Nobody has given that node the seat yet.
+func TestScheduleNodeAtANewAddressMakesNoSecondCluster(t *testing.T) {
+	t.Parallel()
+	playSeeds(t, 3, 2, func(s *schedule) {
+		hold := s.opensMarked()
+		old := s.hosts[1]
+		next, list := s.waitsInPlaceOf(old)
+		startsNoCluster := func() {
+			b := s.bootstrap(succession.Bootstrap{Peers: list}, 5*sec)
+			s.ends(b)
+			s.check(b.Founding == nil && next.disk.marker == nil, "the command says %q", b.Verdict.Why)
+		}
+		startsNoCluster()
+
+		// One member and the empty node are a majority of the new list, but not of the cluster.
+		for _, h := range s.seated() {
+			h.vanishes()
+		}
+		s.hosts[0].start()
+		s.pass(90 * sec)
+		s.check(s.leader() == nil && next.disk.marker == nil, "%s", s.describe())
+
+		// The members refound the cluster without the empty node, which then gets the vacant seat from the operator.
+		s.hosts[2].start()
+		startsNoCluster()
+		s.grantsWithin(75*sec, hold)
+		s.check(next.unready() == engine.NotReadyEmpty, "%s", s.describe())
+		s.movesTo(next)
+	})
+}
