@@ -94,6 +94,12 @@ func must(t testing.TB, err error) {
 // Addr is the IP address of a host of a Network.
 func (h *Host) Addr() string { return fmt.Sprintf("10.83.0.%d", h.number) }
 
+// LoseAddress takes its IP address from a host of a Network, as before DHCP has answered.
+func (h *Host) LoseAddress() (end func()) {
+	h.ip("address delete " + h.Addr() + "/24 dev eth0")
+	return func() { h.ip("address add " + h.Addr() + "/24 dev eth0") }
+}
+
 // Do runs f on the host: sockets and processes that f makes are there.
 func (h *Host) Do(f func()) {
 	visit(func() {

@@ -16,15 +16,25 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
-// knowing is a place whose /etc/hosts has other contents: a thread with mounts of its own, and the processes that it starts.
+// knowing is a place whose /etc/hosts has other contents.
 func knowing(t *testing.T, hosts string) rig.Place {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: it mounts an /etc/hosts of its own")
-	}
 	file := filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(file, []byte(hosts), 0o644); err != nil {
 		t.Fatal(err)
+	}
+	return apart(t, func() error { return bindMount(file, "/etc/hosts") })
+}
+
+func bindMount(from, to string) error {
+	return os.NewSyscallError("mount "+to, unix.Mount(from, to, "", unix.MS_BIND, ""))
+}
+
+// apart is a thread with mounts and a host name of its own, which prepare may change, and the processes that it starts.
+func apart(t *testing.T, prepare func() error) rig.Place {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root: it mounts an /etc/hosts of its own")
 	}
 	tasks, over, ready := make(chan func()), make(chan struct{}), make(chan error, 1)
 	go func() {
@@ -34,12 +44,12 @@ func knowing(t *testing.T, hosts string) rig.Place {
 			select {}
 		}()
 		runtime.LockOSThread()
-		err := os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNS))
+		err := os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNS|unix.CLONE_NEWUTS))
 		if err == nil {
 			err = os.NewSyscallError("mount /", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 		}
 		if err == nil {
-			err = os.NewSyscallError("mount hosts", unix.Mount(file, "/etc/hosts", "", unix.MS_BIND, ""))
+			err = prepare()
 		}
 		if ready <- err; err != nil {
 			return

@@ -1,0 +1,94 @@
+//go:build unix
+
+package commands
+
+import (
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+// elsewhere are hosts that no machine has (RFC 5737). A node only compares them with its interfaces.
+const elsewhere = "TICKETING_NODES=203.0.113.1,203.0.113.2,203.0.113.3"
+
+func nodeVariables(t *testing.T, more ...string) []string {
+	return append([]string{
+		"TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret,
+		"TICKETING_STATE_DIR=" + t.TempDir(), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
+	}, more...)
+}
+
+func TestCheckShowsWhatTheListOfNodesSupplies(t *testing.T) {
+	t.Parallel()
+	check := func(environ ...string) rig.Outcome {
+		return rig.Run(t, nodeVariables(t, environ...), "server", "--check")
+	}
+	o := check("TICKETING_NODES=a,b,c", "TICKETING_SEAT=2").Expect(t, exitOK)
+	for _, line := range []string{
+		`TICKETING_ADVERTISE +b:5225 +\(derived from TICKETING_NODES\)`,
+		`TICKETING_LEGACY +off +\(derived from TICKETING_NODES\)`,
+		`TICKETING_SEAT +2 *\n`,
+	} {
+		if !regexp.MustCompile(line).MatchString(o.Stdout) {
+			t.Errorf("no line %s in\n%s", line, o.Stdout)
+		}
+	}
+	for line := range strings.Lines(o.Stdout + o.Stderr) {
+		if strings.HasPrefix(line, "warning") && !strings.Contains(line, "is plaintext") {
+			t.Errorf("a node warns of its own defaults: %s", line)
+		}
+	}
+	check(elsewhere).Said(t, "no host", exitNegative, "a start would wait", "TICKETING_SEAT", "203.0.113.3:5325")
+	check(elsewhere, "TICKETING_SEAT=1").Said(t, "no address", exitOK, "a start would wait", "TICKETING_PEER_LISTEN=:5325")
+	check("TICKETING_NODES=a,b,c", "TICKETING_SEAT=1", "TICKETING_LISTEN=127.0.0.1:5225").
+		Said(t, "a line of a single server", exitOK, "others connect to a:5225: remove TICKETING_LISTEN")
+}
+
+// A node that could never start says so at once, and does not first wait for its address.
+func TestListOfNodesThatCannotWork(t *testing.T) {
+	t.Parallel()
+	for environ, want := range map[string]string{
+		"TICKETING_NODES=127.0.0.1,127.0.0.2,127.0.0.3": "seats 1, 2, 3: set TICKETING_SEAT",
+		"TICKETING_NODES=localhost,b,c":                 "every machine would take seat 1",
+		elsewhere + " TICKETING_PEERS=a,b,c":            "differ: remove TICKETING_PEERS",
+		elsewhere + " TICKETING_SEAT=4":                 "from 1 to 3",
+		elsewhere + " TICKETING_CLUSTER_SECRET=":        "TICKETING_CLUSTER_SECRET: required",
+		elsewhere + " TICKETING_REJOIN=off":             "derived from TICKETING_NODES: TICKETING_WHEN_EMPTY",
+	} {
+		rig.Run(t, nodeVariables(t, strings.Fields(environ)...), "server").Said(t, environ, exitConfig, want)
+	}
+}
+
+// systemd ends a service that is not ready in time, or that gives no sign of life.
+func TestNodeThatWaitsForItsAddressStaysAliveAndStops(t *testing.T) {
+	t.Parallel()
+	path, next := serviceManager(t)
+	p := rig.Start(t, nodeVariables(t, elsewhere, "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=200000"), "server")
+	await := func(prefix string) {
+		for !strings.HasPrefix(next(), prefix) {
+		}
+	}
+	await("STATUS=waiting: no host of TICKETING_NODES is this machine")
+	await("READY=1")
+	p.Signal(syscall.SIGHUP)
+	await("WATCHDOG=1")
+	await("WATCHDOG=1")
+	p.Signal(syscall.SIGTERM)
+	p.Await().Said(t, "stop", exitOK, "keeps trying", "set TICKETING_SEAT")
+}
+
+func TestCommandsPreferTheirOwnVariableToTheListOfNodes(t *testing.T) {
+	t.Parallel()
+	s := rig.StartServer(t)
+	s.ClientEnv = append(s.ClientEnv, "TICKETING_NODES=no list")
+	if o := s.Run("lock", "job", "--", "true").Expect(t, exitOK); o.Stderr != "" {
+		t.Errorf("lock has said %q", o.Stderr)
+	}
+	for _, args := range []string{"lock job -- true", "status", "cluster status"} {
+		rig.Run(t, []string{"TICKETING_NODES=no list"}, strings.Fields(args)...).
+			Said(t, args, exitConfig, "TICKETING_NODES", "commas")
+	}
+}
