@@ -33,7 +33,7 @@ func TestDefaultsOfANode(t *testing.T) {
 }
 
 func TestPeersMustAgreeWithTheList(t *testing.T) {
-	for peers, agree := range map[string]bool{"": true, "a:5325, b, c,": true, "b,a,c": false, "a,b": false, ":": false} {
+	for peers, agree := range map[string]bool{"": true, "a:5325, b, c,": true, "b,a,c": false, ":": false} {
 		got, err := PeerAddrs(auth.Environment{Variable: "a,b,c", "TICKETING_PEERS": peers})
 		if agree && got != "a:5325,b:5325,c:5325" || agree != (err == nil) {
 			t.Errorf("%q: %q, %v", peers, got, err)

@@ -34,8 +34,8 @@ func Parse(text string) ([]Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	local := slices.IndexFunc(list, func(n Node) bool { return config.IsLoopback(n.Host) })
-	other := slices.IndexFunc(list, func(n Node) bool { return !config.IsLoopback(n.Host) })
+	local := slices.IndexFunc(list, func(n Node) bool { return isLoopback(n.Host) })
+	other := slices.IndexFunc(list, func(n Node) bool { return !isLoopback(n.Host) })
 	if local >= 0 && other >= 0 {
 		return nil, fmt.Errorf("host %d, %s, is a loopback address, and host %d, %s, is not: every machine would "+
 			"take seat %[1]d. Name each machine as the others reach it",
@@ -43,6 +43,9 @@ func Parse(text string) ([]Node, error) {
 	}
 	return list, nil
 }
+
+// isLoopback reports whether host means the machine itself on every machine.
+func isLoopback(host string) bool { return config.IsLoopback(strings.TrimSuffix(host, ".")) }
 
 // ParseHosts returns the nodes at 3 or 5 hosts, in the order of their seats. A host is a name or an IP address, and may
 // have a peer port. Its spelling is kept, because state files and credentials hold it.

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"ticketing.internal/server/config"
 )
 
 const (
@@ -70,7 +68,7 @@ func (m Machine) Seats(ctx context.Context, list []Node) (seats []int, err error
 
 // checkHost returns nil if host is this machine, whose interfaces have the addresses own. Otherwise it says why not.
 func (m Machine) checkHost(ctx context.Context, host string, own []netip.Addr) error {
-	if config.IsLoopback(host) { // An interface lists only 127.0.0.1, but 127.0.0.2 is this machine too.
+	if isLoopback(host) { // An interface lists only 127.0.0.1, but 127.0.0.2 is this machine too.
 		return nil
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
@@ -86,8 +84,10 @@ func (m Machine) checkHost(ctx context.Context, host string, own []netip.Addr) e
 	if err != nil {
 		return fmt.Errorf("the name %s cannot be looked up: %w", host, err)
 	}
-	if slices.ContainsFunc(found, func(ip netip.Addr) bool { return !ip.IsLoopback() && slices.Contains(own, plain(ip)) }) {
-		return nil
+	for _, ip := range found {
+		if !ip.IsLoopback() && slices.Contains(own, plain(ip)) {
+			return nil
+		}
 	}
 	if !slices.ContainsFunc(found, netip.Addr.IsLoopback) {
 		return fmt.Errorf("%s is %s, which no interface has", host, plain(found[0]))

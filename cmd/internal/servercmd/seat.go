@@ -32,7 +32,15 @@ type seating struct {
 	seat   int           // 0 until it is known
 	source string        // what has told the seat
 	cfg    config.Config // until the seat is known, that of some seat
+
+	// stateErr says why the state file cannot be read. If the seat is found all the same, the server reports that.
+	stateErr error
 }
+
+// notYet is an error that may go away, because an address or a name can come late at boot.
+type notYet struct{ error }
+
+func isNotYet(err error) bool { return errors.As(err, new(notYet)) }
 
 // newSeating checks all that can be checked without a lookup, so that no node waits for its address only to refuse its
 // variables then. It returns nil without TICKETING_NODES.
@@ -47,10 +55,8 @@ func newSeating(environ []string) (*seating, error) {
 	if err != nil {
 		return nil, lasting(err)
 	}
-	kept, keptPeer, err := nodes.KeptSeat(env)
-	if err != nil {
-		return nil, err
-	}
+	kept, keptPeer, stateErr := nodes.KeptSeat(env)
+	s.stateErr = stateErr
 	switch {
 	case given != 0:
 		err = s.take(given, "TICKETING_SEAT")
@@ -129,17 +135,18 @@ func (s *seating) checkKept(kept int, keptPeer string) error {
 		"--seat %[1]d --peer-addr %[4]s`", kept, keptPeer, nodes.Variable, k.PeerAdvertise))
 }
 
-// findSeat looks for this machine in the list, unless the seat is known. An error that is not one of the configuration
-// may go away, as when the address or the name comes late at boot.
+// findSeat looks for this machine in the list, unless the seat is known.
 func (s *seating) findSeat(ctx context.Context) error {
 	if s.seat != 0 {
 		return nil
 	}
 	seats, err := s.machine.Seats(ctx, s.list)
-	if err != nil {
-		return fmt.Errorf("%w. %s", err, natAdvice)
-	}
-	if len(seats) > 1 {
+	switch {
+	case len(seats) != 1 && s.stateErr != nil:
+		return s.stateErr // The state file might have told the seat.
+	case err != nil:
+		return notYet{fmt.Errorf("%w. %s", err, natAdvice)}
+	case len(seats) > 1:
 		numbers := strings.ReplaceAll(strings.Trim(fmt.Sprint(seats), "[]"), " ", ", ")
 		return lasting(fmt.Errorf("several hosts of %s are this machine, those of the seats %s: set TICKETING_SEAT to "+
 			"this node's position in the list", nodes.Variable, numbers))
@@ -163,9 +170,9 @@ func (s *seating) checkAddresses() error {
 		if err == nil {
 			probe.Close()
 		} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
-			return fmt.Errorf("seat %d listens on %s, and this machine does not have that address. If the others "+
-				"reach this machine through NAT, keep TICKETING_SEAT=%[1]d, and set %[3]s=:%[4]d",
-				s.seat, at.Addr(), listen.name, at.Port())
+			return notYet{fmt.Errorf("seat %d listens on %s, and this machine does not have that address. If "+
+				"the others reach this machine through NAT, keep TICKETING_SEAT=%[1]d, and set %[3]s=:%[4]d",
+				s.seat, at.Addr(), listen.name, at.Port())}
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"os/signal"
 	"slices"
 	"syscall"
@@ -39,7 +40,7 @@ func configure(p *cli.Process, check bool, copies *workingCopies) (*config.Confi
 	case check:
 		return &s.cfg, s.check(p.Stdout, p.Stderr)
 	}
-	return s.await(system.NewLogger(p.Stderr, s.cfg.LogLevel, s.cfg.LogFormat), copies)
+	return s.await(system.NewLogger(newLogWriter(p.Stderr), s.cfg.LogLevel, s.cfg.LogFormat), copies)
 }
 
 // check looks for the seat once. If it finds none, it lists the variables that do not depend on the seat.
@@ -47,8 +48,10 @@ func (s *seating) check(stdout, stderr io.Writer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), nodes.BriefSearch)
 	defer cancel()
 	err := s.findSeat(ctx)
-	if config.ExitCode(err) == config.ExitFailed {
+	if s.seat == 0 {
 		s.listWithoutSeat(stdout)
+	}
+	if isNotYet(err) {
 		return fmt.Errorf("a start would wait, because %w", err)
 	}
 	if err != nil {
@@ -80,8 +83,11 @@ func (s *seating) listWithoutSeat(w io.Writer) {
 // the watchdog.
 func (s *seating) await(log *slog.Logger, copies *workingCopies) (*config.Config, error) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // The files are read again when the wait is over.
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	defer signal.Stop(signals)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
 	notifier, err := system.NewNotifier(s.cfg.NotifySocket, s.cfg.Watchdog)
 	if err != nil {
 		return nil, err
@@ -99,7 +105,7 @@ func (s *seating) await(log *slog.Logger, copies *workingCopies) (*config.Config
 	defer ticker.Stop()
 	for {
 		select {
-		case <-ctx.Done():
+		case <-signals:
 			return nil, nil
 		case <-ticker.C:
 			notifier.Alive(int64(time.Since(began)))
@@ -112,7 +118,8 @@ func (s *seating) await(log *slog.Logger, copies *workingCopies) (*config.Config
 			copies.answer(call, &unseated, func() error { return nil }, log)
 			reloaded = true
 		case err := <-ended:
-			if ctx.Err() != nil {
+			signal.Stop(signals) // From now on a signal is either in the channel, or ends the process.
+			if len(signals) > 0 {
 				return nil, nil
 			}
 			if reloaded && err == nil { // The search may have read the files just before.
@@ -136,7 +143,7 @@ func (s *seating) search(ctx context.Context, log *slog.Logger, reasons chan<- e
 			}
 			return nil
 		}
-		if config.ExitCode(err) == config.ExitConfig || ctx.Err() != nil {
+		if !isNotYet(err) || ctx.Err() != nil {
 			return err
 		}
 		if logged.IsZero() || s.seat != loggedSeat || time.Since(logged) >= remindAfter {

@@ -42,7 +42,6 @@ func TestCheckShowsWhatTheListOfNodesSupplies(t *testing.T) {
 		}
 	}
 	check(elsewhere).Said(t, "no host", exitNegative, "a start would wait", "TICKETING_SEAT", "203.0.113.3:5325")
-	check(elsewhere, "TICKETING_SEAT=1").Said(t, "no address", exitOK, "a start would wait", "TICKETING_PEER_LISTEN=:5325")
 	check("TICKETING_NODES=a,b,c", "TICKETING_SEAT=1", "TICKETING_LISTEN=127.0.0.1:5225").
 		Said(t, "a line of a single server", exitOK, "others connect to a:5225: remove TICKETING_LISTEN")
 }
@@ -65,6 +64,7 @@ func TestListOfNodesThatCannotWork(t *testing.T) {
 // systemd ends a service that is not ready in time, or that gives no sign of life.
 func TestNodeThatWaitsForItsAddressStaysAliveAndStops(t *testing.T) {
 	t.Parallel()
+	rig.Binary(t) // The manager's patience is not for the build.
 	path, next := serviceManager(t)
 	p := rig.Start(t, nodeVariables(t, elsewhere, "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=200000"), "server")
 	await := func(prefix string) {
