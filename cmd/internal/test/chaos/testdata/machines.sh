@@ -13,6 +13,7 @@ apt() { mkdir -p ~/"$machine"/etc; }
 
 scp() {
   local target=${!#} host
+  [ "$1" != -o ] || shift 2
   host=${target%%:*}
   [[ $target != */etc/ticketing/ ]] || cp "${@:1:$#-1}" ~/"${host##*.}"/etc/
 }
@@ -28,17 +29,28 @@ systemctl() {
   enable | start) runs "$machine" || start_node "$machine" ;;
   stop | disable) end_node TERM "$machine" ;;
   restart) end_node TERM "$machine" && start_node "$machine" ;;
+  reload) sleep 2.5 ;; # Without systemd, a node reads its files every 2 s.
   *) return 1 ;;
   esac
 }
 
+ticketing-check() { (become_server "$machine" --check); }
+
 runs() { [ -e ~/"$1"/pid ] && kill -0 "$(<~/"$1"/pid)" 2>/dev/null; }
 
-# start_node starts a node with nothing but its own variables. Nobody starts it again if it exits.
-start_node() (
+# become_server runs the server with nothing but its machine's variables. All machines share one network here, so it
+# is told its seat.
+become_server() { # N [FLAG]
+  local seat
   sed "s,/etc/ticketing,$HOME/$1/etc,; s,/var/lib/ticketing,$HOME/$1/state," ~/"$1"/etc/ticketing.env >~/"$1"/env
-  env -i "PATH=$PATH" TICKETING_ALLOW_VOLATILE_STATE_DIR=yes \
-    sh -ac ". $HOME/$1/env; exec ticketing server" >>~/"$1"/log 2>&1 &
+  seat=$(sed -n 's/^TICKETING_NODES=//p' ~/"$1"/env | tr , '\n' | awk "/^10.0.0.$1/ { print NR }")
+  exec env -i "PATH=$PATH" TICKETING_ALLOW_VOLATILE_STATE_DIR=yes "TICKETING_SEAT=$seat" \
+    sh -ac ". $HOME/$1/env; exec ticketing server ${2:-}"
+}
+
+# Nobody starts a node again if it exits.
+start_node() (
+  become_server "$1" >>~/"$1"/log 2>&1 &
   echo $! >~/"$1"/pid
 )
 
@@ -47,11 +59,6 @@ end_node() {
   local n
   for n in "${@:2}"; do kill "-$1" "$(<~/"$n"/pid)"; done
   for n in "${@:2}"; do timeout 1m sh -c "while kill -0 $(<~/"$n"/pid) 2>/dev/null; do sleep 0.05; done"; done
-}
-
-# expect_no_credential checks that all seats wait, and that none could start a cluster by itself.
-expect_no_credential() {
-  [[ $(grep -hE '^TICKETING_(BOOTSTRAP|WHEN_EMPTY)=' ~/cluster/seat-*/ticketing.env | uniq -c) == *' 3 '*=wait ]]
 }
 
 # expect_waiting FOLDER checks that all seats in that folder wait when they are empty.
