@@ -43,6 +43,9 @@ func Describe(c *config.Config, w io.Writer, now time.Time) error {
 	for _, line := range slices.Concat(c.Warnings(), c.CertificateWarnings(now), plan.Notes) {
 		fmt.Fprintf(w, "warning: %s\n", line)
 	}
+	if trial := c.TrialNote(); trial != "" {
+		fmt.Fprintf(w, "note: %s\n", trial)
+	}
 	describeMemory(c, w)
 	return err
 }

@@ -157,7 +157,7 @@ func (c *Config) Warnings() (lines []string) {
 		warn("TICKETING_ADMIN_TOKEN is shorter than %d bytes", minSecret)
 	}
 	lines = append(lines, c.secretWarnings()...)
-	if c.StateDir == "" {
+	if c.StateDir == "" && c.TrialNote() == "" {
 		warn("there is no TICKETING_STATE_DIR: a restart forgets who holds what, so that a key can be granted again while its lease " +
 			"still runs, and fencing tokens grow across restarts only as long as the clock is right")
 	}

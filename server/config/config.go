@@ -59,6 +59,7 @@ type Config struct {
 	// What the service manager passes.
 	NotifySocket string        // NOTIFY_SOCKET; empty: nobody is notified
 	Watchdog     time.Duration // WATCHDOG_USEC; 0: no signs of life are asked for
+	supervised   bool          // The environment shows a supervisor, which would restart the server.
 
 	// OnRestart is for a program that executes itself again when a node needs a new process, as at a refounding. Run
 	// calls it before it returns for that reason, and does not tell the service manager that the service stops.

@@ -403,7 +403,7 @@ func TestWarnings(t *testing.T) {
 		env  []string
 		want []string
 	}{
-		"the defaults":        {nil, []string{"no TICKETING_STATE_DIR"}},
+		"the defaults":        {nil, nil},
 		"all well":            {[]string{stateDir, "TICKETING_TOKEN=" + longSecret}, nil},
 		"a short token":       {[]string{stateDir, "TICKETING_TOKEN=x"}, []string{"secret 1 of 1 is shorter than 16 bytes"}},
 		"a short admin token": {[]string{stateDir, "TICKETING_ADMIN_TOKEN=x"}, []string{"TICKETING_ADMIN_TOKEN is shorter"}},

@@ -1,0 +1,25 @@
+package config
+
+import (
+	"slices"
+
+	"ticketing.internal/auth"
+)
+
+// TrialNote returns the line that a trial server logs in place of warnings, or "" if the server is no trial. A trial
+// server has no state directory, listens only on loopback, and has no known supervisor that would restart it.
+func (c *Config) TrialNote() string {
+	reachable := slices.ContainsFunc(c.ports(), func(p port) bool { return exposed(p.address) })
+	if c.StateDir != "" || reachable || c.supervised || c.NotifySocket != "" {
+		return ""
+	}
+	return "this server is for trying things out: a real installation needs TICKETING_STATE_DIR, so that a restart " +
+		"grants no key twice (docs/operation/install.md)"
+}
+
+// isSupervised reports whether systemd, Kubernetes or supervisord has started the process. A desktop's terminal can
+// inherit systemd's INVOCATION_ID, but it also has TERM, which a service lacks.
+func isSupervised(env auth.Environment) bool {
+	service := env["INVOCATION_ID"] != "" && env["TERM"] == ""
+	return service || env["KUBERNETES_SERVICE_HOST"] != "" || env["SUPERVISOR_ENABLED"] != ""
+}

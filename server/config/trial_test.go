@@ -1,0 +1,38 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOnlyATrialIsNotWarnedOfItsStateDirectory(t *testing.T) {
+	const secrets = "TICKETING_TOKEN=" + longSecret + " TICKETING_ADMIN_TOKEN=admin-" + longSecret
+	for environ, want := range map[string]string{
+		"":                                       "note",
+		"TICKETING_LISTEN=[::1]:7":               "note",
+		"INVOCATION_ID=1 TERM=xterm":             "note",
+		"INVOCATION_ID=1":                        "warning",
+		"NOTIFY_SOCKET=/run/notify":              "warning",
+		"KUBERNETES_SERVICE_HOST=10.0.0.1":       "warning",
+		"SUPERVISOR_ENABLED=1 TERM=xterm":        "warning",
+		"TICKETING_LISTEN=:7 " + secrets:         "warning",
+		"TICKETING_ADMIN_LISTEN=:7 " + secrets:   "warning",
+		"TICKETING_COMPAT_LISTEN=:7 " + secrets:  "warning",
+		"TICKETING_STATE_DIR=/var/lib/ticketing": "",
+	} {
+		c, err := Read(strings.Fields(environ), secretFiles(nil))
+		if err != nil {
+			t.Fatalf("%s: %v", environ, err)
+		}
+		got := ""
+		if c.TrialNote() != "" {
+			got += "note"
+		}
+		if strings.Contains(strings.Join(c.Warnings(), "\n"), "there is no TICKETING_STATE_DIR") {
+			got += "warning"
+		}
+		if got != want {
+			t.Errorf("%q gets %q, want %q", environ, got, want)
+		}
+	}
+}
