@@ -1,5 +1,5 @@
 # Every target that is not a file. `make` alone lists them.
-.PHONY: help test test-clusters build optimized profile deb release version rename cross lint race fuzz sim chaos torture interop lab bench microbench compare cluster clean
+.PHONY: help test test-clusters build optimized profile deb release version rename cross lint race fuzz sim chaos torture interop lab bench microbench compare cluster picture clean
 .DEFAULT_GOAL := help
 
 GO        ?= go
@@ -127,6 +127,12 @@ microbench: ## benchmarks of the packages
 
 cluster: build ## three nodes on this machine, until interrupted
 	deploy/three-nodes
+
+picture: ## docs/guides/page.png: the status page of a real cluster (needs chromium)
+	@command -v chromium >/dev/null || { echo "the picture needs chromium"; exit 1; }
+	$(MAKE) build OUT=.scratch/picture/ticketing VERSION=$(firstword $(subst +, ,$(VERSION)))
+	PAGE=1 PICTURE='$(CURDIR)/docs/guides/page.png' TEST_BINARY='$(CURDIR)/.scratch/picture/ticketing' \
+		$(GO) test -C cmd/internal/test/pagetest -count=1 -run '^TestPicture$$'
 
 clean: ## remove what the other targets made, including all packages in dist/
 	rm -rf bin dist .scratch

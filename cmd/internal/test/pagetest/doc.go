@@ -2,6 +2,7 @@
 // the server does not depend on what drives the browser.
 //
 //	page_test.go      numbers, hostile names, accessibility, outages, a cluster, memory
+//	picture_test.go   the picture of README.md, which `make picture` takes
 //	browser_test.go   a tab; an exception or a breach of the page's policy fails the test
 //	servers_test.go   the processes and their clients
 //
