@@ -1,7 +1,6 @@
 package server
 
-// This file keeps the names that programs written against commit 26a69c2 use. docs/reference/older.md lists the few
-// that an alias or a forwarder cannot keep.
+// This file keeps the names that programs written against commit 26a69c2 use.
 
 import (
 	"context"

@@ -114,9 +114,9 @@ func TestInstallFromAGitServer(t *testing.T) {
 	tm := newTeam(t)
 
 	t.Run("the client", func(t *testing.T) {
-		project := tm.newProject(t, blocksOf(t, guidePage, "go")[0])
+		project := tm.newProject(t, blocksOf(t, "../../README.md", "go")[0])
 		out := tm.run(t, project, clientLines+"go run .", servertest.Start(t).Environ()...)
-		if !strings.HasPrefix(out, "holding order-1234 with token") {
+		if !strings.HasPrefix(out, "holding account-7 with fencing token") {
 			t.Errorf("the first program prints %q", out)
 		}
 	})

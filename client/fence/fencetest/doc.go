@@ -3,7 +3,7 @@
 //
 //	fence_test.go      paused and competing holders, on each database and at each isolation level
 //	example_test.go    the README's first example, with a real lock server
-//	recipes_*_test.go  the Go and the SQL of docs/guides/recipes.md
+//	recipes_*_test.go  the Go, the SQL and the Lua of docs/guides/recipes.md
 //	schema_test.go     processes that make the table at once
 //	tables_test.go     sessions of PostgreSQL that see different tables of marks
 //	driver_test.go     one kind of transaction for database/sql, pgx and the statements of the README

@@ -5,7 +5,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -137,6 +139,19 @@ func finish(ctx context.Context, b *client.Broker, db *sql.DB, held heldLock,
 		return nil // The work is committed, and the lock has expired or was released before.
 	}
 	return err
+}
+
+func withLog(ctx context.Context, b *client.Broker, logger *slog.Logger, key string,
+	work func(context.Context) error) error {
+	return b.Do(ctx, key, 5*time.Second, time.Minute, func(ctx context.Context, t *client.Ticket) error {
+		logger.Info("lock taken", "key", key, "token", t.Token(), "until", t.Deadline())
+		defer logger.Info("work ended", "key", key, "token", t.Token())
+		return work(ctx)
+	})
+}
+
+func brokerFor(key string, brokers []*client.Broker) *client.Broker {
+	return brokers[crc32.ChecksumIEEE([]byte(key))%uint32(len(brokers))]
 }
 
 func withKeys(ctx context.Context, b *client.Broker, keys []string,

@@ -3,6 +3,9 @@ package fencetest
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -156,4 +159,45 @@ func TestRecipeOfSeveralKeys(t *testing.T) {
 	}), nil)
 	expectFree(t, broker, "account-1")
 	expectFree(t, broker, "account-2")
+}
+
+func TestRecipeOfTheLogTellsWhoHeldAKey(t *testing.T) {
+	t.Parallel()
+	broker := servertest.Start(t).Broker()
+	var log strings.Builder
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	for _, result := range []error{errOnPurpose, nil} {
+		expectError(t, withLog(t.Context(), broker, logger, "report", func(context.Context) error {
+			logger.Info("working")
+			return result
+		}), result)
+	}
+	hold := regexp.MustCompile(`"lock taken" key=report token=(\d+) until=\S+\n.*working\n` +
+		`.*"work ended" key=report token=(\d+)\n`)
+	holds := hold.FindAllStringSubmatch(log.String(), -1)
+	if len(holds) != 2 || holds[0][1] != holds[0][2] || holds[1][1] != holds[1][2] || holds[0][1] == holds[1][1] {
+		t.Errorf("the log does not show two holds, each with its own token:\n%s", &log)
+	}
+}
+
+func TestRecipeOfSeveralClustersKeepsEachKeyOnOne(t *testing.T) {
+	t.Parallel()
+	var mine, theirs []*client.Broker
+	for range 3 {
+		server := servertest.Start(t)
+		mine, theirs = append(mine, server.Broker()), append(theirs, server.Broker())
+	}
+	used := map[*client.Broker]bool{}
+	for n := range 30 {
+		key := fmt.Sprint("order-", n)
+		_, err := brokerFor(key, mine).Lock(t.Context(), key, patience, 4*time.Minute)
+		expectError(t, err, nil)
+		used[brokerFor(key, mine)] = true
+		expectError(t, brokerFor(key, theirs).WaitReady(t.Context()), nil)
+		_, err = brokerFor(key, theirs).Lock(t.Context(), key, 0, time.Minute)
+		expectError(t, err, client.ErrTimeout)
+	}
+	if len(used) != len(mine) {
+		t.Errorf("the keys are on %d of %d servers", len(used), len(mine))
+	}
 }

@@ -166,7 +166,7 @@ func TestExamplesOfReadme(t *testing.T) {
 	}
 	t.Parallel()
 	machine := ownMachine(t)
-	for _, tool := range []string{"make", "bash", "python3"} {
+	for _, tool := range []string{"make", "bash"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("needs ", tool)
 		}
@@ -201,6 +201,11 @@ func TestExamplesOfReadme(t *testing.T) {
 				c.interrupt()
 			}
 			wrote, serving[c] = c.paste(b.text)
+			if said := strings.Join(wrote, "\n"); b.text == "go run ./cmd/ticketing\n" {
+				if strings.Contains(said, "level=WARN") || !strings.Contains(said, "a real installation needs") {
+					t.Errorf("the first command must not warn, and must say what a real installation needs:\n%s", said)
+				}
+			}
 		case "text":
 			expectLines(t, wrote, b.text)
 		default:
@@ -254,7 +259,7 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return isService(b) || strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "docs/guides/jobs.md go": // if it is part of an example that runs
 		return strings.Contains(readPage(t, "client/once_example_test.go"), b.text)
-	case "docs/guides/recipes.md go", "docs/guides/recipes.md sql": // client/fence/fencetest
+	case "docs/guides/recipes.md go", "docs/guides/recipes.md sql", "docs/guides/recipes.md lua": // client/fence/fencetest
 		return true
 	case "docs/guides/choosing.md python": // client/python/test_recipes.py, which runs the first such block
 		return strings.Contains(b.text, "order_lock = both")
@@ -274,7 +279,6 @@ func TestAtMostTenBlocksAreNotRun(t *testing.T) {
 				left = append(left, name+": "+b.notRun)
 			case b.language == "sh", !b.isCode(), runElsewhere(t, name, b):
 			case name == "README.md", name == firstSteps: // TestExamplesOfReadme saves it as a file.
-			case b.language == "go" && name == "docs/guides/client.md":
 			default:
 				t.Errorf("%s: no test runs this block. Mark it sh or text, or put <!-- not run: WHY --> above it:\n%s", name, b.text)
 			}
@@ -301,22 +305,12 @@ func TestExamplesOfDocs(t *testing.T) {
 			folder := t.TempDir()
 			ownMachine(t).Do(func() { c = openTerminal(t, folder, commandPath(t)) })
 			wrote, _ := c.paste("(ticketing 2>log &); ticketing lock --wait 1m up -- true")
-			runGo := func(source string) (wrote []string) {
-				program := filepath.Join(folder, "main.go")
-				if err := os.WriteFile(program, []byte(source), 0o600); err != nil {
-					t.Fatal(err)
-				}
-				wrote, _ = c.paste(fmt.Sprintf("go -C '%s' run '%s'", rig.Root(t), program))
-				return wrote
-			}
 			for _, b := range blocks {
 				switch b.language {
 				case "sh":
 					wrote, _ = c.paste(b.text)
 				case "text":
 					expectLines(t, wrote, b.text)
-				case "go":
-					wrote = runGo(b.text)
 				}
 			}
 		})
