@@ -21,7 +21,7 @@ import (
 )
 
 // The picture shows the page in this many CSS pixels, each of which has pictureScale pixels a side.
-const pictureWidth, pictureScale = 940, 2
+const pictureWidth, pictureScale = 940, 1.5
 
 // TestPicture takes the picture of README.md. It writes the file that PICTURE names, as `make picture` does.
 func TestPicture(t *testing.T) {
@@ -48,6 +48,9 @@ func TestPicture(t *testing.T) {
 		p.shows("holders", "scheduler lead worker-1")
 	}
 	p.shows("queues", `account-7 3 billing-1 \S+ \d\d s .* scheduler lead 2 worker-1 .* order-1234 1 shop-1`)
+	p.value(`document.querySelector('#queues a').click()`)
+	p.shows("key", `billing-1 .* 1\. billing-2 .* 2\. shop-2 .* 3\. refunds`)
+	p.value(`document.activeElement.blur()`)
 	p.shows("verdict", "would survive the failure of 1 node")
 	path := os.Getenv("PICTURE")
 	if verdict := p.value(`$('verdict').innerText`); path != "" && strings.Contains(verdict, "problem") {
@@ -55,14 +58,14 @@ func TestPicture(t *testing.T) {
 	}
 
 	const margin = 8 // half of the gap between two cards
-	bottom := p.MustEval(`() => document.querySelector('.pair').getBoundingClientRect().bottom`).Num()
+	bottom := p.MustEval(`() => $('queues').parentElement.getBoundingClientRect().bottom`).Num()
 	shot, err := p.Screenshot(false, &proto.PageCaptureScreenshot{
 		Clip: &proto.PageViewport{Width: pictureWidth, Height: bottom + margin, Scale: 1},
 	})
 	check(t, err)
 	picture := withPalette(t, shot)
-	if len(picture) > 96<<10 {
-		t.Fatalf("the picture has %d bytes, which is more than 96 KiB", len(picture))
+	if len(picture) > 64<<10 {
+		t.Fatalf("the picture has %d bytes, which is more than 64 KiB", len(picture))
 	}
 	if path != "" {
 		check(t, os.WriteFile(path, picture, 0o600))

@@ -3,10 +3,14 @@
 package repository
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
 )
 
 // The examples of the cluster commands take its addresses from the environment, as make cluster and
@@ -36,5 +40,52 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 		case strings.HasPrefix(command, "cluster "):
 			c.paste(helpExample(t, command))
 		}
+	}
+}
+
+// The cluster of README.md runs on three hosts. The test changes only their network, and the folders of each.
+func TestClusterOfReadme(t *testing.T) {
+	t.Parallel()
+	blocks := slices.DeleteFunc(blocksOf(readPage(t, "README.md")), func(b block) bool { return !isOfTheCluster(b) })
+	if len(blocks) != 2 {
+		t.Fatalf("README.md has %d blocks for the cluster, and this test runs 2", len(blocks))
+	}
+	secrets := t.TempDir()
+	for _, name := range []string{"token", "cluster-secret"} {
+		secret := rig.Run(t, nil, "gen-token").Expect(t, 0).Stdout
+		if err := os.WriteFile(filepath.Join(secrets, name), []byte(secret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hosts := fault.NewNetwork(t, 4).Hosts
+	network := strings.TrimSuffix(hosts[0].Addr(), "1")
+	open := func(h *fault.Host) (c *terminal) {
+		h.Do(func() { c = openTerminal(t, t.TempDir(), commandPath(t), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes") })
+		return c
+	}
+	var start string
+	for _, h := range hosts[:3] {
+		state := filepath.Join(t.TempDir(), "ticketing")
+		killLeftovers(t, h)
+		start = strings.NewReplacer("10.0.0.", network, "/etc/ticketing", secrets, "/var/lib/ticketing", state).
+			Replace(blocks[0].text)
+		// The node keeps its terminal, so its log goes to a file that nobody has to drain.
+		open(h).Enter(strings.TrimSuffix(start, "\n") + " 2>log")
+	}
+
+	operator := open(hosts[2])
+	operator.paste(strings.TrimSuffix(start, "ticketing\n"))
+	operator.paste(blocks[1].text)
+
+	client := open(hosts[3])
+	client.paste("export TICKETING_TOKEN_FILE=" + secrets + "/token")
+	client.paste("export TICKETING_ADDRS=" + strings.ReplaceAll("@1,@2,@3", "@", network))
+	wrote, _ := client.paste("ticketing lock --wait 5s account-7 -- true; test $? = 75")
+	if !strings.Contains(strings.Join(wrote, "\n"), "recovering") {
+		t.Errorf("the new cluster does not wait for old leases: %q", wrote)
+	}
+	if os.Getenv("LONG") != "" {
+		wrote, _ = client.paste("ticketing lock --wait 2m account-7 -- echo granted")
+		expectLines(t, wrote, "granted")
 	}
 }

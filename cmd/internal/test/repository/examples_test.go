@@ -33,6 +33,12 @@ const exampleTime = 3 * time.Minute
 func ownMachine(t *testing.T) *fault.Host {
 	t.Helper()
 	h := fault.NewHost(t)
+	killLeftovers(t, h)
+	return h
+}
+
+// killLeftovers kills what still runs on a host at the end of the test.
+func killLeftovers(t *testing.T, h *fault.Host) {
 	t.Cleanup(func() { // of an example that failed, servers may be left
 		there, _ := os.Readlink(h.Path)
 		processes, _ := filepath.Glob("/proc/[0-9]*")
@@ -44,7 +50,6 @@ func ownMachine(t *testing.T) *fault.Host {
 			}
 		}
 	})
-	return h
 }
 
 // terminal is a shell in which examples are typed.
@@ -180,7 +185,7 @@ func TestExamplesOfReadme(t *testing.T) {
 	var wrote []string
 	terminals, serving := map[string]*terminal{}, map[*terminal]bool{}
 	for _, b := range blocksOf(readPage(t, "README.md") + readPage(t, firstSteps)) {
-		if b.notRun != "" {
+		if b.notRun != "" || isOfTheCluster(b) {
 			continue
 		}
 		if b.terminal != "" {
@@ -236,6 +241,11 @@ func expectLines(t *testing.T, wrote []string, want string) {
 			t.Errorf("no %q in what the example prints:\n%s", line, strings.Join(wrote, "\n"))
 		}
 	}
+}
+
+// isOfTheCluster reports whether a block of README.md is one that examples_cluster_test.go runs on three machines.
+func isOfTheCluster(b block) bool {
+	return strings.Contains(b.text, "TICKETING_NODES") || strings.Contains(b.text, "cluster bootstrap")
 }
 
 // isService reports whether the block is the service that service_test.go runs.
