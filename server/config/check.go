@@ -95,8 +95,8 @@ func (c *Config) checkNode(problems *Error) {
 		problems.add("TICKETING_STATE_DIR: required in a cluster: a directory on a disk that outlives the process and the machine's reboot")
 	}
 	if k.nodes != "" && lacks("TICKETING_PEERS") {
-		problems.add("TICKETING_NODES: only the programs ticketing and ticketing-server derive a node's settings from " +
-			"it; a server inside another program needs TICKETING_PEERS, TICKETING_SEAT and its addresses instead")
+		problems.add("TICKETING_NODES: only the programs ticketing and ticketing-server derive a node's settings " +
+			"from it; a server inside another program needs TICKETING_PEERS, TICKETING_SEAT and its addresses instead")
 	}
 	if k.PeerListen == "" && lacks("TICKETING_PEER_LISTEN") {
 		problems.add("TICKETING_PEER_LISTEN: required in a cluster: host:port, such as :5325")

@@ -157,6 +157,8 @@ func (s *seating) findSeat(ctx context.Context) error {
 // checkAddresses returns an error if the node is to listen on an IP address that the machine does not have yet. A new
 // IPv6 address is on its interface for a moment before it can be used, so only binding tells.
 func (s *seating) checkAddresses() error {
+	var missing netip.Addr
+	var instead []string
 	for _, listen := range []struct{ name, address string }{
 		{"TICKETING_PEER_LISTEN", s.cfg.Cluster.PeerListen},
 		{"TICKETING_LISTEN", s.cfg.Listen},
@@ -170,10 +172,13 @@ func (s *seating) checkAddresses() error {
 		if err == nil {
 			probe.Close()
 		} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
-			return notYet{fmt.Errorf("seat %d listens on %s, and this machine does not have that address. If "+
-				"the others reach this machine through NAT, keep TICKETING_SEAT=%[1]d, and set %[3]s=:%[4]d",
-				s.seat, at.Addr(), listen.name, at.Port())}
+			missing = at.Addr()
+			instead = append(instead, fmt.Sprintf("%s=:%d", listen.name, at.Port()))
 		}
 	}
-	return nil
+	if instead == nil {
+		return nil
+	}
+	return notYet{fmt.Errorf("seat %d listens on %s, and this machine does not have that address. If the others reach "+
+		"this machine through NAT, set TICKETING_SEAT=%[1]d %[3]s", s.seat, missing, strings.Join(instead, " "))}
 }

@@ -134,10 +134,13 @@ func TestChaosSameVariablesOnAllNodes(t *testing.T) {
 		c := newTwins(t, 3)
 		c.list(c.addresses()...)
 		late := c.machines[1]
-		c.survivePowerCut(func(bool) {
+		c.survivePowerCut(func(hasState bool) {
 			arrive := late.host.LoseAddress()
 			c.start(late)
 			late.Process.AwaitLog(waitsForAddress)
+			if hasState {
+				late.Process.AwaitLog("TICKETING_SEAT=2 TICKETING_PEER_LISTEN=:5325 TICKETING_LISTEN=:5225")
+			}
 			arrive()
 		})
 	})
