@@ -131,6 +131,17 @@ func TestOneFolderHasTheFilesOfASeat(t *testing.T) {
 	}
 }
 
+func TestOneFolderAndTheEnvironment(t *testing.T) {
+	t.Parallel()
+	_, said := initHosts(t, []string{"TICKETING_REJOIN=off"}, "--nodes", threeHosts)
+	said.Said(t, "a setting that waiting nodes refuse", exitConfig, "TICKETING_REJOIN=off")
+
+	operator := quotedVariablesOf(t, newClusterFolder(t, "--nodes", threeHosts).dir)
+	dir, said := initFolder(t, operator, "--tls", "--after-loss")
+	said.Said(t, "the older form", exitOK, "the settings that only node/ticketing.env has")
+	expectSettings(t, filepath.Join(dir, "seat-1", seatVariables), waitWhenEmpty, byMajority, "TICKETING_LEGACY=off")
+}
+
 func TestUpdateChangesOnlyTheListsAndTheCertificates(t *testing.T) {
 	t.Parallel()
 	f := newClusterFolder(t, "--nodes", threeHosts, "--client-certificates")

@@ -18,14 +18,14 @@ const (
 )
 
 const bootstrapDetails = `Start all 3 or 5 nodes with the files of ticketing cluster init, and run this command with the
-same TICKETING_PEERS as the nodes. It starts a cluster only if every node answers, and no node has the state of an
+same TICKETING_NODES as the nodes. It starts a cluster only if every node answers, and no node has the state of an
 earlier cluster. If the cluster already runs, the command changes nothing, so it is safe to run it again.
 
 The new cluster grants no locks at first, because the disks of an earlier cluster may have been wiped while a client
 still holds a lock. This pause lasts for --max-lease, or for a longer limit that a node remembers.
 
 Use --start-over to change the longest lease or the number of nodes. It ends the running cluster, and starts a new one
-on the seats of TICKETING_PEERS, so the held locks are lost. Each of these nodes must have the same list, and together
+on the hosts of TICKETING_NODES, so the held locks are lost. Each of these nodes must have the same list, and together
 they must include a majority of the old nodes (all of them, without TICKETING_AFTER_LOSS=refound-majority). The command
 checks that before it ends anything. Never put this flag into a script that may run again.
 

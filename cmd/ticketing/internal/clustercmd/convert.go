@@ -78,17 +78,13 @@ func credentialVariables() []string {
 	return []string{"TICKETING_BOOTSTRAP", "TICKETING_BOOTSTRAP_FILE", "TICKETING_JOIN", "TICKETING_JOIN_FILE"}
 }
 
-// derivedValues returns the defaults that TICKETING_NODES gives to the node at these addresses.
-func derivedValues(at nodes.Node) map[string]string {
-	return map[string]string{
-		"TICKETING_LISTEN":       nodes.ListenAddress(at.Client),
-		"TICKETING_ADVERTISE":    at.Client,
-		"TICKETING_PEER_LISTEN":  nodes.ListenAddress(at.Peer),
-		"TICKETING_ADMIN_LISTEN": nodes.ListenAddress(at.Admin),
-		"TICKETING_LEGACY":       "off",
-		whenEmpty:                "wait",
-		afterLossName:            byMajority,
-	}
+// derivedValues returns the defaults that TICKETING_NODES gives to the node in a seat, which has an admin secret.
+func derivedValues(list []nodes.Node, seat int) auth.Environment {
+	const secret = "TICKETING_ADMIN_TOKEN_FILE"
+	environ, _ := nodes.ServerEnviron([]string{secret + "=admin-token"}, list, seat)
+	derived := auth.NewEnvironment(environ)
+	delete(derived, secret)
+	return derived
 }
 
 // effectiveValue returns the value that a seat's node has for a variable, with the defaults of a node without
@@ -107,13 +103,14 @@ func effectiveValue(seat *variablesFile, name string) string {
 
 // convertVariables gives the node each value that TICKETING_NODES would not, and the operator's comments.
 func (u *folderUpdate) convertVariables(seats []*variablesFile) error {
-	names := slices.Collect(maps.Keys(derivedValues(u.list[0])))
+	names := slices.Collect(maps.Keys(derivedValues(u.list, 1)))
 	for _, f := range seats {
 		for _, line := range f.lines {
 			names = append(names, line.name)
 		}
 	}
-	dropped := append(credentialVariables(), "TICKETING_SEAT", "TICKETING_PEERS", "TICKETING_PEER_ADVERTISE", nodes.Variable)
+	dropped := append(credentialVariables(), nodes.Variable)
+	dropped = append(dropped, "TICKETING_SEAT", "TICKETING_PEERS", "TICKETING_PEER_ADVERTISE") // See readSeats.
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if name == "" || slices.Contains(dropped, name) {
 			continue
@@ -134,26 +131,30 @@ func (u *folderUpdate) convertVariables(seats []*variablesFile) error {
 			dropped = append(dropped, name) // A line with an empty value would take it back.
 		}
 	}
-	var kept []string
+	u.node.text.WriteString(strings.Join(keptLines(seats, dropped), "\n") + "\n")
+	return nil
+}
+
+// keptLines returns the first seat's variables but the dropped ones, and the operator's comments in any seat.
+func keptLines(seats []*variablesFile, dropped []string) (kept []string) {
 	for i, f := range seats {
 		for _, line := range f.lines {
 			text := auth.Trim(line.text())
-			isComment := line.name == "" && text != "" && !isGeneratedComment(text)
-			if i == 0 && line.name != "" && !slices.Contains(dropped, line.name) ||
-				isComment && (i == 0 || !slices.Contains(kept, text)) {
+			switch {
+			case text == "" || isGeneratedComment(text) || slices.Contains(dropped, line.name):
+			case i == 0, line.name == "" && !slices.Contains(kept, text):
 				kept = append(kept, text)
 			}
 		}
 	}
-	u.node.text.WriteString(strings.Join(kept, "\n") + "\n")
-	return nil
+	return kept
 }
 
 // isDerived reports whether TICKETING_NODES gives each seat the value that it has for a variable.
 func (u *folderUpdate) isDerived(seats []*variablesFile, name string) bool {
-	for i, at := range u.list {
+	for i := range u.list {
 		value := effectiveValue(seats[i], name)
-		derived, has := derivedValues(at)[name]
+		derived, has := derivedValues(u.list, i+1)[name]
 		if name == "TICKETING_ADMIN_ADDRS" { // `ticketing status` then shows the other nodes too.
 			derived, has = listVariable(name, value, u.list[i:i+1]), true
 		}
@@ -286,7 +287,10 @@ func (u *folderUpdate) planRemovals() error {
 			}
 		}
 	}
-	u.obsolete = slices.Concat(u.obsolete, seats, u.glob("node/*.new-????????"))
+	u.obsolete = append(u.obsolete, seats...)
+	for _, written := range []string{"node/*", "client/" + clientVariables, "operator/" + operatorVariables} {
+		u.obsolete = append(u.obsolete, u.glob(written+".new-????????")...)
+	}
 	return u.checkLinksToObsolete()
 }
 

@@ -129,7 +129,7 @@ func (s *clusterSetup) seatFolder(seat int, first bool, at nodes.Node, now time.
 		f.set("TICKETING_ADMIN_ADDRS", s.adminURL(s.localAdmin(at)))
 	}
 	s.addClientTLS(f, name, now)
-	f.fail(f.checkAsServer())
+	f.fail(f.checkAsServer(f.variables))
 	return f
 }
 
@@ -153,7 +153,8 @@ func (s *clusterSetup) nodeFolder(list []nodes.Node, now time.Time) *folder {
 		f.text.WriteString(statusComment)
 	}
 	s.addClientTLS(f, nodeName, now)
-	f.fail(s.seatFolder(1, true, list[0], now).err) // It has the same settings, and checks them as a server does.
+	environ, _ := nodes.ServerEnviron(f.variables, list, 1)
+	f.fail(f.checkAsServer(environ))
 	return f
 }
 
@@ -185,9 +186,9 @@ func credentialLines(variable, credential string, ends time.Time) string {
 		ends.UTC().Format(time.RFC3339), variable, credential)
 }
 
-// checkAsServer returns what a server would refuse in the folder of a seat.
-func (f *folder) checkAsServer() error {
-	_, err := config.Read(f.variables, func(name string) ([]byte, error) { return f.files[path.Base(name)], nil })
+// checkAsServer returns what a server would refuse that has these variables, and the files of the folder.
+func (f *folder) checkAsServer(environ []string) error {
+	_, err := config.Read(environ, func(name string) ([]byte, error) { return f.files[path.Base(name)], nil })
 	if err != nil {
 		return cli.WithExit(cli.ExitConfig, errors.New("a node would not start with this "+err.Error()))
 	}

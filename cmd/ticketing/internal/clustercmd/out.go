@@ -71,6 +71,7 @@ func (f *initFolders) run(
 	if err != nil {
 		return err
 	}
+	s.keepDefaultsOfNodes(env, p.Stderr)
 	s.clientCertificates = f.clientCertificates
 	maps.Copy(s.settings, f.settings)
 	// After a loss even waiting nodes get a credential, because their addresses or secrets may be new.

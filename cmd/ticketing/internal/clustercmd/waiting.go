@@ -4,10 +4,12 @@ package clustercmd
 
 import (
 	"fmt"
+	"io"
 	"strings"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
 )
 
@@ -24,6 +26,22 @@ func (s *clusterSetup) readWhenEmpty(env auth.Environment) error {
 		return cli.WithExit(cli.ExitConfig, fmt.Errorf("%s=%q: use wait or exit", whenEmpty, value))
 	}
 	return nil
+}
+
+// keepDefaultsOfNodes writes out the settings that the nodes of a cluster with TICKETING_NODES have by default, because
+// the folders of seats lack that variable.
+func (s *clusterSetup) keepDefaultsOfNodes(env auth.Environment, warnings io.Writer) {
+	list, _ := nodes.FromEnv(env) // A list that cannot be read is that of no cluster.
+	if list == nil {
+		return
+	}
+	for _, name := range []string{whenEmpty, afterLossName, "TICKETING_LEGACY"} {
+		if auth.CleanValue(env[name]) == "" {
+			s.settings[name] = derivedValues(list, 1)[name]
+		}
+	}
+	fmt.Fprintf(warnings, "warning: the new folders lack the settings that only node/%s has. If you have added "+
+		"any there, add them to each seat\n", seatVariables)
 }
 
 // waits reports whether the nodes get TICKETING_WHEN_EMPTY=wait.
