@@ -4,6 +4,8 @@ package commands
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -12,8 +14,8 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
-// folderCluster is a cluster whose nodes all run from the folder node. They share this machine, so each is also given
-// its seat and a state directory.
+// folderCluster is a cluster whose nodes run from copies of the folder node. They share this machine, so each is
+// also given its seat and a state directory.
 type folderCluster struct {
 	clusterFolder
 	peers   []string
@@ -49,7 +51,9 @@ func (c *folderCluster) restart(seats ...int) {
 		} else {
 			c.disks[peer] = c.t.TempDir()
 		}
-		environ := append(variablesOf(c.t, c.path("node/"+seatVariables)), fmt.Sprint("TICKETING_SEAT=", seat),
+		files := c.t.TempDir()
+		succeeds(c.t, os.CopyFS(files, os.DirFS(c.path("node"))))
+		environ := append(variablesOf(c.t, filepath.Join(files, seatVariables)), fmt.Sprint("TICKETING_SEAT=", seat),
 			"TICKETING_STATE_DIR="+c.disks[peer], "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout)
 		c.running[peer] = rig.Start(c.t, environ, "server")
 		rig.Eventually(c.t, "the node to answer", func() bool {
