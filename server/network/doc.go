@@ -2,6 +2,7 @@
 // packages below node. It decides nothing about locks, members or time limits. Start with loops.go.
 //
 //	event loops   loops.go, which wait with poller.go (any Unix) or poller_linux.go
+//	quiet loops   parking_linux.go, where a loop sleeps while few requests come
 //	sockets       kernel.go
 //	TLS           tls_session.go, a kind of socket that delivers plaintext to a loop
 //	ports         client_port.go, peer_port.go (also connecting), accept.go

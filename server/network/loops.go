@@ -25,7 +25,7 @@ type loopRunner struct {
 // NewLoops makes so many loops for n. Close must follow, also after an error.
 func NewLoops(n *node.Node, idleTimeout time.Duration, count int) (loops Loops, err error) {
 	for range count {
-		p, err := newPoller()
+		p, err := newPoller(n.Engine.Clock.Mono)
 		if err != nil {
 			return loops, err
 		}

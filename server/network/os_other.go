@@ -21,7 +21,7 @@ func writeNow(fd int, b []byte) (int, unix.Errno) {
 }
 
 // newPoller waits with poll(2).
-func newPoller() (poller, error) { return NewPollPoller() }
+func newPoller(func() int64) (poller, error) { return NewPollPoller() }
 
 // boundKernel does nothing: a dead peer is found by keep-alive alone.
 func boundKernel(*net.TCPConn, int, int) {}

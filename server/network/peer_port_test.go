@@ -90,7 +90,7 @@ func newPortNode(t testing.TB, id raft.NodeID, w way) *portNode {
 		t.Fatal(err)
 	}
 	n := &portNode{clock: system.NewClock(), id: peer.Identity{Domain: raft.Domain{1}, Self: raft.Member{NodeID: id, Incarnation: raft.Incarnation{byte(id)}}}}
-	if n.poller, err = newPoller(); w.poll {
+	if n.poller, err = newPoller(n.clock.Mono); w.poll {
 		n.poller.Close()
 		n.poller, err = NewPollPoller()
 	}
