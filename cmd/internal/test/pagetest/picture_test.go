@@ -38,6 +38,7 @@ func TestPicture(t *testing.T) {
 	s.queue("order-1234", "shop-3")
 	p := l.open(s.admin)
 	p.prefer("light")
+	check(t, proto.EmulationSetScrollbarsHidden{Hidden: true}.Call(p))
 	p.MustSetViewport(pictureWidth, 2000, pictureScale, false)
 	work := func(ctx context.Context, _ *client.Leadership) error {
 		<-ctx.Done()
