@@ -114,7 +114,8 @@ func newSeatFolders(t *testing.T, flags ...string) clusterFolder {
 func TestOneFolderHasTheFilesOfASeat(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--no-tls"}, {"--client-certificates"}} {
-		f, older := newClusterFolder(t, append([]string{"--nodes", threeHosts}, flags...)...), newSeatFolders(t, flags...)
+		f := newClusterFolder(t, append([]string{"--nodes", threeHosts}, flags...)...)
+		older := newSeatFolders(t, flags...)
 		if !slices.Equal(f.names("node"), older.names("seat-1")) || len(f.names(".")) != 3 {
 			t.Errorf("%q: the folder has %q, and node %q", flags, f.names("."), f.names("node"))
 		}
@@ -151,7 +152,8 @@ func TestUpdateChangesOnlyTheListsAndTheCertificates(t *testing.T) {
 		original[name] = f.read(name) + "# mine\nTICKETING_LOG_LEVEL=debug"
 		f.write(name, original[name])
 	}
-	want := slices.Insert(slices.Clone(files), 1, "node/node.crt", "node/node.key", "node/server.crt", "node/server.key")
+	certificates := []string{"node/node.crt", "node/node.key", "node/server.crt", "node/server.key"}
+	want := slices.Insert(slices.Clone(files), 1, certificates...)
 	for _, step := range []struct{ hosts, says string }{
 		{movedHosts, "cluster replace --seat 2"}, {threeHosts, "disable the service at 192.0.2.9"},
 		{fiveHosts, "--start-over"}, {threeHosts, "Stop the nodes on 192.0.2.4,192.0.2.5"},
@@ -370,7 +372,7 @@ func TestConversionKeepsWhatTheNodesDo(t *testing.T) {
 
 func TestConversionNamesWhatStandsInItsWay(t *testing.T) {
 	t.Parallel()
-	const variables = "seat-2/ticketing.env"
+	const variables, certificate = "seat-2/ticketing.env", "seat-3/node.crt"
 	other := newSeatFolders(t)
 	for says, spoil := range map[string]func(clusterFolder){
 		"differ in TICKETING_MAX_KEYS": func(f clusterFolder) { f.edit(variables, "\n", "\nTICKETING_MAX_KEYS=7\n") },
@@ -380,7 +382,7 @@ func TestConversionNamesWhatStandsInItsWay(t *testing.T) {
 		"seat-3/token differ":          func(f clusterFolder) { f.write("seat-3/token", other.read("seat-3/token")) },
 		"operator/token and":           func(f clusterFolder) { f.write("operator/token", other.read("seat-3/token")) },
 		"seat-2/notes exists, but":     func(f clusterFolder) { f.write("seat-2/notes", "mine") },
-		"is from another CA":           func(f clusterFolder) { f.write("seat-3/node.crt", other.read("seat-3/node.crt")) },
+		"is from another CA":           func(f clusterFolder) { f.write(certificate, other.read(certificate)) },
 		"cannot be issued":             func(f clusterFolder) { os.Remove(f.path("operator/node-ca.key")) },
 		"which would be removed": func(f clusterFolder) {
 			os.Remove(f.path("operator/ca.crt"))

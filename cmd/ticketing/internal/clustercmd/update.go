@@ -102,7 +102,8 @@ func (u *folderUpdate) readNode() (*variablesFile, error) {
 		return nil, err
 	}
 	if u.old, err = nodes.Parse(settings.value(nodes.Variable)); err != nil {
-		return nil, fmt.Errorf("%s in %s: %w; set it to the list that the nodes have", nodes.Variable, settings.path, err)
+		return nil, fmt.Errorf("%s in %s: %w; set it to the list that the nodes have",
+			nodes.Variable, settings.path, err)
 	}
 	u.warnOfExports(settings)
 	return settings, checkChangeOfList(nodes.Peers(u.old), nodes.Peers(u.list))
