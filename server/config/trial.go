@@ -17,9 +17,9 @@ func (c *Config) TrialNote() string {
 		"grants no key twice (docs/operation/install.md)"
 }
 
-// isSupervised reports whether systemd, Kubernetes or supervisord has started the process. A desktop's terminal can
-// inherit systemd's INVOCATION_ID, but it also has TERM, which a service lacks.
+// isSupervised reports whether systemd, Kubernetes or supervisord has started the process. A terminal on a desktop or
+// in a pod can inherit the variables of the first two, but it also has TERM, which a service lacks.
 func isSupervised(env auth.Environment) bool {
-	service := env["INVOCATION_ID"] != "" && env["TERM"] == ""
-	return service || env["KUBERNETES_SERVICE_HOST"] != "" || env["SUPERVISOR_ENABLED"] != ""
+	managed := env["INVOCATION_ID"] != "" || env["KUBERNETES_SERVICE_HOST"] != ""
+	return managed && env["TERM"] == "" || env["SUPERVISOR_ENABLED"] != ""
 }

@@ -181,6 +181,8 @@ func TestExamplesOfReadme(t *testing.T) {
 
 	// With these settings of `make build`, the build cache serves a clone at any path.
 	environ := append(withoutNetwork(t), "GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0")
+	// The reader's shell has no supervisor, even if this test has one.
+	environ = append(environ, "INVOCATION_ID=", "KUBERNETES_SERVICE_HOST=", "SUPERVISOR_ENABLED=")
 	var c *terminal
 	var wrote []string
 	terminals, serving := map[string]*terminal{}, map[*terminal]bool{}
@@ -269,7 +271,8 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return isService(b) || strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "docs/guides/jobs.md go": // if it is part of an example that runs
 		return strings.Contains(readPage(t, "client/once_example_test.go"), b.text)
-	case "docs/guides/recipes.md go", "docs/guides/recipes.md sql", "docs/guides/recipes.md lua": // client/fence/fencetest
+	case "docs/guides/recipes.md go", "docs/guides/recipes.md sql",
+		"docs/guides/recipes.md lua": // client/fence/fencetest
 		return true
 	case "docs/guides/choosing.md python": // client/python/test_recipes.py, which runs the first such block
 		return strings.Contains(b.text, "order_lock = both")
