@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -39,21 +38,12 @@ func (c *Client) drive(ctx context.Context, a *succession.Attempt) {
 
 // carry sends one request of an attempt, and waits for its reply.
 func (c *Client) carry(ctx context.Context, r *succession.Request) (wire.ControlReply, error) {
-	isSurvey := r.Control.Kind == wire.ControlSurvey
-	if !isSurvey {
+	if r.Control.Kind != wire.ControlSurvey {
 		ctx = context.WithoutCancel(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, succession.AnswerLimit(r.Control.Kind))
 	defer cancel()
-	reply, err := c.askNext(ctx, r.Addr, 0, r.Control)
-	switch {
-	case isSurvey:
-	case err != nil:
-		err = fmt.Errorf("seat %d: %w", r.Seat, err)
-	case reply.Code != wire.ControlDone:
-		err = fmt.Errorf("%w: seat %d (%s) %s", ErrRejected, r.Seat, r.Addr, reply.Text)
-	}
-	return reply, err
+	return c.askNext(ctx, r.Addr, 0, r.Control)
 }
 
 func (c *Client) now() succession.Time { return succession.Time(c.clock.Now()) }

@@ -49,15 +49,13 @@ func (c *Client) Bootstrap(ctx context.Context, o BootstrapOptions) (*Bootstrapp
 	if err := errors.Join(config.CheckSeatAddresses(c.peers), o.check()); err != nil {
 		return nil, err
 	}
-	run := &succession.BootstrapRun{
-		Order: succession.Bootstrap{
-			Peers: c.peers, MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), TokenFloor: o.TokenFloor,
-			NoPause: o.NoPause, AfterLoss: o.AfterLoss, StartOver: o.StartOver,
-		},
+	run := &succession.Bootstrap{
+		MaxLeaseMillis: uint32(o.MaxLease.Milliseconds()), TokenFloor: o.TokenFloor,
+		NoPause: o.NoPause, AfterLoss: o.AfterLoss, StartOver: o.StartOver,
 		Until: c.clock.Mono() + int64(o.Wait), Secrets: c.secrets, NewDomain: newDomain,
 		Progress: withoutRepeats(o.Progress), Denial: c.refusedAccess,
 	}
-	c.drive(ctx, run.Start())
+	c.drive(ctx, run.Start(c.peers))
 	err := run.Err
 	if err == nil {
 		result := bootstrapped(run)
@@ -88,21 +86,21 @@ func (o *BootstrapOptions) check() error {
 }
 
 // bootstrapped describes the domain that has a leader. It warns if that has other seats or another longest lease.
-func bootstrapped(r *succession.BootstrapRun) *Bootstrapped {
-	v := &r.Verdict
-	domain := hex.EncodeToString(v.Domain[:])
-	if f := r.Founding; f != nil && f.Domain == v.Domain {
+func bootstrapped(r *succession.Bootstrap) *Bootstrapped {
+	member := r.Verdict.Member
+	domain := hex.EncodeToString(member.Domain[:])
+	if r.HasFounded(member.Domain) {
 		return &Bootstrapped{
 			Domain: domain, Started: true,
-			MaxLeaseMillis: f.MaxLeaseMillis, PauseMillis: f.PauseMillis, StateInSeat: int(f.StateIn),
+			MaxLeaseMillis: r.Credential.MaxLeaseMillis, PauseMillis: r.PauseMillis, StateInSeat: int(r.StateIn),
 		}
 	}
-	if has, wanted := v.MaxLeaseMillis, r.Order.MaxLeaseMillis; has != 0 && wanted != 0 && has != wanted {
+	if has, wanted := member.KnownMaxLease(), r.MaxLeaseMillis; has != 0 && wanted != 0 && has != wanted {
 		r.Progress(fmt.Sprintf("warning: the cluster's longest lease is %gs, not %gs. To change it, which loses the "+
 			"held locks, run `ticketing cluster bootstrap --start-over --max-lease %[2]gs`",
 			float64(has)/1000, float64(wanted)/1000))
 	}
-	if has, wanted := v.SeatCount, len(r.Order.Peers); has != 0 && has != wanted {
+	if has, wanted := len(member.Roster.Seats), len(r.Peers); has != 0 && has != wanted {
 		r.Progress(fmt.Sprintf("warning: the cluster has %d seats, not %d. To change the number, which loses the held "+
 			"locks, run `ticketing cluster bootstrap --start-over`", has, wanted))
 	}

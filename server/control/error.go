@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
@@ -31,7 +32,7 @@ var (
 	// ErrOutcomeUnknown says that a request may or may not take effect.
 	ErrOutcomeUnknown = errors.New("it is not known whether the request took effect: look at `ticketing cluster status`")
 	// ErrRejected says that the leader rejected a request, which had no effect.
-	ErrRejected = errors.New("rejected")
+	ErrRejected = succession.ErrRejected
 	// ErrUnknownSeat says that a request names a seat that the cluster does not have. It had no effect.
 	ErrUnknownSeat = errors.New("the cluster has no such seat")
 )

@@ -51,10 +51,8 @@ func (c *Client) SurveyLoss(ctx context.Context) (*Loss, error) {
 		return loss, nil
 	}
 	loss.Possible = true
-	for i := range r.Survey.Roster().Seats {
-		if !r.Founders.Has(raft.Seat(i + 1)) {
-			loss.VacantSeats = append(loss.VacantSeats, i+1)
-		}
+	for _, seat := range r.Survey.Without(r.Founders).Seats() {
+		loss.VacantSeats = append(loss.VacantSeats, int(seat))
 	}
 	return loss, nil
 }
@@ -81,7 +79,7 @@ func problemsOf(survey *succession.Survey) (problems []error) {
 
 // lossNodes describes the answers of a survey, by seat. Other names of the roster's nodes are left out.
 func lossNodes(survey *succession.Survey) (nodes []LossNode) {
-	seats, seated := survey.Roster().Seats, survey.Seats()
+	seats, seated := survey.Roster.Seats, survey.Seats()
 	var found []*LossNode // Sorting pointers needs no copy of the generic sort for this type.
 	for _, a := range survey.Answers {
 		seat := 1 + slices.IndexFunc(seats, func(s raft.RosterSeat) bool { return s.PeerAddr == a.Addr })
@@ -136,12 +134,10 @@ func (c *Client) Refound(ctx context.Context, loss *Loss) (domain string, err er
 	if !loss.Possible || r == nil {
 		return "", fmt.Errorf("%w: %s", ErrRejected, loss.Why)
 	}
-	if err := r.Found(c.secrets, successor, c.now()); err != nil {
-		return "", err
-	}
+	r.Found(c.secrets, successor, c.now())
 	c.drive(context.WithoutCancel(ctx), &r.Attempt)
-	if err := succession.Problems(r.Sent); err != nil {
-		if len(r.Sent) > 1 {
+	if err := r.Err; err != nil {
+		if r.Taken != 0 {
 			err = fmt.Errorf("%w; the other seats have taken the new cluster, and start again", err)
 		}
 		return "", fmt.Errorf("%w; run `ticketing cluster refound` again", err)
@@ -153,7 +149,7 @@ func (c *Client) Refound(ctx context.Context, loss *Loss) (domain string, err er
 // false if ctx ends before.
 func (c *Client) AwaitDomain(ctx context.Context, loss *Loss, domain string) (status engine.Status, open bool) {
 	for loss.refounding != nil && pause(ctx, retryPause) {
-		seats, founders := loss.refounding.Survey.Roster().Seats, loss.refounding.Founders.Seats()
+		seats, founders := loss.refounding.Survey.Roster.Seats, loss.refounding.Founders.Seats()
 		for i, seat := range founders {
 			status = c.statusOf(ctx, seats[seat-1].PeerAddr, len(founders)-i)
 			serves := status.Ready || status.NotReadyCode == engine.NotReadyRecovering

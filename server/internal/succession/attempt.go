@@ -2,8 +2,8 @@ package succession
 
 import (
 	"errors"
+	"fmt"
 	"math"
-	"slices"
 
 	"ticketing.internal/raft"
 	"ticketing.internal/wire"
@@ -11,6 +11,9 @@ import (
 
 // Never is a time that does not come.
 const Never = math.MaxInt64
+
+// ErrRejected says that a node has rejected a request, which had no effect.
+var ErrRejected = errors.New("rejected")
 
 // Time is a reading of the asker's clocks.
 type Time struct {
@@ -23,7 +26,6 @@ type Request struct {
 	Seat    raft.Seat // 0 in a survey
 	Addr    string
 	Control *wire.ControlRequest
-	Err     error // why it has failed, once it is answered
 }
 
 // Plan says how an Attempt goes on.
@@ -33,6 +35,11 @@ type Plan struct {
 	// HandOver has groups of requests. The requests of a group are sent side by side, and the next group follows when
 	// all of them have succeeded. Without groups, the attempt goes on with a survey.
 	HandOver [][]*Request
+	// Err says why it has ended without success, or why the hand-over has failed. A hand-over whose credential could
+	// not be made has failed from the start.
+	Err error
+	// Taken and Failed are the seats whose requests of the hand-over have succeeded or failed so far.
+	Taken, Failed SeatSet
 }
 
 // Attempt is the sequence "survey, confirm, hand over" of a refounding or a bootstrap. It is at one of three steps:
@@ -44,15 +51,15 @@ type Plan struct {
 //
 // Its driver sends the requests that Begin and Answered return, and gives each outcome to Answered once.
 type Attempt struct {
+	Plan // that it follows
+
 	Peers       []string // that a survey asks beside the seats of the newest roster
 	Surveyed    func(now Time, complete *Survey) Plan
-	HandedOver  func(now Time, sent []*Request) Plan
-	Interrupted bool // is set by a driver that has run out of time, so that its last survey may lack answers
+	HandedOver  func(now Time) Plan // finds the outcome in Plan
+	Interrupted bool                // the driver has run out of time, so the last survey may lack answers
 
-	plan    Plan
-	survey  *Survey    // that is under way; nil: none is
-	sent    []*Request // of the hand-over that is under way
-	awaited int        // how many requests have no outcome yet
+	survey  *Survey // that is under way; nil: none is
+	awaited int     // how many requests have no outcome yet
 }
 
 // Deadline returns when Begin is due, in mono ns. It is Never unless the attempt pauses.
@@ -60,18 +67,18 @@ func (a *Attempt) Deadline() int64 {
 	if a.awaited > 0 {
 		return Never
 	}
-	return a.plan.At
+	return a.At
 }
 
 // IsOver reports whether the attempt has ended.
-func (a *Attempt) IsOver() bool { return a.plan.At == Never }
+func (a *Attempt) IsOver() bool { return a.At == Never }
 
-// IsHandingOver reports whether a hand-over is under way.
-func (a *Attempt) IsHandingOver() bool { return a.sent != nil }
+// IsHandingOver reports whether a hand-over is under way. During its last group, HandOver is empty but not nil.
+func (a *Attempt) IsHandingOver() bool { return a.HandOver != nil }
 
 // Begin ends a pause, and returns the requests to send.
 func (a *Attempt) Begin(now Time) []*Request {
-	if a.plan.HandOver == nil {
+	if !a.IsHandingOver() {
 		a.survey = &Survey{began: now.Mono}
 	}
 	return a.advance(now)
@@ -83,15 +90,22 @@ func (a *Attempt) Answered(now Time, r *Request, reply *wire.ControlReply, err e
 	switch {
 	case a.survey != nil:
 		a.survey.Add(r.Addr, reply, err, older, now.Wall)
-	case err == nil && reply.Code != wire.ControlDone:
-		r.Err = errors.New(reply.Text)
+	case err != nil:
+		a.fail(r, fmt.Errorf("seat %d: %w", r.Seat, err))
+	case reply.Code != wire.ControlDone:
+		a.fail(r, fmt.Errorf("%w: seat %d (%s) %s", ErrRejected, r.Seat, r.Addr, reply.Text))
 	default:
-		r.Err = err
+		a.Taken |= SetOf(r.Seat)
 	}
 	if a.awaited--; a.awaited > 0 {
 		return nil
 	}
 	return a.advance(now)
+}
+
+func (a *Attempt) fail(r *Request, err error) {
+	a.Failed |= SetOf(r.Seat)
+	a.Err = errors.Join(a.Err, err)
 }
 
 // advance takes the next step when no answer is awaited.
@@ -103,26 +117,13 @@ func (a *Attempt) advance(now Time) (requests []*Request) {
 		if a.awaited = len(requests); a.awaited > 0 {
 			return requests
 		}
-		a.survey, a.plan = nil, a.Surveyed(now, survey)
+		a.survey, a.Plan = nil, a.Surveyed(now, survey)
 	}
-	if len(a.plan.HandOver) > 0 && len(Failed(a.sent)) == 0 {
-		requests, a.plan.HandOver = a.plan.HandOver[0], a.plan.HandOver[1:]
-		a.sent, a.awaited = append(a.sent, requests...), len(requests)
-	} else if a.sent != nil {
-		a.plan, a.sent = a.HandedOver(now, a.sent), nil
+	if len(a.HandOver) > 0 && a.Err == nil {
+		requests, a.HandOver = a.HandOver[0], a.HandOver[1:]
+		a.awaited = len(requests)
+	} else if a.IsHandingOver() {
+		a.Plan = a.HandedOver(now)
 	}
 	return requests
-}
-
-// Failed returns those of the requests that have failed.
-func Failed(sent []*Request) []*Request {
-	return slices.DeleteFunc(slices.Clone(sent), func(r *Request) bool { return r.Err == nil })
-}
-
-// Problems returns the errors of the requests as one. It is nil if none has failed.
-func Problems(sent []*Request) (all error) {
-	for _, r := range sent {
-		all = errors.Join(all, r.Err)
-	}
-	return all
 }

@@ -19,19 +19,6 @@ const (
 	usualMaxLeaseMillis = 60_000
 )
 
-// Bootstrap is what an operator asks of `ticketing cluster bootstrap`.
-type Bootstrap struct {
-	Peers          []string // the peer addresses of all seats, in their order
-	MaxLeaseMillis uint32   // the longest lease of the new cluster; 0: the default
-	TokenFloor     uint64   // all fencing tokens of the new cluster are above it
-	NoPause        bool     // the operator states that there was no earlier cluster
-	AfterLoss      bool     // the operator states that the cluster whose state the seats have runs nowhere else
-	StartOver      bool     // the cluster that the seats are in is to end, even if it runs
-
-	founded raft.Domain // of the last credential that Found has made
-	lastWhy string      // of the last verdict
-}
-
 // Step is what a bootstrap does about a survey.
 type Step uint8
 
@@ -48,81 +35,50 @@ const (
 // Verdict is the outcome of a survey for a bootstrap.
 type Verdict struct {
 	Step   Step
-	Why    string      // with Silent, Wait and Refuse: what stands in the way, and what to do
-	Domain raft.Domain // with Runs
-	// MaxLeaseMillis is the longest lease of the cluster that was found, with Runs or with StartOver; 0: not known.
-	MaxLeaseMillis uint32
-	SeatCount      int // of the cluster that was found, with Runs; 0: not known
-
-	seats []*Report // with Restart and Start: of all seats, in their order
+	Why    string  // what stands in the way, and what to do; "" with Runs and Start
+	Member *Report // with Runs: of a node in that cluster
 }
 
-// Judge decides what to do about a complete survey that has asked b.Peers. The first rule that fits decides.
-func (b *Bootstrap) Judge(s *Survey) (v Verdict) {
-	defer func() { b.lastWhy = v.Why }()
+// judge decides what to do about a complete survey that has asked b.Peers. The first rule whose verdict is not zero
+// decides.
+func (b *Bootstrap) judge(s *Survey) Verdict {
 	if b.StartOver {
 		return b.judgeStartOver(s)
 	}
-	if a := s.leaderSeenAt(); a != nil {
+	if a := s.leaderSeenAt; a != nil {
 		return b.judgeRunning(s, a)
 	}
-	if why := b.firstSeat(s, silence); why != "" {
-		return Verdict{Step: Silent, Why: why}
+	if v := cmp.Or(b.firstSeat(s, Silent, silence), b.firstSeat(s, Refuse, olderVersion)); v.Step != 0 {
+		return v
 	}
-	if why := b.firstSeat(s, olderVersion); why != "" {
-		return Verdict{Step: Refuse, Why: why}
-	}
-	if why := b.firstSeat(s, s.underWay); why != "" {
-		return Verdict{Step: Wait, Why: why}
-	}
+	var alive Verdict
 	if life := s.signOfLife(); life != nil {
-		return Verdict{Step: Wait, Why: life.Why}
+		alive = Verdict{Step: Wait, Why: life.Why}
 	}
-	if state := b.judgeState(s); state.Step != 0 {
-		return state
-	}
-	if why := b.firstSeat(s, s.unseenCluster); why != "" {
-		return Verdict{Step: Wait, Why: why}
-	}
-	if why := b.firstSeat(s, b.misplacement); why != "" {
-		return Verdict{Step: Refuse, Why: why}
-	}
-	return b.judgeProcesses(s)
-}
-
-// judgeProcesses decides what the processes of the seats must do, once nothing speaks against a new cluster.
-func (b *Bootstrap) judgeProcesses(s *Survey) Verdict {
-	if why := b.firstSeat(s, b.unsetClock); why != "" {
-		return Verdict{Step: Refuse, Why: why}
-	}
-	v := Verdict{Step: Start}
-	for _, addr := range b.Peers {
-		r := s.At(addr).Report
-		v.seats = append(v.seats, r)
-		if r.Standing.Spent {
-			v.Step = Restart
-		}
-	}
-	if why := b.firstSeat(s, (*Answer).whyUnavailable); why != "" && v.Step == Start {
-		return Verdict{Step: Wait, Why: why}
-	}
-	return v
+	return cmp.Or(
+		b.firstSeat(s, Wait, s.underWay),
+		alive,
+		b.judgeState(s),
+		b.firstSeat(s, Wait, s.unseenCluster),
+		b.firstSeat(s, Refuse, b.misplacement),
+		b.firstSeat(s, Refuse, b.unsetClock),
+		b.firstSeat(s, Restart, spent),
+		b.firstSeat(s, Wait, (*Answer).whyUnavailable),
+		Verdict{Step: Start},
+	)
 }
 
 // judgeRunning decides whether the cluster whose leader the node of a knows is the one that the operator means. It is
 // not if most of the seats are strangers to that cluster, as when a mistyped address leads to one of its nodes.
 func (b *Bootstrap) judgeRunning(s *Survey, a *Answer) Verdict {
-	r := a.Report
-	var addrs, configured []string
-	for _, seat := range r.Roster.Seats {
+	configured := cmp.Or(a.Standing, new(Standing)).Peers
+	var addrs []string
+	for _, seat := range a.Roster.Seats {
 		addrs = append(addrs, seat.PeerAddr)
-	}
-	if r.Standing != nil {
-		configured = r.Standing.Peers
 	}
 	strangers := slices.DeleteFunc(slices.Clone(b.Peers), func(addr string) bool {
 		other := s.At(addr).Report
-		isMember := other != nil && other.Domain == r.Domain // It may go by another name there.
+		isMember := other != nil && other.Domain == a.Domain // It may go by another name there.
 		return isMember || slices.Contains(addrs, addr) || slices.Contains(configured, addr)
 	})
 	if len(addrs) == 0 {
@@ -133,25 +89,26 @@ func (b *Bootstrap) judgeRunning(s *Survey, a *Answer) Verdict {
 			"and not at %s: correct TICKETING_PEERS, for this command and on the nodes that have the same list",
 			a.Addr, strings.Join(addrs, ","), strings.Join(strangers, ","))}
 	}
-	return Verdict{Step: Runs, Domain: r.Domain, MaxLeaseMillis: r.knownMaxLease(), SeatCount: len(r.Roster.Seats)}
+	return Verdict{Step: Runs, Member: a.Report}
 }
 
-// knownMaxLease returns the longest lease of the node's cluster, in ms. It is 0 if the node does not know it.
-func (r *Report) knownMaxLease() uint32 {
+// KnownMaxLease returns the longest lease of the node's cluster, in ms. It is 0 if the node does not know it.
+func (r *Report) KnownMaxLease() uint32 {
 	if r.Roster.IsZero() {
 		return r.MaxLeaseMillis
 	}
 	return cmp.Or(r.MaxLeaseMillis, wire.MaxLeaseMillis)
 }
 
-// firstSeat names the first seat about whose answer objection has something to say. It is "" if there is none.
-func (b *Bootstrap) firstSeat(s *Survey, objection func(*Answer) string) string {
+// firstSeat returns a verdict with that step about the first seat to which objection has something to say. It is zero
+// if there is none.
+func (b *Bootstrap) firstSeat(s *Survey, step Step, objection func(*Answer) string) Verdict {
 	for i, addr := range b.Peers {
 		if why := objection(s.At(addr)); why != "" {
-			return fmt.Sprintf("seat %d (%s) %s", i+1, addr, why)
+			return Verdict{Step: step, Why: fmt.Sprintf("seat %d (%s) %s", i+1, addr, why)}
 		}
 	}
-	return ""
+	return Verdict{}
 }
 
 func silence(a *Answer) string {
@@ -162,8 +119,15 @@ func silence(a *Answer) string {
 }
 
 func olderVersion(a *Answer) string {
-	if a.Older || a.Report.Standing == nil {
+	if a.Older || a.Report != nil && a.Standing == nil {
 		return "runs an older version: upgrade it"
+	}
+	return ""
+}
+
+func spent(a *Answer) string {
+	if a.Standing.Spent {
+		return "takes part in another cluster"
 	}
 	return ""
 }
@@ -171,12 +135,11 @@ func olderVersion(a *Answer) string {
 // underWay objects while a node takes part in a new cluster that may still open. A refounding cannot, once a state
 // directory that it needs is gone.
 func (s *Survey) underWay(a *Answer) string {
-	refounding := a.Report.Founding && s.homesSuffice(nil)
 	switch {
-	case refounding:
+	case a.Founding && s.suffices(s.homes):
 		return "takes part in a refounding: wait, and check that the nodes reach each other"
-	case a.Report.Standing.Bootstrapping:
-		return a.Report.Busy
+	case a.Standing.Bootstrapping:
+		return a.Busy
 	}
 	return ""
 }
@@ -184,19 +147,19 @@ func (s *Survey) underWay(a *Answer) string {
 // unsetClock objects if the fencing tokens cannot start from a node's clock, and the operator has named no floor. A
 // clock that differs from the operator's makes the node unavailable instead, because it may be set in a moment.
 func (b *Bootstrap) unsetClock(a *Answer) string {
-	if b.TokenFloor != 0 || raft.ClockTokenBase(a.Report.WallMillis) != 0 || a.whyUnavailable() != "" {
+	if b.TokenFloor != 0 || raft.ClockTokenBase(a.WallMillis) != 0 || a.whyUnavailable() != "" {
 		return ""
 	}
 	return fmt.Sprintf("has a clock that says %s, and fencing tokens start from the clock: set the clocks, or give "+
 		"--token-floor above every token that was granted so far",
-		time.UnixMilli(a.Report.WallMillis).UTC().Format(time.RFC3339))
+		time.UnixMilli(a.WallMillis).UTC().Format(time.RFC3339))
 }
 
 // unseenCluster objects if a node is dialled from a domain that no node of the survey is in. That cluster may serve at
 // addresses to which `cluster replace` has moved its seats.
 func (s *Survey) unseenCluster(a *Answer) string {
-	caller := a.Report.Standing.Caller
-	seen := slices.ContainsFunc(s.reports(), func(r *Report) bool { return r.Domain == caller.Domain })
+	caller := a.Standing.Caller
+	seen := slices.ContainsFunc(s.reports, func(r *Report) bool { return r.Domain == caller.Domain })
 	if seen || caller.Domain == (raft.Domain{}) {
 		return ""
 	}
@@ -207,17 +170,17 @@ func (s *Survey) unseenCluster(a *Answer) string {
 
 // judgeState returns what the state of a lost cluster in a seat means. It is zero if no state stands in the way.
 func (b *Bootstrap) judgeState(s *Survey) Verdict {
-	lost := b.firstSeat(s, func(a *Answer) string { return a.Report.Standing.lostState() })
-	switch {
+	lost := b.firstSeat(s, Wait, func(a *Answer) string { return a.Standing.lostState() }).Why
+	switch refoundable := s.suffices(s.homes); {
 	case lost == "":
-	case s.homesSuffice(nil) && b.AfterLoss:
+	case refoundable && b.AfterLoss:
 		return Verdict{Step: Refuse, Why: b.refoundAdvice(s)}
-	case s.homesSuffice(nil): // The nodes may refound it by themselves.
+	case refoundable: // The nodes may refound it by themselves.
 		return Verdict{Step: Wait, Why: b.refoundAdvice(s)}
 	case !b.AfterLoss:
 		why := lost + ", which cannot be refounded; if that cluster runs nowhere else, run " +
 			"`ticketing cluster bootstrap --after-loss`"
-		if why != b.lastWhy { // A cluster may have opened between the answers of one survey.
+		if why != b.Verdict.Why { // A cluster may have opened between the answers of one survey.
 			return Verdict{Step: Wait, Why: why}
 		}
 		return Verdict{Step: Refuse, Why: why}
@@ -228,11 +191,11 @@ func (b *Bootstrap) judgeState(s *Survey) Verdict {
 // refoundAdvice says what to do about a lost cluster that has the homes to be refounded.
 func (b *Bootstrap) refoundAdvice(s *Survey) string {
 	const lost = "the cluster is lost, but enough of its state directories are left"
-	if had := len(s.Roster().Seats); had != len(b.Peers) {
+	if had := len(s.Roster.Seats); had != len(b.Peers) {
 		return fmt.Sprintf("%s, and it has %d seats, not %d: to change the number, run `ticketing cluster bootstrap "+
 			"--start-over`", lost, had, len(b.Peers))
 	}
-	if slices.ContainsFunc(s.Seats(), func(r *Report) bool { return !r.Automatic }) {
+	if !s.IsAutomatic(s.Without(s.Silent)) {
 		return lost + ": run `ticketing cluster refound`"
 	}
 	return lost + ", so the nodes refound it by themselves: wait, and `ticketing status` shows what they wait for"
@@ -247,7 +210,7 @@ func (s *Standing) lostState() string {
 }
 
 func (b *Bootstrap) misplacement(a *Answer) string {
-	return a.Report.Standing.misplacement(b.Peers, slices.Index(b.Peers, a.Addr), b.AfterLoss)
+	return a.Standing.misplacement(b.Peers, slices.Index(b.Peers, a.Addr), b.AfterLoss)
 }
 
 // misplacement says why a node does not belong at that index of the addresses of all seats. It is "" if it does. After
@@ -289,55 +252,42 @@ func (r *Report) BootstrapRefusal(c *auth.BootstrapCredential) string {
 	return cmp.Or(standing.misplacement(addrs, index, h.Overrides), r.Busy)
 }
 
-// Confirms reports whether v, whose step is Restart or Start, has found the same processes as the verdict before.
-func (v *Verdict) Confirms(earlier *Verdict) bool {
-	return v.Step == earlier.Step && slices.EqualFunc(v.seats, earlier.seats, sameProcess)
-}
-
-// Restarts returns the requests of the step Restart. They are to be sent at the same time, or else a node could be back
-// in its cluster before the next one has left.
-func (b *Bootstrap) Restarts(v *Verdict) (requests []*Request) {
+// restarts plans the step Restart. Its requests are sent at the same time, or else a node could be back in its cluster
+// before the next one has left.
+func (b *Bootstrap) restarts(s *Survey) Plan {
 	kind := wire.ControlRestart
 	if b.StartOver {
 		kind = wire.ControlStartOver
 	}
-	for i, r := range slices.Backward(v.seats) {
-		if r.Standing.Spent {
-			requests = append(requests, request(i, b.Peers[i], r, kind, ""))
+	var requests []*Request
+	for i, addr := range slices.Backward(b.Peers) {
+		if a := s.At(addr); a.Standing.Spent {
+			requests = append(requests, a.request(raft.Seat(i+1), kind, ""))
 		}
 	}
-	return requests
+	return Plan{HandOver: [][]*Request{requests}}
 }
 
-// Founding is a new cluster, as the step Start hands it over.
-type Founding struct {
-	// Requests are to be sent in order, until one fails. Of two commands, only one then gets beyond the first, because
-	// a process takes one credential.
-	Requests       []*Request
-	Domain         raft.Domain
-	MaxLeaseMillis uint32
-	PauseMillis    uint32    // how long the cluster grants nothing after it has opened
-	StateIn        raft.Seat // the first seat that has a state file; 0: none has
-}
-
-// Found makes the credential for the step Start. domain is 16 random bytes, and nowMillis the clock in Unix ms.
-func (b *Bootstrap) Found(
-	v *Verdict, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64,
-) (*Founding, error) {
-	b.founded = domain
-	f := &Founding{Domain: domain, MaxLeaseMillis: b.maxLease(v)}
-	h := &auth.CredentialHandOver{PriorLeaseMillis: f.MaxLeaseMillis, Overrides: b.AfterLoss || b.StartOver}
-	c := auth.BootstrapCredential{
-		Domain: domain, MaxLeaseMillis: f.MaxLeaseMillis, HandOver: h, AfterLoss: !b.NoPause,
+// found makes the credential for the step Start, and plans its hand-over. nowMillis is the clock in Unix ms.
+//
+// The seats are asked in order, until one fails. Of two commands, only one then gets beyond the first, because a
+// process takes one credential. Slow disks do not delay this, because a node answers before it writes.
+func (b *Bootstrap) found(s *Survey, domain raft.Domain, nowMillis int64) Plan {
+	maxLease := b.maxLease(s)
+	h := &auth.CredentialHandOver{PriorLeaseMillis: maxLease, Overrides: b.AfterLoss || b.StartOver}
+	c := &auth.BootstrapCredential{
+		Domain: domain, MaxLeaseMillis: maxLease, HandOver: h, AfterLoss: !b.NoPause,
 		TokenBase: b.TokenFloor, NotBeforeMillis: nowMillis - clockSlack.Milliseconds(),
 	}
+	b.Credential, b.StateIn, b.PauseMillis = c, 0, 0
 	latestClock := nowMillis
-	for i, r := range v.seats {
-		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: b.Peers[i]})
+	for i, addr := range b.Peers {
+		r := s.At(addr).Report
+		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: addr})
 		h.Incarnations = append(h.Incarnations, r.Self.Incarnation)
 		c.TokenBase, latestClock = max(c.TokenBase, r.TokenMark), max(latestClock, r.WallMillis)
 		if r.Standing.HasState {
-			c.AfterLoss, f.StateIn = true, cmp.Or(f.StateIn, raft.Seat(i+1))
+			c.AfterLoss, b.StateIn = true, cmp.Or(b.StateIn, raft.Seat(i+1))
 			h.PriorLeaseMillis = max(h.PriorLeaseMillis, cmp.Or(r.Standing.LongestLeaseMillis, wire.MaxLeaseMillis))
 		}
 	}
@@ -346,30 +296,24 @@ func (b *Bootstrap) Found(
 	c.NotAfterMillis = latestClock + OpeningLimit.Milliseconds()
 	c.TokenBase = max(c.TokenBase, raft.ClockTokenBase(c.NotAfterMillis))
 	if c.AfterLoss {
-		f.PauseMillis = h.PriorLeaseMillis
+		b.PauseMillis = h.PriorLeaseMillis
 	}
-	credential, err := c.Mint(secrets)
-	if err != nil {
-		return nil, fmt.Errorf("making the credential of the new cluster: %w", err)
-	}
-	for i, r := range slices.Backward(v.seats) {
-		f.Requests = append(f.Requests, request(i, b.Peers[i], r, wire.ControlBootstrap, credential))
-	}
-	return f, nil
+	requests, err := s.handOver(c, b.Secrets, wire.ControlBootstrap)
+	return Plan{HandOver: slices.Collect(slices.Chunk(requests, 1)), Err: err}
 }
 
 // maxLease returns the longest lease of the new cluster, in ms. In place of an old cluster, the default is that
 // cluster's limit.
-func (b *Bootstrap) maxLease(v *Verdict) uint32 {
+func (b *Bootstrap) maxLease(s *Survey) uint32 {
 	if b.StartOver {
-		return cmp.Or(b.MaxLeaseMillis, v.MaxLeaseMillis)
+		return cmp.Or(b.MaxLeaseMillis, s.newest().KnownMaxLease())
 	}
 	if b.MaxLeaseMillis != 0 || !b.AfterLoss {
 		return cmp.Or(b.MaxLeaseMillis, usualMaxLeaseMillis)
 	}
 	var known uint32
-	for _, r := range v.seats {
-		known = max(known, r.knownMaxLease())
+	for _, addr := range b.Peers {
+		known = max(known, s.At(addr).KnownMaxLease())
 	}
 	return cmp.Or(known, wire.MaxLeaseMillis)
 }

@@ -2,6 +2,7 @@ package succession
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,39 +12,41 @@ import (
 	"ticketing.internal/wire"
 )
 
-// found returns what a bootstrap hands to the nodes with these reports, and the credential in it.
-func found(t *testing.T, order *Bootstrap, reports []*Report) (*Founding, *auth.BootstrapCredential) {
+// found returns the requests of a bootstrap to the nodes with these reports, and the credential in them.
+func found(t *testing.T, order *Bootstrap, reports []*Report) ([]*Request, *auth.BootstrapCredential) {
 	t.Helper()
-	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
+	order.Secrets, _ = auth.NewClusterSecrets([]byte("the secret of these tests"))
 	v := judge(order, reports)
 	if v.Step != Start {
 		t.Fatalf("the verdict is %+v", v)
 	}
-	f, err := order.Found(&v, secrets, raft.Domain{7}, testWall)
+	plan := order.found(surveyOfSeats(reports), raft.Domain{7}, testWall)
+	if plan.Err != nil {
+		t.Fatal(plan.Err)
+	}
+	requests := slices.Concat(plan.HandOver...)
+	c, _, err := auth.ParseBootstrap(order.Secrets, requests[0].Control.Credential)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, _, err := auth.ParseBootstrap(secrets, f.Requests[0].Control.Credential)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return f, c
+	return requests, c
 }
 
 func TestBootstrapCountsAnUnknownLimitAsTheLongest(t *testing.T) {
 	reports := seatsOf("ele")
 	reports[1].Standing.LongestLeaseMillis = 0
-	f, c := found(t, &Bootstrap{AfterLoss: true, MaxLeaseMillis: 2000}, reports)
-	if f.PauseMillis != wire.MaxLeaseMillis || c.HandOver.PriorLeaseMillis != wire.MaxLeaseMillis {
-		t.Errorf("the pause is %d ms, and the empty nodes are told %d ms", f.PauseMillis, c.HandOver.PriorLeaseMillis)
+	order := &Bootstrap{AfterLoss: true, MaxLeaseMillis: 2000}
+	_, c := found(t, order, reports)
+	if told := c.HandOver.PriorLeaseMillis; order.PauseMillis != wire.MaxLeaseMillis || told != wire.MaxLeaseMillis {
+		t.Errorf("the pause is %d ms, and the empty nodes are told %d ms", order.PauseMillis, told)
 	}
 }
 
 func TestBootstrapKeepsTheLimitOfALostClusterThatHadNone(t *testing.T) {
 	reports := seatsOf("lle")
 	reports[0].MaxLeaseMillis = 0
-	if f, _ := found(t, &Bootstrap{AfterLoss: true}, reports); f.MaxLeaseMillis != wire.MaxLeaseMillis {
-		t.Errorf("the longest lease is %d ms", f.MaxLeaseMillis)
+	if _, c := found(t, &Bootstrap{AfterLoss: true}, reports); c.MaxLeaseMillis != wire.MaxLeaseMillis {
+		t.Errorf("the longest lease is %d ms", c.MaxLeaseMillis)
 	}
 }
 
@@ -85,8 +88,8 @@ func TestBootstrapRefusesClocksThatYieldNoTokens(t *testing.T) {
 			r.WallMillis = past
 			s.Add(addrOf(i+1), &wire.ControlReply{Data: r.Encode()}, nil, false, test.operatorClock)
 		}
-		order := Bootstrap{Peers: allSeats, TokenFloor: test.floor}
-		if v := order.Judge(s); v.Step != test.step || !strings.Contains(v.Why, test.says) {
+		order := Bootstrap{Attempt: Attempt{Peers: allSeats}, TokenFloor: test.floor}
+		if v := order.judge(s); v.Step != test.step || !strings.Contains(v.Why, test.says) {
 			t.Errorf("%+v: the verdict is %+v", test, v)
 		}
 	}
@@ -97,22 +100,21 @@ func TestBootstrapRefusesANodeWithoutSurveys(t *testing.T) {
 	for _, addr := range allSeats {
 		s.Add(addr, nil, errors.New("an older node"), true, testWall)
 	}
-	order := Bootstrap{Peers: allSeats}
-	if v := order.Judge(s); v.Step != Refuse || !strings.Contains(v.Why, "runs an older version") {
+	order := Bootstrap{Attempt: Attempt{Peers: allSeats}}
+	if v := order.judge(s); v.Step != Refuse || !strings.Contains(v.Why, "runs an older version") {
 		t.Errorf("the verdict is %+v", v)
 	}
 }
 
 func TestBootstrapAsksTheRightProcessesInAFixedOrder(t *testing.T) {
 	reports := seatsOf("euu")
-	f, _ := found(t, new(Bootstrap), reports)
-	if f.StateIn != 2 || len(f.Requests) != 3 || f.Requests[0].Seat != 3 || f.Requests[2].Seat != 1 {
-		t.Errorf("the founding is %+v", f)
-	}
 	order := new(Bootstrap)
+	requests, _ := found(t, order, reports)
+	if order.StateIn != 2 || len(requests) != 3 || requests[0].Seat != 3 || requests[2].Seat != 1 {
+		t.Errorf("seat %d has state, and the requests are %+v", order.StateIn, requests)
+	}
 	reports[1].Standing.Spent = true
-	v := judge(order, reports)
-	requests := order.Restarts(&v)
+	requests = order.restarts(surveyOfSeats(reports)).HandOver[0]
 	if len(requests) != 1 || requests[0].Addr != addrOf(2) || requests[0].Control.Kind != wire.ControlRestart ||
 		requests[0].Control.Self.Incarnation != reports[1].Self.Incarnation {
 		t.Errorf("the restarts are %+v", requests)
@@ -150,5 +152,19 @@ func TestNodeWithAnOutdatedListTakesTheCredentialAfterALoss(t *testing.T) {
 	_, c := found(t, &Bootstrap{AfterLoss: true}, reports)
 	if why := reports[0].BootstrapRefusal(c); why != "" {
 		t.Errorf("the node %s", why)
+	}
+}
+
+func TestCredentialThatCannotBeMadeIsNotHandedOver(t *testing.T) {
+	roster := restarted()[addrOf(1)].Roster
+	roster.Marked, roster.Seats[2].PeerAddr = true, addrOf(2) // A credential has no address twice.
+	reports := seatsOf("ll")
+	reports[0].Roster, reports[1].Roster = roster, roster
+	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
+	r := NewRefounding(nil)
+	r.Survey, r.Founders = surveyOfSeats(reports), SetOf(1, 2)
+	r.Found(secrets, raft.Domain{7}, Time{Wall: testWall})
+	if sent := r.Begin(Time{}); len(sent) > 0 || !r.IsOver() || !errors.Is(r.Err, auth.ErrCredentialForm) {
+		t.Errorf("it sends %d requests, and the error is %v", len(sent), r.Err)
 	}
 }

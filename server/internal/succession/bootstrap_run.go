@@ -20,10 +20,15 @@ const (
 	silencePatience = 10 * time.Second
 )
 
-// BootstrapRun is the Attempt of `ticketing cluster bootstrap`. It follows the verdicts until a cluster runs, or until
-// its time is up. Set the first group of fields, and then call Start.
-type BootstrapRun struct {
-	Order     Bootstrap
+// Bootstrap is the Attempt of `ticketing cluster bootstrap`. It follows the verdicts until a cluster runs, or until its
+// time is up. Set the first two groups of fields, and then call Start.
+type Bootstrap struct {
+	MaxLeaseMillis uint32 // the longest lease of the new cluster; 0: the default
+	TokenFloor     uint64 // all fencing tokens of the new cluster are above it
+	NoPause        bool   // the operator states that there was no earlier cluster
+	AfterLoss      bool   // the operator states that the cluster whose state the seats have runs nowhere else
+	StartOver      bool   // the cluster that the seats are in is to end, even if it runs
+
 	Until     int64 // mono ns up to which it waits for the seats
 	Secrets   *auth.ClusterSecrets
 	NewDomain func() raft.Domain  // returns 16 random bytes
@@ -31,108 +36,102 @@ type BootstrapRun struct {
 	Denial    func(*Survey) error // returns the error of a seat that has denied access, which no waiting mends
 
 	Attempt
-	Survey   *Survey   // the last one
-	Verdict  Verdict   // about that survey
-	Founding *Founding // the last cluster whose credential was handed out; nil: none was
-	Acted    bool      // a process has been asked to restart, or to take a credential
-	Err      error     // why it has ended without a cluster
+	Survey      *Survey                   // the last one
+	Verdict     Verdict                   // about that survey
+	Credential  *auth.BootstrapCredential // the last one that was handed out; nil: none was
+	StateIn     raft.Seat                 // the first seat that had a state file then; 0: none had
+	PauseMillis uint32                    // how long the cluster of that credential grants nothing after it has opened
+	Acted       bool                      // a process has been asked to restart, or to take a credential
 
-	earlier     Verdict // that the next one must confirm
-	opening     bool    // all seats have taken the credential
-	silentSince int64   // mono ns since which each survey has had a silent seat
+	toConfirm Step  // of the last survey; 0: it has been acted on
+	opening   bool  // all seats have taken the credential
+	stepSince int64 // mono ns since which each survey has come to the same step
 }
 
-// ErrSilentSeat is the Err of a BootstrapRun whose Verdict names a seat that does not answer.
+// ErrSilentSeat is the Err of a Bootstrap whose Verdict names a seat that does not answer.
 var ErrSilentSeat = errors.New("a seat does not answer")
 
-// Start returns the attempt to drive.
-func (r *BootstrapRun) Start() *Attempt {
-	r.Attempt = Attempt{Peers: r.Order.Peers, Surveyed: r.surveyed, HandedOver: r.handedOver}
-	return &r.Attempt
+// Start returns the attempt to drive. peers are the peer addresses of all seats, in their order.
+func (b *Bootstrap) Start(peers []string) *Attempt {
+	b.Attempt = Attempt{Peers: peers, Surveyed: b.surveyed, HandedOver: b.handedOver}
+	return &b.Attempt
 }
 
-func (r *BootstrapRun) surveyed(now Time, s *Survey) Plan {
-	v, earlier := r.Order.Judge(s), r.earlier
-	r.Survey, r.Verdict, r.earlier = s, v, v
-	if earlier.Step != Silent || v.Step != Silent {
-		r.silentSince = now.Mono
+// HasFounded reports whether domain is that of the last credential that was handed out.
+func (b *Bootstrap) HasFounded(domain raft.Domain) bool {
+	return b.Credential != nil && b.Credential.Domain == domain
+}
+
+func (b *Bootstrap) surveyed(now Time, s *Survey) Plan {
+	v, earlier := b.judge(s), b.Survey
+	repeated := v.Step == b.toConfirm
+	b.Survey, b.Verdict, b.toConfirm = s, v, v.Step
+	if !repeated {
+		b.stepSince = now.Mono
 	}
-	switch denial := r.Denial(s); {
+	restarted := func(addr string) bool { return !sameProcess(s.At(addr).Report, earlier.At(addr).Report) }
+	switch denial := b.Denial(s); {
 	case v.Step == Runs:
-		return r.end(nil)
-	case r.Interrupted:
-		return r.end(errors.New("interrupted: run this command again"))
+		return Plan{At: Never}
+	case b.Interrupted:
+		return Plan{At: Never, Err: errors.New("interrupted: run this command again")}
 	case denial != nil:
-		return r.end(denial)
+		return Plan{At: Never, Err: denial}
 	case v.Step == Refuse:
-		return r.end(errors.New(v.Why))
+		return Plan{At: Never, Err: errors.New(v.Why)}
 	case v.Step == Silent:
 		why := v.Why
-		if now.Mono-r.silentSince < int64(silencePatience) {
+		if now.Mono-b.stepSince < int64(silencePatience) {
 			why, _, _ = strings.Cut(why, ": ") // The advice follows the colon.
 		}
-		r.Progress("waiting: " + why)
-		return r.retry(now, retryPause, ErrSilentSeat)
+		b.Progress("waiting: " + why)
+		return b.retry(now, retryPause, ErrSilentSeat)
 	case v.Step == Wait:
-		if !r.opening {
-			r.Progress("waiting: " + v.Why)
+		if !b.opening {
+			b.Progress("waiting: " + v.Why)
 		}
-		return r.retry(now, retryPause, errors.New(v.Why))
-	case !v.Confirms(&earlier):
-		r.opening = false
+		return b.retry(now, retryPause, errors.New(v.Why))
+	case !repeated || slices.ContainsFunc(b.Peers, restarted):
+		b.opening = false
 		const why = "the answers of the nodes kept changing: run this command again when all nodes stay up"
-		return r.retry(now, ConfirmPause, errors.New(why))
+		return b.retry(now, ConfirmPause, errors.New(why))
 	}
-	r.earlier, r.Acted = Verdict{}, true
+	b.toConfirm, b.Acted = 0, true
 	if v.Step == Restart {
-		return Plan{HandOver: [][]*Request{r.Order.Restarts(&v)}}
+		return b.restarts(s)
 	}
-	founding, err := r.Order.Found(&v, r.Secrets, r.NewDomain(), now.Wall)
-	if err != nil {
-		return r.failed(now, err)
-	}
-	r.Founding = founding
-	return Plan{HandOver: slices.Collect(slices.Chunk(founding.Requests, 1))} // A node answers before it writes.
+	return b.found(s, b.NewDomain(), now.Wall)
 }
 
-func (r *BootstrapRun) handedOver(now Time, sent []*Request) Plan {
+func (b *Bootstrap) handedOver(now Time) Plan {
 	why := "has been in another cluster"
-	if r.Order.StartOver {
+	if b.StartOver {
 		why = "leaves the old cluster"
 	}
-	for _, request := range slices.Backward(sent) {
-		if r.Verdict.Step == Restart && request.Err == nil {
-			r.Progress(fmt.Sprintf("seat %d (%s) %s, and restarts", request.Seat, request.Addr, why))
+	for _, seat := range b.Taken.Seats() {
+		if b.Verdict.Step == Restart {
+			b.Progress(fmt.Sprintf("seat %d (%s) %s, and restarts", seat, b.Peers[seat-1], why))
 		}
 	}
-	if err := Problems(sent); err != nil {
-		return r.failed(now, err)
+	if err := b.Err; err != nil {
+		b.Progress("this attempt has failed: " + err.Error())
+		return b.retry(now, retryPause, err)
 	}
-	if r.Verdict.Step == Start {
-		r.opening = true
-		r.Progress(fmt.Sprintf("all seats have taken the credential of domain %x", r.Founding.Domain))
+	if b.Verdict.Step == Start {
+		b.opening = true
+		b.Progress(fmt.Sprintf("all seats have taken the credential of domain %x", b.Credential.Domain))
 	}
-	return r.retry(now, retryPause, errors.New("the new cluster has not opened yet: run this command again"))
-}
-
-func (r *BootstrapRun) failed(now Time, err error) Plan {
-	r.Progress("this attempt has failed: " + err.Error())
-	return r.retry(now, retryPause, err)
+	return b.retry(now, retryPause, errors.New("the new cluster has not opened yet: run this command again"))
 }
 
 // retry plans the next survey. If the time is up, it ends the run with err instead.
-func (r *BootstrapRun) retry(now Time, pause time.Duration, err error) Plan {
-	until := r.Until
-	if r.Acted || r.Verdict.Step == Start || r.Verdict.Step == Restart {
+func (b *Bootstrap) retry(now Time, pause time.Duration, err error) Plan {
+	until := b.Until
+	if b.Acted || b.Verdict.Step == Start || b.Verdict.Step == Restart {
 		until += int64(openingGrace)
 	}
 	if now.Mono >= until {
-		return r.end(err)
+		return Plan{At: Never, Err: err}
 	}
 	return Plan{At: now.Mono + int64(pause)}
-}
-
-func (r *BootstrapRun) end(err error) Plan {
-	r.Err = err
-	return Plan{At: Never}
 }

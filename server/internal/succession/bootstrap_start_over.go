@@ -5,50 +5,46 @@ package succession
 // refound the old cluster. While those processes live, the old cluster has no quorum and can get no successor. The new
 // cluster opens only when all of them have given up their homes, so the old one never returns.
 
-import "slices"
+import (
+	"cmp"
+	"slices"
 
-// judgeStartOver is Judge for a bootstrap that ends the cluster which it finds. The same checks come before the old
+	"ticketing.internal/raft"
+)
+
+// judgeStartOver is judge for a bootstrap that ends the cluster which it finds. The same checks come before the old
 // processes are ended, and before the new ones get the credential.
 func (b *Bootstrap) judgeStartOver(s *Survey) Verdict {
-	isOwn := func(r *Report) bool { return r.InRaft && r.Domain == b.founded }
-	if slices.ContainsFunc(s.reports(), isOwn) {
-		return Verdict{Step: Runs, Domain: b.founded}
+	for _, r := range s.reports {
+		if r.InRaft && b.HasFounded(r.Domain) {
+			return Verdict{Step: Runs, Member: r}
+		}
 	}
-	if why := b.firstSeat(s, silence); why != "" {
-		return Verdict{Step: Silent, Why: why}
+	if v := cmp.Or(b.firstSeat(s, Silent, silence), b.firstSeat(s, Refuse, cannotStartOver)); v.Step != 0 {
+		return v
 	}
-	if why := b.firstSeat(s, cannotStartOver); why != "" {
-		return Verdict{Step: Refuse, Why: why}
+	start := Verdict{Step: Start}
+	if s.signOfLife() != nil { // A node that is dropped may take a moment to miss the others.
+		start = Verdict{Step: Wait, Why: "the old cluster has not ended yet: wait"}
 	}
-	if why := b.firstSeat(s, b.misplacement); why != "" {
-		return Verdict{Step: Refuse, Why: why}
-	}
-	if why := b.firstSeat(s, s.underWay); why != "" {
-		return Verdict{Step: Wait, Why: why}
-	}
-	if !s.homesSuffice(b.Peers) {
-		return s.judgeMissingHomes()
-	}
-	if why := b.firstSeat(s, s.otherLeader); why != "" {
-		return Verdict{Step: Wait, Why: why}
-	}
-	if why := b.firstSeat(s, (*Answer).whyUnavailable); why != "" {
-		return Verdict{Step: Wait, Why: why}
-	}
-	v := b.judgeProcesses(s)
-	if v.Step == Start && s.signOfLife() != nil { // A node that is dropped may take a moment to miss the others.
-		return Verdict{Step: Wait, Why: "the old cluster has not ended yet: wait"}
-	}
-	v.MaxLeaseMillis = s.newest().knownMaxLease()
-	return v
+	return cmp.Or(
+		b.firstSeat(s, Refuse, b.misplacement),
+		b.firstSeat(s, Wait, s.underWay),
+		b.judgeHomes(s),
+		b.firstSeat(s, Wait, s.otherLeader),
+		b.firstSeat(s, Wait, (*Answer).whyUnavailable),
+		b.firstSeat(s, Refuse, b.unsetClock),
+		b.firstSeat(s, Restart, spent),
+		start,
+	)
 }
 
 // cannotStartOver objects to a node that would not restart when it is asked to.
 func cannotStartOver(a *Answer) string {
-	switch {
-	case a.Older || a.Report.Outlook == nil:
+	switch r := a.Report; {
+	case a.Older || r != nil && r.Outlook == nil:
 		return "runs an older version: upgrade all nodes first"
-	case !a.Report.Standing.Waits:
+	case r != nil && !r.Standing.Waits:
 		return "does not have TICKETING_WHEN_EMPTY=wait: give all nodes that setting, with TICKETING_SEAT and " +
 			"TICKETING_PEERS, and restart them one after another"
 	}
@@ -57,21 +53,24 @@ func cannotStartOver(a *Answer) string {
 
 // otherLeader objects if a listed node is in a running cluster other than the one whose homes were counted.
 func (s *Survey) otherLeader(a *Answer) string {
-	if !a.Report.HearsLeader || a.Report.isIn(s.Roster()) {
+	if !a.HearsLeader || a.isIn(s.Roster) {
 		return ""
 	}
 	return "is in another running cluster than the other seats: correct TICKETING_PEERS"
 }
 
-// judgeMissingHomes says what to do if the listed seats could not refound the old cluster.
-func (s *Survey) judgeMissingHomes() Verdict {
+// judgeHomes says what to do if the listed seats could not refound the old cluster. It is zero if they could.
+func (b *Bootstrap) judgeHomes(s *Survey) Verdict {
+	listed := s.seatsWhere(func(_ raft.Seat, a *Answer) bool { return slices.Contains(b.Peers, a.Addr) })
 	hasState := func(r *Report) bool { return r.Standing != nil && r.Standing.HasState }
 	switch {
+	case s.suffices(s.homes & listed):
+		return Verdict{}
 	case s.signOfLife() != nil: // A replacement may be about to finish.
 		return Verdict{Step: Wait, Why: "the old cluster could go on without the listed seats: list a majority of " +
 			"its nodes, or all of them unless they have TICKETING_AFTER_LOSS=refound-majority, and let any " +
 			"replacement finish"}
-	case slices.ContainsFunc(s.reports(), hasState):
+	case slices.ContainsFunc(s.reports, hasState):
 		return Verdict{Step: Refuse, Why: "too few of the listed seats have their state directory of the old " +
 			"cluster: if that cluster runs nowhere else, run `ticketing cluster bootstrap --after-loss`"}
 	}

@@ -129,7 +129,7 @@ func TestBootstrapNamesStartOverForAnotherNumberOfSeats(t *testing.T) {
 		order.Peers = append(order.Peers, addrOf(i+1))
 		s.Add(addrOf(i+1), &wire.ControlReply{Data: r.Encode()}, nil, false, testWall)
 	}
-	if v := order.Judge(s); v.Step != Refuse || !strings.Contains(v.Why, "bootstrap --start-over`") {
+	if v := order.judge(s); v.Step != Refuse || !strings.Contains(v.Why, "bootstrap --start-over`") {
 		t.Errorf("the verdict is %+v", v)
 	}
 }
@@ -141,9 +141,10 @@ func TestStartOverKeepsTheOldLimitAndPausesForTheLongerOne(t *testing.T) {
 		reports := seatsOf("lll")
 		mark(reports...)
 		dropFromEarlierCluster(reports[0])
-		f, c := found(t, &Bootstrap{StartOver: true, MaxLeaseMillis: test.given}, reports)
-		if f.MaxLeaseMillis != test.maxLease || f.PauseMillis != test.pause {
-			t.Errorf("%+v: the limit is %d ms, and the pause %d ms", test, f.MaxLeaseMillis, f.PauseMillis)
+		order := &Bootstrap{StartOver: true, MaxLeaseMillis: test.given}
+		_, c := found(t, order, reports)
+		if c.MaxLeaseMillis != test.maxLease || order.PauseMillis != test.pause {
+			t.Errorf("%+v: the limit is %d ms, and the pause %d ms", test, c.MaxLeaseMillis, order.PauseMillis)
 		}
 		if why := reports[1].BootstrapRefusal(c); why != "" || len(c.Homes) > 0 {
 			t.Errorf("%+v: a node says %q to a credential with %d homes", test, why, len(c.Homes))
@@ -156,14 +157,14 @@ func TestStartOverEndsEveryClusterButItsOwn(t *testing.T) {
 	_, c := found(t, order, reports)
 	serve(reports...)
 	v := judge(order, reports)
-	requests := order.Restarts(&v)
-	if len(requests) != 3 || requests[0].Control.Kind != wire.ControlStartOver {
+	requests := order.restarts(surveyOfSeats(reports)).HandOver[0]
+	if v.Step != Restart || len(requests) != 3 || requests[0].Control.Kind != wire.ControlStartOver {
 		t.Errorf("after the nodes have refounded by themselves, the requests are %+v", requests)
 	}
 	for _, r := range reports {
 		r.Domain, r.HearsLeader = c.Domain, false // It is open, and elects a leader.
 	}
-	if v := judge(order, reports); v.Step != Runs || v.Domain != c.Domain {
+	if v := judge(order, reports); v.Step != Runs || v.Member.Domain != c.Domain {
 		t.Errorf("the verdict on its own cluster is %+v", v)
 	}
 }

@@ -31,9 +31,8 @@ func seatsOf(letters string) (reports []*Report) {
 	return reports
 }
 
-// judge has the reports travel as bytes. A nil report is a seat that does not answer.
-func judge(b *Bootstrap, reports []*Report) Verdict {
-	b.Peers = allSeats
+// surveyOfSeats has the reports travel as bytes. A nil report is a seat that does not answer.
+func surveyOfSeats(reports []*Report) *Survey {
 	s := new(Survey)
 	for i, r := range reports {
 		if r == nil {
@@ -42,7 +41,12 @@ func judge(b *Bootstrap, reports []*Report) Verdict {
 			s.Add(addrOf(i+1), &wire.ControlReply{Data: r.Encode()}, nil, false, testWall)
 		}
 	}
-	return b.Judge(s)
+	return s
+}
+
+func judge(b *Bootstrap, reports []*Report) Verdict {
+	b.Peers = allSeats
+	return b.judge(surveyOfSeats(reports))
 }
 
 // leadsElsewhere makes r the report of a node in a running cluster whose other seats are at x:1 and y:1.
@@ -140,21 +144,28 @@ func TestBootstrapVerdicts(t *testing.T) {
 }
 
 func TestBootstrapNeedsTheSameProcessesTwice(t *testing.T) {
-	b, reports := new(Bootstrap), seatsOf("eee")
-	first, second := judge(b, reports), judge(b, reports)
+	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
+	b := &Bootstrap{
+		Secrets: secrets, NewDomain: func() raft.Domain { return raft.Domain{7} },
+		Denial: func(*Survey) error { return nil },
+	}
+	b.Start(allSeats)
+	reports := seatsOf("eee")
+	acts := func() bool { return b.surveyed(Time{Wall: testWall}, surveyOfSeats(reports)).HandOver != nil }
+	if acts() || !acts() || acts() {
+		t.Error("only the second of three equal surveys may lead to a hand-over")
+	}
 	reports[1].Self.Incarnation[5]++
-	third := judge(b, reports)
-	if first.Confirms(new(Verdict)) || !second.Confirms(&first) || third.Confirms(&second) {
-		t.Error("only the second survey confirms the one before it")
+	if acts() {
+		t.Error("a survey confirms one that has found another process")
 	}
 	reports[1].Standing.Spent = true
-	if spent := judge(b, reports); spent.Confirms(&third) {
-		t.Error("a survey that asks for a start confirms one that asks for a restart")
+	if acts() {
+		t.Error("a survey that asks for a restart confirms one that asks for a start")
 	}
 }
 
 func TestBootstrapLimitAndPause(t *testing.T) {
-	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
 	for _, test := range []struct {
 		seats           string
 		order           Bootstrap
@@ -168,14 +179,9 @@ func TestBootstrapLimitAndPause(t *testing.T) {
 		{"eee", Bootstrap{AfterLoss: true}, 250_000, 250_000},
 	} {
 		reports := seatsOf(test.seats)
-		v := judge(&test.order, reports)
-		f, err := test.order.Found(&v, secrets, raft.Domain{7}, testWall)
-		if err != nil || f.MaxLeaseMillis != test.maxLease || f.PauseMillis != test.pause {
-			t.Fatalf("%+v: %+v, %v", test, f, err)
-		}
-		c, _, err := auth.ParseBootstrap(secrets, f.Requests[0].Control.Credential)
-		if err != nil {
-			t.Fatal(err)
+		_, c := found(t, &test.order, reports)
+		if c.MaxLeaseMillis != test.maxLease || test.order.PauseMillis != test.pause {
+			t.Fatalf("%+v: the credential is %+v", test, c)
 		}
 		for _, r := range reports {
 			if why := r.BootstrapRefusal(c); why != "" || c.TokenBase < r.TokenMark {

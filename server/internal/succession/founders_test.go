@@ -88,11 +88,11 @@ func TestFoundersOfAMarkedRoster(t *testing.T) {
 		reports := restartedMarked(3)
 		test.change(reports)
 		s := reports.survey()
-		switch o := s.Obstacle(); {
+		switch o, founders := s.Obstacle(), s.foundersAmong(s.candidates); {
 		case (o == nil) != (test.obstacle == "") || o != nil && !strings.Contains(o.Why, test.obstacle):
 			t.Errorf("%s: the obstacle is %+v, want %q", name, o, test.obstacle)
-		case o == nil && s.Founders() != test.founders:
-			t.Errorf("%s: the founders are %v, want %v", name, s.Founders().Seats(), test.founders.Seats())
+		case o == nil && founders != test.founders:
+			t.Errorf("%s: the founders are %v, want %v", name, founders.Seats(), test.founders.Seats())
 		}
 	}
 }
@@ -103,9 +103,9 @@ func TestNodeInACrashLoopIsNoFounder(t *testing.T) {
 	reports[2].Self.Incarnation[5]++
 	reports[5] = nil
 	s := reports.survey()
-	founders := s.ConfirmedFounders(earlier)
-	if founders != SetOf(1, 3, 4) || s.Founders() != SetOf(1, 2, 3, 4) {
-		t.Fatalf("the founders are %v, and by one survey %v", founders.Seats(), s.Founders().Seats())
+	founders, unconfirmed := s.ConfirmedFounders(earlier), s.foundersAmong(s.candidates)
+	if founders != SetOf(1, 3, 4) || unconfirmed != SetOf(1, 2, 3, 4) {
+		t.Fatalf("the founders are %v, and by one survey %v", founders.Seats(), unconfirmed.Seats())
 	}
 	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
 	handovers, err := s.Found(founders, secrets, raft.Domain{7}, testWall, Validity)
@@ -113,7 +113,7 @@ func TestNodeInACrashLoopIsNoFounder(t *testing.T) {
 		t.Fatalf("%+v, %v", handovers, err)
 	}
 	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Control.Credential)
-	if err != nil || SeatSet(c.VacantSeats) != SetOf(2, 5) || !RosterOf(c).Equal(s.Roster()) || c.TokenBase != 1<<60+3 {
+	if err != nil || SeatSet(c.VacantSeats) != SetOf(2, 5) || !RosterOf(c).Equal(s.Roster) || c.TokenBase != 1<<60+3 {
 		t.Errorf("the credential is %+v, %v", c, err)
 	}
 	reports[3].Self.Incarnation[5]++

@@ -27,10 +27,9 @@ func AnswerLimit(kind wire.ControlKind) time.Duration {
 // second case, Found lets it go on with the hand-over.
 type Refounding struct {
 	Attempt
-	Survey   *Survey    // the last one that counts
-	Obstacle *Obstacle  // why it has ended without founders
-	Founders SeatSet    // on which two surveys agree
-	Sent     []*Request // of the hand-over, once that has ended
+	Survey   *Survey   // the last one that counts
+	Obstacle *Obstacle // why it has ended without founders
+	Founders SeatSet   // on which two surveys agree, unless there is an obstacle
 }
 
 // NewRefounding returns the attempt of an operator who knows these peer addresses.
@@ -43,15 +42,12 @@ func NewRefounding(peers []string) *Refounding {
 func (r *Refounding) surveyed(now Time, s *Survey) Plan {
 	earlier := r.Survey
 	if earlier != nil && r.Interrupted {
-		r.Obstacle = &Obstacle{
-			Why: "the answers of the nodes kept changing: wait until all nodes run, or give a longer --timeout",
-		}
-		return Plan{At: Never}
+		const why = "the answers of the nodes kept changing: wait until all nodes run, or give a longer --timeout"
+		r.Obstacle = &Obstacle{Why: why}
+	} else {
+		r.Survey, r.Obstacle, r.Founders = s, s.Obstacle(), s.ConfirmedFounders(earlier)
 	}
-	if r.Survey, r.Obstacle = s, s.Obstacle(); r.Obstacle != nil {
-		return Plan{At: Never}
-	}
-	if r.Founders = s.ConfirmedFounders(earlier); r.Founders != 0 {
+	if r.Obstacle != nil || r.Founders != 0 {
 		return Plan{At: Never}
 	}
 	return Plan{At: now.Mono + int64(ConfirmPause)}
@@ -59,15 +55,9 @@ func (r *Refounding) surveyed(now Time, s *Survey) Plan {
 
 // Found plans the hand-over of a successor to the Founders. Of two commands, only one gets beyond the first seat,
 // because a process takes one credential. The other seats are then asked side by side.
-func (r *Refounding) Found(secrets *auth.ClusterSecrets, domain raft.Domain, now Time) error {
+func (r *Refounding) Found(secrets *auth.ClusterSecrets, domain raft.Domain, now Time) {
 	requests, err := r.Survey.Found(r.Founders, secrets, domain, now.Wall, Validity)
-	if err == nil {
-		r.plan = Plan{HandOver: [][]*Request{requests[:1], requests[1:]}}
-	}
-	return err
+	r.Plan = Plan{HandOver: [][]*Request{requests[:1], requests[1:]}, Err: err}
 }
 
-func (r *Refounding) handedOver(_ Time, sent []*Request) Plan {
-	r.Sent = sent
-	return Plan{At: Never}
-}
+func (r *Refounding) handedOver(Time) Plan { return Plan{At: Never, Err: r.Err, Taken: r.Taken} }

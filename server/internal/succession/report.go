@@ -1,11 +1,10 @@
 package succession
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-
-	"golang.org/x/crypto/cryptobyte"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
@@ -47,13 +46,6 @@ type Outlook struct {
 	Blames           SeatSet // have made its last attempts to found a successor fail
 }
 
-func (r *Report) outlook() Outlook {
-	if r.Outlook == nil {
-		return Outlook{}
-	}
-	return *r.Outlook
-}
-
 // TrimFor leaves out what an asker of that peer protocol does not know. It would reject the whole report.
 func (r *Report) TrimFor(version uint16) {
 	if version < wire.PeerVersionMajority {
@@ -86,19 +78,12 @@ type Caller struct {
 	ClientAddr string // a handshake names no peer address
 }
 
-func (s *Standing) flags() []*bool {
-	return []*bool{&s.Waits, &s.HasState, &s.Unopened, &s.Bootstrapping, &s.Spent}
-}
-
 // AwaitsNewCluster begins the Busy of a node that has the credential of a new cluster, which has not opened yet.
 // What that cluster waits for follows. Version 0.2.0 rejects a report with a flag that it does not know.
 const AwaitsNewCluster = "waits for a new cluster: "
 
 // ErrRestartAsNew is among the reasons why a process ends if it can no longer be a member, but the next one may.
 var ErrRestartAsNew = errors.New("this process cannot stay in the cluster; the node must start again")
-
-// errMalformed says that a report does not decode.
-var errMalformed = errors.New("its answer to the survey is malformed")
 
 // RosterOf returns the roster that the credential of a successor carries. It is zero for any other credential.
 func RosterOf(c *auth.BootstrapCredential) raft.Roster {
@@ -128,157 +113,132 @@ func (r *Report) isIn(roster raft.Roster) bool {
 	return r.Seat >= 1 && int(r.Seat) <= len(roster.Seats) && slices.Contains(r.Homes, roster.Seats[r.Seat-1].Home)
 }
 
-func (r *Report) flags() []*bool {
-	return []*bool{&r.InRaft, &r.HearsLeader, &r.Founding, &r.Automatic}
+// Encode returns r as the data of a reply.
+func (r *Report) Encode() []byte {
+	var f form
+	f.report(r)
+	return f.data
 }
 
-// Encode returns r as the data of a reply. docs/internals/protocol-peer.md has the layout.
-func (r *Report) Encode() []byte {
-	var b cryptobyte.Builder
-	b.AddBytes(r.Domain[:])
-	addMember(&b, r.Self)
-	b.AddUint64(uint64(r.WallMillis))
-	addFlags(&b, r.flags())
-	for _, half := range [][]raft.Member{r.Configuration.Voters, r.Configuration.Next} {
-		b.AddUint8(uint8(len(half)))
-		for _, m := range half {
-			addMember(&b, m)
+// DecodeReport decodes all of data.
+func DecodeReport(data []byte) (*Report, error) {
+	r, f := new(Report), form{reading: true, data: data}
+	f.report(r)
+	if f.bad || len(f.data) > 0 {
+		return nil, errors.New("its answer to the survey is malformed")
+	}
+	return r, nil
+}
+
+// A form is written or read, so that the layout of a report stands in one place.
+type form struct {
+	reading bool
+	data    []byte // what is written, or what is left to read
+	bad     bool   // it does not decode
+}
+
+// report is the layout of docs/internals/protocol-peer.md.
+func (f *form) report(r *Report) {
+	f.values(&r.Domain, &r.Self, &r.WallMillis)
+	f.flags(&r.InRaft, &r.HearsLeader, &r.Founding, &r.Automatic)
+	list(f, &r.Configuration.Voters)
+	list(f, &r.Configuration.Next)
+	f.text(&r.Busy, 3)
+	f.values(&r.Seat)
+	list(f, &r.Homes)
+	f.values(&r.Changing, &r.MaxLeaseMillis, &r.TokenMark)
+	list(f, &r.LookAt)
+	f.roster(&r.Roster)
+	if !present(f, &r.Standing) {
+		return
+	}
+	s := r.Standing
+	f.flags(&s.Waits, &s.HasState, &s.Unopened, &s.Bootstrapping, &s.Spent)
+	f.values(&s.Seat, &s.PeerAddr)
+	list(f, &s.Peers)
+	f.values(&s.LongestLeaseMillis, &s.Caller.Domain, &s.Caller.ClientAddr)
+	if present(f, &r.Outlook) {
+		f.values(r.Outlook)
+	}
+}
+
+// values are pointers to texts, or to values of a fixed size.
+func (f *form) values(values ...any) {
+	for _, v := range values {
+		if text, ok := v.(*string); ok {
+			f.text(text, 1)
+		} else if f.reading {
+			size, err := binary.Decode(f.data, binary.BigEndian, v)
+			f.data, f.bad = f.data[size:], f.bad || err != nil
+		} else {
+			f.data, _ = binary.Append(f.data, binary.BigEndian, v)
 		}
 	}
-	b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(r.Busy)) })
-	b.AddUint8(uint8(r.Seat))
-	b.AddUint8(uint8(len(r.Homes)))
-	for _, home := range r.Homes {
-		b.AddBytes(home[:])
-	}
-	b.AddUint32(uint32(r.Changing))
-	b.AddUint32(r.MaxLeaseMillis)
-	b.AddUint64(r.TokenMark)
-	addTexts(&b, r.LookAt)
-	b.AddBytes(raft.AppendRoster(nil, &r.Roster))
-	if s := r.Standing; s != nil {
-		addFlags(&b, s.flags())
-		b.AddUint8(uint8(s.Seat))
-		addText(&b, s.PeerAddr)
-		addTexts(&b, s.Peers)
-		b.AddUint32(s.LongestLeaseMillis)
-		b.AddBytes(s.Caller.Domain[:])
-		addText(&b, s.Caller.ClientAddr)
-	}
-	if o := r.Outlook; o != nil && r.Standing != nil {
-		b.AddUint32(o.LeaderlessMillis)
-		b.AddUint8(uint8(o.Avoids))
-		b.AddUint8(uint8(o.Blames))
-	}
-	return b.BytesOrPanic()
 }
 
-func addFlags(b *cryptobyte.Builder, flags []*bool) {
+// text has its length before it, in so many bytes.
+func (f *form) text(v *string, lengthSize int) {
+	length := binary.BigEndian.AppendUint32(nil, uint32(len(*v)))
+	f.values(length[4-lengthSize:])
+	switch size := int(binary.BigEndian.Uint32(length)); {
+	case !f.reading:
+		f.data = append(f.data, *v...)
+	case size > len(f.data):
+		f.bad = true
+	default:
+		*v, f.data = string(f.data[:size]), f.data[size:]
+	}
+}
+
+// flags are the bits of one byte, from the lowest on. No unknown bit may be set.
+func (f *form) flags(flags ...*bool) {
 	var bits uint8
 	for i, set := range flags {
 		if *set {
 			bits |= 1 << i
 		}
 	}
-	b.AddUint8(bits)
-}
-
-func addText(b *cryptobyte.Builder, text string) {
-	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(text)) })
-}
-
-func addTexts(b *cryptobyte.Builder, texts []string) {
-	b.AddUint8(uint8(len(texts)))
-	for _, text := range texts {
-		addText(b, text)
-	}
-}
-
-func addMember(b *cryptobyte.Builder, m raft.Member) {
-	b.AddUint32(uint32(m.NodeID))
-	b.AddBytes(m.Incarnation[:])
-}
-
-// DecodeReport decodes all of data.
-func DecodeReport(data []byte) (*Report, error) {
-	r, s := new(Report), cryptobyte.String(data)
-	var wall uint64
-	var busy cryptobyte.String
-	ok := s.CopyBytes(r.Domain[:]) && readMember(&s, &r.Self) && s.ReadUint64(&wall) && readFlags(&s, r.flags()) &&
-		readList(&s, &r.Configuration.Voters, readMember) && readList(&s, &r.Configuration.Next, readMember) &&
-		s.ReadUint24LengthPrefixed(&busy) && s.ReadUint8((*uint8)(&r.Seat)) && readList(&s, &r.Homes, readHome) &&
-		s.ReadUint32((*uint32)(&r.Changing)) && s.ReadUint32(&r.MaxLeaseMillis) && s.ReadUint64(&r.TokenMark) &&
-		readList(&s, &r.LookAt, readText) && readRoster(&s, &r.Roster)
-	if ok && !s.Empty() {
-		r.Standing = new(Standing)
-		ok = readStanding(&s, r.Standing)
-	}
-	if ok && !s.Empty() {
-		r.Outlook = new(Outlook)
-		ok = s.ReadUint32(&r.Outlook.LeaderlessMillis) && s.ReadUint8((*uint8)(&r.Outlook.Avoids)) &&
-			s.ReadUint8((*uint8)(&r.Outlook.Blames)) && s.Empty()
-	}
-	if !ok {
-		return nil, errMalformed
-	}
-	r.WallMillis = int64(wall)
-	r.Busy = string(busy)
-	return r, nil
-}
-
-func readStanding(s *cryptobyte.String, st *Standing) bool {
-	return readFlags(s, st.flags()) && s.ReadUint8((*uint8)(&st.Seat)) && readText(s, &st.PeerAddr) &&
-		readList(s, &st.Peers, readText) && s.ReadUint32(&st.LongestLeaseMillis) &&
-		s.CopyBytes(st.Caller.Domain[:]) && readText(s, &st.Caller.ClientAddr)
-}
-
-// readRoster finds the end of a roster, and has package raft decode and check it.
-func readRoster(s *cryptobyte.String, roster *raft.Roster) bool {
-	whole := *s
-	readSeat := func(s *cryptobyte.String, seat *raft.RosterSeat) bool {
-		return readHome(s, &seat.Home) && readText(s, &seat.PeerAddr)
-	}
-	if !s.ReadUint64(&roster.Generation) || !readList(s, &roster.Seats, readSeat) {
-		return false
-	}
-	decoded, err := raft.DecodeRoster(whole[:len(whole)-len(*s)])
-	if err == nil {
-		*roster = *decoded
-	}
-	return err == nil
-}
-
-// readFlags reads one byte, in which no unknown bit may be set.
-func readFlags(s *cryptobyte.String, flags []*bool) bool {
-	var bits uint8
-	ok := s.ReadUint8(&bits)
+	f.values(&bits)
 	for i, set := range flags {
 		*set = bits&(1<<i) != 0
 	}
-	return ok && bits>>len(flags) == 0
+	f.bad = f.bad || bits>>len(flags) != 0
 }
 
-func readMember(s *cryptobyte.String, m *raft.Member) bool {
-	return s.ReadUint32((*uint32)(&m.NodeID)) && s.CopyBytes(m.Incarnation[:])
-}
-
-func readHome(s *cryptobyte.String, home *raft.Home) bool { return s.CopyBytes(home[:]) }
-
-func readText(s *cryptobyte.String, text *string) bool {
-	var bytes cryptobyte.String
-	ok := s.ReadUint8LengthPrefixed(&bytes)
-	*text = string(bytes)
-	return ok
-}
-
-// readList reads a count of one byte, and so many elements.
-func readList[T any](s *cryptobyte.String, list *[]T, read func(*cryptobyte.String, *T) bool) bool {
-	var count uint8
-	ok := s.ReadUint8(&count)
-	for ; ok && count > 0; count-- {
-		var element T
-		ok = read(s, &element)
-		*list = append(*list, element)
+// roster has the layout of package raft, which also checks it. That needs to be told where the roster ends.
+func (f *form) roster(r *raft.Roster) {
+	if !f.reading {
+		f.data = raft.AppendRoster(f.data, r)
+		return
 	}
-	return ok
+	whole, seats := f.data, uint8(0)
+	f.values(&r.Generation, &seats)
+	for range seats {
+		f.values(new(raft.Home), new(string))
+	}
+	if decoded, err := raft.DecodeRoster(whole[:len(whole)-len(f.data)]); err == nil {
+		*r = *decoded
+	} else {
+		f.bad = true
+	}
+}
+
+// list has a count of one byte before its values.
+func list[T any](f *form, l *[]T) {
+	count := uint8(len(*l))
+	f.values(&count)
+	if f.reading && count > 0 {
+		*l = make([]T, count)
+	}
+	for i := range *l {
+		f.values(&(*l)[i])
+	}
+}
+
+// present reports whether the report goes on with a part that older peer protocols lack.
+func present[T any](f *form, part **T) bool {
+	if f.reading && len(f.data) > 0 {
+		*part = new(T)
+	}
+	return *part != nil
 }

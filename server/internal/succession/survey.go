@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,15 +26,23 @@ const (
 // Answer is what has come back from one address.
 type Answer struct {
 	Addr       string
-	Report     *Report // nil: there is none
-	Err        error   // why not
-	Older      bool    // the node there runs a version without surveys
-	skewMillis int64   // how far its clock is ahead of the asker's
+	*Report          // nil: there is none
+	Err        error // why not
+	Older      bool  // the node there runs a version without surveys
+	skewMillis int64 // how far its clock is ahead of the asker's
 }
 
-// Survey is one round of questions to all seats. The zero value has asked nobody.
+// Survey is one round of questions to all seats. The zero value has asked nobody. Add keeps all fields up to date.
 type Survey struct {
-	Answers []Answer
+	Answers      []Answer
+	Roster       raft.Roster // the newest that a node has reported; zero: none has
+	reports      []*Report   // of all answers that have one
+	leaderSeenAt *Answer     // the first answer of a node that knows a leader; nil: none does
+
+	// These are seats of the Roster.
+	Silent     SeatSet // have not answered
+	homes      SeatSet // their state directory answers, and accepts the roster
+	candidates SeatSet // are homes that can take a credential now
 
 	began int64 // mono ns
 }
@@ -56,10 +65,10 @@ const BeingFounded = "the cluster is being refounded already: wait, and check th
 // may be the only one that has written the next roster.
 func (s *Survey) Unasked(first []string) (addrs []string) {
 	wanted := slices.Clone(first)
-	for _, seat := range s.Roster().Seats {
+	for _, seat := range s.Roster.Seats {
 		wanted = append(wanted, seat.PeerAddr)
 	}
-	for _, r := range s.reports() {
+	for _, r := range s.reports {
 		wanted = append(wanted, r.LookAt...)
 	}
 	for _, addr := range wanted {
@@ -77,9 +86,17 @@ func (s *Survey) Add(addr string, reply *wire.ControlReply, err error, older boo
 		a.Report, a.Err = DecodeReport(reply.Data)
 	}
 	if a.Report != nil {
-		a.skewMillis = a.Report.WallMillis - nowMillis
+		a.skewMillis = a.WallMillis - nowMillis
+		s.reports = append(s.reports, a.Report)
+		if s.leaderSeenAt == nil && a.HearsLeader {
+			s.leaderSeenAt = &a
+		}
 	}
 	s.Answers = append(s.Answers, a)
+	s.Roster = s.newest().Roster
+	s.Silent = s.Without(s.seatsWhere(func(raft.Seat, *Answer) bool { return true }))
+	s.homes = s.seatsWhere(func(seat raft.Seat, _ *Answer) bool { return s.whyNotHome(seat) == "" })
+	s.candidates = s.homes & s.seatsWhere(func(_ raft.Seat, a *Answer) bool { return a.whyUnavailable() == "" })
 }
 
 // At returns the answer from addr, or nil if it was not asked.
@@ -90,22 +107,24 @@ func (s *Survey) At(addr string) *Answer {
 	return nil
 }
 
-// Roster returns the newest roster that a node has reported. It is zero if none has.
-func (s *Survey) Roster() raft.Roster { return s.newest().Roster }
+// seat returns the answer of a seat of the newest roster. A seat that was not asked counts as silent.
+func (s *Survey) seat(seat raft.Seat) *Answer {
+	addr := s.Roster.Seats[seat-1].PeerAddr
+	return cmp.Or(s.At(addr), &Answer{Addr: addr})
+}
 
 // newest returns the report with the newest roster, or an empty one. Rosters that share no home belong to different
 // clusters, so their generations say nothing. Of those it takes the one that lacks the fewest homes for a majority.
 func (s *Survey) newest() *Report {
 	newest, best := new(Report), 0
-	reports := s.reports()
-	for _, r := range reports {
-		outdated := slices.ContainsFunc(reports, func(o *Report) bool { return follows(o.Roster, r.Roster) })
+	for _, r := range s.reports {
+		outdated := slices.ContainsFunc(s.reports, func(o *Report) bool { return follows(o.Roster, r.Roster) })
 		if r.Roster.IsZero() || outdated {
 			continue
 		}
 		surplus := -len(r.Roster.Seats)
 		for _, seat := range r.Roster.Seats {
-			if a := s.At(seat.PeerAddr); a != nil && a.Report != nil && a.Report.isIn(r.Roster) {
+			if a := s.At(seat.PeerAddr); a != nil && a.Report != nil && a.isIn(r.Roster) {
 				surplus += 2
 			}
 		}
@@ -124,97 +143,71 @@ func follows(later, earlier raft.Roster) bool {
 	return later.Generation > earlier.Generation && slices.ContainsFunc(later.Seats, shared)
 }
 
-func (s *Survey) reports() (reports []*Report) {
-	for _, a := range s.Answers {
-		if a.Report != nil {
-			reports = append(reports, a.Report)
-		}
-	}
-	return reports
-}
-
 // Seats returns the reports of the newest roster's seats, in their order. One that did not answer is left out.
-func (s *Survey) Seats() []*Report {
-	answered := s.seatsWhere(func(_ raft.Seat, a *Answer) bool { return a != nil && a.Report != nil })
-	return s.reportsOf(answered)
-}
+func (s *Survey) Seats() []*Report { return s.reportsOf(s.Without(s.Silent)) }
 
 // Obstacle says why the cluster cannot be refounded by this complete survey. It is nil if it can.
 //
 // If a node waits for a new cluster, that is the obstacle that is named. Advice about the others would lead the
 // operator away from the cluster that they are making.
 func (s *Survey) Obstacle() *Obstacle {
-	first := s.firstObstacle()
-	if first == nil || first.Alive {
-		return first
+	if life := s.signOfLife(); life != nil {
+		if s.Roster.IsZero() {
+			life.Why += "; it could not be refounded either, until all of its nodes are upgraded"
+		}
+		return life
+	}
+	first := s.lossObstacle()
+	if first == nil {
+		return nil
 	}
 	for _, a := range s.Answers {
-		r := a.Report
-		if r == nil || !strings.HasPrefix(r.Busy, AwaitsNewCluster) {
-			continue
-		}
-		if !first.NewCluster || r.Seat < first.Seat { // The order of the answers differs from survey to survey.
-			why := fmt.Sprintf("seat %d (%s) %s", r.Seat, a.Addr, r.Busy)
-			first = &Obstacle{Seat: r.Seat, NewCluster: true, Why: why}
+		awaits := a.Report != nil && strings.HasPrefix(a.Busy, AwaitsNewCluster)
+		if awaits && (!first.NewCluster || a.Seat < first.Seat) { // The order of the answers differs each time.
+			why := fmt.Sprintf("seat %d (%s) %s", a.Seat, a.Addr, a.Busy)
+			first = &Obstacle{Seat: a.Seat, NewCluster: true, Why: why}
 		}
 	}
 	return first
 }
 
-func (s *Survey) firstObstacle() *Obstacle {
-	roster := s.Roster()
-	if o := s.signOfLife(); o != nil {
-		if roster.IsZero() {
-			o.Why += "; it could not be refounded either, until all of its nodes are upgraded"
-		}
-		return o
-	}
-	if roster.IsZero() {
+// lossObstacle says why the seats of a lost cluster cannot found a successor now. It is nil if they can.
+func (s *Survey) lossObstacle() *Obstacle {
+	switch leftOut := s.Without(s.candidates).Seats(); {
+	case s.Roster.IsZero():
 		return &Obstacle{Why: "no node that answers knows the cluster's machines: the cluster never formed, or not " +
 			"all of its nodes were upgraded; if it is lost, " + s.afterLoss()}
-	}
-	if roster.Marked {
-		return s.majorityObstacle()
-	}
-	for i, seat := range roster.Seats {
-		if why := s.At(seat.PeerAddr).obstacle(raft.Seat(i+1), roster, s.afterLoss()); why != "" {
-			return &Obstacle{Seat: raft.Seat(i + 1), Why: fmt.Sprintf("seat %d (%s) %s", i+1, seat.PeerAddr, why)}
-		}
-	}
-	seats := s.Seats()
-	if !slices.ContainsFunc(seats, func(r *Report) bool { return !r.Founding || r.Domain != seats[0].Domain }) {
-		return &Obstacle{Why: BeingFounded}
+	case !s.Roster.Marked && len(leftOut) > 0:
+		return s.missingSeat(leftOut[0])
+	case s.isBeingFounded():
+		return &Obstacle{Passes: s.Roster.Marked, Why: BeingFounded}
+	case !s.suffices(s.candidates):
+		return s.tooFewFounders(leftOut)
+	case s.survivorsMayGoOn():
+		return &Obstacle{Passes: true, Why: fmt.Sprintf("the nodes that do not answer may only be cut off, and the "+
+			"cluster would then go on: wait until the nodes that survived have had no leader for %v", SurvivorPatience)}
 	}
 	return nil
 }
 
 // afterLoss is the way out where a cluster cannot be refounded.
 func (s *Survey) afterLoss() string {
-	if slices.ContainsFunc(s.reports(), func(r *Report) bool { return r.Standing != nil && r.Standing.Waits }) {
+	if slices.ContainsFunc(s.reports, func(r *Report) bool { return r.Standing != nil && r.Standing.Waits }) {
 		return "make a new cluster with `ticketing cluster bootstrap --after-loss`"
 	}
 	return "make a new cluster with `ticketing cluster init --after-loss`"
 }
 
-// leaderSeenAt returns the first answer of a node that knows a leader, or nil.
-func (s *Survey) leaderSeenAt() *Answer {
-	hears := func(a Answer) bool { return a.Report != nil && a.Report.HearsLeader }
-	if i := slices.IndexFunc(s.Answers, hears); i >= 0 {
-		return &s.Answers[i]
-	}
-	return nil
-}
-
 // LeadsElsewhere reports whether nodes know a leader, and none of these nodes is in the domain own.
 func (s *Survey) LeadsElsewhere(own raft.Domain) bool {
-	return s.leaderSeenAt() != nil &&
-		!slices.ContainsFunc(s.reports(), func(r *Report) bool { return r.HearsLeader && r.Domain == own })
+	return s.leaderSeenAt != nil &&
+		!slices.ContainsFunc(s.reports, func(r *Report) bool { return r.HearsLeader && r.Domain == own })
 }
 
 // SuccessorFor returns the report of a node that knows a leader of another domain than own's, whose marked roster
 // names own's home. It returns nil if there is none, or if own's domain has a leader too.
 func (s *Survey) SuccessorFor(own *Report) *Report {
-	for _, r := range s.reports() {
+	for _, r := range s.reports {
 		if r.HearsLeader && r.Roster.Marked && own.isIn(r.Roster) && s.LeadsElsewhere(own.Domain) {
 			return r
 		}
@@ -230,20 +223,19 @@ func (s *Survey) HasSeatElsewhere(own *Report) bool {
 		return r.HearsLeader && r.Roster.Marked && int(own.Seat) <= len(seats) &&
 			seats[own.Seat-1].PeerAddr == own.Standing.PeerAddr
 	}
-	return s.LeadsElsewhere(own.Domain) && slices.ContainsFunc(s.reports(), hasSeat)
+	return s.LeadsElsewhere(own.Domain) && slices.ContainsFunc(s.reports, hasSeat)
 }
 
 // signOfLife returns the obstacle of a cluster that has a leader, or enough processes to elect one.
 func (s *Survey) signOfLife() *Obstacle {
-	if a := s.leaderSeenAt(); a != nil {
-		return &Obstacle{Alive: true, Seat: a.Report.Seat,
-			Why: fmt.Sprintf("the cluster is not lost: seat %d (%s) knows a leader", a.Report.Seat, a.Addr)}
+	if a := s.leaderSeenAt; a != nil {
+		why := fmt.Sprintf("the cluster is not lost: seat %d (%s) knows a leader", a.Seat, a.Addr)
+		return &Obstacle{Alive: true, Seat: a.Seat, Why: why}
 	}
-	reports := s.reports()
-	for _, r := range reports {
+	for _, r := range s.reports {
 		majority := func(voters []raft.Member) bool {
 			running := slices.DeleteFunc(slices.Clone(voters), func(m raft.Member) bool {
-				return !slices.ContainsFunc(reports, func(o *Report) bool { return o.InRaft && o.Self == m })
+				return !slices.ContainsFunc(s.reports, func(o *Report) bool { return o.InRaft && o.Self == m })
 			})
 			return 2*len(running) > len(voters)
 		}
@@ -255,39 +247,44 @@ func (s *Survey) signOfLife() *Obstacle {
 	return nil
 }
 
-// obstacle says why the answer keeps a seat of roster from taking part, if all seats must. It is "" if nothing does.
-func (a *Answer) obstacle(seat raft.Seat, roster raft.Roster, afterLoss string) string {
-	switch why := a.whyNotHome(seat, roster); {
-	case why == "":
-		return a.whyUnavailable()
-	case a != nil && a.Older:
-		return why
-	case a == nil || a.Report == nil:
-		return why + "; if its machine or disk is gone for good, and the cluster runs nowhere else, " + afterLoss
+// missingSeat names a seat that is no candidate, where all seats must take part, and the way out.
+func (s *Survey) missingSeat(seat raft.Seat) *Obstacle {
+	why := s.whyLeftOut(seat)
+	switch a := s.seat(seat); {
+	case a.Older || s.homes.Has(seat):
+	case a.Report == nil:
+		why += "; if its machine or disk is gone for good, and the cluster runs nowhere else, " + s.afterLoss()
 	default:
-		return why + "; if the cluster runs nowhere else, " + afterLoss
+		why += "; if the cluster runs nowhere else, " + s.afterLoss()
 	}
+	return &Obstacle{Seat: seat, Why: why}
 }
 
-// whyNotHome says why the answer, which may be nil, is not that of a seat's home that accepts roster. It is "" if
-// it is.
-func (a *Answer) whyNotHome(seat raft.Seat, roster raft.Roster) string {
+// whyLeftOut names a seat that is no candidate, and says why it is none.
+func (s *Survey) whyLeftOut(seat raft.Seat) string {
+	a := s.seat(seat)
+	return fmt.Sprintf("seat %d (%s) %s", seat, a.Addr, cmp.Or(s.whyNotHome(seat), a.whyUnavailable()))
+}
+
+// whyNotHome says why a seat's answer is not that of its home, which accepts the newest roster. It is "" if it is.
+func (s *Survey) whyNotHome(seat raft.Seat) string {
+	a := s.seat(seat)
 	switch {
-	case a != nil && a.Older:
+	case a.Older:
 		return "runs an older version: upgrade it"
-	case a == nil || a.Report == nil:
+	case a.Report == nil:
 		return "does not answer: start it"
-	case a.Report.Seat != seat:
-		return fmt.Sprintf("leads to the node of seat %d: correct the address", a.Report.Seat)
+	case a.Seat != seat:
+		return fmt.Sprintf("leads to the node of seat %d: correct the address", a.Seat)
 	}
-	return a.Report.Refusal(roster)
+	return a.Refusal(s.Roster)
 }
 
-// whyUnavailable says why the node that has answered cannot take any credential now. It is "" if it can.
+// whyUnavailable says why the node cannot take any credential now. It is "" if it can, or has not answered.
 func (a *Answer) whyUnavailable() string {
 	switch {
-	case a.Report.Busy != "":
-		return a.Report.Busy
+	case a.Report != nil && a.Busy != "":
+		return a.Busy
 	case max(a.skewMillis, -a.skewMillis) > maxSkew.Milliseconds():
 		return fmt.Sprintf("has a clock that is more than %v away from this machine's: set the clocks", maxSkew)
 	}
@@ -296,47 +293,52 @@ func (a *Answer) whyUnavailable() string {
 
 // Replaced reports whether a node that has stayed from own's roster knows that another home has taken own's seat.
 func (s *Survey) Replaced(own *Report) bool {
-	return own.isIn(own.Roster) && slices.ContainsFunc(s.reports(), func(r *Report) bool {
+	return own.isIn(own.Roster) && slices.ContainsFunc(s.reports, func(r *Report) bool {
 		return r.isIn(own.Roster) && r.Roster.Generation > own.Roster.Generation && !own.isIn(r.Roster)
 	})
 }
 
-// request makes a request to the process that has given the report r at addr. index is that of its seat.
-func request(index int, addr string, r *Report, kind wire.ControlKind, credential string) *Request {
-	self := wire.PeerPair{NodeID: uint32(r.Self.NodeID), Incarnation: r.Self.Incarnation}
+// request makes a request to the process that has given the answer, and is to have that seat.
+func (a *Answer) request(seat raft.Seat, kind wire.ControlKind, credential string) *Request {
+	self := wire.PeerPair{NodeID: uint32(a.Self.NodeID), Incarnation: a.Self.Incarnation}
 	control := &wire.ControlRequest{Kind: kind, Self: self, Credential: credential}
-	return &Request{Seat: raft.Seat(index + 1), Addr: addr, Control: control}
+	return &Request{Seat: seat, Addr: a.Addr, Control: control}
 }
 
-// Found makes the credential of the successor, and returns a request for each founder, the highest seat first. domain
-// is 16 random bytes, nowMillis the clock in Unix ms, and validity how long the credential holds.
-func (s *Survey) Found(
-	founders SeatSet, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64, validity time.Duration,
+// handOver makes the credential c, and returns a request for each of its seats that is not vacant, the highest seat
+// first. They must not be sent if there is an error.
+func (s *Survey) handOver(
+	c *auth.BootstrapCredential, secrets *auth.ClusterSecrets, kind wire.ControlKind,
 ) (requests []*Request, err error) {
-	newest := s.newest()
-	c := auth.BootstrapCredential{
-		Domain: domain, TokenBase: raft.ClockTokenBase(nowMillis), AfterLoss: true,
-		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + validity.Milliseconds(),
-		MaxLeaseMillis: newest.MaxLeaseMillis, Generation: newest.Roster.Generation, Marked: newest.Roster.Marked,
-	}
-	for i, seat := range newest.Roster.Seats {
-		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: seat.PeerAddr})
-		c.Homes = append(c.Homes, seat.Home)
-		if !founders.Has(raft.Seat(i + 1)) {
-			c.VacantSeats |= uint8(SetOf(raft.Seat(i + 1)))
-		}
-	}
-	reports := s.reportsOf(founders)
-	for _, r := range reports {
-		c.TokenBase = max(c.TokenBase, r.TokenMark)
-	}
 	credential, err := c.Mint(secrets)
 	if err != nil {
-		return nil, fmt.Errorf("making the credential of the new cluster: %w", err)
+		err = fmt.Errorf("making the credential of the new cluster: %w", err)
 	}
-	for _, r := range slices.Backward(reports) {
-		i := int(r.Seat) - 1
-		requests = append(requests, request(i, c.Seats[i].PeerAddr, r, wire.ControlFound, credential))
+	for _, at := range slices.Backward(c.Seats) {
+		if seat := raft.Seat(at.Seat); !SeatSet(c.VacantSeats).Has(seat) {
+			requests = append(requests, s.At(at.PeerAddr).request(seat, kind, credential))
+		}
 	}
-	return requests, nil
+	return requests, err
+}
+
+// Found makes the credential of the successor, and returns its handOver to the founders. domain is 16 random bytes,
+// nowMillis the clock in Unix ms, and validity how long the credential holds.
+func (s *Survey) Found(
+	founders SeatSet, secrets *auth.ClusterSecrets, domain raft.Domain, nowMillis int64, validity time.Duration,
+) ([]*Request, error) {
+	c := &auth.BootstrapCredential{
+		Domain: domain, TokenBase: raft.ClockTokenBase(nowMillis), AfterLoss: true,
+		NotBeforeMillis: nowMillis - clockSlack.Milliseconds(), NotAfterMillis: nowMillis + validity.Milliseconds(),
+		MaxLeaseMillis: s.newest().MaxLeaseMillis, Generation: s.Roster.Generation, Marked: s.Roster.Marked,
+		VacantSeats: uint8(s.Without(founders)),
+	}
+	for i, seat := range s.Roster.Seats {
+		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: seat.PeerAddr})
+		c.Homes = append(c.Homes, seat.Home)
+	}
+	for _, r := range s.reportsOf(founders) {
+		c.TokenBase = max(c.TokenBase, r.TokenMark)
+	}
+	return s.handOver(c, secrets, wire.ControlFound)
 }

@@ -108,12 +108,12 @@ func TestSurveysAgreeOnlyOnTheSameProcesses(t *testing.T) {
 func TestCredentialOfTheSuccessor(t *testing.T) {
 	secrets, _ := auth.NewClusterSecrets([]byte("the secret of these tests"))
 	survey := surveyOf(restarted())
-	handovers, err := survey.Found(survey.Founders(), secrets, raft.Domain{7}, testWall, Validity)
+	handovers, err := survey.Found(survey.candidates, secrets, raft.Domain{7}, testWall, Validity)
 	if err != nil || len(handovers) != 3 || handovers[0].Addr != addrOf(3) || handovers[2].Seat != 1 {
 		t.Fatalf("%+v, %v", handovers, err)
 	}
 	c, _, err := auth.ParseBootstrap(secrets, handovers[0].Control.Credential)
-	if err != nil || !RosterOf(c).Equal(survey.Roster()) || c.MaxLeaseMillis != 30_000 || c.TokenBase != 1<<60+2 ||
+	if err != nil || !RosterOf(c).Equal(survey.Roster) || c.MaxLeaseMillis != 30_000 || c.TokenBase != 1<<60+2 ||
 		!c.AfterLoss || c.NotAfterMillis != testWall+120_000 {
 		t.Errorf("the credential is %+v, %v", c, err)
 	}

@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -25,10 +26,10 @@ const (
 // The founder in the lowest seat goes first. It may not reach the others, so with a marked roster each of them tries
 // in its turn.
 type Trigger struct {
-	past      []*Survey // since the last obstacle that does not pass by itself, oldest first
-	confirmed bool      // the last survey had no obstacle, and agreed with an earlier one
-	since     int64     // when that began
-	founders  SeatSet   // of the last survey; none if that had an obstacle
+	Founders SeatSet // of the last survey; none if that had an obstacle
+
+	past           []*Survey // since the last obstacle that does not pass by itself, oldest first
+	confirmedSince int64     // since when each survey has had no obstacle, and agreed with an earlier one; 0: not now
 }
 
 // Judge takes a complete survey by the process self, and its obstacle. It reports whether that process is to found the
@@ -43,9 +44,9 @@ func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, now int
 		*t = Trigger{}
 		return false, next
 	}
-	droppedOut := t.founders &^ s.candidates()
-	if t.founders = 0; obstacle == nil {
-		t.founders = s.Founders()
+	droppedOut := t.Founders &^ s.candidates
+	if t.Founders = 0; obstacle == nil {
+		t.Founders = s.foundersAmong(s.candidates)
 	}
 	t.past = append(t.past, s)
 	for len(t.past) > 1 && began-t.past[1].began >= int64(nodeConfirmPause) {
@@ -60,21 +61,19 @@ func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, now int
 	}
 	confirmed := s.ConfirmedFounders(earlier)
 	if obstacle != nil || confirmed == 0 || !s.IsAutomatic(confirmed) {
-		t.confirmed = false
+		t.confirmedSince = 0
 		return false, next
 	}
-	t.founders = confirmed // These leave out the seats that have just restarted.
-	if !t.confirmed {
-		t.confirmed, t.since = true, now
-	}
+	t.Founders = confirmed // These leave out the seats that have just restarted.
+	t.confirmedSince = cmp.Or(t.confirmedSince, now)
 	if droppedOut != 0 { // It may have taken a credential, which is on its way to the other founders.
 		return false, next
 	}
 	turn := slices.IndexFunc(s.reportsOf(confirmed), func(r *Report) bool { return r.Self == self })
-	if turn < 0 || turn > 0 && !s.Roster().Marked {
+	if turn < 0 || turn > 0 && !s.Roster.Marked {
 		return false, next
 	}
-	due := t.since + int64(turn)*int64(turnPause)
+	due := t.confirmedSince + int64(turn)*int64(turnPause)
 	return now >= due, min(next, due)
 }
 
@@ -83,18 +82,12 @@ func (t *Trigger) Judge(s *Survey, obstacle *Obstacle, self raft.Member, now int
 // slowWrite is how long a founder's disk may take for a write; 0: the disks are quick.
 func (t *Trigger) Found(
 	self raft.Member, secrets *auth.ClusterSecrets, domain raft.Domain, now Time, slowWrite time.Duration,
-) (Plan, error) {
+) Plan {
 	survey := t.past[len(t.past)-1]
-	requests, err := survey.Found(t.founders, secrets, domain, now.Wall, Validity+AttemptWrites*slowWrite)
-	if err != nil {
-		return Plan{}, err
-	}
+	requests, err := survey.Found(t.Founders, secrets, domain, now.Wall, Validity+AttemptWrites*slowWrite)
 	own := slices.IndexFunc(requests, func(r *Request) bool { return r.Control.Self.Incarnation == self.Incarnation })
-	return Plan{HandOver: [][]*Request{slices.Concat(requests[:own], requests[own+1:]), {requests[own]}}}, nil
+	return Plan{HandOver: [][]*Request{slices.Concat(requests[:own], requests[own+1:]), {requests[own]}}, Err: err}
 }
-
-// Founders returns the founders of the last survey.
-func (t *Trigger) Founders() SeatSet { return t.founders }
 
 // IsAutomatic reports whether all of these seats, which have answered, refound without an operator.
 func (s *Survey) IsAutomatic(seats SeatSet) bool {
@@ -104,7 +97,7 @@ func (s *Survey) IsAutomatic(seats SeatSet) bool {
 // reportsOf returns the reports of seats that have answered, in their order.
 func (s *Survey) reportsOf(seats SeatSet) (reports []*Report) {
 	for _, seat := range seats.Seats() {
-		reports = append(reports, s.At(s.Roster().Seats[seat-1].PeerAddr).Report)
+		reports = append(reports, s.seat(seat).Report)
 	}
 	return reports
 }

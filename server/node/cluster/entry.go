@@ -73,7 +73,7 @@ func (m *Node) carryOut(action entry.Action) {
 	case entry.StartRaft:
 		m.startRaft(a.Start)
 	case entry.Rerouted:
-		m.loss.forget()
+		m.loss.findings = findings{}
 		m.loss.progressAt = now.Mono
 		m.engine.SetDomain(m.Plan.Domain)
 		m.engine.SetSeat(int(m.Plan.Seat))

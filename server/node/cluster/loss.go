@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -22,27 +21,23 @@ type loss struct {
 	heardAt    int64 // when a leader was last known to be heard, or the process began
 	progressAt int64 // when the node last headed for another domain, or found that the cluster can be refounded
 
-	attempt  succession.Attempt
-	trigger  succession.Trigger
-	restarts succession.Restarts
-	silent   succession.SeatSet // that did not answer the last survey
-	culprits succession.SeatSet // that did not take the last credentials that this node has made
+	attempt     succession.Attempt
+	handOverAt  int64 // when the last hand-over began
+	earlierRuns bool  // it awaits a new cluster, and the last survey has found that the one before is not lost
+	findings
+}
 
-	handOverAt int64         // when the last hand-over began
-	unanswered time.Duration // the longest wait of a hand-over that got no answer, up to 1 min; 0: all got one
+// findings are what the surveys have found. A node drops them when it heads for another domain, or has a leader.
+type findings struct {
+	trigger    succession.Trigger
+	restarts   succession.Restarts
+	silent     succession.SeatSet // that did not answer the last survey
+	culprits   succession.SeatSet // that did not take the last credentials that this node has made
+	unanswered time.Duration      // the longest wait of a hand-over that got no answer, up to 1 min; 0: all got one
 
 	verdict *engine.StatusRefound
 	advice  string // the verdict, as it follows the reason why the node is not ready
 	told    string // the last advice in the log
-
-	earlierRuns bool // it awaits a new cluster, and the last survey has found that the one before is not lost
-}
-
-// forget drops what the surveys have found, because the node now heads for another domain or has a leader.
-func (l *loss) forget() {
-	l.verdict, l.advice, l.told = nil, "", ""
-	l.trigger, l.silent, l.culprits = succession.Trigger{}, 0, 0
-	l.restarts, l.unanswered = succession.Restarts{}, 0
 }
 
 // leaderless returns how long the process has had no leader, at least. It may have heard one until its next look.
@@ -63,7 +58,7 @@ func (m *Node) watchLeader(now int64) {
 	l := &m.loss
 	if m.hearsLeader() {
 		l.heardAt = now
-		l.forget()
+		l.findings = findings{}
 		m.writes.Took = 0 // An old stall must not prolong every later attempt.
 	}
 	// A node without a roster may have missed one that is marked.
@@ -137,7 +132,7 @@ func (m *Node) foundersWrite() time.Duration { return max(m.slowWrite(), m.loss.
 // node's turn.
 func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succession.Plan {
 	l, obstacle := &m.loss, survey.Obstacle()
-	l.silent = survey.Silent()
+	l.silent = survey.Silent
 	l.restarts.Note(survey)
 	again := succession.Plan{At: now.Mono + int64(succession.SurveyPause)}
 	if m.entry.AwaitsNewCluster(m.view()) { // The roster is of the cluster before, which the operator has given up.
@@ -147,14 +142,14 @@ func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succe
 	if m.handle(entry.Surveyed{Survey: survey}) {
 		return again
 	}
-	if survey.Roster().IsZero() && !m.cfg.Refound {
+	if survey.Roster.IsZero() && !m.cfg.Refound {
 		return again // nothing is known beyond what the node says already
 	}
 	found, next := l.trigger.Judge(survey, obstacle, m.Self, now.Mono)
 	if obstacle != nil {
 		m.noteObstacle(obstacle)
 	} else {
-		m.notePossible(now.Mono, survey.IsAutomatic(l.trigger.Founders()))
+		m.notePossible(now.Mono, survey.IsAutomatic(l.trigger.Founders))
 	}
 	if !found {
 		return succession.Plan{At: next}
@@ -162,11 +157,7 @@ func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succe
 	var domain raft.Domain
 	m.engine.Random.Read(domain[:])
 	l.handOverAt = now.Mono
-	plan, err := l.trigger.Found(m.Self, m.Transport.Secrets, domain, now, m.foundersWrite())
-	if err != nil {
-		return m.foundingFailed(now, err)
-	}
-	return plan
+	return l.trigger.Found(m.Self, m.Transport.Secrets, domain, now, m.foundersWrite())
 }
 
 // notePossible says that the cluster can be refounded, and who does it.
@@ -199,24 +190,15 @@ func (m *Node) noteObstacle(obstacle *succession.Obstacle) {
 }
 
 // handOverFailed blames the seats that did not take the credential. If all take it, this process ends instead.
-func (m *Node) handOverFailed(now succession.Time, sent []*succession.Request) succession.Plan {
-	var culprits succession.SeatSet
-	var err error
-	for _, r := range succession.Failed(sent) {
-		culprits |= succession.SetOf(r.Seat)
-		err = errors.Join(err, fmt.Errorf("seat %d (%s): %w", r.Seat, r.Addr, r.Err))
+func (m *Node) handOverFailed(now succession.Time) succession.Plan {
+	l := &m.loss
+	if errors.Is(l.attempt.Err, peer.ErrRequestSent) {
+		waited := time.Duration(now.Mono - l.handOverAt)
+		l.unanswered = min(max(l.unanswered, waited), time.Minute)
 	}
-	if errors.Is(err, peer.ErrRequestSent) {
-		waited := time.Duration(now.Mono - m.loss.handOverAt)
-		m.loss.unanswered = min(max(m.loss.unanswered, waited), time.Minute)
-	}
-	m.loss.culprits = succession.Blame(culprits, m.loss.culprits, len(m.entry.Marker.Roster.Seats))
-	return m.foundingFailed(now, err)
-}
-
-func (m *Node) foundingFailed(now succession.Time, err error) succession.Plan {
-	m.engine.Log.Warn("an attempt to refound the cluster has failed: trying again", "why", err)
-	m.loss.trigger = succession.Trigger{}
+	l.culprits = succession.Blame(l.attempt.Failed, l.culprits, len(m.entry.Marker.Roster.Seats))
+	l.trigger = succession.Trigger{}
+	m.engine.Log.Warn("an attempt to refound the cluster has failed: trying again", "why", l.attempt.Err)
 	return succession.Plan{At: now.Mono + int64(succession.SurveyPause)}
 }
 

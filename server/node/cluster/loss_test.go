@@ -23,8 +23,8 @@ func TestWaitForFoundersNeverShrinksAndHasALimit(t *testing.T) {
 		{47 * time.Second, 47 * time.Second},
 		{143 * time.Second, time.Minute},
 	} {
-		unanswered := []*succession.Request{{Seat: 2, Err: peer.ErrRequestSent}}
-		m.handOverFailed(succession.Time{Mono: int64(step.waited)}, unanswered)
+		m.loss.attempt.Plan = succession.Plan{Failed: succession.SetOf(2), Err: peer.ErrRequestSent}
+		m.handOverFailed(succession.Time{Mono: int64(step.waited)})
 		if got := m.foundersWrite(); got != step.want {
 			t.Errorf("after a hand-over of %v, a write may take %v; want %v", step.waited, got, step.want)
 		}

@@ -42,7 +42,7 @@ func (m *Node) report() *succession.Report {
 		r.Busy = "is handing out the credential of a new cluster: wait"
 	}
 	r.Outlook.Avoids = m.loss.silent
-	r.Outlook.Blames |= m.loss.culprits | m.loss.restarts.Looping()
+	r.Outlook.Blames |= m.loss.culprits | m.loss.restarts.Looping
 	r.Outlook.LeaderlessMillis = uint32(min(m.loss.leaderless(m.engine.Now.Mono).Milliseconds(), math.MaxUint32))
 	if m.engine.Now.Mono < m.called.until {
 		r.Standing.Caller = m.called.caller

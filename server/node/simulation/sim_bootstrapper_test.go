@@ -42,22 +42,22 @@ func (h *simHost) wipe() {
 // simBootstrapper is an operator who runs `ticketing cluster bootstrap`.
 type simBootstrapper struct {
 	simCommand
-	succession.BootstrapRun
+	succession.Bootstrap
 }
 
-// bootstrap runs the command, with a --wait of so many ns.
+// bootstrap runs the command, with a --wait of so many ns. Unless order has Peers, it is given the seats' addresses.
 func (w *world) bootstrap(order succession.Bootstrap, wait int64) *simBootstrapper {
 	if order.Peers == nil {
 		order.Peers = w.seatAddrs()
 	}
-	b := &simBootstrapper{simCommand: simCommand{w: w, reaches: w.hosts, gives: math.MaxInt}}
-	b.Order, b.Until, b.Secrets, b.Progress = order, w.now+wait, w.secrets, w.tellOperator
+	b := &simBootstrapper{simCommand{w: w, reaches: w.hosts, gives: math.MaxInt}, order}
+	b.Until, b.Secrets, b.Progress = w.now+wait, w.secrets, w.tellOperator
 	b.Denial = func(*succession.Survey) error { return nil }
 	b.NewDomain = func() raft.Domain {
-		b.Order.NoPause = b.Order.NoPause && (w.waiting == nil || w.waiting.mayOmitPause())
+		b.NoPause = b.NoPause && (w.waiting == nil || w.waiting.mayOmitPause())
 		return w.freshDomain()
 	}
-	b.drive(b.Start(), nil, func() {
+	b.drive(b.Start(order.Peers), nil, func() {
 		b.done = true
 		w.tellOperator(b.Verdict.Why)
 	})
@@ -81,11 +81,7 @@ func (w *world) recklessBootstrap(maxLease uint32, overrides bool) *wire.Control
 		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: h.peerAddr})
 		c.HandOver.Incarnations = append(c.HandOver.Incarnations, incarnation)
 	}
-	text, err := c.Mint(w.secrets)
-	if err != nil {
-		w.fail("credential", "%v", err)
-	}
-	return &wire.ControlRequest{Kind: wire.ControlBootstrap, Credential: text}
+	return &wire.ControlRequest{Kind: wire.ControlBootstrap, Credential: w.mint(&c)}
 }
 
 // tellAll sends a request to every seat, and ignores the answers.

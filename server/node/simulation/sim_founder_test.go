@@ -47,8 +47,8 @@ func (w *world) refound(reaches []*simHost, gives int) *simFounder {
 			w.tellOperator(f.Obstacle.Why)
 			return
 		}
-		if err := f.Found(w.secrets, w.freshDomain(), w.operatorTime()); err != nil {
-			w.fail("credential", "%v", err)
+		if f.Found(w.secrets, w.freshDomain(), w.operatorTime()); f.Err != nil {
+			w.fail("credential", "%v", f.Err)
 		}
 		f.drive(&f.Attempt, nil, func() { f.done = true })
 	})
@@ -77,10 +77,10 @@ func (c *simCommand) drive(a *succession.Attempt, requests []*succession.Request
 			w.startsOver = append(w.startsOver, r.Control.Self.Incarnation)
 		}
 		c.ask(r.Addr, r.Control, func(reply *wire.ControlReply, err error) {
-			c.drive(a, a.Answered(w.operatorTime(), r, reply, err, errors.Is(err, peer.ErrOlderNode)), ended)
-			if r.Err != nil {
+			if r.Seat != 0 && (err != nil || reply.Code != wire.ControlDone) {
 				w.cover["a hand-over fails"]++
 			}
+			c.drive(a, a.Answered(w.operatorTime(), r, reply, err, errors.Is(err, peer.ErrOlderNode)), ended)
 		})
 	}
 }
@@ -141,11 +141,7 @@ func (w *world) foundRecklessly(of *simHost, to []*simHost, vacant ...raft.Seat)
 		c.Seats = append(c.Seats, auth.CredentialSeat{Seat: uint8(i + 1), PeerAddr: seat.PeerAddr})
 		c.Homes = append(c.Homes, seat.Home)
 	}
-	text, err := c.Mint(w.secrets)
-	if err != nil {
-		w.fail("credential", "%v", err)
-	}
-	f := &simCommand{w: w, reaches: to}
+	f, text := &simCommand{w: w, reaches: to}, w.mint(&c)
 	for _, h := range to {
 		if h.running != nil {
 			self := peer.PairOf(h.running.Member.Self)
@@ -192,13 +188,17 @@ func (p *simProcess) speakOlderVersion() {
 // limitLeases gives the machines a bootstrap credential with a longest lease (ticketing cluster init --max-lease).
 func (w *world) limitLeases(millis uint32) {
 	for _, h := range w.hosts {
-		c, _, err := auth.ParseBootstrap(w.secrets, h.bootstrap)
-		if err != nil {
-			continue
-		}
-		c.MaxLeaseMillis = millis
-		if h.bootstrap, err = c.Mint(w.secrets); err != nil {
-			w.fail("credential", "%v", err)
+		if c, _, err := auth.ParseBootstrap(w.secrets, h.bootstrap); err == nil {
+			c.MaxLeaseMillis = millis
+			h.bootstrap = w.mint(c)
 		}
 	}
+}
+
+func (w *world) mint(c *auth.BootstrapCredential) string {
+	text, err := c.Mint(w.secrets)
+	if err != nil {
+		w.fail("credential", "%v", err)
+	}
+	return text
 }

@@ -31,13 +31,13 @@ func (s *schedule) ends(b *simBootstrapper) {
 func (s *schedule) bootstraps(order succession.Bootstrap) {
 	b := s.bootstrap(order, 60*sec)
 	s.ends(b)
-	s.check(b.Verdict.Step == succession.Runs && b.Founding != nil, "no cluster is started: %s", b.Verdict.Why)
+	s.check(b.Verdict.Step == succession.Runs && b.Credential != nil, "no cluster is started: %s", b.Verdict.Why)
 }
 
 // startsNothing waits for the end of a command that must change nothing, and must say why.
 func (s *schedule) startsNothing(b *simBootstrapper, says string) {
 	s.ends(b)
-	s.check(b.Founding == nil && strings.Contains(b.Verdict.Why, says), "the command says %q", b.Verdict.Why)
+	s.check(b.Credential == nil && strings.Contains(b.Verdict.Why, says), "the command says %q", b.Verdict.Why)
 }
 
 // losesADisk ends all processes, and wipes the disk of the last seat.
@@ -107,7 +107,7 @@ func TestScheduleBootstrapLeavesALiveClusterAlone(t *testing.T) {
 		s.opensByCommand(60_000)
 		b := s.bootstrap(afterLoss, 10*sec)
 		s.ends(b)
-		s.check(b.Verdict.Step == succession.Runs && b.Founding == nil, "the verdict is %+v", b.Verdict)
+		s.check(b.Verdict.Step == succession.Runs && b.Credential == nil, "the verdict is %+v", b.Verdict)
 		leader := s.leading()
 		self := peer.PairOf(leader.running.Member.Self)
 		reply := s.asks(leader, &wire.ControlRequest{Kind: wire.ControlRestart, Self: self})
@@ -276,7 +276,7 @@ func TestScheduleBootstrapsCompete(t *testing.T) {
 		s.await("a cluster serves", 5*sec, s.world.whole)
 		s.ends(first)
 		s.ends(second)
-		s.check(first.Verdict.Domain == second.Verdict.Domain, "the commands name different domains")
+		s.check(first.Verdict.Member.Domain == second.Verdict.Member.Domain, "the commands name different domains")
 	})
 }
 

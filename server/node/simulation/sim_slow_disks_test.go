@@ -105,7 +105,7 @@ func TestScheduleCommandAsksSlowDisksSideBySide(t *testing.T) {
 		s.pass(10 * sec)
 		f := s.refound(s.seated(), simHosts)
 		s.pass(11 * sec) // 2 s for the surveys, the first seat's write, and that of all others
-		s.check(f.done && len(f.Sent) == 5, "the command has not asked all seats")
+		s.check(f.done && len(f.Taken.Seats()) == 5, "the command has not asked all seats")
 		s.opensAnew(s.domain)
 	})
 }

@@ -168,7 +168,7 @@ func TestScheduleStartOverBeginsAgainAfterARefounding(t *testing.T) {
 		s.check(successor != before, "the nodes have not refounded")
 		b.reaches = s.hosts
 		s.ends(b)
-		s.check(b.Verdict.Step == succession.Runs && b.Founding != nil, "no cluster is started: %s", b.Verdict.Why)
+		s.check(b.Verdict.Step == succession.Runs && b.Credential != nil, "no cluster is started: %s", b.Verdict.Why)
 		s.grantsAfter(held, successor)
 	})
 }
@@ -189,7 +189,7 @@ func TestScheduleInterruptedStartOver(t *testing.T) {
 				return
 			}
 			s.hosts[2].disk.hangs = true
-			s.until("the credential is handed over", func() bool { return b.Founding != nil })
+			s.until("the credential is handed over", func() bool { return b.Credential != nil })
 			b.done = true
 			s.pass(25 * sec)
 			s.hosts[2].crashes()

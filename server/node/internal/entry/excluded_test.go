@@ -54,7 +54,9 @@ func TestRefusals(t *testing.T) {
 
 func TestSurveyShowsThatTheClusterHasGoneOn(t *testing.T) {
 	survey := func(r *succession.Report) Surveyed {
-		return Surveyed{&succession.Survey{Answers: []succession.Answer{{Addr: leaderAddr, Report: r}}}}
+		s := new(succession.Survey)
+		s.Add(leaderAddr, &wire.ControlReply{Data: r.Encode()}, nil, false, 0)
+		return Surveyed{s}
 	}
 	elsewhere := survey(&succession.Report{Domain: raft.Domain{0xee}, HearsLeader: true})
 	rejoining(t, waits).on(elsewhere).comesTo(waitsAnew)
