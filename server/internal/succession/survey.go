@@ -58,7 +58,8 @@ type Obstacle struct {
 }
 
 // BeingFounded is the obstacle while an attempt is under way.
-const BeingFounded = "the cluster is being refounded already: wait, and check that the nodes reach each other"
+const BeingFounded = "the cluster is being refounded already, which takes longer on slow disks: wait; if the disks " +
+	"are quick, check that the nodes reach each other"
 
 // Unasked returns the addresses to be asked next: those of first and of the newest roster that have no answer yet. The
 // survey is complete when there are none. A node that had begun a replacement adds where its newcomer may be, for that

@@ -61,14 +61,23 @@ func (m *Machine) BootstrapAdvice() string {
 		"already, check that the nodes reach each other", strings.Join(seats, " and "))
 }
 
-// bootstrapWait says whom a bootstrap waits for, and whether those have connected; other is a seat whose node was
+// occasion is what operators call the making of the route's domain.
+func (r *Route) occasion() string {
+	if r.Succeeds() {
+		return "refounding"
+	}
+	return "bootstrap"
+}
+
+// bootstrapWait says whom a new domain waits for, and whether those have connected; other is a seat whose node was
 // given another credential, or 0.
-func bootstrapWait(missing []raft.Seat, connected bool, other raft.Seat) string {
+func (r *Route) bootstrapWait(missing []raft.Seat, connected bool, other raft.Seat) string {
 	verb := "do"
 	if len(missing) == 1 {
 		verb = "does"
 	}
-	text := fmt.Sprintf("waiting for the nodes of the bootstrap: %s %s not take part yet", seatsText(missing), verb)
+	text := fmt.Sprintf("waiting for the nodes of the %s: %s %s not take part yet",
+		r.occasion(), seatsText(missing), verb)
 	if connected {
 		text += ", perhaps because of a slow disk"
 	}

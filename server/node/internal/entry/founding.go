@@ -107,7 +107,7 @@ func (m *Machine) foundingDue(Due) {
 	}
 	awaited, connected := m.awaitedSeats()
 	m.waiting = engine.NotReady{
-		Code: engine.NotReadyBootstrap, Why: bootstrapWait(awaited, connected, f.otherCredential),
+		Code: engine.NotReadyBootstrap, Why: m.Route.bootstrapWait(awaited, connected, f.otherCredential),
 	}
 	m.do(StillWaiting{})
 	m.askAboutCredential()

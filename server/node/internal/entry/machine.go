@@ -186,7 +186,7 @@ func (m *Machine) setRoute(r Route) {
 		m.noteVacancy(stillLooking)
 	case Bootstrap:
 		m.Self.NodeID = raft.NodeID(r.Seat)
-		m.waiting = engine.NotReady{Code: engine.NotReadyBootstrap, Why: "waiting for the other nodes of the bootstrap"}
+		m.waiting.Code, m.waiting.Why = engine.NotReadyBootstrap, "waiting for the other nodes of the "+r.occasion()
 	case Join:
 		m.Self.NodeID = raft.NodeID(r.Join.NodeID)
 	}
