@@ -76,9 +76,9 @@ func TestScheduleNodeAtANewAddressMakesNoSecondCluster(t *testing.T) {
 		old := s.hosts[1]
 		next, list := s.waitsInPlaceOf(old)
 		startsNoCluster := func() {
-			b := s.bootstrap(succession.Bootstrap{Peers: list}, 5*sec)
+			b := s.bootstrap(succession.Bootstrap{Attempt: succession.Attempt{Peers: list}}, 5*sec)
 			s.ends(b)
-			s.check(b.Founding == nil && next.disk.marker == nil, "the command says %q", b.Verdict.Why)
+			s.check(b.Credential == nil && next.disk.marker == nil, "the command says %q", b.Verdict.Why)
 		}
 		startsNoCluster()
 
