@@ -165,6 +165,36 @@ func SuspectSecret(secret string) string {
 		return "has a line break inside, which counts as a part of it"
 	case strings.HasPrefix(secret, "# "), strings.Contains(secret, " #"):
 		return "seems to have a comment, which counts as a part of it"
+	case !utf8.ValidString(secret): // Random bytes can be anything.
+	case seemsToBeList(secret):
+		return "seems to be several secrets, which count as one: in a file, use one line for each"
+	case seemsToBeOtherText(secret):
+		return "seems to be a placeholder or other text, and all of it counts as the secret"
 	}
 	return ""
+}
+
+// seemsToBeList reports whether text has a comma, as between the secrets of a variable, or has other separators
+// between two parts that are long enough to be secrets. The words of a passphrase are shorter.
+func seemsToBeList(text string) bool {
+	const shortestSecret = 16
+	parts := strings.FieldsFunc(text, func(c rune) bool { return strings.ContainsRune(" \t;|", c) })
+	parts = slices.DeleteFunc(parts, func(part string) bool { return len(part) < shortestSecret })
+	return strings.Contains(text, ",") || len(parts) > 1 || strings.Contains(text, `\n`)
+}
+
+// seemsToBeOtherText reports whether text is a placeholder that nothing has filled in, JSON, a line of YAML or PEM, or
+// the path of a file of secrets.
+func seemsToBeOtherText(text string) bool {
+	for _, ends := range [][2]string{{"${", "}"}, {"$(", ")"}, {"`", "`"}, {"{", "}"}, {"[", "]"}, {"<", ">"}} {
+		if strings.HasPrefix(text, ends[0]) && strings.HasSuffix(text, ends[1]) {
+			return true
+		}
+	}
+	for _, start := range []string{"-----BEGIN ", "- ", "/etc/", "/run/", "token:", "token=", "secret:", "secret="} {
+		if strings.HasPrefix(text, start) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/server/config"
+	"ticketing.internal/tlsconf/tlstest"
 	"ticketing.internal/wire"
 )
 
@@ -67,4 +69,37 @@ func TestSessionsOfAnOldTokenEnd(t *testing.T) {
 			kept.expect(wire.OpTimeout, 0, 4) // a lock outlives the connection of its holder
 		})
 	}
+}
+
+func TestSessionsOfARemovedClientCAEnd(t *testing.T) {
+	t.Parallel()
+	file, old, next := filepath.Join(t.TempDir(), "ca"), tlstest.New(t), tlstest.New(t)
+	trustOnly := func(cas ...string) {
+		var bundle []byte
+		for _, ca := range cas {
+			text, _ := os.ReadFile(ca)
+			bundle = append(bundle, text...)
+		}
+		if err := os.WriteFile(file, bundle, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	trustOnly(old.CA, next.CA)
+	ts, trust := startTLS(t, func(c *config.Config) { c.TLS.ClientCA = file })
+	login := func(files tlstest.Files) *testClient {
+		config := trust.Clone()
+		config.Certificates = append(config.Certificates, files.Certificate(t))
+		return ts.dialTLS(t, config).login("", "client")
+	}
+	removed, kept := login(old), login(next)
+	trustOnly(next.CA)
+	if err := ts.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	removed.send(acquire(1, "k", 0, 60_000))
+	if n, err := removed.Conn.Read(make([]byte, 1)); n > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the connection goes on: %d bytes, %v", n, err)
+	}
+	kept.send(acquire(2, "k", 0, 60_000))
+	kept.expect(wire.OpGranted, 0, 2)
 }

@@ -85,7 +85,8 @@ func checkNewCertificate(before, after *tlsconf.Reloader, host string, isPeer bo
 	issuers := slices.DeleteFunc(after.Authorities(), func(ca *x509.Certificate) bool {
 		return leaf.CheckSignatureFrom(ca) != nil
 	})
-	if len(issuers) > 0 && !slices.ContainsFunc(issuers, func(ca *x509.Certificate) bool { return isValidAt(ca, now) }) {
+	isValid := func(ca *x509.Certificate) bool { return isValidAt(ca, now) }
+	if len(issuers) > 0 && !slices.ContainsFunc(issuers, isValid) {
 		return errors.New("its CA has expired, or is not valid yet: use a certificate from a valid CA")
 	}
 	if old.VerifyHostname(host) == nil && leaf.VerifyHostname(host) != nil {

@@ -88,6 +88,15 @@ func (w *workingCopies) open(environ []string, restarted bool) []string {
 	return changed
 }
 
+// remove deletes the working copies when the server ends. systemd would leave them if the unit has been replaced by
+// one without a runtime directory.
+func (w *workingCopies) remove() {
+	if w.fromSystemd != nil {
+		os.RemoveAll(w.live())
+		os.Remove(filepath.Join(w.runtime, socketName))
+	}
+}
+
 // findFiles returns the contents of the reloadedFiles that the variables name, and environ with the paths of their
 // working copies. A variable whose file cannot be read stays as it is, so that the start says what is wrong with it.
 // keep says that the working copies exist, and so decide which files have one.

@@ -37,7 +37,9 @@ func peerOf(conn *net.UnixConn) (process, error) {
 		return process{}, err
 	}
 	var who *unix.Ucred
-	closed := raw.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	closed := raw.Control(func(fd uintptr) {
+		who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	})
 	if err = errors.Join(closed, err); err != nil {
 		return process{}, err
 	}

@@ -69,6 +69,7 @@ TICKETING_STATE_DIR=$PWD/state ticketing server 2> server.log &`,
 		self := newRestarter(p.Environ)
 		if !*check {
 			p.Environ = copies.open(p.Environ, self.restarts > 0)
+			defer copies.remove()
 		}
 		cfg, err := configure(p, *check, copies)
 		if cfg == nil || err != nil {

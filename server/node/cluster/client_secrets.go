@@ -19,11 +19,14 @@ type ClientSecrets interface {
 }
 
 const (
-	// secretsPatience is how long client secrets may differ before that is reported. They do differ while an operator
-	// changes them on one node after another.
+	// secretsPatience is how long client secrets may differ before the log and the metrics report that. They do differ
+	// while an operator changes them on one node after another. The status shows it at once.
 	secretsPatience = 3 * time.Minute
 	// comparisonsPerPatience is how often a node compares its secrets with each other seat within that time.
 	comparisonsPerPatience = 18
+	// askBackAfter is how old a comparison must be for a question of that seat to prompt a new one. A seat that has
+	// found a difference asks every second, so the other seat soon knows of it too.
+	askBackAfter = 3 * time.Second
 	// answersPerSecond is enough for the other seats. Whoever else can ask gets no more guesses than this.
 	answersPerSecond = raft.MaxVoters - 1
 )
@@ -45,8 +48,16 @@ type seatSecrets struct {
 	reported   bool  // they have differed for too long
 }
 
-// CompareClientSecrets has this node compare secrets with those of the other seats from now on.
-func (m *Node) CompareClientSecrets(secrets ClientSecrets) { m.secrets.own = secrets }
+// CompareClientSecrets has this node compare secrets with those of the other seats from now on, and at once.
+func (m *Node) CompareClientSecrets(secrets ClientSecrets) {
+	m.secrets.own = secrets
+	for seat := range m.secrets.seats {
+		m.secrets.seats[seat].askAt = 0
+	}
+	if m.choresAt != engine.Never {
+		m.choresAt = 0 // An operator who has just reloaded looks at the status next.
+	}
+}
 
 // askAboutSecrets asks the voters whose turn it is. It is called once a second.
 func (m *Node) askAboutSecrets(now lock.Time) {
@@ -71,6 +82,7 @@ func (m *Node) askAboutSecrets(now lock.Time) {
 		request := &wire.ControlRequest{Kind: wire.ControlCompareSecrets, Question: string(question)}
 		m.Transport.Ask(now, voter.Member, request, func(now lock.Time, reply *wire.ControlReply, err error) {
 			if err != nil || reply.Code != wire.ControlDone {
+				known.askAt = 0
 				return
 			}
 			if same, err := isSame(reply.Data); err == nil {
@@ -87,6 +99,9 @@ func (m *Node) noteSecrets(now int64, seat raft.Seat, same bool) {
 		known.since = now
 	}
 	known.answeredAt, known.differs = now, !same
+	if known.differs {
+		known.askAt = 0 // The warning in the status must end soon after the repair.
+	}
 	switch tooLong := known.differs && now-known.since >= int64(m.SecretsPatience); {
 	case tooLong && !known.reported:
 		known.reported = true
@@ -96,6 +111,13 @@ func (m *Node) noteSecrets(now int64, seat raft.Seat, same bool) {
 		known.reported = false
 		m.engine.Note(engine.EventSecretsDiffer, slog.LevelInfo,
 			"another node accepts the same client secrets as this node again", "seat", int(seat))
+	}
+}
+
+// noteQuestion takes the news that a seat compares its secrets with this node's. They may just have changed.
+func (w *secretsWatch) noteQuestion(now int64, seat raft.Seat) {
+	if int(seat) < len(w.seats) && now-w.seats[seat].answeredAt > int64(askBackAfter) {
+		w.seats[seat].askAt = 0
 	}
 }
 
@@ -115,10 +137,11 @@ func (m *Node) secretsReply(question string) *wire.ControlReply {
 	return reply
 }
 
-// differingSeats returns the seats whose secrets have differed from this node's for too long.
-func (w *secretsWatch) differingSeats() (seats []int) {
+// differingSeats returns the seats whose secrets differ from this node's. lasting leaves out those that have not done
+// so for too long yet.
+func (w *secretsWatch) differingSeats(lasting bool) (seats []int) {
 	for seat, known := range w.seats {
-		if known.reported {
+		if known.reported || known.differs && !lasting {
 			seats = append(seats, seat)
 		}
 	}

@@ -21,8 +21,11 @@ func TestDifferentSecretsAreReportedAfterThreeMinutes(t *testing.T) {
 		n.now.Mono += span
 		n.noteSecrets(n.now.Mono, 3, same)
 		n.askAboutSecrets(n.now)
-		if got := n.engine.Describe().SecretsDifferFrom; !slices.Equal(got, want) {
-			t.Fatalf("the status names the seats %v, want %v", got, want)
+		if got := n.secrets.differingSeats(true); !slices.Equal(got, want) {
+			t.Fatalf("the metrics name the seats %v, want %v", got, want)
+		}
+		if got := n.engine.Describe().SecretsDifferFrom; slices.Equal(got, []int{3}) == same {
+			t.Fatalf("the status names the seats %v after an answer that said same=%v", got, same)
 		}
 	}
 	after(0, false)
@@ -42,7 +45,7 @@ func TestDifferentSecretsAreReportedAfterThreeMinutes(t *testing.T) {
 	after(3*minute, false, 3)
 	n.now.Mono += 3*minute + second
 	n.askAboutSecrets(n.now)
-	if seats := n.secrets.differingSeats(); seats != nil {
+	if seats := n.secrets.differingSeats(false); seats != nil {
 		t.Errorf("the seats %v are reported, though they have not answered for minutes", seats)
 	}
 }

@@ -42,6 +42,9 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 		}
 		answer(m.surveyReply(version))
 	case wire.ControlCompareSecrets:
+		if from != nil {
+			m.secrets.noteQuestion(now.Mono, from.Seat)
+		}
 		answer(m.secretsReply(request.Question))
 	case wire.ControlFound:
 		m.handle(entry.SuccessorOffered{Request: request, Asker: answer})

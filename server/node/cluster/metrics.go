@@ -11,7 +11,7 @@ func (m *Node) Measure(now int64, x *engine.Metrics) {
 	}
 	x.Raft.Refoundable = m.loss.verdict != nil && m.loss.verdict.Possible && !m.hearsLeader()
 	x.Raft.RefoundedMillis = m.registry().RefoundedMillis
-	x.Raft.SecretsDifferFrom = m.secrets.differingSeats()
+	x.Raft.SecretsDifferFrom = m.secrets.differingSeats(true)
 	if r.raft == nil {
 		return
 	}

@@ -22,7 +22,7 @@ func (m *Node) Describe(s *engine.Status) {
 	}
 	s.AllMayStopUntil = m.allMayStopUntil(m.engine.Clock.Now())
 	m.describeRefound(s)
-	s.SecretsDifferFrom = m.secrets.differingSeats()
+	s.SecretsDifferFrom = m.secrets.differingSeats(false)
 	if m.replica.raft == nil {
 		return
 	}

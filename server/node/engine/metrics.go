@@ -44,7 +44,7 @@ type RaftMetrics struct {
 	SnapshotsSent, SnapshotsTaken uint64
 	Refoundable                   bool  // the cluster is lost, and can be refounded
 	RefoundedMillis               int64 // Unix ms at which it was; 0: it was not
-	SecretsDifferFrom             []int // seats, as in Status
+	SecretsDifferFrom             []int // the seats of Status that have differed for 3 minutes or more
 	Leads                         bool  // only a leader knows the rest
 	StopTurn, FailuresTolerated   int
 	Peers                         []PeerMetrics // voters of the other seats

@@ -53,7 +53,7 @@ type Status struct {
 	Refound *StatusRefound `json:"refound"`
 	// RefoundedAt is when this cluster succeeded a lost one; null if an operator's credential made it.
 	RefoundedAt *time.Time `json:"refounded_at"`
-	// SecretsDifferFrom are the seats that have accepted other client secrets than this node for 3 minutes or more.
+	// SecretsDifferFrom are the seats that accept other client secrets than this node, by their last answers.
 	SecretsDifferFrom []int `json:"secrets_differ_from,omitempty"`
 
 	HeldKeys      int          `json:"held_keys"`

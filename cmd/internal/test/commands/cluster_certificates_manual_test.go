@@ -9,12 +9,12 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,28 +22,38 @@ import (
 	"ticketing.internal/tlsconf"
 )
 
-// machines is a cluster with client certificates whose nodes read copies of their files, as under the systemd unit.
+// machines is a cluster with client certificates whose nodes run as under the systemd unit.
 // deploy/package/test-cluster runs the same pages with the real systemd, but takes minutes.
 type machines struct {
 	t        *testing.T
-	home     string // has cluster/, client/ and a folder for each machine, with etc/ and run/ in it
+	home     string // has cluster/ and client/
 	operator []string
 	clients  []string
-	seats    [3][]string
-	nodes    [3]*rig.Running
+	nodes    [3]*unitMachine
 }
 
 func startMachines(t *testing.T, environ ...string) *machines {
 	m := &machines{t: t, home: t.TempDir()}
-	args := initArguments(m.path("cluster"), freePeerAddr(t), freePeerAddr(t), freePeerAddr(t))
-	environ = append(environ, "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout)
-	rig.Run(t, environ, append(args, "--tls", "--client-certificates")...).Expect(t, 0)
 	for i := range m.nodes {
-		m.copyFiles(fmt.Sprint("cluster/seat-", i+1), fmt.Sprint(i+1, "/etc"))
-		m.restart(i + 1)
+		m.nodes[i] = newUnitMachine(t, rig.Binary(t))
+	}
+	hosts := strings.Join([]string{freePeerAddr(t), freePeerAddr(t), freePeerAddr(t)}, ",")
+	rig.Run(t, environ, "cluster", "init", m.path("cluster"), "--nodes", hosts, "--client-certificates").Expect(t, 0)
+	for i, node := range m.nodes {
+		node.putFolder(m.path("cluster/node"))
+		for line := range strings.Lines(loadSetting(t, m.path("cluster/node/"+seatVariables))) {
+			if strings.HasPrefix(line, "TICKETING_") {
+				node.environ = append(node.environ, strings.TrimSpace(line))
+			}
+		}
+		node.environ = append(node.environ, fmt.Sprint("TICKETING_SEAT=", i+1), rig.ElectionTimeout,
+			"TICKETING_STATE_DIR="+node.path("state"), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes")
+		node.start()
 	}
 	m.copyFiles("cluster/client", "client")
 	m.operator, m.clients = operatorOf(t, m.path("cluster")), variablesOf(t, m.path("client/"+clientVariables))
+	m.rollOut() // Nodes that still wait for their cluster take a reload too.
+	rig.Run(t, m.operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "250s").Expect(t, 0)
 	m.awaitReady()
 	return m
 }
@@ -52,35 +62,36 @@ func (m *machines) awaitReady() {
 	rig.Eventually(m.t, "all nodes to be ready", func() bool { return rig.Run(m.t, m.operator, "status").Code == 0 })
 }
 
+// awaitLog waits until one of the nodes has logged text. Of the two ends of a connection, only one closes it.
+func (m *machines) awaitLog(text string) {
+	m.t.Helper()
+	rig.Eventually(m.t, "a log that says "+text, func() bool {
+		return slices.ContainsFunc(m.nodes[:], func(node *unitMachine) bool {
+			return strings.Contains(node.server.Log.String(), text)
+		})
+	})
+}
+
 func (m *machines) path(name string) string { return filepath.Join(m.home, name) }
 
 func (m *machines) copyFiles(from, to string) {
 	succeeds(m.t, os.RemoveAll(m.path(to)))
-	succeeds(m.t, os.CopyFS(m.path(to), os.DirFS(m.path(from))))
+	succeeds(m.t, exec.Command("cp", "-rL", m.path(from), m.path(to)).Run())
 }
 
-func (m *machines) restart(seat int) {
-	if old := m.nodes[seat-1]; old != nil {
-		old.Signal(syscall.SIGTERM)
-		old.Await().Expect(m.t, 0)
+// rollOut copies the files to each node, and reloads it.
+func (m *machines) rollOut() {
+	m.t.Helper()
+	for _, node := range m.nodes {
+		node.putFolder(m.path("cluster/node"))
+		node.reload().Expect(m.t, 0)
 	}
-	m.copyFiles(fmt.Sprint(seat, "/etc"), fmt.Sprint(seat, "/run"))
-	if m.seats[seat-1] == nil {
-		m.seats[seat-1] = variablesOf(m.t, m.path(fmt.Sprint(seat, "/run/", seatVariables)))
-	}
-	m.nodes[seat-1] = rig.Start(m.t, m.seats[seat-1], "server")
 }
 
-// standIns replace ssh, scp and systemctl. systemctl asks the test to do its work, and waits for the answer.
+// standIns replace the manual's loop. It asks the test to do its work, and waits for the answer.
 const standIns = `
-scp() { local to=${!#}; to=${to%%:*}; cp "${@:1:$#-1}" ~/${to##*.}/etc/; }
-systemctl() { echo "@ $1 $seat"; read -r; }
-ssh() (
-  seat=${1##*.} command=${*:2}
-  command=${command//\/etc\/ticketing/~/$seat/etc}
-  eval "${command//\/run\/credentials\/ticketing.service/~/$seat/run}"
-)
-trap 'echo @ end 0' EXIT
+roll_out() { echo "@ $1"; read -r; }
+trap 'echo @ end' EXIT
 `
 
 // follow runs commands of the manual on the operator's machine.
@@ -90,15 +101,12 @@ func (m *machines) follow(commands string) {
 	answers, err := cmd.StdinPipe()
 	succeeds(m.t, err)
 	for running := rig.StartCommand(m.t, cmd); ; {
-		var action string
-		var seat int
-		fmt.Sscanf(running.Line(), "@ %s %d", &action, &seat)
-		switch action {
-		case "end":
+		switch running.Line() {
+		case "@ end":
 			running.Await().Expect(m.t, 0)
 			return
-		case "restart":
-			m.restart(seat)
+		case "@ reload":
+			m.rollOut()
 			fmt.Fprintln(answers)
 		}
 	}
@@ -142,9 +150,6 @@ func (m *machines) portsWithEndingCA() (ports []string) {
 }
 
 func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
-	if os.Getenv("LONG") == "" {
-		t.Skip("restarts each node three times: LONG=1 runs it")
-	}
 	t.Parallel()
 	_, ending := companyCAs(t, 10*day)
 	m := startMachines(t, ending...)
@@ -153,10 +158,8 @@ func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	}
 	m.copyFiles("client", "old-client")
 	rig.Run(t, m.clients, "acquire", "--wait", "1m", "--lease", "250s", "held").Expect(t, 0)
-	renewal := manualBlocks(t, "cluster.md", "Renew the certificates")[0]
-	functions, _, _ := strings.Cut(renewal, "ticketing cluster renew")
 	for _, step := range manualBlocks(t, "cluster.md", "Change the CAs") {
-		m.follow(functions + step)
+		m.follow(step)
 		m.expectHeld() // with the client's files of the step before
 		m.copyFiles("cluster/client", "client")
 		m.expectHeld()
@@ -166,13 +169,16 @@ func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	}
 	old := append(variablesOf(t, m.path("old-client/"+clientVariables)), "TICKETING_TLS_CA="+m.path("client/ca.crt"))
 	rig.Run(t, old, "acquire", "key").Said(t, "with a certificate from the old CA", exitAuth)
+	m.awaitLog("a CA that is no longer trusted")
+	m.awaitReady()
+	m.expectHeld()
 }
 
 // expire gives the running nodes certificates that have expired. Their connections stay open, as when time passes.
 func (m *machines) expire() {
-	for i, node := range m.nodes {
+	for _, node := range m.nodes {
 		for name, caName := range map[string]string{"node": "node-ca", "server": "ca"} {
-			caPath, path := m.path("cluster/operator/"+caName), m.path(fmt.Sprint(i+1, "/run/", name))
+			caPath, path := m.path("cluster/operator/"+caName), node.path("etc/ticketing/"+name)
 			ca, err := tlsconf.LoadAuthority(tlsconf.KeyPair{
 				Cert: []byte(loadSetting(m.t, caPath+".crt")), Key: []byte(loadSetting(m.t, caPath+".key")),
 			})
@@ -180,15 +186,20 @@ func (m *machines) expire() {
 			block, _ := pem.Decode([]byte(loadSetting(m.t, path+".crt")))
 			old, err := x509.ParseCertificate(block.Bytes)
 			succeeds(m.t, err)
+			var hosts []string
+			for _, ip := range old.IPAddresses {
+				hosts = append(hosts, ip.String())
+			}
 			pair, err := ca.Issue(tlsconf.Subject{
-				Name: name, Hosts: []string{old.IPAddresses[0].String()}, Usage: tlsconf.ForNode,
+				Name: name, Hosts: hosts, Usage: tlsconf.ForNode,
 				NotBefore: time.Now().Add(-day), NotAfter: time.Now().Add(-time.Minute),
 			})
 			succeeds(m.t, err)
 			writePair(m.t, path, pair)
+			writePair(m.t, node.path(unitRuntime+"/reload.live/"+name), pair) // A reload would refuse them.
 		}
-		node.Signal(syscall.SIGHUP)
-		rig.Eventually(m.t, "the reload", func() bool { return strings.Contains(node.Log.String(), "reloaded cert") })
+		node.server.AwaitLog("node.crt expired at")
+		node.server.AwaitLog("server.crt expired at")
 	}
 	rig.Run(m.t, m.operator, "cluster", "can-stop", "--ask").Said(m.t, "after the expiry", exitAuth, "expired")
 }
@@ -211,17 +222,15 @@ func TestTheRunbookRecoversFromExpiredCertificates(t *testing.T) {
 			rig.Run(t, m.clients, "acquire", "--wait", "1m", "--lease", "250s", "held").Expect(t, 0)
 			m.expire()
 			for i := range c.restarted {
-				m.nodes[i].Kill()
-				m.nodes[i] = rig.Start(t, m.seats[i], "server")
-				rig.Eventually(t, "the node to start", func() bool {
-					return strings.Contains(m.nodes[i].Log.String(), "expired at")
-				})
+				m.nodes[i].server.Kill()
+				m.nodes[i].server = nil
+				m.nodes[i].start()
 			}
 			if c.restarted == 2 {
 				withoutTheWait, _, _ := strings.Cut(steps, "timeout ")
 				m.follow(withoutTheWait)
 				rig.Eventually(t, "refounding", func() bool {
-					return rig.Run(t, m.operator, "cluster", "refound", "--ask").Code == 0
+					return strings.Contains(rig.Run(t, m.operator, "status").Stdout, "refounded at")
 				})
 				return
 			}

@@ -230,3 +230,42 @@ func TestOnlyRootMayReload(t *testing.T) {
 		t.Errorf("root was told %q, and another user %q", root, other)
 	}
 }
+
+func TestAReloadWaitsForANodeThatRestartsItself(t *testing.T) {
+	u := newSingleUnit(t, rig.Binary(t))
+	u.start()
+	u.server.Kill()
+	u.put("token", secretAfter)
+	// The main process stays, and its socket has no listener until that process executes the server.
+	cmd := u.command(asService, []string{"RESTARTS_OF_TICKETING=1"})
+	cmd = rig.CommandOf(t, "sh", cmd.Env, append([]string{"-c", `read -r _; exec "$@"`, "sh"}, cmd.Args...)...)
+	resume, err := cmd.StdinPipe()
+	succeeds(t, err)
+	u.server = rig.StartCommand(t, cmd)
+	reload := rig.StartCommand(t, u.reloadCommand(asRoot))
+	time.AfterFunc(500*time.Millisecond, func() { resume.Close() })
+	reload.Await().Expect(t, 0)
+	u.expectOnly(secretAfter)
+}
+
+func TestANodeThatWaitsForItsAddressTakesAReload(t *testing.T) {
+	t.Parallel()
+	m := newUnitMachine(t, rig.Binary(t))
+	m.put("token", secretBefore)
+	m.put("admin-token", "the-secret-of-the-operator")
+	m.loadCredentials()
+	cmd := m.command(asService, []string{
+		"TICKETING_NODES=192.0.2.1,192.0.2.2,192.0.2.3", "TICKETING_STATE_DIR=" + m.path("state"),
+		"TICKETING_CLUSTER_SECRET=the-secret-of-the-nodes",
+	})
+	cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET // It has no address at all.
+	m.server = rig.StartCommand(t, cmd)
+	m.server.AwaitLog("waits for its address")
+	m.put("token", "short")
+	m.reload().Said(t, "a bad secret", 1, "too short")
+	m.put("token", secretAfter)
+	m.reload().Expect(t, 0)
+	if got := loadSetting(t, m.path(unitRuntime+"/reload.live/token")); got != secretAfter {
+		t.Errorf("the node would start with %q", got)
+	}
+}

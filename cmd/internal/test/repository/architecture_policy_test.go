@@ -88,7 +88,7 @@ var mayImport = map[string][]string{
 		"cmd/internal/cli", "cmd/internal/nodes",
 	},
 	"cmd/ticketing/internal/inspect": {
-		"wire", "auth", "server/admin",
+		"wire", "auth", "tlsconf", "server/admin",
 		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/connect",
 	},
 	"cmd/ticketing/internal/lockcmd": {

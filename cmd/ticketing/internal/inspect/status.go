@@ -27,9 +27,13 @@ func StatusCommand() *cli.Command {
 		Summary: "show the state of a server, or with several admin addresses of a cluster",
 		Details: `Shows whether locks are being granted, whether one more failure would stop that, and which keys have the
 longest queues and have been held longest. In a cluster only the cluster leader knows who holds and who waits, so name
-all nodes with --admin.`,
-		Environ: AdminEnviron(),
-		Exits:   append([]string{"0 every endpoint answers and is ready; or --watch was interrupted", "1 one is not ready, or not reachable while others are"}, adminExits()...),
+all nodes with --admin. It also warns if the nodes accept different client secrets.`,
+		Environ: append(AdminEnviron(),
+			"TICKETING_TOKEN a client secret to try on each node of a cluster (or TICKETING_TOKEN_FILE)"),
+		Exits: append([]string{
+			"0 every endpoint answers and is ready; or --watch was interrupted",
+			"1 one is not ready, or not reachable while others are; or a node refuses the client secret",
+		}, adminExits()...),
 		Example: "ticketing status --admin http://127.0.0.1:5425",
 	}
 	f.register(&c.Flags)
@@ -68,6 +72,9 @@ all nodes with --admin.`,
 			err = cli.WriteJSON(p.Stdout, nodes)
 		default:
 			err = printStatus(ctx, p.Stdout, nodes, width)
+		}
+		if err == nil {
+			err = checkClientSecret(ctx, p.Env(), bestInformed(nodes))
 		}
 		if err == nil && !ready {
 			err = cli.ExitWith(cli.ExitNegative)

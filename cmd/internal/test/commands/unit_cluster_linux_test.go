@@ -1,0 +1,72 @@
+//go:build clusters
+
+package commands
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+func (m *machines) writeSecret(name string, lines ...string) {
+	succeeds(m.t, os.WriteFile(m.path("cluster/node/"+name), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+}
+
+func TestALeadOutlastsANewClusterSecret(t *testing.T) {
+	t.Parallel()
+	m := startMachines(t)
+	lead := rig.Start(t, m.clients, "lead", "--lease", "1m", "held", "--", "sh", "-c", "echo leading; exec sleep 600")
+	lead.Line()
+	old := strings.TrimSpace(loadSetting(t, m.path("cluster/node/cluster-secret")))
+	for _, lines := range [][]string{{old, secretAfter}, {secretAfter, old}, {secretAfter}} {
+		m.writeSecret("cluster-secret", lines...)
+		m.rollOut()
+	}
+	m.awaitLog("a cluster secret that is no longer accepted")
+	m.awaitReady()
+	m.expectHeld()
+
+	// A node that misses the next secret is cut off, and the others go on.
+	m.writeSecret("cluster-secret", secretBefore)
+	for _, node := range m.nodes[:2] {
+		node.putFolder(m.path("cluster/node"))
+		node.reload().Expect(t, 0)
+	}
+	rig.Eventually(t, "the third node to be cut off", func() bool {
+		return strings.Contains(rig.Run(t, m.operator, "status").Stdout, "ONE MORE FAILURE")
+	})
+	m.expectHeld()
+	m.rollOut()
+	m.awaitReady()
+	if m.expectHeld(); lead.HasEnded() {
+		t.Errorf("the lead was lost: %s", lead.Log.String())
+	}
+}
+
+func TestStatusTellsOfANodeWithAnotherClientSecret(t *testing.T) {
+	t.Parallel()
+	m := startMachines(t)
+	warns := func() bool {
+		return strings.Contains(rig.Run(t, m.operator, "status").Stdout, "seats 1 and 2 accept different client")
+	}
+	m.nodes[1].put("token", secretAfter)
+	m.nodes[1].reload().Expect(t, 0)
+	var said rig.Outcome
+	rig.Eventually(t, "the refusal", func() bool { // A busy machine may take too long for one try.
+		said = rig.Run(t, m.operator, "status")
+		return strings.Contains(said.Stderr, "refuses the client secret")
+	})
+	if said.Said(t, "status", 1, "seat 2, at "); strings.Count(said.Stderr, "refuses") != 1 {
+		t.Errorf("only seat 2 refuses: %s", said.Stderr)
+	}
+	rig.Eventually(t, "the warning", warns) // The test's patience is shorter than that of the alert.
+	rig.Eventually(t, "success without a client secret", func() bool {
+		return rig.Run(t, append(m.operator, "TICKETING_TOKEN_FILE="), "status").Code == 0
+	})
+
+	m.rollOut()
+	rig.Eventually(t, "the end of the warning", func() bool { return !warns() })
+	m.awaitReady()
+}
