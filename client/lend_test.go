@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ func (w *world) lending() (*Broker, *remote) {
 	h := w.host("a:1")
 	b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}}, func(s *core.Config) { s.Sockets.Lend = true })
 	r := w.next(h)
+	r.conn.out.set(func() { r.conn.out.traced = true })
 	ticket := w.ticket(r, "first", 1)
 	release := w.release(w.Context(), ticket)
 	r.released(r.release("first", 1))
@@ -25,7 +27,7 @@ func (w *world) lending() (*Broker, *remote) {
 	return b, r
 }
 
-// reader says who waits for the replies of r. Only a caller reads with a deadline.
+// reader says who waits for the replies of r.
 func (r *remote) reader() (who string) {
 	synctest.Wait()
 	replies := r.conn.out
@@ -33,7 +35,7 @@ func (r *remote) reader() (who string) {
 		switch {
 		case !replies.waited:
 			who = "nobody"
-		case replies.expires.IsZero():
+		case strings.Contains(replies.stack, "conn.(*Conn).Read("):
 			who = "the reader"
 		default:
 			who = "a caller"
@@ -102,6 +104,86 @@ func TestCancelDuringTheLoan(t *testing.T) {
 		}
 		r.acquire("k")
 		r.release("k", 0)
+	})
+}
+
+// lendingFor is lending, after which the reader has had time to see a borrower with ctx.
+func (w *world) lendingFor(ctx context.Context) *remote {
+	w.Helper()
+	_, r := w.lending()
+	call := w.acquire(ctx, "earlier")
+	r.grant(r.acquire("earlier"), 2)
+	call.granted()
+	w.pass(lendTime)
+	r.expectReader("nobody")
+	return r
+}
+
+func (r *remote) expectNoDeadline() {
+	r.Helper()
+	r.expectReader("a caller")
+	replies := r.conn.out
+	replies.set(func() {
+		if !replies.expires.IsZero() {
+			r.Error("the caller reads with a deadline")
+		}
+	})
+}
+
+func TestKnownContextEndsALoanAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ctx, cancel := context.WithCancel(w.Context())
+		r := w.lendingFor(ctx)
+		call := w.acquire(ctx, "k")
+		r.expectNoDeadline()
+		cancel()
+		if o := call.fails(context.Canceled, ErrIndeterminate); o.took != 0 {
+			w.Errorf("took %v", o.took)
+		}
+		r.expectReader("the reader")
+	})
+}
+
+func TestContextOfAnEarlierBorrowerDoesNotCount(t *testing.T) {
+	inWorld(t, func(w *world) {
+		earlier, cancelEarlier := context.WithCancel(w.Context())
+		r := w.lendingFor(earlier)
+		ctx, cancel := context.WithCancel(w.Context())
+		call := w.acquire(ctx, "k")
+		cancelEarlier()
+		r.expectReader("a caller")
+		cancel()
+		if o := call.fails(context.Canceled, ErrIndeterminate); o.took != loanTime {
+			w.Errorf("took %v", o.took)
+		}
+	})
+}
+
+// A release is sent also if its context has ended.
+func TestBorrowerWhoseKnownContextHasEnded(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ctx, cancel := context.WithCancel(w.Context())
+		r := w.lendingFor(ctx)
+		call := w.acquire(ctx, "k")
+		r.grant(r.acquire("k"), 3)
+		ticket := call.granted()
+		cancel()
+		r.expectReader("nobody")
+		if o := w.release(ctx, ticket).fails(ErrUnconfirmed, context.Canceled); o.took != loanTime {
+			w.Errorf("took %v", o.took)
+		}
+	})
+}
+
+func TestLoanWithoutADeadlineEnds(t *testing.T) {
+	inWorld(t, func(w *world) {
+		r := w.lendingFor(w.Context())
+		call := w.acquire(context.Background(), "k")
+		r.expectNoDeadline()
+		w.pass(loanTime + lendTime)
+		r.expectReader("the reader")
+		r.grant(r.acquire("k"), 3)
+		call.granted()
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"time"
@@ -21,7 +22,9 @@ type pipe struct {
 	onCut   func()
 	expires time.Time // of reads; zero: never
 	expiry  *time.Timer
-	waited  bool // a read waits for bytes
+	waited  bool   // a read waits for bytes
+	traced  bool   // stack is kept
+	stack   string // of the last read that has waited
 }
 
 func newPipe() *pipe {
@@ -70,6 +73,9 @@ func (p *pipe) read(b []byte) (int, error) {
 	defer func() { p.waited = false }()
 	for len(p.buf) == 0 && !p.closed {
 		p.waited = true
+		if p.traced {
+			p.stack = string(debug.Stack())
+		}
 		if !p.expires.IsZero() && !time.Now().Before(p.expires) {
 			return 0, os.ErrDeadlineExceeded
 		}

@@ -75,8 +75,7 @@ type Conn struct {
 	encoded    uint64        // bytes of the stream that were encoded
 	handed     uint64        // bytes of the stream that the socket may have been handed
 	answered   int           // replies that the last read brought
-	offered    bool          // nobody reads, and a caller may borrow the reading
-	loaned     bool          // a caller has borrowed the reading since the reader looked last
+	loans      loans
 
 	wrote, read, pinged time.Duration // the last time of each
 	reprieve            time.Duration // see Reprieve

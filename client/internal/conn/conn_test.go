@@ -87,10 +87,10 @@ func TestAQuietNodeIsPingedAndASilentOneGivenUp(t *testing.T) {
 // No caller borrows the reading for what the writer goroutine writes, so the reader must have it back at once.
 func TestWriterGoroutineEndsTheOffer(t *testing.T) {
 	withConn(t, func(t *testing.T, f *fixture) {
-		if f.pong(); !f.offered || f.handler.pongs != 1 {
-			t.Fatalf("after %d replies, the reading is offered: %v", f.handler.pongs, f.offered)
+		if f.pong(); !f.loans.offered || f.handler.pongs != 1 {
+			t.Fatalf("after %d replies, the reading is offered: %v", f.handler.pongs, f.loans.offered)
 		}
-		if f.do(func() { f.Send(&wire.Request{Op: wire.OpPing}) }); f.offered {
+		if f.do(func() { f.Send(&wire.Request{Op: wire.OpPing}) }); f.loans.offered {
 			t.Error("the reading is still offered")
 		}
 	})

@@ -15,15 +15,29 @@ import (
 // nobody has borrowed it for a while, or when the borrower's reply does not come at once.
 //
 // With the direct writes that it needs, this gives a lone caller about 1.4 times the rate. Many callers gain nothing.
+//
+// A borrower cannot look at its context while it reads. A deadline on the socket would end the read in time, but
+// setting one wakes a thread of the runtime. So the reader, which has nothing else to do, watches the context of the
+// last borrower, and interrupts a loan that has to end. Only a borrower with another context needs a deadline.
 
 const (
-	// loanTime is how long a borrower may wait for its reply. Meanwhile it does not look at its ctx.
+	// loanTime is how long a borrower may wait for its reply. Without a deadline, it waits up to lendTime longer.
 	loanTime = 250 * time.Microsecond
 	// lendTime is how long the reading stays lent without being borrowed (at most twice that) before the reader reads
 	// again itself. Until then nothing is read, so what the server sends unasked, and the end of the connection, are
 	// noticed that much later.
 	lendTime = time.Millisecond
 )
+
+// loans is the state of the lending. The mutex guards it.
+type loans struct {
+	offered  bool            // nobody reads, and a caller may borrow the reading
+	borrowed bool            // a caller reads
+	began    time.Duration   // when the last loan began; 0 if there was none
+	used     bool            // a loan has begun since the reader looked last
+	done     <-chan struct{} // of the last borrower whose context can end
+	watched  <-chan struct{} // what done was when the reader looked last
+}
 
 // lendable is the connection from which a Conn reads, below its buffer and TLS. It belongs to whoever reads.
 type lendable struct {
@@ -51,55 +65,104 @@ func (c *Conn) idle() bool {
 func (c *Conn) lend() error {
 	c.mu.Lock()
 	lent := c.back != nil && c.idle()
-	if lent {
-		c.offered, c.loaned = true, false
-	}
+	c.loans = loans{offered: lent}
 	c.mu.Unlock()
 	if !lent {
 		return nil
 	}
-	defer c.stream.raw.SetReadDeadline(time.Time{}) // a borrower had set one
+	defer c.stream.raw.SetReadDeadline(time.Time{}) // It may have ended the last loan.
 	c.lent.Reset(lendTime)
 	defer c.lent.Stop()
 	for {
 		select {
 		case err := <-c.back:
 			return err
+		case <-c.loans.watched: // Only this goroutine changes the field.
+			c.handleCancellation()
 		case <-c.lent.C:
+			if !c.keepLending() {
+				return nil
+			}
+			c.lent.Reset(lendTime)
 		}
-		c.mu.Lock()
-		if c.offered && !c.loaned {
-			c.offered = false
-			c.mu.Unlock()
-			return nil
-		}
-		c.loaned = false
-		c.mu.Unlock()
-		c.lent.Reset(lendTime)
 	}
+}
+
+// keepLending interrupts a loan that has lasted too long, and takes back a reading that nobody has borrowed since the
+// last call. It reports whether the reading is still lent. It takes the mutex.
+func (c *Conn) keepLending() bool {
+	now := c.clock.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := &c.loans
+	if l.offered && !l.used {
+		*l = loans{}
+		return false
+	}
+	if now-l.began >= loanTime {
+		c.interruptLoan()
+	}
+	l.used, l.watched = false, l.done
+	return true
+}
+
+// handleCancellation is called when the watched context has ended. It takes the mutex.
+func (c *Conn) handleCancellation() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := &c.loans
+	if l.done == l.watched {
+		l.done = nil
+		c.interruptLoan()
+	}
+	l.watched = nil
+}
+
+// interruptLoan makes the borrower, if there is one, give the reading back.
+func (c *Conn) interruptLoan() {
+	if c.loans.borrowed {
+		c.stream.raw.SetReadDeadline(c.clock.Wall())
+	}
+}
+
+// borrow begins a loan for a caller whose context ends with done, and reports whether that caller needs a deadline.
+// The reading must be offered.
+func (c *Conn) borrow(done <-chan struct{}) (needsDeadline bool) {
+	l := &c.loans
+	l.offered, l.borrowed, l.used, l.began = false, true, true, c.wrote
+	if done == nil {
+		return false
+	}
+	l.done = done
+	return done != l.watched
 }
 
 // endOffer gives the reading back to the reader, if it is lent and not borrowed. No caller would read the replies to
 // what the writer goroutine writes.
 func (c *Conn) endOffer() {
-	if c.offered {
-		c.offered = false
+	if c.loans.offered {
+		c.loans.offered = false
 		c.back <- nil
 	}
 }
 
-// readFor reads in the reader's place until w is woken, for loanTime at most. It takes the mutex.
-func (c *Conn) readFor(w *waiting.Waiter) {
-	c.stream.raw.SetReadDeadline(c.clock.Wall().Add(loanTime))
+// readFor reads in the reader's place until w is woken, or the loan ends. It takes the mutex.
+func (c *Conn) readFor(w *waiting.Waiter, needsDeadline bool) {
+	if needsDeadline {
+		c.stream.raw.SetReadDeadline(c.clock.Wall().Add(loanTime))
+	}
 	c.stream.source.borrowed = true
 	var err error
 	for err == nil && !w.Woken() {
 		err = c.readReplies()
 	}
 	c.stream.source.borrowed = false
+	if needsDeadline {
+		c.stream.raw.SetReadDeadline(time.Time{})
+	}
 	c.mu.Lock()
 	staysLent := err == nil && c.idle()
-	c.offered = staysLent
+	c.loans.offered, c.loans.borrowed = staysLent, false
 	c.mu.Unlock()
 	if staysLent {
 		return

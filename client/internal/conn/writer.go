@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"time"
@@ -56,10 +57,13 @@ func (c *Conn) Claim(now time.Duration) Turn {
 	return Turn{c}
 }
 
-// Take writes the batch. If nobody reads, it also reads for a moment, or until w is woken. It takes the mutex.
-func (t Turn) Take(w *waiting.Waiter) {
-	if t.conn != nil && t.conn.writeNow() {
-		t.conn.readFor(w)
+// Take writes the batch. If nobody reads, it also reads until w is woken or the loan ends. It takes the mutex.
+func (t Turn) Take(ctx context.Context, w *waiting.Waiter) {
+	if t.conn == nil {
+		return
+	}
+	if borrowed, needsDeadline := t.conn.writeNow(ctx.Done()); borrowed {
+		t.conn.readFor(w, needsDeadline)
 	}
 }
 
@@ -105,8 +109,8 @@ func (c *Conn) crowded() bool {
 }
 
 // writeNow writes what Claim has encoded. What the socket does not take, and what was queued meanwhile, is left to the
-// writer goroutine. It reports whether the caller has borrowed the reading.
-func (c *Conn) writeNow() (borrowed bool) {
+// writer goroutine. It reports whether the caller has borrowed the reading: see borrow.
+func (c *Conn) writeNow(done <-chan struct{}) (borrowed, needsDeadline bool) {
 	defer c.writers.Done()
 	n, err := c.writeOut(c.direct)
 	c.mu.Lock()
@@ -114,10 +118,10 @@ func (c *Conn) writeNow() (borrowed bool) {
 	if c.wroteOut(n, err) {
 		c.wake <- struct{}{}
 	}
-	if c.offered {
-		c.offered, c.loaned, borrowed = false, true, true
+	if !c.loans.offered {
+		return false, false
 	}
-	return borrowed
+	return true, c.borrow(done)
 }
 
 // writeBatch writes once, and reports whether there is more. It takes the mutex.

@@ -99,7 +99,7 @@ func (rs *Releases) Await(ctx context.Context, r *Release, began time.Duration) 
 	r.waiters.Add(w)
 	turn := s.claim(began)
 	rs.Mutex.Unlock()
-	turn.Take(w)
+	turn.Take(ctx, w)
 
 	if !w.Sleep(ctx) {
 		rs.Mutex.Lock()
