@@ -53,6 +53,7 @@ func clusterPageScript(t *testing.T) (script []string) {
 		{command: "systemctl disable", after: granted + "; expect_voters 3; expect_wiped 4 5"},
 		{command: "--start-over --max-lease 120s", after: granted + "; expect_longest_lease 4"},
 		{command: "can-stop --all"},
+		{command: "cluster init ~/cluster", before: "write_seat_folders", after: "expect_converted"},
 		{command: "init --after-loss", after: "expect_waiting cluster2; " + granted},
 	}
 	blocks := regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(pages), -1)

@@ -61,6 +61,19 @@ end_node() {
   for n in "${@:2}"; do timeout 1m sh -c "while kill -0 $(<~/"$n"/pid) 2>/dev/null; do sleep 0.05; done"; done
 }
 
+# write_seat_folders puts ~/cluster aside, until expect_converted, and writes one of the older form in its place.
+write_seat_folders() {
+  mv ~/cluster ~/aside
+  env -i "$(type -P ticketing)" cluster init ~/cluster 10.0.0.1 10.0.0.2 10.0.0.3
+  seat_secret=$(<~/cluster/seat-1/cluster-secret)
+}
+
+expect_converted() {
+  [[ ! -e ~/cluster/seat-1 && $(<~/cluster/node/cluster-secret) == "$seat_secret" ]]
+  rm -r ~/cluster
+  mv ~/aside ~/cluster
+}
+
 # expect_waiting FOLDER checks that all seats in that folder wait when they are empty.
 expect_waiting() { [[ $(cat ~/"$1"/seat-*/ticketing.env | grep -cx TICKETING_WHEN_EMPTY=wait) == 3 ]]; }
 
