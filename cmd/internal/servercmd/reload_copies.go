@@ -118,13 +118,20 @@ func (w *workingCopies) findFiles(environ []string, keep bool) (files map[string
 		if keep {
 			_, err = os.Stat(filepath.Join(w.live(), name))
 		}
-		if err != nil {
+		if err != nil || !keep && folder == w.folder && hasReadableKey(path) {
 			continue
 		}
 		files[name], w.fromSystemd[name] = content, folder == w.credentials
 		changed[i] = variable + "=" + filepath.Join(w.live(), name)
 	}
 	return files, changed
+}
+
+// hasReadableKey reports whether path is a certificate or a key, and the server can read that key itself. Such a pair
+// gets no working copies, so the server follows it: the job that renews it may know nothing of a reload.
+func hasReadableKey(path string) bool {
+	_, err := readRegularFile(strings.TrimSuffix(path, filepath.Ext(path)) + ".key")
+	return err == nil
 }
 
 // writeFolder replaces folder by one with these files, which only the server may enter.
@@ -202,6 +209,10 @@ func (w *workingCopies) replace(request reloadRequest, cfg *config.Config) (warn
 // choose returns the next content of the working copy of that name.
 func (w *workingCopies) choose(name string, sent sentFile) (content []byte, warning string, err error) {
 	path := filepath.Join(w.folder, name)
+	// The step does not read a file that belongs to the service's user.
+	if content, err := readRegularFile(path); err == nil && !w.fromSystemd[name] {
+		return content, "", nil
+	}
 	if sent.OtherSource == "" || !w.fromSystemd[name] {
 		switch {
 		case sent.Problem != "":

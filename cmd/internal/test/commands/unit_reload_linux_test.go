@@ -109,6 +109,28 @@ func TestOneBadFileKeepsAllOldOnes(t *testing.T) {
 	u.expectOnly(secretAfter)
 }
 
+func TestFilesThatBelongToTheServiceStillWork(t *testing.T) {
+	u := newSingleUnit(t, rig.Binary(t))
+	u.environ = append(u.environ, "TICKETING_TOKEN_FILE=/etc/ticketing/token")
+	giveFiles := func() {
+		for _, name := range []string{"token", "server.crt", "server.key"} {
+			u.giveToService("etc/ticketing/" + name)
+		}
+	}
+	giveFiles()
+	u.start()
+	u.putCertificate()
+	giveFiles()
+	client := []string{"TICKETING_ADDRS=" + u.addr, "TICKETING_TLS_CA=" + u.ca, "TICKETING_TOKEN=" + secretBefore}
+	rig.Eventually(t, "the renewed certificate to count without a reload", func() bool {
+		return rig.Run(t, client, "lock", "key", "--", "true").Code == 0
+	})
+	u.put("token", secretAfter)
+	giveFiles()
+	u.reload().Expect(t, 0)
+	u.expectOnly(secretAfter)
+}
+
 func TestAReloadKeepsTheSecretOfADropIn(t *testing.T) {
 	u := newSingleUnit(t, rig.Binary(t))
 	u.write(dropIns+"/vault.conf", "[Service]\nLoadCredential=token:/srv/vault/token\n", 0o600)
