@@ -7,10 +7,12 @@ import (
 )
 
 // TrialNote returns the line that a trial server logs in place of warnings, or "" if the server is no trial. A trial
-// server has no state directory, listens only on loopback, and has no known supervisor that would restart it.
+// server has no state directory and no client secret, listens only on loopback, and has no known supervisor that would
+// restart it. A server whose log level would hide the line is no trial either.
 func (c *Config) TrialNote() string {
 	reachable := slices.ContainsFunc(c.ports(), func(p port) bool { return exposed(p.address) })
-	if c.StateDir != "" || reachable || c.supervised || c.NotifySocket != "" {
+	configured := c.StateDir != "" || len(c.Tokens) > 0 || c.LogLevel == "warn" || c.LogLevel == "error"
+	if configured || reachable || c.supervised || c.NotifySocket != "" {
 		return ""
 	}
 	return "this server is for trying things out: a real installation needs TICKETING_STATE_DIR, so that a restart " +
