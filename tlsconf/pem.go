@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"unicode/utf8"
 
 	"ticketing.internal/auth"
@@ -33,8 +32,8 @@ func readFile(what, path string) ([]byte, error) {
 func parsePair(certFile, keyFile string, cert, key []byte) (tls.Certificate, error) {
 	pair, err := tls.X509KeyPair(cert, key)
 	switch {
-	case err == nil && whyUnusable(pair.Leaf, true) != "":
-		return pair, fmt.Errorf("TLS key %s: %s", keyFile, whyUnusable(pair.Leaf, true))
+	case err == nil && whyUnusable(pair.Leaf) != "":
+		return pair, fmt.Errorf("TLS key %s: %s", keyFile, whyUnusable(pair.Leaf))
 	case err == nil:
 		return pair, nil
 	case whyNotPEM(cert) != "":
@@ -62,14 +61,12 @@ func parseCA(what, path string, text []byte) (cas []*x509.Certificate, pool *x50
 	}
 	if len(cas) == 0 {
 		err = fmt.Errorf("%s %s: no usable CERTIFICATE in it; %s", what, path, cmp.Or(whyNotPEM(text), "it must be PEM"))
-	} else if !slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return whyUnusable(ca, false) == "" }) {
-		err = fmt.Errorf("%s %s: no usable CERTIFICATE in it; %s", what, path, whyUnusable(cas[0], false))
 	}
 	return cas, pool, err
 }
 
 // whyUnusable says why every handshake with the key of c would fail, and what to do. Otherwise it returns "".
-func whyUnusable(c *x509.Certificate, signsHandshakes bool) string {
+func whyUnusable(c *x509.Certificate) string {
 	const advice = "make a new key and certificate, with ECDSA on P-256 or with RSA of at least 2048 bits"
 	switch key := c.PublicKey.(type) {
 	case *rsa.PublicKey:
@@ -77,7 +74,7 @@ func whyUnusable(c *x509.Certificate, signsHandshakes bool) string {
 			return fmt.Sprintf("an RSA key of %d bits is too short for TLS; %s", key.N.BitLen(), advice)
 		}
 	case *ecdsa.PublicKey:
-		if signsHandshakes && key.Params().BitSize < minCurveBits {
+		if key.Params().BitSize < minCurveBits {
 			return fmt.Sprintf("TLS does not support the curve %s; %s", key.Params().Name, advice)
 		}
 	}

@@ -39,15 +39,14 @@ func TestKeysThatNoHandshakeCanUseAreRefused(t *testing.T) {
 	}
 	weak, curve, good := write(short), write(small), write(usable)
 	for files, want := range map[ServerFiles]string{
-		{Cert: weak, Key: weak}:                 "RSA key of 512 bits",
-		{Cert: curve, Key: curve}:               "P-224",
-		{Cert: good, Key: good, ClientCA: weak}: "RSA key of 512 bits",
+		{Cert: weak, Key: weak}:   "RSA key of 512 bits",
+		{Cert: curve, Key: curve}: "P-224",
 	} {
 		if _, err := NewServer(files); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", files, err, want)
 		}
 	}
-	if _, err := NewServer(ServerFiles{Cert: good, Key: good, ClientCA: curve}); err != nil {
+	if _, err := NewServer(ServerFiles{Cert: good, Key: good}); err != nil {
 		t.Errorf("files with which handshakes succeed: %v", err)
 	}
 }

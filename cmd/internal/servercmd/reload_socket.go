@@ -102,7 +102,7 @@ func (s *reloadSocket) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // There may be no descriptor left.
-			time.Sleep(retryPause)
+			<-time.After(retryPause)
 		case !s.passOn(conn):
 			conn.Close()
 		}

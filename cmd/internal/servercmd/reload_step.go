@@ -36,7 +36,7 @@ func (s service) reload(stderr io.Writer) error {
 	deadline := time.Now().Add(reloadPatience)
 	answer, err := s.ask(pid, deadline)
 	for errors.Is(err, errTryAgain) && time.Now().Before(deadline) && syscall.Kill(pid, 0) != syscall.ESRCH {
-		time.Sleep(retryPause)
+		<-time.After(retryPause)
 		answer, err = s.ask(pid, deadline)
 	}
 	switch {

@@ -38,29 +38,23 @@ func configure(p *cli.Process, check bool, copies *workingCopies) (*config.Confi
 		cfg, err := config.FromEnv(p.Environ)
 		return &cfg, err
 	case check:
-		return &s.cfg, s.check(p.Stdout, p.Stderr)
+		return &s.cfg, s.check(p.Stdout)
 	}
 	return s.await(system.NewLogger(newLogWriter(p.Stderr), s.cfg.LogLevel, s.cfg.LogFormat), copies)
 }
 
-// check looks for the seat once. If it finds none, it lists the variables that do not depend on the seat.
-func (s *seating) check(stdout, stderr io.Writer) error {
+// check tries once to find the seat and its addresses. Without a seat, it lists the variables that do not depend on it.
+func (s *seating) check(stdout io.Writer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), nodes.BriefSearch)
 	defer cancel()
-	err := s.findSeat(ctx)
+	err := s.try(ctx)
 	if s.seat == 0 {
 		s.listWithoutSeat(stdout)
 	}
 	if isNotYet(err) {
 		return fmt.Errorf("a start would wait, because %w", err)
 	}
-	if err != nil {
-		return err
-	}
-	if err := s.checkAddresses(); err != nil {
-		fmt.Fprintf(stderr, "warning: a start would wait, because %v\n", err)
-	}
-	return nil
+	return err
 }
 
 func (s *seating) listWithoutSeat(w io.Writer) {

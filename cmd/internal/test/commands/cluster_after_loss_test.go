@@ -133,7 +133,7 @@ func TestAfterALossNoVariableIsForgotten(t *testing.T) {
 	// These belong to one machine or one start, or the new cluster is stricter without them.
 	dropped := strings.Fields(`
 		ADVERTISE COMPAT_ADVERTISE PEER_LISTEN PEER_ADVERTISE PEERS SEAT STATE_DIR BOOTSTRAP JOIN TOKEN_FLOOR
-		ALLOW_EMPTY_TOKEN`)
+		ALLOW_EMPTY_TOKEN NODES`)
 	table := loadSetting(t, filepath.Join(rig.Root(t), "server/config/variables.go"))
 	variables := regexp.MustCompile(`(?m)^\t\t\{"TICKETING_(\w+)", "([^"]*)"`).FindAllStringSubmatch(table, -1)
 	if len(variables) < 40 {

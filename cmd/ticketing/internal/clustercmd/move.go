@@ -93,7 +93,8 @@ func (m *seatMove) await(p *cli.Process) error {
 			missing++
 		}
 		if polls == moveHintAfter {
-			fmt.Fprintf(p.Stderr, "the node has not joined yet. %s\n", check)
+			fmt.Fprintf(p.Stderr, "the node has not joined yet. %s. If an earlier run of this command named another "+
+				"address, run `ticketing cluster abort`, and repeat this command\n", check)
 		}
 	}
 	return cli.WithExit(cli.ExitNegative, fmt.Errorf("the node at %s has not joined, and the replacement has expired "+
