@@ -38,23 +38,27 @@ func configure(p *cli.Process, check bool, copies *workingCopies) (*config.Confi
 		cfg, err := config.FromEnv(p.Environ)
 		return &cfg, err
 	case check:
-		return &s.cfg, s.check(p.Stdout)
+		return &s.cfg, s.check(p.Stdout, p.Stderr)
 	}
 	return s.await(system.NewLogger(newLogWriter(p.Stderr), s.cfg.LogLevel, s.cfg.LogFormat), copies)
 }
 
 // check tries once to find the seat and its addresses. Without a seat, it lists the variables that do not depend on it.
-func (s *seating) check(stdout io.Writer) error {
+func (s *seating) check(stdout, stderr io.Writer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), nodes.BriefSearch)
 	defer cancel()
 	err := s.try(ctx)
 	if s.seat == 0 {
 		s.listWithoutSeat(stdout)
 	}
-	if isNotYet(err) {
-		return fmt.Errorf("a start would wait, because %w", err)
+	switch {
+	case !isNotYet(err):
+		return err
+	case s.source == "TICKETING_SEAT": // That is how the variables of a node are checked on another machine.
+		fmt.Fprintf(stderr, "warning: a start would wait, because %v\n", err)
+		return nil
 	}
-	return err
+	return fmt.Errorf("a start would wait, because %w", err)
 }
 
 func (s *seating) listWithoutSeat(w io.Writer) {
