@@ -34,6 +34,10 @@ func Parse(text string) ([]Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if i := slices.IndexFunc(list, func(n Node) bool { return strings.HasSuffix(n.Peer, ":5225") }); i >= 0 {
+		return nil, fmt.Errorf("host %d, %s, has the clients' port, and a port in this list is that for the other "+
+			"nodes: leave the ports out", i+1, list[i].Peer)
+	}
 	local := slices.IndexFunc(list, func(n Node) bool { return isLoopback(n.Host) })
 	other := slices.IndexFunc(list, func(n Node) bool { return !isLoopback(n.Host) })
 	if local >= 0 && other >= 0 {

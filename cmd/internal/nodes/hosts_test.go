@@ -40,6 +40,7 @@ func TestWrongListsNameTheCause(t *testing.T) {
 		"a,b,A:5325":               "hosts 1 and 3 are both",
 		"a,b,b:5425":               "two seats would listen on b:5325",
 		"a,b,c:80":                 "use another peer port",
+		"a:5225,b:5225,c:5225":     "leave the ports out",
 		"a,b,tcp://c":              "without a scheme",
 		"a,b,0.0.0.0":              "not a wildcard",
 		"a,b,10.0.0.03":            "ambiguous",

@@ -37,7 +37,7 @@ id and its version.
 The program ticketing-server is this command without the others. It takes the same flags and needs less memory.`,
 		Environ: []string{
 			"TICKETING_LISTEN client address (default 127.0.0.1:5225)",
-			"TICKETING_TOKEN client secret, or several with commas between them (or TICKETING_TOKEN_FILE)",
+			"TICKETING_TOKEN client secret, or several with commas between them (or TICKETING_TOKEN_FILE, with one a line)",
 			"TICKETING_TLS_CERT PEM file; with TICKETING_TLS_KEY",
 			"TICKETING_ADMIN_LISTEN address of the admin endpoint (default 127.0.0.1:5425), or off",
 			"TICKETING_ADMIN_TOKEN its secret; release --force needs one (or TICKETING_ADMIN_TOKEN_FILE)",

@@ -77,6 +77,10 @@ func TestSeatMovesToANodeWithTheSameFiles(t *testing.T) {
 			old := c.running[c.peers[1]]
 			if !oldOneRuns {
 				old.Kill()
+				rig.Eventually(t, "a move by the old list to fail", func() bool {
+					o := c.operate("cluster", "replace", "--seat", "2")
+					return o.Code == exitNegative && strings.Contains(o.Stderr, "The node there does not answer")
+				})
 			}
 			c.setList(c.peers[0], freePeerAddr(t), c.peers[2])
 			c.restart(2)

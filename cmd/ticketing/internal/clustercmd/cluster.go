@@ -102,8 +102,9 @@ func peerAddresses(env auth.Environment, flagged cli.ListFlag) ([]string, error)
 		list, from, code = inEnv, "TICKETING_PEERS", cli.ExitConfig
 	}
 	if list == "" {
-		return nil, cli.WithExit(cli.ExitConfig, errors.New("no peer address is given; use --peer or TICKETING_PEERS, "+
-			"with TICKETING_CLUSTER_SECRET. If `ticketing cluster init` has written your files, load them: "+
+		return nil, cli.WithExit(cli.ExitConfig, errors.New("no peer address is given; set TICKETING_NODES as on "+
+			"the nodes, or use --peer or TICKETING_PEERS, with TICKETING_CLUSTER_SECRET. "+
+			"If `ticketing cluster init` has written your files, load them: "+
 			"set -a; . FOLDER/operator/operator.env; set +a. For a single server, run `ticketing status`"))
 	}
 	peers, err := config.ParsePeers(list)

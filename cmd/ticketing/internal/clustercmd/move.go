@@ -21,6 +21,8 @@ const (
 	moveHintAfter = 30
 	// givenUpAfter is how many polls in a row must find no replacement. A new leader may not have applied it yet.
 	givenUpAfter = 4
+	// silentAfterMillis is when a node counts as silent, as it does in the alerts.
+	silentAfterMillis = 2000
 )
 
 // seatMove is the move of a seat to another peer address.
@@ -51,6 +53,9 @@ func (m *seatMove) run(ctx context.Context, p *cli.Process, asJSON bool) error {
 	}
 	result := fmt.Sprintf("seat %d is at %s already: nothing was changed. To move it, run `ticketing cluster init` "+
 		"with the new list, and load operator.env again", m.Seat, m.PeerAddr)
+	if m.isDone(status) && !m.answers(status) { // A script must not go on to restart the other nodes.
+		return cli.WithExit(cli.ExitNegative, fmt.Errorf("%s. The node there does not answer", result))
+	}
 	if !m.isDone(status) {
 		if !m.isUnderWay(status) {
 			if _, err := m.client.Prepare(ctx, m.Seat, m.PeerAddr, m.valid); err != nil {
@@ -118,6 +123,17 @@ func (m *seatMove) status(ctx context.Context) (*admin.Status, error) {
 // isUnderWay reports whether the seat is being given to another machine.
 func (m *seatMove) isUnderWay(s *admin.Status) bool {
 	return s.Replacement != nil && s.Replacement.Seat == m.Seat && !s.Replacement.Restart
+}
+
+// answers reports whether the seat's node is the cluster leader, which s is from, or has lately answered it.
+func (m *seatMove) answers(s *admin.Status) bool {
+	for _, member := range s.Members {
+		heard := member.LastHeardMs != nil && *member.LastHeardMs < silentAfterMillis
+		if member.Seat == m.Seat && (heard || s.Seat != nil && *s.Seat == m.Seat) {
+			return true
+		}
+	}
+	return false
 }
 
 // isDone reports whether the seat has members at the new address only. Until the end it also has the old one.

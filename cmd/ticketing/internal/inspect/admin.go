@@ -70,7 +70,8 @@ func Keyring(ctx context.Context, endpoints []*AdminEndpoint) (best *AdminEndpoi
 }
 
 // lookAtAdmin is what to check when no admin endpoint answers.
-const lookAtAdmin = "does a server run there? its admin port (TICKETING_ADMIN_LISTEN) is what --admin or TICKETING_ADMIN_ADDRS names"
+const lookAtAdmin = "does a server run there? its admin port (TICKETING_ADMIN_LISTEN) is what --admin or TICKETING_ADMIN_ADDRS names." +
+	" For a cluster, load operator.env, or the variables of a node"
 
 // AdminEndpoint is the client of one node's admin endpoint.
 type AdminEndpoint struct {
