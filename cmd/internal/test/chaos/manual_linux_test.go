@@ -55,7 +55,7 @@ func clusterPageScript(t *testing.T) (script []string) {
 		{command: "can-stop --all"},
 		{command: "cluster init ~/cluster", before: "write_seat_folders", after: "expect_converted"},
 		{command: "init --after-loss", after: "expect_waiting cluster2; " + granted},
-		{command: "mv ~/cluster2", after: "set -a; . ~/cluster/operator/operator.env; roll_out restart; " + granted},
+		{command: "mv ~/cluster2", after: "roll_out restart; " + granted},
 	}
 	blocks := regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(pages), -1)
 	if len(blocks) != len(steps) {
