@@ -14,10 +14,7 @@ import (
 )
 
 // certificates are the files that the servers of a scenario with TLS share.
-type certificates struct {
-	cert, key, ca string
-	trusted       *x509.CertPool
-}
+type certificates struct{ cert, key, ca string }
 
 func writeCertificates(dir string) (*certificates, error) {
 	from, until := time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
@@ -32,12 +29,10 @@ func writeCertificates(dir string) (*certificates, error) {
 		return nil, err
 	}
 	c := &certificates{
-		cert:    filepath.Join(dir, "cert.pem"),
-		key:     filepath.Join(dir, "key.pem"),
-		ca:      filepath.Join(dir, "ca.pem"),
-		trusted: x509.NewCertPool(),
+		cert: filepath.Join(dir, "cert.pem"),
+		key:  filepath.Join(dir, "key.pem"),
+		ca:   filepath.Join(dir, "ca.pem"),
 	}
-	c.trusted.AppendCertsFromPEM(authority.KeyPair().Cert)
 	return c, errors.Join(
 		os.WriteFile(c.cert, pair.Cert, 0o600),
 		os.WriteFile(c.key, pair.Key, 0o600),
@@ -50,5 +45,7 @@ func (c *certificates) client() *tls.Config {
 	if c == nil {
 		return nil
 	}
-	return &tls.Config{RootCAs: c.trusted, ServerName: "127.0.0.1"}
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM([]byte(readFile(c.ca)))
+	return &tls.Config{RootCAs: trusted, ServerName: "127.0.0.1"}
 }

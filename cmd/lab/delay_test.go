@@ -37,7 +37,7 @@ func TestTheRelayKeepsTheBytesAndTheirOrder(t *testing.T) {
 func TestTrafficThatBypassesTheDelayFailsTheRun(t *testing.T) {
 	l := delayedEcho(t)
 	measure := func(roundTrips int) error {
-		_, err := l.measureDelayed(load{clients: 1, keys: 1}, 20*time.Millisecond, roundTrips)
+		_, err := l.measureDelayed(l.gather(load{clients: 1, keys: 1}), 20*time.Millisecond, roundTrips)
 		return err
 	}
 	if err := measure(2); err != nil {

@@ -12,7 +12,9 @@
 //	lab.go         the running servers of one system
 //	usage.go       the memory and the processors that they use
 //	locker.go      a connection that takes locks, in any system
+//	crowd.go       many such connections, as a load
 //	results.go     the raw data
+//	statistics.go  medians, paired ratios and their intervals
 //	goals.go       the goals, and the floors below the last release
 //	report.go      the pages, from the raw data and the templates; plot.go draws their plots
 //	install        a script that fetches the other servers
@@ -27,11 +29,15 @@
 //
 // The scenarios of make compare:
 //
-//	scenarios.go   what is measured of every system
+//	turns.go       the method: warm processes take turns in short slices
+//	caller.go      a process that takes locks through a library
 //	go_callers.go  our Go client, go-redis and rueidis, as programs call them; redlock.go adds Redlock
 //	go_rows.go     what is measured of those
 //	delay.go       an acquire and a hand-off when relay.go gives each link a round trip of 2 ms
 //	libraries.go   our clients, beside those for Redis or beside those of another version
+//	quiet.go       servers with few requests, or none
+//	servers.go     servers under load
+//	scenarios.go   the long runs, in which each system is measured alone
 //
 // Each system has a file with its name. This is a module of its own, so that their clients are no
 // dependencies of the program.

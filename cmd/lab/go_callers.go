@@ -3,11 +3,15 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
-	"math"
+	"fmt"
 	"math/rand/v2"
+	"os"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +30,51 @@ type sharedClient struct {
 	close func()
 }
 
+// goLibraries connect to the servers of a lab.
+var goLibraries = map[string]func(*lab) (sharedClient, error){
+	"do":               withDo,
+	"watched":          withWatchedDo,
+	"acquire":          withAcquire,
+	"go-redis":         withGoRedis,
+	"rueidis":          withRueidis,
+	"redlock-go-redis": withRedlock(goRedisDriver),
+	"redlock-rueidis":  withRedlock(rueidisDriver(0)),
+	"redlock-batched":  withRedlock(rueidisDriver(20 * time.Microsecond)),
+}
+
+// serveGoCaller is the process of a caller. Each line that it reads is the duration of a slice, and it rests between
+// the slices. With the file of an authority, it uses TLS.
+func serveGoCaller(library, goroutines, addrs, authority string) error {
+	n, err := strconv.Atoi(goroutines)
+	if err != nil {
+		return err
+	}
+	servers := &lab{}
+	for addr := range strings.SplitSeq(addrs, ",") {
+		servers.members = append(servers.members, node{client: addr})
+	}
+	if authority != "" {
+		servers.certificates = &certificates{ca: authority}
+	}
+	c, err := goLibraries[library](servers)
+	if err != nil {
+		return err
+	}
+	keys := newKeys(n)
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		d, err := time.ParseDuration(lines.Text())
+		if err != nil {
+			return err
+		}
+		locks, took, err := c.run(keys, d)
+		if err != nil {
+			return err
+		}
+		fmt.Println(locks, took.Seconds())
+	}
+	return nil
+}
+
 func newBroker(l *lab) (*client.Broker, error) {
 	config := client.Config{TLS: l.certificates.client()}
 	for _, n := range l.members {
@@ -37,9 +86,24 @@ func newBroker(l *lab) (*client.Broker, error) {
 const goWait = 10 * time.Second
 
 func withDo(l *lab) (sharedClient, error) {
+	return doing(l, func(context.Context, *client.Ticket) error { return nil })
+}
+
+// withWatchedDo asks for the channel of the work's context, as a call to a database does.
+func withWatchedDo(l *lab) (sharedClient, error) {
+	return doing(l, func(ctx context.Context, _ *client.Ticket) error {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		default:
+			return nil
+		}
+	})
+}
+
+func doing(l *lab, work func(context.Context, *client.Ticket) error) (sharedClient, error) {
 	broker, err := newBroker(l)
-	nothing := func(context.Context, *client.Ticket) error { return nil }
-	cycle := func(ctx context.Context, key string) error { return broker.Do(ctx, key, goWait, lease, nothing) }
+	cycle := func(ctx context.Context, key string) error { return broker.Do(ctx, key, goWait, lease, work) }
 	return sharedClient{cycle, func() { broker.Close() }}, err
 }
 
@@ -93,26 +157,31 @@ func withRueidis(l *lab) (sharedClient, error) {
 	return sharedClient{cycle, valkey.Close}, nil
 }
 
-// rate returns the locks a second of so many goroutines, each with a key of its own. It counts from
-// their start until the last one has finished.
-func (c sharedClient) rate(goroutines int, d time.Duration) (float64, error) {
-	keys, counts := newKeys(goroutines), make([]int, goroutines)
+// run takes locks for about d, with a goroutine for each key. Each goroutine has a context that can be cancelled, as
+// the handler of a request has. Its first lock is not counted, because it grows the stack and wakes the servers. The
+// time counts from when all have had that lock until the last one has finished.
+func (c sharedClient) run(keys []string, d time.Duration) (locks int64, took time.Duration, err error) {
+	var total atomic.Int64
 	var over atomic.Bool
-	begin := time.Now()
-	time.AfterFunc(d, func() { over.Store(true) })
-	err := together(goroutines, func(i int) error {
-		count := 0
-		for ; count == 0 || !over.Load(); count++ {
-			if err := c.cycle(context.Background(), keys[i]); err != nil {
-				return err
-			}
-		}
-		counts[i] = count
-		return nil
+	var ready sync.WaitGroup
+	ready.Add(len(keys))
+	begin := sync.OnceValue(func() time.Time {
+		ready.Wait()
+		time.AfterFunc(d, func() { over.Store(true) })
+		return time.Now()
 	})
-	total := 0
-	for _, count := range counts {
-		total += count
-	}
-	return math.Round(float64(total) / time.Since(begin).Seconds()), err
+	err = together(len(keys), func(i int) error {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		err := c.cycle(ctx, keys[i])
+		ready.Done()
+		begin()
+		var count int64
+		for ; err == nil && (count == 0 || !over.Load()); count++ {
+			err = c.cycle(ctx, keys[i])
+		}
+		total.Add(count)
+		return err
+	})
+	return total.Load(), time.Since(begin()), err
 }

@@ -4,7 +4,8 @@ package main
 
 import (
 	"fmt"
-	"slices"
+	"os/exec"
+	"strconv"
 	"time"
 )
 
@@ -13,77 +14,74 @@ var goroutines = []int{1, 64, 512}
 // framesInFlight is the number of goroutines whose row is also measured with raw frames.
 const framesInFlight = 512
 
-// goScenarios are "SETTING GOROUTINES".
+// The rivals of Do. Of the figures in each list, the largest counts.
+const (
+	fasterValkey    = "go-redis,rueidis"
+	fasterValkeyTLS = "tls-go-redis,tls-rueidis"
+	fastestRedlock  = "redlock-go-redis,redlock-rueidis,redlock-batched"
+)
+
 func goScenarios() (names []string) {
-	for _, setting := range []string{"plain", "tls"} {
-		for _, n := range goroutines {
-			names = append(names, fmt.Sprint(setting, " ", n))
-		}
+	for _, n := range goroutines {
+		names = append(names, fmt.Sprint("goroutines ", n))
 	}
 	return names
 }
 
-// A way is a library with its servers, and the name of its figure in the raw data.
-type way struct {
-	figure  string
-	server  *lab
-	connect func(*lab) (sharedClient, error)
-}
-
-// playGo measures all ways by turns, so that a change in the machine's speed meets all.
+// playGo measures one set of servers and callers. Each caller is a process of its own, so that none collects the
+// garbage of another.
 func (l *lab) playGo() {
 	c := l.cell()
-	if c.Name == "tls" {
-		var err error
-		l.certificates, err = writeCertificates(l.dir)
-		must(err)
+	ours, cluster := l.openBeside(oneServer, setup{}), l.openBeside(threeNodes, setup{})
+	valkey, redlock := l.openBeside(oneValkey, setup{}), l.openBeside(redlockServers, setup{})
+	again := l.openBeside(control, setup{})
+	var err error
+	l.certificates, err = writeCertificates(l.dir)
+	must(err)
+	valkeyTLS := l.openBeside(oneValkey, setup{})
+
+	var participants []participant
+	for _, way := range []struct {
+		figure, library string
+		servers         *lab
+	}{
+		{"do", "do", ours},
+		{"control", "do", again},
+		{"watched", "watched", ours},
+		{"acquire", "acquire", ours},
+		{"go-redis", "go-redis", valkey},
+		{"rueidis", "rueidis", valkey},
+		{"do-3", "do", cluster},
+		{"redlock-go-redis", "redlock-go-redis", redlock},
+		{"redlock-rueidis", "redlock-rueidis", redlock},
+		{"redlock-batched", "redlock-batched", redlock},
+		{"tls-do", "do", l.openBeside(oneServer, setup{})},
+		{"tls-do-3", "do", l.openBeside(threeNodes, setup{})},
+		{"tls-go-redis", "go-redis", valkeyTLS},
+		{"tls-rueidis", "rueidis", valkeyTLS},
+	} {
+		program := way.servers.startGoCaller(way.library, c.N)
+		program.ask(span(100 * time.Millisecond).String()) // It connects, and its heap grows.
+		participants = append(participants, participant{c, func() figures {
+			locks, seconds := program.ask(slice.String())
+			return figures{way.figure: locks / seconds}
+		}})
 	}
-	ours, theirs := l.openBeside(oneServer, setup{}), l.openBeside(oneValkey, setup{})
-	ways := []way{
-		{"go-redis", theirs, withGoRedis},
-		{"rueidis", theirs, withRueidis},
-		{"do", ours, withDo},
-		{"do-3", l.openBeside(threeNodes, setup{}), withDo},
+	if c.N == framesInFlight {
+		frames := ours.gather(load{clients: framesInFlight / depth, keys: depth})
+		participants = append(participants, participant{c, func() figures {
+			return figures{"frames": frames.mustMeasure(slice)["per_s"]}
+		}})
 	}
-	runs := 5
-	if c.Name == "plain" {
-		runs = 7
-		three := l.openBeside(redlockServers, setup{})
-		ways = append(ways,
-			way{"redlock-batched", three, withRedlock(rueidisDriver(20 * time.Microsecond))},
-			way{"redlock-rueidis", three, withRedlock(rueidisDriver(0))},
-			way{"redlock-go-redis", three, withRedlock(goRedisDriver)},
-			way{"acquire", ours, withAcquire})
-	}
-	d := span(400 * time.Millisecond)
-	for range times(runs) {
-		rates := figures{}
-		for _, way := range ways {
-			rate, err := warmRate(way.server, way.connect, c.N, d)
-			if err != nil {
-				must(fmt.Errorf("%s: %w", way.figure, err))
-			}
-			rates[way.figure] = rate
-		}
-		if c.Name == "plain" && c.N == framesInFlight {
-			frames, err := ours.measure(load{clients: framesInFlight / depth, keys: depth}, d)
-			must(err)
-			rates["frames"] = frames["per_s"]
-		}
-		emit(c, rates, nil)
-		slices.Reverse(ways)
-	}
+	takeTurns(5, participants)
 }
 
-// warmRate measures a new client, once its connections are made.
-func warmRate(l *lab, connect func(*lab) (sharedClient, error), goroutines int, d time.Duration) (float64, error) {
-	c, err := connect(l)
-	if err != nil {
-		return 0, err
+// startGoCaller starts this program as serveGoCaller.
+func (l *lab) startGoCaller(library string, goroutines int) *caller {
+	authority := ""
+	if l.certificates != nil {
+		authority = l.certificates.ca
 	}
-	defer c.close()
-	if _, err := c.rate(goroutines, d/8); err != nil {
-		return 0, err
-	}
-	return c.rate(goroutines, d)
+	addrs := l.join(",", func(n node) string { return n.client })
+	return startCaller(exec.Command("/proc/self/exe", "caller", library, strconv.Itoa(goroutines), addrs, authority))
 }

@@ -66,7 +66,6 @@ var limits = []bound{
 
 // goals are what we aim for. A missed goal is shown, and the run still passes.
 func goals() []bound {
-	const valkey, redlock = "go-redis,rueidis", "redlock-go-redis,redlock-rueidis,redlock-batched"
 	all := []bound{
 		{"speed deep", "server_per_s/echo_per_s", atLeast, 0.38},
 		{"speed deep", "full_per_s/server_per_s", atLeast, 0.67},
@@ -87,25 +86,27 @@ func goals() []bound {
 		{"memory idle", "whole_peak_mb", under, 20},
 		{"memory held", "whole_peak_mb", under, 140},
 
-		{"go plain 1", "do/" + valkey, atLeast, 1.15},
-		{"go plain 64", "do/" + valkey, atLeast, 3},
-		{"go plain 512", "do/" + valkey, atLeast, 4},
-		{"go tls 1", "do/" + valkey, atLeast, 1.1},
-		{"go plain 512", "acquire/frames", atLeast, 0.3},
-		{"go plain 512", "do-3/do", atLeast, 0.55},
-		{"go plain 64", "do-3/" + redlock, atLeast, 9},
-		{"go plain 512", "do-3/" + redlock, atLeast, 12},
-		{"delay acquire 1", "ticketing_p50_ms/limit_p50_ms", atMost, 1.15},
-		{"delay hand-off 8", "limit_per_s/ticketing_handed_per_s", atMost, 1.15},
+		{"go goroutines 1", "do/" + fasterValkey, atLeast, 1.1},
+		{"go goroutines 64", "do/" + fasterValkey, atLeast, 4},
+		{"go goroutines 512", "do/" + fasterValkey, atLeast, 4},
+		{"go goroutines 1", "do-3/" + fastestRedlock, atLeast, 1.6},
+		{"go goroutines 64", "do-3/" + fastestRedlock, atLeast, 8},
+		{"go goroutines 512", "do-3/" + fastestRedlock, atLeast, 9},
+		{"go goroutines 1", "tls-do/" + fasterValkeyTLS, atLeast, 1.1},
+		{"go goroutines 512", "acquire/frames", atLeast, 0.3},
+		{"go goroutines 512", "do-3/do", atLeast, 0.55},
+		{"quiet paced 40", "ticketing_wakeups", atMost, 12},
+		{"quiet paced 40", "ticketing_cpu_us/valkey_cpu_us", atMost, 1.5},
+		{"quiet idle", "ticketing-3_wakeups", atMost, 500},
+		{"delay delayed", "ticketing_p50_ms/limit_p50_ms", atMost, 1.15},
+		{"delay delayed", "limit_per_s/ticketing-waiters_handed_per_s", atMost, 1.15},
 	}
 	for _, lib := range libraries {
-		alone, together := 1.1, 1.5
-		if lib.peer == "pipe" {
-			alone, together = 2, 2
+		if lib.HasPeer {
+			all = append(all,
+				bound{"languages " + lib.Name + " 1", "ticketing/peer", atLeast, 1.1},
+				bound{"languages " + lib.Name + " 64", "ticketing/peer", atLeast, 1.5})
 		}
-		all = append(all,
-			bound{"languages " + lib.Name + " 1", "ticketing/peer", atLeast, alone},
-			bound{"languages " + lib.Name + " 64", "ticketing/peer", atLeast, together})
 	}
 	return all
 }
@@ -128,20 +129,6 @@ func (all results) floors() (bounds []bound) {
 	return bounds
 }
 
-// values returns the bound's figure or ratio in each run. It returns none if they were not measured.
-func (all results) values(b bound) (values []float64) {
-	c := all.find(b.cell)
-	above, below, isRatio := strings.Cut(b.figure, "/")
-	if !isRatio {
-		return c.runs(above)
-	}
-	ours, theirs := c.runs(above), c.runs(below)
-	for i := range min(len(ours), len(theirs)) {
-		values = append(values, ours[i]/theirs[i])
-	}
-	return values
-}
-
 // judge prints how the figures stand to their bounds. It fails if one is beyond its floor or its limit.
 func (all results) judge(out io.Writer) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -152,7 +139,7 @@ func (all results) judge(out io.Writer) error {
 		bounds []bound
 	}{{"goal", goals()}, {"limit", limits}, {"floor", all.floors()}} {
 		for _, b := range kind.bounds {
-			values := all.values(b)
+			values := all.find(b.cell).samples(b.figure)
 			if len(values) == 0 {
 				continue
 			}

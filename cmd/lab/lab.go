@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log"
@@ -86,18 +87,23 @@ func (l *lab) openBeside(s system, how setup) *lab {
 
 // kill ends a member as `kill -9` does, and waits for its end.
 func (l *lab) kill(member int) {
+	signal := syscall.SIGKILL
+	if l.server() == "postgres" {
+		signal = syscall.SIGQUIT // so that it frees its shared memory
+	}
 	if pid := l.pids[member]; pid != 0 {
-		must(syscall.Kill(pid, syscall.SIGKILL))
+		must(syscall.Kill(pid, signal))
 		syscall.Wait4(pid, nil, 0, nil)
 		l.pids[member] = 0
 	}
 }
 
-// close ends the servers before the scenario ends.
+// close ends the servers before the scenario ends, and frees the memory that their state takes.
 func (l *lab) close() {
 	for member := range l.pids {
 		l.kill(member)
 	}
+	must(os.RemoveAll(l.dir))
 }
 
 // open starts the servers and waits until they grant a lock.
@@ -170,12 +176,16 @@ func (l *lab) visitOverTLS() error {
 	if l.server() == "valkey" {
 		connect = withRueidis
 	}
-	_, err := warmRate(l, connect, 1, 0)
-	return err
+	c, err := connect(l)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return c.cycle(context.Background(), newKeys(1)[0])
 }
 
 func (l *lab) await(ready func() error) (err error) {
-	for end := time.Now().Add(40 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(80 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if err = ready(); err == nil {
 			return nil
 		}

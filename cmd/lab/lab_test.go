@@ -30,7 +30,7 @@ func TestASecondHolderIsFound(t *testing.T) {
 	l.dial = func(string) (locker, error) { return &multiplexed{acquire: grant, hangUp: func() {}}, nil }
 	for name, check := range map[string]func() error{
 		"of a held key": func() error { return l.checkHeld("", newKeys(1)) },
-		"under load":    func() error { _, err := l.measure(load{clients: 8}, 1e7); return err },
+		"under load":    func() error { _, err := l.gather(load{clients: 8}).measure(1e7); return err },
 	} {
 		for tries := 0; !errors.Is(check(), errTwoHolders); tries++ {
 			if tries == 50 {
@@ -43,12 +43,12 @@ func TestASecondHolderIsFound(t *testing.T) {
 func TestChoose(t *testing.T) {
 	for _, c := range []struct{ command, only, rows, want string }{
 		{"compare", "valkey,etcd-3", "", "valkey valkey-queue etcd-3"},
-		{"compare", "", "^plain", "go"},
+		{"compare", "", "^goroutines", "go"},
 		{"bench", "", "", "speed memory pauses"},
 		{"bench", "elections", "", "elections"},
 		{"bench", "", "elections", "elections"},
 		{"compare", "valkey,redis", "", `no part is called "redis"`},
-		{"bench", "", "plain", "ROWS matches no scenario"},
+		{"bench", "", "goroutines", "ROWS matches no scenario"},
 	} {
 		chosen, err := choose(c.command, c.only, c.rows)
 		var names []string
@@ -108,13 +108,14 @@ func resultOf(name string, n int, runs ...figures) (r result) {
 func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 	root := t.TempDir()
 	os.WriteFile(root+"/README.md", []byte("above\n<!-- compare -->\nstale\n<!-- /compare -->\nbelow\n"), 0o600)
-	rate := func(v float64) result { return resultOf("clients", 64, figures{"per_s": v}) }
+	rate := func(v float64) result { return resultOf("waiters", 8, figures{"per_s": v}) }
 	etcd := rate(4000)
 	etcd.add(cell{Name: "failover", Error: "no grant"})
 	etcd.add(cell{Name: "held", N: 5500, Stopped: "time", Figures: figures{"mb": 70}.asRuns()})
 	for name, r := range (results{
 		"ticketing": rate(80_000), "valkey": rate(100_400), "ticketing-3": rate(40_000), "etcd-3": etcd,
-		"go": resultOf("plain", 64, figures{"do": 9, "do-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
+		"go": resultOf("goroutines", 512,
+			figures{"do": 9, "do-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
 			figures{"do": 250_000, "rueidis": 70_000, "go-redis": 5}, figures{"do": 900_000}),
 	}) {
 		all, err := readResults(root)
@@ -124,10 +125,10 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		}
 	}
 	for file, wants := range map[string][]string{
-		"README.md": {"above\n", "run, 250,000 and", "run, 70,000 and", "run, 200 and", "below\n"},
+		"README.md": {"above\n", "| 250,000 | Valkey: 70,000 |", "| 800 | Redlock: 200 |", "below\n"},
 		"docs/reference/comparison.md": {
-			"| 100,000 (1.3×) |", "| 4,000 (0.1×) |", "70 at 5,500: out of time", "| failed |",
-			"etcd-3, failover: no grant", "stores no holder", "| 64 | 800 | 100 | 200 | not run | 4× |",
+			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "70 at 5,500: out of time", "| failed |",
+			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 100 | 200 | not run | 4 (too few runs) |",
 		},
 		"docs/reference/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
 	} {
@@ -155,7 +156,7 @@ func TestOnlyAFloorOrALimitFailsTheRun(t *testing.T) {
 		{"memory", resultOf("memory", 0, figures{"alone_peak_mb": 10}), true, "limit under 10 MISSED"},
 		{"clients", resultOf("go", 64, figures{"client": 96, "base_client": 100}), true, "floor at least 0.97 MISSED"},
 		// Each run has its own ratio, and the fastest Redlock counts.
-		{"go", resultOf("plain", 64,
+		{"go", resultOf("goroutines", 512,
 			figures{"do-3": 90, "redlock-rueidis": 10, "redlock-batched": 1},
 			figures{"do-3": 100, "redlock-rueidis": 5, "redlock-batched": 1},
 			figures{"do-3": 200, "redlock-rueidis": 40, "redlock-batched": 1}),

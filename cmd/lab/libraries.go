@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"ticketing.internal/cmd/internal/test/rig"
@@ -17,21 +18,22 @@ import (
 
 // A library is one of our native clients, beside the usual client for Redis in that language.
 type library struct {
-	Name, Title string // exported for the template
+	Name, Title string // exported for the template, like HasPeer
 	folder      string // below client/
 	suffix      string // of the SYSTEM that tools/bench takes
-	peer        string // the SYSTEM that it is measured against
+	HasPeer     bool   // tools/bench can also use a client for Redis
+	stepMillis  int    // of the warm-up: longer in a language that compiles as it runs
 }
 
 var libraries = []library{
-	{"python", "Python, threads; redis-py", "python", "", "redis"},
-	{"asyncio", "Python, asyncio; redis-py", "python", "-asyncio", "redis"},
-	{"javascript", "JavaScript; ioredis", "javascript", "", "redis"},
-	{"java", "Java; Jedis", "java", "", "redis"},
-	{"rust", "Rust; redis-rs", "rust", "", "redis"},
-	{"ruby", "Ruby; redis-rb", "ruby", "", "redis"},
-	{"c", "C; hiredis", "c", "", "redis"},
-	{"csharp", "C#; our own pipe, not Valkey", "csharp", "", "pipe"},
+	{"python", "Python, threads; redis-py", "python", "", true, 150},
+	{"asyncio", "Python, asyncio; redis-py", "python", "-asyncio", true, 150},
+	{"javascript", "JavaScript; ioredis", "javascript", "", true, 500},
+	{"java", "Java; Jedis", "java", "", true, 1000},
+	{"rust", "Rust; redis-rs", "rust", "", true, 150},
+	{"ruby", "Ruby; redis-rb", "ruby", "", true, 150},
+	{"c", "C; hiredis", "c", "", true, 150},
+	{"csharp", "C#", "csharp", "", false, 500},
 }
 
 func libraryCalled(name string) library {
@@ -49,18 +51,19 @@ func libraryScenarios() (names []string) {
 // clientScenarios add Go to the libraries.
 func clientScenarios() []string { return append(libraryScenarios(), "go 1", "go 64", "go 512") }
 
-// playLibrary measures our client and its peer by turns, so that a change in the machine's speed meets both.
+// playLibrary measures one set of our client and its peer.
 func (l *lab) playLibrary() {
 	c := l.cell()
 	lib := libraryCalled(c.Name)
 	environ := append(l.openForClients(places{}), "REDIS_ADDR="+l.openBeside(oneValkey, setup{}).addr())
-	for range times(3) {
-		ours := lib.rate(".", "ticketing", c.N, environ)
-		emit(c, figures{"ticketing": ours, "peer": lib.rate(".", lib.peer, c.N, environ)}, nil)
+	callers := map[string]*caller{"ticketing": lib.start(".", "ticketing", c.N, environ)}
+	if lib.HasPeer {
+		callers["peer"] = lib.start(".", "redis", c.N, environ)
 	}
+	lib.compare(c, callers)
 }
 
-// playClient measures a client of this source and that of the base by turns, against one server.
+// playClient measures one set of a client of this source and that of the base, against one server.
 func (l *lab) playClient() {
 	c := l.cell()
 	where := onOneProcessor() // Waking an idle processor takes longer than a request, and varies much.
@@ -68,45 +71,85 @@ func (l *lab) playClient() {
 		where.load = nil // On one processor, the callers would keep the just-in-time compiler from its work.
 	}
 	environ := l.openForClients(where)
-	rate := func(tree string) float64 { return libraryCalled(c.Name).rate(tree, "ticketing", c.N, environ) }
-	trees := []string{".", baseHome}
+	trees := map[string]string{"client": ".", basePrefix + "client": baseHome}
 	if c.Name == "go" {
-		for _, tree := range trees {
-			output(exec.Command("go", "test", "-C", tree, "-c", "-o", goBenchmarks, "./client"), nil)
-		}
-		rate = func(tree string) float64 { return goRate(tree, c.N, environ) }
+		compareGoBenchmarks(c, trees, where, environ)
+		return
 	}
-	for range times(5) {
-		rates := map[string]float64{}
-		for _, tree := range trees {
-			pinned(where.load, func() { rates[tree] = rate(tree) })
-		}
-		emit(c, figures{"client": rates["."], basePrefix + "client": rates[baseHome]}, nil)
-		slices.Reverse(trees)
+	lib := libraryCalled(c.Name)
+	callers := map[string]*caller{}
+	for figure, tree := range trees {
+		pinned(where.load, func() { callers[figure] = lib.start(tree, "ticketing", c.N, environ) })
 	}
+	lib.compare(c, callers)
 }
 
 // openForClients starts a server, and returns the environment of programs that use it.
 func (l *lab) openForClients(where places) []string {
 	addr := l.openBeside(oneServer, setup{places: where}).addr()
-	return rig.Environ("TICKETING_ADDRS="+addr, "TICKETING_TRANSPORT=native", "TICKETING_BINARY=bin/ticketing")
+	return rig.Environ("TICKETING_ADDRS="+addr, "TICKETING_TRANSPORT=native")
 }
 
-func clientSpan() time.Duration { return max(span(600*time.Millisecond), 200*time.Millisecond) }
-
-// rate returns the locks a second of one process, whose source is in the tree.
-func (lib library) rate(tree, server string, callers int, environ []string) float64 {
+// start runs the tools/bench of a tree. It takes locks without a pause, and its answers count from its start.
+func (lib library) start(tree, server string, callers int, environ []string) *caller {
 	program := filepath.Join(tree, "client", lib.folder, "tools", "bench")
-	cmd := exec.Command(program, server+lib.suffix, fmt.Sprint(callers), fmt.Sprint(clientSpan().Seconds()))
-	return parseRate(cmd, output(cmd, environ))
+	cmd := exec.Command(program, server+lib.suffix, fmt.Sprint(callers))
+	cmd.Env = environ
+	started := startCaller(cmd)
+	started.ask("") // It may have to be built first.
+	return started
+}
+
+// compare warms up the callers together, and then lets them take turns. The keys name their figures.
+func (lib library) compare(c cell, callers map[string]*caller) {
+	var pids []int
+	var participants []participant
+	for figure, program := range callers {
+		pids = append(pids, program.cmd.Process.Pid)
+		participants = append(participants, participant{c, func() figures { return figures{figure: program.resume()} }})
+	}
+	warmUp(pids, func() { time.Sleep(time.Duration(lib.stepMillis) * time.Millisecond) })
+	for _, program := range callers {
+		must(program.cmd.Process.Signal(syscall.SIGSTOP))
+	}
+	takeTurns(5, participants)
+}
+
+// resume lets a stopped tools/bench run for one slice, and returns its locks a second. A stopped process cannot
+// disturb the next slice with its collector or with threads that spin.
+func (c *caller) resume() float64 {
+	must(c.cmd.Process.Signal(syscall.SIGCONT))
+	time.Sleep(slice / 4) // The replies that have arrived in the meantime do not count.
+	locksBefore, began := c.ask("")
+	locks, now := locksBefore, began
+	for locks == locksBefore {
+		time.Sleep(slice * 3 / 2) // 64 threads of Python or Ruby need 15 ms for one lock of each.
+		locks, now = c.ask("")
+	}
+	must(c.cmd.Process.Signal(syscall.SIGSTOP))
+	return (locks - locksBefore) / (now - began)
 }
 
 // goBenchmarks is the test program of the Go client, below a tree.
 const goBenchmarks = ".scratch/client.test"
 
-// goRate is rate for the Go client. Its benchmark counts requests, and has a variable of its own for the address.
+// compareGoBenchmarks runs the Go client's own benchmark, because the lab cannot be built with the client of the base.
+func compareGoBenchmarks(c cell, trees map[string]string, where places, environ []string) {
+	var participants []participant
+	for figure, tree := range trees {
+		output(exec.Command("go", "test", "-C", tree, "-c", "-o", goBenchmarks, "./client"), nil)
+		participants = append(participants, participant{c, func() figures {
+			var rate float64
+			pinned(where.load, func() { rate = goRate(tree, c.N, environ) })
+			return figures{figure: rate}
+		}})
+	}
+	takeTurns(1, participants)
+}
+
+// goRate returns locks a second. The benchmark counts requests, and has a variable of its own for the address.
 func goRate(tree string, callers int, environ []string) float64 {
-	cmd := exec.Command(filepath.Join(tree, goBenchmarks), "-test.run=^$", "-test.benchtime="+clientSpan().String(),
+	cmd := exec.Command(filepath.Join(tree, goBenchmarks), "-test.run=^$", "-test.benchtime=600ms",
 		fmt.Sprintf("-test.bench=^BenchmarkDo$/^nothing$/^goroutines=%d$", callers))
 	environ = slices.Clone(environ)
 	for i, variable := range environ {

@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -42,6 +43,8 @@ func main() {
 		err = serveRelays(flag.Args()[1:])
 	case "echo":
 		err = serveEcho(flag.Arg(1))
+	case "caller":
+		err = serveGoCaller(flag.Arg(1), flag.Arg(2), flag.Arg(3), flag.Arg(4))
 	case "play":
 		play(flag.Arg(1), flag.Arg(2), flag.Arg(3))
 	default:
@@ -81,7 +84,7 @@ func run(command string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	writes := !*keep && *rows == ""
-	measured := results{}
+	published, measured := maps.Clone(stored), results{}
 	var failed []string
 	for _, p := range chosen {
 		r := p.measure(ctx)
@@ -108,13 +111,17 @@ func run(command string) error {
 	if *smoke {
 		return err
 	}
-	return errors.Join(err, measured.judge(os.Stdout))
+	return errors.Join(err, measured.printAgreement(os.Stdout, published), measured.judge(os.Stdout))
 }
 
-// measure plays the scenarios, and prints the medians of each.
+// measure plays the scenarios, and prints the medians of each. It plays all of them before it plays one again, so that
+// the sets of each are spread over the slow and the fast minutes of the machine.
 func (p part) measure(ctx context.Context) result {
 	all := result{Date: time.Now().UTC().Format(time.DateOnly), Machine: machine(), Scale: *scale}
-	for _, scenario := range p.scenarios {
+	for _, scenario := range slices.Repeat(p.scenarios, times(p.sets)) {
+		if ctx.Err() != nil {
+			break
+		}
 		var one result
 		for _, c := range p.runChild(ctx, scenario) {
 			c.Name = cmp.Or(c.Name, scenario)
@@ -171,6 +178,10 @@ func emit(c cell, measured figures, err error) {
 	} else {
 		c.Figures = measured.asRuns()
 	}
+	send(c)
+}
+
+func send(c cell) {
 	line, err := json.Marshal(c)
 	must(err)
 	fmt.Printf("%s\n", line)

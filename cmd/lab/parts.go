@@ -27,6 +27,8 @@ type system struct {
 var (
 	oneServer  = system{"ticketing", "Ticketing", 1, startTicketing, nil, dialTicketing}
 	threeNodes = system{"ticketing-3", "Ticketing, 3 nodes", 3, startTicketing, ticketingLeads, dialTicketing}
+	control    = system{"ticketing-control", "Ticketing again, as a control", 1, startTicketing, nil, dialTicketing}
+	oneEtcd    = system{"etcd", "etcd", 1, startEtcd, nil, dialEtcd}
 	oneValkey  = system{"valkey", "Valkey", 1, startValkey, nil, dialValkey}
 	threeEtcd  = system{"etcd-3", "etcd, 3 nodes", 3, startEtcd, etcdLeads, dialEtcd}
 )
@@ -37,7 +39,7 @@ var systems = []system{
 	oneValkey,
 	{"valkey-queue", "Valkey, queue", 1, startValkey, nil, dialValkeyQueue},
 	{"postgres", "PostgreSQL", 1, startPostgres, nil, dialPostgres},
-	{"etcd", "etcd", 1, startEtcd, nil, dialEtcd},
+	oneEtcd,
 	{"zookeeper", "ZooKeeper", 1, startZooKeeper, nil, dialZooKeeper},
 	{"nats", "NATS KV", 1, startNATS, nil, dialNATS},
 	threeNodes,
@@ -55,29 +57,36 @@ type part struct {
 	command, name string
 	servers       string // that it needs, with spaces between them
 	scenarios     []string
+	sets          int           // how often each scenario is played, with new processes
 	play          func(*lab)    // the scenario of that lab
 	patience      time.Duration // with one scenario
 }
 
+// fewestSets is how many sets of processes an interval needs.
+const fewestSets = 6
+
 func parts() []part {
 	const usual = 90 * time.Second
 	const long = 6 * time.Minute // Many servers take turns, or the first run of a language compiles its program.
+	const everyServer = "ticketing valkey postgres etcd zookeeper nats"
+	pauses := strings.Fields("expiry killed stopped transferred")
 	all := []part{
-		{"bench", "speed", "ticketing", append(rowNames(speedRows()), "tails"), (*lab).playSpeed, long},
-		{"bench", "memory", "ticketing", rowNames(memoryRows()), (*lab).playMemory, long},
-		{"bench", "pauses", "ticketing", strings.Fields("expiry killed stopped transferred"), (*lab).playPause, long},
-		{"bench", "elections", "ticketing", []string{"elections"}, (*lab).playElections, 2 * long},
-		{"clients", "clients", "ticketing", clientScenarios(), (*lab).playClient, long},
-		{"profile", "profile", "", []string{"profile"}, (*lab).playProfile, long},
+		{"bench", "speed", "ticketing", append(rowNames(speedRows()), "tails"), 1, (*lab).playSpeed, long},
+		{"bench", "memory", "ticketing", rowNames(memoryRows()), 1, (*lab).playMemory, long},
+		{"bench", "pauses", "ticketing", pauses, 1, (*lab).playPause, long},
+		{"bench", "elections", "ticketing", []string{"elections"}, 1, (*lab).playElections, 2 * long},
+		{"clients", "clients", "ticketing", clientScenarios(), fewestSets, (*lab).playClient, long},
+		{"profile", "profile", "", []string{"profile"}, 1, (*lab).playProfile, long},
+		{"compare", "go", "ticketing valkey", goScenarios(), 9, (*lab).playGo, usual},
+		{"compare", "quiet", "ticketing valkey etcd", []string{"quiet"}, fewestSets, (*lab).playQuiet, usual},
+		{"compare", "delay", "ticketing valkey etcd", []string{"delay"}, fewestSets, (*lab).playDelay, usual},
+		{"compare", "languages", "ticketing valkey", libraryScenarios(), fewestSets, (*lab).playLibrary, long},
+		{"compare", "servers", everyServer, []string{"speed"}, 1, (*lab).playServers, 2 * long},
 	}
 	for _, s := range systems {
-		all = append(all, part{"compare", s.name, s.server(), s.scenarios(), s.play, usual})
+		all = append(all, part{"compare", s.name, s.server(), s.scenarios(), 1, s.play, long})
 	}
-	return append(all,
-		part{"compare", "go", "ticketing valkey", goScenarios(), (*lab).playGo, usual},
-		part{"compare", "delay", "ticketing valkey etcd", []string{acquireCell, handOffCell}, (*lab).playDelay, long},
-		part{"compare", "languages", "ticketing valkey", libraryScenarios(), (*lab).playLibrary, long},
-	)
+	return all
 }
 
 // choose returns the parts of a command that the list names, each with the scenarios that the pattern matches. The

@@ -27,7 +27,10 @@ func startPostgres(l *lab) error {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}
 	// Room costs memory from the start, so each scenario gets only what it needs.
-	room := map[string]string{"speed": "max_connections=400", "idle": "max_connections=10100", "held": "max_locks_per_transaction=8000"}
+	room := map[string]string{
+		"speed": "max_connections=100", "waiters": "max_connections=400",
+		"idle": "max_connections=10100", "held": "max_locks_per_transaction=8000",
+	}
 	return l.launch(func(n node) *exec.Cmd {
 		return command("postgres", "-h", "127.0.0.1", "-p", port(n.client), "-k", "", "-c", room[l.scenario])
 	})

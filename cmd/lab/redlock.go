@@ -20,7 +20,9 @@ import (
 
 // redlockServers are three Valkey servers that know nothing of each other. None leads, so any of them will do as the
 // one that a lab asks whether it is ready.
-var redlockServers = system{"valkey-3", "Redlock", 3, startValkey, func(node) bool { return true }, dialValkey}
+var redlockServers = system{
+	"valkey-3", "Redlock, 3 servers", 3, startValkey, func(node) bool { return true }, dialValkey,
+}
 
 // redlockPoolSize is how many connections go-redis keeps to each server. Its default is ten for each processor.
 const redlockPoolSize = 64
@@ -117,8 +119,13 @@ func (l *lab) dialRedlock(string) (locker, error) {
 		return nil, err
 	}
 	pause := redsync.WithRetryDelayFunc(func(int) time.Duration { return rand.N(redlockRetryDelay) })
+	ctx, cancel := context.WithCancel(context.Background())
 	acquire := func(key string) (func() error, error) {
-		return r.acquire(context.Background(), key, redsync.WithExpiry(lease), redsync.WithTries(math.MaxInt), pause)
+		return r.acquire(ctx, key, redsync.WithExpiry(lease), redsync.WithTries(math.MaxInt), pause)
 	}
-	return &multiplexed{acquire: acquire, hangUp: r.close}, nil
+	hangUp := func() {
+		cancel()
+		r.close()
+	}
+	return &multiplexed{acquire: acquire, hangUp: hangUp}, nil
 }

@@ -7,12 +7,14 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"io"
 	"log"
-	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"text/tabwriter"
 	"text/template"
 )
 
@@ -31,22 +33,33 @@ func (all results) write(root string) error {
 	return err
 }
 
-// render returns the contents of the files by their names.
-func (all results) render(readme string) (map[string]string, error) {
-	raw, err := all.raw()
-	files := map[string]string{rawFile: raw}
-	t := template.Must(template.New("").Funcs(template.FuncMap{
-		"table":      all.table,
-		"figures":    all.figures,
-		"measured":   all.measured,
-		"goroutines": func() []int { return goroutines },
-		"libraries":  func() []library { return libraries },
+// parse returns the templates. They add their plots to the files.
+func (all results) parse(files map[string]string) *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{
+		"table":           all.table,
+		"figures":         all.figures,
+		"verdict":         all.verdict,
+		"measured":        all.measured,
+		"goroutines":      func() []int { return goroutines },
+		"libraries":       func() []library { return libraries },
+		"serverSystems":   serverSystems,
+		"quietSystems":    func() []system { return quietSystems },
+		"fasterValkey":    func() string { return fasterValkey },
+		"fasterValkeyTLS": func() string { return fasterValkeyTLS },
+		"fastestRedlock":  func() string { return fastestRedlock },
 		"plot": func(name, figure, title, xLabel string) string {
 			file := "comparison/" + name + "-" + figure + ".svg"
 			files["docs/reference/"+file] = all.plot(name, figure, title, xLabel)
 			return "![" + title + ", by " + xLabel + "](" + file + ")"
 		},
 	}).ParseFS(templates, "*.tmpl"))
+}
+
+// render returns the contents of the files by their names.
+func (all results) render(readme string) (map[string]string, error) {
+	raw, err := all.raw()
+	files := map[string]string{rawFile: raw}
+	t := all.parse(files)
 	execute := func(name string) string {
 		var text strings.Builder
 		err = errors.Join(err, t.ExecuteTemplate(&text, name+".tmpl", nil))
@@ -66,101 +79,165 @@ func (all results) render(readme string) (map[string]string, error) {
 }
 
 // figures returns medians of the cell "PART NAME N" as columns of a table. The list has spaces between the names of
-// the figures. FIGURE/FIGURE is the ratio of two medians.
+// the figures. FIGURE/FIGURE is their paired ratio, with its interval and its verdict, and "-" is an empty column.
 func (all results) figures(address, list string) string {
 	var columns []string
-	for name := range strings.FieldsSeq(list) {
-		above, below, isRatio := strings.Cut(name, "/")
-		value, words := all.lookUp(address, above)
-		if isRatio {
-			base, _ := all.lookUp(address, below)
-			words = ratio(value, base)
-		}
-		columns = append(columns, words)
+	for figure := range strings.FieldsSeq(list) {
+		columns = append(columns, all.column(address, figure))
 	}
 	return strings.Join(columns, " | ")
 }
 
-// ratio is empty unless both values are known.
-func ratio(value, base float64) string {
-	if value <= 0 || base <= 0 {
-		return ""
-	}
-	return number(value/base, 2) + "×"
-}
-
-// lookUp returns the median of a figure, and the same in words. The value is 0 if it cannot be compared.
-func (all results) lookUp(address, figure string) (value float64, words string) {
+func (all results) column(address, figure string) string {
 	c := all.find(address)
-	runs := c.runs(figure)
+	samples := c.samples(figure)
+	middle := median(samples)
 	switch {
-	case len(runs) == 0 && all[strings.Fields(address)[0]].hasFailed():
-		return 0, "failed"
-	case len(runs) == 0:
-		return 0, "not run"
+	case figure == "-":
+		return ""
+	case len(samples) == 0 && all[strings.Fields(address)[0]].hasFailed():
+		return "failed"
+	case len(samples) == 0:
+		return "not run"
 	case c.Stopped != "":
-		return 0, fmt.Sprintf("%s at %s: out of %s", number(median(runs), 3), number(float64(c.N), 4), c.Stopped)
+		return fmt.Sprintf("%s at %s: out of %s", number(middle, 3), number(float64(c.N), 4), c.Stopped)
+	case !strings.Contains(figure, "/"):
+		return number(middle, 3)
 	}
-	return median(runs), number(median(runs), 3)
+	ratio := number(roundRatio(middle, math.Round), 3)
+	if i, found := medianInterval(samples); found {
+		return fmt.Sprintf("%s (%s) %s", ratio, i, i.verdict(figure))
+	}
+	return ratio + " (too few runs)"
 }
 
-// table has a row for each system but those left out. A column is "HEADING = CELL N FIGURE".
-func (all results) table(leftOut string, columns ...string) string {
+// verdict returns a ratio for the README, such as "tie" or "1.8× slower". The factor is always above 1.
+func (all results) verdict(address, figure string) string {
+	samples := all.find(address).samples(figure)
+	i, found := medianInterval(samples)
+	if !found {
+		return all.column(address, figure)
+	}
+	word := i.verdict(figure)
+	if word == "tie" {
+		return word
+	}
+	factor := max(median(samples), 1/median(samples))
+	if factor < 1.1 {
+		return number(factor, 3) + "× " + word
+	}
+	return number(factor, 2) + "× " + word
+}
+
+// Title is for the templates, like Figure and Beside.
+func (s system) Title() string { return s.title }
+
+// Figure returns the name of the system's figure in a cell that several systems share.
+func (s system) Figure(name string) string { return s.name + "_" + name }
+
+// Beside returns two columns: the system's figure, and the ratio to it of Ticketing with the same number of nodes.
+func (s system) Beside(name string) string {
+	ours := oneServer
+	if s.nodes > 1 {
+		ours = threeNodes
+	}
+	if s.name == ours.name {
+		return s.Figure(name) + " -"
+	}
+	return s.Figure(name) + " " + ours.Figure(name) + "/" + s.Figure(name)
+}
+
+// table has a row for each system that was measured alone, and has at least so many nodes. A column is
+// "HEADING = CELL N FIGURE".
+func (all results) table(nodes int, columns ...string) string {
 	text := "| |"
 	for _, column := range columns {
 		text += " " + strings.Split(column, " = ")[0] + " |"
 	}
 	text += "\n|---|" + strings.Repeat("--:|", len(columns))
-	var ours system // each Ticketing comes before its equals
 	for _, s := range systems {
-		if s.server() == "ticketing" {
-			ours = s
-		}
-		if slices.Contains(strings.Fields(leftOut), s.name) {
+		if s.nodes < nodes {
 			continue
 		}
 		text += "\n| " + s.title + " |"
 		for _, column := range columns {
 			words := strings.Fields(strings.Split(column, " = ")[1])
-			address, figure := " "+words[0]+" "+words[1], words[2]
-			value, shown := all.lookUp(s.name+address, figure)
-			base, _ := all.lookUp(ours.name+address, figure)
-			if r := ratio(value, base); r != "" && s.name != ours.name && !strings.HasSuffix(figure, "percent") {
-				shown += " (" + r + ")"
-			}
+			shown := all.column(s.name+" "+words[0]+" "+words[1], words[2])
 			text += " " + cmp.Or(s.whyNot(words[0]), shown) + " |"
 		}
 	}
 	return text
 }
 
-// measured lists the versions, dates and machines of a command's parts, and what has failed.
+// measured lists when, where and with which versions a command's parts were measured, and what has failed. Parts share
+// a line only if they have the same version of Ticketing.
 func (all results) measured(command string) string {
-	versions := map[string][]string{} // by date and machine
-	var lines []string
+	type occasion struct{ where, ticketing string }
+	var occasions []occasion
+	names, versions := map[occasion][]string{}, map[occasion][]string{}
+	var lines, failures []string
 	for _, p := range parts() {
 		r, found := all[p.name]
 		if !found || p.command != command {
 			continue
 		}
-		where := r.Date + ", on " + r.Machine
+		o := occasion{where: r.Date + ", on " + r.Machine}
 		if r.Scale != 1 {
-			where += fmt.Sprint(", with SCALE=", r.Scale)
+			o.where += fmt.Sprint(", with SCALE=", r.Scale)
 		}
-		for version := range strings.SplitSeq(r.Version, ", ") {
-			if !slices.Contains(versions[where], version) {
-				versions[where] = append(versions[where], version)
+		used := strings.Split(r.Version, ", ")
+		if strings.HasPrefix(used[0], "ticketing ") {
+			o.ticketing = used[0]
+		}
+		if names[o] == nil {
+			occasions = append(occasions, o)
+		}
+		names[o] = append(names[o], "`"+p.name+"`")
+		for _, version := range used {
+			if !slices.Contains(versions[o], version) {
+				versions[o] = append(versions[o], version)
 			}
 		}
 		for _, c := range r.Cells {
 			if c.Error != "" {
-				lines = append(lines, fmt.Sprintf("- Failed: %s, %s: %s", p.name, c.label(), c.Error))
+				failures = append(failures, fmt.Sprintf("- Failed: %s, %s: %s", p.name, c.label(), c.Error))
 			}
 		}
 	}
-	var places []string
-	for _, where := range slices.Sorted(maps.Keys(versions)) {
-		places = append(places, "- "+where+": "+strings.Join(versions[where], ", ")+".")
+	for _, o := range occasions {
+		lines = append(lines,
+			fmt.Sprintf("- %s: %s; %s.", strings.Join(names[o], ", "), o.where, strings.Join(versions[o], ", ")))
 	}
-	return strings.Join(append(places, lines...), "\n")
+	return strings.Join(append(lines, failures...), "\n")
+}
+
+// printAgreement sets each interval of the comparison's page beside that of an earlier run, and counts the overlaps.
+func (all results) printAgreement(out io.Writer, earlier results) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	defer table.Flush()
+	var compared, overlapping int
+	compare := func(address, list string) string {
+		for figure := range strings.FieldsSeq(list) {
+			now, foundNow := medianInterval(all.find(address).samples(figure))
+			then, foundThen := medianInterval(earlier.find(address).samples(figure))
+			if !strings.Contains(figure, "/") || !foundNow || !foundThen {
+				continue
+			}
+			compared++
+			agreement := "APART"
+			if now.overlaps(then) {
+				agreement = "overlap"
+				overlapping++
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\tpublished: %s\t%s\n",
+				address, figure, all.column(address, figure), earlier.column(address, figure), agreement)
+		}
+		return ""
+	}
+	t := earlier.parse(map[string]string{}).Funcs(template.FuncMap{"figures": compare})
+	err := t.ExecuteTemplate(io.Discard, "comparison.tmpl", nil)
+	if compared > 0 {
+		fmt.Fprintf(table, "%d of %d intervals overlap those of the published run\n", overlapping, compared)
+	}
+	return err
 }

@@ -31,6 +31,7 @@ type result struct {
 type cell struct {
 	Name    string
 	N       int                  `json:",omitempty"`
+	Rounds  int                  `json:",omitempty"` // so many runs in a row are slices of one set of processes
 	Figures map[string][]float64 `json:",omitempty"` // the value of each run
 	Stopped string               `json:",omitempty"` // what ran out before N reached its goal
 	Error   string               `json:",omitempty"`
@@ -44,6 +45,15 @@ func (f figures) include(name string, others figures) {
 	for figure, value := range others {
 		f[name+"_"+figure] = value
 	}
+}
+
+// of returns some of the figures as those of one of several things, as NAME_FIGURE.
+func (f figures) of(name string, wanted ...string) figures {
+	named := figures{}
+	for _, figure := range wanted {
+		named[name+"_"+figure] = f[figure]
+	}
+	return named
 }
 
 func (f figures) asRuns() map[string][]float64 {
@@ -137,15 +147,6 @@ func (all results) raw() (string, error) {
 	text, err := json.Marshal(all)
 	lines := strings.NewReplacer(`{"Name":`, "\n "+`{"Name":`, `}]},"`, "}]},\n\"")
 	return lines.Replace(string(text)) + "\n", err
-}
-
-// median returns the middle value, or the mean of the two middle ones. Of no values it is 0.
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 func round(v float64, digits int) float64 {

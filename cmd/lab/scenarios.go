@@ -5,17 +5,15 @@ package main
 import (
 	"errors"
 	"fmt"
-	"math"
 	"runtime"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
 var errTwoHolders = errors.New("two clients held one key at once")
 
 func (s system) scenarios() []string {
-	names := []string{"speed", "idle", "held", "failover"}
+	names := []string{"waiters", "idle", "held", "failover"}
 	if !*smoke {
 		names = append(names, "failover", "failover")
 	}
@@ -34,16 +32,11 @@ func (s system) whyNot(scenario string) string {
 
 func (s system) play(l *lab) {
 	l = l.openBeside(s, setup{})
-	must(map[string]func() error{"speed": l.speed, "idle": l.idle, "held": l.held, "failover": l.failover}[l.scenario]())
+	must(map[string]func() error{"waiters": l.waiters, "idle": l.idle, "held": l.held, "failover": l.failover}[l.scenario]())
 }
 
-// A load is clients that lock and unlock without a pause, each on its own connection.
-type load struct {
-	name          string
-	clients, keys int // keys of each client; 0: all want the same one
-}
-
-func (l *lab) speed() error {
+// waiters measures clients that all want one key. One round of a long queue can take a second, which is no slice.
+func (l *lab) waiters() error {
 	keys, holder, err := l.holdOne()
 	if err != nil {
 		return err
@@ -52,24 +45,12 @@ func (l *lab) speed() error {
 	if err := l.checkHeld(l.addr(), keys); err != nil {
 		return err
 	}
-	warmUp := 500 * time.Millisecond
-	if l.server() == "zookeeper" { // Java compiles as it runs
-		warmUp = time.Duration(8+4*l.nodes) * time.Second
-	}
-	if _, err := l.measure(load{"", 16, 4}, span(warmUp)); err != nil {
-		return err
-	}
-	for _, ld := range []load{
-		{"pipelined", 4, depth}, {"clients", 64, 1}, {"clients", 8, 1}, {"clients", 1, 1},
-		{"waiters", 8, 0}, {"waiters", 32, 0}, {"waiters", 256, 0},
-	} {
-		d := time.Second
-		if ld.keys == 0 { // One round of a long queue can take a second.
-			d *= 2
-		}
-		measured, err := l.measure(ld, span(d))
-		delete(measured, "min_ms")
-		emit(cell{Name: ld.name, N: ld.clients}, measured, err)
+	for _, clients := range []int{8, 32, 256} {
+		waiters := l.gather(load{clients: clients})
+		warmUp(l.pids, func() { waiters.mustMeasure(l.warmUpStep()) })
+		measured, err := waiters.measure(span(2 * time.Second))
+		emit(cell{N: clients}, measured, err)
+		waiters.close()
 	}
 	return nil
 }
@@ -114,88 +95,6 @@ func (l *lab) connect(n int) ([]locker, error) {
 	})
 }
 
-// measure runs a load for d, once its first round is over.
-func (l *lab) measure(ld load, d time.Duration) (figures, error) {
-	conns, err := l.connect(ld.clients)
-	if err != nil {
-		return nil, err
-	}
-	defer together(len(conns), func(i int) error { return conns[i].Close() })
-	r := race{load: ld, common: newKeys(1), waits: make([][]time.Duration, ld.clients)}
-	time.Sleep(span(100 * time.Millisecond)) // processes that served the load before end, with their CPU time
-	cpu := l.cpuMicros()
-	done := make(chan error, 1)
-	go func() { done <- together(ld.clients, func(i int) error { return r.run(i, conns[i]) }) }()
-	for range 10 {
-		if time.Sleep(d / 10); r.pairs.Load() >= int64(ld.clients*max(ld.keys, 1)) {
-			break
-		}
-	}
-	r.warm.Store(true)
-	begin, pairs := time.Now(), r.pairs.Load()
-	time.Sleep(d)
-	rate := float64(r.pairs.Load()-pairs) / time.Since(begin).Seconds()
-	r.over.Store(true)
-	select { // those who still wait count too: they may have waited longest
-	case err = <-done:
-	case <-time.After(30 * time.Second):
-		err = errors.New("clients still wait 30 s after the end")
-	}
-	if err != nil {
-		return nil, err
-	}
-	waits, total := slices.Concat(r.waits...), float64(r.pairs.Load())
-	slices.Sort(waits)
-	millis := func(percent int) float64 { return float64(waits[(len(waits)-1)*percent/100]) / 1e6 }
-	measured := figures{
-		"per_s": math.Round(rate), "cpu_us": (l.cpuMicros() - cpu) / total,
-		"min_ms": millis(0), "p50_ms": millis(50), "p99_ms": millis(99), "max_ms": millis(100),
-	}
-	if ld.keys == 0 {
-		measured["handed_percent"] = 100 * float64(r.handed.Load()) / total
-	}
-	return measured, nil
-}
-
-// A race is a load that runs.
-type race struct {
-	load
-	common        []string
-	waits         [][]time.Duration // by client
-	warm, over    atomic.Bool
-	pairs, handed atomic.Int64 // locks released; of them, granted to another client than the one before
-	holder        atomic.Int64 // of the common key, or the last one
-}
-
-func (r *race) run(i int, c locker) error {
-	keys := r.common
-	if r.keys > 0 {
-		keys = newKeys(r.keys)
-	}
-	for !r.over.Load() || r.waits[i] == nil {
-		begin := time.Now()
-		if err := c.lock(keys); err != nil {
-			return err
-		}
-		if r.warm.Load() {
-			r.waits[i] = append(r.waits[i], time.Since(begin))
-		}
-		if r.keys == 0 {
-			if r.holder.Swap(int64(i)) != int64(i) {
-				r.handed.Add(1)
-			}
-			if runtime.Gosched(); r.holder.Load() != int64(i) {
-				return errTwoHolders
-			}
-		}
-		if err := c.unlock(keys); err != nil {
-			return err
-		}
-		r.pairs.Add(int64(len(keys)))
-	}
-	return nil
-}
-
 func (l *lab) idle() error {
 	var all []locker
 	defer runtime.KeepAlive(&all) // the collector would close them
@@ -237,7 +136,7 @@ func (l *lab) grow(goal, step int, add func() error) error {
 		case !slices.Contains([]int{goal / 1000, goal / 100, goal / 10}, n):
 			continue
 		}
-		if emit(c, figures{"mb": l.megabytes(), "per_s": float64(n) / spent.Seconds()}, nil); c.Stopped != "" {
+		if emit(c, figures{"mb": family(l.pids...).megabytes(), "per_s": float64(n) / spent.Seconds()}, nil); c.Stopped != "" {
 			break
 		}
 	}

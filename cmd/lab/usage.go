@@ -15,19 +15,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// family returns the folders in /proc of these processes and of their children.
-func family(pids ...int) []string {
-	processes, _ := filepath.Glob("/proc/[0-9]*")
-	return slices.DeleteFunc(processes, func(process string) bool {
+// processes are folders in /proc.
+type processes []string
+
+// family returns these processes and their children.
+func family(pids ...int) processes {
+	all, _ := filepath.Glob("/proc/[0-9]*")
+	return slices.DeleteFunc(all, func(process string) bool {
 		status := readFile(process + "/status")
 		own, parent := int(behind(status, "\nPid:")), int(behind(status, "\nPPid:"))
 		return !slices.Contains(pids, own) && !slices.Contains(pids, parent)
 	})
 }
 
-// sum adds the numbers behind label in files of /proc, over the servers and their children.
-func (l *lab) sum(pattern, label string) (total float64) {
-	for _, process := range family(l.pids...) {
+// sum adds the numbers behind label in files of the processes.
+func (p processes) sum(pattern, label string) (total float64) {
+	for _, process := range p {
 		files, _ := filepath.Glob(filepath.Join(process, pattern))
 		for _, file := range files {
 			total += behind(readFile(file), label)
@@ -36,9 +39,13 @@ func (l *lab) sum(pattern, label string) (total float64) {
 	return total
 }
 
-func (l *lab) megabytes() float64 { return l.sum("smaps_rollup", "\nPss:") * 1024 / 1e6 }
-func (l *lab) cpuMicros() float64 { return l.sum("task/*/schedstat", "") / 1e3 }
-func freeMemory() float64         { return behind(readFile("/proc/meminfo"), "MemAvailable:") }
+func (p processes) megabytes() float64 { return p.sum("smaps_rollup", "\nPss:") * 1024 / 1e6 }
+func (p processes) cpuMicros() float64 { return p.sum("task/*/schedstat", "") / 1e3 }
+
+// wakeUps counts how often a thread has gone to sleep, and so had to be woken.
+func (p processes) wakeUps() float64 { return p.sum("task/*/status", "\nvoluntary_ctxt_switches:") }
+
+func freeMemory() float64 { return behind(readFile("/proc/meminfo"), "MemAvailable:") }
 
 // memory returns the peak RSS of the server or the cluster leader, and the part of its RSS that no file backs.
 func (l *lab) memory() figures {

@@ -1,9 +1,9 @@
-/* Prints locks a second: bench SYSTEM CALLERS SECONDS. Each caller is a thread with its own key, and checks each
- * reply.
+/* Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a
+ * thread with its own key, and checks each reply.
  *
  * Redis gets a connection for each caller without a pool between, no time limit, commands that need no format string,
  * and a script that was loaded before. */
-#define _GNU_SOURCE /* usleep */
+#define _GNU_SOURCE /* clock_gettime */
 #include "../ticketing.h"
 
 #include <hiredis/hiredis.h>
@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MAX_CALLERS = 1024, WARM_UP_MICROS = 500000 };
+enum { MAX_CALLERS = 1024 };
 
 struct caller {
     _Alignas(64) atomic_long count;
@@ -96,13 +96,12 @@ static long count_locks(void) {
 }
 
 int main(int count, char **arguments) {
-    const char *usage = "usage: bench ticketing|redis CALLERS SECONDS, with 1 to 1024 callers and at most 3600 s";
-    if (count != 4) fail(usage);
+    const char *usage = "usage: bench ticketing|redis CALLERS, with 1 to 1024 callers";
+    if (count != 3) fail(usage);
     bool on_redis = strcmp(arguments[1], "redis") == 0;
     long caller_count = strtol(arguments[2], NULL, 10);
-    double seconds = strtod(arguments[3], NULL);
     if (!on_redis && strcmp(arguments[1], "ticketing") != 0) fail(usage);
-    if (caller_count < 1 || caller_count > MAX_CALLERS || !(seconds > 0 && seconds <= 3600)) fail(usage);
+    if (caller_count < 1 || caller_count > MAX_CALLERS) fail(usage);
 
     locks = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
     for (long i = 0; i < caller_count; i++) {
@@ -110,11 +109,12 @@ int main(int count, char **arguments) {
         if (pthread_create(&callers[i].thread, NULL, on_redis ? call_redis : call_ticketing, &callers[i]) != 0)
             fail("no thread");
     }
-    usleep(WARM_UP_MICROS);
     double began = now();
-    long before = count_locks();
-    usleep((useconds_t)(seconds * 1e6));
-    printf("%.0f\n", (double)(count_locks() - before) / (now() - began));
+    char line[64];
+    while (fgets(line, sizeof line, stdin)) {
+        printf("%ld %.6f\n", count_locks(), now() - began);
+        fflush(stdout);
+    }
 
     running = false;
     for (long i = 0; i < caller_count; i++) pthread_join(callers[i].thread, NULL);

@@ -1,3 +1,7 @@
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -8,9 +12,11 @@ import redis.clients.jedis.Jedis;
 import redis.clients.jedis.params.SetParams;
 import ticketing.Locks;
 
-/** Counts locks a second. Each caller is a thread with a key of its own. */
+/**
+ * Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a
+ * thread with a key of its own.
+ */
 final class Bench {
-    private static final long WARM_UP_MILLIS = Long.parseLong(System.getenv().getOrDefault("WARM_UP_MILLIS", "3000"));
     private static final Duration WAIT = Duration.ofSeconds(5);
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final String COMPARE_AND_DELETE =
@@ -23,9 +29,9 @@ final class Bench {
         void lockOnce() throws InterruptedException;
     }
 
-    public static void main(String[] arguments) throws InterruptedException {
-        if (arguments.length != 3 || !List.of("ticketing", "redis").contains(arguments[0])) {
-            System.err.println("usage: bench ticketing|redis CALLERS SECONDS");
+    public static void main(String[] arguments) throws IOException {
+        if (arguments.length != 2 || !List.of("ticketing", "redis").contains(arguments[0])) {
+            System.err.println("usage: bench ticketing|redis CALLERS");
             System.exit(64);
         }
         Locks locks = new Locks(Map.of("TICKETING_TRANSPORT", "native"));
@@ -35,11 +41,11 @@ final class Bench {
             Caller caller = arguments[0].equals("redis") ? redis(key) : () -> locks.acquire(key, WAIT, LEASE).release();
             new Thread(() -> repeat(caller, count)).start();
         }
-        Thread.sleep(WARM_UP_MILLIS);
-        long before = count.sum();
+        BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         long began = System.nanoTime();
-        Thread.sleep(Math.round(1000 * Double.parseDouble(arguments[2])));
-        System.out.println(Math.round((count.sum() - before) * 1e9 / (System.nanoTime() - began)));
+        while (input.readLine() != null) {
+            System.out.println(count.sum() + " " + (System.nanoTime() - began) / 1e9);
+        }
         over = true;
     }
 

@@ -1,11 +1,12 @@
-// Measures locks a second. Each caller takes and releases a key of its own, and checks every reply.
+// Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller takes and
+// releases a key of its own, and checks every reply.
 import { randomUUID } from 'node:crypto'
 import { createRequire } from 'node:module'
+import { createInterface } from 'node:readline'
 import { Locks } from '../index.js'
 
 /** @typedef {(key: string) => Promise<void>} Cycle */
 
-const WARM_UP_SECONDS = 0.7
 const COMPARE_AND_DELETE = `
   if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end
   return 0`
@@ -36,28 +37,28 @@ function redis(callers) {
   }
 }
 
+let count = 0
+
 /**
+ * A failure is an unhandled rejection, which ends the process.
  * @param {Cycle} cycle
- * @param {number} callers
- * @param {number} seconds
+ * @param {string} key
  */
-async function measure(cycle, callers, seconds) {
-  const began = performance.now()
-  let count = 0
-  await Promise.all(Array.from({ length: callers }, async (_, caller) => {
-    const key = `bench-${process.pid}-${caller}`
-    for (; performance.now() - began < seconds * 1000; count++) await cycle(key)
-  }))
-  return count / (performance.now() - began) * 1000
+async function repeat(cycle, key) {
+  for (;;) {
+    await cycle(key)
+    count++
+  }
 }
 
 const system = process.argv[2]
-const [callers, seconds] = process.argv.slice(3).map(Number)
-if (!['ticketing', 'redis'].includes(system) || !(callers >= 1 && seconds > 0)) {
-  console.error('usage: bench ticketing|redis CALLERS SECONDS')
+const callers = Number(process.argv[3])
+if (!['ticketing', 'redis'].includes(system) || !(callers >= 1)) {
+  console.error('usage: bench ticketing|redis CALLERS')
   process.exit(64)
 }
 const cycle = system === 'redis' ? redis(callers) : ticketing()
-await measure(cycle, callers, WARM_UP_SECONDS)
-console.log(Math.round(await measure(cycle, callers, seconds)))
-process.exit()
+for (let caller = 0; caller < callers; caller++) void repeat(cycle, `bench-${process.pid}-${caller}`)
+createInterface({ input: process.stdin })
+  .on('line', () => console.log(`${count} ${performance.now() / 1000}`))
+  .on('close', () => process.exit())

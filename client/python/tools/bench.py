@@ -1,7 +1,7 @@
-"""Prints locks a second: bench.py SYSTEM CALLERS SECONDS. Each caller has its own key, and checks every reply.
+"""Takes locks until its input ends, and answers each line with the locks and the seconds so far.
 
-Redis gets hiredis, a connection for each caller without a pool between, and a script that was loaded before.
-With BENCH_CPU=1, standard error has the CPU time of a lock in this process.
+Each caller has its own key, and checks every reply. Redis gets hiredis, a connection for each caller without a pool
+between, and a script that was loaded before.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from typing import Any
 
 import ticketing_locks
 
-WARM_UP = 0.5
 LEASE = 30
 COMPARE_AND_DELETE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
 
@@ -42,7 +41,7 @@ class Bench:
         self._clients: list[Any] = []  # of redis.asyncio
         self._running = True
 
-    def in_threads(self, seconds: float) -> None:
+    def in_threads(self) -> None:
         def call(key: str, once: Callable[[], None]) -> None:
             while self._running:
                 once()
@@ -52,18 +51,18 @@ class Bench:
         threads = [threading.Thread(target=call, args=(key, self._blocking(key))) for key in self._keys]
         for thread in threads:
             thread.start()
-        self._measure(seconds)
+        self._answer()
         for thread in threads:
             thread.join()
 
-    async def in_tasks(self, seconds: float) -> None:
+    async def in_tasks(self) -> None:
         async def call(key: str, once: Callable[[], Awaitable[None]]) -> None:
             while self._running:
                 await once()
                 self._counts[key] += 1
 
         calls = [call(key, await self._awaitable(key)) for key in self._keys]
-        await asyncio.gather(asyncio.to_thread(self._measure, seconds), *calls)
+        await asyncio.gather(asyncio.to_thread(self._answer), *calls)
         for client in self._clients:
             await client.aclose()
 
@@ -99,14 +98,10 @@ class Bench:
         script = await client.script_load(COMPARE_AND_DELETE)
         return redis
 
-    def _measure(self, seconds: float) -> None:
-        time.sleep(WARM_UP)
-        began, cpu, before = time.monotonic(), time.process_time(), sum(self._counts.values())
-        time.sleep(seconds)
-        count = sum(self._counts.values()) - before
-        print(round(count / (time.monotonic() - began)))
-        if os.environ.get("BENCH_CPU"):
-            print(f"{(time.process_time() - cpu) / count * 1e6:.0f} us of CPU a lock", file=sys.stderr)
+    def _answer(self) -> None:
+        began = time.monotonic()
+        for _ in sys.stdin:
+            print(sum(self._counts.values()), time.monotonic() - began, flush=True)
         self._running = False
 
 
@@ -117,15 +112,15 @@ def fail(error: BaseException | None) -> None:
 
 def main() -> None:
     systems = ("ticketing", "ticketing-asyncio", "redis", "redis-asyncio")
-    if len(sys.argv) != 4 or sys.argv[1] not in systems:
-        sys.exit(f"usage: bench {'|'.join(systems)} CALLERS SECONDS")
-    system, callers, seconds = sys.argv[1], int(sys.argv[2]), float(sys.argv[3])
+    if len(sys.argv) != 3 or sys.argv[1] not in systems:
+        sys.exit(f"usage: bench {'|'.join(systems)} CALLERS")
+    system, callers = sys.argv[1], int(sys.argv[2])
     bench = Bench(system.startswith("redis"), callers)
     try:
         if system.endswith("asyncio"):
-            asyncio.run(bench.in_tasks(seconds))
+            asyncio.run(bench.in_tasks())
         else:
-            bench.in_threads(seconds)
+            bench.in_threads()
     except Exception as error:
         fail(error)
 

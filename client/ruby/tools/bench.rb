@@ -1,12 +1,11 @@
 # frozen_string_literal: true
 
-# Prints locks a second: bench.rb ticketing|redis CALLERS SECONDS. Each caller is a thread with a key of its own, and
-# checks every reply. With BENCH_CPU=1, standard error has the CPU time of a lock in this process.
+# Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a thread
+# with a key of its own, and checks every reply.
 require "ticketing_locks"
 
 # Runs the callers, and counts their locks.
 class Bench
-  WARM_UP = 0.5
   LEASE = 30
   COMPARE_AND_DELETE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
 
@@ -17,16 +16,12 @@ class Bench
     @running = true
   end
 
-  def run(seconds)
+  def run
     threads = @calls.each_with_index.map { |call, index| Thread.new { repeat(call, index) } }
-    sleep WARM_UP
-    before = reading
-    sleep seconds
-    count, elapsed, cpu = reading.zip(before).map { |later, earlier| later - earlier }
+    began = now
+    $stdin.each_line { puts "#{@counts.sum} #{now - began}" }
     @running = false
     threads.each(&:join)
-    puts (count / elapsed).round
-    warn "#{(cpu / count * 1e6).round} us of CPU a lock" if ENV["BENCH_CPU"]
   end
 
   private
@@ -38,9 +33,8 @@ class Bench
     end
   end
 
-  def reading
-    clocks = [Process::CLOCK_MONOTONIC, Process::CLOCK_PROCESS_CPUTIME_ID]
-    [@counts.sum, *clocks.map { |clock| Process.clock_gettime(clock) }]
+  def now
+    Process.clock_gettime(Process::CLOCK_MONOTONIC)
   end
 
   def ticketing_call(key)
@@ -62,6 +56,7 @@ class Bench
   end
 end
 
-abort "usage: bench ticketing|redis CALLERS SECONDS" unless ARGV.size == 3 && %w[ticketing redis].include?(ARGV[0])
+abort "usage: bench ticketing|redis CALLERS" unless ARGV.size == 2 && %w[ticketing redis].include?(ARGV[0])
+$stdout.sync = true
 Thread.abort_on_exception = true
-Bench.new(ARGV[0], Integer(ARGV[1])).run(Float(ARGV[2]))
+Bench.new(ARGV[0], Integer(ARGV[1])).run

@@ -1,5 +1,5 @@
-//! Prints locks a second: bench ticketing|redis CALLERS SECONDS. Each caller is a thread with its own key, and checks
-//! every reply.
+//! Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a
+//! thread with its own key, and checks every reply.
 //!
 //! Redis gets a connection for each caller without a pool between, and a script that was loaded before.
 
@@ -7,10 +7,9 @@ use std::error::Error;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use std::{env, process, thread};
+use std::{env, io, process, thread};
 use ticketing_locks::{Locks, Transport};
 
-const WARM_UP: Duration = Duration::from_millis(500);
 const WAIT: Duration = Duration::from_secs(5);
 const LEASE: Duration = Duration::from_secs(30);
 const COMPARE_AND_DELETE: &str =
@@ -55,14 +54,12 @@ fn or_exit<T>(outcome: Outcome<T>) -> T {
 
 fn run() -> Outcome<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let (locks, callers, seconds) = match &arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["ticketing", callers, seconds] => {
-            (Some(Locks::builder().transport(Transport::Native).build()?), *callers, *seconds)
-        }
-        ["redis", callers, seconds] => (None, *callers, *seconds),
-        _ => return Err("usage: bench ticketing|redis CALLERS SECONDS".into()),
+    let (locks, callers) = match &arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["ticketing", callers] => (Some(Locks::builder().transport(Transport::Native).build()?), *callers),
+        ["redis", callers] => (None, *callers),
+        _ => return Err("usage: bench ticketing|redis CALLERS".into()),
     };
-    let (callers, time) = (callers.parse::<u32>()?, Duration::try_from_secs_f64(seconds.parse()?)?);
+    let callers: u32 = callers.parse()?;
     thread::scope(|scope| {
         for caller in 0..callers {
             let (locks, key) = (&locks, format!("bench-rust-{}-{caller}", process::id()));
@@ -70,10 +67,10 @@ fn run() -> Outcome<()> {
                 or_exit(locks.as_ref().map_or_else(|| call_redis(&key), |locks| call_ticketing(locks, &key)))
             });
         }
-        thread::sleep(WARM_UP);
-        let (began, before) = (Instant::now(), COUNT.load(Relaxed));
-        thread::sleep(time);
-        println!("{:.0}", (COUNT.load(Relaxed) - before) as f64 / began.elapsed().as_secs_f64());
+        let began = Instant::now();
+        for _ in io::stdin().lines().map_while(Result::ok) {
+            println!("{} {}", COUNT.load(Relaxed), began.elapsed().as_secs_f64());
+        }
         IS_RUNNING.store(false, Relaxed);
     });
     Ok(())
