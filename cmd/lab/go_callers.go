@@ -157,9 +157,16 @@ func withRueidis(l *lab) (sharedClient, error) {
 	return sharedClient{cycle, valkey.Close}, nil
 }
 
-// run takes locks for about d, with a goroutine for each key. Each goroutine has a context that can be cancelled, as
-// the handler of a request has. Its first lock is not counted, because it grows the stack and wakes the servers. The
-// time counts from when all have had that lock until the last one has finished.
+// request takes one lock with a new context that can be cancelled, as the handler of a request does.
+func (c sharedClient) request(key string) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	return c.cycle(ctx, key)
+}
+
+// run takes locks for about d, with a goroutine for each key. A goroutine's first lock is not counted, because it
+// grows the stack and wakes the servers. The time counts from when all have had that lock until the last one has
+// finished.
 func (c sharedClient) run(keys []string, d time.Duration) (locks int64, took time.Duration, err error) {
 	var total atomic.Int64
 	var over atomic.Bool
@@ -171,14 +178,12 @@ func (c sharedClient) run(keys []string, d time.Duration) (locks int64, took tim
 		return time.Now()
 	})
 	err = together(len(keys), func(i int) error {
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		err := c.cycle(ctx, keys[i])
+		err := c.request(keys[i])
 		ready.Done()
 		begin()
 		var count int64
 		for ; err == nil && (count == 0 || !over.Load()); count++ {
-			err = c.cycle(ctx, keys[i])
+			err = c.request(keys[i])
 		}
 		total.Add(count)
 		return err

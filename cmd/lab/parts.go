@@ -78,8 +78,8 @@ func parts() []part {
 		{"clients", "clients", "ticketing", clientScenarios(), fewestSets, (*lab).playClient, long},
 		{"profile", "profile", "", []string{"profile"}, 1, (*lab).playProfile, long},
 		{"compare", "go", "ticketing valkey", goScenarios(), 9, (*lab).playGo, usual},
-		{"compare", "quiet", "ticketing valkey etcd", []string{"quiet"}, fewestSets, (*lab).playQuiet, usual},
-		{"compare", "delay", "ticketing valkey etcd", []string{"delay"}, fewestSets, (*lab).playDelay, usual},
+		{"compare", "quiet", "ticketing valkey etcd", []string{"quiet"}, fewestSets + 1, (*lab).playQuiet, usual},
+		{"compare", "delay", "ticketing valkey etcd", []string{"delay"}, fewestSets + 1, (*lab).playDelay, usual},
 		{"compare", "languages", "ticketing valkey", libraryScenarios(), fewestSets, (*lab).playLibrary, long},
 		{"compare", "servers", everyServer, []string{"speed"}, 1, (*lab).playServers, 2 * long},
 	}
