@@ -165,7 +165,7 @@ func (m *simMajority) trial() {
 	minority := m.strikeMinority()
 	c.suspended = false
 	w.run(w.now + 7*sec) // All other machines have their power again.
-	for excusedUntil := w.now + simAdviceLimit + simSurvivorWait + sec; !m.keepsGranting(); w.run(w.now + sec) {
+	for excusedUntil := w.now + w.adviceDue() + sec; !m.keepsGranting(); w.run(w.now + sec) {
 		if !c.granting && !c.isOwed() && (w.now > excusedUntil || !c.awaitsAdvice()) {
 			break
 		}

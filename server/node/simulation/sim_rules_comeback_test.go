@@ -219,9 +219,8 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	}
 	o.waits = o.waits || c.survivorsWait() // A seat may fall silent at any time.
 	o.stuck = o.stuck || c.waitsForADisk()
-	faulty, slowest := 0, int64(0)
+	faulty := 0
 	for _, h := range w.hosts {
-		slowest = max(slowest, h.disk.slow)
 		if p := h.running; p != nil && p.isFounding() {
 			o.noteAttempt(hex.EncodeToString(p.Member.Plan.Domain[:]))
 		}
@@ -235,7 +234,7 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	}
 	// One attempt may be left from the faults before, and each of the other machines may spoil one more.
 	spoiled := int64(min(failed, 1+faulty))
-	limit := c.longest + simComebackLimit + spoiled*simFailedAttempt + (1+spoiled)*simSlowWrites*slowest
+	limit := c.longest + simComebackLimit + spoiled*simFailedAttempt + (1+spoiled)*w.slowAttempt()
 	if o.waits {
 		limit += simSurvivorWait
 	}
@@ -251,6 +250,18 @@ func (c *simComeback) follow(o *outage, homes []*simHost) *outage {
 	}
 	return o
 }
+
+// slowAttempt returns how much longer an attempt may take because of the slowest disk.
+func (w *world) slowAttempt() (span int64) {
+	for _, h := range w.hosts {
+		span = max(span, simSlowWrites*h.disk.slow)
+	}
+	return span
+}
+
+// adviceDue returns after how long a status must have said what to do about an exception. A faulty machine may begin an
+// attempt that cannot succeed, and until that has run out of time, the nodes advise to wait.
+func (w *world) adviceDue() int64 { return simAdviceLimit + simSurvivorWait + w.slowAttempt() }
 
 func (p *simProcess) isFounding() bool {
 	m := p.Member
@@ -350,7 +361,7 @@ func (c *simComeback) checkAdvice(roster raft.Roster) {
 		o.advised = says(advice) || slices.ContainsFunc(c.repairs(roster), says)
 		if o.advised {
 			c.w.cover[o.exception]++
-		} else if c.w.now-o.since > simAdviceLimit+simSurvivorWait {
+		} else if c.w.now-o.since > c.w.adviceDue() {
 			c.w.fail("advice", "%s, and no status says %q; %s", o.exception, advice, c.w.describe())
 		}
 	}
