@@ -141,10 +141,14 @@ func TestServerOutlivesItsLog(t *testing.T) {
 func TestServerStartsAndEndsWhileItsLogIsFull(t *testing.T) {
 	t.Parallel()
 	out, in, err := os.Pipe()
-	succeeds(t, err)
+	if err == nil {
+		err = in.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer out.Close()
 	defer in.Close()
-	succeeds(t, in.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 	for err == nil {
 		_, err = in.WriteString("x")
 	}
