@@ -35,7 +35,7 @@ has TICKETING_NODES or TICKETING_WHEN_EMPTY=wait. For a cluster with a folder fo
 machine's files with that credential, and with the settings of operator.env. Start the node before the credential
 expires, and update TICKETING_PEERS on all nodes and in operator.env.`,
 		Exits:   []string{"0 done", rejected + ", or the new node has not joined", usageOrSeat, unknownOutcome},
-		Example: "ticketing cluster replace --seat 2",
+		Example: "ticketing cluster replace --seat 2 --peer-addr 10.0.0.9:5325",
 	}
 	seat := seatFlag(c, "seat", "the `seat` whose node is replaced")
 	addr := c.Flags.String("peer-addr", "",
