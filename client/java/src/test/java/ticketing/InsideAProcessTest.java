@@ -315,8 +315,14 @@ class InsideAProcessTest {
     void fakeClocksAFrozenSteadyClockIsNamed(String transport) throws Exception {
         var program = withFrozenClock(transport);
         program.environment().put("FAKETIME_DONT_FAKE_MONOTONIC", "0");
-        String output = Server.run(program);
-        assertTrue(output.contains("the clock stands still"), output);
+        Process faketime = program.start();
+        try (var output = faketime.inputReader()) {
+            String line = String.valueOf(output.readLine());
+            assertTrue(line.contains("the clock stands still"), line);
+        } finally {
+            // A JVM that exits while it compiles waits 10 ms for the compiler, and on this clock that wait never ends.
+            faketime.descendants().forEach(ProcessHandle::destroyForcibly);
+        }
     }
 
     private ProcessBuilder withFrozenClock(String transport) {
