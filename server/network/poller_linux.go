@@ -38,9 +38,10 @@ type epollPoller struct {
 
 const (
 	// A loop becomes busy when it has had no rest for busyAfter. A rest is a wait of at least shortestRest. Both are in
-	// ns. The few turns that one lock takes in a cluster are over sooner.
-	busyAfter    = int64(3 * time.Millisecond)
-	shortestRest = int64(500 * time.Microsecond)
+	// ns. The few turns that one lock takes in a cluster are over sooner. A node under load also waits for the others,
+	// for a millisecond at a time. If that counted as a rest, a cluster would lose about a twelfth of its rate.
+	busyAfter    = int64(5 * time.Millisecond)
+	shortestRest = int64(2 * time.Millisecond)
 
 	// briefMillis is how long a busy loop waits for an event before it becomes quiet. The runtime is not told of that
 	// wait, so it is shorter than the 10 ms after which the runtime would interrupt it. It is longer than the time to

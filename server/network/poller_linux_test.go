@@ -11,8 +11,10 @@ import (
 	"ticketing.internal/server/node/ports"
 )
 
-// forever is a wait, in ms, that outlasts the test.
-const forever = 3_600_000
+const (
+	forever = 3_600_000 // a wait, in ms, that outlasts the test
+	rest    = time.Duration(shortestRest)
+)
 
 // steppedPoller is a poller with one socket. Its clock moves by step at each reading, so each wait takes that long.
 type steppedPoller struct {
@@ -96,7 +98,7 @@ func (p *steppedPoller) runtimeSeesEvents() bool {
 }
 
 func TestQuietPollerParksUntilInputOrWake(t *testing.T) {
-	p := newSteppedPoller(t, time.Millisecond)
+	p := newSteppedPoller(t, rest)
 	if ready := p.waitParked(p.Wake); len(ready) != 0 {
 		t.Errorf("ready after Wake: %v", ready)
 	}
@@ -107,7 +109,7 @@ func TestQuietPollerParksUntilInputOrWake(t *testing.T) {
 
 // A fault here shows as a wait that never ends.
 func TestQuietPollerKeepsEachTimeLimit(t *testing.T) {
-	p := newSteppedPoller(t, time.Millisecond)
+	p := newSteppedPoller(t, rest)
 	p.serve(t, 1) // This leaves the timer set far ahead.
 	for range 3 {
 		if ready := p.Wait(1); len(ready) != 0 {
@@ -117,7 +119,7 @@ func TestQuietPollerKeepsEachTimeLimit(t *testing.T) {
 }
 
 func TestPollerIsBusyOnlyWhileItGetsNoRest(t *testing.T) {
-	p := newSteppedPoller(t, time.Millisecond)
+	p := newSteppedPoller(t, rest)
 	p.serve(t, 100)
 	if p.busy || !p.runtimeSeesEvents() {
 		t.Fatal("a loop that rests before each request must stay parked")
@@ -128,7 +130,8 @@ func TestPollerIsBusyOnlyWhileItGetsNoRest(t *testing.T) {
 	if p.busy {
 		t.Fatal("the few turns of one lock have made the loop busy")
 	}
-	p.serve(t, 10)
+	p.step = time.Millisecond // A loaded node waits that long for the others.
+	p.serve(t, 3)
 	if !p.busy || p.runtimeSeesEvents() {
 		t.Fatal("a loop without rest must be busy, and must not wake the runtime's poller")
 	}
@@ -144,7 +147,7 @@ func TestPollerIsBusyOnlyWhileItGetsNoRest(t *testing.T) {
 // Such a loop never parks, for example while many leases expire. As a quiet one it would leave the monitor asleep.
 func TestPollerThatMayNotWaitBecomesBusy(t *testing.T) {
 	p := newSteppedPoller(t, 100*time.Microsecond)
-	for range 20 {
+	for range 30 {
 		p.Wait(0)
 	}
 	if !p.busy {
@@ -153,7 +156,7 @@ func TestPollerThatMayNotWaitBecomesBusy(t *testing.T) {
 }
 
 func TestWaitingAllocatesNothing(t *testing.T) {
-	for _, step := range []time.Duration{time.Millisecond, 100 * time.Microsecond} {
+	for _, step := range []time.Duration{rest, 100 * time.Microsecond} {
 		p := newSteppedPoller(t, step)
 		p.send()
 		if allocations := testing.AllocsPerRun(100, func() { p.Wait(forever) }); allocations != 0 {
