@@ -21,6 +21,12 @@ TAGS      := nethttpomithttp2
 # named default.pgo in every build.
 PROFILE   := cmd/ticketing/release.pgo
 PGO       := off
+# A loaded server spends next to no time in these packages. `make optimized` compiles them without inlining, which takes
+# a quarter of a megabyte off the file, and so off the RSS.
+COLD      := encoding/asn1 encoding/json crypto/x509 fmt log/... math/big net/... os reflect \
+             ./cmd/internal/... ./server ./server/admin ./server/config ./server/control ./server/internal/... \
+             ./server/node/internal/entry
+GCFLAGS    = $(if $(filter-out off,$(PGO)),$(COLD:%=-gcflags=%=-l))
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -47,7 +53,7 @@ test-clusters: ## the other tests of real clusters, which have the build tag "cl
 		$(addprefix ./,$(sort $(dir $(CLUSTER_FILES))))
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
+	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' $(GCFLAGS) -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
 
 optimized: ## like build, but guided by the profile, as in releases: a faster server that takes longer to compile
 	$(MAKE) build PGO=$(PROFILE)
