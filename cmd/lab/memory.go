@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const million = 1_000_000
@@ -28,7 +30,26 @@ func memoryRows() []row {
 	}
 }
 
-func (l *lab) playMemory() { l.playRow(memoryRows()) }
+func (l *lab) playMemory() {
+	for _, r := range memoryRows() {
+		for _, s := range withBase(r.sides) {
+			must(dropFromPageCache(s.setup.program()))
+		}
+	}
+	l.playRow(memoryRows())
+}
+
+// dropFromPageCache has the next start read the file from the disk, as after a boot. A file that the linker has just
+// written is cached in larger pieces, and the kernel maps those whole. That adds up to 0.5 MB to the RSS, and only to
+// the side that was built last.
+func dropFromPageCache(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return errors.Join(file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
+}
 
 // monitoredMemory measures the memory under load, first alone and then after 1,000 scrapes during that load.
 func (l *lab) monitoredMemory() figures {
