@@ -40,7 +40,7 @@ func (l *lab) playMemory() {
 }
 
 // dropFromPageCache has the next start read the file from the disk, as after a boot. A file that the linker has just
-// written is cached in larger pieces, and the kernel maps those whole. That adds up to 0.5 MB to the RSS, and only to
+// written is cached in larger pieces, and the kernel maps those whole. That adds up to 0.6 MB to the RSS, and only to
 // the side that was built last.
 func dropFromPageCache(path string) error {
 	file, err := os.Open(path)

@@ -130,12 +130,12 @@ func (p *epollPoller) collectEvents(uintptr) bool {
 }
 
 // becomeBusy prepares the runtime for a goroutine that no longer parks. The loop runs on the thread that was waiting in
-// the runtime's poller, and the monitor thread may be asleep. Without these two, nobody would accept a connection,
-// answer on the admin port, or wake another loop.
+// the runtime's poller, and the monitor thread may stay asleep. Unless another thread takes over that poller and the
+// timers, nobody would accept a connection, answer on the admin port, or wake another loop.
 func (p *epollPoller) becomeBusy() {
 	p.busy, p.silentMillis = true, 0
 	runtime.Gosched() // This starts another thread, which finds no work and so waits in the runtime's poller.
-	p.parking.leave() // This is an ordinary system call, which wakes the monitor.
+	p.parking.leave()
 }
 
 // waitBusily waits briefly in the kernel, and makes the loop quiet if nothing has come for briefMillis.
