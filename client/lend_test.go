@@ -78,11 +78,11 @@ func TestReplyAfterTheLoan(t *testing.T) {
 		_, r := w.lending()
 		ctx, cancel := context.WithCancel(w.Context())
 		call, other := w.acquire(w.Context(), "k"), w.acquire(ctx, "other")
-		w.pass(loanTime)
+		w.pass(lendTime)
 		r.expectReader("the reader")
 		call.pending()
 		cancel()
-		if o := other.fails(context.Canceled, ErrIndeterminate); o.took != loanTime {
+		if o := other.fails(context.Canceled, ErrIndeterminate); o.took != lendTime {
 			w.Errorf("took %v", o.took)
 		}
 		w.pass(time.Second)
@@ -93,98 +93,27 @@ func TestReplyAfterTheLoan(t *testing.T) {
 	})
 }
 
+// The reader looks at the loan once in each lendTime, and leaves alone one that has only just begun.
 func TestCancelDuringTheLoan(t *testing.T) {
-	inWorld(t, func(w *world) {
-		_, r := w.lending()
-		ctx, cancel := context.WithCancel(w.Context())
-		call := w.acquire(ctx, "k")
-		cancel()
-		if o := call.fails(context.Canceled, ErrIndeterminate); o.took != loanTime {
-			w.Errorf("took %v", o.took)
-		}
-		r.acquire("k")
-		r.release("k", 0)
-	})
-}
-
-// lendingFor is lending, after which the reader has had time to see a borrower with ctx.
-func (w *world) lendingFor(ctx context.Context) *remote {
-	w.Helper()
-	_, r := w.lending()
-	call := w.acquire(ctx, "earlier")
-	r.grant(r.acquire("earlier"), 2)
-	call.granted()
-	w.pass(lendTime)
-	r.expectReader("nobody")
-	return r
-}
-
-func (r *remote) expectNoDeadline() {
-	r.Helper()
-	r.expectReader("a caller")
-	replies := r.conn.out
-	replies.set(func() {
-		if !replies.expires.IsZero() {
-			r.Error("the caller reads with a deadline")
-		}
-	})
-}
-
-func TestKnownContextEndsALoanAtOnce(t *testing.T) {
-	inWorld(t, func(w *world) {
-		ctx, cancel := context.WithCancel(w.Context())
-		r := w.lendingFor(ctx)
-		call := w.acquire(ctx, "k")
-		r.expectNoDeadline()
-		cancel()
-		if o := call.fails(context.Canceled, ErrIndeterminate); o.took != 0 {
-			w.Errorf("took %v", o.took)
-		}
-		r.expectReader("the reader")
-	})
-}
-
-func TestContextOfAnEarlierBorrowerDoesNotCount(t *testing.T) {
-	inWorld(t, func(w *world) {
-		earlier, cancelEarlier := context.WithCancel(w.Context())
-		r := w.lendingFor(earlier)
-		ctx, cancel := context.WithCancel(w.Context())
-		call := w.acquire(ctx, "k")
-		cancelEarlier()
-		r.expectReader("a caller")
-		cancel()
-		if o := call.fails(context.Canceled, ErrIndeterminate); o.took != loanTime {
-			w.Errorf("took %v", o.took)
-		}
-	})
-}
-
-// A release is sent also if its context has ended.
-func TestBorrowerWhoseKnownContextHasEnded(t *testing.T) {
-	inWorld(t, func(w *world) {
-		ctx, cancel := context.WithCancel(w.Context())
-		r := w.lendingFor(ctx)
-		call := w.acquire(ctx, "k")
-		r.grant(r.acquire("k"), 3)
-		ticket := call.granted()
-		cancel()
-		r.expectReader("nobody")
-		if o := w.release(ctx, ticket).fails(ErrUnconfirmed, context.Canceled); o.took != loanTime {
-			w.Errorf("took %v", o.took)
-		}
-	})
-}
-
-func TestLoanWithoutADeadlineEnds(t *testing.T) {
-	inWorld(t, func(w *world) {
-		r := w.lendingFor(w.Context())
-		call := w.acquire(context.Background(), "k")
-		r.expectNoDeadline()
-		w.pass(loanTime + lendTime)
-		r.expectReader("the reader")
-		r.grant(r.acquire("k"), 3)
-		call.granted()
-	})
+	for begins, lasts := range map[time.Duration]time.Duration{
+		0:                     lendTime,
+		lendTime - loanTime:   loanTime,
+		lendTime - loanTime/2: loanTime/2 + lendTime,
+	} {
+		inWorld(t, func(w *world) {
+			_, r := w.lending()
+			w.pass(begins)
+			ctx, cancel := context.WithCancel(w.Context())
+			call := w.acquire(ctx, "k")
+			r.expectReader("a caller")
+			cancel()
+			if o := call.fails(context.Canceled, ErrIndeterminate); o.took != lasts {
+				w.Errorf("a loan that began after %v took %v, want %v", begins, o.took, lasts)
+			}
+			r.acquire("k")
+			r.release("k", 0)
+		})
+	}
 }
 
 // The borrower settles everybody's replies, and does not stay for what is still to come.

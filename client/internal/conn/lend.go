@@ -17,11 +17,11 @@ import (
 // With the direct writes that it needs, this gives a lone caller about 1.4 times the rate. Many callers gain nothing.
 //
 // A borrower cannot look at its context while it reads. A deadline on the socket would end the read in time, but
-// setting one wakes a thread of the runtime. So the reader, which has nothing else to do, watches the context of the
-// last borrower, and interrupts a loan that has to end. Only a borrower with another context needs a deadline.
+// setting one wakes a thread of the runtime. So the reader interrupts a loan that has lasted too long, and a
+// cancellation is noticed at most loanTime + lendTime after the request was sent.
 
 const (
-	// loanTime is how long a borrower may wait for its reply. Without a deadline, it waits up to lendTime longer.
+	// loanTime is how long a borrower may wait for its reply. The reader checks that once in each lendTime.
 	loanTime = 250 * time.Microsecond
 	// lendTime is how long the reading stays lent without being borrowed (at most twice that) before the reader reads
 	// again itself. Until then nothing is read, so what the server sends unasked, and the end of the connection, are
@@ -31,12 +31,10 @@ const (
 
 // loans is the state of the lending. The mutex guards it.
 type loans struct {
-	offered  bool            // nobody reads, and a caller may borrow the reading
-	borrowed bool            // a caller reads
-	began    time.Duration   // when the last loan began; 0 if there was none
-	used     bool            // a loan has begun since the reader looked last
-	done     <-chan struct{} // of the last borrower whose context can end
-	watched  <-chan struct{} // what done was when the reader looked last
+	offered  bool          // nobody reads, and a caller may borrow the reading
+	borrowed bool          // a caller reads
+	began    time.Duration // when the last loan began
+	used     bool          // a loan has begun since the reader looked last
 }
 
 // lendable is the connection from which a Conn reads, below its buffer and TLS. It belongs to whoever reads.
@@ -77,8 +75,6 @@ func (c *Conn) lend() error {
 		select {
 		case err := <-c.back:
 			return err
-		case <-c.loans.watched: // Only this goroutine changes the field.
-			c.handleCancellation()
 		case <-c.lent.C:
 			if !c.keepLending() {
 				return nil
@@ -99,42 +95,20 @@ func (c *Conn) keepLending() bool {
 		*l = loans{}
 		return false
 	}
-	if now-l.began >= loanTime {
-		c.interruptLoan()
+	if l.borrowed && now-l.began >= loanTime {
+		c.stream.raw.SetReadDeadline(c.clock.Wall()) // The borrower's read fails, and it gives the reading back.
 	}
-	l.used, l.watched = false, l.done
+	l.used = false
 	return true
 }
 
-// handleCancellation is called when the watched context has ended. It takes the mutex.
-func (c *Conn) handleCancellation() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	l := &c.loans
-	if l.done == l.watched {
-		l.done = nil
-		c.interruptLoan()
-	}
-	l.watched = nil
-}
-
-// interruptLoan makes the borrower, if there is one, give the reading back.
-func (c *Conn) interruptLoan() {
-	if c.loans.borrowed {
-		c.stream.raw.SetReadDeadline(c.clock.Wall())
-	}
-}
-
-// borrow begins a loan for a caller whose context ends with done, and reports whether that caller needs a deadline.
-// The reading must be offered.
-func (c *Conn) borrow(done <-chan struct{}) (needsDeadline bool) {
-	l := &c.loans
-	l.offered, l.borrowed, l.used, l.began = false, true, true, c.wrote
-	if done == nil {
+// borrow begins a loan if the reading is offered, and reports whether it is.
+func (c *Conn) borrow() bool {
+	if !c.loans.offered {
 		return false
 	}
-	l.done = done
-	return done != l.watched
+	c.loans = loans{borrowed: true, began: c.wrote, used: true}
+	return true
 }
 
 // endOffer gives the reading back to the reader, if it is lent and not borrowed. No caller would read the replies to
@@ -147,19 +121,13 @@ func (c *Conn) endOffer() {
 }
 
 // readFor reads in the reader's place until w is woken, or the loan ends. It takes the mutex.
-func (c *Conn) readFor(w *waiting.Waiter, needsDeadline bool) {
-	if needsDeadline {
-		c.stream.raw.SetReadDeadline(c.clock.Wall().Add(loanTime))
-	}
+func (c *Conn) readFor(w *waiting.Waiter) {
 	c.stream.source.borrowed = true
 	var err error
 	for err == nil && !w.Woken() {
 		err = c.readReplies()
 	}
 	c.stream.source.borrowed = false
-	if needsDeadline {
-		c.stream.raw.SetReadDeadline(time.Time{})
-	}
 	c.mu.Lock()
 	staysLent := err == nil && c.idle()
 	c.loans.offered, c.loans.borrowed = staysLent, false

@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"time"
@@ -58,12 +57,9 @@ func (c *Conn) Claim(now time.Duration) Turn {
 }
 
 // Take writes the batch. If nobody reads, it also reads until w is woken or the loan ends. It takes the mutex.
-func (t Turn) Take(ctx context.Context, w *waiting.Waiter) {
-	if t.conn == nil {
-		return
-	}
-	if borrowed, needsDeadline := t.conn.writeNow(ctx.Done()); borrowed {
-		t.conn.readFor(w, needsDeadline)
+func (t Turn) Take(w *waiting.Waiter) {
+	if t.conn != nil && t.conn.writeNow() {
+		t.conn.readFor(w)
 	}
 }
 
@@ -109,8 +105,8 @@ func (c *Conn) crowded() bool {
 }
 
 // writeNow writes what Claim has encoded. What the socket does not take, and what was queued meanwhile, is left to the
-// writer goroutine. It reports whether the caller has borrowed the reading: see borrow.
-func (c *Conn) writeNow(done <-chan struct{}) (borrowed, needsDeadline bool) {
+// writer goroutine. It reports whether the caller has borrowed the reading.
+func (c *Conn) writeNow() (borrowed bool) {
 	defer c.writers.Done()
 	n, err := c.writeOut(c.direct)
 	c.mu.Lock()
@@ -118,10 +114,7 @@ func (c *Conn) writeNow(done <-chan struct{}) (borrowed, needsDeadline bool) {
 	if c.wroteOut(n, err) {
 		c.wake <- struct{}{}
 	}
-	if !c.loans.offered {
-		return false, false
-	}
-	return true, c.borrow(done)
+	return c.borrow()
 }
 
 // writeBatch writes once, and reports whether there is more. It takes the mutex.

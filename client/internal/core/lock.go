@@ -53,7 +53,7 @@ func (c *Core) Queue(ctx context.Context, key string, terms requests.Terms) func
 	}
 	if err == nil {
 		call.Resume = finish
-		c.requests.Acquires.Send(ctx, call, &terms, terms.Began)
+		c.requests.Acquires.Send(call, &terms, terms.Began)
 	}
 	return func() (lease.Grant, error) {
 		finish()
@@ -95,7 +95,7 @@ func (c *Core) ReleaseNamed(ctx context.Context, key string, owner, token uint64
 func (c *Core) ask(ctx context.Context, key string, t *requests.Terms, now time.Duration) (g lease.Grant, _ error) {
 	call, err := c.prepare(ctx, key, t, now)
 	if err == nil {
-		c.requests.Acquires.Send(ctx, call, t, now)
+		c.requests.Acquires.Send(call, t, now)
 		g, err = c.requests.Acquires.Await(ctx, call, t)
 	}
 	c.report(ctx, wire.OpAcquire, err, now)

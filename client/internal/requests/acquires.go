@@ -54,7 +54,7 @@ func (a *Acquires) NewCall(key string, t *Terms) *Call {
 func (a *Acquires) WaitUntil(t *Terms) time.Duration { return t.Began + cmp.Or(t.Wait, a.TryFor) }
 
 // Send puts c on its way. t are the caller's terms, from which c was made. Send takes the mutex.
-func (a *Acquires) Send(ctx context.Context, c *Call, t *Terms, now time.Duration) {
+func (a *Acquires) Send(c *Call, t *Terms, now time.Duration) {
 	w := c.waiter.Alias() // Once the mutex is free, the goroutine of c.Resume may own c.
 	a.Mutex.Lock()
 	a.counts.Acquires++
@@ -65,7 +65,7 @@ func (a *Acquires) Send(ctx context.Context, c *Call, t *Terms, now time.Duratio
 	a.rejoin(t.group, now)
 	t.group = 0
 	a.Mutex.Unlock()
-	turn.Take(ctx, &w)
+	turn.Take(&w)
 }
 
 // Await returns the outcome of c, which was sent for t. If ctx ends first, c is withdrawn, and a grant that still comes

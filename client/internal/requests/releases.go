@@ -99,7 +99,7 @@ func (rs *Releases) Await(ctx context.Context, r *Release, began time.Duration) 
 	r.waiters.Add(w)
 	turn := s.claim(began)
 	rs.Mutex.Unlock()
-	turn.Take(ctx, w)
+	turn.Take(w)
 
 	if !w.Sleep(ctx) {
 		rs.Mutex.Lock()
