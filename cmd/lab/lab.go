@@ -43,6 +43,8 @@ type setup struct {
 	places places
 	alone  bool // Ticketing runs as ticketing-server
 	full   bool // Ticketing holds a million keys that no load asks for
+
+	uncached bool // the program is read from the disk at each start
 }
 
 // program returns the file that runs a server of Ticketing.
@@ -73,6 +75,9 @@ func (l *lab) openBeside(s system, how setup) *lab {
 	}
 	other.dir, err = os.MkdirTemp(l.dir, s.name)
 	must(err)
+	if how.uncached {
+		must(dropFromPageCache(other.program()))
+	}
 	pinned(how.places.servers, func() { err = other.open() })
 	must(err)
 	if s.name == threeNodes.name && l.certificates == nil { // With TLS, the admin endpoint speaks only that.

@@ -18,30 +18,23 @@ const million = 1_000_000
 func memoryRows() []row {
 	bothPrograms := func(s system, p places) []side {
 		return []side{
-			{"alone", s, setup{places: p, alone: true}, (*lab).monitoredMemory},
-			{"whole", s, setup{places: p}, (*lab).monitoredMemory},
+			{"alone", s, setup{places: p, alone: true, uncached: true}, (*lab).monitoredMemory},
+			{"whole", s, setup{places: p, uncached: true}, (*lab).monitoredMemory},
 		}
 	}
 	return []row{
 		{"memory", 5, 1, bothPrograms(oneServer, apart())},
 		{"cluster-memory", 3, 1, bothPrograms(threeNodes, places{})},
-		{"idle", 1, 1, []side{{"whole", oneServer, setup{}, (*lab).idleMemory}}},
-		{"held", 1, 1, []side{{"whole", oneServer, setup{full: true}, (*lab).memory}}},
+		{"idle", 1, 1, []side{{"whole", oneServer, setup{uncached: true}, (*lab).idleMemory}}},
+		{"held", 1, 1, []side{{"whole", oneServer, setup{full: true, uncached: true}, (*lab).memory}}},
 	}
 }
 
-func (l *lab) playMemory() {
-	for _, r := range memoryRows() {
-		for _, s := range withBase(r.sides) {
-			must(dropFromPageCache(s.setup.program()))
-		}
-	}
-	l.playRow(memoryRows())
-}
+func (l *lab) playMemory() { l.playRow(memoryRows()) }
 
-// dropFromPageCache has the next start read the file from the disk, as after a boot. A file that the linker has just
-// written is cached in larger pieces, and the kernel maps those whole. That adds up to 0.6 MB to the RSS, and only to
-// the side that was built last.
+// dropFromPageCache has the next start read the file from the disk, as after a boot. The kernel caches a file in pieces
+// of various sizes, and maps each piece whole. Those of a file that the linker has just written add up to 0.6 MB to the
+// RSS, and only to the side that was built last.
 func dropFromPageCache(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
