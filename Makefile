@@ -21,11 +21,11 @@ TAGS      := nethttpomithttp2
 # named default.pgo in every build.
 PROFILE   := cmd/ticketing/release.pgo
 PGO       := off
-# A loaded server spends next to no time in these packages. `make optimized` compiles them without inlining, which takes
-# a quarter of a megabyte off the file, and so off the RSS.
-COLD      := encoding/asn1 encoding/json crypto/x509 fmt log/... math/big net/... os reflect \
-             ./cmd/internal/... ./server ./server/admin ./server/config ./server/control ./server/internal/... \
-             ./server/node/internal/entry
+# A loaded server spends next to no time in these packages; the ciphers of TLS are in others. `make optimized` compiles
+# them without inlining, which takes a third of a megabyte off the file, and most of that off the RSS. List none of our
+# own: the linker may take such a package's copy of a generic method of the lock table, and that copy allocates.
+COLD      := crypto/tls crypto/x509 encoding/asn1 encoding/json flag fmt log/... math/big mime/... net/... os reflect \
+             text/...
 GCFLAGS    = $(if $(filter-out off,$(PGO)),$(COLD:%=-gcflags=%=-l))
 
 help: ## list the targets
