@@ -46,10 +46,10 @@ func (b *Broker) TryAcquire(ctx context.Context, key string, lease time.Duration
 	return b.Acquire(ctx, key, 0, lease)
 }
 
-// Queue is a building block: it is [Broker.Lock] in two steps. It returns as soon as the acquire is on its way. The
-// function that it returns waits for the outcome. Call it once, and before Close, because a grant that has arrived
-// counts as held. Acquires of one key that queue are granted in the order of these calls. They keep their
-// place at a failover as those of Lock do, also before the function is called.
+// Queue is a building block: it is [Broker.Lock] in two steps. It returns once the acquire is on its way, and waits no
+// more than about a millisecond for the answer. The function that it returns waits for the outcome. Call it once, and
+// before Close, because a grant that has arrived counts as held. Acquires of one key that queue are granted in the
+// order of these calls. They keep their place at a failover as those of Lock do, also before the function is called.
 func (b *Broker) Queue(ctx context.Context, key string, wait, lease time.Duration) func() (*Ticket, error) {
 	outcome := b.core.Queue(ctx, key, requests.Terms{Wait: wait, Lease: lease})
 	ticket := sync.OnceValues(func() (*Ticket, error) { return b.newTicket(outcome()) })

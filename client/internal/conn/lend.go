@@ -18,7 +18,7 @@ import (
 //
 // A borrower cannot look at its context while it reads. A deadline on the socket would end the read in time, but
 // setting one wakes a thread of the runtime. So the reader interrupts a loan that has lasted too long, and a
-// cancellation is noticed at most loanTime + lendTime after the request was sent.
+// cancellation is noticed within about loanTime + lendTime after the request was sent.
 
 const (
 	// loanTime is how long a borrower may wait for its reply. The reader checks that once in each lendTime.
