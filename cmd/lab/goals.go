@@ -65,6 +65,11 @@ var limits = []bound{
 }
 
 // goals are what we aim for. A missed goal is shown, and the run still passes.
+//
+// Without pipelining, the kernel takes most of the time: a request to a cluster takes six sends over TCP, and a request
+// to the echo takes two. With a million keys, each lookup misses the processor's cache, and lock/prefetch.go lets the
+// misses of a batch overlap. With 256 clients on one key, each grant goes to a socket that has left the cache, but the
+// length of the queue costs nothing.
 func goals() []bound {
 	all := []bound{
 		{"speed deep", "server_per_s/echo_per_s", atLeast, 0.38},
