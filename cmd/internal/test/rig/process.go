@@ -52,6 +52,10 @@ func CommandOf(t testing.TB, program string, environ []string, args ...string) *
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Env = Environ(environ...)
 	cmd.WaitDelay = Patience / 4
+	// When one of these commands is killed, its guard kills every process of the session that has its key and its
+	// token. The servers of two tests issue the same tokens if they start in the same millisecond.
+	runsJob := len(args) > 0 && slices.Contains([]string{"lock", "lead", "once"}, args[0])
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: runsJob}
 	return Tie(cmd)
 }
 
