@@ -185,11 +185,12 @@ func TestPipeGivesBackWhenNobodyReads(t *testing.T) {
 	p.say("acquire a 5 250 k")
 	p.expect("a granted .*")
 	p.out.Close()
-	p.say("release unknown")
+	// One answer may still be written: a process that another test starts has a copy of p.out until its exec.
+	rig.Eventually(t, "the command says that nobody reads the answers", func() bool {
+		io.WriteString(p.in, "release unknown\n") // This fails once the command has ended.
+		return strings.Contains(p.stderr.String(), "nobody reads the answers")
+	})
 	p.ends(exitNegative)
-	if !strings.Contains(p.stderr.String(), "nobody reads the answers") {
-		t.Errorf("stderr: %s", p.stderr.String())
-	}
 	s.acquire("k", "--wait", "0s")
 }
 
