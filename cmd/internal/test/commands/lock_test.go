@@ -167,9 +167,7 @@ func gone(pid int) bool {
 func startTree(t *testing.T, s *testServer, args ...string) (r *rig.Running, child, grandchild int) {
 	t.Helper()
 	const tree = "trap '' TERM; sleep 100 & echo $$; echo $!; wait; wait"
-	cmd := rig.Command(t, s.ClientEnv, append(append([]string{"lock"}, args...), "--", "sh", "-c", tree)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without the terminal of the tests
-	r = rig.StartCommand(t, cmd)
+	r = rig.Start(t, s.ClientEnv, append(append([]string{"lock"}, args...), "--", "sh", "-c", tree)...)
 	child, _ = strconv.Atoi(r.Line())
 	grandchild, _ = strconv.Atoi(r.Line())
 	if child == 0 || grandchild == 0 {
