@@ -21,7 +21,11 @@ func (l *lab) shareOfPeak(share float64) bench.Load {
 	if !*smoke {
 		long := load
 		long.Duration = 2 * time.Second
-		peak = l.loaded(long)["per_s"]
+		var peaks []float64 // One alone can be twice the usual rate, and half of that would still be a full load.
+		for range 5 {
+			peaks = append(peaks, l.loaded(long)["per_s"])
+		}
+		peak = median(peaks)
 	}
 	load.Rate = max(1, int(share*peak/1000)) * 1000
 	return load
