@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ticketing.internal/cmd/internal/test/rig"
@@ -32,7 +33,11 @@ func TestCompletionInRealShells(t *testing.T) {
 				"payroll job": "",
 				"nightly-job": "",
 			} {
-				if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o700); err != nil {
+				// A script cannot be executed while the child of a parallel test has it open for writing.
+				syscall.ForkLock.RLock()
+				err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o700)
+				syscall.ForkLock.RUnlock()
+				if err != nil {
 					t.Fatal(err)
 				}
 			}
