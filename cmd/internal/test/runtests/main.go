@@ -44,12 +44,17 @@ func run(cmd *exec.Cmd, out io.Writer, grace time.Duration) error {
 	cmd.Stdout, cmd.Stderr = input, input
 	// In a session of their own, the tests see the same job control with a terminal and without one.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	signals := catchSignals()
 	err = cmd.Start()
 	input.Close()
 	if err != nil {
 		return err
 	}
-	forwardSignals(cmd.Process.Pid)
+	go func() {
+		for s := range signals {
+			syscall.Kill(-cmd.Process.Pid, s.(syscall.Signal))
+		}
+	}()
 
 	r := newReport(out)
 	read := make(chan struct{})
@@ -77,15 +82,22 @@ func run(cmd *exec.Cmd, out io.Writer, grace time.Duration) error {
 	return nil
 }
 
-// forwardSignals passes Control-C and its like on to a process group.
-func forwardSignals(group int) {
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
-	go func() {
-		for s := range signals {
-			syscall.Kill(-group, s.(syscall.Signal))
+// catchSignals returns Control-C and its like, which the tests must get, unless this process was told to ignore them.
+//
+// A child inherits an ignored signal, but not a caught one. So signals that may be ignored are caught and dropped, and
+// the tests can always send them to their own processes. For example, nohup ignores SIGHUP, the background of a script
+// ignores SIGINT, and $(...) in an interactive shell ignores the signals of job control.
+func catchSignals() <-chan os.Signal {
+	forwarded, dropped := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
+		if signal.Ignored(s) {
+			signal.Notify(dropped, s)
+		} else {
+			signal.Notify(forwarded, s)
 		}
-	}()
+	}
+	signal.Notify(dropped, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
+	return forwarded
 }
 
 // reapUntil reaps children until pid ends. Orphans are reaped at once, because tests check that processes are gone.

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -63,5 +65,13 @@ func TestAProcessThatIsLeftBehindFailsTheRunAndIsKilled(t *testing.T) {
 	}
 	if _, err := os.Stat("/proc/" + left[1]); err == nil {
 		t.Error("the process still runs")
+	}
+}
+
+func TestTheTestsInheritNoIgnoredSignal(t *testing.T) {
+	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
+	got := runScript(events, "grep SigIgn /proc/self/status")
+	if !regexp.MustCompile(`SigIgn:\s+0+\n`).MatchString(got) {
+		t.Errorf("the tests would ignore signals:\n%s", got)
 	}
 }
