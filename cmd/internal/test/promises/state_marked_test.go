@@ -12,9 +12,12 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		home      = "home 427b108a9f65a79c624474e8305da452 generation 1 changing 0 leases 1000 1000 "
 		seats     = `successor "" age 0 02d20c71c3df75d23ce0406dc31ca9fe=127.0.0.1:15321 ` +
 			"427b108a9f65a79c624474e8305da452=127.0.0.1:15322 8b77441742ad2ab889a414df9b863190=127.0.0.1:15323 marked"
-		releaseHome  = "home ced0c16930a1e71993cb09b88ba490a2 generation 1 changing 0 leases 1000 1000 "
-		releaseSeats = `successor "" age 0 0dd7a42ddd1c484a47779d8fb93ac742=127.0.0.1:15321 ` +
+		home040  = "home ced0c16930a1e71993cb09b88ba490a2 generation 1 changing 0 leases 1000 1000 "
+		seats040 = `successor "" age 0 0dd7a42ddd1c484a47779d8fb93ac742=127.0.0.1:15321 ` +
 			"ced0c16930a1e71993cb09b88ba490a2=127.0.0.1:15322 3fa0f07437bdc1788eac628bceedc2c6=127.0.0.1:15323 marked"
+		home050  = "home 0e66042eb0389e30abea4c2aa2268871 generation 1 changing 0 leases 1000 1000 "
+		seats050 = `successor "" age 0 5638a1c4f5a671b7edcd39c62f099478=127.0.0.1:15321 ` +
+			"0e66042eb0389e30abea4c2aa2268871=127.0.0.1:15322 3d254c59dd00608d375dd6c5c1e4e0c2=127.0.0.1:15323 marked"
 	)
 	for fixture, want := range map[string]struct{ marker, roster string }{
 		"lost/seat-2": {
@@ -30,12 +33,22 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		"0.4.0-lost/seat-2": {
 			"domain 203fc55dabb41013b36e539dedd28a66 seat 2 opened true mark 2305843009247248384 end 1798505561006 " +
 				addresses + "voter ced0c16930a1e71993cb09b88ba490a2 2=ced0c16930a1e71993cb09b88ba490a2",
-			releaseHome + "earlier [] " + releaseSeats,
+			home040 + "earlier [] " + seats040,
 		},
 		"0.4.0-successor": {
 			"domain de9e4e7f63f298548566a9a73e5ee61e seat 2 opened true mark 2305843009280802816 end 1798505672429 " +
 				addresses + "voter 83afb8d9a28f04dedfff3af30032ac24 2=83afb8d9a28f04dedfff3af30032ac24",
-			releaseHome + "earlier [203fc55dabb41013b36e539dedd28a66] " + releaseSeats,
+			home040 + "earlier [203fc55dabb41013b36e539dedd28a66] " + seats040,
+		},
+		"0.5.0-lost/seat-2": {
+			"domain 22410a3f997bd2078892dd081e0cb7a1 seat 2 opened true mark 2305843009247248384 end 1798561718188 " +
+				addresses + "voter 0e66042eb0389e30abea4c2aa2268871 2=0e66042eb0389e30abea4c2aa2268871",
+			home050 + "earlier [] " + seats050,
+		},
+		"0.5.0-successor": {
+			"domain 1af5a84a730d051ca174b04c666c2ae3 seat 2 opened true mark 2305843009280802816 end 1798560960377 " +
+				addresses + "voter 0bbc298d624c95469db5d98f807c5ef3 2=0bbc298d624c95469db5d98f807c5ef3",
+			home050 + "earlier [22410a3f997bd2078892dd081e0cb7a1] " + seats050,
 		},
 	} {
 		dir := copyOf(t, "format-4/"+fixture)
