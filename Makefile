@@ -28,6 +28,10 @@ COLD      := crypto/tls crypto/x509 encoding/asn1 encoding/json flag fmt log/...
              text/...
 GCFLAGS    = $(if $(filter-out off,$(PGO)),$(COLD:%=-gcflags=%=-l))
 
+# All targets compile as `make build` does, so they share Go's build cache. With -trimpath, other clones share it too.
+export CGO_ENABLED ?= 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
@@ -38,7 +42,7 @@ RUNTESTS := $(GO) run ./cmd/internal/test/runtests -count=1 -timeout 30m
 KEEP      = -o .scratch/test-binaries/$@/
 PACKAGES := ./server/node/simulation ./server ./cmd/... ./...
 
-# With -short, random tests try fewer seeds, and a few slow tests are left out. .ci/run switches it off.
+# With -short, random tests try fewer seeds, and a few slow tests are left out.
 test: ## the quick tests: in memory, against one server, and a few of a real cluster. LONG=1 adds the long ones
 	$(RUNTESTS) $(KEEP) -p 4 -parallel 8 $(if $(LONG),,-short) $(TESTFLAGS) $(PACKAGES)
 	@echo 'More tests: make test-clusters, make race, make chaos and client/test. LONG=1 adds the long ones.'
@@ -88,12 +92,13 @@ lint: ## gofmt, go vet, staticcheck and govulncheck, and each language's linter 
 	.ci/lint
 	.ci/lint-new
 
-# The tests of these packages run in one goroutine, or only drive other programs. They are slow under the detector.
-UNTHREADED := /(lock|raft|alone|simulation|repository|promises)$$
+# The detector would only slow these down: PURE runs in one goroutine, and DRIVING only drives other programs.
+PURE    := ./server/node/simulation ./server/node/alone ./lock ./raft
+DRIVING := ./cmd/internal/test/repository ./cmd/internal/test/promises
 
 race: ## the tests of concurrent code under the race detector (needs a C compiler). LONG=1: of all packages
 	CGO_ENABLED=1 $(RUNTESTS) $(KEEP) -race -tags clusters -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
-		$$($(GO) list -tags clusters $(PACKAGES) $(if $(LONG),,| grep -vE '$(UNTHREADED)'))
+		$$($(GO) list -tags clusters $(PACKAGES) $(if $(LONG),,| grep -vxF "$$($(GO) list $(PURE) $(DRIVING))"))
 
 fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time
 	FUZZTIME=$(FUZZTIME) FUZZJOBS=$(FUZZJOBS) .ci/fuzz
