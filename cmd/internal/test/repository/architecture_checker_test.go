@@ -6,6 +6,9 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -30,6 +33,15 @@ func parsePackage(t *testing.T, fset *token.FileSet, imports types.Importer, dir
 	return p
 }
 
+// openExport opens the export data of a package. The importer's own search needs GOROOT, which -trimpath removes.
+func openExport(path string) (io.ReadCloser, error) {
+	file, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path).Output()
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(strings.TrimSpace(string(file)))
+}
+
 // TestArchitectureFindsBreaches proves that each rule can fail: every source breaks exactly one.
 func TestArchitectureFindsBreaches(t *testing.T) {
 	if testing.Short() {
@@ -37,7 +49,7 @@ func TestArchitectureFindsBreaches(t *testing.T) {
 	}
 	t.Parallel()
 	fset := token.NewFileSet()
-	imports := importer.ForCompiler(fset, "gc", nil)
+	imports := importer.ForCompiler(fset, "gc", openExport)
 	for _, c := range []struct {
 		name  string
 		check func(*goPackage) []string
