@@ -29,7 +29,7 @@ COLD      := crypto/tls crypto/x509 encoding/asn1 encoding/json flag fmt log/...
 GCFLAGS    = $(if $(filter-out off,$(PGO)),$(COLD:%=-gcflags=%=-l))
 
 # All targets compile as `make build` does, so they share Go's build cache. With -trimpath, other clones share it too.
-export CGO_ENABLED ?= 0
+export CGO_ENABLED ?= $(if $(filter -race,$(TESTFLAGS)),1,0)
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 
 help: ## list the targets
