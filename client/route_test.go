@@ -213,6 +213,44 @@ func TestLeaderUnderAnotherName(t *testing.T) {
 	})
 }
 
+// The new leader is busy, and takes seconds to say that it serves. New connections would only add to its work.
+func TestNamedLeaderKeepsItsConnection(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ha, hb := w.host("a:1", follower("")), w.host("b:1", follower(""))
+		w.open("a:1", "b:1")
+		ra, rb := w.next(ha), w.next(hb)
+		w.pass(time.Second)
+		rb.moved("a:1", 2)
+		w.pass(3 * hintPatience)
+		if a, b := len(w.dials("a:1")), len(w.dials("b:1")); a != 1 || b != 1 {
+			w.Fatalf("the leader was dialled %d times, and the follower %d times; want once each", a, b)
+		}
+		ra.moved("a:1", 2)
+		call := w.acquire(w.Context(), "k")
+		ra.grant(ra.acquire("k"), 1)
+		call.granted()
+	})
+}
+
+// The leader's name has moved to a new machine, and the client is still connected to the old one.
+func TestNamedLeaderThatNeverServesIsDialledAgain(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ha, hb := w.host("a:1", follower("")), w.host("b:1", follower(""))
+		w.open("a:1", "b:1")
+		old, rb := w.next(ha), w.next(hb)
+		w.pass(time.Second)
+		w.change(ha, func() { ha.role = wire.RoleServing })
+		rb.moved("a:1", 2)
+		w.calls.Go(old.pongs)
+		w.calls.Go(rb.pongs)
+		w.pass(namedPatience + minBackoff)
+		ra := w.next(ha)
+		call := w.acquire(w.Context(), "k")
+		ra.grant(ra.acquire("k"), 1)
+		call.granted()
+	})
+}
+
 // Over a long time without a leader nothing is closed, nor dialled in a hurry.
 func TestNoLeaderIsQuiet(t *testing.T) {
 	inWorld(t, func(w *world) {

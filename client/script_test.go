@@ -49,6 +49,7 @@ const (
 	lendTime         = time.Millisecond
 	maxHinted        = 8
 	hintPatience     = time.Second
+	namedPatience    = 15 * time.Second
 	domainQuiet      = 250 * time.Second
 	maxPause         = time.Second
 	replyPatience    = 10 * time.Second
