@@ -186,7 +186,7 @@ func (c *checker) checkQueues() {
 		for w := q.first; w != 0 && length <= m.waiters.used; w = m.waiters.at(w).next {
 			p := m.waiters.at(w)
 			c.want(m.waiters.inUse(w) && !p.proposed && p.record == id && p.prev == prev, "record %d: waiter %d is wrong", id, w)
-			c.want(p.ageMillis == 0, "record %d: waiter %d has returned, and is in the list", id, w)
+			c.want(!m.belongsInHeap(p, r), "record %d: waiter %d belongs in the heap, and is in the list", id, w)
 			prev = w
 			length++
 		}
@@ -210,8 +210,10 @@ func (c *checker) checkReturned(id uint32, h *returnedHeap) int {
 	for i, entry := range h.entries {
 		p := c.m.waiters.at(entry.waiter)
 		queued := c.m.waiters.inUse(entry.waiter) && !p.proposed && p.record == id
-		placed := p.ageMillis != 0 && int(p.prev) == i && p.since() == entry.since
-		c.want(queued && placed, "record %d: returned waiter %d is wrong", id, entry.waiter)
+		k := c.m.records.at(id)
+		placed := queued && c.m.belongsInHeap(p, k) && int(p.prev) == i && p.seniority() == entry.since &&
+			entry.leads == c.m.extendsLead(p.session, k, p.lease)
+		c.want(placed, "record %d: returned waiter %d is wrong", id, entry.waiter)
 		c.want(!h.Less(i, (i-1)/2), "record %d: returned waiter %d is behind a later one", id, entry.waiter)
 	}
 	return h.Len()

@@ -136,7 +136,9 @@ func (r *modelRun) session() Session {
 	return open[r.c.pick(len(open))]
 }
 
-var modelKeys = []string{"a", "bb", strings.Repeat("c", 20), strings.Repeat("d", 21), strings.Repeat("e", 128)}
+var modelKeys = []string{
+	"a", "b#lead.0", strings.Repeat("c", 20), strings.Repeat("d", 21), strings.Repeat("e", 121) + "#lead.1",
+}
 
 // request makes an acquire, a release or a withdrawal that has a chance to be right.
 func (r *modelRun) request() *wire.Request {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -96,9 +97,23 @@ func (m *model) reply(s Session, op wire.Op, code uint16, owner, token uint64, m
 	}
 }
 
-// sortQueue puts the waiters that have returned first.
+// leads reports whether w waits for a key of a lead with the lease of a leader.
+func (w *modelWaiter) leads() bool {
+	return w.lease >= 3000 && (strings.HasSuffix(w.key, "#lead.0") || strings.HasSuffix(w.key, "#lead.1"))
+}
+
+// sortQueue puts the leaders first. Among them, and among the others, it puts the waiters that have returned first.
 func (k *modelKey) sortQueue() {
 	slices.SortStableFunc(k.queue, func(a, b *modelWaiter) int { return cmp.Compare(a.since, b.since) })
+	var leaders, others []*modelWaiter
+	for _, w := range k.queue {
+		if w.leads() {
+			leaders = append(leaders, w)
+		} else {
+			others = append(others, w)
+		}
+	}
+	k.queue = append(leaders, others...)
 }
 
 // left is the ms that the holder's lease may still run.
@@ -233,7 +248,8 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 	for _, o := range m.keys {
 		queued += len(o.queue)
 	}
-	if queued >= m.limits.Waiters || len(k.queue) >= m.limits.WaitersPerKey {
+	onlyLeader := w.leads() && !slices.ContainsFunc(k.queue, (*modelWaiter).leads)
+	if queued >= m.limits.Waiters || len(k.queue) >= m.limits.WaitersPerKey && !onlyLeader {
 		m.busy(s, wire.BusyTooManyWaiters, r.Owner)
 		return
 	}

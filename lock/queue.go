@@ -67,7 +67,8 @@ type line struct {
 
 	queues   pool[queue]
 	heaps    pool[returnedHeap]
-	arrivals uint64 // returned waiters so far
+	arrivals uint64     // waiters that have entered a heap so far
+	spare    []returned // the room of a heap that had one entry, for the next heap
 }
 
 func (l *line) init(secret uint64) {
@@ -156,7 +157,7 @@ func (m *Manager) queueLen(r *record) int {
 }
 
 // enqueue puts a waiter at the end of the queue of its key, or at the front if it has been there already, and sets the timer of
-// its wait. A returned waiter goes to the place of its age.
+// its wait. A returned waiter goes to the place of its age, and one that extends a lead goes before the candidates.
 func (m *Manager) enqueue(now Time, w uint32, inFront bool) {
 	l := &m.line
 	p := l.waiters.at(w)
@@ -166,8 +167,8 @@ func (m *Manager) enqueue(now Time, w uint32, inFront bool) {
 		*l.queues.at(r.queue) = queue{}
 	}
 	q := l.queues.at(r.queue)
-	if p.ageMillis != 0 {
-		l.addReturned(q, w, inFront)
+	if m.belongsInHeap(p, r) {
+		l.addReturned(q, w, m.extendsLead(p.session, r, p.lease), inFront)
 	} else {
 		if inFront {
 			p.prev, p.next = 0, q.first
@@ -190,7 +191,7 @@ func (m *Manager) dequeue(w uint32) {
 	p := l.waiters.at(w)
 	r := m.records.at(p.record)
 	q := l.queues.at(r.queue)
-	if p.ageMillis != 0 {
+	if q.returned != 0 && m.belongsInHeap(p, r) {
 		l.removeReturned(q, p)
 	} else {
 		*l.linkTo(p.prev, &q.first) = p.next

@@ -9,7 +9,8 @@ import (
 
 // Queues are not replicated. After a change of leader each waiter asks again, and says how long it has waited: its age.
 // A waiter that began before this manager served has returned. Returned waiters stand before all others, in a heap
-// beside the list, for they come in any order.
+// beside the list, for they come in any order. The same heap holds the waiters that extend a lead, with or without an
+// age, and they come first in it.
 
 // returnPeriod is for how long after it began to serve a manager honours ages, in ns.
 const returnPeriod = 30_000 * nanosPerMilli
@@ -33,14 +34,31 @@ func (m *Manager) honouredAge(now Time, r *wire.Request) uint32 {
 // since returns when the waiter began to wait, in mono ns. It may be negative.
 func (p *waiter) since() int64 { return p.readAt - int64(p.ageMillis)*nanosPerMilli }
 
+// seniority returns what orders a waiter in a heap: its since, or Never if it has not returned.
+func (p *waiter) seniority() int64 {
+	if p.ageMillis == 0 {
+		return Never
+	}
+	return p.since()
+}
+
+// belongsInHeap reports whether a waiter for k stands before the list. That does not change while it waits.
+func (m *Manager) belongsInHeap(p *waiter, k *record) bool {
+	return p.ageMillis != 0 || m.extendsLead(p.session, k, p.lease)
+}
+
 // returned is a waiter in a returnedHeap.
 type returned struct {
-	since   int64  // mono ns
+	since   int64  // its seniority, in mono ns
 	arrival uint64 // breaks ties, so that the acquires of one connection keep their order
 	waiter  uint32
+	leads   bool // it extends a lead
 }
 
 func (r *returned) before(other *returned) bool {
+	if r.leads != other.leads {
+		return r.leads
+	}
 	return r.since < other.since || r.since == other.since && r.arrival < other.arrival
 }
 
@@ -88,13 +106,14 @@ func (h *returnedHeap) earliest(most int) []uint32 {
 }
 
 // addReturned puts a waiter into the heap of q: behind those with the same since, or in front of them.
-func (l *line) addReturned(q *queue, w uint32, inFront bool) {
+func (l *line) addReturned(q *queue, w uint32, leads, inFront bool) {
 	if q.returned == 0 {
 		q.returned, _ = l.heaps.take()
-		l.heaps.at(q.returned).waiters = &l.waiters
+		*l.heaps.at(q.returned) = returnedHeap{entries: l.spare, waiters: &l.waiters}
+		l.spare = nil
 	}
 	h, p := l.heaps.at(q.returned), l.waiters.at(w)
-	entry := returned{since: p.since(), waiter: w}
+	entry := returned{since: p.seniority(), waiter: w, leads: leads}
 	if !inFront {
 		l.arrivals++
 		entry.arrival = l.arrivals
@@ -111,6 +130,9 @@ func (l *line) removeReturned(q *queue, p *waiter) {
 	h := l.heaps.at(q.returned)
 	heap.Remove(h, int(p.prev))
 	if h.Len() == 0 {
+		if cap(h.entries) == 1 {
+			l.spare = h.entries
+		}
 		*h = returnedHeap{}
 		l.heaps.free(q.returned)
 		q.returned = 0

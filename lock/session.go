@@ -54,6 +54,8 @@ type session struct {
 	held     uint32 // keys held that were granted to it
 	pending  uint32 // its undecided and waiting releases
 	behind   uint32 // of them, those that end no grant that is known here, and so can be without number
+
+	keepsOrder bool // see KeepOrder
 }
 
 // maxBehind bounds session.behind, so that a connection cannot make the server hold more than 1 MiB for it: such a release takes about 100 bytes

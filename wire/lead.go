@@ -2,8 +2,8 @@ package wire
 
 import "strconv"
 
-// The leases of a lead, in milliseconds. A server knows nothing of leads: clients build them from two ordinary keys,
-// by the rule in docs/internals/protocol-lead.md.
+// The leases of a lead, in milliseconds. Clients build a lead from two keys, by the rule in
+// docs/internals/protocol-lead.md. A server only lets the waiter with a leader's lease go before the candidates.
 const (
 	// CandidateLeaseMillis is the lease that a candidate asks for. Only a leader holds a key for longer.
 	CandidateLeaseMillis = 1000
