@@ -32,6 +32,8 @@ type call struct {
 	conn     *conn   // under way; nil: the name is being resolved
 	carried  *conn   // the last that could carry bytes
 	problems []error // one of each address that was tried
+
+	unconfirmed bool // where is a fallback, and no lookup has named the address of the connection since
 }
 
 // begin begins an attempt. It waits for its name for at most limit, and then ends within limit.

@@ -34,9 +34,13 @@ type request struct {
 // keptRoundTrips is how many samples the round trip is the shortest of. A pause of either process lengthens only one.
 const keptRoundTrips = 3
 
-// Ping opens the missing control connections, and measures the round trip over the others. Call it once a second.
+// Ping opens the missing control connections, and measures the round trip over the others. It also looks up the names
+// of the members that are connected at a fallback address. Call it once a second.
 func (t *Transport) Ping(now lock.Time) {
 	for _, d := range t.dialers {
+		if d.open != nil && d.unconfirmed {
+			t.lookUp(now, t.name(d.target.Addr))
+		}
 		k := &d.control
 		k.fail(now, now.Mono, errSlow)
 		switch {

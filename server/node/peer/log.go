@@ -57,7 +57,7 @@ func (c *conn) logEnd(err error) {
 	case errors.As(err, new(wire.PeerFault)), errors.Is(err, errUnexpected), errors.Is(err, raft.ErrMalformed):
 		log.Error("another node sent what does not check: its connection is closed", peerAttrs(in, "why", err)...)
 	case in.Role != wire.PeerRolePeer:
-	case errors.Is(err, errSecretRemoved), errors.Is(err, errCARemoved):
+	case errors.Is(err, errSecretRemoved), errors.Is(err, errCARemoved), errors.Is(err, errNameMoved):
 		log.Info("a connection between nodes was closed, and must be made anew", peerAttrs(in, "why", err)...)
 	case errors.Is(err, errOther):
 		log.Info("another process answers where a member was dialled: dialling again", peerAttrs(in)...)

@@ -22,16 +22,22 @@ const (
 	mostNames = 64
 )
 
-var errLookupRuns = errors.New("the lookup of its name has not ended yet")
+var (
+	errLookupRuns = errors.New("the lookup of its name has not ended yet")
+	errNameMoved  = errors.New("it was made while the name could not be resolved, and the name leads elsewhere")
+)
 
 // name is a peer address and what it was resolved to last. One lookup runs at a time, and all calls share it. When it
 // fails or is slow they use the last addresses. That is safe, because the handshake shows who answers there.
+// But a forgotten machine may answer at such an address, and keep the seat from the machine that has the name now. So
+// the name is looked up again until an answer confirms the address, or ends the connection.
 type name struct {
 	addr    string           // host:port
 	host    string           // as a certificate must name it
 	where   []netip.AddrPort // nil until a lookup has succeeded
 	reached netip.AddrPort   // where a member was found last; zero: none was
 	origin  netip.AddrPort   // the name's port on the machine that a member has connected from; zero: not known
+	left    netip.AddrPort   // the fallback address that an answer has contradicted last; zero: none
 	failing bool             // the last lookup failed, and the log has said so
 
 	running bool
@@ -42,12 +48,7 @@ type name struct {
 // resolve has c go on when its name is resolved.
 func (t *Transport) resolve(now lock.Time, c *call) {
 	n := t.name(c.target.Addr)
-	if !n.running {
-		n.running, n.began = true, now.Mono
-		t.world.Resolve(n.addr, lookupLimit, func(now lock.Time, host string, where []netip.AddrPort, err error) {
-			t.resolved(now, n, host, where, err)
-		})
-	}
+	t.lookUp(now, n)
 	t.noteOrigin(n)
 	c.until = now.Mono + int64(c.limit)
 	if n.hasFallback() {
@@ -55,6 +56,17 @@ func (t *Transport) resolve(now lock.Time, c *call) {
 	}
 	n.waiting = append(n.waiting, c)
 	t.wakeBy(c.until)
+}
+
+// lookUp starts a lookup of n, unless one runs.
+func (t *Transport) lookUp(now lock.Time, n *name) {
+	if n.running {
+		return
+	}
+	n.running, n.began = true, now.Mono
+	t.world.Resolve(n.addr, lookupLimit, func(now lock.Time, host string, where []netip.AddrPort, err error) {
+		t.resolved(now, n, host, where, err)
+	})
 }
 
 // noteOrigin notes where the member at n has connected from, if it has. It may listen there too.
@@ -97,12 +109,32 @@ func (t *Transport) resolved(now lock.Time, n *name, host string, where []netip.
 	switch {
 	case err == nil:
 		n.host, n.where, n.failing = host, where, false
+		t.judgeFallbacks(now, n)
 	case n.hasFallback() && !n.failing:
 		n.failing = true
 		t.log.Warn("the name of another node cannot be resolved: using its last address", "peer", n.addr, "why", err)
 	}
 	n.running = false
 	n.release(now, lock.Never, err)
+}
+
+// judgeFallbacks takes a fresh answer for n. It confirms the connections to a fallback address of n, or ends them.
+func (t *Transport) judgeFallbacks(now lock.Time, n *name) {
+	for _, d := range t.dialers {
+		if d.target.Addr != n.addr || d.open == nil || !d.unconfirmed {
+			continue
+		}
+		remote := d.open.intro().remote
+		if slices.Contains(n.where, remote) {
+			d.unconfirmed = false
+			continue
+		}
+		n.left = remote
+		d.open.end(now, errNameMoved)
+		if d.control.open != nil {
+			d.control.open.expire()
+		}
+	}
 }
 
 // release lets the calls go on whose wait ends by the time due, in mono ns. err is why there is no fresh answer.
@@ -115,7 +147,7 @@ func (n *name) release(now lock.Time, due int64, err error) {
 		return c.until <= due
 	})
 	for _, c := range ready {
-		c.guessed = n.where == nil
+		c.guessed, c.unconfirmed = n.where == nil, err != nil
 		switch {
 		case c.done == nil:
 		case err == nil:
@@ -130,11 +162,12 @@ func (n *name) release(now lock.Time, due int64, err error) {
 
 // fallback returns the addresses to try without a fresh answer. The last answer may have been wrong, and the member may
 // have moved. So they include where it was found last, and where it has connected from. The order is random: a call
-// ends at the first node that answers.
+// ends at the first node that answers. An address that was left is tried again only when a lookup has failed, and not
+// when one is merely slow.
 func (n *name) fallback(random *rand.Rand) []netip.AddrPort {
 	where := slices.Clone(n.where)
 	for _, at := range []netip.AddrPort{n.reached, n.origin} {
-		if at.IsValid() && !slices.Contains(where, at) {
+		if at.IsValid() && (at != n.left || n.failing) && !slices.Contains(where, at) {
 			where = append(where, at)
 		}
 	}
