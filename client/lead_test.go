@@ -193,3 +193,35 @@ func TestLeadGivesUpAsLockDoes(t *testing.T) {
 		call.fails(context.Canceled, ErrIndeterminate)
 	})
 }
+
+// Other clients hold as many keys as the server allows, so the leader cannot get its next one.
+func TestLostLeadNamesTheLastRefusal(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		l := elect(w.Context(), w, r)
+		next := r.acquire("n#lead.0")
+		r.send(wire.Reply{Op: wire.OpBusy, Owner: next.Owner, Code: uint16(wire.BusyTooManyKeys), Millis: 60_000})
+		<-l.ctx.Done()
+		l.finish()
+		err := l.result().err
+		if !errors.Is(err, ErrLeadLost) || !strings.Contains(err.Error(), wire.BusyTooManyKeys.Error()) {
+			w.Errorf("Lead returns %v", err)
+		}
+		if errors.Is(err, ErrBusy) || errors.Is(err, wire.BusyTooManyKeys) {
+			w.Errorf("%v says that the work has not begun", err)
+		}
+	})
+}
+
+func TestLostLeadDoesNotNameTheRefusalOfAnEarlierKey(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		l := elect(w.Context(), w, r)
+		next := r.acquire("n#lead.0")
+		r.send(wire.Reply{Op: wire.OpBusy, Owner: next.Owner, Code: uint16(wire.BusyTooManyKeys)})
+		r.grant(r.acquire("n#lead.0"), 3)
+		r.released(r.release("n#lead.1", 2))
+		<-l.ctx.Done()
+		l.expectLoss("this process was paused")
+	})
+}

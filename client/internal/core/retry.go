@@ -40,6 +40,9 @@ func (c *Core) retry(ctx context.Context, key string, t *requests.Terms, err err
 			return grant, err
 		}
 		t.Retry(refusal)
+		if t.OnBusy != nil && refusal.Kind == failure.ErrBusy && refusal.Refuser != "" {
+			t.OnBusy(refusal.Code)
+		}
 		if refusal.Kind == failure.ErrTimeout || refusal.Cancelled {
 			return grant, refusal
 		}

@@ -28,6 +28,9 @@ type Terms struct {
 	Ageless     bool          // The caller wants no place back after a change of leader.
 	InOrder     bool          // The acquire must not overtake earlier ones that have this set.
 
+	// OnBusy is told the code of each B that a Lock gets, without the client's mutex. It may be nil.
+	OnBusy func(wire.Busy)
+
 	number  uint64 // the place of the caller's first acquire among all; 0 until that is sent
 	retry   bool   // There was an acquire before this one.
 	refuser string // the address of the node that refused that acquire, or ""
