@@ -40,8 +40,8 @@ func (c *Core) retry(ctx context.Context, key string, t *requests.Terms, err err
 			return grant, err
 		}
 		t.Retry(refusal)
-		if t.OnBusy != nil && refusal.Kind == failure.ErrBusy && refusal.Refuser != "" {
-			t.OnBusy(refusal.Code)
+		if t.LastBusy != nil && refusal.Kind == failure.ErrBusy && refusal.Refuser != "" {
+			t.LastBusy.Store(uint32(refusal.Code))
 		}
 		if refusal.Kind == failure.ErrTimeout || refusal.Cancelled {
 			return grant, refusal

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ticketing.internal/client/internal/clock"
@@ -58,13 +59,14 @@ type Lead struct {
 	lost        chan struct{} // closed when the tenure is lost
 	done        chan struct{} // closed when state.done
 
+	lastBusy atomic.Uint32 // the wire.Busy with which a server has last refused the next key; 0: none has
+
 	// Guarded by mu, which is taken before the mutex of the client.
 	mu       sync.Mutex
 	state    *state
 	timer    *time.Timer   // calls tick
 	extended chan struct{} // closed and replaced when the deadline moves forward, first when the tenure begins
 	obstacle error         // what kept the next key away, at the moment of the loss
-	refusal  wire.Busy     // the last that a server has given for the next key; 0: none
 }
 
 // New returns a candidate. The context of its work will end with ctx. The caller must call Campaign next.
@@ -283,7 +285,7 @@ func (l *Lead) perform(a action) {
 			if err != nil {
 				l.state.refused(now, err, permanent)
 			} else {
-				l.refusal = 0
+				l.lastBusy.Store(0)
 				l.state.granted(now, held)
 			}
 		})
@@ -299,7 +301,7 @@ func (l *Lead) acquire(a action) (held *requests.Held, permanent bool, err error
 	}
 	terms := requests.Terms{Wait: a.wait, Lease: a.lease, Ageless: a.op == opCampaign}
 	if a.op == opExtend {
-		terms.OnBusy = l.noteRefusal
+		terms.LastBusy = &l.lastBusy
 	}
 	grant, err := l.core.Lock(l.acquires, a.key, terms)
 	switch {
@@ -313,12 +315,6 @@ func (l *Lead) acquire(a action) (held *requests.Held, permanent bool, err error
 	return nil, errors.Is(err, failure.ErrInvalid), err
 }
 
-func (l *Lead) noteRefusal(code wire.Busy) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.refusal = code
-}
-
 // findObstacle says what has kept the holder of last from its next key.
 func (l *Lead) findObstacle(last *requests.Held) error {
 	switch otherDomain, obstacles := l.core.Outage(last.Release.Domain); {
@@ -326,8 +322,8 @@ func (l *Lead) findObstacle(last *requests.Held) error {
 		return errOtherDomain
 	case obstacles != nil:
 		return fmt.Errorf("no server could be reached: %w", obstacles)
-	case l.refusal != 0:
-		return fmt.Errorf("the server's last refusal was %w", l.refusal)
+	case l.lastBusy.Load() != 0:
+		return fmt.Errorf("the server's last refusal was %w", wire.Busy(l.lastBusy.Load()))
 	}
 	return errors.New("this process was paused, the server did not answer, or another client held the other key")
 }

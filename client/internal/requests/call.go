@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"ticketing.internal/client/internal/failure"
@@ -28,8 +29,8 @@ type Terms struct {
 	Ageless     bool          // The caller wants no place back after a change of leader.
 	InOrder     bool          // The acquire must not overtake earlier ones that have this set.
 
-	// OnBusy is told the code of each B that a Lock gets, without the client's mutex. It may be nil.
-	OnBusy func(wire.Busy)
+	// LastBusy gets the wire.Busy of each refusal by a node, so that it is known while a Lock runs. It may be nil.
+	LastBusy *atomic.Uint32
 
 	number  uint64 // the place of the caller's first acquire among all; 0 until that is sent
 	retry   bool   // There was an acquire before this one.
