@@ -9,7 +9,7 @@ import "testing"
 // it when the name resolves again, so that the machine with the name gets its seat back.
 func TestScheduleForgottenMachineDoesNotKeepTheSeat(t *testing.T) {
 	t.Parallel()
-	for name, resolver := range map[string]simResolver{"lookups work": resolverWorks, "lookups are slow": resolverSlow} {
+	for name, resolver := range map[string]simResolver{"quick lookups": resolverWorks, "slow lookups": resolverSlow} {
 		t.Run(name, func(t *testing.T) {
 			playSeeds(t, 3, 4, func(s *schedule) {
 				s.opensByCommand(60_000)

@@ -15,7 +15,6 @@ func TestScheduleLegacyAcquiresOfALeadKeyKeepTheirOrder(t *testing.T) {
 	play(t, 1, func(s *schedule) {
 		s.opens()
 		key := wire.LeadKey("n", 0)
-		s.until("the server serves", func() bool { return s.hosts[0].running != nil })
 		holder, c := s.client(s.hosts[0]), s.legacyClient(s.hosts[0])
 		lock := s.gets(holder, key, 30_000)
 		c.conn.send(c.askLegacy(c.askLegacy(nil, key, 60, 2), key, 60, 15))
