@@ -15,6 +15,7 @@ import (
 
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/internal/listen"
+	"ticketing.internal/server/internal/turns"
 	"ticketing.internal/server/node/engine"
 )
 
@@ -110,6 +111,8 @@ func (e *Endpoint) Run() {
 	}
 	var l net.Listener = e.places
 	if e.server.TLSConfig != nil {
+		e.places.handshakes = turns.NewQueue(1)
+		e.server.ConnState = finishHandshake
 		l = tls.NewListener(l, e.server.TLSConfig)
 	}
 	e.serving.Go(func() { e.server.Serve(l) }) // returns when it is closed
@@ -146,6 +149,10 @@ func (e *Endpoint) SetToken(token config.Secret) {
 
 // ServeHTTP is http.Handler.
 func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength != 0 {
+		// No route takes a body. net/http would read it all the same, and over TLS a stranger can make that costly.
+		http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0))
+	}
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")

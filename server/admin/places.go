@@ -1,15 +1,21 @@
 package admin
 
 import (
+	"crypto/tls"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
+
+	"ticketing.internal/server/internal/turns"
 )
 
 // places bounds the connections of the endpoint; each is for one request. When all are taken the oldest of the host with the most
 // makes room, so that nobody keeps probes out, neither by asking nothing nor by reading no answer.
 type places struct {
 	net.Listener
+	handshakes *turns.Queue // nil on plaintext
+
 	mu   sync.Mutex
 	open []*place // oldest first
 }
@@ -30,6 +36,9 @@ func (p *places) Accept() (net.Conn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
+	if p.handshakes != nil {
+		c = p.handshakes.Wrap(c, c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
+	}
 	taken := &place{Conn: c, all: p, host: host}
 	p.open = append(p.open, taken)
 	if len(p.open) > Connections {
@@ -47,6 +56,14 @@ func (p *places) evict() {
 	i := slices.IndexFunc(p.open, func(c *place) bool { return count[c.host] == most })
 	p.open[i].Conn.Close()
 	p.open = slices.Delete(p.open, i, i+1)
+}
+
+// finishHandshake is the ConnState of a server with TLS. A connection takes turns until its request has been read or it
+// has failed, so no handler holds a turn.
+func finishHandshake(c net.Conn, state http.ConnState) {
+	if state != http.StateNew {
+		c.(*tls.Conn).NetConn().(*place).Conn.(*turns.Conn).Finish()
+	}
 }
 
 // Close is net.Conn.

@@ -5,6 +5,7 @@
 //	quiet loops   parking_linux.go, where a loop sleeps while few requests come
 //	sockets       kernel.go
 //	TLS           tls_session.go, a kind of socket that delivers plaintext to a loop
+//	handshakes    handshakes.go, which bounds how many compute at once
 //	ports         client_port.go, peer_port.go (also connecting), accept.go
 //	host names    names.go, which the commands use on Windows too
 //	system calls  os_linux.go, and os_other.go for the systems on which people develop

@@ -15,6 +15,7 @@ import (
 
 	"ticketing.internal/lock"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/server/node/ports"
 	"ticketing.internal/tlsconf"
 )
 
@@ -24,6 +25,8 @@ type PeerPort struct {
 	*port
 	transport *peer.Transport
 	batch     func(func(now lock.Time)) // enters the engine
+
+	handshakes handshakeQueues
 }
 
 const (
@@ -42,7 +45,7 @@ const (
 // Start.
 func OpenPeerPort(address string, t *peer.Transport, secured *tlsconf.Reloader, log *slog.Logger, batch func(func(now lock.Time))) (*PeerPort, error) {
 	p, err := openPort("TICKETING_PEER_LISTEN", address, secured, log)
-	return &PeerPort{port: p, transport: t, batch: batch}, err
+	return &PeerPort{port: p, transport: t, batch: batch, handshakes: newHandshakeQueues(1)}, err
 }
 
 // Start begins to accept. l carries all connections.
@@ -54,8 +57,12 @@ func (p *PeerPort) Start(l *peer.Loop) {
 // place has the transport find room for a connection.
 func (p *PeerPort) place(tcp *net.TCPConn, from netip.AddrPort) {
 	var opened peer.Opened
+	var near bool
 	ctx, cancel := context.WithCancel(p.ctx)
-	p.batch(func(now lock.Time) { opened = p.transport.Accept(now, from, cancel) })
+	p.batch(func(now lock.Time) {
+		near = from.Addr().IsLoopback() || p.transport.IsMemberAddr(from.Addr())
+		opened = p.transport.Accept(now, from, cancel)
+	})
 	if opened == nil {
 		cancel()
 		tcp.Close()
@@ -63,7 +70,13 @@ func (p *PeerPort) place(tcp *net.TCPConn, from netip.AddrPort) {
 	}
 	p.Go(func() {
 		defer cancel()
-		p.open(ctx, tcp, tls.Server, p.secured.Config(), opened)
+		var config *tls.Config
+		if p.secured != nil {
+			config = p.secured.Present() // It may wait for the disk, so it comes before the first turn.
+		}
+		boundKernel(tcp, PeerUnackedMillis, unsentBytes)
+		s, binding, err := openAccepted(ctx, p.handshakes.wrap(tcp, from.Addr(), near), config)
+		p.handOver(s, binding, err, opened)
 	})
 }
 
@@ -90,15 +103,16 @@ func (p *PeerPort) Dial(where netip.AddrPort, host string, opened peer.Opened) (
 			p.batch(func(now lock.Time) { opened(now, nil, nil, err) })
 			return
 		}
-		p.open(ctx, nc.(*net.TCPConn), tls.Client, p.secured.PeerClient(host), opened)
+		tcp := nc.(*net.TCPConn)
+		boundKernel(tcp, PeerUnackedMillis, unsentBytes)
+		s, binding, err := openSocket(ctx, tcp, tls.Client, p.secured.PeerClient(host))
+		p.handOver(s, binding, err, opened)
 	})
 	return cancel
 }
 
-// open hands over a connection when it can carry bytes.
-func (p *PeerPort) open(ctx context.Context, tcp *net.TCPConn, start startTLS, config *tls.Config, opened peer.Opened) {
-	boundKernel(tcp, PeerUnackedMillis, unsentBytes)
-	s, binding, err := openSocket(ctx, tcp, start, config)
+// handOver gives the transport a connection that can carry bytes, or the reason why it cannot.
+func (p *PeerPort) handOver(s *ports.Socket, binding []byte, err error, opened peer.Opened) {
 	followTrust(s, p.secured, false) // The transport chooses the moment.
 	p.batch(func(now lock.Time) { opened(now, s, binding, err) })
 }
