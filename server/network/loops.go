@@ -34,9 +34,8 @@ func NewLoops(n *node.Node, idleTimeout time.Duration, count int) (loops Loops, 
 		loops = append(loops, &loopRunner{Loop: l, Poller: p, done: make(chan struct{})})
 	}
 	// A loop that waits briefly, or has just begun to wait, keeps its processor: everything else needs another to run on.
-	if runtime.GOMAXPROCS(0) <= count {
-		runtime.GOMAXPROCS(count + 1)
-	}
+	// Setting the number, even to its present value, keeps the runtime from lowering it when the process loses CPUs.
+	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), count+1))
 	return loops, nil
 }
 
