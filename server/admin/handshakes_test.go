@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/tlsconf/tlstest"
+)
+
+// Neither a failed handshake, nor a silent client, nor a request that waits for the engine keeps the port's only turn.
+func TestProbeOverTLSDoesNotWaitForOthers(t *testing.T) {
+	files := tlstest.New(t)
+	source := &quietSource{asked: make(chan struct{}), answer: make(chan struct{})}
+	a := newTestAdmin(t, source, nil)
+	a.server.TLSConfig = &tls.Config{Certificates: []tls.Certificate{files.Certificate(t)}}
+	a.Run()
+	dial := func() *tls.Conn {
+		c := tls.Client(dialAdmin(t, a), &tls.Config{RootCAs: files.Pool(t), ServerName: "127.0.0.1"})
+		c.SetDeadline(time.Now().Add(time.Minute))
+		if err := c.Handshake(); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	ask(dialAdmin(t, a), "/livez")
+	silent := dial()
+	status := make(chan int)
+	waiting := dial()
+	go func() { status <- ask(waiting, "/status") }()
+	<-source.asked
+	if code := ask(dial(), "/livez"); code != http.StatusOK {
+		t.Errorf("the probe got %d", code)
+	}
+	close(source.answer)
+	if code := <-status; code != http.StatusOK {
+		t.Errorf("the request that waited for the engine got %d", code)
+	}
+	if code := ask(silent, "/livez"); code != http.StatusOK {
+		t.Errorf("the client that was silent got %d", code)
+	}
+}
+
+// A body would be read without a turn, and a stranger could put a change of TLS keys between any two of its bytes.
+func TestBodyIsNotRead(t *testing.T) {
+	a := newTestAdmin(t, &quietSource{}, nil)
+	a.server.ReadTimeout = 0
+	a.Run()
+	c := dialAdmin(t, a)
+	c.SetDeadline(time.Now().Add(time.Minute))
+	fmt.Fprint(c, "POST /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000\r\n\r\n")
+	answer, err := io.ReadAll(c)
+	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 405") {
+		t.Errorf("the connection ended with %v after %q", err, answer)
+	}
+}
