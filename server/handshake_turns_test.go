@@ -39,7 +39,9 @@ func (ts *testServer) dialNamed(t *testing.T, addr string, host byte, name strin
 }
 
 func (ts *testServer) portsWithTLS() map[string]string {
-	return map[string]string{"client": ts.Addr().String(), "second": ts.compat.Addr().String(), "admin": ts.admin.Addr()}
+	return map[string]string{
+		"client": ts.Addr().String(), "second": ts.compat.Addr().String(), "admin": ts.admin.Addr(),
+	}
 }
 
 func TestHandshakesOfAPortComputeOneAtATime(t *testing.T) {

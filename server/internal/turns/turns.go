@@ -1,7 +1,7 @@
 // Package turns bounds how many TLS handshakes of a port compute at once.
 //
 // Anybody can begin a handshake, and each costs a key exchange and a signature. The Go scheduler has no priorities. So
-// without a bound, the event loop that drives Raft waits behind a thousand handshakes, and the cluster loses its leader.
+// without a bound, the event loop that drives Raft waits behind a thousand handshakes, which causes an election.
 //
 // A handshake computes between its reads and writes. It therefore gives up its turn before each of them, and waits for
 // a new turn afterwards. That covers every costly step, such as a second ClientHello or the check of a certificate, and

@@ -173,7 +173,7 @@ func TestCostlyStepsOfTLSHaveATurn(t *testing.T) {
 			t.Error("there was no second ClientHello")
 		}
 		if !slices.Equal(held, []bool{true, true}) {
-			t.Errorf("%s: a turn for the signature, and for the client's certificate: %v", tls.VersionName(version), held)
+			t.Errorf("%s: turns for signing and for verifying: %v", tls.VersionName(version), held)
 		}
 	}
 }

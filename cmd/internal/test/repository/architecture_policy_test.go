@@ -38,12 +38,16 @@ var mayImport = map[string][]string{
 	"server/internal/turns":      {},
 
 	// Around it: what waits.
-	"server/config":  {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
-	"server/network": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/...", "server/internal/listen", "server/internal/turns"},
+	"server/config": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/..."},
+	"server/network": {
+		"wire", "auth", "lock", "raft", "tlsconf", "server/node/...", "server/internal/listen", "server/internal/turns",
+	},
 	"server/system":  {"lock", "server/node/..."},
 	"server/control": {"wire", "auth", "lock", "raft", "tlsconf", "server/node/...", "server/config", "server/network", "server/system", "server/internal/succession"},
-	"server/admin":   {"wire", "lock", "server/node/...", "server/config", "server/internal/listen", "server/internal/turns"},
-	"server":         {"wire", "auth", "lock", "raft", "tlsconf", "server/..."},
+	"server/admin": {
+		"wire", "lock", "server/node/...", "server/config", "server/internal/listen", "server/internal/turns",
+	},
+	"server": {"wire", "auth", "lock", "raft", "tlsconf", "server/..."},
 
 	// The Go client is a facade over these parts, of which none knows it.
 	"client/internal/clock":   {},
