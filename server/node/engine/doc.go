@@ -12,6 +12,7 @@
 //	session.go, legacy.go     requests of v1 and of v0
 //	compat.go                 connections of the second port, whose requests package compat decodes
 //	outbox.go, loop_write.go  replies; mail.go takes them to another loop
+//	backlog.go                the bound on the writes and closes of one turn
 //	stopping.go               the drain
 //	events.go, journal.go     what has happened, kept in memory
 //	status.go, metrics.go     what operators see

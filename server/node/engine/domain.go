@@ -31,11 +31,7 @@ func (e *Engine) whyNoCluster() string {
 }
 
 func (e *Engine) endSessions() {
-	for _, c := range e.sessions {
-		if c != nil {
-			c.loop.post(mail{do: func() { c.loop.end(c, false) }})
-		}
-	}
+	e.postToSessions(func(*Conn) bool { return true }, (*Conn).end)
 }
 
 // noClusterAdvice is what a node in no domain tells its clients. Clients of all versions show it to their users.

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -198,7 +199,7 @@ func (e *Engine) leave() (deadline, now int64) {
 // reset, which takes the grants back.
 func (e *Engine) withhold(now lock.Time) {
 	if e.current != nil {
-		for _, c := range e.current.dirty {
+		for _, c := range slices.Concat(e.current.dirty, e.current.backlog) {
 			c.doomed = c.doomed || len(c.undelivered()) > 0
 		}
 	}
@@ -279,11 +280,8 @@ func (e *Engine) Accept(tokens *auth.Tokens) {
 // revoke ends the sessions that have proved a token which is not accepted any more.
 func (e *Engine) revoke(p *proof) {
 	p.revokeAt = Never
-	for _, c := range e.sessions {
-		if c != nil && bytes.Equal(c.token, p.token) {
-			c.loop.post(mail{do: func() { c.loop.end(c, false) }})
-		}
-	}
+	hasProved := func(c *Conn) bool { return bytes.Equal(c.token, p.token) }
+	e.postToSessions(hasProved, (*Conn).end)
 	e.Log.Warn("connections were closed: they had proved a token that is not accepted any more", "connections", p.sessions)
 }
 

@@ -32,6 +32,8 @@ type host struct {
 	withholds bool          // The grants of a batch may not leave.
 	stalls    time.Duration // The process stands still for so long behind the next batch.
 	toldIn    []*Loop       // in whose batch each piece of news of the disk has come; nil stands for no loop
+
+	firstPolled int // Clients with a lower descriptor are never ready.
 }
 
 // client is one end of a connection, with what the kernel holds on either side.
@@ -82,7 +84,7 @@ func (h *host) pass(span time.Duration) {
 func (h *host) turn() (sleep int64) {
 	for {
 		var ready []ports.Ready
-		for _, c := range h.clients {
+		for _, c := range h.clients[h.firstPolled:] {
 			if is := c.ready(); is != 0 {
 				ready = append(ready, ports.Ready{Fd: c.fd, Is: is})
 			}

@@ -8,20 +8,22 @@ import (
 )
 
 // flush writes the replies of this turn, and closes the connections that have ended. That may produce more replies: a grant that is
-// taken back goes to the next waiter.
+// taken back goes to the next waiter. What is too much for one turn goes into the backlog.
 func (l *Loop) flush() {
 	for len(l.dirty) > 0 || len(l.ended) > 0 {
 		// Last first: the grant of a hand-off stands behind the reply to the release that caused it, and the client that gets it
 		// has been waiting.
 		for i := len(l.dirty) - 1; i >= 0; i-- {
-			if c := l.dirty[i]; c.state != stateClosed {
+			if c := l.dirty[i]; l.mayFlush(c) {
 				l.write(c)
 			}
 		}
 		clear(l.dirty)
 		l.dirty = l.dirty[:0]
 		for i := 0; i < len(l.ended); i++ {
-			l.finish(l.ended[i])
+			if c := l.ended[i]; l.mayFlush(c) {
+				l.finish(c)
+			}
 		}
 		clear(l.ended)
 		l.ended = l.ended[:0]
@@ -169,4 +171,7 @@ func (l *Loop) CloseAll() {
 	}
 	l.Engine.leave()
 	l.flush()
+	for len(l.backlog) > 0 { // No turn follows, and the node has left Raft.
+		l.flushBacklog()
+	}
 }

@@ -20,6 +20,27 @@ func (l *Loop) post(m mail) {
 	l.Engine.summon(l)
 }
 
+// postToSessions has do called for each session that is open now and is chosen, in the next batch of that session's
+// loop. A loop gets one message for all its sessions. It is called inside a batch.
+func (e *Engine) postToSessions(isChosen func(*Conn) bool, do func(*Conn)) {
+	for _, l := range e.loops {
+		var chosen []*Conn
+		for _, c := range e.sessions {
+			if c != nil && c.loop == l && isChosen(c) {
+				chosen = append(chosen, c)
+			}
+		}
+		if len(chosen) == 0 {
+			continue
+		}
+		l.post(mail{do: func() {
+			for _, c := range chosen {
+				do(c)
+			}
+		}})
+	}
+}
+
 // do has f run in the loop's next batch, or now if the loop has ended. It is called inside a batch.
 func (l *Loop) do(f func()) {
 	if l.over {

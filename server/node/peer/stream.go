@@ -26,11 +26,23 @@ func (l *Loop) Serve(ready ports.Ready) {
 	if i < 0 {
 		return
 	}
-	s := l.streams[i]
-	if ready.Is&ports.Writable != 0 {
+	l.serve(l.streams[i], ready.Is)
+}
+
+// ServeAll serves every connection as if it were ready. It is for a loop that cannot be told of all its ready sockets
+// in one turn.
+func (l *Loop) ServeAll() {
+	for _, s := range l.streams {
+		l.serve(s, ports.Readable|ports.Writable)
+	}
+}
+
+// serve reads s at most once for each batch, because the frames of a read lie in its buffer until Receive.
+func (l *Loop) serve(s *stream, is ports.Readiness) {
+	if is&ports.Writable != 0 {
 		s.resume()
 	}
-	if ready.Is&(ports.Readable|ports.Broken) != 0 && s.read() {
+	if is&(ports.Readable|ports.Broken) != 0 && !slices.Contains(l.heard, s) && s.read() {
 		l.heard = append(l.heard, s)
 	}
 }
@@ -139,8 +151,10 @@ func (s *stream) push() {
 // resume goes on where push had to stop.
 func (s *stream) resume() {
 	s.queue.Lock()
-	s.full = false
-	s.loop.Sockets.Set(s.Fd, ports.Readable)
+	if s.full {
+		s.full = false
+		s.loop.Sockets.Set(s.Fd, ports.Readable)
+	}
 	s.queue.Unlock()
 	s.push()
 }

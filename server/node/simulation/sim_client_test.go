@@ -81,6 +81,7 @@ type simConn struct {
 	atClient int64 // the last byte to the client arrives
 	atServer int64
 	moving   bool
+	hints    int                   // M replies, and a welcome of a node that does not serve
 	deaf     bool                  // what the server sends is never taken
 	legacy   map[string]*simLegacy // of a client of v0, by key
 	calls    int                   // its unanswered requests
@@ -432,6 +433,7 @@ func (k *simConn) hello(b []byte) {
 // move notes where the leader is.
 func (k *simConn) move(leader string) {
 	w := k.c.w
+	k.hints++
 	i := slices.IndexFunc(w.hosts, func(h *simHost) bool { return h.clientAddr == leader })
 	if k.moving = k.sock == nil || i != k.sock.p.h.index; !k.moving {
 		return
@@ -479,6 +481,9 @@ func (k *simConn) take(r *wire.Reply) {
 		k.forget(i)
 		return
 	case wire.OpBusy, wire.OpError:
+		if r.Op == wire.OpBusy && wire.Busy(r.Code) == wire.BusyNotLeader && k.hints == 0 {
+			w.fail("hint", "client %d is told not_leader before any hint", c.index)
+		}
 		if code := wire.Busy(r.Code); r.Op == wire.OpBusy && r.Millis == 0 && (code == wire.BusyRecovering || code == wire.BusyOverloaded) {
 			w.fail("retry", "client %d is told %v, and not for how long", c.index, code)
 		}

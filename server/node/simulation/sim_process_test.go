@@ -183,6 +183,7 @@ type simProcess struct {
 	link   *simLink
 	wires  []*simWire // by descriptor
 	open   []*simWire // those that are not closed, and some that are
+	work   simWork    // of the present turn of a loop
 }
 
 func (p *simProcess) String() string { return fmt.Sprintf("%d.%d", p.h.index+1, p.id) }
@@ -335,6 +336,11 @@ func (h *simHost) stops(restarts bool) {
 // stopped is the end of a process that was told to stop.
 func (p *simProcess) stopped() {
 	p.w.logf("%v has stopped", p)
+	if p.w.crowded { // In other stories it loses what it has not written yet, which is the harder case.
+		for _, l := range p.loops {
+			l.loop.CloseAll()
+		}
+	}
 	p.crash(false)
 	p.w.stallAtStep("stopped")
 	if p.Alone != nil {
@@ -499,7 +505,7 @@ type simLoop struct {
 	loop  *engine.Loop
 	at    int64 // of the next turn; 0: none is planned
 	turn  uint64
-	ready [64]ports.Ready
+	ready [simMostReady]ports.Ready
 }
 
 func newSimLoop(p *simProcess, cfg *config.Config) *simLoop {
@@ -559,7 +565,9 @@ func (s *simLoop) take() {
 			events = append(events, ports.Ready{Fd: wire.fd, Is: ready})
 		}
 	}
+	p.work.beginTurn()
 	sleep := (s.loop.Turn(events) + ms - 1) / ms * ms
+	p.checkWork()
 	if sleep == 0 {
 		s.plan(1)
 		return
@@ -593,6 +601,7 @@ type simSocket struct {
 	sent     []byte          // what the kernel has taken of a frame
 	frames   int             // whole ones, with the greeting and the welcome
 	granted  map[uint64]bool // owners of A replies among them
+	lastTurn int             // the last one in which its process has made a system call for it
 }
 
 func (s *simSocket) ready() (events ports.Readiness) {
@@ -676,6 +685,7 @@ func (p *simProcess) Set(fd int, interest ports.Readiness) {
 		p.wires[fd-simFirstFD].interest = interest
 		return
 	}
+	p.work.noteCall(p.socks[fd])
 	p.socks[fd].interest = interest
 }
 
@@ -691,6 +701,7 @@ func (p *simProcess) readRaw(fd int, b []byte) (int, error) {
 		return p.wires[fd-simFirstFD].read(b)
 	}
 	s := p.socks[fd]
+	p.work.noteRead(s)
 	switch {
 	case s.reset:
 		return 0, ports.ErrHungUp
@@ -721,6 +732,7 @@ func (p *simProcess) writeRaw(fd int, b []byte) (int, error) {
 		return p.wires[fd-simFirstFD].write(b)
 	}
 	s := p.socks[fd]
+	p.work.noteCall(s)
 	if s.reset {
 		return 0, ports.ErrHungUp
 	}
@@ -742,6 +754,7 @@ func (p *simProcess) EndSending(on *ports.Socket) {
 		p.wires[on.Fd-simFirstFD].send(nil, true)
 		return
 	}
+	p.work.noteCall(p.socks[on.Fd])
 	p.socks[on.Fd].client.fromServer(nil, false)
 }
 
@@ -755,6 +768,7 @@ func (p *simProcess) End(on *ports.Socket, reset bool) {
 		return
 	}
 	s := p.socks[fd]
+	p.work.noteCall(s)
 	s.closed = true
 	for _, a := range s.client.asks {
 		if !a.done && !s.granted[a.owner] && p.w.calm {

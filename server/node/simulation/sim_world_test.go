@@ -37,6 +37,7 @@ type world struct {
 	random    bool  // the run is no schedule
 	stalling  bool  // processes stand still during snapshots and reboots
 	rebooting bool  // all nodes were told to stop
+	crowded   bool  // a node has a crowd of clients
 	detour    int64 // ns that are added to each delay
 	calm      bool  // the leader stays: what is undelivered is taken back soon, and releases in time are exact
 	busy      int64 // until when a replacement may still begin
