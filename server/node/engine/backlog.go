@@ -8,9 +8,12 @@ package engine
 import "slices"
 
 const (
-	// turnWrites is how many writes and closes a turn makes for connections that it has not read. It then works off as
-	// many connections of the backlog. Each of the two takes a few milliseconds.
+	// turnWrites is how many writes and closes a turn makes for connections that it has not read. They take a few
+	// milliseconds. An ordinary load stays below this number, and never meets the backlog.
 	turnWrites = 256
+	// turnBacklog is how many connections of the backlog a turn works off. It is small because an election runs while
+	// the hints leave, and each delay of a vote makes a split vote more likely.
+	turnBacklog = 64
 	// crowdedTurn is the number of ready sockets from which a turn assumes that more are ready than it was told of.
 	// The poller reports at most 256 at a time, so a message of another node could wait behind thousands of clients.
 	crowdedTurn = 128
@@ -47,7 +50,7 @@ func (l *Loop) hasRead(c *Conn) bool {
 
 // flushBacklog writes and closes the connections that have waited longest. Every turn calls it, however busy it was.
 func (l *Loop) flushBacklog() {
-	n := min(len(l.backlog), turnWrites)
+	n := min(len(l.backlog), turnBacklog)
 	for _, c := range l.backlog[:n] {
 		c.inBacklog = false
 		l.write(c)

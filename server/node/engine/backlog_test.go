@@ -57,7 +57,7 @@ func TestReplyDoesNotWaitForACrowdInTheSameBatch(t *testing.T) {
 func TestBacklogIsNotStarved(t *testing.T) {
 	h := newHost(t)
 	crowd := h.crowd()
-	for turn := range crowdSize / turnWrites {
+	for turn := range crowdSize / turnBacklog {
 		h.namesLeader([]string{"10.0.0.1:5225", "10.0.0.2:5225"}[turn%2])
 	}
 	for _, c := range crowd {

@@ -20,9 +20,9 @@ const (
 	// simMostReady is how many ready sockets a turn is told of, as with epoll. Those of other nodes come last.
 	simMostReady = 256
 	// simMostServed is for how many clients a turn may make system calls, beside those that it has read.
-	simMostServed = 512
+	simMostServed = 256 + 64
 	// simCrowd is a number of clients that gives each of two loops more than simMostServed.
-	simCrowd = 1200
+	simCrowd = 800
 )
 
 // simWork counts the clients for which a turn makes system calls without having read from them.
