@@ -25,6 +25,7 @@
 //	memory.go      the memory of both programs, with and without monitoring
 //	tails.go       latencies with a faulty follower, and needless elections
 //	pauses.go      the time without a grant, as monitor.go sees it
+//	fleet.go       failovers and restarts with thousands of Go clients, which the program in fleet/ runs
 //	profile.go     the load of make profile
 //
 // The scenarios of make compare:

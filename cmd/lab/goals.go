@@ -62,6 +62,13 @@ var limits = []bound{
 	{"pauses transferred", "worst_ms", under, 25},
 	{"elections loaded", "elections", atMost, 0},
 	{"elections stalled", "elections", atMost, 0},
+	{"fleet killed 10000", "elections", atMost, 2},
+	{"fleet killed 10000", "p99_s", atMost, 5},
+	{"fleet killed 10000", "failed_releases", atMost, 0},
+	{"fleet older 10000", "elections", atMost, 2},
+	{"fleet restarted 4000", "elections", atMost, 4},
+	{"fleet restarted 4000", "lost_leads", atMost, 0},
+	{"fleet idle 19000", "peak_mb", atMost, 40},
 }
 
 // goals are what we aim for. A missed goal is shown, and the run still passes.

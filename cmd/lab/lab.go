@@ -33,6 +33,8 @@ type lab struct {
 	pids     []int // of the members
 	leader   int   // index of the member that clients talk to
 
+	commandOf func(node) *exec.Cmd // starts a member
+
 	certificates *certificates // for TLS, which only the rows of Go use; else nil
 	delayed      bool          // the addresses for clients and peers belong to a relay: see relay.go
 }
@@ -45,6 +47,7 @@ type setup struct {
 	full   bool // Ticketing holds a million keys that no load asks for
 
 	uncached bool // the program is read from the disk at each start
+	pinged   bool // all clients ping, so Ticketing keeps its default idle timeout
 }
 
 // program returns the file that runs a server of Ticketing.
@@ -205,20 +208,30 @@ func (l *lab) command(program string, args ...string) *exec.Cmd {
 
 // launch starts a process for each member. They end with this one.
 func (l *lab) launch(command func(node) *exec.Cmd) error {
-	for _, n := range l.members {
-		out, err := os.Create(n.dir + ".log")
-		if err != nil {
+	l.commandOf, l.pids = command, make([]int, len(l.members))
+	for member := range l.members {
+		if err := l.launchMember(member); err != nil {
 			return err
 		}
-		defer out.Close()
-		cmd := command(n)
-		cmd.Stdout, cmd.Stderr = out, out
-		cmd.ExtraFiles = []*os.File{os.Stdout} // the parent reads it to its end, and so waits for the servers too
-		if err := rig.Tie(cmd).Start(); err != nil {
-			return err
-		}
-		l.pids = append(l.pids, cmd.Process.Pid)
 	}
+	return nil
+}
+
+// launchMember starts the process of a member, which finds the state that its last process has left.
+func (l *lab) launchMember(member int) error {
+	n := l.members[member]
+	out, err := os.Create(n.dir + ".log")
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	cmd := l.commandOf(n)
+	cmd.Stdout, cmd.Stderr = out, out
+	cmd.ExtraFiles = []*os.File{os.Stdout} // the parent reads it to its end, and so waits for the servers too
+	if err := rig.Tie(cmd).Start(); err != nil {
+		return err
+	}
+	l.pids[member] = cmd.Process.Pid
 	return nil
 }
 

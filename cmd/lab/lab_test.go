@@ -44,7 +44,7 @@ func TestChoose(t *testing.T) {
 	for _, c := range []struct{ command, only, rows, want string }{
 		{"compare", "valkey,etcd-3", "", "valkey valkey-queue etcd-3"},
 		{"compare", "", "^goroutines", "go"},
-		{"bench", "", "", "speed memory pauses"},
+		{"bench", "", "", "speed memory pauses fleet"},
 		{"bench", "elections", "", "elections"},
 		{"bench", "", "elections", "elections"},
 		{"compare", "valkey,redis", "", `no part is called "redis"`},

@@ -74,6 +74,7 @@ func parts() []part {
 		{"bench", "speed", "ticketing", append(rowNames(speedRows()), "tails"), 1, (*lab).playSpeed, long},
 		{"bench", "memory", "ticketing", rowNames(memoryRows()), 1, (*lab).playMemory, long},
 		{"bench", "pauses", "ticketing", pauses, 1, (*lab).playPause, long},
+		{"bench", "fleet", "ticketing", fleetScenarios(), 1, (*lab).playFleet, long},
 		{"bench", "elections", "ticketing", []string{"elections"}, 1, (*lab).playElections, 2 * long},
 		{"clients", "clients", "ticketing", clientScenarios(), fewestSets, (*lab).playClient, long},
 		{"profile", "profile", "", []string{"profile"}, 1, (*lab).playProfile, long},

@@ -15,7 +15,10 @@ import (
 )
 
 func startTicketing(l *lab) error {
-	env := []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_MAX_KEYS=1100000", "TICKETING_IDLE_TIMEOUT=" + lease.String()}
+	env := []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_MAX_KEYS=1100000"}
+	if !l.pinged {
+		env = append(env, "TICKETING_IDLE_TIMEOUT="+lease.String())
+	}
 	if l.nodes > 1 {
 		secret, err := l.command("ticketing", "gen-token").Output()
 		if err != nil {

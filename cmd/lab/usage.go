@@ -48,8 +48,10 @@ func (p processes) wakeUps() float64 { return p.sum("task/*/status", "\nvoluntar
 func freeMemory() float64 { return behind(readFile("/proc/meminfo"), "MemAvailable:") }
 
 // memory returns the peak RSS of the server or the cluster leader, and the part of its RSS that no file backs.
-func (l *lab) memory() figures {
-	status := readFile(fmt.Sprintf("/proc/%d/status", l.pids[l.leader]))
+func (l *lab) memory() figures { return l.memoryOf(l.leader) }
+
+func (l *lab) memoryOf(member int) figures {
+	status := readFile(fmt.Sprintf("/proc/%d/status", l.pids[member]))
 	if !strings.Contains(status, "\nRssAnon:") {
 		must(fmt.Errorf("the memory of %s cannot be read; has it ended?", l.title))
 	}

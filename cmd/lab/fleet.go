@@ -1,0 +1,183 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/bench"
+)
+
+const (
+	clientsInProcess = 2500             // Each has a connection to every node, and open files are limited.
+	fleetLease       = 15 * time.Second // as in fleet/main.go
+)
+
+// fleetScenarios are "NAME CLIENTS". The scenario "older" is "killed" with the clients of the base.
+func fleetScenarios() []string {
+	return []string{"killed 100", "killed 1000", "killed 10000", "older 10000", "restarted 4000", "idle 19000"}
+}
+
+// A fleet is separate Go clients of one cluster, in several processes.
+type fleet struct {
+	cluster        *lab
+	processes      []*caller
+	clients, leads int
+}
+
+// A fleetReport is what fleet/main.go answers, or the sum of such answers.
+type fleetReport struct {
+	Connections      int
+	Leads, LostLeads int // how many have begun, and how many of those have ended
+	FailedReleases   int
+	Served           []time.Time
+}
+
+func (l *lab) playFleet() {
+	c := l.cell()
+	n := c.N
+	if *smoke {
+		n /= 100
+	}
+	cluster := l.openBeside(threeNodes, setup{pinged: c.Name != "idle"})
+	switch c.Name {
+	case "killed":
+		emit(c, cluster.startFleet(".", n, 0).worstFailover(), nil)
+	case "older":
+		emit(c, cluster.startFleet(baseHome, n, 0).worstFailover(), nil)
+	case "restarted":
+		emit(c, cluster.startFleet(".", n, 10).rollingRestart(), nil)
+	case "idle":
+		emit(c, cluster.idleFailover(n), nil)
+	}
+}
+
+// idleFailover returns the memory of a follower that has n idle connections while the cluster leader is killed. These
+// are bare connections, because the pings of so many Go clients would keep a processor busy.
+func (l *lab) idleFailover(n int) figures {
+	follower := (l.leader + 1) % l.nodes
+	for range n {
+		conn, err := l.dial(l.members[follower].client)
+		if !errors.Is(err, bench.ErrUnreachable) { // That is how the handshake with a follower ends.
+			must(err)
+		}
+		defer conn.Close()
+	}
+	l.kill(l.leader)
+	time.Sleep(span(5 * time.Second)) // The follower tells each connection who leads.
+	must(l.launchMember(l.leader))
+	l.settle()
+	used := l.memoryOf(follower)
+	metrics := fetch("http://" + l.members[follower].extra + "/metrics")
+	if open := behind(metrics, `ticketing_connections{protocol="v1"}`); open < float64(n) {
+		must(fmt.Errorf("only %g of %d connections are still open", open, n))
+	}
+	return used
+}
+
+// startFleet builds fleet/main.go with the Go client of a tree, and starts so many clients.
+func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
+	source, err := filepath.Abs("cmd/lab/fleet/main.go")
+	must(err)
+	program, err := filepath.Abs(filepath.Join(tree, ".scratch/fleet"))
+	must(err)
+	output(exec.Command("go", "build", "-C", tree, "-o", program, source), nil)
+	addrs := l.join(",", func(n node) string { return n.client })
+	f := &fleet{cluster: l, clients: clients}
+	for left := clients; left > 0; left -= clientsInProcess {
+		n := min(left, clientsInProcess)
+		leads := n * leadPercent / 100
+		cmd := exec.Command(program, fmt.Sprint("-clients=", n), fmt.Sprint("-leads=", leads))
+		// Real clients have machines of their own. These should take little time from the nodes with idle threads and
+		// with the collection of a heap that thousands of them share.
+		cmd.Env = rig.Environ("TICKETING_ADDRS="+addrs, "GOMAXPROCS=1", "GOGC=400")
+		f.processes = append(f.processes, startCaller(cmd))
+		f.leads += leads
+		f.ask("") // It answers when its clients have connected.
+	}
+	return f
+}
+
+// worstFailover has all clients ask for a lock as soon as the cluster leader is dead. It returns the worst figures of
+// three such failovers. The elections include those that the return of the killed node causes.
+func (f *fleet) worstFailover() figures {
+	c, worst := f.cluster, figures{}
+	for range times(3) {
+		term, begin := f.settle(), time.Now()
+		c.kill(c.leader)
+		served := f.ask("lock").Served
+		must(c.launchMember(c.leader))
+		slices.SortFunc(served, time.Time.Compare)
+		worst["p99_s"] = max(worst["p99_s"], served[(len(served)*99-1)/100].Sub(begin).Seconds())
+		worst["all_s"] = max(worst["all_s"], served[len(served)-1].Sub(begin).Seconds())
+		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
+	}
+	worst["failed_releases"] = float64(f.ask("").FailedReleases)
+	return worst
+}
+
+// rollingRestart restarts each node once, as soon as all are ready. It takes the cluster leader whenever it can,
+// because that order causes the most elections.
+func (f *fleet) rollingRestart() figures {
+	c, term := f.cluster, f.settle()
+	for left := []int{0, 1, 2}; len(left) > 0; {
+		next := max(0, slices.Index(left, c.leader))
+		member := left[next]
+		left = slices.Delete(left, next, next+1)
+		must(syscall.Kill(c.pids[member], syscall.SIGTERM))
+		_, err := syscall.Wait4(c.pids[member], nil, 0, nil)
+		must(err)
+		must(c.launchMember(member))
+		c.settle()
+	}
+	elections := f.electionsSince(term, fleetLease) // A lead that is no longer extended ends within its lease.
+	return figures{"elections": elections, "leads": float64(f.leads), "lost_leads": float64(f.ask("").LostLeads)}
+}
+
+// electionsSince waits for at least d, and until all is calm. It returns by how much the term has risen.
+func (f *fleet) electionsSince(term uint64, d time.Duration) float64 {
+	time.Sleep(span(d))
+	return float64(f.settle() - term)
+}
+
+// settle waits until every client is connected to every node, all leads have begun, and the nodes are ready. It returns
+// the term.
+func (f *fleet) settle() uint64 {
+	must(f.cluster.await(func() error {
+		if r := f.ask(""); r.Connections < f.clients*f.cluster.nodes || r.Leads < f.leads {
+			return fmt.Errorf("%d clients have only %d connections and %d leads", f.clients, r.Connections, r.Leads)
+		}
+		return nil
+	}))
+	return f.cluster.settle()
+}
+
+// ask puts a question to all processes at once, and adds up their answers.
+func (f *fleet) ask(question string) (sum fleetReport) {
+	for _, p := range f.processes {
+		_, err := fmt.Fprintln(p.questions, question)
+		must(err)
+	}
+	for _, p := range f.processes {
+		var r fleetReport
+		line, err := p.answers.ReadBytes('\n')
+		if err != nil {
+			must(fmt.Errorf("a process of the fleet has ended: %w", err))
+		}
+		must(json.Unmarshal(line, &r))
+		sum.Connections += r.Connections
+		sum.Leads += r.Leads
+		sum.LostLeads += r.LostLeads
+		sum.FailedReleases += r.FailedReleases
+		sum.Served = append(sum.Served, r.Served...)
+	}
+	return sum
+}
