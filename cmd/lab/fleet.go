@@ -96,9 +96,7 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 		n := min(left, clientsInProcess)
 		leads := n * leadPercent / 100
 		cmd := exec.Command(program, fmt.Sprint("-clients=", n), fmt.Sprint("-leads=", leads))
-		// Real clients have machines of their own. These should take little time from the nodes with idle threads and
-		// with the collection of a heap that thousands of them share.
-		cmd.Env = rig.Environ("TICKETING_ADDRS="+addrs, "GOMAXPROCS=1", "GOGC=400")
+		cmd.Env = rig.Environ("TICKETING_ADDRS=" + addrs)
 		f.processes = append(f.processes, startCaller(cmd))
 		f.leads += leads
 		f.ask("") // It answers when its clients have connected.
@@ -106,18 +104,20 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 	return f
 }
 
-// worstFailover has all clients ask for a lock as soon as the cluster leader is dead. It returns the worst figures of
-// three such failovers. The elections include those that the return of the killed node causes.
+// worstFailover returns the worst figures of six failovers. In three of them, all clients ask for a lock as soon as the
+// cluster leader is dead. In the others they stay idle, which is the more likely case to cause further elections.
 func (f *fleet) worstFailover() figures {
 	c, worst := f.cluster, figures{}
-	for range times(3) {
+	for _, asking := range slices.Repeat([]bool{false, true}, times(3)) {
 		term, begin := f.settle(), time.Now()
 		c.kill(c.leader)
-		served := f.ask("lock").Served
-		must(c.launchMember(c.leader))
-		slices.SortFunc(served, time.Time.Compare)
-		worst["p99_s"] = max(worst["p99_s"], served[(len(served)*99-1)/100].Sub(begin).Seconds())
-		worst["all_s"] = max(worst["all_s"], served[len(served)-1].Sub(begin).Seconds())
+		must(c.launchMember(c.leader)) // as a supervisor does
+		if asking {
+			served := f.ask("lock").Served
+			slices.SortFunc(served, time.Time.Compare)
+			worst["p99_s"] = max(worst["p99_s"], served[(len(served)*99-1)/100].Sub(begin).Seconds())
+			worst["all_s"] = max(worst["all_s"], served[len(served)-1].Sub(begin).Seconds())
+		}
 		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
 	}
 	worst["failed_releases"] = float64(f.ask("").FailedReleases)
