@@ -2,9 +2,11 @@ package admin
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -12,14 +14,12 @@ import (
 	"ticketing.internal/tlsconf/tlstest"
 )
 
-// Neither a failed handshake, nor a silent client, nor a request that waits for the engine keeps the port's only turn.
-func TestProbeOverTLSDoesNotWaitForOthers(t *testing.T) {
+// runWithTLS starts the endpoint, and returns a function that connects to it and makes the handshake.
+func runWithTLS(t *testing.T, a *Endpoint) (dial func() *tls.Conn) {
 	files := tlstest.New(t)
-	source := &quietSource{asked: make(chan struct{}), answer: make(chan struct{})}
-	a := newTestAdmin(t, source, nil)
 	a.server.TLSConfig = &tls.Config{Certificates: []tls.Certificate{files.Certificate(t)}}
 	a.Run()
-	dial := func() *tls.Conn {
+	return func() *tls.Conn {
 		c := tls.Client(dialAdmin(t, a), &tls.Config{RootCAs: files.Pool(t), ServerName: "127.0.0.1"})
 		c.SetDeadline(time.Now().Add(time.Minute))
 		if err := c.Handshake(); err != nil {
@@ -27,6 +27,27 @@ func TestProbeOverTLSDoesNotWaitForOthers(t *testing.T) {
 		}
 		return c
 	}
+}
+
+// A browser opens such connections in advance.
+func TestStopEndsTLSConnectionsWithoutARequest(t *testing.T) {
+	t.Parallel()
+	a := newTestAdmin(t, &quietSource{}, nil)
+	dial := runWithTLS(t, a)
+	idle := []*tls.Conn{dial(), dial(), dial()}
+	a.Stop()
+	for _, c := range idle {
+		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("after Stop, a read returns %v", err)
+		}
+	}
+}
+
+// Neither a failed handshake, nor a silent client, nor a request that waits for the engine keeps the port's only turn.
+func TestProbeOverTLSDoesNotWaitForOthers(t *testing.T) {
+	source := &quietSource{asked: make(chan struct{}), answer: make(chan struct{})}
+	a := newTestAdmin(t, source, nil)
+	dial := runWithTLS(t, a)
 	ask(dialAdmin(t, a), "/livez")
 	silent := dial()
 	status := make(chan int)

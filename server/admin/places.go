@@ -58,6 +58,16 @@ func (p *places) evict() {
 	p.open = slices.Delete(p.open, i, i+1)
 }
 
+// closeAll must come before http.Server.Close. That says goodbye on each TLS connection, for which an open connection
+// would wait for a turn, while it holds a lock that keeps the others from giving theirs back.
+func (p *places) closeAll() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.open {
+		c.Conn.Close()
+	}
+}
+
 // finishHandshake is the ConnState of a server with TLS. A connection takes turns until its request has been read or it
 // has failed, so no handler holds a turn.
 func finishHandshake(c net.Conn, state http.ConnState) {

@@ -9,6 +9,7 @@
 package turns
 
 import (
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"runtime"
@@ -16,13 +17,22 @@ import (
 	"sync"
 )
 
-// Queue hands out a fixed number of turns. It serves the waiting addresses in rotation, so a flood from one address
-// delays each step of another address by one turn. It is safe for concurrent use.
+// handshakeTurns is more turns than an honest handshake takes. That is 7, or 11 with a client certificate.
+const handshakeTurns = 16
+
+// Queue hands out a fixed number of turns. It is safe for concurrent use.
+//
+// A full port closes the handshakes that are older than a second. If they were served in their order, the server would
+// sign each one just before it is closed, and nobody in a crowd would get in. So a handshake that has begun goes first.
+// Otherwise the Queue draws one of the waiting addresses, which gives a flood from one address no advantage, and serves
+// its newest connection.
 type Queue struct {
 	mu        sync.Mutex             // guards the fields below, and the state of each Conn
 	free      int                    // turns that nobody holds
-	waiting   map[netip.Addr][]*Conn // for each address, in the order in which they asked
-	addresses []netip.Addr           // the keys of waiting, in the order in which they are served
+	begun     []*Conn                // the waiting connections whose handshake has begun, in the order of asking
+	waiting   map[netip.Addr][]*Conn // the others, for each address in the order of asking
+	addresses []netip.Addr           // the keys of waiting
+	random    *rand.Rand
 }
 
 // Conn is a connection whose Read and Write return only when its handshake has a turn, or when it is closed.
@@ -32,6 +42,7 @@ type Conn struct {
 	from  netip.Addr
 
 	// Guarded by queue.mu.
+	turns    int       // how many it has had
 	waits    bool      // it is in the queue
 	holds    bool      // it has a turn
 	finished bool      // it takes no further turn
@@ -41,7 +52,7 @@ type Conn struct {
 
 // NewQueue returns a queue that lets so many handshakes compute at once.
 func NewQueue(turns int) *Queue {
-	return &Queue{free: turns, waiting: map[netip.Addr][]*Conn{}}
+	return &Queue{free: turns, waiting: map[netip.Addr][]*Conn{}, random: rand.New(rand.NewPCG(1, 1))}
 }
 
 // Wrap returns the connection over which the handshake of nc must be made. Finish must follow.
@@ -118,33 +129,56 @@ func (c *Conn) awaitTurn() bool {
 	return open
 }
 
-// serve gives a free turn to the first address, which then goes to the back.
+// hasBegun reports whether c has had a turn. A connection that has had too many counts as a new one again.
+func (c *Conn) hasBegun() bool { return c.turns > 0 && c.turns < handshakeTurns }
+
+// serve hands out a free turn, if a connection waits.
 func (q *Queue) serve() {
-	if q.free == 0 || len(q.addresses) == 0 {
+	if q.free == 0 || len(q.begun)+len(q.addresses) == 0 {
 		return
 	}
-	from := q.addresses[0]
-	q.addresses = append(q.addresses[1:], from)
-	c := q.waiting[from][0]
+	c := q.next()
+	q.remove(c)
 	q.free--
 	c.holds = true
-	q.remove(c)
+	c.turns++
+}
+
+func (q *Queue) next() *Conn {
+	if len(q.begun) > 0 {
+		return q.begun[0]
+	}
+	conns := q.waiting[q.addresses[q.random.IntN(len(q.addresses))]]
+	return conns[len(conns)-1]
 }
 
 func (q *Queue) add(c *Conn) {
+	c.waits = true
+	if c.hasBegun() {
+		q.begun = append(q.begun, c)
+		return
+	}
 	if len(q.waiting[c.from]) == 0 {
 		q.addresses = append(q.addresses, c.from)
 	}
 	q.waiting[c.from] = append(q.waiting[c.from], c)
-	c.waits = true
 }
 
 func (q *Queue) remove(c *Conn) {
-	q.waiting[c.from] = slices.DeleteFunc(q.waiting[c.from], func(other *Conn) bool { return other == c })
-	if len(q.waiting[c.from]) == 0 {
-		delete(q.waiting, c.from)
-		q.addresses = slices.DeleteFunc(q.addresses, func(other netip.Addr) bool { return other == c.from })
-	}
 	c.waits = false
 	c.left.Broadcast()
+	if c.hasBegun() {
+		q.begun = without(q.begun, c)
+		return
+	}
+	q.waiting[c.from] = without(q.waiting[c.from], c)
+	if len(q.waiting[c.from]) == 0 {
+		delete(q.waiting, c.from)
+		q.addresses = without(q.addresses, c.from)
+	}
+}
+
+func without[T comparable](list []T, element T) []T {
+	i := slices.Index(list, element)
+	return slices.Delete(list, i, i+1)
 }

@@ -4,11 +4,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ticketing.internal/tlsconf/tlstest"
 )
@@ -33,12 +36,14 @@ func startRead(q *Queue, n byte) (*Conn, chan error) {
 	return c, over
 }
 
-func TestAddressesShareTheTurnsInRotation(t *testing.T) {
+func TestAFloodFromOneAddressGetsNoAdvantage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const turns = 2
 		q := NewQueue(turns)
-		computing := make(chan *Conn, 10)
-		for _, n := range []byte{1, 1, 1, 1, 1, 1, 2, 2, 3} {
+		flood := slices.Repeat([]byte{1}, 100)
+		hosts := slices.Concat(flood, []byte{2, 2}, flood)
+		computing := make(chan *Conn, len(hosts))
+		for _, n := range hosts {
 			c, over := startRead(q, n)
 			go func() {
 				<-over
@@ -46,7 +51,7 @@ func TestAddressesShareTheTurnsInRotation(t *testing.T) {
 			}()
 		}
 		var order []byte
-		for left := 9; left > 0; left-- {
+		for left := len(hosts); left > 0; left-- {
 			synctest.Wait()
 			if len(computing) != min(left, turns) {
 				t.Fatalf("%d of %d handshakes compute, with %d turns", len(computing), left, turns)
@@ -55,12 +60,66 @@ func TestAddressesShareTheTurnsInRotation(t *testing.T) {
 			order = append(order, c.from.As4()[3])
 			c.Finish()
 		}
-		if want := []byte{1, 1, 1, 2, 3, 1, 2, 1, 1}; !slices.Equal(order, want) {
-			t.Errorf("the hosts were served in the order %v, want %v", order, want)
+		if slices.Contains(order[20:], 2) {
+			t.Errorf("the hosts were served in the order %v, and host 2 not among the first 20", order)
 		}
 		if q.free != turns || len(q.waiting) != 0 || len(q.addresses) != 0 {
 			t.Errorf("at the end, %d turns are free and %v wait", q.free, q.addresses)
 		}
+	})
+}
+
+// startHandshake plays a handshake that needs so many turns of a millisecond each. It calls done if it gets them all.
+func startHandshake(q *Queue, from netip.Addr, turns int, done func()) *Conn {
+	c := q.Wrap(eager{}, from)
+	go func() {
+		defer c.Finish()
+		for range turns {
+			if _, err := c.Read(make([]byte, 1)); err != nil {
+				return
+			}
+			<-time.After(time.Millisecond)
+		}
+		done()
+	}()
+	return c
+}
+
+// Seven times as many clients come as the server can serve, and each is closed after 200 ms, as at a full port.
+func TestACrowdIsServedAtNearlyTheFullRate(t *testing.T) {
+	for _, addresses := range []int{1, 1000} {
+		synctest.Test(t, func(t *testing.T) {
+			const clients, turnsEach = 1000, 7
+			q := NewQueue(1)
+			var served atomic.Int64
+			for i := range clients {
+				from := netip.AddrFrom4([4]byte{10, 0, byte(i % addresses >> 8), byte(i % addresses)})
+				c := startHandshake(q, from, turnsEach, func() { served.Add(1) })
+				time.AfterFunc(200*time.Millisecond, func() { c.Close() })
+				<-time.After(time.Millisecond)
+			}
+			<-time.After(time.Second)
+			if possible := int64(clients / turnsEach); served.Load() < possible*3/4 {
+				t.Errorf("%d clients of %d addresses were served, and %d could be", served.Load(), addresses, possible)
+			}
+		})
+	}
+}
+
+func TestEndlessHandshakesDoNotKeepOthersWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue(1)
+		for range 3 {
+			defer startHandshake(q, host(1), math.MaxInt, nil).Close()
+		}
+		<-time.After(10 * time.Millisecond)
+		var served atomic.Bool
+		defer startHandshake(q, host(2), 7, func() { served.Store(true) }).Close()
+		<-time.After(100 * time.Millisecond)
+		if !served.Load() {
+			t.Error("the other address was not served")
+		}
+		t.Cleanup(func() { <-time.After(time.Second) }) // The closed handshakes end their last turn.
 	})
 }
 

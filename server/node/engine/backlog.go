@@ -3,7 +3,8 @@ package engine
 // One decision can give thousands of connections something to send, or end them all: a change of leader, a drain, a
 // removed secret, or time limits that end together. Each of them then needs system calls, and Raft would wait for all
 // of those. So a turn makes them for a bounded number of connections, and carries the others over in a backlog.
-// Only system calls wait there. The replies are in their outboxes, in order, and ended sessions are already closed.
+// Only system calls wait there. The replies are in their outboxes, in order, and no further request is read from a
+// connection that waits to be closed.
 
 import "slices"
 
