@@ -106,19 +106,19 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 
 // worstFailover returns the worst figures of six failovers. In three of them, all clients ask for a lock as soon as the
 // cluster leader is dead. In the others they stay idle, which is the more likely case to cause further elections.
-// The killed node starts again when no client waits any more.
+// The killed node starts again at once, as under a supervisor.
 func (f *fleet) worstFailover() figures {
 	c, worst := f.cluster, figures{}
 	for _, asking := range slices.Repeat([]bool{false, true}, times(3)) {
 		term, begin := f.settle(), time.Now()
 		c.kill(c.leader)
+		must(c.launchMember(c.leader))
 		if asking {
 			served := f.ask("lock").Served
 			slices.SortFunc(served, time.Time.Compare)
 			worst["p99_s"] = max(worst["p99_s"], served[(len(served)*99-1)/100].Sub(begin).Seconds())
 			worst["all_s"] = max(worst["all_s"], served[len(served)-1].Sub(begin).Seconds())
 		}
-		must(c.launchMember(c.leader))
 		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
 	}
 	worst["failed_releases"] = float64(f.ask("").FailedReleases)
