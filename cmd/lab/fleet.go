@@ -21,9 +21,12 @@ const (
 	fleetLease       = 15 * time.Second // as in fleet/main.go
 )
 
-// fleetScenarios are "NAME CLIENTS". The scenario "older" is "killed" with the clients of the base.
+// fleetScenarios are "NAME CLIENTS". The scenario "older" is "killed" with the clients of the base, and in
+// "dead" the killed node stays down until all clients are served.
 func fleetScenarios() []string {
-	return []string{"killed 100", "killed 1000", "killed 10000", "older 10000", "restarted 4000", "idle 19000"}
+	return []string{
+		"killed 100", "killed 1000", "killed 10000", "dead 10000", "older 10000", "restarted 4000", "idle 19000",
+	}
 }
 
 // A fleet is separate Go clients of one cluster, in several processes.
@@ -49,10 +52,10 @@ func (l *lab) playFleet() {
 	}
 	cluster := l.openBeside(threeNodes, setup{pinged: c.Name != "idle"})
 	switch c.Name {
-	case "killed":
-		emit(c, cluster.startFleet(".", n, 0).worstFailover(), nil)
+	case "killed", "dead":
+		emit(c, cluster.startFleet(".", n, 0).worstFailover(c.Name == "dead"), nil)
 	case "older":
-		emit(c, cluster.startFleet(baseHome, n, 0).worstFailover(), nil)
+		emit(c, cluster.startFleet(baseHome, n, 0).worstFailover(false), nil)
 	case "restarted":
 		emit(c, cluster.startFleet(".", n, 10).rollingRestart(), nil)
 	case "idle":
@@ -106,18 +109,23 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 
 // worstFailover returns the worst figures of six failovers. In three of them, all clients ask for a lock as soon as the
 // cluster leader is dead. In the others they stay idle, which is the more likely case to cause further elections.
-// The killed node starts again at once, as under a supervisor.
-func (f *fleet) worstFailover() figures {
+// The killed node starts again at once, as under a supervisor, unless it stays down while clients wait.
+func (f *fleet) worstFailover(staysDown bool) figures {
 	c, worst := f.cluster, figures{}
 	for _, asking := range slices.Repeat([]bool{false, true}, times(3)) {
 		term, begin := f.settle(), time.Now()
 		c.kill(c.leader)
-		must(c.launchMember(c.leader))
+		if !staysDown {
+			must(c.launchMember(c.leader))
+		}
 		if asking {
 			served := f.ask("lock").Served
 			slices.SortFunc(served, time.Time.Compare)
 			worst["p99_s"] = max(worst["p99_s"], served[(len(served)*99-1)/100].Sub(begin).Seconds())
 			worst["all_s"] = max(worst["all_s"], served[len(served)-1].Sub(begin).Seconds())
+		}
+		if staysDown {
+			must(c.launchMember(c.leader))
 		}
 		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
 	}
