@@ -126,7 +126,6 @@ func (e *Endpoint) Stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if e.server.Shutdown(ctx) != nil {
-		e.places.closeAll()
 		e.server.Close()
 	}
 	e.places.Listener.Close()

@@ -58,20 +58,10 @@ func (p *places) evict() {
 	p.open = slices.Delete(p.open, i, i+1)
 }
 
-// closeAll must come before http.Server.Close. That says goodbye on each TLS connection, for which an open connection
-// would wait for a turn, while it holds a lock that keeps the others from giving theirs back.
-func (p *places) closeAll() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range p.open {
-		c.Conn.Close()
-	}
-}
-
 // finishHandshake is the ConnState of a server with TLS. A connection takes turns until its request has been read or it
-// has failed, so no handler holds a turn.
+// is closed, so no handler holds a turn.
 func finishHandshake(c net.Conn, state http.ConnState) {
-	if state != http.StateNew {
+	if state == http.StateActive {
 		c.(*tls.Conn).NetConn().(*place).Conn.(*turns.Conn).Finish()
 	}
 }
@@ -81,5 +71,9 @@ func (c *place) Close() error {
 	c.all.mu.Lock()
 	defer c.all.mu.Unlock()
 	c.all.open = slices.DeleteFunc(c.all.open, func(other *place) bool { return other == c })
+	// A server that stops closes one connection after the other, and each takes a turn to end its TLS session.
+	if queued, ok := c.Conn.(*turns.Conn); ok {
+		defer queued.Finish()
+	}
 	return c.Conn.Close()
 }

@@ -24,8 +24,8 @@ const handshakeTurns = 16
 //
 // A full port closes the handshakes that are older than a second. If they were served in their order, the server would
 // sign each one just before it is closed, and nobody in a crowd would get in. So a handshake that has begun goes first.
-// Otherwise the Queue draws one of the waiting addresses, which gives a flood from one address no advantage, and serves
-// its newest connection.
+// Otherwise the Queue draws one of the waiting addresses, however many connections each has, and serves its newest
+// connection.
 type Queue struct {
 	mu        sync.Mutex             // guards the fields below, and the state of each Conn
 	free      int                    // turns that nobody holds
