@@ -186,7 +186,7 @@ func lateKeyCause(broker *client.Broker) string {
 			obstacles.Error()
 	}
 	return "its next lease did not come in time: this process was paused, the server did not answer or has " +
-		"restarted, or a key was released by force"
+		"restarted, a limit of the server refused it (`ticketing status` shows that), or a key was released by force"
 }
 
 // leadWait is a duration, or "forever".
