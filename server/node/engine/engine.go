@@ -197,6 +197,7 @@ func (e *Engine) leave() (deadline, now int64) {
 
 // withhold keeps the grants of this batch from being sent, for their leases could outlive what the state file says. Their connections are
 // reset, which takes the grants back.
+// That includes the backlog, where a grant of this batch may stand behind earlier replies.
 func (e *Engine) withhold(now lock.Time) {
 	if e.current != nil {
 		for _, c := range slices.Concat(e.current.dirty, e.current.backlog) {
