@@ -280,6 +280,10 @@ func TestOutcomesAgreeWithTheServer(t *testing.T) {
 		}
 		workers.Wait()
 		w.pass(20 * time.Second) // compensations too
+		// A connection can still die at a ping, and its unanswered acquires are then recalled.
+		for waited := 0; waited < 20 && b.Stats().Releases > 0; waited++ {
+			w.pass(time.Second)
+		}
 		stats := b.Stats()
 		stop()
 		b.Close()
