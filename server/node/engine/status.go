@@ -55,6 +55,9 @@ type Status struct {
 	RefoundedAt *time.Time `json:"refounded_at"`
 	// SecretsDifferFrom are the seats that accept other client secrets than this node, by their last answers.
 	SecretsDifferFrom []int `json:"secrets_differ_from,omitempty"`
+	// Peers is this node's own list of peer addresses. Links has one entry for each other seat.
+	Peers []string     `json:"peers,omitempty"`
+	Links []StatusLink `json:"links,omitempty"`
 
 	HeldKeys      int          `json:"held_keys"`
 	Waiters       int          `json:"waiters"`
