@@ -65,9 +65,9 @@ func (b *Broker) WaitReady(ctx context.Context) error {
 	return b.core.WaitReady(ctx)
 }
 
-// LongestLease returns the longest lease that the servers grant: 250 s, unless their cluster was made with a shorter
-// one. A longer lease is refused with ErrInvalid. It waits until a serving node has told it, and has
-// the errors of WaitReady.
+// LongestLease returns the longest lease that the servers grant: 250 s on a single server, and 60 s on a cluster that
+// was not given another limit. A longer lease is refused with ErrInvalid. It waits until a serving node has told it,
+// and has the errors of WaitReady.
 func (b *Broker) LongestLease(ctx context.Context) (time.Duration, error) {
 	return b.core.LongestLease(ctx)
 }

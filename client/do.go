@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"ticketing.internal/client/internal/failure"
 	"ticketing.internal/client/internal/lease"
 	"ticketing.internal/client/internal/requests"
 )
@@ -17,10 +18,17 @@ import (
 // as that of the context, because nil says that it has finished. At the end of the lease, the context and those derived
 // from it report context.DeadlineExceeded, with the cause ErrLeaseEnded.
 //
-// Do returns the error of work, joined with that of the release. nil means that the lock was held until work returned.
-// ErrNotHeld means that the lease ended first, so another holder may have worked at the same time. If work fails after
-// the end of the lease has ended its context, the error is ErrLeaseEnded too. If work calls [Ticket.LeaveToLease], Do
-// does not release the lock.
+// If the lock was held until work returned, Do returns the error of work unchanged. If work has returned nil and no
+// server has answered the release, it returns ErrUnconfirmed. After failed work, an unanswered release is only logged.
+// ErrLeaseEnded or ErrNotHeld, joined with the error of work, means that the lock ended first, so another holder may
+// have worked at the same time. If work calls [Ticket.LeaveToLease], Do does not release the lock.
+//
+// So ErrUnconfirmed means that work has returned nil, or has returned that error itself. When calls are nested, an
+// inner ErrUnconfirmed says only that the inner work has succeeded. The outer work should go on as after nil, because
+// if it returns that error early, its caller takes it for finished.
+//
+// Do waits up to 5 s for the answer to its release. Once a release has waited that long in vain and no node serves, Do
+// stops waiting until a node serves again, and its releases go on in the background.
 //
 // Err of the context reads the clock, so it is right immediately after a pause of the process. Done and derived
 // contexts may end a moment later. Do allocates only the Ticket, unless work calls Done or derives a context, or
@@ -39,22 +47,38 @@ func (b *Broker) Do(
 		return err
 	}
 	held.Begin(ctx, &t.held.Lease)
-	defer func() { // also when work panics
-		if err != nil && held.Err() != nil && context.Cause(held) == ErrLeaseEnded && !errors.Is(err, ErrLeaseEnded) {
-			err = fmt.Errorf("%s: %w: %w", key, ErrLeaseEnded, err) // By itself, err may only say "deadline exceeded".
-		}
-		held.Finish()
-		if t.left.Load() {
-			err = errors.Join(err, t.held.Lease.CheckHeld())
-			return
-		}
-		released := t.Release(b.endless(ctx))
-		if errors.Is(released, ErrUnconfirmed) && t.held.Lease.ReleasedLate() { // No server could say "not held".
-			released = fmt.Errorf("%s: %w: %w", key, ErrLeaseEnded, released)
-		}
-		err = errors.Join(err, released)
-	}()
+	defer func() { err = b.finishDo(ctx, t, held, err) }() // also when work panics
 	return work(held, t)
+}
+
+// finishDo ends the context of work that has returned err, releases the lock, and returns the error of Do.
+func (b *Broker) finishDo(ctx context.Context, t *Ticket, held *lease.Work, err error) error {
+	if err != nil && held.Err() != nil && context.Cause(held) == ErrLeaseEnded && !errors.Is(err, ErrLeaseEnded) {
+		err = fmt.Errorf("%w: %w", failure.Cause(held), err) // By itself, err may only say "deadline exceeded".
+	}
+	held.Finish()
+	if t.left.Load() {
+		return b.joinEnding(err, t.held.Lease.CheckHeld())
+	}
+	released := b.core.ReleaseWith(b.endless(ctx), &t.held.Release, requests.WaitUnlessOutage)
+	err = b.joinEnding(err, released)
+	if errors.Is(released, ErrUnconfirmed) && t.held.Lease.ReleasedLate() && !errors.Is(err, ErrLeaseEnded) {
+		return fmt.Errorf("%s: %w: %w", t.Key(), ErrLeaseEnded, err) // No server could say "not held".
+	}
+	return err
+}
+
+// joinEnding adds to the error of work what has gone wrong at the end of its lock or lead. An unanswered release after
+// failed work is only logged, so that ErrUnconfirmed tells the caller that the work has succeeded.
+func (b *Broker) joinEnding(ofWork, ending error) error {
+	switch {
+	case ending == nil:
+		return ofWork
+	case ofWork != nil && errors.Is(ending, ErrUnconfirmed):
+		b.logger.Warn("release not confirmed", "reason", ending)
+		return ofWork
+	}
+	return errors.Join(ofWork, ending)
 }
 
 // ticketAndContext lets Do make both in a single allocation.

@@ -20,8 +20,8 @@
 //
 // # Choose a call
 //
-//   - [Broker.Do] queues for a key, runs a function, and releases the key. The lease (TTL) is at most 250 s and is
-//     never renewed, so the function must stop when its context ends.
+//   - [Broker.Do] queues for a key, runs a function, and releases the key. The lease (TTL) is never renewed, so the
+//     function must stop when its context ends. A default cluster grants at most 60 s, and a single server 250 s.
 //   - [Broker.Lead] makes this client the only leader of a name, for work of any length.
 //   - [Broker.Once] runs a scheduled job on one of the instances that start it at the same time.
 //   - [Broker.Lock] and [Ticket.Release] are Do in two steps, for when a function does not fit.
@@ -31,14 +31,16 @@
 //
 // # Errors
 //
-// Test for these with [errors.Is], in this order. The first group comes after the work has run, joined with its error:
+// Test for these with [errors.Is], in this order. The first group comes after the work has run:
 //
 //   - [ErrLeaseEnded], [ErrNotHeld]: the lock ended before the work did. Use a longer lease or Lead, and fence writes.
 //   - [ErrLeadLost]: the lead ended before the work did, and another client may lead. Call Lead again to stand by.
-//   - [ErrUnconfirmed]: no server has answered the release. Do nothing: the key is free when its lease ends.
+//   - [ErrUnconfirmed]: the work has succeeded, but no server has answered the release. The key is free when its lease
+//     ends. In nested calls this speaks only of the inner work, so let the outer work go on as after nil.
 //
-// If your context ends while the call waits, the error wraps its error and its cause, and may be ErrIndeterminate or
-// ErrBusy too. If it ends during the work, you get what the work returns. These say that the work was not started:
+// An error of the work is returned unchanged, unless the lock or the lead has ended first. If your context ends while
+// the call waits, the error wraps its error and its cause, and may be ErrIndeterminate or ErrBusy too. If it ends
+// during the work, you get what the work returns. These say that the work was not started:
 //
 //   - [ErrTimeout]: a server has answered that another caller holds the key. Skip the work, or try again.
 //   - [ErrAuth]: the secret or a certificate was refused. Fix the settings.

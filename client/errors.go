@@ -22,7 +22,8 @@ var (
 	// ErrNotHeld: the server does not know this grant any more: it was released, or its lease ended.
 	ErrNotHeld = failure.ErrNotHeld
 	// ErrUnconfirmed: a release was not confirmed within 5 s, or could not be queued. The lock is free at the latest
-	// at the end of its lease. Release may be called again.
+	// at the end of its lease. Release may be called again. From Do and Lead, it means that the work has returned nil,
+	// or has returned this error itself, as from a nested call: see [Broker.Do].
 	ErrUnconfirmed = failure.ErrUnconfirmed
 	// ErrClosed: the Broker is closed.
 	ErrClosed = failure.ErrClosed

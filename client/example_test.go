@@ -72,7 +72,7 @@ func ExampleBroker_Lead() {
 	broker, end := exampleServer()
 	defer end()
 
-	const wait, lease = time.Minute, 15 * time.Second
+	const wait, lease = time.Minute, 30 * time.Second
 	err := broker.Lead(context.Background(), "import", wait, lease,
 		func(ctx context.Context, _ *client.Leadership) error {
 			for _, file := range []string{"north.csv", "south.csv"} {
@@ -131,24 +131,22 @@ func Example_errors() {
 	defer end()
 
 	try := func(ctx context.Context, lease time.Duration, work func() error) {
-		started := false
-		err := broker.Do(ctx, "account-7", 0, lease, func(context.Context, *client.Ticket) error {
-			started = true
-			return work()
-		})
+		err := broker.Do(ctx, "account-7", 0, lease, func(context.Context, *client.Ticket) error { return work() })
 		switch {
-		case err == nil:
+		case errors.Is(err, client.ErrLeaseEnded), errors.Is(err, client.ErrNotHeld):
+			fmt.Println("the lock was lost, so check the result of the work before a retry:", err)
+		case err == nil, errors.Is(err, client.ErrUnconfirmed):
 			fmt.Println("done")
-		case started:
-			fmt.Println("the work has run, so check its result before a retry:", err)
 		case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
 			fmt.Println("cancelled")
 		case errors.Is(err, client.ErrTimeout):
 			fmt.Println("another caller holds the key")
 		case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrAuth):
 			fmt.Println("fix the program or its settings")
-		default: // ErrBusy or ErrIndeterminate
+		case errors.Is(err, client.ErrBusy), errors.Is(err, client.ErrIndeterminate):
 			fmt.Println("an outage, so try again later:", err)
+		default:
+			fmt.Println("the work has failed:", err)
 		}
 	}
 

@@ -28,9 +28,10 @@ var ErrLeadLost = failure.ErrLeadLost
 
 // Lead waits until this client is the only leader of name, and calls work. It leads for as long as work takes.
 //
-// The wait is 0 (one attempt) to 1 h, or Forever. Candidates are served in no particular order. The lease is 3 s to 250
-// s: a standby takes over within that time if the leader dies, and a leader survives an outage of two thirds of it. The
-// name is a key of at most 121 bytes. A lock and a lead of one name do not exclude each other.
+// The wait is 0 (one attempt) to 1 h, or Forever. Candidates are served in no particular order. The lease is 3 s to
+// [Broker.LongestLease]: a standby takes over within that time if the leader dies, and a leader survives an outage of
+// two thirds of it. Take 30 s, because the client needs 15 s to give up a connection that has died in silence. The name
+// is a key of at most 121 bytes. A lock and a lead of one name do not exclude each other.
 //
 // work is called at most once, and must stop when its context ends. That happens when ctx ends, and when the lead is
 // lost. A loss is context.Canceled with the cause ErrLeadLost, because that context has no fixed deadline.
@@ -38,8 +39,8 @@ var ErrLeadLost = failure.ErrLeadLost
 // returned.
 //
 // If work was not called, the error is one of those of Lock. Otherwise it is what work returned, joined with
-// ErrLeadLost and its reason if the lead was lost, or with ErrUnconfirmed if the last release got no answer. nil means
-// that this client led until work returned.
+// ErrLeadLost and its reason if the lead was lost. nil means that this client led until work returned. If the last
+// release gets no answer, that nil becomes ErrUnconfirmed, and an error of work stays as it is, as in [Broker.Do].
 func (b *Broker) Lead(
 	ctx context.Context, name string, wait, lease time.Duration, work func(ctx context.Context, l *Leadership) error,
 ) error {
@@ -76,9 +77,7 @@ func (b *Broker) lead(
 	}
 	var watching sync.WaitGroup
 	defer func() { // also when work panics
-		if ending := l.Finish(); ending != nil {
-			err = errors.Join(err, ending)
-		}
+		err = b.joinEnding(err, l.Finish())
 		watching.Wait()
 	}()
 	b.leadBegan(terms.Name)

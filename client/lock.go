@@ -14,8 +14,8 @@ import (
 // use [Broker.Do], which cannot forget that.
 //
 // Waiters are served in order, and a caller that already holds key waits for itself. The wait is 0 to 1 h, where 0 does
-// not queue. The lease is 1 s to 250 s, counts from the grant, and is never renewed. Both are rounded to milliseconds,
-// the wait up and the lease down.
+// not queue. The lease is 1 s to [Broker.LongestLease], which is 60 s on a default cluster. It counts from the grant,
+// and is never renewed. Both are rounded to milliseconds, the wait up and the lease down.
 //
 // Lock asks again for the rest of its wait, or for Config.TryFor if that is 0, after a refusal that passes by itself,
 // such as during a failover. After a lost answer it first takes back what may have been granted. A waiter gets its

@@ -108,7 +108,7 @@ func (c *onceCall) cutLeases(ctx context.Context) error {
 	longest, err := c.broker.LongestLease(asking)
 	switch {
 	case err != nil && asking.Err() != nil && ctx.Err() == nil:
-		return unreached(c.run.Name, err)
+		return unreached(c.run.Name, failure.HideDeadline(err))
 	case err != nil:
 		return err
 	case c.options.Window == 0:

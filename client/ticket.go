@@ -45,7 +45,8 @@ func (t *Ticket) Context() context.Context { return t.held.Lease.Context() }
 
 // Release gives the lock back, and ends the Context. It returns nil when the server has confirmed the release, and
 // ErrNotHeld if the lease had ended or the lock was released before. It returns ErrUnconfirmed if ctx ends, or 5 s pass
-// without an answer, and may then be called again.
+// without an answer, and may then be called again. ctx may be the Context or derive from it: if a release has ended
+// ctx, Release waits on until the deadline of ctx.
 //
 // The Broker keeps trying for those 5 s even if ctx has ended, and [Broker.Close] waits for that. So "defer
 // ticket.Release(ctx)" also works at a shutdown.

@@ -65,7 +65,7 @@ func (p *peer) attempt() (lived time.Duration) {
 	began := config.Clock.Now()
 	greeted, err := p.address.Connect(p.core.dialing)
 	opened := config.Clock.Now()
-	s := p.conclude(greeted, err, began, opened)
+	s := p.conclude(greeted, failure.HideDeadline(err), began, opened)
 	if s == nil {
 		return 0
 	}

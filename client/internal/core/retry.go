@@ -108,7 +108,8 @@ func (r *retrying) recall(ctx context.Context, lost *requests.Refusal) bool {
 	defer cancel()
 	defer context.AfterFunc(r.core.running, cancel)() // The recall goes on without its caller.
 	for {
-		err := releases.Await(limited, releases.RecallOf(lost.Key, lost.Owner, lost.Recall), clock.Now())
+		recall := releases.RecallOf(lost.Key, lost.Owner, lost.Recall)
+		err := releases.Await(limited, recall, requests.WaitAlways, clock.Now())
 		if err == nil || errors.Is(err, failure.ErrNotHeld) {
 			return true
 		}

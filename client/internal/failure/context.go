@@ -11,7 +11,7 @@ import (
 // OfContext returns the error of a call that gives up because ctx has ended, after the call had so long. It wraps the
 // error of ctx and its cause.
 func OfContext(ctx context.Context, had time.Duration) error {
-	err, cause := ctx.Err(), context.Cause(ctx)
+	err, cause := ctx.Err(), Cause(ctx)
 	if cause == err {
 		return InWords(err, had)
 	}
@@ -20,6 +20,48 @@ func OfContext(ctx context.Context, had time.Duration) error {
 	}
 	return fmt.Errorf("%w: %w", InWords(err, had), cause)
 }
+
+// ExpiredKey is the context key under which a context that has ended with a lease has the key of that lock.
+type ExpiredKey struct{}
+
+// Cause is context.Cause, but ErrLeaseEnded names its lock. In nested calls, that may be any of the locks.
+func Cause(ctx context.Context) error {
+	cause := context.Cause(ctx)
+	if key, known := ctx.Value(ExpiredKey{}).(string); known && cause == ErrLeaseEnded {
+		return fmt.Errorf("%s: %w", key, cause)
+	}
+	return cause
+}
+
+// BeyondRelease returns the context with which to wait for the answer to a release. That is ctx, unless a release has
+// ended ctx: the caller has then passed the context of its lock or lead, and only the deadline of ctx still counts.
+func BeyondRelease(ctx context.Context) (context.Context, context.CancelFunc) {
+	if context.Cause(ctx) != ErrReleased {
+		return ctx, func() {}
+	}
+	if deadline, limited := ctx.Deadline(); limited {
+		return context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	}
+	return context.WithoutCancel(ctx), func() {}
+}
+
+// HideDeadline is for an error that may come from a time limit of the client. The result has the same text and kinds,
+// but is no context.DeadlineExceeded, which callers would take for the end of their own context.
+func HideDeadline(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return ownDeadline{err}
+	}
+	return err
+}
+
+// ownDeadline is the result of HideDeadline.
+type ownDeadline struct{ error }
+
+func (d ownDeadline) Is(target error) bool {
+	return target != context.DeadlineExceeded && errors.Is(d.error, target)
+}
+
+func (d ownDeadline) As(target any) bool { return errors.As(d.error, target) }
 
 // InWords returns err, which is that of a context. If a deadline has passed, the text says how long there was.
 func InWords(err error, had time.Duration) error {

@@ -147,6 +147,8 @@ func (l *Lead) Release(ctx context.Context) error {
 	began := l.clock.Now()
 	l.tick() // A loss that is already due remains the cause.
 	l.cancelWork(failure.ErrReleased)
+	ctx, cancel := failure.BeyondRelease(ctx)
+	defer cancel()
 	l.step(l.state.end)
 	l.mu.Lock()
 	left := l.state.takeLeftKey(l.clock.Now())

@@ -60,7 +60,8 @@ func (c *leaseContext) followParent() {
 func (c *leaseContext) end(cause error) {
 	c.followParent()
 	if cause == failure.ErrLeaseEnded {
-		expired, cancel := context.WithDeadlineCause(context.WithoutCancel(c.relay.parent), time.Time{}, cause)
+		values := context.WithValue(context.WithoutCancel(c.relay.parent), failure.ExpiredKey{}, c.lease.grant.Key)
+		expired, cancel := context.WithDeadlineCause(values, time.Time{}, cause)
 		defer cancel()
 		c.relay.endAs(expired)
 	} else {

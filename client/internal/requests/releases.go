@@ -24,6 +24,16 @@ const (
 	overtakePatience = 250 * time.Millisecond
 )
 
+// Patience says whether the caller of a release waits for the answer during an outage. An outage begins when a release
+// is given up while no node serves, and ends when a node serves again.
+type Patience int
+
+// The kinds of Patience.
+const (
+	WaitAlways Patience = iota
+	WaitUnlessOutage
+)
+
 // Release is a grant that can be given back, for its holder or because it has reached nobody. The mutex guards it, but
 // the grant of a holder never changes.
 type Release struct {
@@ -56,6 +66,7 @@ type Releases struct {
 
 	// Guarded by the mutex.
 	byOwner map[uint64]*Release // those that are under way
+	outage  bool                // See Patience.
 	closed  bool
 }
 
@@ -82,7 +93,7 @@ func (rs *Releases) Named(key string, owner, token uint64) *Release {
 }
 
 // Await starts r unless it is under way, and waits for its end. r goes on if ctx ends first. Await takes the mutex.
-func (rs *Releases) Await(ctx context.Context, r *Release, began time.Duration) error {
+func (rs *Releases) Await(ctx context.Context, r *Release, patience Patience, began time.Duration) error {
 	rs.Mutex.Lock()
 	if r.holder != nil {
 		rs.Leases.Release(r.holder, began)
@@ -95,13 +106,24 @@ func (rs *Releases) Await(ctx context.Context, r *Release, began time.Duration) 
 		}
 		s = rs.assign(r, began)
 	}
+	if patience == WaitUnlessOutage && rs.outage && s == nil {
+		rs.Mutex.Unlock()
+		return fmt.Errorf("%w: no node serves, so the release goes on in the background", failure.ErrUnconfirmed)
+	}
 	w := rs.pool.Get().(*waiting.Waiter)
 	r.waiters.Add(w)
 	turn := s.claim(began)
 	rs.Mutex.Unlock()
 	turn.Take(w)
 
-	if !w.Sleep(ctx) {
+	woken := w.Sleep(ctx)
+	if !woken && r.holder != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = failure.BeyondRelease(ctx)
+		defer cancel()
+		woken = w.Sleep(ctx)
+	}
+	if !woken {
 		rs.Mutex.Lock()
 		unsettled := r.waiters.Remove(w)
 		rs.Mutex.Unlock()
@@ -180,8 +202,9 @@ func (rs *Releases) assign(r *Release, now time.Duration) *Session {
 	return s
 }
 
-// unpark sends the releases that wait for a session.
+// unpark sends the releases that wait for a session, because a node serves.
 func (rs *Releases) unpark(now time.Duration) {
+	rs.outage = false
 	for _, r := range rs.byOwner {
 		if r.session == nil {
 			rs.assign(r, now).flushSoon()
@@ -294,6 +317,7 @@ func (rs *Releases) sweep(now time.Duration) {
 			continue
 		}
 		if now >= r.giveUpAt {
+			rs.outage = len(rs.Router.Routes()) == 0
 			rs.settle(r, failure.ErrUnconfirmed)
 			continue
 		}
