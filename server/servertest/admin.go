@@ -16,10 +16,10 @@ import (
 	"ticketing.internal/wire"
 )
 
-// EndLease ends the lease on key now, and the next waiter gets the key. It ends the test if the key is not held.
+// EndLease releases key by force, and the next waiter gets the key. It ends the test if the key is not held.
 //
-// The holder is not told, like a process that was paused for longer than its lease. Its context goes on, and its
-// release returns client.ErrNotHeld. To see the context end, take a short lease.
+// This is no expiry: the holder's context goes on, and its release returns client.ErrNotHeld. To test an expiry, which
+// ends the context with client.ErrLeaseEnded, take a short lease.
 //
 // If no such key is held, key may be the name of a lead. Its leader learns of the loss at its next change of keys.
 func (s *Server) EndLease(key string) {

@@ -9,6 +9,8 @@
 // and a test that fails shows the servers' logs. Tests may run in parallel. They cannot use the fake time of
 // testing/synctest, because the servers use real sockets. The package runs on Linux and macOS.
 //
+// The servers grant leases of 250 s, but a default cluster refuses more than 60 s. [MaxLease] sets such a limit.
+//
 // A test can make things go wrong: [Server.EndLease], [Server.StopLeader], [Node.Kill]. Like t.Fatal, every method
 // must be called from the goroutine that runs the test.
 package servertest

@@ -13,20 +13,23 @@ import (
 )
 
 // sendInvoice stands for the code that a user tests.
-func sendInvoice(ctx context.Context, broker *client.Broker, id string, send func()) error {
-	return broker.Do(ctx, "invoice-"+id, time.Minute, time.Minute, func(context.Context, *client.Ticket) error {
-		send()
-		return nil
+func sendInvoice(
+	ctx context.Context, broker *client.Broker, lease time.Duration, send func(context.Context) error,
+) error {
+	return broker.Do(ctx, "invoice-7", time.Minute, lease, func(ctx context.Context, _ *client.Ticket) error {
+		return send(ctx)
 	})
 }
 
 // docs/guides/client.md shows this test.
-func TestSendInvoiceReportsALostLease(t *testing.T) {
-	server := servertest.Start(t)
-	slowMailer := func() { server.EndLease("invoice-7") }
-
-	err := sendInvoice(t.Context(), server.Broker(), "7", slowMailer)
-	if !errors.Is(err, client.ErrNotHeld) {
-		t.Errorf("got %v, want ErrNotHeld", err)
+func TestSendInvoiceStopsWhenItsLeaseEnds(t *testing.T) {
+	server := servertest.Start(t, servertest.Nodes(3), servertest.MaxLease(time.Minute))
+	slowMailer := func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	err := sendInvoice(t.Context(), server.Broker(), 2*time.Second, slowMailer)
+	if !errors.Is(err, client.ErrLeaseEnded) {
+		t.Errorf("got %v, want ErrLeaseEnded", err)
 	}
 }

@@ -40,14 +40,21 @@ type Server struct {
 type Option func(*options)
 
 type options struct {
-	nodes   int
-	tls     bool
-	environ []string
-	ofSeat  map[int][]string
+	nodes    int
+	maxLease time.Duration
+	tls      bool
+	environ  []string
+	ofSeat   map[int][]string
 }
 
 // Nodes starts a cluster of 3 or 5 nodes. 1 is a single server, as without this option.
 func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
+
+// MaxLease sets the longest lease, from 1 s to 250 s. Give it the limit of your cluster, which is 60 s by default, so
+// that a longer lease fails in the test too. Without this option, the servers grant 250 s.
+//
+// Only a cluster has such a limit, so Start runs 3 nodes unless [Nodes] asks for 5.
+func MaxLease(limit time.Duration) Option { return func(o *options) { o.maxLease = limit } }
 
 // TLS turns on TLS on every port, with a certificate authority that is made for the test.
 func TLS() Option { return func(o *options) { o.tls = true } }
@@ -71,6 +78,9 @@ func Start(t testing.TB, with ...Option) *Server {
 	for _, option := range with {
 		option(&o)
 	}
+	if o.maxLease != 0 && o.nodes == 1 {
+		o.nodes = 3
+	}
 	if o.nodes != 1 && o.nodes != 3 && o.nodes != 5 {
 		t.Fatalf("servertest: %d nodes: use 1, 3 or 5", o.nodes)
 	}
@@ -82,7 +92,7 @@ func Start(t testing.TB, with ...Option) *Server {
 	s.set("TICKETING_LISTEN=127.0.0.1:0", "TICKETING_ADMIN_LISTEN=127.0.0.1:0")
 	s.set("TICKETING_TOKEN="+rand.Text(), "TICKETING_ADMIN_TOKEN="+rand.Text())
 	if o.nodes > 1 {
-		hosts = append(hosts, s.planCluster()...)
+		hosts = append(hosts, s.planCluster(o.maxLease)...)
 	}
 	if o.tls {
 		s.planTLS(hosts)
@@ -122,12 +132,12 @@ func (s *Server) set(variables ...string) {
 }
 
 // planCluster gives the nodes their addresses and their credential. It returns the hosts of the addresses.
-func (s *Server) planCluster() (hosts []string) {
+func (s *Server) planCluster(maxLease time.Duration) (hosts []string) {
 	s.t.Helper()
 	secret := rand.Text()
 	secrets, err := auth.NewClusterSecrets([]byte(secret))
 	must(s.t, err)
-	domain := control.NewDomain{Secrets: secrets, Seats: map[int]string{}, Valid: 2 * patience}
+	domain := control.NewDomain{Secrets: secrets, Seats: map[int]string{}, Valid: 2 * patience, MaxLease: maxLease}
 	dir := stateDirs(s.t)
 	for i, n := range s.Nodes {
 		seat := i + 1

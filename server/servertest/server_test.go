@@ -60,6 +60,17 @@ func TestEndLeaseHandsTheKeyToTheNextWaiter(t *testing.T) {
 	}
 }
 
+func TestMaxLeaseRefusesALongerLease(t *testing.T) {
+	t.Parallel()
+	broker := servertest.Start(t, servertest.MaxLease(time.Minute), steady()).Broker()
+	if _, err := broker.Lock(t.Context(), "k", long, time.Minute+time.Second); !errors.Is(err, client.ErrInvalid) {
+		t.Errorf("a lease of 61 s gets %v, want ErrInvalid", err)
+	}
+	if _, err := broker.Lock(t.Context(), "k", long, time.Minute); err != nil {
+		t.Errorf("a lease of 60 s gets %v", err)
+	}
+}
+
 func TestALockOutlivesTheLeader(t *testing.T) {
 	t.Parallel()
 	s := servertest.Start(t, servertest.Nodes(3))
