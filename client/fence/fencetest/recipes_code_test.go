@@ -155,11 +155,18 @@ func brokerFor(key string, brokers []*client.Broker) *client.Broker {
 }
 
 func withKeys(ctx context.Context, b *client.Broker, keys []string,
-	job func(context.Context) error) error {
+	job func(context.Context, []*client.Ticket) error, held ...*client.Ticket) error {
 	if len(keys) == 0 {
-		return job(ctx) // ctx ends with the first lease
+		return job(ctx, held) // ctx ends with the first lease.
 	}
 	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	return b.Do(ctx, keys[0], 5*time.Second, time.Minute,
-		func(ctx context.Context, _ *client.Ticket) error { return withKeys(ctx, b, keys[1:], job) })
+	err := b.Do(ctx, keys[0], 5*time.Second, time.Minute,
+		func(ctx context.Context, t *client.Ticket) error {
+			return withKeys(ctx, b, keys[1:], job, append(held, t)...)
+		})
+	lost := errors.Is(err, client.ErrLeaseEnded) || errors.Is(err, client.ErrNotHeld)
+	if errors.Is(err, client.ErrUnconfirmed) && !lost {
+		return nil // The job has succeeded, and only a release has had no answer.
+	}
+	return err
 }

@@ -152,13 +152,31 @@ func TestRecipeOfSeveralKeys(t *testing.T) {
 	t.Parallel()
 	broker := servertest.Start(t).Broker()
 	keys := []string{"account-2", "account-1", "account-2"}
-	expectError(t, withKeys(t.Context(), broker, keys, func(context.Context) error {
+	expectError(t, withKeys(t.Context(), broker, keys, func(_ context.Context, tickets []*client.Ticket) error {
+		if len(tickets) != 2 || tickets[0].Key() != "account-1" || tickets[1].Key() != "account-2" {
+			t.Errorf("the job gets the tickets %v", tickets)
+		}
 		expectHeld(t, broker, "account-1")
 		expectHeld(t, broker, "account-2")
 		return nil
 	}), nil)
 	expectFree(t, broker, "account-1")
 	expectFree(t, broker, "account-2")
+}
+
+func TestRecipeOfSeveralKeysReturnsTheResultOfTheJobInAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, result := range []error{nil, errOnPurpose} {
+		t.Run(fmt.Sprint(result), func(t *testing.T) {
+			t.Parallel()
+			server := servertest.Start(t)
+			job := func(context.Context, []*client.Ticket) error {
+				server.Nodes[0].Kill()
+				return result
+			}
+			expectError(t, withKeys(t.Context(), server.Broker(), []string{"a", "b", "c"}, job), result)
+		})
+	}
 }
 
 func TestRecipeOfTheLogTellsWhoHeldAKey(t *testing.T) {

@@ -39,6 +39,7 @@ func TestServiceOfTheGuide(t *testing.T) {
 	}
 	run("a held key", serviceMeetsAHeldKey)
 	run("a killed server", serviceLosesItsServer)
+	run("a release without an answer", serviceLosesItsServerAtTheRelease)
 	run("a frozen server", serviceMeetsAFrozenServer)
 	run("a wrong secret", serviceHasAWrongSecret)
 	run("a port that is taken", serviceCannotListen)
@@ -80,27 +81,43 @@ func serviceMeetsAHeldKey(t *testing.T, program string) {
 
 func serviceLosesItsServer(t *testing.T, program string) {
 	server := rig.StartServer(t)
-	kill := func(toServer, fromService net.Conn) {
-		buffer := make([]byte, 4096)
-		for {
-			n, err := fromService.Read(buffer)
-			if err != nil {
-				return
-			}
-			if bytes.Contains(buffer[:n], []byte("account-free")) {
-				server.Kill()
-				return
-			}
-			toServer.Write(buffer[:n])
-		}
-	}
-	s := startService(t, program, server, through(t, server, kill, nil))
+	s := startService(t, program, server, through(t, server, killAtRequest(server, 1), nil))
 	s.awaitLog("working")
 	s.expectStatus("free", http.StatusServiceUnavailable)
 	if !server.HasEnded() {
 		t.Error("the acquire was never sent")
 	}
 	s.expectStatus("free", http.StatusServiceUnavailable)
+}
+
+func serviceLosesItsServerAtTheRelease(t *testing.T, program string) {
+	server := rig.StartServer(t)
+	s := startService(t, program, server, through(t, server, killAtRequest(server, 2), nil))
+	s.awaitLog("working")
+	s.expectStatus("free", http.StatusOK)
+	s.awaitLog("paying")
+	if !server.HasEnded() {
+		t.Error("the release was never sent")
+	}
+}
+
+// killAtRequest returns a filter that kills the server in place of passing on the nth request for the account "free".
+func killAtRequest(server *rig.Server, n int32) fault.Filter {
+	var requests atomic.Int32
+	return func(toServer, fromService net.Conn) {
+		buffer := make([]byte, 4096)
+		for {
+			size, err := fromService.Read(buffer)
+			if err != nil {
+				return
+			}
+			if bytes.Contains(buffer[:size], []byte("account-free")) && requests.Add(1) == n {
+				server.Kill()
+				return
+			}
+			toServer.Write(buffer[:size])
+		}
+	}
 }
 
 func serviceMeetsAFrozenServer(t *testing.T, program string) {
