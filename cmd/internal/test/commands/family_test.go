@@ -258,6 +258,57 @@ func TestACommandThatProcHidesGetsItsSignal(t *testing.T) {
 	j.expectExit(143)
 }
 
+func TestACommandThatProcHidesIsNotTakenForEnded(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits for 5 s: -short=false runs it")
+	}
+	const hide = "mount -t tmpfs none /proc/$$"
+	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "setpriv", "sh", "-c", hide).Run() != nil {
+		t.Skip("needs root, unshare(1) and setpriv(1)")
+	}
+	s := startTestServer(t)
+	for name, c := range map[string]struct {
+		terminal      bool
+		wrapper, said string
+		rival         int
+	}{
+		"it is killed on a terminal": {true, "", "the command was ended", exitOK},
+		// Without that capability, root cannot signal the process of another user.
+		"it cannot be killed": {
+			false, "setpriv --bounding-set -kill --inh-caps -kill", "may still be running", exitNotGranted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := newScriptedJob(t, s, "dash", c.terminal)
+			j = j.startInTime("exec unshare --mount "+c.wrapper+" $T lead --lease 30s --max",
+				hide+" && echo $$ >hidden.pid && exec setpriv --reuid 65534 sleep 200", "hidden")
+			j.expectExit(exitLeaseOver)
+			j.expectRival("lead", c.rival)
+			if ended := gone(j.pidOf("hidden")); ended != (c.rival == exitOK) {
+				t.Errorf("the command has ended: %v", ended)
+			}
+			if said := j.read("stderr"); !strings.Contains(said, c.said) {
+				t.Errorf("stderr has %q", said)
+			}
+		})
+	}
+}
+
+func TestTheKeeperHasOneProcessorAndTheCommandItsOwnSetting(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for setting, want := range map[string]string{"-u GOMAXPROCS": "command unset", "GOMAXPROCS=7": "command 7"} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			j := newScriptedJob(t, s, "dash", false)
+			j.start("exec env "+setting+" $T lock", `echo command ${GOMAXPROCS-unset} >log
+				tr '\0' '\n' </proc/$PPID/environ | grep ^GOMAXPROCS= >>log`)
+			j.expectExit(exitOK, want, "GOMAXPROCS=1")
+		})
+	}
+}
+
 func TestASignalToReloadReachesTheCommandAlone(t *testing.T) {
 	t.Parallel()
 	inEverySetting(t, startTestServer(t), func(t *testing.T, j *scriptedJob) {

@@ -27,7 +27,7 @@ type action int
 const (
 	wait          action = iota // Nothing is due before step.at.
 	passOn                      // Send step.signal to the processes that have not had it.
-	passToAll                   // Send step.signal to all.
+	passToAll                   // Send step.signal without asking who has had it.
 	warn                        // The time of the permit is nearly over: send SIGTERM to all.
 	terminateRest               // The command has exited: send SIGTERM to the others. SIGKILL follows by step.at.
 	kill                        // Send SIGKILL to all.
@@ -60,6 +60,7 @@ type ending struct {
 	stopping   bool          // A stop has begun.
 	overdue    bool          // The permit has run out before the work was done.
 	terminated bool          // The family has had SIGTERM.
+	spared     bool          // A signal has gone to the command alone, so the others get SIGTERM after its exit.
 	exitedAt   time.Duration // The command has exited at this time.
 	abortAt    time.Duration // SIGKILL comes at this time, even if the deadline is later.
 	killedAt   time.Duration // The family has had SIGKILL at this time.
@@ -106,8 +107,14 @@ func (e *ending) doubt(now time.Duration, sig syscall.Signal) {
 	e.doubted = step{action: passToAll, signal: sig, at: min(e.doubted.at, now+doubtWait)}
 }
 
+// spare notes that the signal of a passOn or a passToAll has gone to the command alone.
+func (e *ending) spare() { e.spared = true }
+
 // exited notes that the command has exited.
 func (e *ending) exited(now time.Duration) {
+	if e.spared && !e.overdue && !e.hasExited() {
+		e.held = append(e.held, step{action: passToAll, signal: syscall.SIGTERM, at: now + drainTime})
+	}
 	e.exitedAt = min(e.exitedAt, now)
 	e.doubted.at = never
 }

@@ -19,6 +19,7 @@ const (
 // story is what happens to a command. A time that is left out does not come.
 type story struct {
 	plainOnce       bool
+	commandOnly     bool
 	deadline        time.Duration // Without one, the deadline keeps moving, as that of a lead does.
 	signals         map[time.Duration]syscall.Signal
 	exits, restEnds time.Duration
@@ -35,7 +36,7 @@ func (st story) play() string {
 	e := newEnding(permit, true)
 	names := map[action]string{
 		warn: "warn", terminateRest: "terminate the rest", kill: "kill", killSlowRest: "kill the slow rest",
-		giveUp: "give up", finish: "finish",
+		giveUp: "give up", finish: "finish", passToAll: "pass to the rest",
 	}
 	var steps []string
 	for now, wakeAt := time.Duration(0), time.Duration(0); now < 100*s; now += 10 * ms {
@@ -60,6 +61,9 @@ func (st story) play() string {
 			if next.action == wait {
 				wakeAt = next.at
 				continue
+			}
+			if st.commandOnly && next.action == passOn && !e.hasExited() {
+				e.spare()
 			}
 			steps = append(steps, fmt.Sprint(now, " ", cmp.Or(names[next.action], next.signal.String())))
 			if next.action == finish || next.action == giveUp {
@@ -159,6 +163,16 @@ func TestEnding(t *testing.T) {
 			story{deadline: 10 * s, exits: 7010 * ms, restEnds: 9 * s}, "7s warn, 9s finish, overdue"},
 		"a command outlives SIGKILL": {story{deadline: 10 * s}, "7s warn, 10s kill, 12s give up, overdue"},
 		"the keeper is killed":       {story{keeperIsKilled: 1 * s, restEnds: 2 * s}, "1s kill, 2s finish"},
+
+		"those that were spared get SIGTERM once, and have one lease": {
+			story{commandOnly: true, signals: interrupt, exits: 5 * s, restEnds: 36 * s},
+			"1.1s interrupt, 5.5s pass to the rest, 35s kill the slow rest, 36s finish"},
+		"the end of the lease spares nobody, and needs no second signal": {
+			story{commandOnly: true, deadline: 10 * s, signals: term, exits: 8 * s, restEnds: 9 * s},
+			"1.1s terminated, 7s warn, 9s finish, overdue"},
+		"once signals those that were spared before it leaves": {
+			story{commandOnly: true, plainOnce: true, signals: term, exits: 5 * s},
+			"1.1s terminated, 5.5s pass to the rest, 5.5s finish"},
 
 		"once leaves the rest": {story{plainOnce: true, exits: 1 * s}, "1s finish"},
 		"once passes a signal on before it leaves": {

@@ -16,6 +16,9 @@ import (
 // The family is then the keeper's descendants in its session. On other systems, and without a usable /proc, there is
 // no keeper, and the family is the command's process group.
 //
+// The sessions that su and runuser begin for their commands count too. Such a session can be told from that of a daemon
+// only while its su lives, so each search notes these sessions, and a search must come before a signal that ends su.
+//
 // The command leads a process group of its own, so that `kill 0` in it does not hit the script that has called
 // ticketing. The exception is a command below a keeper on a terminal. A terminal serves one process group at a time, so
 // a command in a group of its own would compete for it with the rest of its pipeline, and take Control-C away from its
@@ -27,6 +30,8 @@ type family struct {
 	session int // The session of ticketing.
 	heir    int // The process that has adopted the children of a keeper that was killed, or 0.
 
+	suSessions map[int]bool // These sessions were begun by su or runuser. All copies of the family share the map.
+
 	// mark is the key and the fencing token, as they stand in the environment of the command. Only the guard knows it.
 	// If ticketing and the keeper are killed together, as by `kill -9 %1`, nothing else shows whose the orphans are.
 	mark [2]string
@@ -36,6 +41,13 @@ type family struct {
 type process struct {
 	pid, group int
 	name       string
+	underSu    bool // It is in one of family.suSessions.
+}
+
+// newFamily returns a family of this session that has no process yet.
+func newFamily() family {
+	session, _ := unix.Getsid(0)
+	return family{session: session, suSessions: make(map[int]bool)}
 }
 
 // members returns the processes of the family that have not ended. Without a keeper they are not known one by one.
@@ -85,7 +97,14 @@ func (f family) signalGroup(sig syscall.Signal) {
 
 // kill sends SIGKILL to the whole family, also to processes that are born meanwhile.
 func (f family) kill() {
-	f.signalGroup(syscall.SIGKILL) // This comes first, because a search can outlast the margin of the deadline.
+	f.signalGroup(syscall.SIGSTOP) // This comes first, because a search can outlast the margin of the deadline.
+	// The guard and the keeper may both be here. The slower one cannot find these processes once su has been killed.
+	for _, p := range f.members() {
+		if p.underSu {
+			syscall.Kill(-p.group, syscall.SIGKILL)
+		}
+	}
+	f.signalGroup(syscall.SIGKILL)
 	killed := make(map[int]bool)
 	for quietLooks := 0; quietLooks < 2; quietLooks++ { // isEmpty says why one is not enough.
 		for _, p := range f.members() {

@@ -28,14 +28,49 @@ func adoptOrphans() bool {
 // descendants returns the members of a family that has a keeper, the oldest first. A shell that is signalled after its
 // child could begin the next step of its script.
 func (f family) descendants() []process {
+	members := f.searchSessions()
+	for f.noteSuSessions(members) {
+		members = f.searchSessions()
+	}
+	return members
+}
+
+// noteSuSessions notes the sessions that are led by a child of an su or a runuser among the members, and reports
+// whether one of them is new. The child may be a zombie, because su waits for 2 s after it has passed a signal on.
+func (f family) noteSuSessions(members []process) (foundNew bool) {
+	isSu := make(map[int]bool)
+	for _, p := range members {
+		if p.name == "su" || p.name == "runuser" {
+			isSu[p.pid] = true
+		}
+	}
+	if len(isSu) == 0 {
+		return false
+	}
+	table := make(processTable)
+	for _, pid := range listNumbers("/proc") {
+		if session, _ := unix.Getsid(pid); session != pid || f.suSessions[pid] {
+			continue
+		}
+		if leader, _ := table.get(pid); isSu[leader.parent] {
+			f.suSessions[pid], foundNew = true, true
+		}
+	}
+	return foundNew
+}
+
+// searchSessions returns the members in the sessions that are known so far, the oldest first.
+func (f family) searchSessions() []process {
 	table := make(processTable)
 	var found []procEntry
 	for _, pid := range listNumbers("/proc") {
 		// Asking for the session is much cheaper than reading a file. The command counts even if it has left.
-		if session, _ := unix.Getsid(pid); session != f.session && pid != f.command {
+		session, _ := unix.Getsid(pid)
+		if session != f.session && !f.suSessions[session] && pid != f.command {
 			continue
 		}
 		if p, exists := table.get(pid); exists && !p.ended && f.includes(p, table) {
+			p.underSu = f.suSessions[session]
 			found = append(found, p)
 		}
 	}
@@ -52,7 +87,7 @@ func compareStart(a, b procEntry) int {
 	return cmp.Or(cmp.Compare(a.began, b.began), cmp.Compare(a.pid, b.pid))
 }
 
-// includes reports whether a process of the session belongs to the family.
+// includes reports whether a process of one of its sessions belongs to the family.
 func (f family) includes(p procEntry, table processTable) bool {
 	if f.group != 0 && p.group == f.group { // This still holds when ticketing and the keeper have both been killed.
 		session, _ := unix.Getsid(p.pid)

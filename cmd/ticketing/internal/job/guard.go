@@ -21,7 +21,7 @@ const watchOrder = "watch %d %d %d %d %d\n"
 // environment has the two halves of family.mark under other names, so that the guard is not marked itself.
 func startGuard(key string, token uint64) (*helper, error) {
 	return startHelper(&exec.Cmd{
-		Env: []string{"GOMAXPROCS=1", "KEY=" + key, fmt.Sprint("FENCE=", token)}, // no secrets, and little memory
+		Env: []string{fewThreads, "KEY=" + key, fmt.Sprint("FENCE=", token)}, // no secrets, and little memory
 		Dir: "/", SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}, "guard")
 }
@@ -46,7 +46,7 @@ func runGuard(p *cli.Process, args []string) error {
 	if err != nil {
 		return err
 	}
-	var f family
+	f := newFamily()
 	until := never
 	for {
 		// Timers stand still while the machine is suspended, and the lease does not. After a pause of this process a
@@ -56,6 +56,7 @@ func runGuard(p *cli.Process, args []string) error {
 		line, err := parent.orders.ReadString('\n')
 		if err == nil {
 			fmt.Sscanf(line, watchOrder, &f.command, &f.group, &f.keeper, &f.session, &until)
+			f.learnSuSession(line)
 			seen.answer(line, parent)
 		} else if left <= 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			break

@@ -16,8 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/server/config"
 )
@@ -52,6 +50,9 @@ type Job struct {
 	ignoresSIGPIPE bool     // the parent of this process has asked for that
 	terminal       *os.File // the controlling one; nil: none
 	own            int      // this process's group
+
+	// SignalsCommandOnly keeps the SIGTERM or SIGINT that ticketing gets from the others until the command has exited.
+	SignalsCommandOnly bool
 
 	// Set by Run.
 	Permit
@@ -174,12 +175,15 @@ func (r *Job) Run(permit Permit) error {
 	} else {
 		endHelpers(r.guard)
 	}
+	if w.ending.overdue && !w.ending.hasExited() {
+		return cli.WithExit(cli.ExitLeaseOver, errors.New("the command's time is over, but it may still be running"))
+	}
 	return r.outcome(w.status, w.ending.overdue)
 }
 
 // startLaunch starts the keeper, or the process that becomes the command.
 func (r *Job) startLaunch() (err error) {
-	cmd := &exec.Cmd{Env: r.commandEnviron(), Stdin: r.Stdin, Stdout: r.Stdout, Stderr: r.Stderr}
+	cmd := &exec.Cmd{Env: append(r.commandEnviron(), fewThreads), Stdin: r.Stdin, Stdout: r.Stdout, Stderr: r.Stderr}
 	kept := adoptOrphans()
 	r.sharesGroup = kept && r.terminal != nil
 	if kept {
@@ -194,7 +198,7 @@ func (r *Job) startLaunch() (err error) {
 	if err != nil {
 		return err
 	}
-	r.family.session, _ = unix.Getsid(0)
+	r.family = newFamily()
 	if pid := cmd.Process.Pid; kept {
 		r.family.keeper = pid
 	} else {
@@ -221,7 +225,8 @@ func (r *Job) startCommand() error {
 		handTerminal(r.Stdin, r.own, r.family.group)
 	}
 	order := launchOrder{
-		name: r.Name, path: r.path, argv: r.argv, ownGroup: !r.sharesGroup, ignoresSIGPIPE: r.ignoresSIGPIPE,
+		name: r.Name, path: r.path, argv: r.argv, environ: r.commandEnviron(),
+		ownGroup: !r.sharesGroup, ignoresSIGPIPE: r.ignoresSIGPIPE,
 	}
 	r.launch.pipe.WriteString(order.encode()) // an error means that it has ended, which is noticed anyway
 	switch first := <-r.launch.reports; first.kind {

@@ -8,8 +8,6 @@ import (
 	"runtime"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"ticketing.internal/cmd/internal/cli"
 )
 
@@ -25,12 +23,12 @@ func runKeeper(p *cli.Process, args []string) error {
 	if err != nil {
 		return err
 	}
-	f := family{keeper: os.Getpid()}
-	f.session, _ = unix.Getsid(0)
+	f := newFamily()
+	f.keeper = os.Getpid()
 	var sharesGroup bool
 	err = launchOnRequest(p, parent, func(order launchOrder, path string, argv []string) (err error) {
 		seen.forget() // The command has missed these signals.
-		attributes := &syscall.ProcAttr{Env: p.Environ, Files: []uintptr{0, 1, 2}, Sys: dieWithParent()}
+		attributes := &syscall.ProcAttr{Env: order.environ, Files: []uintptr{0, 1, 2}, Sys: dieWithParent()}
 		attributes.Sys.Setpgid, sharesGroup = order.ownGroup, !order.ownGroup
 		f.command, err = syscall.ForkExec(path, argv, attributes)
 		return err
@@ -47,6 +45,7 @@ func runKeeper(p *cli.Process, args []string) error {
 			f.kill()
 			return cli.ExitWith(cli.ExitNegative)
 		}
+		f.learnSuSession(line)
 		seen.answer(line, parent)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -19,17 +20,18 @@ type launchOrder struct {
 	name           string // lock, lead or once
 	path           string // the command's file
 	argv           []string
-	ownGroup       bool // A keeper gives the command a process group of its own.
+	environ        []string // It differs from the helper's own environment, which has fewThreads.
+	ownGroup       bool     // A keeper gives the command a process group of its own.
 	ignoresSIGPIPE bool
 }
 
-const launchOrderHead = "%q %q %t %t %d\n"
+const launchOrderHead = "%q %q %t %t %d %d\n"
 
 // encode returns the order as lines.
 func (o launchOrder) encode() string {
 	var text strings.Builder
-	fmt.Fprintf(&text, launchOrderHead, o.name, o.path, o.ownGroup, o.ignoresSIGPIPE, len(o.argv))
-	for _, arg := range o.argv {
+	fmt.Fprintf(&text, launchOrderHead, o.name, o.path, o.ownGroup, o.ignoresSIGPIPE, len(o.argv), len(o.environ))
+	for _, arg := range slices.Concat(o.argv, o.environ) {
 		fmt.Fprintf(&text, "%q\n", arg)
 	}
 	return text.String()
@@ -37,12 +39,13 @@ func (o launchOrder) encode() string {
 
 // readLaunchOrder reads what encode has written. The reader must be an io.RuneScanner.
 func readLaunchOrder(from io.Reader) (o launchOrder, err error) {
-	var count int
-	_, err = fmt.Fscanf(from, launchOrderHead, &o.name, &o.path, &o.ownGroup, &o.ignoresSIGPIPE, &count)
-	for err == nil && len(o.argv) < count {
-		var arg string
-		_, err = fmt.Fscanf(from, "%q\n", &arg)
-		o.argv = append(o.argv, arg)
+	var args, variables int
+	_, err = fmt.Fscanf(from, launchOrderHead, &o.name, &o.path, &o.ownGroup, &o.ignoresSIGPIPE, &args, &variables)
+	o.argv, o.environ = make([]string, args), make([]string, variables)
+	for _, list := range [][]string{o.argv, o.environ} {
+		for i := 0; err == nil && i < len(list); i++ {
+			_, err = fmt.Fscanf(from, "%q\n", &list[i])
+		}
 	}
 	return o, err
 }
@@ -55,8 +58,8 @@ func runLaunch(p *cli.Process, args []string) error {
 	if err != nil {
 		return err
 	}
-	return launchOnRequest(p, parent, func(_ launchOrder, path string, argv []string) error {
-		return syscall.Exec(path, argv, p.Environ)
+	return launchOnRequest(p, parent, func(order launchOrder, path string, argv []string) error {
+		return syscall.Exec(path, argv, order.environ)
 	})
 }
 

@@ -32,6 +32,8 @@ type helper struct {
 	pipe    *os.File
 	reports chan report // It is closed when the process has ended, or has become the command.
 	answers chan report // It gets the reports witnessed and missed, and is closed at the same time.
+
+	suSessions map[int]bool // The helper has been told of these.
 }
 
 // report is a line from a helper.
@@ -56,6 +58,10 @@ const (
 const (
 	// signalQuestion asks a helper whether it has just had a signal.
 	signalQuestion = "signal %d\n"
+	// suSessionOrder tells a guard or a keeper of one of family.suSessions.
+	suSessionOrder = "su %d\n"
+	// fewThreads is the variable that keeps a helper small. Threads count towards the user's limit of processes.
+	fewThreads = "GOMAXPROCS=1"
 	// helperPatience is how long ticketing waits for a helper, which may be stopped.
 	helperPatience = time.Second
 )
@@ -81,6 +87,7 @@ func startHelper(cmd *exec.Cmd, kind string) (*helper, error) {
 		return nil, os.NewSyscallError("socketpair", err)
 	}
 	h := &helper{cmd: cmd, pipe: pipeEnd(pair[0]), reports: make(chan report, 16), answers: make(chan report, 16)}
+	h.suSessions = make(map[int]bool)
 	// The other end is inherited under its own number. As one of ExtraFiles it could take the number of a file that our
 	// parent has opened for the command.
 	defer unix.Close(pair[1])
@@ -125,6 +132,23 @@ func (h *helper) order(format string, args ...any) error {
 	h.pipe.SetWriteDeadline(time.Now().Add(helperPatience))
 	_, err := fmt.Fprintf(h.pipe, format, args...)
 	return err
+}
+
+// tellSuSessions tells a guard or a keeper of the sessions that it could not find after the end of their su.
+func (h *helper) tellSuSessions(f family) {
+	for session := range f.suSessions {
+		if !h.suSessions[session] {
+			h.suSessions[session] = h.order(suSessionOrder, session) == nil
+		}
+	}
+}
+
+// learnSuSession notes the session in a line from ticketing, if that line is an order of tellSuSessions.
+func (f family) learnSuSession(line string) {
+	var session int
+	if _, err := fmt.Sscanf(line, suSessionOrder, &session); err == nil {
+		f.suSessions[session] = true
+	}
 }
 
 // hasHad asks a guard or a keeper whether it has just had sig. No answer counts as no.

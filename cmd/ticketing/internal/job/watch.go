@@ -55,6 +55,9 @@ func (w *watch) run() {
 		}
 		w.updateDeadline()
 		now := cli.SuspendClock()
+		if w.family.heir != 0 && w.adoptedCommandIsGone() {
+			w.ending.exited(now)
+		}
 		next := w.ending.advance(now, w.until, w.ending.hasExited() && w.othersRemain())
 		w.take(next, now)
 		if next.action == finish || next.action == giveUp {
@@ -66,9 +69,11 @@ func (w *watch) run() {
 
 		if !w.ending.hasKilled() {
 			w.keepGuard()
+			w.guard.tellSuSessions(w.family)
+			w.launch.tellSuSessions(w.family)
 		}
 		sleep := min(next.at-now, longestSleep)
-		if w.ending.hasExited() {
+		if w.ending.hasExited() || w.family.heir != 0 {
 			sleep = min(sleep, restSleep)
 		}
 		select {
@@ -109,17 +114,25 @@ func (w *watch) handleReport(r report) {
 	}
 }
 
-// handleLostKeeper ends the family of a keeper that was killed. The command has died with it.
+// handleLostKeeper ends the family of a keeper that was killed, as the guard does at the deadline. This process adopts
+// the command, which survives the keeper if it has changed its user.
 func (w *watch) handleLostKeeper() {
 	w.reports = nil
 	w.family.heir = os.Getpid()
-	now := cli.SuspendClock()
-	w.ending.exited(now)
-	w.ending.abort(now)
+	w.ending.abort(cli.SuspendClock())
+}
+
+// adoptedCommandIsGone reports whether the command of a keeper that was killed has ended, or has never begun.
+func (w *watch) adoptedCommandIsGone() bool {
+	pid := w.family.command
+	return pid == 0 || !reapEnded(pid) && syscall.Kill(pid, 0) == syscall.ESRCH
 }
 
 // handleSignal deals with a signal that this process has got.
 func (w *watch) handleSignal(sig syscall.Signal) {
+	if sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == syscall.SIGQUIT {
+		w.family.members() // This notes the sessions of su, which may have had the signal already.
+	}
 	switch sig {
 	case syscall.SIGPIPE:
 	case syscall.SIGCONT:
@@ -133,8 +146,8 @@ func (w *watch) handleSignal(sig syscall.Signal) {
 			w.dieBy = sig // Control-C has come too late for the command, but it must still end the calling script.
 		}
 	case syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2:
-		if !w.ending.hasExited() && !w.jobHasHad(sig) && w.family.command != 0 {
-			syscall.Kill(w.family.command, sig)
+		if !w.ending.hasExited() && !w.jobHasHad(sig) {
+			w.signalCommand(sig)
 		}
 	default:
 		if w.family.group != 0 {
@@ -165,7 +178,7 @@ func (w *watch) take(next step, now time.Duration) {
 	case passOn:
 		w.passOn(now, next.signal)
 	case passToAll:
-		w.family.signal(next.signal, syscall.SIGCONT)
+		w.pass(next.signal)
 	case warn:
 		w.latest = w.until
 		w.terminate()
@@ -185,7 +198,11 @@ func (w *watch) take(next step, now time.Duration) {
 	case kill:
 		w.kill()
 	case giveUp:
-		if rest := w.family.members(); len(rest) > 0 {
+		rest := w.family.members()
+		if len(rest) == 0 && !w.ending.hasExited() { // /proc may hide the command, so only its parent can tell.
+			rest = []process{{pid: w.family.command, name: w.argv[0]}}
+		}
+		if len(rest) > 0 {
 			w.Outlived = true
 			w.say("SIGKILL did not end %s: the key is not released, and becomes free when its lease ends",
 				describe(rest))
@@ -203,14 +220,41 @@ func (w *watch) passOn(now time.Duration, sig syscall.Signal) {
 	case bothHaveHad:
 		w.ending.doubt(now, sig)
 	case keeperHasHad && w.sharesGroup:
+		spares := w.spareOthers()
 		for _, p := range w.family.members() {
-			if w.otherGroups[p.group] {
+			if w.otherGroups[p.group] && (!spares || p.pid == w.family.command) {
 				syscall.Kill(p.pid, sig)
 				syscall.Kill(p.pid, syscall.SIGCONT)
 			}
 		}
 	default:
+		w.pass(sig)
+	}
+}
+
+// pass sends SIGTERM or SIGINT to the family, or to the command alone.
+func (w *watch) pass(sig syscall.Signal) {
+	if w.spareOthers() {
+		w.signalCommand(sig)
+		w.signalCommand(syscall.SIGCONT)
+	} else {
 		w.family.signal(sig, syscall.SIGCONT)
+	}
+}
+
+// spareOthers reports whether a signal that is passed on now is for the command alone, and tells the ending if so.
+func (w *watch) spareOthers() bool {
+	if !w.SignalsCommandOnly || w.ending.hasExited() {
+		return false
+	}
+	w.ending.spare()
+	return true
+}
+
+// signalCommand sends sig to the command, unless that has exited.
+func (w *watch) signalCommand(sig syscall.Signal) {
+	if !w.ending.hasExited() && w.family.command != 0 {
+		syscall.Kill(w.family.command, sig)
 	}
 }
 
@@ -222,6 +266,7 @@ func (w *watch) terminate() {
 
 func (w *watch) kill() {
 	w.family.kill()
+	w.signalCommand(syscall.SIGKILL) // The search misses a command that /proc hides.
 	w.wakeKeeper()
 }
 

@@ -62,12 +62,14 @@ For the exact times, signals and terminals, see docs/guides/commands.md#lead.`,
 		"`duration` of each lease, 3s to 250s"+connect.DefaultIsCut)
 	c.Flags.DurationVar(&f.max, "max", 0, "`duration` after which CMD is stopped; without this flag there is no limit")
 	f.Register(&c.Flags)
+	commandOnly := commandOnlyFlag(c)
 	c.Run = func(p *cli.Process, args []string) error {
 		name, r, err := job.New(p, "lead", args)
 		if err != nil {
 			return err
 		}
 		f.leaseGiven = c.Given("lease")
+		r.SignalsCommandOnly = *commandOnly
 		return r.Exit(f.lead(r, name))
 	}
 	return c

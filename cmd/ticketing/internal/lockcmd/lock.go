@@ -24,6 +24,12 @@ func jobExits(stopped string) []string {
 	return slices.Concat([]string{commandsOwnExit}, own, []string{"126 CMD cannot be executed", "127 CMD was not found"})
 }
 
+// commandOnlyFlag registers the flag that lock, lead and once have for job.Job.SignalsCommandOnly.
+func commandOnlyFlag(c *cli.Command) *bool {
+	return c.Flags.Bool("signal-command-only", false,
+		"pass SIGTERM and SIGINT to CMD alone; its children get SIGTERM when it has exited")
+}
+
 // LockCommand returns the command `ticketing lock`.
 func LockCommand() *cli.Command {
 	var f lockFlags
@@ -52,12 +58,14 @@ For signals, terminals, background processes and the differences from flock(1), 
 			"  sh -c 'echo \"my fencing token is $TICKETING_LOCK_TOKEN\"'",
 	}
 	f.register(&c.Flags)
+	commandOnly := commandOnlyFlag(c)
 	c.Run = func(p *cli.Process, args []string) error {
 		key, r, err := job.New(p, "lock", args)
 		if err != nil {
 			return err
 		}
 		f.leaseGiven = c.Given("lease")
+		r.SignalsCommandOnly = *commandOnly
 		return r.Exit(runLocked(r, &f, key))
 	}
 	return c

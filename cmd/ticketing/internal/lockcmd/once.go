@@ -68,6 +68,7 @@ For a crontab, outages and the variables that CMD gets, see docs/guides/commands
 	c.Flags.BoolVar(&f.releaseOnFailure, "release-on-failure", false,
 		"release KEY when CMD fails, so that the next machine that asks runs it")
 	f.Register(&c.Flags)
+	commandOnly := commandOnlyFlag(c)
 	c.Run = func(p *cli.Process, args []string) error {
 		started := time.Now()
 		name, r, err := job.New(p, "once", args)
@@ -78,6 +79,7 @@ For a crontab, outages and the variables that CMD gets, see docs/guides/commands
 			return err
 		}
 		f.windowGiven = c.Given("window")
+		r.SignalsCommandOnly = *commandOnly
 		return r.Exit(f.once(r, name, roundKey(name, started, f.round)))
 	}
 	return c

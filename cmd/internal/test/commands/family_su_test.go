@@ -1,0 +1,127 @@
+//go:build linux
+
+package commands
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
+)
+
+const (
+	su      = "su nobody -s /bin/sh"
+	runuser = "runuser nobody -s /bin/sh"
+
+	// These are the arguments of su for a step that prints its pid. The step is a grandchild of su, because su itself
+	// ends its child. The user nobody cannot write into the job's folder.
+	suStep         = ` -c 'sh -c "echo \$\$; exec sleep 200"; exit' >step.pid`
+	stubbornSuStep = ` -c 'sh -c "trap \"\" TERM; echo \$\$; exec sleep 200"; exit' >step.pid`
+)
+
+func skipWithoutSu(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("waits for several seconds: -short=false runs it")
+	}
+	if os.Getuid() != 0 || exec.Command("sh", "-c", su+" -c true && "+runuser+" -c true").Run() != nil {
+		t.Skip("needs root, the user nobody, and su(1) and runuser(1) of util-linux")
+	}
+}
+
+// pidUnderSu is pidOf for a process that may have left the job's folder, and that killAll would then miss.
+func (j *scriptedJob) pidUnderSu(name string) int {
+	j.t.Helper()
+	pid := j.pidOf(name)
+	if process, err := os.FindProcess(pid); err == nil {
+		j.t.Cleanup(func() { process.Kill() })
+	}
+	return pid
+}
+
+func TestAStepUnderSuEndsWithTheLock(t *testing.T) {
+	t.Parallel()
+	skipWithoutSu(t)
+	s := startTestServer(t)
+	const untilLease, untilMax = "exec $T lock --lease", "exec $T lead --lease 30s --max"
+	for name, c := range map[string]struct {
+		command, script string
+		signal          syscall.Signal
+		code            int
+	}{
+		"su, the lease ends":      {untilLease, "exec " + su + suStep, 0, exitLeaseOver},
+		"runuser, the lease ends": {untilLease, "exec " + runuser + stubbornSuStep, 0, exitLeaseOver},
+		// With 3 s between the signals, su has ended by itself before SIGKILL is due.
+		"su -, --max is over":     {untilMax, "exec " + su + " -l" + stubbornSuStep, 0, exitLeaseOver},
+		"runuser, --max is over":  {untilMax, runuser + suStep + "; exit", 0, exitLeaseOver},
+		"su in a script, SIGTERM": {underLock, su + suStep + "; exit", syscall.SIGTERM, 143},
+		"runuser, SIGTERM":        {underLead, "exec " + runuser + suStep, syscall.SIGTERM, 143},
+		"su below runuser, SIGTERM": {
+			underLock, "exec runuser -u root -- " + su + suStep, syscall.SIGTERM, 143},
+		"su, SIGTERM for the command only": {
+			underLead + " --signal-command-only", "exec " + su + suStep, syscall.SIGTERM, 143},
+		"su, SIGQUIT":   {underLock, "ulimit -c 0; exec " + su + suStep, syscall.SIGQUIT, 131},
+		"su -, SIGKILL": {underLock, "exec " + su + " -l" + suStep, syscall.SIGKILL, 137},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := newScriptedJob(t, s, "dash", false)
+			if c.signal == 0 {
+				j = j.startInTime(c.command, c.script, "step")
+			} else {
+				j.start(c.command, c.script)
+			}
+			step := j.pidUnderSu("step")
+			syscall.Kill(j.pid, c.signal)
+			j.expectExit(c.code)
+			if c.signal == syscall.SIGKILL {
+				j.awaitEndOf("step")
+			} else if !gone(step) {
+				t.Error("the step works on after the release")
+			}
+		})
+	}
+}
+
+func TestControlCEndsAStepUnderSu(t *testing.T) {
+	t.Parallel()
+	skipWithoutSu(t)
+	j := newScriptedJob(t, startTestServer(t), "dash", true)
+	j.start(underLock, "exec "+su+suStep)
+	step := j.pidUnderSu("step")
+	j.console.Press(3)
+	j.expectExit(130)
+	if !gone(step) {
+		t.Error("the step works on after the release")
+	}
+}
+
+// A supervisor sends SIGKILL when SIGTERM takes too long. By then, su has ended.
+func TestAStepThatHasOutlivedSuKeepsTheKeyAndDiesWithTicketing(t *testing.T) {
+	t.Parallel()
+	skipWithoutSu(t)
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	j.start(underLock, "exec "+su+" -l"+stubbornSuStep)
+	j.pidUnderSu("step")
+	syscall.Kill(j.pid, syscall.SIGTERM)
+	j.awaitEndOf("job")
+	rig.Run(t, j.server.ClientEnv, "lock", "--wait", "1s", j.key, "--", "true").Expect(t, exitNotGranted)
+	syscall.Kill(j.pid, syscall.SIGKILL)
+	j.awaitEndOf("step")
+}
+
+func TestSetsidOutlastsTheLockUnderSuAndBesideIt(t *testing.T) {
+	t.Parallel()
+	skipWithoutSu(t)
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	j.start(underLock, `setsid sh -c 'echo $$; exec sleep 200' >beside.pid &
+		`+su+` -c 'setsid sh -c "echo \$\$; exec sleep 200" & wait' >under.pid; exit`)
+	beside, under := j.pidOf("beside"), j.pidUnderSu("under")
+	syscall.Kill(j.pid, syscall.SIGTERM)
+	j.expectExit(143)
+	if gone(beside) || gone(under) {
+		t.Errorf("the daemon beside su has ended: %v, and the one under su: %v", gone(beside), gone(under))
+	}
+}
