@@ -24,8 +24,8 @@ import (
 // have worked at the same time. If work calls [Ticket.LeaveToLease], Do does not release the lock.
 //
 // So ErrUnconfirmed means that work has returned nil, or has returned that error itself. When calls are nested, an
-// inner ErrUnconfirmed says only that the inner work has succeeded. The outer work should go on as after nil, because
-// if it returns that error early, its caller takes it for finished.
+// inner ErrUnconfirmed says only that the inner work has succeeded. Unless it comes with ErrLeaseEnded or ErrNotHeld,
+// the outer work should go on as after nil. If it returns that error, its caller takes it for a success.
 //
 // Do waits up to 5 s for the answer to its release. Once a release has waited that long in vain and no node serves, Do
 // stops waiting until a node serves again, and its releases go on in the background.

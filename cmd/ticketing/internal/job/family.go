@@ -98,16 +98,17 @@ func (f family) signalGroup(sig syscall.Signal) {
 // kill sends SIGKILL to the whole family, also to processes that are born meanwhile.
 func (f family) kill() {
 	f.signalGroup(syscall.SIGSTOP) // This comes first, because a search can outlast the margin of the deadline.
-	// The guard and the keeper may both be here. The slower one cannot find these processes once su has been killed.
-	for _, p := range f.members() {
-		if p.underSu {
-			syscall.Kill(-p.group, syscall.SIGKILL)
-		}
-	}
-	f.signalGroup(syscall.SIGKILL)
 	killed := make(map[int]bool)
 	for quietLooks := 0; quietLooks < 2; quietLooks++ { // isEmpty says why one is not enough.
-		for _, p := range f.members() {
+		members := f.members()
+		// The guard and the keeper may both be here. The slower one cannot find su's job once su has been killed.
+		for _, p := range members {
+			if p.underSu && !killed[p.pid] {
+				syscall.Kill(-p.group, syscall.SIGKILL)
+			}
+		}
+		f.signalGroup(syscall.SIGKILL)
+		for _, p := range members {
 			if !killed[p.pid] && syscall.Kill(p.pid, syscall.SIGKILL) == nil {
 				killed[p.pid] = true
 				quietLooks = -1
