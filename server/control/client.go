@@ -59,6 +59,23 @@ func (c *Client) Status(ctx context.Context) ([]byte, error) {
 	return reply.Data, err
 }
 
+// NodeStatus returns what the one node at addr (host:port) knows, whether it leads or not. If there is no status, the
+// code and the error say what was seen instead.
+func (c *Client) NodeStatus(ctx context.Context, addr string) (*engine.Status, engine.LinkCode, error) {
+	reply, err := c.ask(ctx, addr, &wire.ControlRequest{Kind: wire.ControlStatus}, peer.HandshakeLimit)
+	if errors.Is(err, errLookupRuns) {
+		return nil, engine.LinkNoName, err
+	}
+	if err != nil {
+		return nil, network.LinkCodeOf(err, errors.As(err, new(connectedError))), err
+	}
+	status := new(engine.Status)
+	if err := json.Unmarshal(reply.Data, status); err != nil {
+		return nil, engine.LinkOtherNode, fmt.Errorf("its status cannot be read: %w", err)
+	}
+	return status, engine.LinkOK, nil
+}
+
 // Prepare has the next NodeID issued to a process at peerAddr (host:port) that will replace the one in seat, 1 to 5. valid is how long the join
 // credential holds: 1 s to 24 h.
 func (c *Client) Prepare(ctx context.Context, seat int, peerAddr string, valid time.Duration) (*Prepared, error) {
@@ -240,7 +257,7 @@ func (c *Client) round(ctx context.Context, request *wire.ControlRequest) (reply
 			redirects++
 			queue = append([]string{reply.Leader}, queue...)
 		}
-		problems = append(problems, notLeadingOf(addr, &reply, &status))
+		problems = append(problems, &notLeading{addr: addr, why: reasonOf(&reply, &status)})
 	}
 	return reply, worst(problems)
 }
@@ -262,7 +279,7 @@ func (c *Client) askNext(ctx context.Context, addr string, others int, request *
 		if errors.Is(err, peer.ErrRequestSent) {
 			err = fmt.Errorf("%w within %v", peer.ErrRequestSent, waited)
 		} else {
-			err = fmt.Errorf("no answer within %v: is this the peer port of a node that runs, and can it be reached from here?", waited)
+			err = fmt.Errorf("no answer within %v", waited)
 		}
 	}
 	reads := []wire.ControlKind{wire.ControlStatus, wire.ControlCanStop, wire.ControlSurvey}

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
-	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/tlsconf"
@@ -20,7 +18,8 @@ import (
 // Errors of a Client, beside those of its configuration.
 var (
 	// ErrClusterUnreachable says that no node could be asked.
-	ErrClusterUnreachable = errors.New("no node of the cluster can be reached: check the peer addresses (--peer, TICKETING_PEERS), and that the nodes run. For a single server, run `ticketing status`")
+	ErrClusterUnreachable = errors.New("no node of the cluster can be reached: `ticketing cluster status` says more. " +
+		"For a single server, run `ticketing status`")
 	// ErrNoLeader says that nodes answered, but none of them leads and serves.
 	ErrNoLeader = errors.New("no leader that serves was found")
 	// ErrNodesUseTLS says that a node speaks TLS, and this side was given none.
@@ -38,23 +37,7 @@ var (
 )
 
 // notLeading is what a node says that does not lead and serve.
-type notLeading struct {
-	addr, why string
-	code      engine.NotReadyCode // "" from a node that does not tell
-	// forgot is the seat of a process that has restarted and is nobody's member yet, with its domain; zero: it is none.
-	forgot domainSeat
-	// advice is what to do, by a node that has a roster; "" from any other. why ends with it.
-	advice string
-}
-
-// domainSeat is a seat of one cluster.
-type domainSeat struct {
-	domain [16]byte
-	seat   uint8
-}
-
-// majorityOfMost is a majority of the largest cluster, and so of each.
-const majorityOfMost = 3
+type notLeading struct{ addr, why string }
 
 func (n *notLeading) Error() string { return n.addr + ": " + n.why }
 func (n *notLeading) Unwrap() error { return ErrNoLeader }
@@ -69,66 +52,9 @@ func worst(problems []error) error {
 	case errors.Is(all, ErrPeerCertificate):
 		return fmt.Errorf("%w\n%w", ErrPeerCertificate, all)
 	case errors.Is(all, ErrNoLeader):
-		return leaderless(problems)
+		return fmt.Errorf("%w: `ticketing cluster status` says why\n%w", ErrNoLeader, all)
 	}
 	return fmt.Errorf("%w\n%w", ErrClusterUnreachable, all)
-}
-
-// leaderless says how many nodes answered. What to do without a majority is its advice only if one of them says that it is out of reach,
-// and all answered: what a node says that is cut off stands below, in its own name. Where nodes that have forgotten their votes are a
-// majority, waiting does not help, unless their seats were taken by others whose addresses nobody here knows.
-func leaderless(problems []error) error {
-	var answers []*notLeading
-	forgot := map[domainSeat]bool{}
-	stranded, advice := false, ""
-	for _, p := range problems {
-		var n *notLeading
-		if errors.As(p, &n) {
-			answers = append(answers, n)
-			stranded = stranded || n.code.LacksMajority()
-			advice = cmp.Or(advice, n.advice)
-			if n.forgot.seat != 0 {
-				forgot[n.forgot] = true
-			}
-		}
-	}
-	found := fmt.Sprintf("%d of %d nodes answered, and none leads", len(answers), len(problems))
-	if len(answers) == 1 {
-		found = fmt.Sprintf("1 of %d nodes answered, and it does not lead", len(problems))
-	}
-	switch {
-	case !stranded:
-	case advice != "" && len(answers) == len(problems):
-		found += "; " + advice
-	case len(forgot) >= majorityOfMost && len(forgot) == len(problems):
-		found += "; all have restarted and forgotten their locks, so none can become the leader. " +
-			"If a node was moved or replaced, ask at its new address " +
-			"(--peer): the cluster may still run there. Otherwise the cluster is lost, and " +
-			"`ticketing cluster refound --ask` names the step that brings it back"
-	case len(answers) < len(problems):
-		found += "; the others may still run, so ask them from a machine that reaches them before you treat the cluster as lost"
-	default:
-		found += "; " + engine.MajorityAdvice
-	}
-	if len(answers) == len(problems) { // what to do stands above them
-		for _, n := range answers {
-			n.why = strings.TrimSuffix(n.why, "; "+engine.MajorityAdvice)
-			if stranded && n.advice == advice {
-				n.why = strings.TrimSuffix(n.why, "; "+advice)
-			}
-		}
-	}
-	return fmt.Errorf("%w: %s\n%w", ErrNoLeader, found, errors.Join(problems...))
-}
-
-// notLeadingOf reads the reply and the status of the node at addr, which does not lead and serve.
-func notLeadingOf(addr string, r *wire.ControlReply, st *engine.Status) *notLeading {
-	n := &notLeading{addr: addr, why: reasonOf(r, st), code: st.NotReadyCode, advice: st.Advice}
-	// Only a process that finds the marker of an earlier one begins without a NodeID.
-	if st.Role == cluster.JoiningRole && st.NodeID != nil && *st.NodeID == 0 {
-		n.forgot = domainSeat{r.Domain, r.Seat}
-	}
-	return n
 }
 
 // reasonOf puts a reply that is no success into words. What the node itself waits for, which its status says, says most.
@@ -137,7 +63,9 @@ func reasonOf(r *wire.ControlReply, st *engine.Status) string {
 	case r.Code == wire.ControlNotLeader && r.Leader != "":
 		return "the leader is at " + r.Leader
 	case st.WhyNotReady != "":
-		return st.WhyNotReady
+		// The node's advice follows the semicolon. It is left to `ticketing cluster status`, which hears all nodes.
+		why, _, _ := strings.Cut(st.WhyNotReady, "; ")
+		return why
 	case r.Text != "":
 		return strings.TrimPrefix(r.Text, "raft: ")
 	case r.Reason != 0:

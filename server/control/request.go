@@ -10,37 +10,79 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/peer"
+	"ticketing.internal/server/node/ports"
 	"ticketing.internal/server/system"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
 )
 
-// ask sends one request to the node at addr (host:port) and waits for its reply until ctx is over. The handshake may take as long as patience. A
-// name may stand for several nodes, of which some are stopped: its addresses are tried in turn, and share that time.
-func (c *Client) ask(ctx context.Context, addr string, request *wire.ControlRequest, patience time.Duration) (*wire.ControlReply, error) {
+// nextAddressAfter is the head start that each address of a name has on the next one.
+const nextAddressAfter = 100 * time.Millisecond
+
+// ask sends one request to the node at addr (host:port), and waits for its reply until ctx is over. The handshake may
+// take as long as patience.
+func (c *Client) ask(
+	ctx context.Context, addr string, request *wire.ControlRequest, patience time.Duration,
+) (*wire.ControlReply, error) {
 	host, where, err := c.find(ctx, addr, patience)
 	if err != nil {
 		return nil, err
 	}
-	early, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	var problems []error
-	for _, at := range where {
-		s, err := c.connect(early, host, at, patience/time.Duration(len(where)))
-		if err == nil {
-			defer s.Close()
-			return s.ask(ctx, request)
-		}
-		if len(where) > 1 {
-			err = fmt.Errorf("%s: %w", at.Addr(), err)
-		}
-		problems = append(problems, err)
+	s, err := c.connectToAny(ctx, host, where, patience)
+	if err != nil {
+		return nil, err
 	}
-	return nil, errors.Join(problems...)
+	defer s.Close()
+	reply, err := s.ask(ctx, request)
+	if err != nil {
+		return nil, connectedError{err}
+	}
+	return reply, nil
+}
+
+// connectedError is an error that came after a TCP connection was made.
+type connectedError struct{ error }
+
+func (e connectedError) Unwrap() error { return e.error }
+
+// connectToAny tries the addresses of a name side by side, and returns the first session. Some addresses may be
+// unreachable, and a name may stand for several nodes, of which some are stopped.
+func (c *Client) connectToAny(
+	ctx context.Context, host string, where []netip.AddrPort, patience time.Duration,
+) (first *session, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	headStart := min(nextAddressAfter, patience/time.Duration(len(where)))
+	sessions := make(chan *session)
+	problems := make([]error, len(where))
+	for i, at := range where {
+		go func() {
+			pause(ctx, time.Duration(i)*headStart)
+			s, err := c.connect(ctx, host, at)
+			if err != nil && len(where) > 1 {
+				err = fmt.Errorf("%s: %w", at.Addr(), err)
+			}
+			problems[i] = err
+			sessions <- s
+		}()
+	}
+	for range where {
+		if s := <-sessions; s != nil && first != nil {
+			s.Close()
+		} else if s != nil {
+			first = s
+			cancel()
+		}
+	}
+	if first == nil {
+		return nil, errors.Join(problems...)
+	}
+	return first, nil
 }
 
 // session is a connection to a node.
@@ -50,9 +92,7 @@ type session struct {
 }
 
 // connect makes a connection over which both sides have proved the cluster secret.
-func (c *Client) connect(ctx context.Context, host string, at netip.AddrPort, limit time.Duration) (*session, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+func (c *Client) connect(ctx context.Context, host string, at netip.AddrPort) (*session, error) {
 	nc, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
 	if err != nil {
 		return nil, err
@@ -62,6 +102,8 @@ func (c *Client) connect(ctx context.Context, host string, at netip.AddrPort, li
 		over := tls.Client(nc, config)
 		if nc, err = over, over.HandshakeContext(ctx); err == nil {
 			binding, err = tlsconf.Binding(over.ConnectionState())
+		} else if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+			err = fmt.Errorf("%w: %w", ports.ErrPlaintext, err)
 		}
 	}
 	s := &session{Conn: nc, Handshake: peer.Handshake{
@@ -73,7 +115,7 @@ func (c *Client) connect(ctx context.Context, host string, at netip.AddrPort, li
 	}
 	if err != nil {
 		s.Close()
-		return nil, err
+		return nil, connectedError{err}
 	}
 	return s, nil
 }

@@ -92,9 +92,10 @@ var mayImport = map[string][]string{
 		"wire", "auth", "tlsconf", "client", "server/network", "server/control",
 		"cmd/internal/cli", "cmd/internal/nodes",
 	},
+	"cmd/ticketing/internal/diagnosis": {"server/node/engine", "cmd/internal/cli", "cmd/internal/nodes"},
 	"cmd/ticketing/internal/inspect": {
 		"wire", "auth", "tlsconf", "server/admin",
-		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/connect",
+		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/connect", "cmd/ticketing/internal/diagnosis",
 	},
 	"cmd/ticketing/internal/lockcmd": {
 		"wire", "auth", "client",
@@ -103,7 +104,8 @@ var mayImport = map[string][]string{
 	},
 	"cmd/ticketing/internal/clustercmd": {
 		"wire", "auth", "tlsconf", "server/admin", "server/config", "server/control",
-		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/inspect",
+		"server/network", "server/node/engine", // Their codes say what was seen at a port.
+		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/inspect", "cmd/ticketing/internal/diagnosis",
 	},
 	"cmd/ticketing/internal/pipe": {
 		"wire", "client",

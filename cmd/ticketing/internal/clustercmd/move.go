@@ -40,9 +40,11 @@ func (m *seatMove) run(ctx context.Context, p *cli.Process, asJSON bool) error {
 	switch {
 	case err != nil:
 		return cli.WithExit(cli.ExitConfig, err)
-	case m.Seat == 0 || list == nil:
+	case list == nil:
 		return cli.UsageError("--seat (1 to 5) and --peer-addr are required. With %s, as after loading "+
 			"operator.env, --seat is enough", nodes.Variable)
+	case m.Seat == 0:
+		return cli.UsageError("--seat (1 to %d) is required", len(list))
 	case m.Seat > len(list):
 		return cli.UsageError("--seat %d: %s has the seats 1 to %d", m.Seat, nodes.Variable, len(list))
 	}
@@ -76,8 +78,7 @@ func (m *seatMove) run(ctx context.Context, p *cli.Process, asJSON bool) error {
 
 // await returns when the new node has the seat, or the cluster has given the replacement up.
 func (m *seatMove) await(p *cli.Process) error {
-	const check = "Check that the node runs with an empty state directory, and that the nodes reach each other. " +
-		"Its log says what it waits for"
+	const check = "On the new machine, `ticketing cluster status` says why"
 	fmt.Fprintf(p.Stderr, "waiting for the node at %s to take seat %d\n", m.PeerAddr, m.Seat)
 	ctx := cli.Interruptible()
 	for polls, missing := 1, 0; missing < givenUpAfter; polls++ {

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/ticketing/internal/connect"
+	"ticketing.internal/cmd/ticketing/internal/diagnosis"
 	"ticketing.internal/server/admin"
 )
 
@@ -54,7 +56,8 @@ func Keyring(ctx context.Context, endpoints []*AdminEndpoint) (best *AdminEndpoi
 	for _, n := range nodes {
 		if n.status.Role == "joining" {
 			look = "ask a node that is a member of the cluster, or wait until a leader has admitted this one: ticketing cluster status"
-			problems = append(problems, cli.WithExit(cli.ExitUnreachable, fmt.Errorf("%s does not know who holds what: %s", n.Admin, cli.PlainText(n.status.WhyNotReady))))
+			err := fmt.Errorf("%s does not know who holds what: %s", n.Admin, cli.PlainText(diagnosis.Reason(&n.status)))
+			problems = append(problems, cli.WithExit(cli.ExitUnreachable, err))
 		} else if n.Error == "" {
 			knowing = append(knowing, n)
 		}
@@ -64,7 +67,8 @@ func Keyring(ctx context.Context, endpoints []*AdminEndpoint) (best *AdminEndpoi
 	}
 	n := bestInformed(knowing)
 	if mixed := mixedDomains(nodes); mixed != "" || !n.status.Ready {
-		doubt = fmt.Sprintf("the list of %s may be incomplete: %s", n.Admin, cmp.Or(mixed, cli.PlainText(n.status.WhyNotReady)))
+		why := cmp.Or(mixed, cli.PlainText(diagnosis.Reason(&n.status)))
+		doubt = fmt.Sprintf("the list of %s may be incomplete: %s", n.Admin, why)
 	}
 	return n.from, doubt, nil
 }
@@ -78,34 +82,59 @@ type AdminEndpoint struct {
 	URL    string
 	where  string                 // host:port of the URL
 	secret func() auth.SecretText // returns the admin token; may be nil
+	tls    *tls.Config
 	http   http.Client
 	limit  time.Duration // of one request
-	addrs  []string      // that may answer; the first is asked
-	spoke  bool          // it has answered in HTTP, so the port is the right one
+	pinned bool                   // http goes to the one address of the URL's name that has answered last
+	spoke  bool                   // it has answered in HTTP, so the port is the right one
 }
 
-// dial connects to that address, in place of the URL's name.
-func (e *AdminEndpoint) dial(ctx context.Context, network, _ string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, network, e.addrs[0])
+// at returns a copy of the endpoint that connects to addr, in place of the URL's name.
+func (e *AdminEndpoint) at(addr string) *AdminEndpoint {
+	pinned := *e
+	pinned.pinned = true
+	pinned.http.Transport = &http.Transport{
+		TLSClientConfig: e.tls.Clone(),
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		},
+	}
+	return &pinned
 }
 
-// get returns the JSON at path, from the first address of the endpoint's name that answers. What follows is asked of the same.
+// get returns the JSON at path. It tries the addresses of the endpoint's name side by side. Later requests go to the
+// first address that has answered, until that one fails.
 func (e *AdminEndpoint) get(ctx context.Context, path string) (body []byte, err error) {
-	if e.addrs == nil {
-		e.addrs = connect.AddressesOf(ctx, e.where)
+	if e.pinned {
+		body, err = e.getFrom(ctx, path, e.limit)
+		e.pinned = connect.ExitCode(err) != cli.ExitUnreachable
+		return body, err
 	}
-	limit := e.limit / time.Duration(len(e.addrs))
-	for {
-		body, err = e.getFrom(ctx, path, limit)
-		if connect.ExitCode(err) != cli.ExitUnreachable {
-			return body, err
-		}
-		if len(e.addrs) == 1 {
-			e.addrs = nil // the next request looks the name up again
-			return nil, err
-		}
-		e.addrs = e.addrs[1:]
+	type answer struct {
+		from *AdminEndpoint
+		body []byte
+		err  error
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	addrs := connect.AddressesOf(ctx, e.where)
+	answers := make(chan answer, len(addrs))
+	for _, addr := range addrs {
+		from := e.at(addr)
+		go func() {
+			body, err := from.getFrom(ctx, path, from.limit)
+			answers <- answer{from, body, err}
+		}()
+	}
+	for range addrs {
+		a := <-answers
+		if connect.ExitCode(a.err) != cli.ExitUnreachable {
+			*e = *a.from
+			return a.body, a.err
+		}
+		err = cmp.Or(err, a.err)
+	}
+	return nil, err
 }
 
 // getFrom returns the JSON at path, or an error when limit is over.

@@ -15,6 +15,7 @@ import (
 
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/ticketing/internal/connect"
+	"ticketing.internal/cmd/ticketing/internal/diagnosis"
 	"ticketing.internal/server/admin"
 )
 
@@ -27,7 +28,8 @@ func StatusCommand() *cli.Command {
 		Summary: "show the state of a server, or with several admin addresses of a cluster",
 		Details: `Shows whether locks are being granted, whether one more failure would stop that, and which keys have the
 longest queues and have been held longest. In a cluster only the cluster leader knows who holds and who waits, so name
-all nodes with --admin. It also warns if the nodes accept different client secrets.`,
+all nodes with --admin. It also shows which nodes do not reach each other, and warns if the nodes accept different client
+secrets. To learn what is wrong with a cluster, and what to do, use ticketing cluster status.`,
 		Environ: append(AdminEnviron(),
 			"TICKETING_TOKEN a client secret to try on each node of a cluster (or TICKETING_TOKEN_FILE)"),
 		Exits: append([]string{
@@ -188,8 +190,18 @@ func printStatus(ctx context.Context, w io.Writer, nodes []nodeReport, width int
 		printVerdict(w, best, admin.Status{})
 		printNodes(w, nodes, width)
 	}
-	_, err := fmt.Fprint(w, listsText(best.topLists(ctx), width))
+	text := listsText(best.topLists(ctx), width)
+	if best.status.Mode == "cluster" && slices.ContainsFunc(nodes, nodeReport.showsTrouble) {
+		text += "\nRun `ticketing cluster status`, which asks all nodes, and says what to do.\n"
+	}
+	_, err := fmt.Fprint(w, text)
 	return err
+}
+
+// showsTrouble reports whether the node is not ready, does not reach another, or knows that no node is to spare.
+func (n nodeReport) showsTrouble() bool {
+	s := &n.status
+	return !s.Ready || len(diagnosis.BrokenLinks(s)) > 0 || s.FailuresTolerated != nil && *s.FailuresTolerated == 0
 }
 
 // printVerdict says how all is, as the best informed node sees it, and what has happened since before.
@@ -261,6 +273,9 @@ func notices(s admin.Status) (list []notice) {
 			list = append(list, notice{"secrets", fmt.Sprintf(text, min(*s.Seat, other), max(*s.Seat, other))})
 		}
 	}
+	for _, text := range diagnosis.BrokenLinks(&s) {
+		list = append(list, notice{"link", text})
+	}
 	if len(s.Refusing) > 0 {
 		list = append(list, notice{"refusing", "clients are refused at the limit of " + cli.PlainText(strings.Join(s.Refusing, ", "))})
 	}
@@ -291,7 +306,7 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 		}
 		for _, notice := range notices(s) {
 			text := n.Admin + ": " + notice.text
-			ofCluster := slices.Contains([]string{"replacement", "restart", "refounded", "secrets"}, notice.title)
+			ofCluster := slices.Contains([]string{"replacement", "restart", "refounded", "secrets", "link"}, notice.title)
 			if ofCluster || notice.title == "disk" && len(s.Members) > 0 { // all nodes say the same of it
 				text = notice.text
 			}
@@ -301,7 +316,7 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 		}
 		if !s.Ready {
 			ready = "no"
-			below["not ready"] = append(below["not ready"], n.Admin+": "+strconv.Quote(s.WhyNotReady))
+			below["not ready"] = append(below["not ready"], n.Admin+": "+strconv.Quote(diagnosis.Reason(&s)))
 		}
 		g.Add(n.Admin, cli.Plain(s.Role), ready, cli.Plain(s.Version),
 			cli.Known(s.Seat), cli.Known(s.Term), leaderOf(s),
@@ -310,7 +325,7 @@ func printNodes(w io.Writer, nodes []nodeReport, width int) {
 	fmt.Fprint(w, g.Text(width))
 	titles := []string{
 		"not one cluster", "refounded", "secrets", "refusing", "disk", "restart", "replacement", "stopping", "slow",
-		"not ready",
+		"link", "not ready",
 	}
 	for _, title := range titles {
 		if len(below[title]) > 0 {
@@ -333,7 +348,7 @@ func readiness(s admin.Status) string {
 	if s.Ready {
 		return readyFor(s)
 	}
-	return fmt.Sprintf("%s: %q", readyFor(s), s.WhyNotReady)
+	return fmt.Sprintf("%s: %q", readyFor(s), diagnosis.Reason(&s))
 }
 
 // tolerance says whether one more failure would end it.

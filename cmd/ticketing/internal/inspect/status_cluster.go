@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +30,9 @@ func PrintCluster(w io.Writer, s admin.Status, width int) error {
 		fmt.Fprintf(t, "leases\tat most %v\n", time.Duration(millis)*time.Millisecond)
 	}
 	for _, n := range notices(s) {
-		fmt.Fprintf(t, "%s\t%s\n", n.title, n.text)
+		if !slices.Contains([]string{"disk", "secrets", "link"}, n.title) { // The diagnosis has these.
+			fmt.Fprintf(t, "%s\t%s\n", n.title, n.text)
+		}
 	}
 	t.Flush()
 	_, err := fmt.Fprint(w, listsText([]cli.Grid{membersGrid(s)}, width))
