@@ -105,6 +105,9 @@ func (p *PeerPort) Dial(where netip.AddrPort, host string, opened peer.Opened) (
 		}
 		tcp := nc.(*net.TCPConn)
 		boundKernel(tcp, PeerUnackedMillis, unsentBytes)
+		if p.secured != nil {
+			p.batch(func(lock.Time) { p.transport.NoteConnected(where) })
+		}
 		s, binding, err := openSocket(ctx, tcp, tls.Client, p.secured.PeerClient(host))
 		p.handOver(s, binding, err, opened)
 	})

@@ -33,7 +33,7 @@ function clientsOf(top) {
 const problem = (tone, title, text, advice) => ({ tone, title, text, advice })
 
 function judge(status, top) {
-  const problems = [emptyNode, quorum, refounding, absentNodes, disks, secrets, limits, greedyClients, stalls]
+  const problems = [emptyNode, quorum, refounding, absentNodes, links, disks, secrets, limits, greedyClients, stalls]
     .flatMap(rule => [...rule(status, top)])
   const since = `${between(status.ready_since, status.now)}, since ${instant(status.ready_since)}`
 
@@ -82,22 +82,16 @@ function judgeFailure({ code, message = '' }, lastAnswer) {
   return { tone: 'bad', title, text: text + age, problems: [] }
 }
 
+const seeStatus = '`ticketing cluster status` shows what each node sees, and what to do.'
+
 function* emptyNode(status) {
   if (status.not_ready_code !== 'empty') return
-  yield problem('bad', 'This node is in no cluster', 'It never starts a cluster by itself.',
-    'If the cluster is new, start all nodes and run `ticketing cluster bootstrap`. If the cluster runs, this node ' +
-    'takes its seat by itself, unless the reason above says otherwise. If the cluster is lost, that command says ' +
-    'what to do.')
+  yield problem('bad', 'This node is in no cluster', 'It never starts a cluster by itself.', seeStatus)
 }
 
 function* quorum(status) {
   if (status.not_ready_code !== 'no_majority' || status.refound?.possible) return
-  // A node that has asked the other seats knows more, such as that they wait for a new cluster.
-  const advice = status.advice || status.refound ? sentence(status.advice || status.refound.why)
-    : 'If they still run, repair the network and restart none. ' +
-      'If most have ended, start them, and run `ticketing cluster refound`.'
-  yield problem('bad', 'No quorum: this node cannot reach a majority of the nodes',
-    'The others are down, or the network to them is.', advice)
+  yield problem('bad', 'No quorum: this node knows no cluster leader', 'It grants nothing without one.', seeStatus)
 }
 
 function* refounding(status) {
@@ -122,12 +116,28 @@ function* absentNodes(status) {
     } else if (isSilent(member)) {
       yield problem('bad', `${node} is down or cut off`,
         `${member.client_addr || member.peer_addr} has not answered for ${duration(member.last_heard_ms)}.`,
-        'Start it again. If its machine is gone, set up a new one at the same address, which takes the seat by itself. ' +
-        'Stop no other node before that.')
+        `Stop no other node. ${seeStatus}`)
     } else if (isBehind(member)) {
       yield problem('warn', `${node} is far behind`, `It lacks ${several(member.lag, 'change')}.`,
         'Look at its processor and its network.')
     }
+  }
+}
+
+// The words are those of LinkCode.Describe in the engine.
+const linkWords = {
+  no_name: 'a name that does not resolve', no_answer: 'no answer', refused: 'a closed port',
+  stalls: 'a connection whose handshake does not finish', tls: 'TLS on one side only',
+  certificate: 'a certificate that is not accepted', secret: 'another cluster secret',
+  other_node: 'a node of another seat or cluster',
+}
+
+function* links(status) {
+  for (const { seat, addr, code, error, for_ms } of status.links ?? []) {
+    if (code === 'ok') continue
+    // The error may quote the other node, whose backticks must not make a command of its words.
+    const seen = visible(`${addr}, for ${duration(for_ms)}: ${error}`).replaceAll('`', "'")
+    yield problem('bad', `The link to seat ${seat} fails: ${linkWords[code]}`, seen, seeStatus)
   }
 }
 

@@ -86,7 +86,7 @@ func (b *Bootstrap) judgeRunning(s *Survey, a *Answer) Verdict {
 	}
 	if len(addrs) > 0 && 2*len(strangers) > len(b.Peers) {
 		return Verdict{Step: Refuse, Why: fmt.Sprintf("%s is a node of a running cluster whose seats are at %s, "+
-			"and not at %s: correct TICKETING_PEERS, for this command and on the nodes that have the same list",
+			"and not at %s: correct the list of nodes, for this command and on the nodes that have the same list",
 			a.Addr, strings.Join(addrs, ","), strings.Join(strangers, ","))}
 	}
 	return Verdict{Step: Runs, Member: a.Report}
@@ -115,7 +115,7 @@ func silence(a *Answer) string {
 	if a.Report != nil || a.Older {
 		return ""
 	}
-	return "does not answer: start its node, with TICKETING_WHEN_EMPTY=wait if its state directory is empty"
+	return "could not be asked: " + SeeStatus
 }
 
 func olderVersion(a *Answer) string {
@@ -137,7 +137,7 @@ func spent(a *Answer) string {
 func (s *Survey) underWay(a *Answer) string {
 	switch {
 	case a.Founding && s.suffices(s.homes):
-		return "takes part in a refounding: wait, and check that the nodes reach each other"
+		return "takes part in a refounding: wait"
 	case a.Standing.Bootstrapping:
 		return a.Busy
 	}
@@ -164,7 +164,7 @@ func (s *Survey) unseenCluster(a *Answer) string {
 		return ""
 	}
 	return fmt.Sprintf("is called by a node of a cluster at other addresses, whose client address is %s: if that "+
-		"cluster serves, give all nodes its addresses in TICKETING_PEERS; if it is lost, stop that node",
+		"cluster serves, put its addresses in the list of all nodes; if it is lost, stop that node",
 		caller.ClientAddr)
 }
 
@@ -221,7 +221,7 @@ func (s *Standing) misplacement(addrs []string, index int, afterLoss bool) strin
 	case int(s.Seat) != index+1:
 		return fmt.Sprintf("leads to the node of seat %d: give the addresses in the order of the seats", s.Seat)
 	case !afterLoss && !slices.Equal(s.Peers, addrs):
-		return fmt.Sprintf("has TICKETING_PEERS=%s: give all nodes and this command the same addresses",
+		return fmt.Sprintf("has the list %s: give all nodes and this command the same addresses",
 			strings.Join(s.Peers, ","))
 	case !configured && s.PeerAddr != addrs[index]:
 		return fmt.Sprintf("calls itself %s: give this command that address", s.PeerAddr)

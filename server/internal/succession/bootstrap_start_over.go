@@ -56,7 +56,7 @@ func (s *Survey) otherLeader(a *Answer) string {
 	if !a.HearsLeader || a.isIn(s.Roster) {
 		return ""
 	}
-	return "is in another running cluster than the other seats: correct TICKETING_PEERS"
+	return "is in another running cluster than the other seats: correct the list of nodes"
 }
 
 // judgeHomes says what to do if the listed seats could not refound the old cluster. It is zero if they could.

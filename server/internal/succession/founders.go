@@ -152,7 +152,7 @@ func (s *Survey) survivorsMayGoOn() bool {
 	})
 }
 
-// tooFewFounders names each seat of a marked roster that is left out, and the way out if they cannot be brought back.
+// tooFewFounders names each seat of a marked roster that is left out, and the way out if silent seats cannot help.
 func (s *Survey) tooFewFounders(leftOut []raft.Seat) *Obstacle {
 	var reasons []string
 	for _, seat := range leftOut {
@@ -160,12 +160,7 @@ func (s *Survey) tooFewFounders(leftOut []raft.Seat) *Obstacle {
 	}
 	why := fmt.Sprintf("%d of its %d seats must take part, but %s", s.needed(), len(s.Roster.Seats),
 		strings.Join(reasons, "; "))
-	switch {
-	case s.suffices(s.homes):
-	case s.suffices(s.homes | s.Silent):
-		why += "; if those machines or disks are gone for good, and the cluster runs nowhere else, set up the " +
-			"missing machines, and " + s.afterLoss()
-	default:
+	if !s.suffices(s.homes | s.Silent) {
 		why += "; if the cluster runs nowhere else, " + s.afterLoss()
 	}
 	return &Obstacle{Seat: leftOut[0], Why: why}

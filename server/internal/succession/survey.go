@@ -58,8 +58,10 @@ type Obstacle struct {
 }
 
 // BeingFounded is the obstacle while an attempt is under way.
-const BeingFounded = "the cluster is being refounded already, which takes longer on slow disks: wait; if the disks " +
-	"are quick, check that the nodes reach each other"
+const BeingFounded = "the cluster is being refounded already, which takes longer on slow disks: wait"
+
+// SeeStatus is the advice of whoever has seen a fault, but cannot know its cause.
+const SeeStatus = "`ticketing cluster status` shows what each node sees, and what to do"
 
 // Unasked returns the addresses to be asked next: those of first and of the newest roster that have no answer yet. The
 // survey is complete when there are none. A node that had begun a replacement adds where its newcomer may be, for that
@@ -147,6 +149,9 @@ func follows(later, earlier raft.Roster) bool {
 // Seats returns the reports of the newest roster's seats, in their order. One that did not answer is left out.
 func (s *Survey) Seats() []*Report { return s.reportsOf(s.Without(s.Silent)) }
 
+// MostAreSilent reports whether a majority of the seats has given no report. The asker may be the one that is cut off.
+func (s *Survey) MostAreSilent() bool { return 2*s.Silent.count() > len(s.Roster.Seats) }
+
 // Obstacle says why the cluster cannot be refounded by this complete survey. It is nil if it can.
 //
 // If a node waits for a new cluster, that is the obstacle that is named. Advice about the others would lead the
@@ -176,8 +181,11 @@ func (s *Survey) Obstacle() *Obstacle {
 func (s *Survey) lossObstacle() *Obstacle {
 	switch leftOut := s.Without(s.candidates).Seats(); {
 	case s.Roster.IsZero():
-		return &Obstacle{Why: "no node that answers knows the cluster's machines: the cluster never formed, or not " +
-			"all of its nodes were upgraded; if it is lost, " + s.afterLoss()}
+		why := "no node that answers knows the cluster's machines"
+		if !slices.ContainsFunc(s.Answers, func(a Answer) bool { return a.Report == nil && !a.Older }) {
+			why += ": the cluster never formed, or not all of its nodes were upgraded; if it is lost, " + s.afterLoss()
+		}
+		return &Obstacle{Why: why}
 	case !s.Roster.Marked && len(leftOut) > 0:
 		return s.missingSeat(leftOut[0])
 	case s.isBeingFounded():
@@ -252,7 +260,7 @@ func (s *Survey) signOfLife() *Obstacle {
 func (s *Survey) missingSeat(seat raft.Seat) *Obstacle {
 	why := s.whyLeftOut(seat)
 	switch a := s.seat(seat); {
-	case a.Older || s.homes.Has(seat):
+	case a.Older || s.homes.Has(seat) || s.MostAreSilent():
 	case a.Report == nil:
 		why += "; if its machine or disk is gone for good, and the cluster runs nowhere else, " + s.afterLoss()
 	default:
@@ -274,7 +282,7 @@ func (s *Survey) whyNotHome(seat raft.Seat) string {
 	case a.Older:
 		return "runs an older version: upgrade it"
 	case a.Report == nil:
-		return "does not answer: start it"
+		return "could not be asked"
 	case a.Seat != seat:
 		return fmt.Sprintf("leads to the node of seat %d: correct the address", a.Seat)
 	}

@@ -9,6 +9,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
@@ -224,9 +225,9 @@ func (m *Node) transfer(seat raft.Seat) *wire.ControlReply {
 	err := m.replica.raft.TransferLeadership(voter.Member)
 	switch {
 	case errors.Is(err, raft.ErrNotEligible) && seat != 0:
-		return m.reply(wire.ControlRejected, m.absence(voter.Member)+": start it, or name another seat")
+		return m.reply(wire.ControlRejected, m.absence(voter.Member)+": name another seat")
 	case errors.Is(err, raft.ErrNotEligible):
-		return m.reply(wire.ControlRejected, "no other node answers: start one")
+		return m.reply(wire.ControlRejected, "no other node answers: "+succession.SeeStatus)
 	case err != nil:
 		return m.refusalReply(err)
 	}

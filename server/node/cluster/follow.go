@@ -76,7 +76,7 @@ func (m *Node) trace(e *raft.Event) {
 	case raft.EventQuorumLost:
 		m.told.leading = false
 		m.engine.Note(engine.EventStepDown, slog.LevelWarn,
-			"the majority is out of reach: this node stops leading; "+m.majorityAdvice(), "term", e.Term)
+			"the majority is out of reach: this node stops leading; "+engine.MajorityAdvice, "term", e.Term)
 	case raft.EventConfiguration:
 		log.Info("configuration in force", "index", e.Index, "voters", len(e.Configuration.Voters), "joint", e.Configuration.Joint())
 	case raft.EventSnapshotStarted:

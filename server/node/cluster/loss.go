@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -49,8 +50,7 @@ func (l *loss) leaderless(now int64) time.Duration {
 const surveyPatience = 2 * time.Second
 
 // noLeaderText is what clients are told by a node that has given up waiting for a leader.
-const noLeaderText = "the node has had no cluster leader for 30 s: try the other nodes; `ticketing status` on the " +
-	"node says more"
+const noLeaderText = "the node has had no cluster leader for 30 s: try the other nodes; " + engine.MajorityAdvice
 
 // watchLeader notes whether this node has a leader. If its roster is marked, the others may have founded a successor
 // without it. So after a while without a leader it sends its clients away, or they would stay in the lost domain.
@@ -147,7 +147,7 @@ func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succe
 	}
 	found, next := l.trigger.Judge(survey, obstacle, m.Self, now.Mono)
 	if obstacle != nil {
-		m.noteObstacle(obstacle)
+		m.noteObstacle(survey, obstacle)
 	} else {
 		m.notePossible(now.Mono, survey.IsAutomatic(l.trigger.Founders))
 	}
@@ -178,15 +178,20 @@ func (m *Node) notePossible(now int64, automatic bool) {
 }
 
 // noteObstacle keeps why the cluster cannot be refounded.
-func (m *Node) noteObstacle(obstacle *succession.Obstacle) {
-	why, more := obstacle.Why, ""
-	if !obstacle.Alive && !obstacle.NewCluster {
+func (m *Node) noteObstacle(survey *succession.Survey, obstacle *succession.Obstacle) {
+	why := obstacle.Why
+	switch {
+	case obstacle.Alive || obstacle.NewCluster:
+	case survey.MostAreSilent(): // The cluster may serve, and this node be cut off.
+		why = fmt.Sprintf("this node reaches only %d of the %d seats, counting itself",
+			len(survey.Seats()), len(survey.Roster.Seats))
+	default:
 		why = "the cluster cannot be refounded now: " + why
-		if !m.hasMarkedRoster() { // With a marked one, the obstacle has all the advice.
-			more = "; if the other processes still run, wait. `ticketing cluster refound --ask` shows each seat"
-		}
 	}
-	m.loss.verdict, m.loss.advice = &engine.StatusRefound{Why: why}, why+more
+	m.loss.verdict, m.loss.advice = &engine.StatusRefound{Why: why}, why
+	if !obstacle.Passes && !obstacle.NewCluster {
+		m.loss.advice += "; " + succession.SeeStatus
+	}
 }
 
 // handOverFailed blames the seats that did not take the credential. If all take it, this process ends instead.

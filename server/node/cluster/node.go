@@ -45,6 +45,7 @@ type Node struct {
 	snapshots struct{ sent, taken uint64 } // begun to be sent, and installed here
 	told      told                         // what its events have said
 	called    foreignCall                  // for `ticketing cluster bootstrap`
+	links     [raft.MaxVoters]link         // by seat, from 0
 	running   bool                         // from Enter to Final, or to the error that ends the process
 	choresAt  int64                        // mono ns of the next chores; never until Raft has started
 
@@ -249,7 +250,7 @@ func (m *Node) Unready(now int64) engine.NotReady {
 	if took := m.slowWrite(); took != 0 && why.Code != "" && !m.hearsLeader() {
 		why.Why += fmt.Sprintf("; this node's disk is slow: a write of its state file took %v", took)
 	}
-	why.Advice = m.advice(why.Code)
+	why.Advice = m.advice(why)
 	return why
 }
 
@@ -261,7 +262,10 @@ func (m *Node) unready(now int64) engine.NotReady {
 		return why
 	case m.replica.raft == nil:
 	case (m.Plan.Mode != Bootstrap || registry.Open) && (voter == nil || voter.Member != m.Self):
-		return engine.NotReady{Code: engine.NotReadyCatchingUp, Why: "this node is catching up to take over its seat"}
+		why = engine.NotReady{Code: engine.NotReadyCatchingUp, Why: "this node is catching up to take over its seat"}
+		if !m.hearsLeader() {
+			why.Why = "this node was admitted to its seat, but hears nothing from the cluster leader"
+		}
 	default:
 		why = m.replica.unready(now)
 	}
@@ -302,6 +306,8 @@ func (m *Node) Unwritten(_ lock.Time, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, restart.ErrLost) && m.Plan.waits:
+		return fmt.Errorf("the state file of this node is gone: %v; it starts as an empty node the next time", err)
 	case errors.Is(err, restart.ErrLost):
 		return fmt.Errorf("the state file of this node is gone: %v; its next start needs a credential: %s",
 			err, m.entry.ReplaceAdvice())

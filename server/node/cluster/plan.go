@@ -270,7 +270,7 @@ func (s *Start) compare(d *Plan) error {
 	if d.Mode == Rejoin {
 		source = "state file"
 	} else if d.Mode == Empty {
-		source = "variable TICKETING_PEERS"
+		source = "list of nodes"
 	}
 	switch {
 	case s.Seat == 0 || s.Seat == d.Seat:
@@ -319,10 +319,14 @@ func cutPort(address string) (host, port string) {
 // otherAddress says how the node's seat gets another peer address. Before the bootstrap there is no cluster to ask for a replacement.
 func (d *Plan) otherAddress(addr string) string {
 	if d.Mode == Empty {
-		return fmt.Sprintf("put %s in place %d of TICKETING_PEERS, on all nodes", addr, d.Seat)
+		return fmt.Sprintf("put %s in place %d of that list, on all nodes", addr, d.Seat)
 	}
 	if d.Mode == Bootstrap {
 		return fmt.Sprintf("make another credential, for all first nodes (ticketing cluster init --seat %d=%s ...)", d.Seat, addr)
+	}
+	if d.waits {
+		return fmt.Sprintf("start this node with an empty state directory, and run ticketing cluster replace --seat %d",
+			d.Seat)
 	}
 	return fmt.Sprintf("replace the seat under its new address (ticketing cluster replace --seat %d --peer-addr %s)", d.Seat, addr)
 }

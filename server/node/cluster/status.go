@@ -22,6 +22,7 @@ func (m *Node) Describe(s *engine.Status) {
 	}
 	s.AllMayStopUntil = m.allMayStopUntil(m.engine.Clock.Now())
 	m.describeRefound(s)
+	m.describeLinks(s, m.engine.Clock.Mono())
 	s.SecretsDifferFrom = m.secrets.differingSeats(false)
 	if m.replica.raft == nil {
 		return

@@ -7,6 +7,7 @@ import (
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
@@ -161,13 +162,8 @@ func (m *Node) stopUnasked(why string) {
 		why += ". It was waiting because " + waited
 	}
 	m.stop.shown.Store(new("Stopped without permission: " + why))
-	advice := "if a majority has ended, the cluster is lost: start all nodes and run `ticketing cluster refound`, " +
-		"which tells you if you need `cluster bootstrap --after-loss` or `cluster init --after-loss` instead"
-	if m.hasMarkedRoster() {
-		advice = m.majorityAdvice()
-	}
-	m.engine.Log.Warn("this node stops without permission: if that leaves no majority, no locks are granted; "+advice,
-		"why", why)
+	m.engine.Log.Warn("this node stops without permission: if that leaves no majority, no locks are granted; "+
+		engine.MajorityAdvice, "why", why)
 }
 
 // handOverToStop lets somebody else lead who stays, for a leader cannot let itself go. If all others stop too, it goes last. Once it has

@@ -128,7 +128,7 @@ func (m *Node) stopRefusal(seat raft.Seat, no raft.StopRefusal) (whom raft.Membe
 	case !no.Silent.IsZero():
 		return no.Silent, m.absence(no.Silent) + ": wait until it is back, or has been away for 2 min"
 	case !no.Missing.IsZero():
-		return no.Missing, fmt.Sprintf("%s, and without it and seat %d there is no majority: wait, or start it",
+		return no.Missing, fmt.Sprintf("%s, and without it and seat %d there is no majority: wait until it is back",
 			m.absence(no.Missing), seat)
 	}
 	if r := registry.Replacement; r != nil && r.Admitted() {

@@ -1,6 +1,9 @@
 package engine
 
-import "encoding/hex"
+import (
+	"cmp"
+	"encoding/hex"
+)
 
 // SetDomain says which domain this node is in from now on. A zero domain is none. Clients that were told another domain
 // are disconnected, so that none takes a grant of this domain for one of that. Called inside a batch.
@@ -25,7 +28,7 @@ func (e *Engine) SetLeaderless(why string) {
 // whyNoCluster returns the reason that goes with wire.NoCluster, or "" if clients are let in.
 func (e *Engine) whyNoCluster() string {
 	if e.noDomain { // A welcome must name a domain.
-		return noClusterAdvice
+		return "the node waits for a cluster: " + cmp.Or(e.Ready().Advice, MajorityAdvice)
 	}
 	return e.leaderless
 }
@@ -33,10 +36,6 @@ func (e *Engine) whyNoCluster() string {
 func (e *Engine) endSessions() {
 	e.postToSessions(func(*Conn) bool { return true }, (*Conn).end)
 }
-
-// noClusterAdvice is what a node in no domain tells its clients. Clients of all versions show it to their users.
-const noClusterAdvice = "the node waits for a cluster: to start a new one, run `ticketing cluster bootstrap`, " +
-	"with --after-loss if most disks were lost; `ticketing status` on the node says more"
 
 // turnsAway closes the connection of a published client if this node lets no client in, and reports whether it did.
 // Such a client tries the other addresses after a closed connection, but may give up after a refusal.

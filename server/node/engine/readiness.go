@@ -56,9 +56,8 @@ func (n NotReady) String() string {
 	return n.Why
 }
 
-// MajorityAdvice is what to do without a majority. A process that has ended comes back as another, which only a majority can admit.
-const MajorityAdvice = "wait, if the other processes still run (they start, elect, or the network is cut); if a majority of them has ended, starting them again " +
-	"does not help: make a new cluster with `ticketing cluster init --after-loss`"
+// MajorityAdvice is what to do without a majority. One node cannot tell a lost majority from its own isolation.
+const MajorityAdvice = "`ticketing cluster status` shows what each node sees, and what to do"
 
 // NoteReadiness publishes whether acquires are served, for readers that do not take the engine's lock. It logs when that changes, and
 // when an election has become the lack of a leader.

@@ -33,12 +33,14 @@ type call struct {
 	carried  *conn   // the last that could carry bytes
 	problems []error // one of each address that was tried
 
+	connected   bool // a TCP connection was made
 	unconfirmed bool // where is a fallback, and no lookup has named the address of the connection since
 }
 
 // begin begins an attempt. It waits for its name for at most limit, and then ends within limit.
 func (c *call) begin(now lock.Time, limit time.Duration, done func(now lock.Time, c *conn, err error)) {
 	c.limit, c.done, c.conn, c.carried, c.problems = limit, done, nil, nil, nil
+	c.connected = false
 	c.t.resolve(now, c)
 }
 
@@ -65,13 +67,22 @@ func (c *call) next(now lock.Time) {
 	c.conn.cancel = c.t.world.Dial(left[0], c.host, c.conn.opened)
 }
 
+// NoteConnected says that a dial has made its TCP connection, and begins TLS. That handshake may outlast the attempt.
+func (t *Transport) NoteConnected(where netip.AddrPort) {
+	for _, c := range t.conns {
+		if c.call != nil && c.intro().remote == where {
+			c.call.connected = true
+		}
+	}
+}
+
 // failed takes the end of the connection under way.
 func (c *call) failed(now lock.Time, conn *conn, err error) {
 	if c.done == nil {
 		return
 	}
 	if conn.stream != nil {
-		c.carried = conn
+		c.carried, c.connected = conn, true
 	}
 	if len(c.where) > 1 {
 		err = fmt.Errorf("%s: %w", conn.intro().remote.Addr(), err)
@@ -81,6 +92,11 @@ func (c *call) failed(now lock.Time, conn *conn, err error) {
 }
 
 func (c *call) end(now lock.Time, conn *conn, err error) {
+	contact := Contact{Addr: c.target.Addr, Err: err, Unresolved: c.conn == nil, Connected: c.connected}
+	if err == nil {
+		contact.Node = conn.intro()
+	}
+	c.t.Observe(now, contact)
 	done := c.done
 	c.done = nil
 	done(now, conn, err)

@@ -52,6 +52,8 @@ var (
 	errSilent = errors.New("nobody has answered in time")
 	// errSlow says that the other side has begun to answer, and did not end in time.
 	errSlow = errors.New("it took too long")
+	// errNoPong says that the process at the other end of an open connection stands still.
+	errNoPong = errors.New("the connection stands, but the process does not answer")
 	// errOther says that the process at an address is not the member that was dialled there.
 	errOther = errors.New("another process than the one that was dialled")
 	// errUnexpected says that a frame has no place where it came.
@@ -96,6 +98,8 @@ func (c *conn) opened(now lock.Time, s *ports.Socket, binding []byte, err error)
 		if errors.Is(err, ports.ErrPlaintext) {
 			err = errPlaintext
 			c.shake.refuse(Refusal{Reason: raft.RefuseTLS, Text: TLSAdvice}) // which is understood in plaintext
+		} else if c.call != nil && errors.Is(err, ports.ErrHungUp) { // That is all that a plaintext node does.
+			err = fmt.Errorf("probably %w: %w", ports.ErrPlaintext, err)
 		}
 		c.failHandshake(now, err)
 		return

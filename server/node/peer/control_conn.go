@@ -19,7 +19,8 @@ type controlConn struct {
 	open    *conn // nil while there is none
 	lastID  uint32
 	pending []request
-	pinging bool // a ping is among pending
+	pinging bool  // a ping is among pending
+	pingAt  int64 // mono ns at which the last ping was sent
 
 	roundTrips []time.Duration // the last few, oldest first
 }
@@ -90,14 +91,22 @@ func (k *controlConn) adopt(now lock.Time, c *conn, member raft.Member) {
 // ping sends a stop request that names no member. It has no effect, and every version of the protocol answers it.
 func (k *controlConn) ping(now lock.Time) {
 	if k.pinging {
+		if now.Mono-k.pingAt >= int64(pingLimit) {
+			k.t.Observe(now, Contact{Addr: k.target.Addr, Err: errNoPong, Connected: true})
+		}
 		return
 	}
-	k.pinging = true
-	sentAt := now.Mono
+	k.pinging, k.pingAt = true, now.Mono
+	member := k.open.intro()
 	k.ask(now, &wire.ControlRequest{Kind: wire.ControlStop}, func(now lock.Time, _ *wire.ControlReply, err error) {
 		k.pinging = false
+		waited := time.Duration(now.Mono - k.pingAt)
+		// Without a connection for Raft, the dialer tells. If a ping fails at once, the next dial tells why.
+		if d := k.t.dialerOf(member.Sender); d != nil && d.open != nil && (err == nil || waited > time.Second) {
+			k.t.Observe(now, Contact{Addr: k.target.Addr, Node: member, Err: err, Connected: k.open != nil})
+		}
 		if err == nil {
-			k.roundTrips = append(k.roundTrips, time.Duration(now.Mono-sentAt))
+			k.roundTrips = append(k.roundTrips, waited)
 			k.roundTrips = slices.Delete(k.roundTrips, 0, max(len(k.roundTrips)-keptRoundTrips, 0))
 		}
 	})

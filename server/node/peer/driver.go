@@ -51,6 +51,15 @@ type World interface {
 // nobody could be reached. With both s and err the handshake of TLS has failed: the other side may still be told why. It is called once.
 type Opened func(now lock.Time, s *ports.Socket, binding []byte, err error)
 
+// Contact is what an attempt to reach an address has shown, or a ping over a connection to it.
+type Contact struct {
+	Addr       string
+	Node       *Introduction // who has answered, unless there is an error
+	Err        error
+	Unresolved bool // the name has no known address
+	Connected  bool // a TCP connection was made, or still stands
+}
+
 // Identity is what a node says of itself in a handshake.
 type Identity struct {
 	Domain     raft.Domain

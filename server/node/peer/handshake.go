@@ -10,6 +10,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/ports"
 	"ticketing.internal/wire"
 )
 
@@ -19,11 +20,11 @@ var (
 	// ErrOlderNode says that a request was not sent, because the other side would not know it.
 	ErrOlderNode = errors.New("it runs an older version, which does not know this request")
 	// errSelf says that this process has reached itself.
-	errSelf = errors.New("this node has reached itself: look at TICKETING_PEERS and the credential, unless a name there stands for several nodes")
+	errSelf = errors.New("this node has reached itself at the address of another seat")
 	// errTLS says that the other side has begun a handshake of TLS.
 	errTLS = errors.New("TLS on the peer port, which is plaintext: " + TLSAdvice)
 	// errPlaintext says that the other side does not speak TLS.
-	errPlaintext = errors.New("plaintext on the peer port, which is TLS: " + TLSAdvice)
+	errPlaintext = fmt.Errorf("%w: %s", ports.ErrPlaintext, TLSAdvice)
 	// errVersion says that there is no version in common.
 	errVersion = errors.New("no protocol version in common")
 )

@@ -11,6 +11,9 @@ const (
 	HandshakeLimit = 5 * time.Second  // until both sides have proved the cluster secret: from accept, or from the begin of a dial
 	askLimit       = 15 * time.Second // for the answer to a question, with the handshake
 	idleLimit      = 2 * time.Minute  // without a request, on a connection of the roles join and control
+	// pingLimit is how long a ping may go unanswered before its connection counts as stalled. If the other machine does
+	// not even acknowledge the ping, the kernel ends the connection sooner.
+	pingLimit = 3 * time.Second
 	// lingerLimit is how long a last word may take to be sent, and the other side to close. Closing at once would reset the connection if
 	// something unread has arrived, and the last word could be lost.
 	lingerLimit = time.Second

@@ -27,6 +27,8 @@ type Transport struct {
 	log     *slog.Logger
 	random  *rand.Rand
 	secured bool // connections use TLS
+	// Observe is told of each contact, inside a batch. It does nothing unless it is replaced.
+	Observe func(lock.Time, Contact)
 
 	// Guarded by the engine's lock.
 	Secrets *auth.ClusterSecrets // for the handshakes to come; Review judges the open connections by them
@@ -46,7 +48,10 @@ type Transport struct {
 
 // New makes a transport, which needs a world before anything else.
 func New(driver Driver, secrets *auth.ClusterSecrets, log *slog.Logger, random *rand.Rand) *Transport {
-	return &Transport{driver: driver, Secrets: secrets, log: log, places: ports.Places[*conn]{InAll: places}, random: random, due: lock.Never}
+	return &Transport{
+		driver: driver, Secrets: secrets, log: log, places: ports.Places[*conn]{InAll: places}, random: random,
+		due: lock.Never, Observe: func(lock.Time, Contact) {},
+	}
 }
 
 // Use has w make the connections, with TLS or without, and l carry them.

@@ -2,11 +2,11 @@ package entry
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 )
 
@@ -41,24 +41,13 @@ func (m *Machine) AwaitsNewCluster(v View) bool {
 
 // BootstrapAdvice says how the cluster gets to open. It is for a process that awaits a new cluster.
 func (m *Machine) BootstrapAdvice() string {
-	missing := m.state.founding.boot.Missing()
 	switch {
 	case m.FirstNodeRestarted():
 		return m.restartedText()
 	case m.Route.IsHandedOver():
-		return "check that the nodes reach each other; if the cluster does not open, run " + m.initCommand() + " again"
-	case len(missing) == 0:
-		return "check that the nodes reach each other; if one has ended, start all with a new credential from " +
-			m.initCommand()
-	case slices.Contains(missing, m.Route.Seat):
-		return "all nodes run: check that they reach each other, and that each can write its state directory"
+		return succession.SeeStatus
 	}
-	var seats []string
-	for _, seat := range missing {
-		seats = append(seats, fmt.Sprintf("seat %d (%s)", seat, m.Route.Bootstrap.Seats[seat-1].PeerAddr))
-	}
-	return fmt.Sprintf("start %s with the same TICKETING_BOOTSTRAP as the other nodes; if a node runs with it "+
-		"already, check that the nodes reach each other", strings.Join(seats, " and "))
+	return SameCredential + ", and " + succession.SeeStatus
 }
 
 // occasion is what operators call the making of the route's domain.
@@ -82,8 +71,7 @@ func (r *Route) bootstrapWait(missing []raft.Seat, connected bool, other raft.Se
 		text += ", perhaps because of a slow disk"
 	}
 	if other != 0 {
-		text += fmt.Sprintf("; the node of seat %d was given another credential than this one: %s",
-			other, SameCredential)
+		text += fmt.Sprintf("; the node of seat %d was given another credential than this one", other)
 	}
 	return text
 }

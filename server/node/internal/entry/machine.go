@@ -183,7 +183,7 @@ func (m *Machine) setRoute(r Route) {
 	}
 	switch r.Path {
 	case Empty:
-		m.noteVacancy(stillLooking)
+		m.noteVacancy(stillLooking, "")
 	case Bootstrap:
 		m.Self.NodeID = raft.NodeID(r.Seat)
 		m.waiting.Code, m.waiting.Why = engine.NotReadyBootstrap, "waiting for the other nodes of the "+r.occasion()

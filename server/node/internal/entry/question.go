@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
@@ -38,6 +39,7 @@ type question struct {
 	queue     []string // addresses to be asked
 	asked     []string
 	unheard   bool // an address has neither answered nor refused the connection
+	missed    bool // the address of another seat has not answered
 	sawDomain bool // a node has answered that is in a domain, or heads for one
 	answered  bool // by somebody: from then on an address that is out of reach is not the reason for waiting
 }
@@ -57,7 +59,7 @@ func (m *Machine) beginRound(Due) {
 		q.queue = slices.Insert(q.queue, 0, q.leader)
 	}
 	q.leader, q.asked = "", nil
-	q.answered, q.unheard, q.sawDomain = false, false, false
+	q.answered, q.unheard, q.missed, q.sawDomain = false, false, false, false
 	m.askNext()
 }
 
@@ -95,6 +97,7 @@ func (m *Machine) finalAnswer(e Answered) *wire.ControlReply {
 	}
 	if err != nil {
 		q.unheard = q.unheard || !errors.Is(err, peer.ErrPortClosed)
+		q.missed = q.missed || addr != m.Route.PeerAddr
 		m.askNext()
 		return nil
 	}
@@ -134,7 +137,7 @@ func (m *Machine) noteWaiting(addr string, reply *wire.ControlReply, err error) 
 	why := engine.NotReady{Code: engine.NotReadyJoining}
 	switch {
 	case err != nil:
-		why.Why = err.Error()
+		why.Why, why.Advice = err.Error(), succession.SeeStatus
 	case reply.Code == wire.ControlNotLeader && reply.Leader == "":
 		why = engine.NotReady{Code: engine.NotReadyJoiningNoLeader, Why: "it knows no leader"}
 	case reply.Code != wire.ControlDone:
@@ -146,6 +149,6 @@ func (m *Machine) noteWaiting(addr string, reply *wire.ControlReply, err error) 
 	m.do(NotAdmitted{Addr: addr, Why: why.Why})
 	if err == nil || !m.state.question.answered {
 		text := fmt.Sprintf("%v: asked %s to be admitted: %s", m.Route.Path, addr, why.Why)
-		m.waiting = engine.NotReady{Code: why.Code, Why: text}
+		m.waiting = engine.NotReady{Code: why.Code, Why: text, Advice: why.Advice}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
@@ -33,10 +34,11 @@ const (
 	// These are the reasons of an empty node that has found no leader.
 	stillLooking = "it is looking for a cluster at the other seats"
 	noLeaderYet  = "the other seats have a cluster without a leader, and this node takes its seat when there is one"
-	whereToLook  = "; if that lasts, `ticketing status` on their machines says what to do"
+	notAllAsked  = "it has found no leader, and does not reach all other seats"
+	allAreEmpty  = "the other seats answer, and are in no cluster either"
 
-	noClusterFound = "it has found no leader at the other seats; to start a new cluster, run `ticketing cluster " +
-		"bootstrap` when all nodes run; add --after-loss if an earlier cluster has lost a majority of its disks"
+	bootstrapAdvice = "to start a new cluster, run `ticketing cluster bootstrap`; add --after-loss if a cluster has " +
+		"ever run here"
 )
 
 // vacancy is what an empty node knows of its seat in a cluster that runs.
@@ -86,21 +88,23 @@ func (m *Machine) noteSearch(addr string, err error) {
 func (m *Machine) noteFruitlessRound() {
 	switch q := m.state.question; {
 	case q.sawDomain && q.pause < AskPauseMax: // It may be an election.
-		m.noteVacancy(noLeaderYet)
+		m.noteVacancy(noLeaderYet, "")
 	case q.sawDomain:
-		m.noteVacancy(noLeaderYet + whereToLook)
+		m.noteVacancy(noLeaderYet, succession.SeeStatus)
+	case !q.missed:
+		m.noteVacancy(allAreEmpty, bootstrapAdvice)
 	case q.pause > askPauseMin:
-		m.noteVacancy(noClusterFound)
+		m.noteVacancy(notAllAsked, succession.SeeStatus)
 	}
 }
 
-// noteVacancy says why this node still waits.
-func (m *Machine) noteVacancy(why string) {
+// noteVacancy says why this node still waits, and what to do, if anything.
+func (m *Machine) noteVacancy(why, advice string) {
 	what := "this node is empty"
 	if m.Marker != nil {
 		what = "this node has no place in a cluster"
 	}
-	m.waiting = engine.NotReady{Code: engine.NotReadyEmpty, Why: what + ": " + why}
+	m.waiting = engine.NotReady{Code: engine.NotReadyEmpty, Why: what + ": " + why, Advice: advice}
 }
 
 // seekAnswered takes the status of a leader, and asks it to prepare the replacement if the seat is vacant.
@@ -128,7 +132,7 @@ func (m *Machine) seekAnswered(e Answered) {
 // awaitVacancy says why the seat cannot be taken yet, and asks again after a pause.
 func (m *Machine) awaitVacancy(why string) {
 	before := m.waiting
-	if m.noteVacancy("a cluster runs, and " + why); m.waiting != before {
+	if m.noteVacancy("a cluster runs, and "+why, ""); m.waiting != before {
 		m.log(slog.LevelInfo, "this node cannot take its seat yet", "why", why)
 	}
 	m.becomeSeeking(vacancyPoll)
@@ -154,8 +158,7 @@ func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
 	isVoter := func(s engine.StatusMember) bool { return s.Seat == seat && s.Role == "voter" }
 	i := slices.IndexFunc(status.Members, isVoter)
 	if i < 0 {
-		return fmt.Sprintf("that cluster has no seat %d: correct TICKETING_SEAT and TICKETING_PEERS or, to change "+
-			"the number of nodes, run `ticketing cluster bootstrap --start-over`", seat)
+		return fmt.Sprintf("that cluster has no seat %d; %s", seat, succession.SeeStatus)
 	}
 	member := &status.Members[i]
 	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)
@@ -163,10 +166,8 @@ func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
 	case member.PeerAddr != m.Route.PeerAddr && m.isInvited(reply, status):
 		return "" // The operator has decided, so the old node need not be silent. The change retires it.
 	case member.PeerAddr != m.Route.PeerAddr:
-		return fmt.Sprintf("its seat %d is at %s, not at %s: to move the seat to this node, run `ticketing cluster "+
-			"replace --seat %[1]d --peer-addr %[3]s`; if another machine has replaced this one, switch this node off; "+
-			"if that is another cluster, correct TICKETING_NODES or TICKETING_PEERS",
-			seat, member.PeerAddr, m.Route.PeerAddr)
+		return fmt.Sprintf("its seat %d is at %s, not at %s; %s",
+			seat, member.PeerAddr, m.Route.PeerAddr, succession.SeeStatus)
 	case silence < vacantAfter:
 		return fmt.Sprintf("this node takes seat %d when the old node in that seat has been silent for %v",
 			seat, vacantAfter)
