@@ -42,10 +42,9 @@ func StatusCommand() *cli.Command {
 		}
 		switch {
 		case leader == nil && survey.WasRefused():
-			return cli.WithExit(cli.ExitAuth, errors.New("no cluster leader has answered, and a node has refused this "+
-				"command's cluster secret or TLS settings"))
+			return cli.WithExit(cli.ExitAuth, errors.New("no cluster leader was found, and a node refuses this command"))
 		case leader == nil:
-			return cli.WithExit(cli.ExitUnreachable, errors.New("no cluster leader has answered"))
+			return cli.WithExit(cli.ExitUnreachable, errors.New("no cluster leader was found"))
 		case *healthy && !found.Healthy():
 			return cli.ExitWith(cli.ExitNegative)
 		}

@@ -95,8 +95,12 @@ func (s *surveyor) run(ctx context.Context, peers []string) {
 	}
 	s.mu.Unlock()
 	s.asks.Wait()
-	if time.Since(began) > leaderPoll {
+	if s.hasLeader() && time.Since(began) > leaderPoll {
 		s.refresh(ctx)
+		for !s.hasLeader() && ctx.Err() == nil { // The leader has handed over meanwhile.
+			<-time.After(leaderPoll)
+			s.refresh(ctx)
+		}
 	}
 	grace := time.AfterFunc(clientGrace, func() {
 		s.mu.Lock()
@@ -110,7 +114,13 @@ func (s *surveyor) run(ctx context.Context, peers []string) {
 	s.dials.Wait()
 }
 
-// refresh asks those again that have answered. While the command waited, they may have found a leader, or lost a node.
+func (s *surveyor) hasLeader() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Leader() != nil
+}
+
+// refresh asks those again that have answered. Their view may have changed while the command waited for others.
 func (s *surveyor) refresh(ctx context.Context) {
 	s.mu.Lock()
 	for i, r := range s.Reports {

@@ -77,6 +77,7 @@ func Diagnose(s *Survey) Diagnosis {
 		findings = append(findings, found...)
 	}
 	findings = append(findings, c.ofReadiness(findings)...)
+	slices.SortStableFunc(findings, func(a, b Finding) int { return slices.Compare(a.Seats, b.Seats) })
 	verdict, summary := c.verdict(slices.ContainsFunc(findings, func(f Finding) bool { return f.Fault }))
 	return Diagnosis{Verdict: verdict, Summary: summary, Findings: findings}
 }
@@ -104,7 +105,7 @@ func (c *cluster) verdict(faulty bool) (verdict, summary string) {
 		heardOf := c.where(func(n *node) bool { return n.Status != nil || c.hasStopped(n) })
 		switch {
 		case len(c.where((*node).isReady)) > 0:
-			return "unknown", "the cluster has a leader, which does not answer this machine. Stop no node."
+			return "unknown", "the cluster has a leader, but this machine cannot ask it. Stop no node."
 		case c.complete && c.isMajority(heardOf):
 			return "down", "the cluster has no leader, and grants no locks."
 		}
@@ -124,7 +125,7 @@ func (c *cluster) verdict(faulty bool) (verdict, summary string) {
 	case spare == 0:
 		return "degraded", "the cluster grants locks, but one more failure would end that. Stop no node."
 	case faulty || spare < len(c.nodes)/2:
-		return "degraded", survives + ", but not all is well."
+		return "degraded", survives + ", but has a fault."
 	}
 	return "healthy", survives + "."
 }

@@ -22,7 +22,7 @@ func (c *cluster) ofThisMachine() (found []Finding) {
 		}
 		hidden = slices.DeleteFunc(hidden, func(n *node) bool { return n.Code == code })
 		f := fault(string(code), nil, whatItSees("This machine", seen), c.remedy(code, "this machine", seen[0].to, true))
-		if c.here != nil && c.here.Status != nil {
+		if c.here != nil && (c.here.Status != nil || c.here.BadCertificate) {
 			subject := "This machine, " + c.here.name() + ","
 			f = fault(string(code), c.here, whatItSees(subject, seen), c.remedy(code, "this node", seen[0].to, true))
 		}
@@ -56,8 +56,8 @@ func (c *cluster) ofPeerPort(n *node) []Finding {
 	switch broken := c.cutOff(n); {
 	case (stopped || silent) && c.isBeingReplaced(n), silent && c.ofSilentMajority() != nil:
 		return nil // Other findings have these.
-	case code == engine.LinkOtherNode && c.ofList(n) != nil:
-		return nil
+	case code == engine.LinkOtherNode && c.hasOtherList(n), n == c.here && n.BadCertificate && c.ofThisMachine() != nil:
+		return nil // Other findings have the cause.
 	case stopped:
 		return one("stopped", n, n.name()+" has stopped, or could not start.", whoSees(seen),
 			"Start it. If it exits, its log and `ticketing server --check` on that machine say why.",
@@ -69,7 +69,7 @@ func (c *cluster) ofPeerPort(n *node) []Finding {
 		return one(string(code), n, n.name()+" runs, because "+c.signOfLife(n)+".",
 			whoSees(seen)+" "+c.remedy(code, "it", n, false))
 	case code != "":
-		return one(string(code), n, n.name()+" cannot be reached.", whoSees(seen), c.remedy(code, "that node", n, false))
+		return one(string(code), n, "Connections to "+n.name()+" fail.", whoSees(seen), c.remedy(code, "that node", n, false))
 	case broken != nil && (n != c.here || c.ofThisMachine() == nil):
 		code = broken[0].Code
 		return one(string(code), n, whatItSees(n.name(), broken), c.remedy(code, "that node", broken[0].to, true))
@@ -85,7 +85,7 @@ func (c *cluster) ifGone(n *node) string {
 	case !c.serves():
 		return "If it is gone for good, and the others find no leader without it, " + majorityIsGone + "."
 	case c.UsesNodes:
-		return sameAddress + fmt.Sprintf(replace, "put it "+ordinal(n.seat)+" in the list, and ", n.seat, "")
+		return sameAddress + fmt.Sprintf(replace, "put that "+ordinal(n.seat)+" in the list, and ", n.seat, "")
 	}
 	return fmt.Sprintf("If it is gone for good, run `ticketing cluster replace --seat %d --peer-addr HOST:PORT`.", n.seat)
 }
@@ -93,7 +93,7 @@ func (c *cluster) ifGone(n *node) string {
 // remedy says how to repair connections to target that fail with code. The culprit is the side to blame, in words, and
 // dials says whether that is the side which dials.
 func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dials bool) string {
-	restart, reload := ", and restart it.", ", and reload it (SIGHUP)."
+	restart, reload := ", and restart the node.", ", and reload it (SIGHUP)."
 	if culprit == "this machine" {
 		restart, reload = ".", "."
 	}
@@ -111,16 +111,16 @@ func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dia
 			reload) + "If those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
 		return "Correct the name or address, so that it leads to the machine of that seat.\n" +
-			"If the node there is left over from another cluster, start it with an empty state directory."
+			"If the node there is left over from another cluster, restart the node with an empty state directory."
 	case engine.LinkStalls:
-		return "If the process there is frozen (state T or D in ps), continue or restart it.\n" +
+		return "If the process there is frozen (state T or D in ps), continue it with SIGCONT, or kill it.\n" +
 			"Otherwise the network drops large packets: lower the MTU of the machines, or raise that of the path."
 	case engine.LinkNoName:
 		return "Add the name to DNS, or to /etc/hosts on each machine that does not resolve it."
 	case engine.LinkNoAnswer, engine.LinkRefused:
 		if dials {
-			return fmt.Sprintf("Those nodes run. Open port %s for connections from %s, in its firewall and in theirs.",
-				portOf(target.Addr), culprit)
+			return fmt.Sprintf("The other side runs. Open port %s in both directions in the firewall of %s.\n",
+				portOf(target.Addr), culprit) + "If it is open there, a firewall on the other side keeps it out."
 		}
 		if c.sightings(func(s sighting) bool { return s.to == target && s.Code == engine.LinkOK }) != nil {
 			return "Other nodes reach that port, so open it in the firewalls between these machines."

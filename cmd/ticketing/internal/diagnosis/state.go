@@ -51,24 +51,26 @@ func (c *cluster) ofOwnList() []Finding {
 		"  here:     "+listText(c.List), "  cluster:  "+listText(c.list)+note, action)
 }
 
-// ofList compares the list of n with the cluster's. An older release shows only the seat that follows from its list.
-func (c *cluster) ofList(n *node) []Finding {
+// hasOtherList reports whether n has another list than the cluster. An older release shows only the seat that follows
+// from its list.
+func (c *cluster) hasOtherList(n *node) bool {
 	s := n.Status
-	if s == nil || n == c.here && c.ofOwnList() != nil && slices.Equal(s.Peers, c.List) {
+	return s != nil && (c.differs(s.Peers) || s.Seat != nil && *s.Seat != n.seat)
+}
+
+func (c *cluster) ofList(n *node) []Finding {
+	if !c.hasOtherList(n) || n == c.here && c.differs(c.List) {
 		return nil
 	}
-	variable, theirs := "TICKETING_NODES", listText(s.Peers)
+	variable, theirs := "TICKETING_NODES", listText(n.Status.Peers)
 	if !c.UsesNodes {
 		variable = "TICKETING_NODES (or TICKETING_PEERS)"
 	}
-	if !c.differs(s.Peers) {
-		if s.Seat == nil || *s.Seat == n.seat {
-			return nil
-		}
-		theirs = fmt.Sprintf("it takes itself for seat %d", *s.Seat)
+	if !c.differs(n.Status.Peers) {
+		theirs = fmt.Sprintf("it takes itself for seat %d", *n.Status.Seat)
 	}
 	return one("other_list", n, n.name()+" has another list than the cluster.", "  there:    "+theirs,
-		"  cluster:  "+listText(c.list), "Set its "+variable+" to the cluster's list, and restart it.")
+		"  cluster:  "+listText(c.list), "Set its "+variable+" to the cluster's list, and restart the node.")
 }
 
 func (c *cluster) ofDisk(n *node) []Finding {
@@ -102,7 +104,7 @@ func (c *cluster) ofClientSecrets(n *node) []Finding {
 		f.Fault = false
 		return []Finding{f}
 	}
-	return one("client_secrets", n, seen, "Give it the same client secrets as the other nodes, and reload or restart it.")
+	return one("client_secrets", n, seen, "Give it the same client secrets as the other nodes, and reload or restart the node.")
 }
 
 // ofReadiness finds the nodes that are not ready, as far as the earlier findings do not explain that.

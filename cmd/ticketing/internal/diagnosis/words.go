@@ -77,8 +77,12 @@ func whoSees(seen []sighting) string {
 		} else if len(witnesses) > 1 {
 			subject = "S" + seatsText(witnesses)[1:] + " have"
 		}
-		sentences = append(sentences, fmt.Sprintf("%s %s its port %s%s%s.", subject, seenAt(first.Code),
-			portOf(first.to.Addr), forHowLong(first.ForMs), detail(first.StatusLink)))
+		port := plain(first.to.Addr)
+		if first.Code == engine.LinkNoAnswer {
+			port = "its port " + portOf(first.to.Addr)
+		}
+		sentences = append(sentences, fmt.Sprintf("%s %s %s%s%s.", subject, seenAt(first.Code),
+			port, forHowLong(first.ForMs), detail(first.StatusLink)))
 		seen = slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool { return s.Code == first.Code })
 	}
 	return strings.Join(sentences, "\n")
@@ -101,7 +105,7 @@ func seenAt(code engine.LinkCode) string {
 	if code == engine.LinkNoAnswer {
 		return "had no answer from"
 	}
-	return "found " + plain(code.Describe()) + " at"
+	return "seen " + plain(code.Describe()) + " at"
 }
 
 // detail returns the error of a link, if that says more than its code.

@@ -85,8 +85,8 @@ type AdminEndpoint struct {
 	tls    *tls.Config
 	http   http.Client
 	limit  time.Duration // of one request
-	pinned bool                   // http goes to the one address of the URL's name that has answered last
-	spoke  bool                   // it has answered in HTTP, so the port is the right one
+	pinned bool          // http goes to the one address of the URL's name that has answered last
+	spoke  bool          // it has answered in HTTP, so the port is the right one
 }
 
 // at returns a copy of the endpoint that connects to addr, in place of the URL's name.

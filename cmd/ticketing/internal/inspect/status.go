@@ -255,7 +255,7 @@ func notices(s admin.Status) (list []notice) {
 		list = append(list, notice{"refounded", fmt.Sprintf(text, at.UTC().Format(time.RFC3339))})
 	}
 	if r := s.Replacement; r != nil && r.Restart {
-		list = append(list, notice{"restart", fmt.Sprintf("seat %d restarted, and catches up", r.Seat)})
+		list = append(list, notice{"restart", fmt.Sprintf("seat %d restarted, and has not rejoined yet", r.Seat)})
 	} else if r != nil {
 		list = append(list, notice{"replacement", fmt.Sprintf("seat %d by node %d: %s", r.Seat, r.NodeID, cli.Plain(r.Phase))})
 	}
