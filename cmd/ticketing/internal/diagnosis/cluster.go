@@ -30,6 +30,8 @@ type node struct {
 	Report
 	seat   int
 	member engine.StatusMember
+	// foreign says that the node at its address is a member of another cluster.
+	foreign bool
 }
 
 // sighting is what one node sees of another.
@@ -134,6 +136,7 @@ func (c *cluster) identify(n *node, members []engine.StatusMember) {
 			n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there has seat "+strconv.Itoa(i+1)
 		} else if c.leader != nil && len(s.Members) > 0 && s.Domain != c.leader.Domain {
 			n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there is in another cluster"
+			n.foreign = true
 		}
 	}
 	for _, r := range c.Reports {
@@ -172,6 +175,13 @@ func (n *node) unheardMillis() int64 {
 	return 0
 }
 
+func (c *cluster) isHeard(n *node) bool {
+	return c.leader != nil && n.member.LastHeardMs != nil && n.unheardMillis() == 0
+}
+
+// spare returns how many more failures the cluster survives.
+func (c *cluster) spare() int { return *cmp.Or(c.leader.FailuresTolerated, new(int)) }
+
 // sightings returns the links between seats that pass a test. It leaves out those that have not caught up yet with the
 // start of a node, or with its silence.
 func (c *cluster) sightings(is func(sighting) bool) (list []sighting) {
@@ -201,10 +211,9 @@ func (c *cluster) isReached(n *node) bool {
 	follows := func(o *node) bool {
 		return o != n && o.isReady() && o.Status.Leader != nil && o.Status.Leader.Seat == n.seat
 	}
-	heard := c.leader != nil && n.member.LastHeardMs != nil && n.unheardMillis() == 0
 	links := c.sightings(func(s sighting) bool { return s.to == n })
 	if len(links) == 0 {
-		return heard || len(c.where(follows)) > 0
+		return c.isHeard(n) || len(c.where(follows)) > 0
 	}
 	return slices.ContainsFunc(links, func(s sighting) bool { return s.Code == engine.LinkOK })
 }
@@ -238,12 +247,16 @@ func (c *cluster) isHiddenFromHere(n *node) bool {
 	if n.Status != nil || n.BadCertificate || slices.ContainsFunc(c.accusations(n), isOfAnother) {
 		return false
 	}
-	ofMajority := c.isMajority(c.where(func(o *node) bool { return o.Code == n.Code }))
-	if isOfCredentials(n.Code) {
-		return ofMajority
+	alike := c.where(func(o *node) bool { return o.Code == n.Code })
+	answering := c.where(func(o *node) bool { return o.Status != nil })
+	if isOfCredentials(n.Code) { // Of two equal sides, the one without a member has changed.
+		return c.isMajority(alike) || len(alike) == len(answering) && len(c.bestInformed().Members) == 0
 	}
-	reachesAnother := len(c.where(func(o *node) bool { return o.Status != nil && o != c.here })) > 0
-	if ofMajority && !reachesAnother && (n.ClientCode == engine.LinkOK || n.Code == engine.LinkNoName) {
+	running := slices.DeleteFunc(alike, func(o *node) bool {
+		return o.ClientCode != engine.LinkOK && o.Code != engine.LinkNoName
+	})
+	reachesAnother := slices.ContainsFunc(answering, func(o *node) bool { return o != c.here })
+	if slices.Contains(running, n) && c.isMajority(running) && !reachesAnother {
 		return true
 	}
 	return c.isReached(n) && !(n.Local && n.Code == engine.LinkRefused)
@@ -283,23 +296,28 @@ func (n *node) sightingFromHere() sighting {
 
 // signOfLife says why n is known to run, or is "".
 func (c *cluster) signOfLife(n *node) string {
+	isItsLearner := func(m engine.StatusMember) bool { return m.Role == "learner" && m.PeerAddr == n.Addr }
 	switch {
 	case n.ClientCode == engine.LinkOK:
 		return "its client port answers"
 	case n.Status != nil:
 		return "it answers this machine"
-	case c.isReached(n) || c.leader != nil && n.member.LastHeardMs != nil && n.unheardMillis() == 0:
+	case c.isReached(n) || c.isHeard(n):
 		return "another node hears it"
+	case c.leader != nil && slices.ContainsFunc(c.leader.Members, isItsLearner):
+		return "it has asked the cluster leader to let it join"
 	}
 	return ""
 }
 
-// hasStopped reports whether a port of n is closed, and nothing shows that n runs.
+// hasStopped reports whether the ports of n are closed. A node that has just ended may still count as heard.
 func (c *cluster) hasStopped(n *node) bool {
 	_, code := c.evidence(n)
+	if code == engine.LinkRefused && n.Code == code && n.ClientCode == code {
+		return true
+	}
 	closed := code == engine.LinkRefused || code == engine.LinkNoAnswer && n.ClientCode == engine.LinkRefused
-	justEnded := code == engine.LinkRefused && n.Code == code && n.ClientCode == code // It may still count as heard.
-	return closed && c.signOfLife(n) == "" || justEnded && !c.isReached(n)
+	return closed && c.signOfLife(n) == ""
 }
 
 // isSilent reports whether no port of n answers, and no node hears it.

@@ -111,10 +111,7 @@ func (c *cluster) verdict(faulty bool) (verdict, summary string) {
 		}
 		return "unknown", "this machine finds no cluster leader, so it cannot tell whether locks are granted."
 	}
-	spare := 0
-	if c.leader.FailuresTolerated != nil {
-		spare = *c.leader.FailuresTolerated
-	}
+	spare := c.spare()
 	survives := "the cluster grants locks, and survives 1 more failure"
 	if spare > 1 {
 		survives = fmt.Sprintf("the cluster grants locks, and survives %d more failures", spare)
@@ -124,8 +121,8 @@ func (c *cluster) verdict(faulty bool) (verdict, summary string) {
 		return "waiting", "the cluster has a leader, but grants no locks yet: " + reasonIn(c.leader) + "."
 	case spare == 0:
 		return "degraded", "the cluster grants locks, but one more failure would end that. Stop no node."
-	case faulty || spare < len(c.nodes)/2:
-		return "degraded", survives + ", but has a fault."
+	case faulty:
+		return "degraded", survives + ", but a fault was found."
 	}
 	return "healthy", survives + "."
 }

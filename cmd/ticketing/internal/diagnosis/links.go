@@ -66,8 +66,12 @@ func (c *cluster) ofPeerPort(n *node) []Finding {
 		return one("silent", n, n.name()+" is silent: none of its ports answers, and no node hears it.", whoSees(seen),
 			"Start that machine, or repair its network or firewall.", c.ifGone(n))
 	case code == engine.LinkNoAnswer || code == engine.LinkRefused:
-		return one(string(code), n, n.name()+" runs, because "+c.signOfLife(n)+".",
-			whoSees(seen)+" "+c.remedy(code, "it", n, false))
+		f := fault(string(code), n, n.name()+" runs, because "+c.signOfLife(n)+".",
+			whoSees(seen)+" "+c.remedy(code, "that node", n, false))
+		if len(seen) == 1 { // One witness cannot tell which end is closed.
+			f.Text += "\nIf it is open there, the firewall of the other machine does not let connections out."
+		}
+		return []Finding{f}
 	case code != "":
 		return one(string(code), n, "Connections to "+n.name()+" fail.", whoSees(seen), c.remedy(code, "that node", n, false))
 	case broken != nil && (n != c.here || c.ofThisMachine() == nil):
@@ -110,8 +114,11 @@ func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dia
 		return fmt.Sprintf("Copy the cluster's current .crt and .key files, with those of its CAs, to %s%s\n", culprit,
 			reload) + "If those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
-		return "Correct the name or address, so that it leads to the machine of that seat.\n" +
-			"If the node there is left over from another cluster, restart the node with an empty state directory."
+		if target.foreign {
+			return "If that is the right machine, stop its node, empty its state directory, and start the node again."
+		}
+		return "Correct the name in DNS or /etc/hosts, where it leads to the wrong machine.\n" +
+			"If it leads to the right one, run this command there."
 	case engine.LinkStalls:
 		return "If the process there is frozen (state T or D in ps), continue it with SIGCONT, or kill it.\n" +
 			"Otherwise the network drops large packets: lower the MTU of the machines, or raise that of the path."
@@ -134,8 +141,7 @@ func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dia
 // another remote node, because a firewall may keep the nodes from each other's client ports.
 func (c *cluster) ofClientPort(n *node) []Finding {
 	open := c.where(func(o *node) bool { return !o.Local && o.ClientCode == engine.LinkOK })
-	if n.Status == nil || n.ClientCode == "" || n.ClientCode == engine.LinkOK || len(open) == 0 ||
-		n.Status.NotReadyCode == engine.NotReadyStopping {
+	if !n.isReady() || n.ClientCode == "" || n.ClientCode == engine.LinkOK || len(open) == 0 {
 		return nil
 	}
 	harm := "Clients here will get no lock when it becomes the cluster leader."

@@ -110,7 +110,8 @@ func (c *cluster) ofClientSecrets(n *node) []Finding {
 // ofReadiness finds the nodes that are not ready, as far as the earlier findings do not explain that.
 func (c *cluster) ofReadiness(earlier []Finding) (found []Finding) {
 	if c.leader == nil {
-		return c.ofLeaderless(len(earlier) > 0)
+		explains := func(f Finding) bool { return !strings.HasPrefix(f.Code, "client_") }
+		return c.ofLeaderless(slices.ContainsFunc(earlier, explains))
 	}
 	for _, n := range c.nodes {
 		isAbout := func(f Finding) bool { return f.Fault && slices.Contains(f.Seats, n.seat) }
@@ -118,7 +119,7 @@ func (c *cluster) ofReadiness(earlier []Finding) (found []Finding) {
 		switch s := n.Status; {
 		case slices.ContainsFunc(earlier, isAbout):
 		case c.isBeingReplaced(n):
-			advice := "Wait until it has joined."
+			advice := "Wait until that has joined. If it does not, run this command on the new machine."
 			if c.leader.Replacement.Phase == "prepared" {
 				advice = "Start the new node. If none is to come, cancel that with `ticketing cluster abort`."
 			}
@@ -134,6 +135,11 @@ func (c *cluster) ofReadiness(earlier []Finding) (found []Finding) {
 			found = append(found, fault("not_ready", n, seen, check))
 		}
 	}
+	isFault := func(f Finding) bool { return f.Fault }
+	if c.serves() && c.spare() < len(c.nodes)/2 && len(found) == 0 && !slices.ContainsFunc(earlier, isFault) {
+		return one("not_ready", nil, "A node does not keep up with the cluster leader, as BEHIND or HEARD shows.",
+			"Wait. A node that stays behind needs more CPU or memory.")
+	}
 	return found
 }
 
@@ -148,9 +154,9 @@ func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
 	members := with(func(s *engine.Status) bool { return len(s.Members) > 0 })
 	withRoster := with(func(s *engine.Status) bool { return s.RosterGeneration != nil })
 	const afterLoss = "Make sure that the old nodes run nowhere else, and run `ticketing cluster %s --after-loss`."
-	speakers := c.nodes
+	speakers := with(func(*engine.Status) bool { return true })
 	switch {
-	case explained:
+	case explained || len(speakers) < len(c.nodes):
 		speakers = forming
 	case len(forming) > 0 || len(c.nodes) < 3:
 	case len(empty) == len(c.nodes):
@@ -172,7 +178,7 @@ func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
 	}
 	for _, n := range speakers {
 		reason := withoutReferral(n.Status.WhyNotReady)
-		if len(c.nodes) < 3 || n.Status.Ready {
+		if len(c.nodes) < 3 {
 			reason = reasonIn(n.Status) + ". Name all nodes with --peer"
 		}
 		found = append(found, fault("not_ready", n, n.name()+" is not ready: "+strings.TrimSuffix(reason, ".")+"."))
