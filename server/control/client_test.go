@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -130,70 +129,52 @@ func TestControlWithASilentNode(t *testing.T) {
 	ctx, cancel = context.WithTimeout(context.Background(), sharedTime)
 	defer cancel()
 	_, err := clientOf(t, secretA, silent, follower).Transfer(ctx, 0)
-	for _, want := range []string{follower + ": not the leader", "1 of 2 nodes answered, and it does not lead", silent + ": no answer within "} {
+	for _, want := range []string{follower + ": not the leader", silent + ": no answer within "} {
 		if !errors.Is(err, ErrNoLeader) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "deadline") {
 			t.Errorf("without a leader: %v; want %q in it", err, want)
 		}
 	}
 }
 
-// Nobody is told to give a cluster up because of the nodes that could not be asked, or that wait for something else.
+// The error has what each node has observed, and none of the advice that an older node guesses.
 func TestControlTellsWhyNobodyLeads(t *testing.T) {
-	answers := func(seat uint8, status string) string {
-		return answering(t, func(r *wire.ControlRequest) *wire.ControlReply {
-			reply := &wire.ControlReply{Code: wire.ControlNotLeader, Text: "raft: not the leader", Seat: seat}
-			if r.Kind == wire.ControlStatus {
-				reply.Data = []byte(status)
-			}
-			return reply
-		})
+	node := answering(t, func(r *wire.ControlRequest) *wire.ControlReply {
+		reply := &wire.ControlReply{Code: wire.ControlNotLeader, Text: "raft: not the leader"}
+		if r.Kind == wire.ControlStatus {
+			reply.Data = []byte(`{"why_not_ready": "no leader is known; make a new cluster"}`)
+		}
+		return reply
+	})
+	want := ErrNoLeader.Error() + ": `ticketing cluster status` says why\n" + node + ": no leader is known"
+	for _, kind := range []wire.ControlKind{wire.ControlStatus, wire.ControlTransfer} {
+		_, err := clientOf(t, secretA, node).round(inTime(t), &wire.ControlRequest{Kind: kind})
+		if !errors.Is(err, ErrNoLeader) || err.Error() != want {
+			t.Errorf("%v: %v; want %s", kind, err, want)
+		}
 	}
-	waits := func(seat uint8, code engine.NotReadyCode, why string) string {
-		return answers(seat, fmt.Sprintf(`{"not_ready_code":%q,"why_not_ready":%q}`, code, why))
-	}
-	const rejoins = "rejoin: asked 10.0.0.2:5325 to be admitted: it knows no leader"
-	restarted := func(seat uint8) string {
-		return answers(seat, `{"role":"joining","node_id":0,"not_ready_code":"joining_no_leader","why_not_ready":"`+rejoins+"; "+engine.MajorityAdvice+`"}`)
-	}
-	back := []string{restarted(1), restarted(2), restarted(3)}
-	const allForgot = "3 of 3 nodes answered, and none leads; all have restarted and forgotten their locks, so " +
-		"none can become the leader. If a node was moved or replaced, ask at its new address (--peer): the cluster " +
-		"may still run there. Otherwise the cluster is lost, and `ticketing cluster refound --ask` names the step " +
-		"that brings it back"
-	cutOff, alone := waits(1, engine.NotReadyWithoutMajority, "no leader is known; "+engine.MajorityAdvice), waits(2, engine.NotReadyBootstrap, "bootstrap: seat 3 is missing")
-	otherWords := waits(3, engine.NotReadyWithoutMajority, "nobody leads: do this and that")
-	noCode := answers(4, `{"why_not_ready":"no leader is known; do this and that"}`)
-	for name, test := range map[string]struct {
-		peers    []string
-		headline string
-		lines    []string
+}
+
+func TestNodeStatusSaysWhatItHasSeen(t *testing.T) {
+	follower := answering(t, func(*wire.ControlRequest) *wire.ControlReply {
+		return &wire.ControlReply{Code: wire.ControlNotLeader, Leader: "b:1", Data: []byte(`{"role": "follower"}`)}
+	})
+	ctx, cancel := context.WithCancel(inTime(t))
+	mute := answering(t, func(*wire.ControlRequest) *wire.ControlReply {
+		cancel()
+		return nil
+	})
+	for _, test := range []struct {
+		addr, secret string
+		want         engine.LinkCode
 	}{
-		"all answer":       {[]string{cutOff, alone}, "2 of 2 nodes answered, and none leads; " + engine.MajorityAdvice, []string{cutOff + ": no leader is known", alone + ": bootstrap: seat 3 is missing"}},
-		"a later version":  {[]string{otherWords}, "1 of 1 nodes answered, and it does not lead; " + engine.MajorityAdvice, []string{otherWords + ": nobody leads: do this and that"}},
-		"an older version": {[]string{noCode}, "1 of 1 nodes answered, and it does not lead", []string{noCode + ": no leader is known; do this and that"}},
-		"some answer":      {[]string{cutOff, "127.0.0.1:1"}, "1 of 2 nodes answered, and it does not lead; the others may still run, so ask them from a machine that reaches them before you treat the cluster as lost", []string{cutOff + ": no leader is known; " + engine.MajorityAdvice}},
-		"all restarted":    {back, allForgot, []string{back[0] + ": " + rejoins, back[2] + ": " + rejoins}},
-		"one has not":      {[]string{back[0], back[1], cutOff}, "3 of 3 nodes answered, and none leads; " + engine.MajorityAdvice, nil},
-		"one seat is away": {[]string{back[0], back[1], restarted(2)}, "3 of 3 nodes answered, and none leads; " + engine.MajorityAdvice, nil},
-		"of five, perhaps": {back[:2], "2 of 2 nodes answered, and none leads; " + engine.MajorityAdvice, nil},
-		"a bootstrap":      {[]string{alone}, "1 of 1 nodes answered, and it does not lead", []string{alone + ": bootstrap: seat 3 is missing"}},
-		"a part of a boot": {[]string{alone, "127.0.0.1:1"}, "1 of 2 nodes answered, and it does not lead", []string{alone + ": bootstrap: seat 3 is missing"}},
+		{follower, secretA, engine.LinkOK},
+		{follower, secretB, engine.LinkSecret},
+		{nobodyAt(t), secretA, engine.LinkRefused},
+		{mute, secretA, engine.LinkStalls}, // It ends ctx, so it comes last.
 	} {
-		for _, kind := range []wire.ControlKind{wire.ControlStatus, wire.ControlTransfer} {
-			_, err := clientOf(t, secretA, test.peers...).round(inTime(t), &wire.ControlRequest{Kind: kind})
-			if !errors.Is(err, ErrNoLeader) {
-				t.Errorf("%s: %v", name, err)
-				continue
-			}
-			lines := strings.Split(err.Error(), "\n")
-			if want := ErrNoLeader.Error() + ": " + test.headline; lines[0] != want {
-				t.Errorf("%s, %v: %q; want %q", name, kind, lines[0], want)
-			}
-			for _, want := range test.lines {
-				if !slices.Contains(lines[1:], want) {
-					t.Errorf("%s, %v: no %q in %q", name, kind, want, lines[1:])
-				}
-			}
+		status, code, err := clientOf(t, test.secret).NodeStatus(ctx, test.addr)
+		if code != test.want || (err == nil) != (code == engine.LinkOK) || err == nil && status.Role != "follower" {
+			t.Errorf("%s, %v; want %s", code, err, test.want)
 		}
 	}
 }
@@ -344,6 +325,10 @@ func TestControlTriesEveryAddressOfAName(t *testing.T) {
 	defer cancel()
 	if _, err := c.Status(ctx); err != nil {
 		t.Error(err)
+	}
+	// The silent address comes first, and would be waited for longer than the test runs.
+	if _, err := c.ask(inTime(t), c.peers[0], &wire.ControlRequest{Kind: wire.ControlStatus}, time.Hour); err != nil {
+		t.Errorf("beside a silent address: %v", err)
 	}
 	addrs = addrs[:2]
 	ctx, cancel = context.WithTimeout(t.Context(), 200*time.Millisecond)

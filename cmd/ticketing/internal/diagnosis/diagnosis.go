@@ -5,9 +5,10 @@
 // nobody reaches, or a node or this machine that fails to reach those whom the others reach.
 //
 //	diagnosis.go  the input, the result and the verdict: start here
-//	cluster.go    sorts the reports into seats, and decides whose word counts
-//	links.go      faults of connections
-//	state.go      faults that nodes report of themselves
+//	cluster.go    sorts the reports into seats
+//	blame.go      decides who is to blame for a broken connection
+//	links.go      the findings about connections
+//	state.go      the findings about what nodes report of themselves
 //	words.go      wording, also for `ticketing status`
 package diagnosis
 
@@ -106,7 +107,7 @@ func (c *cluster) verdict(faulty bool) (verdict, summary string) {
 		switch {
 		case len(c.where((*node).isReady)) > 0:
 			return "unknown", "the cluster has a leader, but this machine cannot ask it. Stop no node."
-		case c.complete && c.isMajority(heardOf):
+		case !c.isPartial() && c.isMajority(heardOf):
 			return "down", "the cluster has no leader, and grants no locks."
 		}
 		return "unknown", "this machine finds no cluster leader, so it cannot tell whether locks are granted."

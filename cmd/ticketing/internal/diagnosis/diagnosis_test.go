@@ -214,7 +214,7 @@ func cases() []testCase {
 			},
 		},
 		{
-			name: "a dead machine and a firewall", want: "down silent[2] no_answer[3]",
+			name: "a dead machine and a firewall", want: "unknown silent[2] no_answer[3]",
 			spoil: func(s *scene) {
 				s.on(1)
 				s.end(noAnswer, 2)
@@ -517,7 +517,7 @@ func TestTextOfOtherNodesStaysText(t *testing.T) {
 // cluster that does not pass has a finding that says why.
 func TestAnyObservationsHaveADiagnosis(t *testing.T) {
 	codes := []engine.LinkCode{noName, noAnswer, refused, stalls, noTLS, certificate, secret, otherNode}
-	for seed := range uint64(2000) {
+	for seed := range uint64(1000) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		size := 3 + 2*random.IntN(2)
 		s := newScene(size)

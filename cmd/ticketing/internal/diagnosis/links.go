@@ -26,7 +26,7 @@ func (c *cluster) ofThisMachine() (found []Finding) {
 			subject := "This machine, " + c.here.name() + ","
 			f = fault(string(code), c.here, whatItSees(subject, seen), c.remedy(code, "this node", seen[0].to, true))
 		}
-		if len(c.nodes) < 3 {
+		if c.isPartial() {
 			f.Text += "\nThe fault may also be that node's. To find out, name all nodes with --peer."
 		}
 		found = append(found, f)

@@ -158,7 +158,7 @@ func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
 	switch {
 	case explained || len(speakers) < len(c.nodes):
 		speakers = forming
-	case len(forming) > 0 || len(c.nodes) < 3:
+	case len(forming) > 0 || c.isPartial():
 	case len(empty) == len(c.nodes):
 		return one("empty", nil, "All nodes answer, and are empty. To start the cluster, run `ticketing cluster bootstrap`.",
 			"It needs --after-loss if a cluster has ever run on these machines.")
@@ -178,7 +178,7 @@ func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
 	}
 	for _, n := range speakers {
 		reason := withoutReferral(n.Status.WhyNotReady)
-		if len(c.nodes) < 3 {
+		if c.isPartial() {
 			reason = reasonIn(n.Status) + ". Name all nodes with --peer"
 		}
 		found = append(found, fault("not_ready", n, n.name()+" is not ready: "+strings.TrimSuffix(reason, ".")+"."))

@@ -102,14 +102,18 @@ func (e *AdminEndpoint) at(addr string) *AdminEndpoint {
 	return &pinned
 }
 
-// get returns the JSON at path. It tries the addresses of the endpoint's name side by side. Later requests go to the
-// first address that has answered, until that one fails.
+// get returns the JSON at path, from the address of the endpoint's name that has answered first, until that one fails.
 func (e *AdminEndpoint) get(ctx context.Context, path string) (body []byte, err error) {
 	if e.pinned {
 		body, err = e.getFrom(ctx, path, e.limit)
 		e.pinned = connect.ExitCode(err) != cli.ExitUnreachable
 		return body, err
 	}
+	return e.getFromAny(ctx, path, connect.AddressesOf(ctx, e.where))
+}
+
+// getFromAny asks all addrs at once, and pins the endpoint to the first that answers.
+func (e *AdminEndpoint) getFromAny(ctx context.Context, path string, addrs []string) (body []byte, err error) {
 	type answer struct {
 		from *AdminEndpoint
 		body []byte
@@ -117,7 +121,6 @@ func (e *AdminEndpoint) get(ctx context.Context, path string) (body []byte, err 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	addrs := connect.AddressesOf(ctx, e.where)
 	answers := make(chan answer, len(addrs))
 	for _, addr := range addrs {
 		from := e.at(addr)

@@ -3,9 +3,9 @@ package inspect
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -97,27 +97,50 @@ func TestAdminEndpointThatIsSilent(t *testing.T) {
 	}
 }
 
-// Behind one name may be several nodes. The pages of a list, and the status before it, are one node's.
+// Behind one name may be several nodes. A silent one holds nobody up, and the pages of a list are all one node's.
 func TestAdminEndpointStaysWithTheNodeThatAnswers(t *testing.T) {
-	dead := freeport.Addr(t)
-	var asked []string
 	node := func(name string) string {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			asked = append(asked, name)
+		return fakeEndpoint(t, func(w http.ResponseWriter, r *http.Request) {
+			if name == "" {
+				<-r.Context().Done()
+			}
 			w.Header().Set("Connection", "close")
-		}))
-		t.Cleanup(s.Close)
-		return s.Listener.Addr().String()
+			fmt.Fprint(w, name)
+		}).where
 	}
-	e := AdminEndpoint{URL: "http://nodes.test", limit: 10 * time.Second, addrs: []string{dead, node("first"), node("second")}}
-	e.http.Transport = &http.Transport{DialContext: e.dial}
-	for range 3 {
-		if _, err := e.get(t.Context(), "/keys"); err != nil {
+	e := AdminEndpoint{URL: "http://nodes.test", limit: time.Hour}
+	first, err := e.getFromAny(t.Context(), "/keys", []string{freeport.Addr(t), node(""), node("a"), node("b")})
+	if err != nil || len(first) == 0 {
+		t.Fatalf("the first answer is %q, %v", first, err)
+	}
+	for range 10 {
+		if next, err := e.get(t.Context(), "/keys"); err != nil || string(next) != string(first) {
+			t.Fatalf("after %q came %q, %v", first, next, err)
+		}
+	}
+}
+
+func TestStatusShowsBrokenLinksAndNoOldGuess(t *testing.T) {
+	nodes := []nodeReport{{}, {}}
+	for i, status := range []string{
+		`{"mode": "cluster", "ready": true, "seat": 1, "links": [{"seat": 2, "addr": "b:5325", "code": "ok"},
+			{"seat": 3, "addr": "c:5325", "code": "certificate", "error": "\u001b[2J", "for_ms": 12000}]}`,
+		`{"mode": "cluster", "why_not_ready": "no leader is known; run ticketing cluster init --after-loss"}`,
+	} {
+		nodes[i].from = fakeEndpoint(t, http.NotFound)
+		if err := json.Unmarshal([]byte(status), &nodes[i].status); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := strings.Join(asked, " "); got != "first first first" {
-		t.Errorf("asked were %s", got)
+	for _, shown := range [][]nodeReport{nodes[:1], nodes} {
+		var out strings.Builder
+		printStatus(t.Context(), &out, shown, 0)
+		link := `seat 1 has seen a certificate that is not accepted at c:5325 (seat 3) for 12 s: "\x1b[2J"`
+		text := out.String()
+		if !strings.Contains(text, link) || !strings.Contains(text, "Run `ticketing cluster status`") ||
+			strings.Contains(text, "b:5325") || strings.Contains(text, "after-loss") {
+			t.Errorf("of %d nodes:\n%s", len(shown), text)
+		}
 	}
 }
 
