@@ -263,7 +263,7 @@ func TestBootstrapAdvisesNothingAboutAShortSilence(t *testing.T) {
 	if _, err := s.bootstrap(inTime(t), BootstrapOptions{Wait: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
-	if s.said("does not answer") != 1 || s.said("start its node") > 0 {
+	if s.said("could not be asked") != 1 || s.said("start its node") > 0 {
 		t.Errorf("the command says %q", s.progress)
 	}
 }
