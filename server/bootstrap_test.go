@@ -14,7 +14,7 @@ func TestBootstrapWithDifferentCredentials(t *testing.T) {
 	theirs := c.start(2, nil)
 	for ts, seat := range map[*testServer]string{mine: "3", theirs: "1"} {
 		await(t, "the node of another credential to be named", func() bool {
-			return strings.Contains(ts.Node.Ready().String(), "; the node of seat "+seat+" was given another credential than this one: all nodes of a new cluster need the same TICKETING_BOOTSTRAP")
+			return strings.Contains(ts.Node.Ready().String(), "; the node of seat "+seat+" was given another credential than this one; all nodes of a new cluster need the same TICKETING_BOOTSTRAP")
 		})
 		await(t, "a log line that says what to do", func() bool {
 			return strings.Contains(ts.log.String(), "another bootstrap credential: all nodes of a new cluster need the same TICKETING_BOOTSTRAP")

@@ -276,7 +276,7 @@ func TestClusterLosesItsMajority(t *testing.T) {
 			c.nodes[i] = nil
 		}
 	}
-	const advice = "`ticketing cluster refound" // with --ask, once a survey has missed a seat
+	const advice = "`ticketing cluster status`"
 	await(t, "a node without a majority that says what to do", func() bool {
 		why := leader.Node.Ready().String()
 		return strings.HasPrefix(why, "no leader is known") && strings.Contains(why, advice)
@@ -295,7 +295,6 @@ func TestClusterLosesItsMajority(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := operator.Status(ctx)
-		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), advice+"`") &&
-			!strings.Contains(err.Error(), "wait, if the other processes still run")
+		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), "`ticketing cluster refound`")
 	})
 }

@@ -3,9 +3,14 @@ package admin
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
+	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
+
+	"ticketing.internal/server/node/engine"
 )
 
 // What the page does in a browser is tested in cmd/internal/test/pagetest.
@@ -25,5 +30,42 @@ func TestPageIsOneDocumentThatAllowsOnlyItself(t *testing.T) {
 	}
 	if found := regexp.MustCompile(`(inner|outer|Adjacent)HTML|document\.write|src=|url\(|@import|<link`).FindString(page); found != "" {
 		t.Errorf("the page has %q: it must write text by textContent, and load nothing", found)
+	}
+}
+
+// The page writes all text by textContent, as the test above shows. A backtick would still turn text into a command.
+func TestPageShowsFailingLinksAsText(t *testing.T) {
+	node, err := exec.LookPath("node")
+	if err != nil {
+		t.Skip("needs node")
+	}
+	var status Status
+	var want string
+	for _, code := range []engine.LinkCode{
+		engine.LinkOK, engine.LinkNoName, engine.LinkNoAnswer, engine.LinkRefused, engine.LinkStalls, engine.LinkTLS,
+		engine.LinkCertificate, engine.LinkSecret, engine.LinkOtherNode,
+	} {
+		link := engine.StatusLink{Seat: 3, Addr: "n3:5325", Code: code, Error: "<b>run `rm`\u202e", ForMs: 12_000}
+		status.Links = append(status.Links, link)
+		if code != engine.LinkOK {
+			want += "The link to seat 3 fails: " + code.Describe() + " | n3:5325, for 12 s: <b>run 'rm'\\u{202e}\n"
+		}
+	}
+	data, err := json.Marshal(status)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var script string
+	for _, name := range []string{"page/words.js", "page/verdict.js"} {
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		script += string(source)
+	}
+	script += "const status = { ..." + string(data) + `, members: [], refusing: [], ready: true }
+		for (const p of judge(status, { clients: [], longest_queues: [] }).problems) console.log(p.title, '|', p.text)`
+	if got, err := exec.Command(node, "-e", script).CombinedOutput(); err != nil || string(got) != want {
+		t.Errorf("the page says (%v)\n%s\nwant\n%s", err, got, want)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/system"
 	"ticketing.internal/tlsconf"
@@ -273,13 +274,19 @@ func TestPeersOverTLS(t *testing.T) {
 	for name, test := range map[string]struct {
 		a, b       way
 		aLog, bLog string
+		code       engine.LinkCode
 	}{
-		"another CA":       {ours, theirs, "a handshake between nodes failed", "failed in its handshake"},
-		"plaintext to TLS": {way{}, ours, peer.TLSAdvice, "plaintext on the peer port"},
-		"TLS to plaintext": {ours, way{}, peer.TLSAdvice, "TLS on the peer port"},
+		"another CA": {
+			ours, theirs, "a handshake between nodes failed", "failed in its handshake", engine.LinkCertificate,
+		},
+		"plaintext to TLS": {way{}, ours, peer.TLSAdvice, "plaintext, where TLS is spoken", engine.LinkTLS},
+		"TLS to plaintext": {ours, way{}, peer.TLSAdvice, "TLS on the peer port", engine.LinkTLS},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := newPortNode(t, 1, test.a), newPortNode(t, 2, test.b)
+			if code := a.sees(b.port.Addr().String(), patience); code != test.code {
+				t.Errorf("the link is %s, want %s", code, test.code)
+			}
 			a.dials(b.target())
 			await(t, "a line of both", func() bool {
 				return strings.Contains(a.log.String(), test.aLog) && strings.Contains(b.log.String(), test.bLog)
@@ -289,6 +296,34 @@ func TestPeersOverTLS(t *testing.T) {
 			}
 		})
 	}
+}
+
+// sees asks the node at addr, with that limit for the handshake, and returns the code of the contact.
+func (n *portNode) sees(addr string, limit time.Duration) engine.LinkCode {
+	var code engine.LinkCode
+	done := make(chan engine.LinkCode)
+	n.batch(func(now lock.Time) {
+		n.Observe = func(_ lock.Time, c peer.Contact) { code = LinkCodeOf(c.Err, c.Connected) }
+		n.Query(now, addr, &wire.ControlRequest{Kind: wire.ControlStatus}, limit,
+			func(lock.Time, *wire.ControlReply, error) { done <- code })
+	})
+	return <-done
+}
+
+// The kernel of a frozen process accepts connections. With TLS the attempt ends before the transport has the socket.
+func TestFrozenNodeStalls(t *testing.T) {
+	t.Parallel()
+	frozen, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer frozen.Close()
+	eachWay(t, func(t *testing.T, w way) {
+		n := newPortNode(t, 1, w)
+		await(t, "a stalled link", func() bool {
+			return n.sees(frozen.Addr().String(), 100*time.Millisecond) == engine.LinkStalls
+		})
+	})
 }
 
 // Who relays proofs from one TLS session into another is found out.
@@ -362,7 +397,7 @@ func TestQuestionsSayWhatToSet(t *testing.T) {
 		"the same":                     {secured, safe.port.Addr(), ""},
 		"another secret, with TLS":     {other, safe.port.Addr(), "ends TLS"},
 		"TLS to a plaintext node":      {secured, plain.port.Addr(), peer.TLSAdvice},
-		"TLS to another plaintext":     {secured, greets.Addr(), "plaintext on the peer port"},
+		"TLS to another plaintext":     {secured, greets.Addr(), "plaintext, where TLS is spoken"},
 		"plaintext to a node with TLS": {way{}, safe.port.Addr(), peer.TLSAdvice},
 	} {
 		err := newPortNode(t, 3, test.asks).asks(test.addr.String())

@@ -132,7 +132,7 @@ func (s *seating) checkKept(kept int, keptPeer string) error {
 	return lasting(fmt.Errorf("the state file in TICKETING_STATE_DIR has seat %d at %s, and %s has it at %s. Keep the "+
 		"order and the spelling of the hosts. If the seat has moved to another machine, keep this node stopped. If "+
 		"this machine has the new address, wipe that directory, start the node, and run `ticketing cluster replace "+
-		"--seat %[1]d --peer-addr %[4]s`", kept, keptPeer, nodes.Variable, k.PeerAdvertise))
+		"--seat %[1]d`", kept, keptPeer, nodes.Variable, k.PeerAdvertise))
 }
 
 // findSeat looks for this machine in the list, unless the seat is known.

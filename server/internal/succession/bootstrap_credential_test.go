@@ -134,7 +134,7 @@ func TestNodeChecksTheCredentialOfABootstrap(t *testing.T) {
 		{"takes part in another cluster", func(r *Report, _ *credential) { r.Standing.Spent = true }},
 		{"state of a lost cluster", func(r *Report, _ *credential) { r.Standing.HasState = true }},
 		{"leads to the node of seat 3", func(r *Report, _ *credential) { r.Standing.Seat = 3 }},
-		{"has TICKETING_PEERS", func(_ *Report, c *credential) { c.Seats[2].PeerAddr = "other:1" }},
+		{"has the list", func(_ *Report, c *credential) { c.Seats[2].PeerAddr = "other:1" }},
 		{"repair its disk", func(r *Report, _ *credential) { r.Busy = "repair its disk" }},
 	} {
 		reports := seatsOf("eee")

@@ -64,7 +64,7 @@ func TestStartOverVerdicts(t *testing.T) {
 			serve(r...)
 			mark(r...)
 			r[2] = nil
-		}, Silent, "seat 3 (n3:5325) does not answer"},
+		}, Silent, "seat 3 (n3:5325) could not be asked"},
 		"a node of protocol 4": {"lll", func(r []*Report) { r[1].Outlook = nil }, Refuse, "older version"},
 		"a node that does not wait": {"lll", func(r []*Report) {
 			serve(r...)
@@ -73,7 +73,7 @@ func TestStartOverVerdicts(t *testing.T) {
 		"another list": {"lll", func(r []*Report) {
 			serve(r...)
 			r[1].Standing.Peers = append(slices.Clone(allSeats), addrOf(4), addrOf(5))
-		}, Refuse, "has TICKETING_PEERS"},
+		}, Refuse, "has the list"},
 		"a disk that fails": {"lll", func(r []*Report) {
 			serve(r...)
 			r[1].Busy = "repair its disk"

@@ -69,7 +69,7 @@ func TestBootstrapVerdicts(t *testing.T) {
 		"a leader, of an older version, comes first": {seats: "lee", step: Runs, change: func(r []*Report) {
 			r[0].HearsLeader, r[0].Standing, r[1] = true, nil, nil
 		}},
-		"silence comes before a version": {seats: "eee", step: Silent, says: "seat 3 (n3:5325) does not answer",
+		"silence comes before a version": {seats: "eee", step: Silent, says: "seat 3 (n3:5325) could not be asked",
 			change: func(r []*Report) { r[0].Standing, r[2] = nil, nil }},
 		"an older version": {seats: "eee", step: Refuse, says: "seat 2 (n2:5325) runs an older version",
 			change: func(r []*Report) { r[1].Standing = nil }},
@@ -97,7 +97,7 @@ func TestBootstrapVerdicts(t *testing.T) {
 			}},
 		"a survivor restarts although it is busy": {seats: "lle", afterLoss: true, step: Restart,
 			change: func(r []*Report) { r[0].Standing.Spent, r[0].Busy = true, "is taking its seat" }},
-		"another list": {seats: "eee", step: Refuse, says: "has TICKETING_PEERS=n1:5325,n2:5325,other:1",
+		"another list": {seats: "eee", step: Refuse, says: "has the list n1:5325,n2:5325,other:1",
 			change: func(r []*Report) { r[0].Standing.Peers = []string{addrOf(1), addrOf(2), "other:1"} }},
 		"no list after a loss": {seats: "lle", afterLoss: true, step: Start,
 			change: func(r []*Report) { r[0].Standing.Peers = nil }},

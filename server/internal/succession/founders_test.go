@@ -59,7 +59,7 @@ func TestFoundersOfAMarkedRoster(t *testing.T) {
 		"a lone founder":  {func(a all) { a[3].Founding = true }, SetOf(1, 2, 3), ""},
 		"two founders":    {func(a all) { a[2].Founding, a[3].Founding = true, true }, 0, "being refounded already"},
 		"one restarts":    {func(a all) { a[2].Founding, a[3] = true, nil }, 0, "being refounded already"},
-		"two are silent":  {func(a all) { a[2], a[3] = nil, nil }, 0, "does not answer: start it; if those"},
+		"two are silent":  {func(a all) { a[2], a[3] = nil, nil }, 0, "could not be asked; seat 3"},
 		"two are empty":   {func(a all) { a[2], a[3] = empty(2), empty(3) }, 0, "cluster bootstrap --after-loss"},
 		"two have a note": {func(a all) { a[1].Changing, a[2].Changing = 7, 7 }, 0, "does not know how that ended"},
 		"a needed clock":  {func(a all) { a[2].WallMillis, a[3] = 0, nil }, 0, "set the clocks"},

@@ -68,7 +68,7 @@ func TestObstacles(t *testing.T) {
 		"a leader":            {func(_ all, r *Report) { r.HearsLeader = true }, "seat 2 (n2:5325) knows a leader"},
 		"a majority":          {func(a all, _ *Report) { runIn(a, false) }, "repair the network"},
 		"of one half only":    {func(a all, _ *Report) { runIn(a, true) }, ""},
-		"silence":             {func(a all, _ *Report) { delete(a, addrOf(2)) }, "seat 2 (n2:5325) does not answer"},
+		"silence":             {func(a all, _ *Report) { delete(a, addrOf(2)) }, "seat 2 (n2:5325) could not be asked"},
 		"another directory":   {func(_ all, r *Report) { r.Homes[0][5]++ }, "another state directory"},
 		"another seat":        {func(_ all, r *Report) { r.Seat = 3 }, "leads to the node of seat 3"},
 		"changing":            {func(_ all, r *Report) { r.Changing = 7 }, "by node 7"},

@@ -12,6 +12,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/internal/entry"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
@@ -419,7 +420,8 @@ func TestRefusalForAReplacementThatHasEnded(t *testing.T) {
 func TestAdviceOfANewcomerWithoutARoster(t *testing.T) {
 	n := newReturning(t, true)
 	n.cfg.Refound, n.cfg.RefoundMajority = true, true
-	if advice := n.majorityAdvice(); n.entry.HasRoster() || advice != comebackAdvice {
+	advice := n.advice(engine.NotReady{Code: engine.NotReadyWithoutMajority})
+	if n.entry.HasRoster() || !strings.HasPrefix(advice, "`ticketing cluster status`") {
 		t.Errorf("it advises %q", advice)
 	}
 }

@@ -58,8 +58,8 @@ func TestTransferToNodesThatDoNotAnswer(t *testing.T) {
 		n.Raft().ReportConnectionLoss(voter(3))
 	})
 	for seat, want := range map[uint8]string{
-		0: "no other node answers: start one",
-		2: "seat 2 (n2:5325) does not answer: start it, or name another seat",
+		0: "no other node answers: `ticketing cluster status` shows what each node sees, and what to do",
+		2: "seat 2 (n2:5325) does not answer: name another seat",
 	} {
 		reply := n.answersAtOnce(nil, &wire.ControlRequest{Kind: wire.ControlTransfer, Seat: seat})
 		if reply.Code != wire.ControlRejected || reply.Text != want {

@@ -4,6 +4,7 @@ package cluster
 // other members, and any other node asks them for its seat.
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -54,7 +55,7 @@ func (m *Node) judgeNode(in *peer.Introduction, seat raft.Seat) (engine.LinkCode
 	case in.Seat != seat && in.Seat != 0:
 		return engine.LinkOtherNode, fmt.Errorf("the node there has seat %d", in.Seat)
 	case in.Domain != m.Plan.Domain && in.Domain != none && m.Plan.Domain != none:
-		return engine.LinkOtherNode, fmt.Errorf("the node there is in another cluster, of domain %x", in.Domain)
+		return engine.LinkOtherNode, errors.New("the node there is in another cluster")
 	}
 	return engine.LinkOK, nil
 }

@@ -54,7 +54,7 @@ func TestPlanOfANodeThatWaits(t *testing.T) {
 		},
 		"another address": {
 			func(s *Start) { s.PeerAdvertise = "n9:5325" },
-			`the variable TICKETING_PEERS says that the other nodes reach this one at "n3:5325"; remove the ` +
+			`the list of nodes says that the other nodes reach this one at "n3:5325"; remove the ` +
 				"variable, or put n9:5325 in place 3",
 		},
 

@@ -17,7 +17,7 @@ type Status struct {
 	Role        string `json:"role"` // standalone, leader, follower, candidate, learner, joining, retired
 	Ready       bool   `json:"ready"`
 	WhyNotReady string `json:"why_not_ready"` // for people; empty if ready
-	Advice      string `json:"advice"`        // the end of WhyNotReady, if that says how the cluster can form
+	Advice      string `json:"advice"`        // the end of WhyNotReady, if that says what to do
 	// NotReadyCode says the same to programs.
 	NotReadyCode NotReadyCode `json:"not_ready_code"`
 	Domain       string       `json:"domain"` // hex; empty while a node is in none

@@ -107,17 +107,17 @@ func TestScheduleLastingStatesAreAdvisedOnce(t *testing.T) {
 		begin  func(s *schedule)
 		advice string
 	}{
-		"no cluster yet": {(*schedule).startsEmpty, "run `ticketing cluster bootstrap` when all nodes run"},
+		"no cluster yet": {(*schedule).startsEmpty, "run `ticketing cluster bootstrap`"},
 		"two machines are off": {func(s *schedule) {
 			s.opensMarked()
 			s.hosts[1].vanishes()
 			s.hosts[2].vanishes()
-		}, "does not answer: start it"},
+		}, "reaches only 1 of the 3 seats"},
 		"an empty node beside a lost cluster": {func(s *schedule) {
 			s.opensMarked()
 			s.hosts[2].vanishes()
 			s.comesBackEmpty(s.hosts[0])
-		}, "`ticketing status` on their machines"},
+		}, "when there is one; `ticketing cluster status`"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			playSeeds(t, 3, 1, func(s *schedule) {

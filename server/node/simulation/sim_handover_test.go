@@ -124,7 +124,7 @@ func TestScheduleBootstrapLeavesALiveClusterAlone(t *testing.T) {
 		// The operator reaches only one of the two.
 		b = s.bootstrap(afterLoss, 10*sec)
 		b.reaches = s.others(s.hosts[1])
-		s.startsNothing(b, "seat 2 (10.0.0.2:5325) does not answer")
+		s.startsNothing(b, "seat 2 (10.0.0.2:5325) could not be asked")
 		s.connect()
 		s.whole()
 	})
@@ -324,7 +324,7 @@ func TestScheduleNodeRefusesOtherSeatsThanItsOwn(t *testing.T) {
 		h := s.hosts[0]
 		h.sets = func(c *config.Config) { c.Cluster.Peers[2] = s.hosts[3].peerAddr }
 		s.startsEmpty()
-		s.startsNothing(s.bootstrap(succession.Bootstrap{}, 5*sec), "has TICKETING_PEERS=")
+		s.startsNothing(s.bootstrap(succession.Bootstrap{}, 5*sec), "has the list ")
 		s.check(s.asks(h, s.recklessBootstrap(1000, false)).Code == wire.ControlRejected, "it takes the credential")
 	})
 }

@@ -155,7 +155,7 @@ func TestScheduleMinorityFoundsNothing(t *testing.T) {
 		s.hosts[1].start()
 		s.grantsNothing(40 * sec)
 		why := s.hosts[0].running.Status().WhyNotReady
-		s.check(strings.Contains(why, "3 of its 5 seats must take part"), "the node says %q", why)
+		s.check(strings.Contains(why, "reaches only 2 of the 5 seats"), "the node says %q", why)
 	})
 }
 

@@ -45,7 +45,7 @@ func TestScheduleSeatMovesToANodeThatWaits(t *testing.T) {
 				next, _ := s.waitsInPlaceOf(old)
 				s.pass(20 * sec)
 				why := next.running.Ready().String()
-				s.check(next.disk.marker == nil && strings.Contains(why, "cluster replace --seat"), "it says %q", why)
+				s.check(next.disk.marker == nil && strings.Contains(why, "not at "+next.peerAddr), "it says %q", why)
 
 				lock := s.gets(s.client(s.leading()), "other", 60_000)
 				s.movesTo(next)

@@ -21,6 +21,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
+	"ticketing.internal/server/network"
 	"ticketing.internal/server/node"
 	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/engine"
@@ -313,6 +314,7 @@ func (p *simProcess) openMember(plan cluster.Plan) error {
 	m := p.Member
 	p.link = &simLink{p: p, Transport: m.Transport}
 	m.Link = p.link
+	m.WatchLinks(network.LinkCodeOf)
 	m.Fail = func(err error) {
 		w.after(0, func() {
 			if p.alive {

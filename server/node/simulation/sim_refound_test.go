@@ -175,7 +175,7 @@ func TestScheduleRefoundNamesTheSeatInTheWay(t *testing.T) {
 		refuses("set the clocks")
 		second.skew -= 300_000
 		second.crashes()
-		refuses("does not answer: start it")
+		refuses("could not be asked")
 		second.disk.broken = true
 		second.start()
 		s.pass(sec)

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/cluster"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/restart"
@@ -367,16 +368,17 @@ func (c *simComeback) checkAdvice(roster raft.Roster) {
 	}
 }
 
-// repairs returns the advice about homes of the roster that run with a fault. Such a home may make a majority once it
-// is repaired, and then that is the step that fits.
+// repairs returns the advice about homes of the roster that are away, or run with a fault. Such a home may make a
+// majority once it is repaired, and then that is the step that fits.
 func (c *simComeback) repairs(roster raft.Roster) (advice []string) {
 	for _, seat := range roster.Seats {
 		switch h := c.hostOf(seat); {
-		case h == nil || h.running == nil && !h.loops:
+		case h == nil || h.running == nil && !h.loops: // No node can know that it is gone for good.
+			advice = append(advice, "("+seat.PeerAddr+") could not be asked")
 		case h.disk.broken || h.disk.hangs:
 			advice = append(advice, "repair its disk")
 		case !h.isAble() || slices.Contains(c.w.cut[h.index][:], true):
-			advice = append(advice, "check that the nodes reach each other")
+			advice = append(advice, succession.SeeStatus)
 		case slices.ContainsFunc(c.w.hosts, func(o *simHost) bool { return h.skew-o.skew > 50_000 }):
 			advice = append(advice, "set the clocks")
 		}

@@ -88,7 +88,7 @@ func TestScheduleStopWaitsForACrashedNode(t *testing.T) {
 		others[1].stops(false)
 		s.pass(60 * sec)
 		s.check(others[1].running != nil && !others[1].running.Draining(), "it stops though another node is away")
-		s.check(others[1].says("there is no majority: wait, or start it"), "it does not say whom it waits for")
+		s.check(others[1].says("there is no majority: wait until it is back"), "it does not say whom it waits for")
 		others[0].start()
 		s.until("it stops", func() bool { return others[1].running == nil })
 	})
@@ -173,7 +173,7 @@ func TestScheduleStopsWithoutPermission(t *testing.T) {
 				away.crashes()
 				told := s.others(s.leading())[0]
 				story(s, told, away)
-				s.check(told.says("cluster init --after-loss"), "it does not say what that means")
+				s.check(told.says("if that leaves no majority, no locks are granted"), "it does not say what that means")
 			})
 		})
 	}

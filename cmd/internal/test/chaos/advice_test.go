@@ -80,7 +80,7 @@ func TestAdviceNamesTheNodeThatANewClusterWaitsFor(t *testing.T) {
 			}
 			c.StartEach(running...)
 
-			want := fmt.Sprintf("start seat %d (%s) with the same TICKETING_BOOTSTRAP", missing.Seat, missing.Peer)
+			want := "all nodes of a new cluster need the same TICKETING_BOOTSTRAP"
 			for _, n := range running {
 				rig.Eventually(t, "the log says "+want, func() bool {
 					return strings.Contains(n.Process.Log.String(), want)
@@ -94,7 +94,7 @@ func TestAdviceNamesTheNodeThatANewClusterWaitsFor(t *testing.T) {
 			c.Control("status", "--timeout", "2s").Said(t, "cluster status", exitUnreachable, want)
 			awaitSurvey(c, want)
 
-			seat, _ := strconv.Atoi(awaitAdvice(c, running[0], `start seat (\d)`)[1])
+			seat, _ := strconv.Atoi(awaitAdvice(c, running[0], `seat (\d) does not take part`)[1])
 			restartWith(c, c.Nodes[seat-1], credential...)
 			c.AwaitReady(c.Nodes...)
 		})
@@ -119,9 +119,9 @@ func TestAdviceAfterTheLossOfAMajority(t *testing.T) {
 	survivor, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	c.Kill(second)
 	c.Kill(third)
-	awaitAdvice(c, survivor, `seat 2 \S+ does not answer: start it`)
+	awaitAdvice(c, survivor, "reaches only 1 of the 3 seats")
 	c.Start(second)
-	awaitAdvice(c, survivor, `seat 3 \S+ does not answer: start it`)
+	awaitAdvice(c, survivor, `seat 3 \S+ could not be asked`)
 
 	c.Init("--after-loss")
 	survivor.Env, second.Env = nil, nil
@@ -162,7 +162,7 @@ func TestAdviceAboutDifferentCredentials(t *testing.T) {
 	c.Start(third)
 	c.Init()
 	c.StartEach(c.Others(third)...)
-	awaitAdvice(c, c.Nodes[0], "seat 3 was given another credential.*start seat 3 ")
+	awaitAdvice(c, c.Nodes[0], "seat 3 was given another credential.*the same TICKETING_BOOTSTRAP")
 	restartWith(c, third, third.Env...)
 	c.AwaitReady(c.Nodes...)
 }

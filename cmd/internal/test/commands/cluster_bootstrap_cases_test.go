@@ -107,7 +107,7 @@ func TestClusterBootstrapNoticesANodeOfAnotherCluster(t *testing.T) {
 	c.Env = append(c.Env, "TICKETING_PEERS="+c.Nodes[0].Peer+","+c.Nodes[1].Peer+","+other.Nodes[2].Peer)
 	startEmpty(c, c.Nodes[:2]...)
 	c.Run("cluster", "bootstrap").Said(t, "a mistyped address", exitNegative,
-		"whose seats are at "+other.Nodes[0].Peer+","+other.Nodes[1].Peer, "correct TICKETING_PEERS")
+		"whose seats are at "+other.Nodes[0].Peer+","+other.Nodes[1].Peer, "correct the list of nodes")
 }
 
 // Nodes and commands of version 0.2.0 meet an empty node and the new command.

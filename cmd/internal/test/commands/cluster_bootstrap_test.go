@@ -62,7 +62,7 @@ func TestClusterBootstrap(t *testing.T) {
 		})
 	}
 	c.Run("cluster", "bootstrap", "--wait", "0s").Said(t, "a missing seat", exitUnreachable,
-		"seat 2 ("+c.Nodes[1].Peer+") does not answer")
+		"seat 2 ("+c.Nodes[1].Peer+") could not be asked")
 
 	// Two commands compete, and both were started before the last node.
 	first := rig.Start(t, c.Env, "cluster", "bootstrap", "--no-pause", "--json")

@@ -84,7 +84,7 @@ func TestSeatMovesToANodeWithTheSameFiles(t *testing.T) {
 			}
 			c.setList(c.peers[0], freePeerAddr(t), c.peers[2])
 			c.restart(2)
-			c.running[c.peers[1]].AwaitLog("to move the seat to this node, run `ticketing cluster replace --seat 2")
+			c.running[c.peers[1]].AwaitLog("a cluster runs, and its seat 2 is at")
 			c.operate("cluster", "replace", "--seat", "2").Said(t, "the move", exitOK, "has joined")
 			c.operate("cluster", "replace", "--seat", "2").Said(t, "the same again", exitOK, "nothing was changed")
 			if oldOneRuns {

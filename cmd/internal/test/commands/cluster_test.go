@@ -85,7 +85,7 @@ func TestClusterCommands(t *testing.T) {
 
 	c.Kill(others[0])
 	rig.Eventually(t, "the leader to miss it", func() bool { return c.Control("can-stop", "--ask", "--seat", seat(others[1])).Code == exitNegative })
-	control(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--ask"}, "no: "+named(others[0])+" ", "without it and seat "+seat(others[1])+" there is no majority: wait, or start it")
+	control(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--ask"}, "no: "+named(others[0])+" ", "without it and seat "+seat(others[1])+" there is no majority: wait until it is back")
 	control(exitUsage, []string{"can-stop", "--all", "--seat", "1"}, "--all goes with no other flag than --cancel")
 	control(exitUsage, []string{"can-stop", "--cancel"}, "--cancel goes with --all")
 	control(exitOK, []string{"can-stop", "--all"}, "for 10 min 2 nodes stop as soon as", "to take this back: ticketing cluster can-stop --all --cancel", "not told: "+others[0].Peer)

@@ -29,7 +29,7 @@ func TestNodeTellsItsServiceManagerItsStatus(t *testing.T) {
 	watched := c.Nodes[0]
 	watched.Env = append(watched.Env, "NOTIFY_SOCKET="+path, "TICKETING_STOP_PATIENCE=5m")
 	p := c.Start(watched)
-	awaitStatus("Not serving: ", "with the same TICKETING_BOOTSTRAP")
+	awaitStatus("Not serving: ", "need the same TICKETING_BOOTSTRAP")
 	c.Start(c.Nodes[1])
 	away := c.Start(c.Nodes[2])
 	awaitStatus("Serving")

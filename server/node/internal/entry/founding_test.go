@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
 )
@@ -105,11 +106,10 @@ func TestWhoDidNotTakePart(t *testing.T) {
 func TestWhatAFirstNodeSays(t *testing.T) {
 	p := byInit(t).on(OtherCredential{Seat: 3}).on(shown(1)).due()
 	p.says(p.why(), "seat 3 was given another credential")
-	p.says(p.BootstrapAdvice(), "start seat 3 (n3:5325)")
+	p.says(p.BootstrapAdvice(), SameCredential)
 	p.on(shown(3)).due()
 	p.check(!strings.Contains(p.why(), "another credential"), "it says %q", p.why())
-	p.says(p.BootstrapAdvice(), "all nodes run")
-	p.says(p.opening().BootstrapAdvice(), "if one has ended")
+	p.opening()
 
 	p.on(PeerRestarted{Seat: 3}).on(PeerRestarted{Seat: 3})
 	p.check(strings.Count(p.logged, "was restarted") == 1, "it logs %q", p.logged)
@@ -120,9 +120,10 @@ func TestWhatAFirstNodeSays(t *testing.T) {
 
 	p.says(bySuccession(t).on(PeerRestarted{Seat: 3}).why(), "`ticketing cluster refound`")
 	p = byCommand(t)
-	p.says(p.BootstrapAdvice(), "run `ticketing cluster bootstrap --after-loss` again")
+	p.check(p.BootstrapAdvice() == succession.SeeStatus, "it advises %q", p.BootstrapAdvice())
+	p.says(p.initCommand(), "`ticketing cluster bootstrap --after-loss`")
 	p.Route.Bootstrap.HandOver.Overrides = false
-	p.says(p.BootstrapAdvice(), "run `ticketing cluster bootstrap` again")
+	p.says(p.initCommand(), "`ticketing cluster bootstrap`")
 	p = byInit(t, func(_ *Config, r *Route) { r.Bootstrap.AfterLoss = true })
 	p.says(p.initCommand(), "init --after-loss")
 }

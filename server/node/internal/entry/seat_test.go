@@ -25,7 +25,7 @@ func TestSeatThatIsNotVacant(t *testing.T) {
 		"cannot be read":      {Code: wire.ControlDone, Data: []byte(`{"term": 1, "members": 5}`)},
 		"of its leader":       leaderStatus(func(s *engine.Status) { s.Term = nil }),
 		"has no seat 2":       leaderStatus(func(s *engine.Status) { s.Members = s.Members[:2] }),
-		"another cluster":     leaderStatus(func(s *engine.Status) { s.Members[2].PeerAddr = "n5:5325" }),
+		"is at n5:5325":       leaderStatus(func(s *engine.Status) { s.Members[2].PeerAddr = "n5:5325" }),
 		"has been silent for": leaderStatus(heardJustNow),
 	} {
 		t.Run(why, func(t *testing.T) {
@@ -56,6 +56,17 @@ func TestSearchForALeader(t *testing.T) {
 	p.due().fails(errSilent).fails(errSilent).due().fails(errSilent)
 	p.says(p.why(), "has no place in a cluster: a cluster runs")
 	p.says(p.fails(errSilent).why(), "found no leader")
+}
+
+func TestEmptyNodeAdvisesABootstrapOnlyWhenAllOthersAreEmpty(t *testing.T) {
+	p := seeking(t)
+	advice := func() string { return p.Waiting(p.view).Advice }
+	p.due().answer(notLeader("")).answer(notLeader(""))
+	p.says(advice(), "run `ticketing cluster bootstrap`")
+	for _, err := range []error{peer.ErrSecret, peer.ErrPortClosed, errSilent} {
+		p.due().answer(notLeader("")).fails(err)
+		p.check(strings.HasPrefix(advice(), "`ticketing cluster status`"), "after %v it advises %q", err, advice())
+	}
 }
 
 func TestSeatBehindAnotherReplacement(t *testing.T) {
@@ -101,7 +112,7 @@ func TestSeatThatAnOperatorMovesToThisNode(t *testing.T) {
 	invited().answer(moving(2, "n4:5325", 8)).expect(Rejoining)
 	seeking(t).due().answer(moving(3, ownAddr, 7)).expect(Seeking)
 	p := seeking(t).due().answer(moving(2, "n4:5325", 7)).expect(Seeking)
-	p.says(p.why(), "`ticketing cluster replace --seat 2 --peer-addr "+ownAddr+"`")
+	p.says(p.why(), "not at "+ownAddr+"; `ticketing cluster status`")
 
 	// This node had asked for the replacement itself, and the seat has moved away meanwhile.
 	reserving(t).written().answer(moving(2, ownAddr, done().Member.NodeID)).expect(Rejoining)
