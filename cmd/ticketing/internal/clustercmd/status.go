@@ -42,7 +42,7 @@ func StatusCommand() *cli.Command {
 		}
 		switch {
 		case leader == nil && survey.WasRefused():
-			return cli.WithExit(cli.ExitAuth, errors.New("no cluster leader was found, and a node refuses this command"))
+			return cli.WithExit(cli.ExitAuth, errors.New("no cluster leader was found, and a node refuses access"))
 		case leader == nil:
 			return cli.WithExit(cli.ExitUnreachable, errors.New("no cluster leader was found"))
 		case *healthy && !found.Healthy():

@@ -73,7 +73,8 @@ func surveyCluster(
 	for _, r := range s.Reports {
 		for i, m := range leader.Members {
 			if r.IsFrom(m) {
-				leader.Members[i].Version, leader.Members[i].DiskFailing = &r.Status.Version, new(r.Status.DiskFailing())
+				leader.Members[i].Version = &r.Status.Version
+				leader.Members[i].DiskFailing = new(r.Status.DiskFailing())
 			}
 		}
 	}

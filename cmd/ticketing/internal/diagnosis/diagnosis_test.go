@@ -41,7 +41,7 @@ type testCase struct {
 func cases() []testCase {
 	return []testCase{
 		{name: "healthy", spoil: func(*scene) {}, want: "healthy", says: []string{"survives 1 more failure."}},
-		{name: "healthy with five", size: 5, spoil: func(*scene) {}, want: "healthy", says: []string{"2 more failures"}},
+		{name: "five nodes", size: 5, spoil: func(*scene) {}, want: "healthy", says: []string{"2 more failures"}},
 		{name: "mixed releases", spoil: func(s *scene) { s.downgrade(1, 3) }, want: "healthy"},
 		{
 			name: "the pause of a new cluster", want: "waiting", says: []string{"grants no locks yet: recovering"},
@@ -256,7 +256,7 @@ func cases() []testCase {
 			name: "it lacks TLS", spoil: func(s *scene) { s.hide(noTLS, 1, 2, 3) }, want: "unknown tls[]",
 			says: []string{"Only this machine lacks TLS"},
 		},
-		{name: "it reaches no peer port", spoil: func(s *scene) { s.hide(noAnswer, 1, 2, 3) }, want: "unknown no_answer[]"},
+		{name: "its firewall", spoil: func(s *scene) { s.hide(noAnswer, 1, 2, 3) }, want: "unknown no_answer[]"},
 		{
 			name: "it does not reach one machine", want: "degraded no_answer[]",
 			spoil: func(s *scene) {
@@ -290,7 +290,8 @@ func cases() []testCase {
 
 		// Client ports and client secrets.
 		{
-			name: "the leader's client port", want: "degraded client_port[1]", says: []string{"Open port 7000", "no lock"},
+			name: "the leader's client port", want: "degraded client_port[1]",
+			says:  []string{"Open port 7000", "no lock"},
 			spoil: func(s *scene) { s.report(1).ClientAddr, s.report(1).ClientCode = "10.0.0.1:7000", noAnswer },
 		},
 		{
@@ -302,7 +303,10 @@ func cases() []testCase {
 		},
 		{
 			name: "other client secrets", want: "degraded client_secrets[3]",
-			spoil: func(s *scene) { s.statuses[1].SecretsDifferFrom, s.statuses[2].SecretsDifferFrom = []int{3}, []int{3} },
+			spoil: func(s *scene) {
+				s.statuses[1].SecretsDifferFrom = []int{3}
+				s.statuses[2].SecretsDifferFrom = []int{3}
+			},
 		},
 		{
 			name: "a change of the client secret", want: "healthy client_secrets[3]",
@@ -311,7 +315,8 @@ func cases() []testCase {
 
 		// Lists differ.
 		{
-			name: "another order", want: "degraded other_list[3]", says: []string{"there:    10.0.0.1,10.0.0.3,10.0.0.2"},
+			name: "another order", want: "degraded other_list[3]",
+			says:  []string{"there:    10.0.0.1,10.0.0.3,10.0.0.2"},
 			never: []string{"TICKETING_PEERS"},
 			spoil: func(s *scene) {
 				s.breakLinks(0, 3, otherNode)
@@ -376,7 +381,8 @@ func cases() []testCase {
 			says: []string{"run `ticketing cluster bootstrap`", "--after-loss if a cluster has ever run"},
 		},
 		{
-			name: "a majority of the disks is gone", want: "down lost[]", says: []string{"cluster bootstrap --after-loss"},
+			name: "a majority of the disks is gone", want: "down lost[]",
+			says: []string{"cluster bootstrap --after-loss"},
 			spoil: func(s *scene) {
 				s.wipe(2, 3)
 				s.depose()
@@ -533,7 +539,8 @@ func TestAnyObservationsHaveADiagnosis(t *testing.T) {
 		}
 		d := Diagnose(&s.Survey)
 		unwell := slices.ContainsFunc(s.Reports, func(r Report) bool { return r.Status == nil || !r.Status.Ready })
-		if unwell && d.Healthy() || !d.Healthy() && len(d.Findings) == 0 || strings.Contains(d.Paragraphs(), "because .") {
+		unexplained := len(d.Findings) == 0 || strings.Contains(d.Paragraphs(), "because .")
+		if unwell && d.Healthy() || !d.Healthy() && unexplained {
 			t.Errorf("seed %d: %s%s", seed, d.Headline(), d.Paragraphs())
 		}
 	}

@@ -21,11 +21,11 @@ func (c *cluster) ofThisMachine() (found []Finding) {
 			}
 		}
 		hidden = slices.DeleteFunc(hidden, func(n *node) bool { return n.Code == code })
-		f := fault(string(code), nil, whatItSees("This machine", seen), c.remedy(code, "this machine", seen[0].to, true))
+		subject, culprit, blamed := "This machine", "this machine", (*node)(nil)
 		if c.here != nil && (c.here.Status != nil || c.here.BadCertificate) {
-			subject := "This machine, " + c.here.name() + ","
-			f = fault(string(code), c.here, whatItSees(subject, seen), c.remedy(code, "this node", seen[0].to, true))
+			subject, culprit, blamed = "This machine, "+c.here.name()+",", "this node", c.here
 		}
+		f := fault(string(code), blamed, whatItSees(subject, seen), c.remedy(code, culprit, seen[0].to, true))
 		if c.isPartial() {
 			f.Text += "\nThe fault may also be that node's. To find out, name all nodes with --peer."
 		}
@@ -73,7 +73,8 @@ func (c *cluster) ofPeerPort(n *node) []Finding {
 		}
 		return []Finding{f}
 	case code != "":
-		return one(string(code), n, "Connections to "+n.name()+" fail.", whoSees(seen), c.remedy(code, "that node", n, false))
+		return one(string(code), n, "Connections to "+n.name()+" fail.", whoSees(seen),
+			c.remedy(code, "that node", n, false))
 	case broken != nil && (n != c.here || c.ofThisMachine() == nil):
 		code = broken[0].Code
 		return one(string(code), n, whatItSees(n.name(), broken), c.remedy(code, "that node", broken[0].to, true))
@@ -91,7 +92,8 @@ func (c *cluster) ifGone(n *node) string {
 	case c.UsesNodes:
 		return sameAddress + fmt.Sprintf(replace, "put that "+ordinal(n.seat)+" in the list, and ", n.seat, "")
 	}
-	return fmt.Sprintf("If it is gone for good, run `ticketing cluster replace --seat %d --peer-addr HOST:PORT`.", n.seat)
+	return fmt.Sprintf("If it is gone for good, run `ticketing cluster replace --seat %d --peer-addr HOST:PORT`.",
+		n.seat)
 }
 
 // remedy says how to repair connections to target that fail with code. The culprit is the side to blame, in words, and
@@ -106,7 +108,8 @@ func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dia
 		return fmt.Sprintf("Give %s the cluster secret of the others, in %s%s", culprit, c.SecretVariable, restart)
 	case engine.LinkTLS:
 		if dials == c.UsesTLS { // Whoever answers this command has TLS if the command has.
-			return fmt.Sprintf("Only %s uses TLS. Remove its TICKETING_PEER_TLS_* and TICKETING_TLS_*%s", culprit, restart)
+			return fmt.Sprintf("Only %s uses TLS. Remove its TICKETING_PEER_TLS_* and TICKETING_TLS_*%s",
+				culprit, restart)
 		}
 		return fmt.Sprintf("Only %s lacks TLS. Give it the TICKETING_PEER_TLS_* and TICKETING_TLS_* of the others%s",
 			culprit, restart)
@@ -145,7 +148,7 @@ func (c *cluster) ofClientPort(n *node) []Finding {
 		return nil
 	}
 	harm := "Clients here will get no lock when it becomes the cluster leader."
-	if n.Status == c.leader {
+	if n.Status.Role == "leader" {
 		harm = "It is the cluster leader, so clients here get no lock."
 	}
 	return one("client_port", n, fmt.Sprintf("%s runs, but this machine has %s its client port, %s.", n.name(),

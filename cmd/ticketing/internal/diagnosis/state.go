@@ -22,14 +22,12 @@ func (c *cluster) ofOwnList() []Finding {
 		return nil
 	}
 	subject, action, note := "This machine", "Set TICKETING_NODES here to the cluster's list.", ""
-	silent := c.where(c.isSilent)
-	for i, addr := range c.List {
-		r := c.reportAt(addr)
-		if r.Local && !slices.ContainsFunc(c.List[i+1:], func(a string) bool { return c.reportAt(a).Local }) {
-			subject = "This machine, " + hostOf(addr) + ","
-			action = "Set TICKETING_NODES here to the cluster's list, and restart this machine's node."
-		}
+	local := slices.DeleteFunc(slices.Clone(c.List), func(addr string) bool { return !c.reportAt(addr).Local })
+	if len(local) == 1 {
+		subject = "This machine, " + hostOf(local[0]) + ","
+		action += "\nIf its node was started with the other list, restart the node."
 	}
+	silent := c.where(c.isSilent)
 	for i, addr := range c.List {
 		r := c.reportAt(addr)
 		if slices.Contains(c.list, addr) || r.Status == nil || r.Status.NotReadyCode != engine.NotReadyEmpty {
@@ -99,12 +97,14 @@ func (c *cluster) ofClientSecrets(n *node) []Finding {
 	}
 	seen := n.name() + " accepts other client secrets than " + seatsText(others) + "."
 	if c.SecretShared {
-		f := fault("client_secrets", n, seen, "All nodes accept one secret of this machine, as during a change of secret.",
+		f := fault("client_secrets", n, seen,
+			"All nodes accept one secret of this machine, as during a change of secret.",
 			"Finish that change, so that all nodes have the same secrets.")
 		f.Fault = false
 		return []Finding{f}
 	}
-	return one("client_secrets", n, seen, "Give it the same client secrets as the other nodes, and reload or restart the node.")
+	return one("client_secrets", n, seen,
+		"Give it the same client secrets as the other nodes, and reload or restart the node.")
 }
 
 // ofReadiness finds the nodes that are not ready, as far as the earlier findings do not explain that.
@@ -160,7 +160,8 @@ func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
 		speakers = forming
 	case len(forming) > 0 || c.isPartial():
 	case len(empty) == len(c.nodes):
-		return one("empty", nil, "All nodes answer, and are empty. To start the cluster, run `ticketing cluster bootstrap`.",
+		return one("empty", nil,
+			"All nodes answer, and are empty. To start the cluster, run `ticketing cluster bootstrap`.",
 			"It needs --after-loss if a cluster has ever run on these machines.")
 	case c.isMajority(empty):
 		return one("lost", nil, "All nodes answer, but cannot refound the cluster, because these are empty: "+
