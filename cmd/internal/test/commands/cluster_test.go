@@ -107,14 +107,13 @@ func TestClusterCommands(t *testing.T) {
 	control(exitNegative, []string{"transfer", "--to", seat(others[0])}, "rejected: "+named(others[0])+" ", "name another seat")
 
 	c.Kill(others[1])
-	var leaderless rig.Outcome
 	rig.Eventually(t, "the last node to say that nobody leads", func() bool {
-		leaderless = c.Control("status", "--timeout", "1s") // on a busy machine that can be too short to be answered
-		return strings.Contains(leaderless.Stderr, "cluster init --after-loss")
+		o := c.Control("status", "--timeout", "1s") // On a busy machine that can be too short to be answered.
+		return o.Code == exitUnreachable && strings.Count(o.Stdout, "has stopped") == 2
 	})
-	leaderless.Said(t, "status --timeout 1s", exitUnreachable, "1 of 3 nodes answered, and it does not lead", leader.Peer, others[0].Peer+": ")
 	c.Kill(leader)
-	control(exitUnreachable, []string{"status"}, "no node of the cluster can be reached", "connection refused")
+	control(exitUnreachable, []string{"status"}, leader.Peer+" has stopped")
+	control(exitUnreachable, []string{"abort"}, "no node of the cluster can be reached", "connection refused")
 }
 
 // peerTLS is the environment of nodes at hosts, or of a command, with a certificate that ends so long from now.
@@ -148,6 +147,13 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 	with := func(environ ...string) []string {
 		return append([]string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, environ...)
 	}
+	diagnoses := map[string][]string{ // `cluster status` has words of its own.
+		"another secret":                  {"Give this machine the cluster secret", "TICKETING_CLUSTER_SECRET."},
+		"TLS to plaintext":                {"Only this machine uses TLS"},
+		"plaintext to TLS":                {"Only this machine lacks TLS"},
+		"an expired certificate":          {"expired certificate", "to this machine"},
+		"a CA that the nodes do not know": {"unknown authority", "to this machine"},
+	}
 	for _, test := range []struct {
 		name    string
 		cluster *rig.Cluster
@@ -178,7 +184,11 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 				for _, n := range test.cluster.Nodes {
 					args = append(args, "--peer", n.Peer)
 				}
-				rig.Run(t, test.environ, args...).Said(t, command[0], test.code, test.want...)
+				want := test.want
+				if own := diagnoses[test.name]; own != nil && command[0] == "status" {
+					want = own
+				}
+				rig.Run(t, test.environ, args...).Said(t, command[0], test.code, want...)
 			}
 		})
 	}
