@@ -6,7 +6,7 @@
 // and keeps no connection. The cluster decides what is allowed.
 //
 //	client.go   what can be asked: start here
-//	request.go  one question to one node
+//	request.go  one question to one node, at any address of its name
 //	domain.go   the credential of a new cluster
 //	refound.go  a new cluster on the machines of a lost one
 //	bootstrap.go  a new cluster on nodes that wait for one

@@ -86,8 +86,8 @@ func (c *cluster) isHiddenFromHere(n *node) bool {
 		return o.ClientCode != engine.LinkOK && o.Code != engine.LinkNoName
 	})
 	reachesAnother := slices.ContainsFunc(answering, func(o *node) bool { return o != c.here })
-	if slices.Contains(running, n) && c.isMajority(running) && !reachesAnother {
-		return true
+	if !reachesAnother { // No other machine has a say.
+		return slices.Contains(running, n) && c.isMajority(running)
 	}
 	return c.isReached(n) && !(n.Local && n.Code == engine.LinkRefused)
 }

@@ -224,6 +224,16 @@ func cases() []testCase {
 			},
 		},
 		{
+			name: "a dead machine and the leader's firewall, seen from an older node",
+			want: "unknown no_answer[1] silent[2]", says: []string{"If it is open there"},
+			spoil: func(s *scene) {
+				s.on(3)
+				s.downgrade(3)
+				s.end(noAnswer, 2)
+				s.hide(noAnswer, 1)
+			},
+		},
+		{
 			name: "a stopped node and another secret, seen from the latter", want: "down stopped[2] secret[3]",
 			spoil: func(s *scene) {
 				s.on(3)
