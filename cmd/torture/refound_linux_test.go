@@ -84,7 +84,7 @@ func (t *torture) refound() (done bool) {
 
 // waitsForASeat reports whether the command misses a node that runs, and so will answer.
 func (t *torture) waitsForASeat(why string) bool {
-	return strings.Contains(why, "does not answer") && slices.ContainsFunc(t.machines, func(n *node) bool {
+	return strings.Contains(why, "could not be asked") && slices.ContainsFunc(t.machines, func(n *node) bool {
 		return n.ended != nil && strings.Contains(why, peerAddr(n.Host))
 	})
 }

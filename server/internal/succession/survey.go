@@ -182,7 +182,7 @@ func (s *Survey) lossObstacle() *Obstacle {
 	switch leftOut := s.Without(s.candidates).Seats(); {
 	case s.Roster.IsZero():
 		why := "no node that answers knows the cluster's machines"
-		if !slices.ContainsFunc(s.Answers, func(a Answer) bool { return a.Report == nil && !a.Older }) {
+		if len(s.reports) > 1 || len(s.reports) == len(s.Answers) { // A node that hears only itself may be cut off.
 			why += ": the cluster never formed, or not all of its nodes were upgraded; if it is lost, " + s.afterLoss()
 		}
 		return &Obstacle{Why: why}

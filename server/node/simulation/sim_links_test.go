@@ -70,7 +70,8 @@ func TestScheduleLinksShowAFault(t *testing.T) {
 				s.sees(third, test.own)
 				why := third.running.Status().WhyNotReady
 				guesses := strings.Contains(why, "catching up") || strings.Contains(why, "cluster bootstrap")
-				s.check(!guesses && (why == "" || strings.Contains(why, "`ticketing cluster status`")), "it says %q", why)
+				refers := why == "" || strings.Contains(why, "`ticketing cluster status`")
+				s.check(!guesses && refers, "it says %q", why)
 			})
 		})
 	}

@@ -286,7 +286,7 @@ func (l *simLosses) isBeyondRefounding(why string) bool {
 	switch {
 	case strings.Contains(why, "knows the cluster's machines"):
 		return !slices.ContainsFunc(w.hosts, func(h *simHost) bool { return h.running != nil && hasRoster(h) })
-	case strings.Contains(why, "does not answer"):
+	case strings.Contains(why, "could not be asked"):
 		return slices.ContainsFunc(w.hosts, func(h *simHost) bool {
 			return strings.Contains(why, h.peerAddr) && h.retiring && h.running == nil
 		})

@@ -37,6 +37,16 @@ func takeToken(t *testing.T, c *rig.Cluster) uint64 {
 	return token
 }
 
+func TestEmptyNodesThatHaveFoundEachOtherTellClientsOfTheBootstrap(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	startEmpty(c, c.Nodes...)
+	rig.Eventually(t, "a client to be told of the missing bootstrap", func() bool {
+		o := rig.Run(t, c.ClientEnv(), "acquire", "--wait", "1s", "job")
+		return o.Code == exitUnreachable && strings.Contains(o.Stderr, "run `ticketing cluster bootstrap`")
+	})
+}
+
 func TestClusterBootstrap(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
@@ -48,17 +58,17 @@ func TestClusterBootstrap(t *testing.T) {
 		}
 		answer.Body.Close()
 	}
-	rig.Eventually(t, "an empty node to name no domain, and to advise a bootstrap", func() bool {
+	rig.Eventually(t, "an empty node to name no domain, and to say that it misses a seat", func() bool {
 		v, _ := c.View(c.Nodes[0])
-		return v.Domain == "" && strings.Contains(v.WhyNotReady, "`ticketing cluster bootstrap`")
+		return v.Domain == "" && strings.Contains(v.WhyNotReady, "does not reach all other seats")
 	})
 	for _, binary := range []string{rig.Binary(t), os.Getenv("OLD_BINARY")} {
 		if binary == "" {
 			continue
 		}
-		rig.Eventually(t, "a client to be told of the missing bootstrap", func() bool {
+		rig.Eventually(t, "a client to be told where to look", func() bool {
 			o := rig.RunCommand(t, rig.CommandOf(t, binary, c.ClientEnv(), "acquire", "--wait", "1s", "job"))
-			return o.Code == exitUnreachable && strings.Contains(o.Stderr, "run `ticketing cluster bootstrap`")
+			return o.Code == exitUnreachable && strings.Contains(o.Stderr, "`ticketing cluster status`")
 		})
 	}
 	c.Run("cluster", "bootstrap", "--wait", "0s").Said(t, "a missing seat", exitUnreachable,

@@ -46,7 +46,8 @@ func TestClusterRefound(t *testing.T) {
 	c.Start(c.Nodes[2])
 	rig.Eventually(t, "the command names the missing seat", func() bool {
 		o := c.Control("refound")
-		return o.Code == exitNegative && strings.Contains(o.Stdout, "no: seat 2 ("+c.Nodes[1].Peer+") could not be asked")
+		return o.Code == exitNegative &&
+			strings.Contains(o.Stdout, "no: seat 2 ("+c.Nodes[1].Peer+") could not be asked")
 	})
 	c.Start(c.Nodes[1])
 	rig.Eventually(t, "the status says what to do", func() bool {

@@ -110,7 +110,7 @@ func TestClusterCommands(t *testing.T) {
 	var leaderless rig.Outcome
 	rig.Eventually(t, "the last node to say that nobody leads", func() bool {
 		leaderless = c.Control("status", "--timeout", "1s") // on a busy machine that can be too short to be answered
-		return strings.Contains(leaderless.Stderr, "cluster init --after-loss")
+		return strings.Contains(leaderless.Stderr, "reaches only 1 of the 3 seats")
 	})
 	leaderless.Said(t, "status --timeout 1s", exitUnreachable, "1 of 3 nodes answered, and it does not lead", leader.Peer, others[0].Peer+": ")
 	c.Kill(leader)

@@ -12,7 +12,8 @@ func testRefounding(l *lab) {
 	}
 	c.Start(c.Nodes[0])
 	c.Start(c.Nodes[1])
-	p.shows("verdict", "^Not serving .*cannot be refounded now: seat 3 .*could not be asked.*The link to seat 3 fails: a closed port")
+	p.shows("verdict", "^Not serving .*cannot be refounded now: seat 3 .*could not be asked")
+	p.shows("verdict", "The link to seat 3 fails: a closed port")
 	p.is("$('verdict').innerText.includes('`')", "false") // Commands are shown as code.
 	c.Start(c.Nodes[2])
 	p.shows("verdict", "The cluster is lost, and can be refounded .*ticketing cluster refound")
