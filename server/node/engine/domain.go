@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"cmp"
-	"encoding/hex"
-)
+import "encoding/hex"
 
 // SetDomain says which domain this node is in from now on. A zero domain is none. Clients that were told another domain
 // are disconnected, so that none takes a grant of this domain for one of that. Called inside a batch.
@@ -27,10 +24,14 @@ func (e *Engine) SetLeaderless(why string) {
 
 // whyNoCluster returns the reason that goes with wire.NoCluster, or "" if clients are let in.
 func (e *Engine) whyNoCluster() string {
-	if e.noDomain { // A welcome must name a domain.
-		return "the node waits for a cluster: " + cmp.Or(e.Ready().Advice, MajorityAdvice)
+	if !e.noDomain { // A welcome must name a domain.
+		return e.leaderless
 	}
-	return e.leaderless
+	advice := MajorityAdvice
+	if why := e.unready.Load(); why.Code == NotReadyEmpty && why.Advice != "" { // Other advice may not fit a reply.
+		advice = why.Advice
+	}
+	return "the node waits for a cluster: " + advice
 }
 
 func (e *Engine) endSessions() {
