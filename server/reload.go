@@ -31,7 +31,7 @@ type loadedSecrets struct {
 	contents []string      // of the files, when they were last judged; nil before that
 }
 
-// Reload reads secrets and certificates again now. What cannot be read stays as it was; the error lists all of it.
+// Reload reads secrets and certificates again now. What cannot be used stays as it was; the error lists all of it.
 func (s *Server) Reload() error {
 	var problems []error
 	for _, certificate := range s.certificates() {
@@ -44,7 +44,7 @@ func (s *Server) Reload() error {
 	s.secrets.mu.Unlock()
 
 	if err = errors.Join(append(problems, err)...); err != nil {
-		s.note(engine.EventReloadRefused, slog.LevelError, "reload: what could not be read stays as it was",
+		s.note(engine.EventReloadRefused, slog.LevelError, "reload: what could not be used stays as it was",
 			"error", err)
 	} else {
 		s.note(engine.EventReloaded, slog.LevelInfo, "reloaded certificates and secrets")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ticketing.internal/server/config"
+	"ticketing.internal/wire"
 )
 
 func TestNodesNoticeDifferentClientSecrets(t *testing.T) {
@@ -63,4 +64,37 @@ func TestACertificateIsReplacedWithoutAHandshake(t *testing.T) {
 		}
 	}
 	ts.waitLog(t, "a certificate was replaced")
+}
+
+func TestRefusedCertificateDoesNotHoldBackASecret(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "token")
+	write := func(secret string) {
+		if err := os.WriteFile(file, []byte(secret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("old")
+	ts, trust := startTLS(t, func(c *config.Config) {
+		read, err := config.FromEnv([]string{"TICKETING_TOKEN_FILE=" + file})
+		if err != nil {
+			t.Fatal(err)
+		}
+		read.Listen, read.AdminListen, read.TLS = c.Listen, c.AdminListen, c.TLS
+		*c = read
+	})
+	cert, key, _ := writeCertificateUntil(t, time.Now().Add(-time.Minute))
+	for from, to := range map[string]string{cert: ts.cfg.TLS.Cert, key: ts.cfg.TLS.Key} {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("new")
+	if err := ts.Reload(); err == nil || !strings.Contains(err.Error(), "expired at") {
+		t.Fatalf("the reload: %v", err)
+	}
+	// The client trusts only the certificate from before.
+	client := ts.dialTLS(t, trust).login("new", "client")
+	client.send(acquire(1, "k", 0, 60_000))
+	client.expect(wire.OpGranted, 0, 1)
 }

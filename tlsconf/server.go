@@ -35,8 +35,13 @@ type Reloader struct {
 	// OnDates is told what Dates says, if anything, by Reload, and once by the handshake that finds something else to
 	// say. It may be nil, is not called without Now, and must not call the Reloader.
 	OnDates func(string)
+	// Check is asked before changed files come into force. It gets copies of the Reloader that keep the files in use
+	// and the changed files. After an error the files in use stay, and the next look asks again. It may be nil, and
+	// must not call the Reloader itself.
+	Check func(inUse, changed *Reloader) error
 
 	files   ServerFiles
+	frozen  bool // It is a copy for Check, and reads no file.
 	current atomic.Pointer[serverConfig]
 
 	mu sync.Mutex // held while the files are read
@@ -144,6 +149,9 @@ func (r *Reloader) look() {
 // load puts what the files say into force. Contents are compared and not modification times: these are coarse, and
 // survive the swap of a symbolic link.
 func (r *Reloader) load() error {
+	if r.frozen {
+		return nil
+	}
 	var c serverConfig
 	var err error
 	if c.cert, err = readFile("TLS certificate", r.files.Cert); err != nil {
@@ -187,9 +195,21 @@ func (r *Reloader) load() error {
 		}
 	}
 	c.authorities = byExpiry(c.authorities)
+	if r.Check != nil {
+		if err := r.Check(r.current.Load().freeze(), c.freeze()); err != nil {
+			return err
+		}
+	}
 	r.current.Store(&c)
 	if r.OnChange != nil {
 		r.OnChange()
 	}
 	return nil
+}
+
+// freeze returns a Reloader that keeps c for ever.
+func (c *serverConfig) freeze() *Reloader {
+	r := &Reloader{frozen: true}
+	r.current.Store(c)
+	return r
 }
