@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"ticketing.internal/auth"
 )
@@ -38,12 +40,7 @@ func (v secretValue) read(name string, env auth.Environment, files auth.FileRead
 	if env[name] == "" && env[name+"_FILE"] == "" {
 		return false, nil
 	}
-	texts, path := make([]auth.SecretText, 1), ""
-	if v.one != nil {
-		texts[0], path, err = env.SecretText(name, files)
-	} else {
-		texts, path, err = env.SecretTexts(name, files)
-	}
+	texts, path, err := v.readTexts(name, env, files)
 	if err != nil {
 		return true, err
 	}
@@ -119,11 +116,21 @@ func (c *Config) secretWarnings() (lines []string) {
 
 func suspects(variable string, secrets []Secret) (lines []string) {
 	for i, secret := range secrets {
-		if why := auth.SuspectSecret(string(secret)); why != "" {
+		why := auth.SuspectSecret(string(secret))
+		if why == "" && hasSpaces(secret) {
+			why = "has spaces in it: if it is a note, remove it or begin its line with #, because it works as a secret"
+		}
+		if why != "" {
 			lines = append(lines, fmt.Sprintf("%s: secret %d of %d %s", variable, i+1, len(secrets), why))
 		}
 	}
 	return lines
+}
+
+// hasSpaces reports whether a secret is text of several words. Among random bytes, a space is a byte like any other.
+func hasSpaces(secret Secret) bool {
+	text := string(secret.Trim())
+	return utf8.ValidString(text) && strings.ContainsFunc(text, unicode.IsSpace)
 }
 
 // secrets returns the secrets in force. The zero value has none.

@@ -63,3 +63,19 @@ func TestClusterValuesAsPeopleWriteThem(t *testing.T) {
 		t.Errorf("%+v, %v", k, err)
 	}
 }
+
+func TestSecretWithSpacesGetsAWarning(t *testing.T) {
+	for content, want := range map[string]bool{
+		longSecret + "\nrotated on 2026-12-28 by ops\n":   true,
+		longSecret + "\nrotated\tyesterday\n":             true,
+		longSecret + "\n# rotated on 2026-12-28 by ops\n": false,
+		"  " + longSecret + " \r\n":                       false,
+		longSecret + "\xff random bytes":                  false,
+	} {
+		c, err := Read([]string{"TICKETING_TOKEN_FILE=/f"}, secretFiles(map[string]string{"/f": content}))
+		warnings := strings.Join(c.Warnings(), "\n")
+		if err != nil || strings.Contains(warnings, "has spaces") != want || strings.Contains(warnings, "rotated") {
+			t.Errorf("%q: %v, and the warnings %q", content, err, warnings)
+		}
+	}
+}
