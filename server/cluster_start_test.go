@@ -314,7 +314,7 @@ func TestStartOfANodeWithoutItsEnvironment(t *testing.T) {
 	t.Parallel()
 	_, err := startTest{env: []string{"-"}, kept: cluster.Kept{Marker: lifeIn(newDomain)}, ramDisk: "tmpfs"}.decide(t, "")
 	problems := problemsOf(t, err)
-	want := []string{"TICKETING_PEER_LISTEN: required", "TICKETING_CLUSTER_SECRET: required", "RAM file system", "holds the state file of a node"}
+	want := []string{"TICKETING_NODES: missing", "TICKETING_CLUSTER_SECRET: required", "RAM file system", "holds the state file of a node"}
 	if len(problems) != len(want) || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(strings.Join(problems, "\n"), w) }) {
 		t.Errorf("%q; want %q", problems, want)
 	}

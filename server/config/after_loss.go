@@ -38,7 +38,11 @@ func (k *Cluster) checkAfterLoss(problems *Error) {
 			"cannot refound its cluster; remove one of them", k.afterLoss())
 	}
 	if k.RefoundMajority && !k.WaitWhenEmpty {
-		problems.add("TICKETING_AFTER_LOSS=refound-majority needs TICKETING_WHEN_EMPTY=wait, so that a machine " +
-			"with an empty disk can take a vacant seat: set that too, with TICKETING_SEAT and TICKETING_PEERS")
+		advice := "set TICKETING_NODES, which is missing or empty, or set that with TICKETING_SEAT and TICKETING_PEERS"
+		if k.nodes != "" {
+			advice = "remove your TICKETING_WHEN_EMPTY"
+		}
+		problems.add("TICKETING_AFTER_LOSS=refound-majority needs TICKETING_WHEN_EMPTY=wait, so that a machine "+
+			"with an empty disk can take a vacant seat: %s", advice)
 	}
 }

@@ -98,8 +98,11 @@ func (c *Config) checkNode(problems *Error) {
 		problems.add("TICKETING_NODES: only the programs ticketing and ticketing-server derive a node's settings " +
 			"from it; a server inside another program needs TICKETING_PEERS, TICKETING_SEAT and its addresses instead")
 	}
-	if k.PeerListen == "" && lacks("TICKETING_PEER_LISTEN") {
-		problems.add("TICKETING_PEER_LISTEN: required in a cluster: host:port, such as :5325")
+	lacksList := c.lacksListOfNodes()
+	if lacksList {
+		problems.add("TICKETING_NODES: missing or empty, but %s: %s", c.whyNode(), setListOfNodes)
+	} else if k.PeerListen == "" && lacks("TICKETING_PEER_LISTEN") {
+		problems.add("TICKETING_PEER_LISTEN: required in a cluster without TICKETING_NODES: host:port, such as :5325")
 	}
 	if len(k.Secrets) == 0 && lacks("TICKETING_CLUSTER_SECRET") {
 		problems.add("TICKETING_CLUSTER_SECRET: required in a cluster: a secret of at least %d bytes, the same on each node "+
@@ -110,7 +113,8 @@ func (c *Config) checkNode(problems *Error) {
 	far := c.StateDir != "" && k.PeerListen != "" && len(k.Secrets) > 0
 	if k.WaitWhenEmpty {
 		c.checkWaiting(problems)
-	} else if len(names) > 0 && !far && !slices.Contains(names, "TICKETING_BOOTSTRAP") && !slices.Contains(names, "TICKETING_JOIN") {
+	} else if len(names) > 0 && !far && !lacksList &&
+		!slices.Contains(names, "TICKETING_BOOTSTRAP") && !slices.Contains(names, "TICKETING_JOIN") {
 		problems.add("%s; a node needs none of these if TICKETING_STATE_DIR has its state file from an earlier start", startChoices(names))
 	}
 	k.checkAfterLoss(problems)
@@ -118,13 +122,40 @@ func (c *Config) checkNode(problems *Error) {
 		problems.add("TICKETING_CLUSTER_SECRET and TICKETING_TOKEN: use two different secrets, or every client could control the cluster")
 	}
 	if host, _, err := SplitAddress(c.Listen); err == nil && isWildcard(host) && c.Advertise == "" && lacks("TICKETING_ADVERTISE") {
-		problems.add("TICKETING_ADVERTISE: required in a cluster with TICKETING_LISTEN=%q: the host:port at which clients reach this node", c.Listen)
+		problems.add("TICKETING_ADVERTISE: required in a cluster with TICKETING_LISTEN=%q and without "+
+			"TICKETING_NODES: the host:port at which clients reach this node", c.Listen)
 	}
+}
+
+const setListOfNodes = "set TICKETING_NODES to its 3 or 5 hosts, as in 10.0.0.1,10.0.0.2,10.0.0.3"
+
+// lacksListOfNodes reports whether a node has neither TICKETING_NODES nor any of the settings that take its place.
+func (c *Config) lacksListOfNodes() bool {
+	return !slices.ContainsFunc(c.NodeVariables(), func(name string) bool {
+		return slices.Contains([]string{
+			"TICKETING_NODES", "TICKETING_PEER_LISTEN", "TICKETING_PEERS", "TICKETING_BOOTSTRAP", "TICKETING_JOIN",
+			"TICKETING_SEAT", "TICKETING_WHEN_EMPTY",
+		}, name)
+	})
+}
+
+// whyNode says what has made this server a node of a cluster.
+func (c *Config) whyNode() string {
+	if names := c.NodeVariables(); len(names) > 0 {
+		return names[0] + " is set, so this is a node of a cluster"
+	}
+	return "the state file is that of a node of a cluster"
 }
 
 // startChoices names the two ways into a cluster; names are the variables that made this a node.
 func startChoices(names []string) string {
-	return fmt.Sprintf("%s: set, so this is a node of a cluster, and it needs a credential: TICKETING_BOOTSTRAP, for one of the first nodes of a new "+
+	if slices.Contains(names, "TICKETING_NODES") { // The operator has overridden the default of that list.
+		return "TICKETING_WHEN_EMPTY=exit keeps this node from waiting for its cluster: remove it, or give the node " +
+			"a credential in TICKETING_BOOTSTRAP or TICKETING_JOIN"
+	}
+	return fmt.Sprintf("%s: set, so this is a node of a cluster, and it has no list of nodes: "+
+		setListOfNodes+". Without that list it needs a credential: "+
+		"TICKETING_BOOTSTRAP, for one of the first nodes of a new "+
 		"cluster (ticketing cluster init prints it), or TICKETING_JOIN, for a replacement in one that runs (ticketing cluster replace prints it); "+
 		"or set TICKETING_WHEN_EMPTY=wait, and the node waits for ticketing cluster bootstrap",
 		strings.Join(names, ", "))

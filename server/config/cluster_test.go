@@ -11,7 +11,7 @@ import (
 	"ticketing.internal/tlsconf"
 )
 
-const clusterSecret = "a cluster secret"
+const clusterSecret = "a-cluster-secret"
 
 // nodeEnv is the least environment of a node.
 func nodeEnv(more ...string) []string {
@@ -89,13 +89,15 @@ func TestWhatANodeNeeds(t *testing.T) {
 		"a seat alone": {[]string{"TICKETING_SEAT=1"},
 			[]string{"TICKETING_STATE_DIR: required", "TICKETING_PEER_LISTEN: required", "TICKETING_CLUSTER_SECRET: required", "TICKETING_SEAT: set, so this is a node"}},
 		"a default that is written out": {[]string{"TICKETING_REJOIN=auto"},
-			[]string{"TICKETING_STATE_DIR", "TICKETING_PEER_LISTEN", "TICKETING_CLUSTER_SECRET", "TICKETING_REJOIN: set, so this is a node"}},
+			[]string{"TICKETING_STATE_DIR", "TICKETING_NODES: missing or empty, but TICKETING_REJOIN is set",
+				"TICKETING_CLUSTER_SECRET"}},
 		"a credential alone": {[]string{"TICKETING_JOIN=tkj1.p.m"},
 			[]string{"TICKETING_STATE_DIR: required", "TICKETING_PEER_LISTEN: required", "TICKETING_CLUSTER_SECRET: required"}},
 		"no peer address": {[]string{"TICKETING_STATE_DIR=/d", "TICKETING_BOOTSTRAP=tkb1.p.m", "TICKETING_CLUSTER_SECRET=" + clusterSecret}, []string{"TICKETING_PEER_LISTEN: required"}},
 		"no secret":       {[]string{"TICKETING_STATE_DIR=/d", "TICKETING_BOOTSTRAP=tkb1.p.m", "TICKETING_PEER_LISTEN=:5325"}, []string{"TICKETING_CLUSTER_SECRET: required"}},
 		"a seat and a directory, which may hold a marker": {[]string{"TICKETING_STATE_DIR=/d", "TICKETING_SEAT=1"},
-			[]string{"TICKETING_PEER_LISTEN: required", "TICKETING_CLUSTER_SECRET: required", "TICKETING_SEAT: set, so this is a node of a cluster, and it needs a credential: TICKETING_BOOTSTRAP"}},
+			[]string{"TICKETING_PEER_LISTEN: required", "TICKETING_CLUSTER_SECRET: required",
+				"Without that list it needs a credential: TICKETING_BOOTSTRAP"}},
 		"a wildcard for clients": {nodeEnv("TICKETING_LISTEN=:5225", "TICKETING_TOKEN="+longSecret),
 			[]string{`TICKETING_ADVERTISE: required in a cluster with TICKETING_LISTEN=":5225"`}},
 		"a wildcard for clients, and where": {nodeEnv("TICKETING_LISTEN=:5225", "TICKETING_TOKEN="+longSecret, "TICKETING_ADVERTISE=n1:5225"), nil},

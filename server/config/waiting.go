@@ -11,13 +11,17 @@ import (
 // tell it where the seats are, so its environment must.
 func (c *Config) checkWaiting(problems *Error) {
 	k := &c.Cluster
-	const required = "required with TICKETING_WHEN_EMPTY=wait"
+	const required = "required with TICKETING_WHEN_EMPTY=wait if TICKETING_NODES is missing or empty"
+	waits, list := "TICKETING_WHEN_EMPTY=wait", "TICKETING_PEERS"
+	if k.nodes != "" {
+		waits, list = "TICKETING_NODES", "TICKETING_NODES"
+	}
 	if k.Seat == 0 && !slices.Contains(c.given, "TICKETING_SEAT") {
 		problems.add("TICKETING_SEAT: %s: a number from 1 to 3, or to 5, and another on each node", required)
 	}
 	if !k.Rejoin {
-		problems.add("TICKETING_WHEN_EMPTY=wait and TICKETING_REJOIN=off: a node that waits takes its seat again " +
-			"by itself; remove one of them")
+		problems.add("%s and TICKETING_REJOIN=off: a node that waits takes its seat again by itself; "+
+			"remove TICKETING_REJOIN", waits)
 	}
 	if len(k.Peers) == 0 {
 		if !slices.Contains(c.given, "TICKETING_PEERS") { // A value that could not be read was reported already.
@@ -31,8 +35,8 @@ func (c *Config) checkWaiting(problems *Error) {
 	case k.Seat > len(k.Peers):
 		problems.add("TICKETING_SEAT=%d: TICKETING_PEERS has the seats 1 to %d", k.Seat, len(k.Peers))
 	case k.Seat != 0 && k.PeerAdvertise != "" && k.PeerAdvertise != k.Peers[k.Seat-1]:
-		problems.add("TICKETING_PEER_ADVERTISE=%q: TICKETING_PEERS has %q for seat %d; make them the same, or take "+
-			"TICKETING_PEER_ADVERTISE away", k.PeerAdvertise, k.Peers[k.Seat-1], k.Seat)
+		problems.add("TICKETING_PEER_ADVERTISE=%q: %s has %q for seat %d; make them the same, or take "+
+			"TICKETING_PEER_ADVERTISE away", k.PeerAdvertise, list, k.Peers[k.Seat-1], k.Seat)
 	}
 }
 

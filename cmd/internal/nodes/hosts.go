@@ -25,7 +25,6 @@ var ErrCount = errors.New("a cluster has 3 or 5 nodes")
 type Node struct{ Host, Client, Peer, Admin string }
 
 // Parse returns the nodes of a list with commas, such as the value of TICKETING_NODES, in the order of their seats.
-// Each machine must be able to find itself in such a list, so its hosts are either all on loopback, or none is.
 func Parse(text string) ([]Node, error) {
 	if _, err := config.ParsePeers(text); err != nil { // This names a wrong separator, which a count would not.
 		return nil, err
@@ -38,21 +37,27 @@ func Parse(text string) ([]Node, error) {
 		return nil, fmt.Errorf("host %d, %s, has the clients' port, and a port in this list is that for the other "+
 			"nodes: leave the ports out", i+1, list[i].Peer)
 	}
+	return list, nil
+}
+
+// checkLoopback returns an error unless all hosts are on loopback, or none is.
+func checkLoopback(list []Node) error {
 	local := slices.IndexFunc(list, func(n Node) bool { return isLoopback(n.Host) })
 	other := slices.IndexFunc(list, func(n Node) bool { return !isLoopback(n.Host) })
 	if local >= 0 && other >= 0 {
-		return nil, fmt.Errorf("host %d, %s, is a loopback address, and host %d, %s, is not: every machine would "+
+		return fmt.Errorf("host %d, %s, is a loopback address, and host %d, %s, is not: every machine would "+
 			"take seat %[1]d. Name each machine as the others reach it",
 			local+1, list[local].Host, other+1, list[other].Host)
 	}
-	return list, nil
+	return nil
 }
 
 // isLoopback reports whether host means the machine itself on every machine.
 func isLoopback(host string) bool { return config.IsLoopback(strings.TrimSuffix(host, ".")) }
 
 // ParseHosts returns the nodes at 3 or 5 hosts, in the order of their seats. A host is a name or an IP address, and may
-// have a peer port. Its spelling is kept, because state files and credentials hold it.
+// have a peer port. Its spelling is kept, because state files and credentials hold it. A loopback
+// address leads every machine to itself, so either all hosts are on loopback, or none is.
 func ParseHosts(hosts []string) ([]Node, error) {
 	if len(hosts) != 3 && len(hosts) != 5 {
 		return nil, fmt.Errorf("%w, so name as many hosts, not %d", ErrCount, len(hosts))
@@ -72,7 +77,14 @@ func ParseHosts(hosts []string) ([]Node, error) {
 		}
 		peers = append(peers, parsed[0])
 	}
-	return AtPeers(peers)
+	list, err := AtPeers(peers)
+	if err == nil {
+		err = checkLoopback(list)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return list, nil
 }
 
 // AtPeers returns the nodes that have these peer addresses. No two of them may need the same port of one host.

@@ -218,7 +218,7 @@ func (w *workingCopies) choose(name string, sent sentFile) (content []byte, warn
 		case sent.Problem != "":
 			return nil, "", errors.New(sent.Problem)
 		case !sent.Exists:
-			return nil, "", fmt.Errorf("%s is missing: put it back, or restart the server to do without it", path)
+			return nil, "", fmt.Errorf("%s is missing: put it back", path)
 		}
 		return sent.Content, "", nil
 	}

@@ -19,10 +19,6 @@ import (
 	"ticketing.internal/server/config"
 )
 
-// natAdvice is for a machine that will never have the address of its host.
-const natAdvice = "If the others reach this machine through NAT, set TICKETING_SEAT to its position in the list, and " +
-	"listen on its own addresses, as with TICKETING_LISTEN=:5225 and TICKETING_PEER_LISTEN=:5325"
-
 // seating is the way from an environment with TICKETING_NODES to the configuration of one node.
 type seating struct {
 	environ []string
@@ -33,6 +29,7 @@ type seating struct {
 	source string        // what has told the seat
 	cfg    config.Config // until the seat is known, that of some seat
 
+	hasState bool // The state directory has the state file of a node.
 	// stateErr says why the state file cannot be read. If the seat is found all the same, the server reports that.
 	stateErr error
 }
@@ -56,7 +53,7 @@ func newSeating(environ []string) (*seating, error) {
 		return nil, lasting(err)
 	}
 	kept, keptPeer, stateErr := nodes.KeptSeat(env)
-	s.stateErr = stateErr
+	s.hasState, s.stateErr = kept != 0, stateErr
 	switch {
 	case given != 0:
 		err = s.take(given, "TICKETING_SEAT")
@@ -132,7 +129,7 @@ func (s *seating) checkKept(kept int, keptPeer string) error {
 	return lasting(fmt.Errorf("the state file in TICKETING_STATE_DIR has seat %d at %s, and %s has it at %s. Keep the "+
 		"order and the spelling of the hosts. If the seat has moved to another machine, keep this node stopped. If "+
 		"this machine has the new address, wipe that directory, start the node, and run `ticketing cluster replace "+
-		"--seat %[1]d --peer-addr %[4]s`", kept, keptPeer, nodes.Variable, k.PeerAdvertise))
+		"--seat %[1]d`", kept, keptPeer, nodes.Variable, k.PeerAdvertise))
 }
 
 // findSeat looks for this machine in the list, unless the seat is known.
@@ -145,7 +142,7 @@ func (s *seating) findSeat(ctx context.Context) error {
 	case len(seats) != 1 && s.stateErr != nil:
 		return s.stateErr // The state file might have told the seat.
 	case err != nil:
-		return notYet{fmt.Errorf("%w. %s", err, natAdvice)}
+		return notYet{fmt.Errorf("%w. %s", err, s.natAdvice())}
 	case len(seats) > 1:
 		numbers := strings.ReplaceAll(strings.Trim(fmt.Sprint(seats), "[]"), " ", ", ")
 		return lasting(fmt.Errorf("several hosts of %s are this machine, those of the seats %s: set TICKETING_SEAT to "+
@@ -154,30 +151,70 @@ func (s *seating) findSeat(ctx context.Context) error {
 	return s.take(seats[0], "this machine's address or name")
 }
 
+// natAdvice is for a machine that will never have the address of its host. It names every variable that a node in any
+// seat would still lack, so that one change is enough.
+func (s *seating) natAdvice() string {
+	advice := "If the others reach this machine through NAT, set TICKETING_SEAT to its position in the list"
+	for seat := range len(s.list) {
+		cfg, _ := s.configOf(seat + 1) // Its addresses are there even if another variable is wrong for this seat.
+		var instead []string
+		for _, l := range listeners(&cfg) {
+			if slices.Contains(cfg.Derived, l.variable) && !l.at.Addr().IsLoopback() {
+				instead = append(instead, l.onAllAddresses())
+			}
+		}
+		if instead != nil {
+			return advice + ", and listen on its own addresses, as with " + strings.Join(instead, " ")
+		}
+	}
+	return advice
+}
+
+// listener is a variable that makes the server listen on one IP address.
+type listener struct {
+	variable string
+	at       netip.AddrPort
+}
+
+func listeners(cfg *config.Config) (list []listener) {
+	for _, listen := range []struct{ variable, address string }{
+		{"TICKETING_PEER_LISTEN", cfg.Cluster.PeerListen},
+		{"TICKETING_LISTEN", cfg.Listen},
+		{"TICKETING_ADMIN_LISTEN", cfg.AdminListen},
+	} {
+		if at, err := netip.ParseAddrPort(listen.address); err == nil {
+			list = append(list, listener{listen.variable, at})
+		}
+	}
+	return list
+}
+
+// onAllAddresses returns the setting with which the server listens on the same port of every address.
+func (l listener) onAllAddresses() string { return fmt.Sprintf("%s=:%d", l.variable, l.at.Port()) }
+
 // checkAddresses returns an error if the node is to listen on an IP address that the machine does not have yet. A new
 // IPv6 address is on its interface for a moment before it can be used, so only binding tells.
 func (s *seating) checkAddresses() error {
 	var missing netip.Addr
 	var instead []string
-	for _, listen := range []struct{ name, address string }{
-		{"TICKETING_PEER_LISTEN", s.cfg.Cluster.PeerListen},
-		{"TICKETING_LISTEN", s.cfg.Listen},
-		{"TICKETING_ADMIN_LISTEN", s.cfg.AdminListen},
-	} {
-		at, err := netip.ParseAddrPort(listen.address)
-		if err != nil {
-			continue
-		}
-		probe, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), 0)))
+	for _, l := range listeners(&s.cfg) {
+		probe, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(l.at.Addr(), 0)))
 		if err == nil {
 			probe.Close()
 		} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
-			missing = at.Addr()
-			instead = append(instead, fmt.Sprintf("%s=:%d", listen.name, at.Port()))
+			missing = l.at.Addr()
+			instead = append(instead, l.onAllAddresses())
 		}
 	}
 	if instead == nil {
 		return nil
+	}
+	// A node with a state file has run before. On a clone, the advice for NAT would start a second node in its seat.
+	if s.hasState {
+		return notYet{fmt.Errorf("the state file in TICKETING_STATE_DIR is that of seat %d, which listens on %s, and "+
+			"this machine does not have that address. If this machine is a clone of that node, stop it, wipe that "+
+			"directory, and start it again. If it is that node, give it back the address or the listen variables "+
+			"that it had", s.seat, missing)}
 	}
 	return notYet{fmt.Errorf("seat %d listens on %s, and this machine does not have that address. If the others reach "+
 		"this machine through NAT, set TICKETING_SEAT=%[1]d %[3]s", s.seat, missing, strings.Join(instead, " "))}

@@ -71,7 +71,8 @@ func TestInitWithHostsRefusesBadInput(t *testing.T) {
 		"a b [2001:db8::1]5325":                "IPv6 address in brackets",
 		"a b 0.0.0.0":                          "not a wildcard",
 		"a b https://c":                        "without a scheme",
-		"a 192.0.2.2 127.0.0.1":                "only from its own machine",
+		"a 192.0.2.2 127.0.0.1":                "host 3, 127.0.0.1, is a loopback address",
+		"localhost b c":                        "host 1, localhost, is a loopback address",
 		"a b c --seat 1=a:5325":                "do not go with FOLDER and HOST",
 		"a b c --out other":                    "do not go with FOLDER and HOST",
 		"a b c --no-tls --tls":                 "--no-tls goes with neither",
@@ -132,6 +133,33 @@ func TestInitWithHostsWritesFurtherSeatsOfALoadedCluster(t *testing.T) {
 	said.Said(t, "TLS is turned on", exitUsage, "add --no-tls")
 	_, said = initHosts(t, operatorOf(t, older), append([]string{"--no-tls"}, distantPeers...)...)
 	said.Said(t, "an older cluster", exitOK, "from wait to refound-majority", "refuses older versions")
+}
+
+func TestInitKeepsALoadedClusterAsItIs(t *testing.T) {
+	t.Parallel()
+	readme := nodeVariables(t, "TICKETING_NODES=a,b,c")
+	withTLS := quotedVariablesOf(t, newClusterFolder(t, "--nodes", "a,b,c").dir)
+	for _, test := range []struct {
+		environ []string
+		args    string
+		code    int
+		says    string
+	}{
+		{readme, "--nodes a,b,c,d,e", exitUsage, "the cluster of TICKETING_NODES has no TLS"},
+		{readme, "--nodes a,b,c --client-certificates", exitUsage, "add --no-tls"},
+		{readme, "a b c d e", exitUsage, "add --no-tls"},
+		{readme, "--nodes a,c,b --no-tls", exitUsage, "b:5325 has seat 2 in the cluster of TICKETING_NODES"},
+		{readme, "--nodes a,b,c,d,e --no-tls", exitOK, "seat 5"},
+		{readme, "--nodes x,y,z", exitOK, "seat 3"},
+		{withTLS, "--nodes a,b,c --no-tls", exitUsage, "leave out --no-tls"},
+		{withTLS, "--nodes a,b,c,d,e", exitOK, "seat 5"},
+	} {
+		dir, said := initHosts(t, test.environ, strings.Fields(test.args)...)
+		said.Said(t, test.args, test.code, test.says)
+		if _, err := os.Stat(dir); (err == nil) != (test.code == exitOK) {
+			t.Errorf("%s: the folder: %v", test.args, err)
+		}
+	}
 }
 
 // quotedVariablesOf returns the variables of the operator of dir, whose name has a space, as a shell reads them.

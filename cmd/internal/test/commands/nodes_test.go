@@ -3,6 +3,7 @@
 package commands
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"syscall"
@@ -16,7 +17,7 @@ const elsewhere = "TICKETING_NODES=203.0.113.1,203.0.113.2,203.0.113.3"
 
 func nodeVariables(t *testing.T, more ...string) []string {
 	return append([]string{
-		"TICKETING_TOKEN=" + rig.ClientSecret, "TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret,
+		"TICKETING_TOKEN=the-secret-of-the-clients", "TICKETING_CLUSTER_SECRET=the-secret-of-the-nodes",
 		"TICKETING_STATE_DIR=" + t.TempDir(), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
 	}, more...)
 }
@@ -55,9 +56,62 @@ func TestListOfNodesThatCannotWork(t *testing.T) {
 		elsewhere + " TICKETING_PEERS=a,b,c":            "differ: remove TICKETING_PEERS",
 		elsewhere + " TICKETING_SEAT=4":                 "from 1 to 3",
 		elsewhere + " TICKETING_CLUSTER_SECRET=":        "TICKETING_CLUSTER_SECRET: required",
-		elsewhere + " TICKETING_REJOIN=off":             "derived from TICKETING_NODES: TICKETING_WHEN_EMPTY",
+		elsewhere + " TICKETING_REJOIN=off":             "derived from TICKETING_NODES: TICKETING_AFTER_LOSS",
 	} {
 		rig.Run(t, nodeVariables(t, strings.Fields(environ)...), "server").Said(t, environ, exitConfig, want)
+	}
+}
+
+func TestErrorsSpeakOfTheListOfNodes(t *testing.T) {
+	t.Parallel()
+	const behindNAT = "TICKETING_SEAT=1 TICKETING_PEER_LISTEN=:5325"
+	for environ, want := range map[string]string{
+		"":                                    "TICKETING_NODES: missing or empty",
+		"TICKETING_NODES=":                    "TICKETING_NODES: missing or empty",
+		"TICKETING_SEAT=1":                    "set TICKETING_NODES",
+		behindNAT:                             "set TICKETING_NODES",
+		behindNAT + " TICKETING_LISTEN=:5225": "without TICKETING_NODES",
+		elsewhere + " TICKETING_REJOIN=off":   "remove TICKETING_REJOIN",
+		elsewhere + " TICKETING_SEAT=1 TICKETING_PEER_ADVERTISE=a:1": `TICKETING_NODES has "203.0.113.1:5325"`,
+	} {
+		o := rig.Run(t, nodeVariables(t, strings.Fields(environ)...), "server", "--check")
+		o.Said(t, environ, exitConfig, want)
+		older := regexp.MustCompile("TICKETING_PEERS|TICKETING_WHEN_EMPTY|--peer-addr").FindString(o.Stderr)
+		if older != "" && !strings.HasPrefix(environ, "TICKETING_SEAT") {
+			t.Errorf("%q: the error speaks of %s: %s", environ, older, o.Stderr)
+		}
+	}
+}
+
+func TestAdviceForNATIsComplete(t *testing.T) {
+	t.Parallel()
+	for _, more := range []string{
+		elsewhere, elsewhere + " TICKETING_ADMIN_TOKEN=the-secret-of-the-operators",
+		"TICKETING_NODES=203.0.113.1:6325,203.0.113.2:6325,203.0.113.3:6325",
+	} {
+		environ := nodeVariables(t, strings.Fields(more)...)
+		advice := rig.Run(t, environ, "server", "--check").Expect(t, exitNegative).Stderr
+		environ = append(environ, regexp.MustCompile(`TICKETING_\w+=:\d+`).FindAllString(advice, -1)...)
+		o := rig.Run(t, append(environ, "TICKETING_SEAT=2"), "server", "--check").Expect(t, exitOK)
+		said := o.Stdout + o.Stderr
+		if strings.Contains(said, "would wait") || strings.Contains(said, "others connect") {
+			t.Errorf("after following %q:\n%s", advice, said)
+		}
+	}
+}
+
+func TestCloneIsToldOfItsStateFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	succeeds(t, os.CopyFS(dir, os.DirFS("../promises/testdata/state/format-4/0.5.0-lost/seat-1")))
+	const peer = "127.0.0.1:15321"
+	// The node of this state file was on loopback, so another variable supplies the address that is missing.
+	environ := nodeVariables(t, "TICKETING_STATE_DIR="+dir, "TICKETING_NODES="+peer+",127.0.0.2,127.0.0.3",
+		"TICKETING_LISTEN=203.0.113.1:5225")
+	o := rig.Run(t, environ, "server", "--check")
+	o.Said(t, "a clone", exitNegative, "is that of seat 1", "a clone of that node", "wipe")
+	if strings.Contains(o.Stderr, "NAT") {
+		t.Errorf("a clone is told to take the seat of its original: %s", o.Stderr)
 	}
 }
 

@@ -91,7 +91,7 @@ func TestOneBadFileKeepsAllOldOnes(t *testing.T) {
 	key := loadSetting(t, u.path(path))
 	for want, spoil := range map[string]func(){
 		"/etc/ticketing/server.key: no PEM data": func() { u.put("server.key", key[:len(key)/2]) },
-		"/etc/ticketing/server.key is missing":   func() { os.Remove(u.path(path)) },
+		"server.key is missing: put it back\n":   func() { os.Remove(u.path(path)) },
 		"longer than 1 MiB":                      func() { u.put("server.key", strings.Repeat(key, 10_000)) },
 		"chown root /etc/ticketing /" + path:     func() { succeeds(t, os.Chown(u.path(path), 1000, 1000)) },
 		"server.key is not a regular file": func() {

@@ -59,7 +59,11 @@ func (f *initFolders) runWithHosts(
 	f.settings = map[string]string{whenEmpty: "wait", afterLossName: byMajority}
 	if loaded != nil {
 		operatorFile := filepath.Join(*f.dir, "operator", operatorVariables)
-		f.changeSteps = changeSteps(operatorFile, loaded, peers, auth.CleanValue(p.Env()[afterLossName]))
+		setting := auth.CleanValue(p.Env()[afterLossName])
+		if firstSet(p.Env(), nodes.Variable) != "" {
+			setting = cmp.Or(setting, byMajority)
+		}
+		f.changeSteps = changeSteps(operatorFile, loaded, peers, setting)
 	}
 	return f.run(c, p, env, d, asJSON)
 }
@@ -92,10 +96,11 @@ func checkNewFolder(dir, usage string) error {
 	return nil
 }
 
-// loadedCluster returns the peer addresses of the cluster whose operator.env is loaded, if one of its nodes is among
+// loadedCluster returns the peer addresses of the cluster whose variables are loaded, if one of its nodes is among
 // peers. Otherwise the files are for another cluster, and it returns nil.
 func loadedCluster(env auth.Environment, peers []string) []string {
-	loaded, err := config.ParsePeers(auth.CleanValue(env["TICKETING_PEERS"]))
+	addrs, _ := nodes.PeerAddrs(env)
+	loaded, err := config.ParsePeers(cmp.Or(addrs, auth.CleanValue(env["TICKETING_PEERS"]))) // The two may differ.
 	hasSecret := firstSet(env, "TICKETING_CLUSTER_SECRET", "TICKETING_CLUSTER_SECRET_FILE") != ""
 	stays := slices.ContainsFunc(loaded, func(addr string) bool { return nodes.IndexOfPeer(peers, addr) >= 0 })
 	if err != nil || !hasSecret || !stays || config.CheckSeatAddresses(loaded) != nil {
@@ -106,22 +111,23 @@ func loadedCluster(env auth.Environment, peers []string) []string {
 
 // checkChange returns an error if the nodes of the loaded cluster could not take the new files one after another.
 func (f *initFolders) checkChange(env auth.Environment, loaded, peers []string) error {
-	const orUnload = "To write the files of another cluster, use a shell in which operator.env is not loaded"
+	const orUnload = "To write the files of another cluster, use a shell without this cluster's variables"
+	list := firstSet(env, nodes.Variable, "TICKETING_PEERS")
 	for i, addr := range loaded {
 		if at := nodes.IndexOfPeer(peers, addr); at >= 0 && (at != i || peers[at] != addr) {
-			return cli.UsageError("the node at %s has seat %d in the cluster of TICKETING_PEERS, and must keep "+
-				"that seat and that spelling: give it as host %[2]d. %s", addr, i+1, orUnload)
+			return cli.UsageError("the node at %s has seat %d in the cluster of %s, and must keep "+
+				"that seat and that spelling: give it as host %[2]d. %[4]s", addr, i+1, list, orUnload)
 		}
 	}
 	hasTLS := firstSet(env, "TICKETING_PEER_TLS_CA", "TICKETING_PEER_TLS_CERT") != ""
-	if loaded == nil || hasTLS == f.tls {
+	if loaded == nil || hasTLS == !f.noTLS {
 		return nil
 	}
 	problem := "has no TLS, and a running cluster cannot turn it on: add --no-tls"
 	if hasTLS {
 		problem = "uses TLS, and a running cluster cannot turn it off: leave out --no-tls"
 	}
-	return cli.UsageError("the cluster of TICKETING_PEERS %s. %s", problem, orUnload)
+	return cli.UsageError("the cluster of %s %s. %s", list, problem, orUnload)
 }
 
 // changeSteps says how the cluster at the addresses loaded gets to the addresses peers. setting is the

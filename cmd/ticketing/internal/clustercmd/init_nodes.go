@@ -75,6 +75,10 @@ func (f *initFolders) create(p *cli.Process, d *control.NewDomain, dir string, l
 	if err := checkNewFolder(dir, nodesUsage); err != nil {
 		return "", err
 	}
+	peers := nodes.Peers(list)
+	if err := f.checkChange(p.Env(), loadedCluster(p.Env(), peers), peers); err != nil {
+		return "", err
+	}
 	home, err := filepath.Abs(filepath.Join(dir, "operator"))
 	if err != nil {
 		return "", err
@@ -86,7 +90,7 @@ func (f *initFolders) create(p *cli.Process, d *control.NewDomain, dir string, l
 	if err != nil {
 		return "", err
 	}
-	s.clientCertificates, s.hosts, s.peers = f.clientCertificates, f.hosts.String(), nodes.Peers(list)
+	s.clientCertificates, s.hosts, s.peers = f.clientCertificates, f.hosts.String(), peers
 	for i, peer := range s.peers {
 		d.Seats[i+1] = peer
 	}

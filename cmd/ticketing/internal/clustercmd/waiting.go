@@ -55,8 +55,8 @@ func refuseCredentialFlags(c *cli.Command) error {
 		{"token-floor", "Give --token-floor to `ticketing cluster bootstrap` instead"},
 	} {
 		if c.Given(flag.name) {
-			return cli.UsageError("--%s would have no effect: it is stored in a credential, and with %s=wait the "+
-				"files have no credential. %s", flag.name, whenEmpty, flag.advice)
+			return cli.UsageError("--%s would have no effect: it is stored in a credential, and the files of nodes "+
+				"that wait for a bootstrap have no credential. %s", flag.name, flag.advice)
 		}
 	}
 	return nil
