@@ -174,30 +174,48 @@ func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	m.expectHeld()
 }
 
-// expire gives the running nodes certificates that have expired. Their connections stay open, as when time passes.
-func (m *machines) expire() {
-	for _, node := range m.nodes {
-		for name, caName := range map[string]string{"node": "node-ca", "server": "ca"} {
-			caPath, path := m.path("cluster/operator/"+caName), node.path("etc/ticketing/"+name)
-			ca, err := tlsconf.LoadAuthority(tlsconf.KeyPair{
-				Cert: []byte(loadSetting(m.t, caPath+".crt")), Key: []byte(loadSetting(m.t, caPath+".key")),
-			})
-			succeeds(m.t, err)
-			block, _ := pem.Decode([]byte(loadSetting(m.t, path+".crt")))
-			old, err := x509.ParseCertificate(block.Bytes)
-			succeeds(m.t, err)
-			var hosts []string
-			for _, ip := range old.IPAddresses {
-				hosts = append(hosts, ip.String())
-			}
-			pair, err := ca.Issue(tlsconf.Subject{
-				Name: name, Hosts: hosts, Usage: tlsconf.ForNode,
-				NotBefore: time.Now().Add(-day), NotAfter: time.Now().Add(-time.Minute),
-			})
-			succeeds(m.t, err)
-			writePair(m.t, path, pair)
-			writePair(m.t, node.path(unitRuntime+"/reload.live/"+name), pair) // A reload would refuse them.
+// issueUntil gives a node's machine certificates that expire at end.
+func (m *machines) issueUntil(node *unitMachine, end time.Time) {
+	for name, caName := range map[string]string{"node": "node-ca", "server": "ca"} {
+		caPath, path := m.path("cluster/operator/"+caName), node.path("etc/ticketing/"+name)
+		ca, err := tlsconf.LoadAuthority(tlsconf.KeyPair{
+			Cert: []byte(loadSetting(m.t, caPath+".crt")), Key: []byte(loadSetting(m.t, caPath+".key")),
+		})
+		succeeds(m.t, err)
+		block, _ := pem.Decode([]byte(loadSetting(m.t, path+".crt")))
+		old, err := x509.ParseCertificate(block.Bytes)
+		succeeds(m.t, err)
+		var hosts []string
+		for _, ip := range old.IPAddresses {
+			hosts = append(hosts, ip.String())
 		}
+		pair, err := ca.Issue(tlsconf.Subject{
+			Name: name, Hosts: hosts, Usage: tlsconf.ForNode, NotBefore: time.Now().Add(-day), NotAfter: end,
+		})
+		succeeds(m.t, err)
+		writePair(m.t, path, pair)
+	}
+}
+
+// expire gives the running nodes certificates that last a few seconds, and waits until they have expired. A node
+// refuses one that has expired on its way, so a slow machine gets another that lasts longer.
+func (m *machines) expire() {
+	var end time.Time
+	lifetime := 3 * time.Second
+	for _, node := range m.nodes {
+		for {
+			end = time.Now().Add(lifetime)
+			m.issueUntil(node, end)
+			o := node.reload()
+			if o.Code == 0 || !strings.Contains(o.Stderr, "expired at") {
+				o.Expect(m.t, 0)
+				break
+			}
+			lifetime *= 2
+		}
+	}
+	rig.Eventually(m.t, "the last certificate to expire", func() bool { return time.Now().After(end) })
+	for _, node := range m.nodes {
 		node.server.AwaitLog("node.crt expired at")
 		node.server.AwaitLog("server.crt expired at")
 	}
