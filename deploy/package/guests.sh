@@ -169,10 +169,11 @@ become_operator() {
   ip address add 10.0.0.100/24 dev lan
   printf '%s\n' "IdentityFile $GUEST_IMAGE/key" 'IdentitiesOnly yes' 'IdentityAgent none' 'BatchMode yes' \
     'StrictHostKeyChecking no' 'UserKnownHostsFile /dev/null' 'LogLevel ERROR' 'KexAlgorithms curve25519-sha256' \
-    'ConnectTimeout 30' 'ServerAliveInterval 60' >"$GUESTS/ssh_config"
+    'ServerAliveInterval 60' >"$GUESTS/ssh_config"
   mkdir "$GUESTS"/{bin,home}
-  for program in ssh scp; do
-    printf '#!/bin/sh\nexec %s -F "%s" "$@"\n' "$(type -P $program)" "$GUESTS/ssh_config" >"$GUESTS/bin/$program"
+  for program in ssh scp; do # Emulated guests need longer to answer than roll-out allows, and the first option counts.
+    printf '#!/bin/sh\nexec %s -o ConnectTimeout=30 -F "%s" "$@"\n' "$(type -P $program)" "$GUESTS/ssh_config" \
+      >"$GUESTS/bin/$program"
     chmod +x "$GUESTS/bin/$program"
   done
   export HOME=$GUESTS/home PATH=$GUESTS/bin:$PATH

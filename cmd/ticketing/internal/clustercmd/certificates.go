@@ -31,7 +31,7 @@ const (
 )
 
 // changeOfCA is the part of the manual that says how to replace a CA.
-const changeOfCA = "docs/operation/cluster.md#change-the-cas"
+const changeOfCA = "docs/operation/secrets.md#change-the-cas"
 
 // authority is the CA that issues certificates, together with the other CAs that its file trusts.
 type authority struct {
