@@ -3,11 +3,12 @@
 package chaos
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,95 +16,122 @@ import (
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
-// clusterPageScript returns the commands of docs/operation/cluster.md in their order, and then those of
-// docs/reference/older.md. Before each block comes the loss that its section is about, and after it a check that locks
-// are granted. testdata/machines.sh has those functions.
-func clusterPageScript(t *testing.T) (script []string) {
-	var pages []byte
-	for _, name := range []string{"docs/operation/cluster.md", "docs/reference/older.md"} {
-		page, err := os.ReadFile(filepath.Join(rig.Root(t), name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages = append(pages, page...)
-	}
-	const granted = "expect_larger_token"
-	type step struct{ command, before, after string }
-	steps := []step{
-		{command: "cluster init ~/cluster"},
-		{command: "set_up() {"},
-		{command: "cluster bootstrap", after: granted},
-		{command: "roll_out restart", after: granted},
-		{command: "gen-token && cat", before: "retired=$(cat ~/cluster/client/token)",
-			after: granted + `; log_in_with "$retired"`},
-		{command: "head -n 1", after: granted + `; expect_retired "$retired"`},
-		{command: "admin-token", after: "await_whole"},
-		{command: "gen-token >>", after: granted},
-		{command: "tac", after: granted},
-		{command: "head -n 1", after: "await_whole; " + granted},
-		{command: "cluster renew", after: granted},
-		{command: "cluster renew --new-ca", after: granted},
-		{command: "cluster renew", after: granted},
-		{command: "cluster renew --drop-old-ca", after: granted},
-		{command: "set_up 10.0.0.2", before: "cut_power; " + granted + "; cut_power 2; " + granted, after: granted},
-		{command: "bootstrap --after-loss", before: "cut_power 2 3", after: granted},
-		{command: "bootstrap --after-loss --max-lease", before: "cut_power 1 2 3", after: granted},
-		{command: "cluster replace", before: "lose_machine 2", after: "await_whole; " + granted},
-		{command: "set_up 10.0.0.5", after: granted + "; expect_voters 5; expect_longest_lease 2"},
-		{command: "systemctl disable", after: granted + "; expect_voters 3; expect_wiped 4 5"},
-		{command: "--start-over --max-lease 120s", after: granted + "; expect_longest_lease 4"},
-		{command: "can-stop --all"},
-		{command: "cluster init ~/cluster", before: "write_seat_folders", after: "expect_converted"},
-		{command: "init --after-loss", after: "expect_waiting cluster2; " + granted},
-		{command: "mv ~/cluster2", after: "roll_out restart; " + granted},
-	}
-	blocks := regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(pages), -1)
-	if len(blocks) != len(steps) {
-		t.Fatalf("the pages have %d blocks of commands, and this test knows %d", len(blocks), len(steps))
-	}
-	for i, s := range steps {
-		block := blocks[i][1]
-		if !strings.Contains(block, s.command) {
-			t.Fatalf("block %d does not have %q:\n%s", i+1, s.command, block)
-		}
-		// A shorter lease shortens the pauses. A failure inside a list with && would not end the script by itself.
-		block = strings.NewReplacer("60s", "2s", "120s", "4s").Replace(block) + "[ $? = 0 ]"
-		script = append(script, s.before+"\n"+block+"\n"+s.after)
-	}
-	return script
+// The stories of these tests are in testdata/manual.sh. deploy/package/test-cluster runs the same pages with the
+// package, systemd and ssh.
+
+func TestChaosRollOut(t *testing.T) {
+	parallelChaos(t)
+	playStories(t, "script_with_an_awkward_folder", "script_refuses", "script_misses",
+		"script_stops_at_an_unhealthy_cluster", "saved_functions")
 }
 
-// deploy/package/test-cluster runs the same page with the package and systemd. Without LONG=1, this test ends after
-// the first lock.
-func TestChaosTheCommandsOfTheClusterPage(t *testing.T) {
-	parallelChaos(t)
-	script := clusterPageScript(t)
+func TestChaosTheTasksOfTheClusterPage(t *testing.T) {
 	if !long() {
-		script = script[:3]
+		t.Skip("takes long: LONG=1 runs it")
 	}
-	host, home := fault.NewHost(t), t.TempDir()
-	if err := os.Mkdir(filepath.Join(home, "bin"), 0o700); err != nil {
+	parallelChaos(t)
+	playStories(t, "readme_keeps_locks", "readme_starts_over", "folder")
+}
+
+func TestChaosTheClusterPageWithAnOlderRelease(t *testing.T) {
+	if os.Getenv("OLD_BINARY") == "" {
+		t.Skip("needs a release from 0.5.0 on in OLD_BINARY: .ci/older runs it")
+	}
+	parallelChaos(t)
+	playStories(t, "readme_upgrades", "script_with_older_nodes")
+}
+
+func TestEachBlockOfTheClusterPagesIsInAStory(t *testing.T) {
+	stories := readFromRoot(t, storiesFile)
+	for name := range manualBlocks(t) {
+		if !strings.HasPrefix(name, "README/") && !strings.Contains(stories, name) {
+			t.Errorf("%s does not use the block %s", storiesFile, name)
+		}
+	}
+}
+
+const storiesFile = "cmd/internal/test/chaos/testdata/manual.sh"
+
+func readFromRoot(t *testing.T, name string) string {
+	text, err := os.ReadFile(filepath.Join(rig.Root(t), name))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(rig.Binary(t), filepath.Join(home, "bin", "ticketing")); err != nil {
-		t.Fatal(err)
+	return string(text)
+}
+
+// manualBlocks returns the fenced blocks of the pages about a cluster, by names such as secrets/change-the-cas/2.
+func manualBlocks(t *testing.T) map[string]string {
+	headingOrBlock := regexp.MustCompile("(?m)^#+ (.+)$|^```\\w+\n((?s:.*?))^```$")
+	blocks := map[string]string{}
+	for _, page := range []string{"README", "docs/operation/cluster", "docs/operation/secrets", "docs/reference/older"} {
+		heading, number := "", 0
+		for _, match := range headingOrBlock.FindAllStringSubmatch(readFromRoot(t, page+".md"), -1) {
+			if match[1] != "" {
+				heading, number = strings.ReplaceAll(strings.ToLower(match[1]), " ", "-"), 0
+				continue
+			}
+			number++
+			blocks[fmt.Sprintf("%s/%s/%d", filepath.Base(page), heading, number)] = match[2]
+		}
 	}
-	machines := filepath.Join(rig.Root(t), "cmd", "internal", "test", "chaos", "testdata", "machines.sh")
-	cmd := rig.CommandOf(t, "bash", []string{"HOME=" + home}, "-vc", ". \"$0\"\n"+strings.Join(script, "\n"))
-	cmd.Args = append(cmd.Args, machines)
+	return blocks
+}
+
+// newOperatorsHome returns a folder with the program, deploy/ and the blocks of the manual.
+func newOperatorsHome(t *testing.T) string {
+	home := t.TempDir()
+	place := func(name string) string {
+		path := filepath.Join(home, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	links := map[string]string{"bin/ticketing": rig.Binary(t), "deploy": filepath.Join(rig.Root(t), "deploy")}
+	for name, target := range links {
+		if err := os.Symlink(target, place(name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shorterLeases := strings.NewReplacer("60s", "10s", "120s", "12s") // They shorten the pauses.
+	for name, block := range manualBlocks(t) {
+		if err := os.WriteFile(place("blocks/"+name), []byte(shorterLeases.Replace(block)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return home
+}
+
+func playStories(t *testing.T, stories ...string) {
+	for _, story := range stories {
+		t.Run(story, func(t *testing.T) {
+			t.Parallel()
+			playStory(t, story)
+		})
+	}
+}
+
+func playStory(t *testing.T, story string) {
+	host, home := fault.NewHost(t), newOperatorsHome(t)
 	// As process 1, the shell reaps the nodes, and takes them with it when it ends.
-	cmd.Dir, cmd.SysProcAttr = home, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+	namespaces := []string{"--pid", "--mount-proc", "--kill-child"}
+	if exec.Command("unshare", append(namespaces, "setpriv", "--dump")...).Run() != nil {
+		t.Skip("needs mount namespaces and util-linux")
+	}
+	cmd := rig.CommandOf(t, "unshare", []string{"HOME=" + home, "OLD_BINARY=" + os.Getenv("OLD_BINARY")},
+		append(namespaces, "bash", filepath.Join(rig.Root(t), storiesFile), story)...)
 	var output rig.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Dir, cmd.Stdout, cmd.Stderr = home, &output, &output
 	var shell *rig.Running
 	host.Do(func() { shell = rig.StartCommand(t, cmd) })
 	select {
 	case <-shell.Ended:
-	case <-time.After(12 * time.Minute):
+	case <-time.After(8 * time.Minute):
 		shell.Kill()
 	}
 	t.Log(output.String())
 	if !shell.ProcessState.Success() {
-		t.Errorf("the commands of the page end with %v", shell.ProcessState)
+		t.Errorf("the story ends with %v", shell.ProcessState)
 	}
 }

@@ -1,132 +1,150 @@
 #!/usr/bin/env bash
-# Stand-ins for the machines of docs/operation/cluster.md, for manual_linux_test.go. It runs in a network namespace of
-# its own. Machine 10.0.0.N is the folder ~/N, with etc/ and state/ in it, and its service is a plain process.
-# shellcheck disable=SC2030,SC2031 # ssh sets machine for the functions that it calls
+# Stand-ins for the machines of docs/operation/cluster.md, for manual.sh. They need network, mount and process
+# namespaces of their own. Machine N has a network namespace with the addresses 10.0.0.N and fd00::N. Its /etc and
+# /var/lib are in ~/N, and its program, its log and the files of its service are in /run/N.
 set -Eeuo pipefail
-trap 'echo "FAILED: $BASH_COMMAND" >&2; tail -n 15 ~/*/log >&2' ERR
 
-for n in 1 2 3 4 5 9; do ip address add "10.0.0.$n/32" dev lo; done
-mkdir dist && touch dist/ticketing_0_any.deb
-
-dpkg() { echo any; }
-apt() { mkdir -p ~/"$machine"/etc; }
-
-scp() {
-  local target=${!#} host
-  [ "$1" != -o ] || shift 2
-  host=${target%%:*}
-  [[ $target != */etc/ticketing/ ]] || cp "${@:1:$#-1}" ~/"${host##*.}"/etc/
+# build_network makes this shell the operator's machine, and puts the stand-ins into the PATH.
+build_network() {
+  local name
+  mount -t tmpfs -o mode=755 tmpfs /run
+  ip link add lan up address 52:54:00:00:00:64 type bridge
+  ip address add 10.0.0.100/24 dev lan
+  ip address add fd00::100/64 dev lan nodad
+  mkdir /run/bin ~/dist
+  for name in ssh scp dpkg apt systemctl journalctl ticketing-check; do
+    printf '#!/bin/bash\n. "%s"\nstand_in_%s "$@"\n' "${BASH_SOURCE[0]}" $name >/run/bin/$name
+    chmod +x /run/bin/$name
+  done
+  PATH=~/bin:/run/bin:$PATH
+  ln -s ~/bin/ticketing ~/dist/ticketing_0_amd64.deb # The package is just the program.
 }
 
-ssh() (
-  machine=${1##*.} command=${*:2}
-  command=${command//\/var\/lib\/ticketing/~/$machine/state}
-  eval "${command//\/etc\/ticketing/~/$machine/etc}"
-)
-
-systemctl() {
-  case $1 in
-  enable | start) runs "$machine" || start_node "$machine" ;;
-  stop | disable) end_node TERM "$machine" ;;
-  restart) end_node TERM "$machine" && start_node "$machine" ;;
-  reload) sleep 2.5 ;; # Without systemd, a node reads its files every 2 s.
-  *) return 1 ;;
-  esac
+# power_on N... starts empty machines.
+power_on() {
+  local n
+  for n; do
+    mkdir -p ~/"$n"/{etc,lib} "/run/$n"
+    if [ ! -e "/run/netns/$n" ]; then
+      ip netns add "$n"
+      ip link add "to$n" master lan type veth peer name eth0 netns "$n"
+      ip -n "$n" address add "10.0.0.$n/24" dev eth0
+      ip -n "$n" address add "fd00::$n/64" dev eth0 nodad
+      ip -n "$n" link set lo up
+      ip -n "$n" link set eth0 up
+    fi
+    ip link set "to$n" up
+  done
 }
 
-ticketing-check() { (become_server "$machine" --check); }
-
-runs() { [ -e ~/"$1"/pid ] && kill -0 "$(<~/"$1"/pid)" 2>/dev/null; }
-
-# become_server runs the server with nothing but its machine's variables. All machines share one network here, so it
-# is told its seat.
-become_server() { # N [FLAG]
-  local seat
-  sed "s,/etc/ticketing,$HOME/$1/etc,; s,/var/lib/ticketing,$HOME/$1/state," ~/"$1"/etc/ticketing.env >~/"$1"/env
-  seat=$(sed -n 's/^TICKETING_NODES=//p' ~/"$1"/env | tr , '\n' | awk "/^10.0.0.$1/ { print NR }")
-  exec env -i "PATH=$PATH" TICKETING_ALLOW_VOLATILE_STATE_DIR=yes "TICKETING_SEAT=$seat" \
-    sh -ac ". $HOME/$1/env; exec ticketing server ${2:-}"
+# destroy N... takes machines off the network, and wipes them.
+destroy() {
+  local n
+  for n; do ip link set "to$n" down; done
+  end_node KILL "$@"
+  for n; do rm -r ~/"${n:?}" "/run/${n:?}"; done
 }
 
-# Nobody starts a node again if it exits.
-start_node() (
-  become_server "$1" >>~/"$1"/log 2>&1 &
-  echo $! >~/"$1"/pid
-)
+# on N COMMAND runs a command line on a machine, in sh and without the operator's variables.
+on() {
+  # shellcheck disable=SC2016 # The inner shell expands them.
+  ip netns exec "$1" env -i "machine=$1" "PATH=/run/$1/bin:/run/bin:/usr/sbin:/usr/bin:/sbin:/bin" "HOME=$HOME" \
+    TICKETING_ALLOW_VOLATILE_STATE_DIR=yes \
+    sh -c 'cd ~/$machine && mount --bind lib /var/lib && mount --bind etc /etc && exec sh -c "$0"' "$2"
+}
+
+runs() { [ -e "/run/$1/pid" ] && kill -0 "$(<"/run/$1/pid")" 2>/dev/null; }
 
 # end_node SIGNAL N... returns when the nodes have ended.
 end_node() {
   local n
-  for n in "${@:2}"; do kill "-$1" "$(<~/"$n"/pid)"; done
-  for n in "${@:2}"; do timeout 1m sh -c "while kill -0 $(<~/"$n"/pid) 2>/dev/null; do sleep 0.05; done"; done
-}
-
-# write_seat_folders puts ~/cluster aside, until expect_converted, and writes one of the older form in its place.
-write_seat_folders() {
-  mv ~/cluster ~/aside
-  env -i "$(type -P ticketing)" cluster init ~/cluster 10.0.0.1 10.0.0.2 10.0.0.3
-  seat_secret=$(<~/cluster/seat-1/cluster-secret)
-}
-
-expect_converted() {
-  [[ ! -e ~/cluster/seat-1 && $(<~/cluster/node/cluster-secret) == "$seat_secret" ]]
-  rm -r ~/cluster
-  mv ~/aside ~/cluster
-}
-
-# expect_waiting FOLDER checks that all seats in that folder wait when they are empty.
-expect_waiting() { [[ $(cat ~/"$1"/seat-*/ticketing.env | grep -cx TICKETING_WHEN_EMPTY=wait) == 3 ]]; }
-
-expect_voters() { [[ $(ticketing cluster status | grep -cw voter) == "$1" ]]; }
-
-# expect_longest_lease SECONDS checks that the cluster grants such a lease, and refuses a longer one as invalid.
-expect_longest_lease() {
-  local status=0
-  ticketing lock --wait 1m --lease "$1s" longest -- true
-  ticketing lock --wait 1m --lease "$(($1 + 1))s" longest -- true || status=$?
-  ((status == 64))
-}
-
-# expect_wiped N... checks that these machines run no node, and have an empty state directory.
-expect_wiped() {
-  local n
-  for n in "$@"; do
-    if runs "$n" || [ -n "$(ls ~/"$n"/state)" ]; then return 1; fi
+  for n in "${@:2}"; do ! runs "$n" || kill "-$1" "$(<"/run/$n/pid")"; done
+  for n in "${@:2}"; do
+    while runs "$n"; do sleep 0.05; done
+    rm -f "/run/$n/pid"
   done
 }
 
-await_whole() {
-  timeout 1m sh -c 'until ticketing status && ticketing cluster can-stop --seat 1 --ask; do sleep 0.2; done' >/dev/null
+# await_start N returns when the node listens, and fails if it has ended.
+await_start() {
+  until ss -Hltnp -N "$1" | grep -q "pid=$(<"/run/$1/pid"),"; do
+    runs "$1" || return 1
+    sleep 0.05
+  done
 }
 
-# cut_power ends all three nodes at once, destroys the machines that it is given, and starts the others again.
-cut_power() {
-  local n
-  await_whole
-  end_node KILL 1 2 3
-  for n in "$@"; do rm -r ~/"${n:?}"; done
-  for n in 1 2 3; do [ ! -d ~/$n ] || start_node $n; done
+# The stand-in for ssh knows the hosts only as the real one does: without a port, and without brackets.
+stand_in_ssh() {
+  while [ "$1" = -o ]; do shift 2; done
+  if [[ ! $1 =~ ^root@(10\.0\.0\.|fd00::)([0-9])$ || ! -d ~/${BASH_REMATCH[2]} ]]; then
+    echo "ssh: connect to host ${1#root@} port 22: No route to host" >&2
+    exit 255
+  fi
+  : >"/run/${BASH_REMATCH[2]}/journal"
+  echo "$*" >>/run/command-lines
+  on "${BASH_REMATCH[2]}" "${*:2}"
 }
 
-lose_machine() {
-  await_whole
-  end_node KILL "$1"
-  rm -r ~/"${1:?}"
+stand_in_scp() {
+  local target=${!#} host
+  [ "$1" != -o ] || shift 2
+  host=${target%%:*}
+  cp "${@:1:$#-1}" ~/"${host##*.}/${target#*:}"
 }
 
-# expect_larger_token takes a lock, whose fencing token must be larger than the one before.
-expect_larger_token() {
-  local before=${token:-0}
-  token=$(ticketing lock --wait 1m ledger -- printenv TICKETING_LOCK_TOKEN)
-  ((token > before))
+stand_in_dpkg() { echo amd64; }
+
+# The other stand-ins run on the machine $machine.
+machine=${machine:-}
+
+stand_in_apt() {
+  install -D "${!#}" "/run/$machine/bin/ticketing"
+  install -d /etc/ticketing
+  install -d -o 65534 -m 700 /var/lib/ticketing
+  [ -e /etc/ticketing/token ] || ticketing gen-token | install -m 640 /dev/stdin /etc/ticketing/token
 }
 
-log_in_with() { TICKETING_TOKEN_FILE='' TICKETING_TOKEN=$1 ticketing lock --wait 1m login -- true; }
+# The journal has only what the service has said since the last login.
+stand_in_journalctl() { [ "$1" = --sync ] || cat "/run/$machine/journal"; }
 
-# expect_retired SECRET checks that the cluster refuses a client secret, and that no folder or machine still has it.
-expect_retired() {
-  local status=0
-  log_in_with "$1" || status=$?
-  ((status == 77))
-  if grep -lF -e "$1" ~/cluster/*/token ~/*/etc/token; then return 1; fi
+# load_unit FOLDER sets the variables that the unit would, with its folders below that one.
+load_unit() {
+  export CREDENTIALS_DIRECTORY=$1/ticketing.service RUNTIME_DIRECTORY=$1/runtime
+  set -a
+  eval "$(tr -d '\r' </etc/ticketing/ticketing.env)"
+  set +a
+}
+
+# become_service FOLDER [FLAG] runs the server as the unit does: as another user, and with copies of its files.
+become_service() {
+  rm -rf "$1"
+  load_unit "$1"
+  install -d -o 65534 "$CREDENTIALS_DIRECTORY" "$RUNTIME_DIRECTORY"
+  install -o 65534 -m 400 /etc/ticketing/* "$CREDENTIALS_DIRECTORY"
+  exec setpriv --reuid 65534 --regid 65534 --clear-groups ticketing server "${@:2}"
+}
+
+stand_in_ticketing-check() { become_service "/run/$machine/check" --check; }
+
+# Nobody starts the service again if it exits.
+start_service() {
+  become_service "/run/$machine/unit" </dev/null >>"/run/$machine/log" 2>&1 &
+  echo $! >"/run/$machine/pid"
+  await_start "$machine" || { tail -n 1 "/run/$machine/log" >>"/run/$machine/journal" && return 1; }
+}
+
+stand_in_systemctl() {
+  case $1 in
+  is-active)
+    if runs "$machine"; then echo active; elif [ -e "/run/$machine/pid" ]; then echo failed; else echo inactive; fi
+    ;;
+  enable | start) runs "$machine" || start_service ;;
+  stop | disable) end_node TERM "$machine" ;;
+  restart) end_node TERM "$machine" && start_service ;;
+  reload)
+    load_unit "/run/$machine/unit"
+    MAINPID=$(<"/run/$machine/pid") ticketing server --reload 2>>"/run/$machine/journal"
+    ;;
+  *) return 1 ;;
+  esac
 }

@@ -1,0 +1,473 @@
+#!/usr/bin/env bash
+# The stories of manual_linux_test.go, which names one as the argument. ~/blocks has the blocks of the manual, as
+# PAGE/HEADING/NUMBER, with 10 s in the place of the longest lease of 60 s.
+# shellcheck disable=SC1090,SC2016 # The blocks are written by the test, and the machines expand their own variables.
+# shellcheck source=machines.sh
+. "${0%/*}/machines.sh"
+trap 'echo "FAILED in ${FUNCNAME[*]:-main} at line $LINENO: $BASH_COMMAND" >&2; tail -n 15 /run/*/log >&2' ERR
+
+# follow BLOCK runs a block on the operator's machine.
+follow() {
+  sed 's/^/$ /' ~/blocks/"$1"
+  . ~/blocks/"$1"
+}
+
+# eventually COMMAND... tries a command for a minute, and shows its last output if that was in vain.
+eventually() {
+  local deadline=$((SECONDS + 60))
+  until "$@" >~/last-try 2>&1; do
+    if ((SECONDS > deadline)); then cat ~/last-try && return 1; fi
+    sleep 0.2
+  done
+}
+
+# expect CODE PATTERN COMMAND... checks a command's exit code, and its output, which it keeps in $said.
+expect() {
+  local status=0
+  said=$("${@:3}" 2>&1) || status=$?
+  printf '$ %s\n%s\n' "${*:3}" "$said"
+  ((status == $1))
+  # shellcheck disable=SC2053 # It is a pattern.
+  [[ $said == *$2* ]]
+}
+
+# shows BLOCK COMMAND... checks that the command prints each line of a block, but for its numbers.
+shows() {
+  local output
+  output=$("${@:2}" 2>&1) || true
+  echo "$output"
+  ! grep -vxF ... ~/blocks/"$1" | tr -d 0-9 | grep -vxFf <(tr -d 0-9 <<<"$output")
+}
+
+# expect_larger_token takes a lock, whose fencing token must be larger than the one before.
+expect_larger_token() {
+  local before=${token:-0}
+  token=$(ticketing lock --wait 1m ledger -- printenv TICKETING_LOCK_TOKEN)
+  ((token > before))
+}
+
+# expect_longest_lease SECONDS checks that the cluster grants such a lease, and refuses a longer one as invalid.
+expect_longest_lease() {
+  ticketing lock --wait 1m --lease "$1s" longest -- true
+  expect 64 '' ticketing lock --wait 1m --lease "$(($1 + 1))s" longest -- true
+}
+
+# under_a_lead COMMAND... runs a command, during which a client's lead must never be lost.
+under_a_lead() {
+  local lead
+  ticketing lead --lease 10s worker -- sh -c 'touch ~/leading; while [ -e ~/leading ]; do sleep 0.2; done' &
+  lead=$!
+  eventually test -e ~/leading
+  "$@"
+  sleep 10 # The lead must be extended once more.
+  rm ~/leading
+  wait $lead
+  expect_larger_token
+}
+
+# README's cluster has no folder, no TLS and no systemd. The operator works on machine 1, and this shell is a client.
+
+# at N COMMAND runs a command line on a machine, with the variables of its node.
+at() { on "$1" "set -e; . /etc/variables; $2"; }
+
+# follow_at N BLOCK runs a block on a machine.
+follow_at() {
+  sed "s/^/$1\$ /" ~/blocks/"$2"
+  at "$1" "$(<~/blocks/"$2")"
+}
+
+# start_node N runs the last line of README's block.
+start_node() {
+  at "$1" "echo \$\$ >/run/$1/pid; exec $(tail -n 1 ~/blocks/README/run-a-cluster/1)" </dev/null >>"/run/$1/log" 2>&1 &
+  eventually test -s "/run/$1/pid"
+  await_start "$1"
+}
+
+# add_machines N... starts new machines with ~/variables, the secrets in ~/secrets, and $program.
+add_machines() {
+  local n
+  power_on "$@"
+  for n; do
+    install -D "${program:-$HOME/bin/ticketing}" "/run/$n/bin/ticketing"
+    cp -r ~/secrets ~/"$n"/etc/ticketing
+    cp ~/variables ~/"$n"/etc/
+    start_node "$n"
+  done
+}
+
+# check runs the page's check, always with the program of this build.
+check() { at 1 "PATH=~/bin:\$PATH; $(<~/blocks/cluster/check-the-cluster/1)"; }
+
+create_readmes_cluster() { # COMMAND
+  mkdir ~/secrets
+  (umask 077 && ticketing gen-token >~/secrets/token && ticketing gen-token >~/secrets/cluster-secret)
+  grep ^export ~/blocks/README/run-a-cluster/1 >~/variables
+  add_machines 1 2 3
+  at 1 "$1"
+  cp ~/secrets/token ~/client-token
+  export TICKETING_ADDRS=10.0.0.1,10.0.0.2,10.0.0.3 TICKETING_TOKEN_FILE=~/client-token
+  expect_larger_token
+  eventually check
+}
+
+# restart_in_turn CHECK N... gives the nodes ~/variables, and waits for the command CHECK after each restart.
+restart_in_turn() {
+  local n
+  for n in "${@:2}"; do
+    cp ~/variables ~/"$n"/etc/
+    at "$n" 'ticketing server --check' >/dev/null
+    end_node TERM "$n"
+    start_node "$n"
+    eventually "$1"
+  done
+}
+
+# take_list BLOCK puts the block's TICKETING_NODES into ~/variables.
+take_list() { sed -i "s/^export TICKETING_NODES=.*/$(grep ^export ~/blocks/"$1")/" ~/variables; }
+
+# change_secret VARIABLE FILE takes the three steps on machine 1, and copies the file to the others after each.
+change_secret() {
+  local step n
+  cp ~/secrets/"$2" ~/retired
+  for step in secrets/change-a-secret/1 secrets/change-a-secret/2 secrets/change-a-secret/3; do
+    at 1 "file=\$$1; $(sed "s/TICKETING_TOKEN_FILE/$1/" ~/blocks/$step)"
+    for n in secrets {2,3}/etc/ticketing; do cp ~/1/etc/ticketing/"$2" ~/"$n"/; done
+    sleep 2
+    [[ $step != */2 ]] || cp ~/secrets/token ~/client-token
+    expect_larger_token
+  done
+  eventually expect 77 '' at 1 "export $1=~/retired; ticketing lock --lease 1s key -- ticketing cluster status"
+  eventually check
+}
+
+replace_machine() {
+  destroy 2
+  expect_larger_token
+  eventually shows cluster/check-the-cluster/2 check
+  add_machines 2
+  eventually check
+}
+
+# reboot_all stops all nodes at once, and starts each again when it has ended.
+reboot_all() {
+  local n waiting=(1 2 3)
+  for n in 1 2 3; do kill "$(<"/run/$n/pid")"; done
+  while ((${#waiting[@]})); do
+    sleep 0.1
+    for n in "${!waiting[@]}"; do
+      runs "${waiting[n]}" && continue
+      end_node TERM "${waiting[n]}"
+      start_node "${waiting[n]}"
+      unset 'waiting[n]'
+    done
+  done
+  eventually check
+}
+
+move_seat() {
+  take_list cluster/move-a-seat-to-a-new-address/1
+  add_machines 9
+  follow_at 1 cluster/move-a-seat-to-a-new-address/1
+  restart_in_turn true 1 3
+  export TICKETING_ADDRS=10.0.0.1,10.0.0.9,10.0.0.3
+  destroy 2
+  eventually check
+}
+
+tasks_that_keep_locks() {
+  change_secret TICKETING_TOKEN_FILE token
+  change_secret TICKETING_CLUSTER_SECRET_FILE cluster-secret
+  replace_machine
+  reboot_all
+  echo 'export TICKETING_MAX_KEYS=50000' >>~/variables
+  restart_in_turn check 1 2 3
+  move_seat
+}
+
+expect_voters() { eventually check && [[ $(check | grep -cw voter) == "$1" ]]; }
+
+story_readme_keeps_locks() {
+  create_readmes_cluster "$(<~/blocks/cluster/create-a-cluster/1)"
+  under_a_lead tasks_that_keep_locks
+  expect 0 'voter*10.0.0.9' check
+}
+
+story_readme_starts_over() {
+  local n
+  create_readmes_cluster "$(<~/blocks/cluster/create-a-cluster/1) --no-pause"
+  move_seat
+  cp ~/variables ~/three
+  take_list cluster/go-from-three-nodes-to-five/1
+  add_machines 4 5
+  restart_in_turn true 1 9 3
+  follow_at 1 cluster/go-from-three-nodes-to-five/1
+  expect_larger_token
+  expect_voters 5
+  cp ~/three ~/variables
+  restart_in_turn true 1 9 3
+  at 1 "$(tail -n 1 ~/blocks/cluster/go-from-three-nodes-to-five/1)"
+  destroy 4 5
+  expect_longest_lease 10
+  expect_voters 3
+
+  follow_at 1 cluster/raise-the-longest-lease/1
+  expect_longest_lease 12
+  eventually check
+  end_node KILL 1 9 3
+  for n in 1 9 3; do start_node $n; done
+  expect_larger_token
+  eventually check
+  destroy 9 3
+  add_machines 9 3
+  follow_at 1 cluster/a-majority-is-gone/1
+  expect_larger_token
+  destroy 1 9 3
+  add_machines 1 9 3
+  at 1 "$(<~/blocks/cluster/a-majority-is-gone/1) --max-lease 12s"
+  expect_larger_token
+  eventually check
+
+  # TLS is added later, with the files of a new folder.
+  follow_at 1 cluster/stop-a-cluster-for-good/1
+  end_node TERM 1 9 3
+  env -i ~/bin/ticketing cluster init ~/cluster --nodes 10.0.0.1,10.0.0.9,10.0.0.3
+  for n in 1 9 3; do
+    cp ~/cluster/node/* ~/$n/etc/ticketing/
+    sed -n 's/^TICKETING/export &/p' ~/cluster/node/ticketing.env >~/$n/etc/variables
+    start_node $n
+  done
+  load_operator
+  expect_larger_token
+  eventually check
+}
+
+# install_in_turn PROGRAM gives each node that program, and checks that all then run it.
+install_in_turn() {
+  local n
+  for n in 1 2 3; do
+    install "$1" "/run/$n/bin/ticketing"
+    restart_in_turn check $n
+    cmp "$1" "/proc/$(<"/run/$n/pid")/exe"
+  done
+}
+
+story_readme_upgrades() {
+  program=$OLD_BINARY create_readmes_cluster "$(<~/blocks/cluster/create-a-cluster/1) --no-pause"
+  under_a_lead install_in_turn ~/bin/ticketing
+  under_a_lead install_in_turn "$OLD_BINARY"
+}
+
+# The other stories have a folder, the package and roll-out.
+
+folder=~/cluster
+roll() { dash deploy/roll-out "$folder" "$@"; }
+is_healthy() { ticketing cluster status --healthy; }
+
+load_operator() {
+  set -a
+  . "$folder/operator/operator.env"
+  set +a
+}
+
+create_with_folder() {
+  power_on 1 2 3
+  sed -i 's/cluster bootstrap/& --no-pause/' ~/blocks/cluster/a-folder-and-ssh/1
+  follow cluster/a-folder-and-ssh/1
+  expect_larger_token
+  eventually is_healthy
+}
+
+folder_tasks_that_keep_locks() {
+  follow cluster/a-folder-and-ssh/2
+  follow secrets/renew-the-certificates/1
+  follow secrets/change-the-cas/1
+  follow secrets/change-the-cas/2
+  follow secrets/change-the-cas/3
+  destroy 2
+  power_on 9
+  follow cluster/a-folder-and-ssh/3
+  eventually is_healthy
+}
+
+# resize HOSTS NEW... starts over with that list.
+resize() {
+  ticketing cluster init ~/cluster --nodes "$1"
+  load_operator
+  (($# == 1)) || roll set-up dist/*.deb "${@:2}"
+  roll restart --force
+  ticketing cluster bootstrap --start-over
+  expect_larger_token
+  eventually is_healthy
+}
+
+story_folder() {
+  create_with_folder
+  under_a_lead folder_tasks_that_keep_locks
+  power_on 4 5
+  resize 10.0.0.1,10.0.0.9,10.0.0.3,10.0.0.4,10.0.0.5 10.0.0.4 10.0.0.5
+  destroy 4 5
+  ticketing cluster can-stop --all
+  resize 10.0.0.1,10.0.0.9,10.0.0.3
+  follow cluster/stop-a-cluster-for-good/1
+  end_node TERM 1 9 3
+
+  mv ~/cluster ~/aside
+  env -i ~/bin/ticketing cluster init ~/cluster 10.0.0.1 10.0.0.2 10.0.0.3
+  cp ~/cluster/seat-1/cluster-secret ~/seat-secret
+  follow older/convert-a-folder-with-seat-n/1
+  [ ! -e ~/cluster/seat-1 ]
+  cmp ~/seat-secret ~/cluster/node/cluster-secret
+  rm -r ~/cluster
+  mv ~/aside ~/cluster
+
+  follow older/credentials/1
+  [[ $(cat ~/cluster2/seat-*/ticketing.env | grep -cx TICKETING_WHEN_EMPTY=wait) == 3 ]]
+  expect_larger_token
+  follow older/credentials/2
+  eventually is_healthy
+  roll restart
+  expect_larger_token
+}
+
+processes() { cat /run/[0-9]/pid; }
+files() { (cd ~ && find [0-9]/etc -printf '%p %m\n' -type f -exec cksum {} \; | sort); }
+all_have() { for n in "${@:2}"; do cmp "$folder/node/$1" ~/"$n/etc/ticketing/$1"; done; }
+
+# hastily COMMAND... runs a command for which a minute passes at each look at the clock.
+hastily() {
+  mkdir -p ~/hasty
+  printf '#!/bin/sh\necho >>~/minutes\necho $(($(wc -l <~/minutes) * 60))\n' >~/hasty/date
+  chmod +x ~/hasty/date
+  PATH=~/hasty:$PATH "$@"
+}
+
+# The folder has spaces in its path, IPv6 addresses in all spellings, and the line ends of Windows.
+story_script_with_an_awkward_folder() {
+  folder="$HOME/my lock cluster"
+  power_on 1 2 3
+  ticketing cluster init "$folder" --nodes '[fd00::1],fd00::2,[fd00::3]:6325'
+  load_operator
+  sed -i 's/$/\r/' "$folder"/*/*.env
+  roll set-up dist/*.deb fd00::1 '[fd00::2]'
+  on 3 'apt install ~/bin/ticketing'
+  roll set-up '[fd00::3]:6325'
+  ticketing cluster bootstrap --no-pause
+  expect 0 'fd00::1: done*fd00::2: done*fd00::3: done' roll reload
+  eventually is_healthy
+  # Variables of another cluster do not count.
+  TICKETING_CLUSTER_SECRET=of-another-cluster expect 0 'fd00::3: done' roll restart
+  [[ -z $(find ~/[123]/etc/ticketing -mindepth 1 -perm /o+r) ]]
+  [[ $(stat -c %a ~/1/etc/ticketing/token) == 640 ]]
+  expect 1 '' grep -Ff <(cat "$folder"/node/{token,admin-token,cluster-secret}) /run/command-lines
+
+  expect 0 Usage: deploy/roll-out --help
+  expect 64 Usage: roll
+  expect 64 Usage: roll reload --force
+  expect 64 'and then the hosts' roll set-up dist/*.deb
+  expect 64 'one package' roll set-up old.deb new.deb fd00::1
+  expect 64 'cannot read missing.deb' roll set-up missing.deb fd00::1
+  expect 64 'cluster init' deploy/roll-out "$folder/node" reload
+}
+
+story_script_refuses() {
+  local before
+  create_with_folder
+  before=$(files && processes)
+  cp -r ~/cluster/node ~/good
+  ticketing gen-token >>~/cluster/node/token
+  echo nonsense | tee ~/cluster/node/server.key >~/cluster/node/new-file
+  expect 78 'server.key*stopped at 10.0.0.1' roll reload
+  rm ~/cluster/node/new-file
+  cp ~/good/* ~/cluster/node
+
+  # A start would take this certificate. Only the reload refuses it.
+  env -i ~/bin/ticketing cluster init ~/foreign --nodes "$TICKETING_NODES"
+  cp ~/foreign/node/node.{crt,key} ~/cluster/node
+  expect 78 'nothing was reloaded*would not trust it*stopped at 10.0.0.1' roll reload
+  expect 78 'nothing was reloaded*would not trust it*stopped at 10.0.0.1' roll restart
+  cp ~/good/* ~/cluster/node
+  echo TICKETING_MAX_KEYS=many >>~/cluster/node/ticketing.env
+  expect 78 'TICKETING_MAX_KEYS*stopped at 10.0.0.1' roll restart --force
+  [[ $(files && processes) == "$before" ]]
+
+  cp ~/good/* ~/cluster/node
+  echo GOMEMLIMIT=900MiB >>~/cluster/node/ticketing.env
+  expect 0 '10.0.0.3: reloaded, but a changed setting needs a restart' roll reload
+  echo TICKETING_MAX_KEYS=50000 >>~/cluster/node/ticketing.env
+  roll reload
+  expect 0 'TICKETING_MAX_KEYS*needs a restart' roll reload
+  roll restart
+  expect 0 '10.0.0.1: done' roll reload
+
+  # The check passes, but the address of the second port is taken.
+  before=$(cat /run/[23]/pid)
+  on 1 'env -i TICKETING_ADMIN_LISTEN=off /run/1/bin/ticketing server' >~/squatter 2>&1 &
+  eventually grep serving ~/squatter
+  echo TICKETING_COMPAT_LISTEN=127.0.0.1:5225 >>~/cluster/node/ticketing.env
+  expect 1 'in use*stopped at 10.0.0.1, whose service does not start' roll restart
+  cp ~/good/* ~/cluster/node
+  [[ $(cat /run/[23]/pid) == "$before" ]]
+  expect 0 '10.0.0.1: done*10.0.0.3: done' roll restart --force
+}
+
+story_script_misses() {
+  local before
+  create_with_folder
+  ssh root@10.0.0.2 systemctl stop ticketing
+  before=$(processes)
+  ticketing gen-token >>~/cluster/node/token
+  expect 1 '10.0.0.2: has the files*10.0.0.3: done*missed: 10.0.0.2' roll reload
+  all_have token 1 2 3
+  expect 1 'restarted no node*DEGRADED*--force' roll restart
+  expect 1 'the cluster needs them: 1 3*missed: 10.0.0.2' hastily roll restart --force
+  [[ $(processes) == "$before" ]]
+
+  # The restart is the repair of seat 3, so that seat comes first.
+  ssh root@10.0.0.2 systemctl start ticketing
+  eventually is_healthy
+  ssh root@10.0.0.3 'ticketing gen-token >/etc/ticketing/cluster-secret; systemctl restart ticketing'
+  eventually expect 1 '' ticketing cluster can-stop --seat 1 --ask
+  expect 0 '10.0.0.3: done*10.0.0.1: done' roll restart --force
+  eventually is_healthy
+
+  destroy 1
+  ticketing gen-token >>~/cluster/node/token
+  expect 1 'No route to host*10.0.0.3: done*missed: 10.0.0.1' roll reload
+  all_have token 2 3
+}
+
+# Seat 1 passes its own check with the new list, but makes the cluster unhealthy.
+story_script_stops_at_an_unhealthy_cluster() {
+  local before
+  create_with_folder
+  before=$(cat /run/[23]/pid)
+  sed -i '/^TICKETING_NODES=/s/$/,10.0.0.4,10.0.0.5/' ~/cluster/node/ticketing.env
+  expect 1 'stopped after 10.0.0.1*not healthy again' hastily roll restart
+  [[ $(cat /run/[23]/pid) == "$before" ]]
+}
+
+story_script_with_older_nodes() {
+  ln -sf "$OLD_BINARY" dist/ticketing_0_amd64.deb
+  story_script_refuses
+}
+
+story_saved_functions() {
+  . "${0%/*}/saved-functions.txt"
+  power_on 1 2 3
+  ticketing cluster init ~/cluster --nodes 10.0.0.1,10.0.0.2,10.0.0.3
+  load_operator
+  set_up 10.0.0.1
+  set_up 10.0.0.2
+  set_up 10.0.0.3
+  ticketing cluster bootstrap --no-pause
+  ticketing gen-token >~/cluster/node/token
+  roll_out reload
+  expect_larger_token
+  echo TICKETING_MAX_KEYS=50000 >>~/cluster/node/ticketing.env
+  roll_out restart
+  grep -qa MAX_KEYS=50000 "/proc/$(</run/3/pid)/environ"
+  expect_larger_token
+}
+
+build_network
+"story_$1"
