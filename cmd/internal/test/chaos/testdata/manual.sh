@@ -36,7 +36,7 @@ shows() {
   local output
   output=$("${@:2}" 2>&1) || true
   echo "$output"
-  ! grep -vxF ... ~/blocks/"$1" | tr -d 0-9 | grep -vxFf <(tr -d 0-9 <<<"$output")
+  if grep -vxF ... ~/blocks/"$1" | tr -d 0-9 | grep -vxFf <(tr -d 0-9 <<<"$output"); then return 1; fi
 }
 
 # expect_larger_token takes a lock, whose fencing token must be larger than the one before.
@@ -285,7 +285,7 @@ folder_tasks_that_keep_locks() {
   follow secrets/change-the-cas/3
   destroy 2
   power_on 9
-  follow cluster/a-folder-and-ssh/3
+  follow cluster/a-folder-and-ssh/4
   eventually is_healthy
 }
 
@@ -388,6 +388,7 @@ story_script_refuses() {
   cp ~/good/* ~/cluster/node
   echo TICKETING_MAX_KEYS=many >>~/cluster/node/ticketing.env
   expect 78 'TICKETING_MAX_KEYS*stopped at 10.0.0.1' roll restart --force
+  shows cluster/a-folder-and-ssh/3 echo "$said"
   [[ $(files && processes) == "$before" ]]
 
   cp ~/good/* ~/cluster/node
