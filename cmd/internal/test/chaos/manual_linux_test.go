@@ -64,7 +64,8 @@ func readFromRoot(t *testing.T, name string) string {
 func manualBlocks(t *testing.T) map[string]string {
 	headingOrBlock := regexp.MustCompile("(?m)^#+ (.+)$|^```\\w+\n((?s:.*?))^```$")
 	blocks := map[string]string{}
-	for _, page := range []string{"README", "docs/operation/cluster", "docs/operation/secrets", "docs/reference/older"} {
+	pages := []string{"README", "docs/operation/cluster", "docs/operation/secrets", "docs/reference/older"}
+	for _, page := range pages {
 		heading, number := "", 0
 		for _, match := range headingOrBlock.FindAllStringSubmatch(readFromRoot(t, page+".md"), -1) {
 			if match[1] != "" {

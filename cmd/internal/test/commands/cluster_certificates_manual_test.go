@@ -88,9 +88,9 @@ func (m *machines) rollOut() {
 	}
 }
 
-// standIns replace the manual's loop. It asks the test to do its work, and waits for the answer.
+// standIns replace deploy/roll-out by a function, which asks the test to do its work, and waits for the answer.
 const standIns = `
-roll_out() { echo "@ $1"; read -r; }
+deploy/roll-out() { echo "@ $2"; read -r; }
 trap 'echo @ end' EXIT
 `
 
@@ -158,7 +158,7 @@ func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	}
 	m.copyFiles("client", "old-client")
 	rig.Run(t, m.clients, "acquire", "--wait", "1m", "--lease", "250s", "held").Expect(t, 0)
-	for _, step := range manualBlocks(t, "cluster.md", "Change the CAs") {
+	for _, step := range manualBlocks(t, "secrets.md", "Change the CAs") {
 		m.follow(step)
 		m.expectHeld() // with the client's files of the step before
 		m.copyFiles("cluster/client", "client")
