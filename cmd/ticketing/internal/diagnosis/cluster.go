@@ -30,7 +30,7 @@ type node struct {
 	Report
 	seat   int
 	member engine.StatusMember
-	// foreign says that the node at its address is a member of another cluster.
+	// foreign says that the node at its address belongs to another cluster, which may be an earlier one.
 	foreign bool
 }
 
@@ -108,6 +108,7 @@ func newCluster(s *Survey) *cluster {
 		} else if n.Status != nil && n.Status.Seat != nil {
 			n.seat = *n.Status.Seat
 		}
+		n.foreign = n.Status != nil && n.Status.Domain != "" && best.Domain != "" && n.Status.Domain != best.Domain
 		if members != nil {
 			n.member = members[i]
 			c.identify(n, members)
@@ -136,9 +137,8 @@ func (c *cluster) identify(n *node, members []engine.StatusMember) {
 	if s := n.Status; s != nil {
 		if i := slices.IndexFunc(members, n.IsFrom); i >= 0 && i+1 != n.seat {
 			n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there has seat "+strconv.Itoa(i+1)
-		} else if c.leader != nil && len(s.Members) > 0 && s.Domain != c.leader.Domain {
+		} else if c.leader != nil && len(s.Members) > 0 && n.foreign {
 			n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there is in another cluster"
-			n.foreign = true
 		}
 	}
 	for _, r := range c.Reports {

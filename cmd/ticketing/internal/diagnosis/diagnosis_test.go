@@ -356,6 +356,7 @@ func cases() []testCase {
 		},
 		{
 			name: "a new host has the place of a healthy one", want: "degraded other_list[]",
+			says:  []string{"has no seat", "switch it off"},
 			spoil: func(s *scene) { s.addNewcomer(1, 9, 3) },
 		},
 
@@ -429,6 +430,18 @@ func cases() []testCase {
 			spoil: func(s *scene) {
 				s.olderForm()
 				s.end(noAnswer, 3)
+			},
+		},
+		{
+			name: "one node lacks the credential of a new cluster", want: "down not_ready[1] not_ready[2] not_ready[3]",
+			says: []string{"same TICKETING_BOOTSTRAP."}, never: []string{"cluster status"},
+			spoil: func(s *scene) {
+				s.olderForm()
+				s.isolate(3, otherNode)
+				const advice = "waiting; all need the same TICKETING_BOOTSTRAP, and " + engine.MajorityAdvice
+				s.restart(engine.NotReadyBootstrap, advice, 1, 2)
+				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; "+engine.MajorityAdvice, 3)
+				s.statuses[3].Domain = "earlier"
 			},
 		},
 		{

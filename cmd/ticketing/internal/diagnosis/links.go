@@ -58,6 +58,8 @@ func (c *cluster) ofPeerPort(n *node) []Finding {
 		return nil // Other findings have these.
 	case code == engine.LinkOtherNode && c.hasOtherList(n), n == c.here && n.BadCertificate && c.ofThisMachine() != nil:
 		return nil // Other findings have the cause.
+	case code == engine.LinkOtherNode && n.foreign && c.leader == nil:
+		return nil // A new cluster is being formed, and its nodes say what they wait for.
 	case stopped:
 		return one("stopped", n, n.name()+" has stopped, or could not start.", whoSees(seen),
 			"Start it. If it exits, its log and `ticketing server --check` on that machine say why.",
@@ -118,7 +120,8 @@ func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dia
 			reload) + "If those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
 		if target.foreign {
-			return "If that is the right machine, stop its node, empty its state directory, and start the node again."
+			return "If the cluster was refounded a moment ago, wait: the node rejoins by itself.\n" +
+				"Otherwise, if that is the right machine, restart its node with an empty state directory."
 		}
 		return "Correct the name in DNS or /etc/hosts, where it leads to the wrong machine.\n" +
 			"If it leads to the right one, run this command there."

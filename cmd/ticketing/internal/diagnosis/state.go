@@ -33,7 +33,9 @@ func (c *cluster) ofOwnList() []Finding {
 		if slices.Contains(c.list, addr) || r.Status == nil || r.Status.NotReadyCode != engine.NotReadyEmpty {
 			continue
 		}
-		action += "\nTo bring in " + hostOf(addr) + ` instead, see "Move a seat to a new address" in the manual.`
+		action = "The node at " + hostOf(addr) + " has no seat. If it has been replaced, switch it off.\n" +
+			`If it is to take over a seat, see "Move a seat to a new address" in the manual.` + "\n" +
+			"If the list here is a mistake, set TICKETING_NODES to the cluster's."
 		if len(silent) == 1 && c.serves() && !slices.Contains(c.List, silent[0].Addr) {
 			seat := silent[0].seat
 			note = fmt.Sprintf("   (seat %d does not answer)", seat)
@@ -151,7 +153,7 @@ func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
 	}
 	empty := with(func(s *engine.Status) bool { return s.NotReadyCode == engine.NotReadyEmpty })
 	forming := with(func(s *engine.Status) bool { return s.NotReadyCode == engine.NotReadyBootstrap })
-	members := with(func(s *engine.Status) bool { return len(s.Members) > 0 })
+	members := c.where(func(n *node) bool { return n.Status != nil && len(n.Status.Members) > 0 && !n.foreign })
 	withRoster := with(func(s *engine.Status) bool { return s.RosterGeneration != nil })
 	const afterLoss = "Make sure that the old nodes run nowhere else, and run `ticketing cluster %s --after-loss`."
 	speakers := with(func(*engine.Status) bool { return true })

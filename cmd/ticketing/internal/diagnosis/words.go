@@ -43,9 +43,8 @@ func reasonIn(s *engine.Status) string { return withoutReferral(Reason(s)) }
 
 // withoutReferral drops the part of a node's reason that refers to the command which prints it.
 func withoutReferral(reason string) string {
-	refers := func(part string) bool { return strings.Contains(part, "`ticketing cluster status`") }
-	parts := strings.Split(reason, "; ")
-	return plain(strings.Join(append(parts[:1], slices.DeleteFunc(parts[1:], refers)...), "; "))
+	reason = strings.ReplaceAll(reason, "; "+engine.MajorityAdvice, "")
+	return plain(strings.ReplaceAll(reason, ", and "+engine.MajorityAdvice, ""))
 }
 
 // fault returns a finding that blames n, which may be nil.
