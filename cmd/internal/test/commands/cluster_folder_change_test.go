@@ -88,7 +88,7 @@ func TestSeatMovesToANodeWithTheSameFiles(t *testing.T) {
 			c.operate("cluster", "replace", "--seat", "2").Said(t, "the move", exitOK, "has joined")
 			c.operate("cluster", "replace", "--seat", "2").Said(t, "the same again", exitOK, "nothing was changed")
 			if oldOneRuns {
-				old.AwaitLog("if another machine has replaced this one, switch this node off")
+				old.AwaitLog("a cluster runs, and its seat 2 is at")
 			}
 			c.restart(1, 3)
 			c.awaitAllReady()
