@@ -12,8 +12,8 @@ import (
 
 // Limits of addresses, in bytes.
 const (
-	maxAddressList = 16 << 10 // 60 of the longest addresses
-	maxHost        = 253      // as in DNS; a final dot does not count
+	maxAddressList = 16 << 10 // This holds 60 of the longest addresses.
+	maxHost        = 253      // This is the limit of DNS. A final dot does not count.
 )
 
 const decimalDigits = "0123456789"
@@ -63,7 +63,7 @@ func ParseAddress(text, defaultPort string) (string, error) {
 		return "", errNoHost
 	}
 	host, port, err := net.SplitHostPort(text)
-	if err != nil { // it has no port, or is IPv6, whose colons are its own
+	if err != nil { // The address has no port, or it is an IPv6 address with colons of its own.
 		host, port = strings.Trim(text, "[]"), defaultPort
 	}
 	if strings.Contains(text, "://") {

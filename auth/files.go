@@ -19,8 +19,8 @@ import (
 
 // Limits of files, in bytes.
 const (
-	maxSecretFile = 64 << 10 // more than any list of secrets needs
-	maxPEMFile    = 4 << 20  // several times a system's bundle of CAs
+	maxSecretFile = 64 << 10 // No list of secrets needs this much.
+	maxPEMFile    = 4 << 20  // This is several times the size of a system's bundle of CAs.
 )
 
 // FileReader returns the content of a secret's file.
@@ -116,7 +116,7 @@ func decodeUTF16(content []byte) (text string, ok bool) {
 // again whenever the content of a file has changed, and is safe for concurrent use. If a path is empty or names a
 // pipe, the first result stays. The error is that of the first call.
 func Follow[T any](load func(paths ...string) (T, error), paths ...string) (latest func() T, err error) {
-	absolute := make([]string, len(paths)) // the process may change its directory
+	absolute := make([]string, len(paths)) // The process may change its directory later.
 	for i, path := range paths {
 		absolute[i] = absolutePath(path)
 	}

@@ -84,7 +84,7 @@ func (e Environment) secretTexts(name string, entries []string, read FileReader)
 var errNUL = errors.New("a secret has a NUL byte; save it as UTF-8 text, or make a new one with `ticketing gen-token`")
 
 func secretsOfVariable(entries []string) (secrets []SecretText, err error) {
-	if last := len(entries) - 1; last > 0 && Trim(entries[last]) == "" { // a comma at the end
+	if last := len(entries) - 1; last > 0 && Trim(entries[last]) == "" { // The list ends with a comma.
 		entries = entries[:last]
 	}
 	for i, entry := range entries {
@@ -102,7 +102,7 @@ func secretsOfVariable(entries []string) (secrets []SecretText, err error) {
 func secretsOfFile(path string, read FileReader) ([]SecretText, error) {
 	content, err := read(path)
 	if named, ok := errors.AsType[*fs.PathError](err); ok {
-		err = named.Err // the path could be a secret
+		err = named.Err // The path could be a secret, so the error must not show it.
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; name a readable file with one secret per line", err)
@@ -134,7 +134,7 @@ func filledLines(text string, wide bool) (lines []SecretText) {
 	isText := utf8.ValidString(text)
 	for written := range strings.SplitSeq(text, "\n") {
 		parts := []string{written}
-		if isText { // among random bytes a CR is one like any other
+		if isText { // In random bytes, a CR does not end a line.
 			parts = strings.Split(written, "\r")
 		}
 		if wide {
@@ -143,7 +143,7 @@ func filledLines(text string, wide bool) (lines []SecretText) {
 		for _, part := range parts {
 			if clean := Trim(part); clean != "" {
 				lines = append(lines, SecretText{Clean: clean, Written: cmp.Or(written, clean)})
-				written = "" // it belongs to the first part alone
+				written = "" // The written form belongs to the first part alone.
 			}
 		}
 	}

@@ -104,7 +104,7 @@ func (e Environment) TakeServiceLinks() (services []string) {
 
 // Distance is how many letters to insert, delete, replace or swap with the next to make b of a.
 func Distance(a, b string) int {
-	d := make([][]int, len(a)+1) // d[i][j] is the distance of a[:i] and b[:j]
+	d := make([][]int, len(a)+1) // d[i][j] is the distance between a[:i] and b[:j].
 	for i := range d {
 		d[i] = make([]int, len(b)+1)
 		for j := range d[i] {

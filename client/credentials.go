@@ -10,11 +10,11 @@ import (
 // environment is what FromEnv leaves in a Config for New. What it has read from a file follows that file, unless the
 // program has put another value into the Config.
 type environment struct {
-	secret       string                 // what Config.Token was set to
-	latestSecret func() auth.SecretText // nil if it could not be read
-	tls          *tls.Config            // what Config.TLS is a clone of
-	latestTLS    func() *tls.Config     // nil without TLS
-	warning      string                 // about unknown variables
+	secret       string                 // FromEnv has set Config.Token to this value.
+	latestSecret func() auth.SecretText // latestSecret is nil if the secret could not be read.
+	tls          *tls.Config            // FromEnv has set Config.TLS to a clone of this value.
+	latestTLS    func() *tls.Config
+	warning      string // warning names the unknown variables.
 }
 
 // credentials returns the secret and the TLS configuration of a connection that is made at this moment.

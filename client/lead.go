@@ -76,7 +76,7 @@ func (b *Broker) lead(
 		return &campaignError{name: terms.Name, cause: exported(err), keyMayRemain: keyMayRemain}
 	}
 	var watching sync.WaitGroup
-	defer func() { // also when work panics
+	defer func() { // This also runs when work panics.
 		err = b.joinEnding(err, l.Finish())
 		watching.Wait()
 	}()
@@ -112,7 +112,7 @@ func (b *Broker) leadEnded(name string, loss error) {
 type campaignError struct {
 	name         string
 	cause        error
-	keyMayRemain bool // see lead.Lead.Campaign
+	keyMayRemain bool
 }
 
 func (e *campaignError) Error() string { return fmt.Sprintf("lead %q: %v", e.name, e.cause) }

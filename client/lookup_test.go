@@ -13,7 +13,7 @@ import (
 
 // resolver answers for every name, after a delay.
 type resolver struct {
-	addr  string // "": the lookup fails
+	addr  string // The lookup fails if addr is empty.
 	delay time.Duration
 }
 

@@ -46,7 +46,7 @@ func (b *Broker) Once(
 	c.allowClose = sync.OnceFunc(b.core.DelayClose())
 	defer c.allowClose()
 	c.run = Run{Name: name, Round: options.currentRound(b.core.Clock().Wall())}
-	defer c.maybeGiveBack(context.WithoutCancel(ctx)) // also when job panics
+	defer c.maybeGiveBack(context.WithoutCancel(ctx)) // This also runs when job panics.
 	switch err = c.takeSteps(ctx); {
 	case c.started:
 		return true, err
@@ -70,12 +70,12 @@ type onceCall struct {
 	// Until the job starts, Close waits for this call, so that a round which it has begun to take is given back.
 	allowClose func()
 
-	window, leadLease time.Duration // both are cut to the longest lease of the cluster
+	window, leadLease time.Duration // Both are cut to the longest lease of the cluster.
 
-	ticket    *Ticket    // of the round's key, once it is granted
-	roundLead *lead.Lead // of the round's key, once it is won
-	started   bool       // the job was called
-	keep      bool       // the round stays taken when Once returns
+	ticket    *Ticket    // ticket is set when the round's key is granted.
+	roundLead *lead.Lead // roundLead is set when the lead of the round's key is won.
+	started   bool
+	keep      bool // The round stays taken when Once returns.
 }
 
 // takeSteps takes the round and runs the job. It returns the error of the first step that fails, or that of the job.

@@ -9,12 +9,12 @@ import (
 
 // The numbers of the rule in docs/internals/protocol-once.md.
 const (
-	maxOnceName    = 100 // bytes: the rest of a key is for the round and the suffix of a lead
+	maxOnceName    = 100 // maxOnceName is in bytes. The rest of a key is for the round and the suffix of a lead.
 	maxRound       = maxLeadLimit
 	defaultWindow  = 50 * time.Second
 	onceLeadLease  = 30 * time.Second
-	earlyAllowance = time.Second // for a timer that fires early; at most a tenth of the round
-	minRoundLimit  = time.Second // of the lead of a round that is nearly or already over
+	earlyAllowance = time.Second // A timer may fire this early, but at most by a tenth of the round.
+	minRoundLimit  = time.Second // minRoundLimit is the limit of the lead of a round that is nearly or already over.
 )
 
 // OnceOptions say how [Broker.Once] runs a job. All instances must use the same Round for one name.

@@ -54,7 +54,7 @@ type holder struct {
 	input  *os.File
 	output *bufio.Scanner
 
-	releases *atomic.Int32 // that its server has confirmed
+	releases *atomic.Int32 // releases counts the releases that the server has confirmed.
 }
 
 // watchedConn tells of each release that its server confirms.

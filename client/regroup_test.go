@@ -57,7 +57,7 @@ func TestWhoWaitsForFeatures(t *testing.T) {
 		w.open("a:1")
 		w.acquire(w.Context(), "new")
 		r := w.next(h)
-		r.buffered() // the ping
+		r.buffered() // This skips the ping.
 		if q, ok := r.buffered(); !ok || q.Age != 0 {
 			w.Fatalf("got %+v, want the acquire before any pong", q)
 		}
@@ -95,7 +95,7 @@ func TestRetriesKeepTheirOrder(t *testing.T) {
 	// Go's race detector can crash when several threads run the timers of one bubble (https://go.dev/issue/78156),
 	// which happens here. It finds races on a single thread too.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	const n = 2500 // more than one batch
+	const n = 2500 // This is more than one batch.
 	changes := map[string]func(w *world, old, heir *remote, sent []wire.Request){
 		"the leader hands over": func(_ *world, old, heir *remote, sent []wire.Request) {
 			old.moved("b:1", 2)

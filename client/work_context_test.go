@@ -12,10 +12,10 @@ import (
 // doing is a Do whose function is running.
 type doing struct {
 	*world
-	ctx          context.Context // of the function
+	ctx          context.Context
 	held         *Ticket
 	cancelParent context.CancelCauseFunc
-	finish       func() // makes the function return
+	finish       func()
 }
 
 func startDoing(w *world, parent context.Context) *doing {
@@ -155,7 +155,7 @@ func TestContextOfTheTicketOfADo(t *testing.T) {
 		checkEnded(w, ofTicket, ErrLeaseEnded)
 		checkEnded(w, d.ctx, ErrLeaseEnded)
 	})
-	inWorld(t, func(w *world) { // it is asked for after the lease and the release
+	inWorld(t, func(w *world) { // The context is asked for after the lease has ended and was released.
 		d := startDoing(w, w.Context())
 		w.pass(10 * time.Second)
 		d.finish()
@@ -168,7 +168,7 @@ func TestContextsOfADoCanBePrinted(t *testing.T) {
 	inWorld(t, func(w *world) {
 		d := startDoing(w, w.Context())
 		defer d.finish()
-		go d.ctx.Done() // for the race detector
+		go d.ctx.Done() // This gives the race detector a concurrent call.
 		for _, ctx := range []context.Context{d.ctx, d.held.Context()} {
 			if got, want := fmt.Sprint(ctx), `lease of "k" with token 1`; got != want {
 				w.Errorf("it prints as %s, want %s", got, want)

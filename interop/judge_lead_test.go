@@ -14,8 +14,8 @@ import (
 const (
 	leadKey0, leadKey1 = "n#lead.0", "n#lead.1"
 
-	candidateMillis = 1000 // the lease of the key that a candidate waits for
-	leaderSeconds   = 9    // the lease of a leader: it changes keys every 3 s, and has 6 s to spare
+	candidateMillis = 1000 // This is the lease of the key that a candidate waits for.
+	leaderSeconds   = 9    // With this lease a leader changes keys every 3 s, and has 6 s to spare.
 )
 
 // refusesLead reports whether the client takes the line `lead` for nonsense. A client need not lead.
@@ -31,9 +31,9 @@ type leadStep int
 
 const (
 	noAcquire leadStep = iota
-	firstKey           // of a candidate, with the short lease
-	secondKey          // of a candidate, with wait 0
-	nextKey            // of a leader
+	firstKey           // A candidate asks for its first key, with the short lease.
+	secondKey          // A candidate asks for its second key, with a wait of 0.
+	nextKey            // A leader asks for its next key.
 )
 
 func stepOf(r *wire.Request) leadStep {
@@ -235,7 +235,7 @@ func refusedCandidate(tr *trial, millis uint32, want string) {
 
 // hastyCandidate makes one attempt, whose second key is held.
 func hastyCandidate(tr *trial) {
-	var asked []string // guarded by h.mu
+	var asked []string // h.mu guards asked.
 	h := tr.leadHost(func(c *visitor, r *wire.Request) bool {
 		if r.Op == wire.OpAcquire {
 			c.host.change(func() { asked = append(asked, fmt.Sprintf("%s, wait %d", r.Key, r.Wait)) })

@@ -103,7 +103,7 @@ func promoted(tr *trial) {
 	h.awaitWelcomes(1)
 	tr.pause(time.Second)
 	limitLeases(h)
-	h.change(func() { h.behindWelcome = []wire.Reply{h.names(2)} }) // for a second connection that is slow
+	h.change(func() { h.behindWelcome = []wire.Reply{h.names(2)} }) // A slow second connection needs the hint too.
 	h.broadcast(h.names(2))
 	if tr.expect("1", testTime, "granted") == "" {
 		tr.fatal("the client does not ask a node that has said that it leads")

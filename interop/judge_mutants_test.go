@@ -12,8 +12,8 @@ import (
 // mutant is the Python client with one mistake.
 type mutant struct {
 	name               string
-	file, right, wrong string // in ticketing_locks/_native/FILE.py, the one text is replaced by the other
-	in, says           string // the case that finds it, and a part of the fault
+	file, right, wrong string // In ticketing_locks/_native/FILE.py, wrong replaces right.
+	in, says           string // The case named by in finds the mistake, with a fault that contains says.
 }
 
 var mutants = []mutant{

@@ -13,13 +13,13 @@ import (
 // delay is a script that holds back answers to releases. Like a real server, it answers the releases of each
 // connection in order.
 type delay struct {
-	by      time.Duration // from the first release until the answers leave
-	onlyOne bool          // other connections than that of the first release get their answers at once
-	moves   bool          // the first release gets an M, so that the client repeats it on another connection
-	busy    bool          // the first release has no effect, and its answer is B
+	by      time.Duration // The answers leave this long after the first release.
+	onlyOne bool          // Only the connection of the first release has to wait for its answers.
+	moves   bool          // The first release gets an M, so that the client repeats it on another connection.
+	busy    bool          // The first release has no effect, and its answer is B.
 
 	mu        sync.Mutex
-	addresses []*host // of the server, if it moves
+	addresses []*host // The server has these addresses if it moves.
 	first     *visitor
 	over      bool
 	waiting   []heldAnswer

@@ -228,7 +228,7 @@ func TestSecondPortThroughTwoKilledLeaders(t *testing.T) {
 type section struct {
 	inside    atomic.Int64
 	lastToken atomic.Uint64
-	turns     []atomic.Int64 // of each client
+	turns     []atomic.Int64
 }
 
 // compete has all clients enter the section again and again, until stop is called.
@@ -272,7 +272,7 @@ func (s *section) enter(t *testing.T, l locker) bool {
 	<-time.After(2 * time.Millisecond)
 	s.inside.Add(-1)
 	if _, err := g.release(); err != nil {
-		t.Logf("release by %T: %v", l, err) // the lease ends it
+		t.Logf("release by %T: %v", l, err) // The lock ends with its lease.
 	}
 	return true
 }

@@ -16,12 +16,12 @@ import (
 // scriptedChild stands in for `ticketing pipe`. The client starts this test program under another name, and that
 // process passes all lines on to the scenario and back.
 type scriptedChild struct {
-	heard chan []string     // the requests without a standing answer
-	ids   map[string]string // the client's IDs, by their names in the scenario
+	heard chan []string     // heard gets the requests that have no standing answer.
+	ids   map[string]string // ids has the client's IDs, by their names in the scenario.
 
 	mu       sync.Mutex
-	latest   net.Conn          // of the process that was started last
-	standing map[string]string // answers by verb, and by "start" and "EOF"
+	latest   net.Conn          // latest is the connection of the process that was started last.
+	standing map[string]string // standing has answers by verb, and for "start" and "EOF".
 }
 
 // childLinkPrefix begins the name of the link by which a client starts this program. The address follows.

@@ -23,11 +23,11 @@ const suitePatience = time.Minute
 type driverProcess struct {
 	cmd    *exec.Cmd
 	input  io.WriteCloser
-	exited chan struct{} // closed when the process has ended
+	exited chan struct{}
 
 	mu      sync.Mutex
 	clients int
-	answers map[string]chan []string // by ID: the words behind it
+	answers map[string]chan []string // answers gets the words that follow each ID.
 }
 
 // startDriver starts a driver in a folder, or in the current one. It is killed when the test ends.
@@ -91,7 +91,7 @@ func (d *driverProcess) answersTo(id string) chan []string {
 // drivenClient is one client inside a driver.
 type drivenClient struct {
 	process *driverProcess
-	prefix  string // of its IDs
+	prefix  string // The client's IDs begin with prefix.
 }
 
 func (d *driverProcess) newClient() *drivenClient {

@@ -22,20 +22,20 @@ type play struct {
 	*testing.T
 	suite     *suite
 	transport string
-	step      step // the one that is being performed
+	step      step
 	endSetUp  func()
 
 	servers   *servertest.Server
 	killed    []*servertest.Node
-	reach     map[string]string // the variables with which a client reaches the servers
-	settings  map[string]string // the variables that only the client under test gets
-	variables map[string]string // of the scenario, without their $
+	reach     map[string]string // A client reaches the servers with these variables.
+	settings  map[string]string // Only the client under test gets these variables.
+	variables map[string]string // These are the scenario's variables, without their $.
 	child     *scriptedChild
-	longest   string // a lease that the servers grant
+	longest   string // The servers grant a lease of this length.
 	isCold    bool   // The client has not taken a lock before its first step.
 
 	process       *driverProcess
-	client, rival *drivenClient // nil until their first steps
+	client, rival *drivenClient // Each is nil until its first step.
 	owners        map[string]*drivenClient
 	isClosed      bool // The client was closed, or its process has ended.
 	lastToken     uint64

@@ -68,7 +68,7 @@ func readTable(t *testing.T) []*scenario {
 }
 
 func parseTable(text string) (table []*scenario, err error) {
-	head := &scenario{} // what stands before the first scenario, and holds for all
+	head := &scenario{} // head has what stands before the first scenario, and holds for all.
 	current := head
 	for i, line := range strings.Split(text, "\n") {
 		words := strings.Fields(line)

@@ -16,14 +16,14 @@ import (
 
 // suite is what all scenarios of one driver share.
 type suite struct {
-	command []string // of the driver
-	environ []string // of the driver
-	binary  string   // ticketing
+	command []string
+	environ []string
+	binary  string // binary is the path of ticketing.
 
 	shared   *servertest.Server
-	stranger *servertest.Server // has another secret
+	stranger *servertest.Server // This server has another secret.
 	process  *driverProcess
-	rivals   *driverProcess // of the Go client
+	rivals   *driverProcess // rivals is the driver of the Go client.
 }
 
 // TestClient takes the drivers that CLIENTS names through the shared suite and the judge. client/test sets it.

@@ -3,7 +3,7 @@ package lock
 // Holder is the present grant of a key. The zero value says that the key is not held.
 type Holder struct {
 	Owner, Token uint64
-	Session      Session // that the grant went to, which may be closed; 0: this node gave it to nobody
+	Session      Session // The grant went to this session, which may be closed. It is 0 if this node gave it to nobody.
 }
 
 // Holder returns who holds key. It changes nothing, so a Sink may call it.

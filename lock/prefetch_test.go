@@ -18,7 +18,7 @@ func TestTakeFramesStopsBeforeWhatIsNoWholeAcquireOrRelease(t *testing.T) {
 		for _, keys := range []int{0, 1, prefetchFrames / 2, prefetchFrames, prefetchFrames + 1} {
 			q := newQuick(applyNow{}, keys)
 			var frames []byte
-			for i, key := range q.keys { // a release finds its grant only if the order is kept
+			for i, key := range q.keys { // A release finds its grant only if the order is kept.
 				r := wire.Request{Op: wire.OpAcquire, Owner: 1, Lease: 1000, Token: uint64(i + 1), Key: key}
 				frames = wire.AppendRequest(frames, &r)
 				r.Op = wire.OpRelease

@@ -17,10 +17,10 @@ const (
 // connection. Its N promised that the owner holds nothing, so the acquire must not be granted when it arrives.
 type recalls struct {
 	seed      maphash.Seed
-	latest    map[recallName]int64 // when each is forgotten, by running; nil while there is none
-	order     []recall             // oldest first; a name that was recalled again is in it again
-	running   int64                // ns that have passed without a stall
-	lastBatch int64                // mono ns
+	latest    map[recallName]int64 // latest says at which value of running each is forgotten. It is nil while empty.
+	order     []recall             // The oldest comes first. A name that was recalled again appears again.
+	running   int64                // running counts the ns that have passed without a stall.
+	lastBatch int64                // lastBatch is in monotonic ns.
 }
 
 // recallName names an acquire. Two keys with one hash and one owner cost an acquire a T, which is safe.
@@ -28,7 +28,7 @@ type recallName struct{ owner, keyHash uint64 }
 
 type recall struct {
 	name  recallName
-	until int64 // by recalls.running
+	until int64 // until is a value of recalls.running.
 }
 
 // add remembers a recall.

@@ -49,10 +49,10 @@ func (m *Manager) belongsInHeap(p *waiter, k *record) bool {
 
 // returned is a waiter in a returnedHeap.
 type returned struct {
-	since   int64  // its seniority, in mono ns
-	arrival uint64 // breaks ties, so that the acquires of one connection keep their order
+	since   int64  // since is the waiter's seniority, in monotonic ns.
+	arrival uint64 // arrival breaks ties, so that the acquires of one connection keep their order.
 	waiter  uint32
-	leads   bool // it extends a lead
+	leads   bool // The waiter extends a lead.
 }
 
 func (r *returned) before(other *returned) bool {

@@ -41,15 +41,15 @@ func TestReturnedWaitersStandFirst(t *testing.T) {
 	f, s := newLeader(t, roomy)
 	f.pass(time.Second)
 	f.returns(s, 7, 0)
-	f.returns(s, 8, time.Second) // began when this node did
+	f.returns(s, 8, time.Second) // This wait began when this node did.
 	f.returns(s, 5, 3*time.Second)
 	f.returns(s, 2, time.Hour)
-	f.returns(s, 3, 2*time.Hour) // counts as one
+	f.returns(s, 3, 2*time.Hour) // This age counts as one hour.
 	f.pass(28 * time.Second)
 	f.returns(s, 6, 30*time.Second)
 	f.returns(s, 4, 32*time.Second)
 	f.pass(time.Second)
-	f.returns(s, 9, time.Hour) // 30 s after this node began
+	f.returns(s, 9, time.Hour) // This comes 30 s after this node began.
 	if got, want := f.serveAll(s), []uint64{2, 3, 4, 5, 6, 7, 8, 9}; !slices.Equal(got, want) {
 		t.Errorf("granted to %v; want %v", got, want)
 	}

@@ -21,7 +21,7 @@ func (f *fixture) applyGrant(lease uint32, grantedAt int64) {
 
 // Timers round the end of a lease up to their tick, and a snapshot rounds it up once more. None of that shows.
 func TestNothingShowsMoreThanTheLease(t *testing.T) {
-	const lease = 1000 // ms
+	const lease = 1000 // The lease is in ms.
 	applied := func(f *fixture) {
 		f.stepDown()
 		f.applyGrant(lease, f.now.Wall)
@@ -45,7 +45,7 @@ func TestNothingShowsMoreThanTheLease(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for offset := range 5 { // ms: the places within a tick
+			for offset := range 5 { // The offsets are the milliseconds within a tick.
 				f := newFixture(t, roomy)
 				ended := &endings{recorder: f.sink}
 				f.m.sink = ended
@@ -75,9 +75,9 @@ func TestNothingShowsMoreThanTheLease(t *testing.T) {
 
 func TestKeysShowTheEndOfALeaseThatWasLearnedLate(t *testing.T) {
 	for lag, left := range map[time.Duration]time.Duration{
-		40 * time.Millisecond: 30*time.Second - 40*time.Millisecond, // as the holder counts it
-		20 * time.Second:      30 * time.Second,                     // as this node would, if it led
-		-20 * time.Second:     30 * time.Second,                     // the leader's clock is ahead
+		40 * time.Millisecond: 30*time.Second - 40*time.Millisecond, // The holder counts it like this.
+		20 * time.Second:      30 * time.Second,                     // This node would count it like this, if it led.
+		-20 * time.Second:     30 * time.Second,                     // The leader's clock is ahead.
 	} {
 		f := newFixture(t, roomy)
 		f.stepDown()

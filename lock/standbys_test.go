@@ -11,10 +11,10 @@ import (
 // crowd has workers follow the rule of docs/internals/protocol-lead.md against a manager, in steps of 1 ms.
 type crowd struct {
 	m         *Manager
-	lease     uint32                 // of the lead, in ms
-	now       int64                  // in ms
-	due       map[int64][]func()     // by ms
-	answers   map[uint64]func(Reply) // by owner
+	lease     uint32 // lease is the lease of the lead. All times here are in ms.
+	now       int64
+	due       map[int64][]func()
+	answers   map[uint64]func(Reply)
 	lastOwner uint64
 }
 
@@ -22,16 +22,16 @@ type crowd struct {
 type worker struct {
 	*crowd
 	session  Session
-	delay    int64 // of a message in either direction, in ms
+	delay    int64 // A message takes this many ms in either direction.
 	vanished bool  // It sends nothing more, and its connection stays open.
-	deadline int64 // of its tenure, in ms; 0 until it leads
+	deadline int64 // The tenure ends at this time, in ms. It is 0 until the worker leads.
 }
 
 // heldKey is a grant as its worker sees it.
 type heldKey struct {
 	index        int
 	owner, token uint64
-	deadline     int64 // in ms
+	deadline     int64 // deadline is in ms.
 }
 
 func newCrowd(lease uint32) *crowd {

@@ -13,23 +13,23 @@ import (
 // 2019, "Mesh"). No id changes, so links, cursors and the Ref of a reply stay true. A guest hands out no ids, and is
 // dropped when its last one is freed. None of this is replicated.
 const (
-	trimPause  = 10 * nanosPerMilli // between two looks for memory to give back
-	trimChunks = 4                  // chunks of each allocator that one look deals with
+	trimPause  = 10 * nanosPerMilli // Two looks for memory to give back are this far apart.
+	trimChunks = 4                  // One look deals with this many chunks of each allocator.
 
 	peakPeriod  = 10_000 * nanosPerMilli
-	peakPeriods = 6 // for how many whole periods the memory of a peak is kept
+	peakPeriods = 6 // The memory of a peak is kept for this many whole periods.
 
-	keepEmpty     = 8            // chunks that an allocator keeps beyond the peak, for what comes and goes
-	maxGuestIDs   = chunkLen / 8 // a chunk with more ids in use finds no host
-	maxHostsTried = 1024         // for one chunk
-	maxGuests     = 1 << 16      // each keeps chunkLen ids from use, and ids must stay below frontOf
+	keepEmpty     = 8            // An allocator keeps this many chunks beyond the peak, for what comes and goes.
+	maxGuestIDs   = chunkLen / 8 // A chunk with more ids in use finds no host.
+	maxHostsTried = 1024
+	maxGuests     = 1 << 16 // Each guest keeps chunkLen ids from use, and ids must stay below frontOf.
 )
 
 // trimmer is when a Manager looks for memory to give back.
 type trimmer struct {
-	trimAt    int64 // mono ns of the next look
-	periodEnd int64 // mono ns
-	trimming  bool  // the last look found work
+	trimAt    int64 // trimAt is the time of the next look, in monotonic ns.
+	periodEnd int64 // periodEnd is in monotonic ns.
+	trimming  bool  // The last look found work.
 }
 
 // trim takes one look.
@@ -107,8 +107,8 @@ func trimLinked[T any](p *pool[T], x *index, w *wheel) bool {
 type chunkChange struct {
 	kind   chunkChangeKind
 	chunk  int
-	host   int      // chunkMoves
-	places placeSet // chunkMoves: those in use
+	host   int      // Only chunkMoves has a host.
+	places placeSet // With chunkMoves, these places are in use.
 }
 
 type chunkChangeKind uint8
@@ -128,7 +128,7 @@ func (s *slab[T]) apply(change *chunkChange) {
 		from, to := s.chunks[change.chunk], s.chunks[change.host]
 		for i := range change.places.all() {
 			to[i] = from[i]
-			clear(from[i : i+1]) // an earlier host will use the place again
+			clear(from[i : i+1]) // An earlier host will use the place again.
 		}
 		s.chunks[change.chunk] = to
 	}

@@ -20,7 +20,7 @@ const (
 // claim is a leader's note that a process waits for a seat whose voter is down.
 type claim struct {
 	seat  Seat
-	until uint64 // tick
+	until uint64 // The claim ends at this tick.
 }
 
 // backOff keeps a state directory out whose learner was given up for its silence. The directory's marker lists that
@@ -28,8 +28,8 @@ type claim struct {
 // Every member keeps it, as it keeps a pace.
 type backOff struct {
 	learner Incarnation
-	until   uint64 // tick
-	pause   uint64 // ticks
+	until   uint64 // The back-off ends at this tick.
+	pause   uint64 // pause is in ticks.
 }
 
 // noteClaim takes a request that is in order, except that a replacement is under way. It reports whether that

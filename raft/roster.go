@@ -9,7 +9,7 @@ type Home [16]byte
 // RosterSeat says which state directory has a seat, and where its node is reached.
 type RosterSeat struct {
 	Home     Home
-	PeerAddr string // host:port, at most MaxAddr bytes
+	PeerAddr string // PeerAddr is a host:port of at most MaxAddr bytes.
 }
 
 // Roster lists the state directories of a cluster. After the loss of a majority they can found a successor of the
@@ -56,9 +56,9 @@ func (r Roster) marked() Roster {
 
 // Leases is what a domain records about leases together with its first roster. Raft only carries it.
 type Leases struct {
-	MaxMillis   uint32 // the longest lease of this domain
-	PriorMillis uint32 // the longest lease of the domains before
-	PauseMillis uint32 // how long a domain that follows a loss grants nothing
+	MaxMillis   uint32 // MaxMillis is the longest lease of this domain.
+	PriorMillis uint32 // PriorMillis is the longest lease of the earlier domains.
+	PauseMillis uint32 // A domain that follows a loss grants nothing for this long.
 }
 
 // RosterKeeper is the driver's part in keeping a roster. A leader calls it from within Tick and Advance. It must not
@@ -180,7 +180,8 @@ func (n *Node) mayChangeRoster(rep *Replacement) bool {
 		return onDisk
 	}
 	if to := n.mostUpToDate(func(m Member) bool { return m != rep.Predecessor }); !to.IsZero() {
-		_ = n.TransferLeadership(to) // refused or not, it is tried again after an election timeout
+		// Whether or not it is refused, the transfer is tried again after an election timeout.
+		_ = n.TransferLeadership(to)
 	}
 	return false
 }

@@ -91,7 +91,8 @@ func TestSnapshotWithoutARosterHasNoTraceOfOne(t *testing.T) {
 	with, without := sampleStateWithRoster(), sampleStateWithRoster()
 	without.Registry = *admitted()
 	a, b := AppendSnapshotState(nil, with), AppendSnapshotState(nil, without)
-	const flagsAt = 3*8 + 1 + 3*20 + 1 + 16 + 4 // behind three numbers, the configuration, the domain and a NodeID
+	// The flags follow three numbers, the configuration, the domain and a NodeID.
+	const flagsAt = 3*8 + 1 + 3*20 + 1 + 16 + 4
 	a[flagsAt] &^= 1 << 5
 	if !bytes.HasPrefix(a, b) || len(a) == len(b) {
 		t.Errorf("with a roster:\n%x\nwithout:\n%x", a, b)

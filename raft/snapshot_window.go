@@ -18,7 +18,7 @@ type chunk struct {
 	offset uint64
 	data   []byte
 	last   bool
-	sentAt uint64 // tick
+	sentAt uint64 // The chunk was sent at this tick.
 }
 
 func (c *chunk) end() uint64 { return c.offset + uint64(len(c.data)) }
@@ -28,14 +28,14 @@ func (c *chunk) end() uint64 { return c.offset + uint64(len(c.data)) }
 // not delay heartbeats and entries on a slow one.
 type window struct {
 	capture Capture
-	chunks  []chunk  // in order, from offset acked on
-	spare   [][]byte // buffers of acknowledged chunks
-	sent    int      // how many of chunks are on their way
-	size    int      // how many may be; at least 1
-	acked   uint64   // bytes that the receiver has
-	loaded  uint64   // bytes read from the capture
-	whole   bool     // the capture is read to its end
-	fastest uint64   // shortest round trip of a chunk, in ticks; set with the first acknowledgement
+	chunks  []chunk  // The chunks are in order, and begin at the offset acked.
+	spare   [][]byte // spare has the buffers of acknowledged chunks.
+	sent    int      // This many of the chunks are on their way.
+	size    int      // This many chunks may be on their way. It is at least 1.
+	acked   uint64   // The receiver has this many bytes.
+	loaded  uint64   // This many bytes were read from the capture.
+	whole   bool     // The capture has been read to its end.
+	fastest uint64   // fastest is the shortest round trip of a chunk, in ticks. The first acknowledgement sets it.
 }
 
 // load reads chunks until the window is full, or the application has nothing ready.

@@ -97,9 +97,9 @@ func (s *Server) Kill() {
 
 // ControlConfig says how a ControlClient reaches a cluster.
 type ControlConfig struct {
-	Peers                  []string // peer addresses, host:port; one that answers is enough
-	Secrets                [][]byte // cluster secrets of at least 16 bytes; the first makes the proofs
-	TLSCert, TLSKey, TLSCA string   // PEM files, if the nodes use TLS: all or none
+	Peers                  []string // Peers are peer addresses, as host:port. One that answers is enough.
+	Secrets                [][]byte // Secrets are cluster secrets of at least 16 bytes. The first makes the proofs.
+	TLSCert, TLSKey, TLSCA string   // These name PEM files. Set all of them if the nodes use TLS, and otherwise none.
 }
 
 // ControlClient is a [control.Client] whose CanStop always takes the seat's turn.
@@ -156,19 +156,19 @@ func (d *NewDomain) Mint(now time.Time) (credential string, ends time.Time, err 
 // KeyPage decodes the answer of /keys.
 type KeyPage struct {
 	Keys []KeyEntry `json:"keys"`
-	Next *string    `json:"next"` // the parameter "after" for the next page; nil on the last page
+	Next *string    `json:"next"` // Next is the parameter "after" for the next page. It is nil on the last page.
 }
 
 // KeyEntry is one held key of a KeyPage.
 type KeyEntry struct {
 	Key       string    `json:"key"`
-	Owner     uint64    `json:"owner,string"` // 0 unless the request had the admin secret
-	Token     *Token    `json:"token"`        // nil unless the request had the admin secret
-	Name      *string   `json:"name"`         // nil if another node granted the lock
-	Addr      *string   `json:"addr"`         // nil if another node granted the lock
+	Owner     uint64    `json:"owner,string"` // Owner is 0 unless the request had the admin secret.
+	Token     *Token    `json:"token"`        // Token is nil unless the request had the admin secret.
+	Name      *string   `json:"name"`         // Name is nil if another node granted the lock.
+	Addr      *string   `json:"addr"`         // Addr is nil if another node granted the lock.
 	GrantedAt time.Time `json:"granted_at"`
 	LeaseEnd  time.Time `json:"lease_end"`
-	Waiters   *int      `json:"waiters"` // nil on a follower
+	Waiters   *int      `json:"waiters"` // Waiters is nil on a follower.
 }
 
 // Token is a fencing token. In JSON it is a decimal string, because many readers lose precision above 2^53.

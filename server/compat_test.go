@@ -127,7 +127,7 @@ func TestSetsExcludeEachOtherAcrossLoops(t *testing.T) {
 				c.ask('S', "\x3c\x3c"+set)
 				token := c.expect('S')
 				inside.Add(1)
-				c.ask('A', "\x00\x3c"+set[2:3]) // takes a moment
+				c.ask('A', "\x00\x3c"+set[2:3]) // This takes a moment.
 				c.expect('T')
 				if inside.Add(-1) != 0 {
 					t.Error("two sets with a common key are held")

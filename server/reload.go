@@ -26,9 +26,9 @@ const (
 
 // loadedSecrets is what a server has last read from its secret files.
 type loadedSecrets struct {
-	mu       sync.Mutex    // held while the files are read
-	inForce  config.Config // the server's configuration, with the secrets that it uses now
-	contents []string      // of the files, when they were last judged; nil before that
+	mu       sync.Mutex    // mu is held while the files are read.
+	inForce  config.Config // inForce is the server's configuration, with the secrets that it uses now.
+	contents []string      // contents is what the files held when they were last judged. It is nil before that.
 }
 
 // Reload reads secrets and certificates again now. What cannot be used stays as it was; the error lists all of it.

@@ -29,15 +29,15 @@ type Usage uint8
 const (
 	ForServer Usage = 1 << iota
 	ForClient
-	ForNode = ForServer | ForClient // a node accepts connections of the other nodes, and dials them
+	ForNode = ForServer | ForClient // A node accepts connections of the other nodes, and dials them.
 )
 
 // Subject describes a certificate to issue.
 type Subject struct {
-	Name                string   // the common name, of 1 to 64 bytes
-	Hosts               []string // DNS names and IP addresses, without ports; a server needs at least one
+	Name                string   // Name is the common name, of 1 to 64 bytes.
+	Hosts               []string // Hosts are DNS names and IP addresses, without ports. A server needs at least one.
 	Usage               Usage
-	NotBefore, NotAfter time.Time // no certificate is accepted for longer than that of its authority
+	NotBefore, NotAfter time.Time // No certificate is accepted for longer than that of its authority.
 }
 
 // Authority is a certificate authority. The keys that it makes are ECDSA keys on P-256. It is safe for concurrent use.
@@ -141,7 +141,7 @@ func (s Subject) template() (*x509.Certificate, error) {
 			template.IPAddresses = append(template.IPAddresses, address.AsSlice())
 			continue
 		}
-		name := strings.TrimSuffix(host, ".") // certificates name hosts without the root's dot
+		name := strings.TrimSuffix(host, ".") // Certificates name hosts without the root's dot.
 		if len(name) > maxHostBytes || !isDNSName(name) {
 			return nil, fmt.Errorf("%q is neither a DNS name nor an IP address; leave out ports and brackets", host)
 		}

@@ -24,12 +24,12 @@ var ErrNotLeader = errors.New("this instance is not the leader")
 type Elector struct {
 	// Immutable after NewElector.
 	stop  context.CancelFunc
-	ended chan struct{} // closed when campaign has returned
+	ended chan struct{} // ended is closed when campaign has returned.
 
 	// Guarded by mu.
 	mu      sync.Mutex
-	tenure  context.Context // ends with the present tenure; nil while this instance is a candidate
-	problem error           // how the latest call of Lead has ended
+	tenure  context.Context // tenure ends with the present tenure. It is nil while this instance is a candidate.
+	problem error           // problem says how the latest call of Lead has ended.
 }
 
 var _ gocron.Elector = (*Elector)(nil)

@@ -34,7 +34,7 @@ const gitConfig = `[user]
 
 // A team has a copy of the repository on its git server, and a module cache of its own.
 type team struct {
-	server  string // the folder with the repositories
+	server  string // server is the folder with the repositories.
 	environ []string
 }
 

@@ -131,9 +131,9 @@ func onceName(name string) string {
 
 // lock is a call of Broker.Once whose job waits for Unlock.
 type lock struct {
-	finish   func()          // lets the job return
-	returned <-chan struct{} // closed when Once has returned
-	err      error           // of Once; set before returned is closed
+	finish   func() // finish lets the job return.
+	returned <-chan struct{}
+	err      error // err is the error of Once. It is set before returned is closed.
 }
 
 // Unlock says that the job has finished. The round stays taken, and only the lead of NoOverlap is released.

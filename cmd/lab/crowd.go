@@ -14,15 +14,15 @@ import (
 // A load is clients that lock and unlock without a pause, each on its own connection.
 type load struct {
 	name          string
-	clients, keys int // keys of each client; 0: all want the same one
+	clients, keys int // keys is the number for each client. With 0, all clients want the same key.
 }
 
 // A crowd is the clients of a load. They stay connected between its runs, and keep their keys.
 type crowd struct {
 	load
-	title   string // of the system
+	title   string // title names the system.
 	conns   []locker
-	keys    [][]string // by client
+	keys    [][]string
 	servers processes
 }
 
@@ -98,11 +98,12 @@ func (c *crowd) measure(d time.Duration) (figures, error) {
 
 // A race is one run of a load.
 type race struct {
-	contended     bool              // all clients want the same key
-	waits         [][]time.Duration // by client
-	warm, over    atomic.Bool
-	pairs, handed atomic.Int64 // locks released; of them, granted to another client than the one before
-	holder        atomic.Int64 // of the common key, or the last one
+	contended  bool // All clients want the same key.
+	waits      [][]time.Duration
+	warm, over atomic.Bool
+	// pairs counts the released locks, and handed those that went to another client than before.
+	pairs, handed atomic.Int64
+	holder        atomic.Int64 // holder is the client that holds the common key, or held it last.
 }
 
 func (r *race) run(i int, c locker, keys []string) error {

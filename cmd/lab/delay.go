@@ -24,7 +24,7 @@ func (l *lab) playDelay() {
 	for _, row := range []struct {
 		name       string
 		servers    *lab
-		roundTrips int // the least number that an acquire needs
+		roundTrips int // An acquire needs at least this many.
 	}{
 		{"limit", l.openBeside(echoServer, setup{}), 2},
 		{"ticketing", ours, 2},

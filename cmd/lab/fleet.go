@@ -18,7 +18,7 @@ import (
 
 const (
 	clientsInProcess = 2500             // Each has a connection to every node, and open files are limited.
-	fleetLease       = 15 * time.Second // as in fleet/main.go
+	fleetLease       = 15 * time.Second // fleet/main.go has the same lease.
 )
 
 // fleetScenarios are "NAME CLIENTS". The scenario "older" is "killed" with the clients of the base, and in
@@ -39,7 +39,7 @@ type fleet struct {
 // A fleetReport is what fleet/main.go answers, or the sum of such answers.
 type fleetReport struct {
 	Connections      int
-	Leads, LostLeads int // how many have begun, and how many of those have ended
+	Leads, LostLeads int // Leads counts the leads that have begun, and LostLeads those that have ended.
 	FailedReleases   int
 	Served           []time.Time
 }

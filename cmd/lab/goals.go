@@ -13,8 +13,8 @@ import (
 
 // A bound is what the median of a figure, or of the ratio of two figures, is held against.
 type bound struct {
-	cell     string // PART NAME N
-	figure   string // FIGURE, or FIGURE/FIGURE for their ratio in each run
+	cell     string // cell has the form PART NAME N.
+	figure   string // figure is FIGURE, or FIGURE/FIGURE for their ratio in each run.
 	relation relation
 	value    float64
 }

@@ -18,11 +18,11 @@ import (
 
 // A library is one of our native clients, beside the usual client for Redis in that language.
 type library struct {
-	Name, Title string // exported for the template, like HasPeer
-	folder      string // below client/
-	suffix      string // of the SYSTEM that tools/bench takes
-	HasPeer     bool   // tools/bench can also use a client for Redis
-	stepMillis  int    // of the warm-up: longer in a language that compiles as it runs
+	Name, Title string // These and HasPeer are exported for the template.
+	folder      string // folder is relative to client/.
+	suffix      string // suffix ends the SYSTEM argument of tools/bench.
+	HasPeer     bool   // tools/bench can also use a client for Redis.
+	stepMillis  int    // stepMillis is one step of the warm-up. It is longer in a language that compiles as it runs.
 }
 
 var libraries = []library{

@@ -21,7 +21,7 @@ type grantMonitor struct {
 
 	mu      sync.Mutex
 	grants  []probedGrant
-	arrived chan struct{} // closed and made anew at each grant
+	arrived chan struct{} // arrived is closed and replaced at each grant.
 }
 
 // probedGrant is when a lock was asked for and when it arrived.

@@ -20,7 +20,7 @@ type system struct {
 	name, title string
 	nodes       int
 	start       func(*lab) error
-	leads       func(node) bool // of a cluster
+	leads       func(node) bool
 	dial        func(addr string) (locker, error)
 }
 
@@ -55,11 +55,11 @@ func firstWord(name string) string { return strings.Split(name, "-")[0] }
 // A part is what ONLY chooses. Its figures are stored together, and replace the part's earlier ones.
 type part struct {
 	command, name string
-	servers       string // that it needs, with spaces between them
+	servers       string // servers names the servers that the part needs, with spaces between them.
 	scenarios     []string
-	sets          int           // how often each scenario is played, with new processes
-	play          func(*lab)    // the scenario of that lab
-	patience      time.Duration // with one scenario
+	sets          int // Each scenario is played this often, with new processes.
+	play          func(*lab)
+	patience      time.Duration // One scenario may take this long.
 }
 
 // fewestSets is how many sets of processes an interval needs.

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	failoverProbe = 5 * time.Millisecond // between two requests, while a leader is killed or stopped
-	transferProbe = time.Millisecond     // between two requests, during a planned transfer
+	failoverProbe = 5 * time.Millisecond // Requests are this far apart while a leader is killed or stopped.
+	transferProbe = time.Millisecond     // Requests are this far apart during a planned transfer.
 )
 
 // A strike does something to the cluster leader, and returns the time for which nothing was granted.
@@ -56,7 +56,7 @@ func (l *lab) strikeOnce(probe time.Duration, happen strike) time.Duration {
 	defer cancel()
 	monitor := startGrantMonitor(ctx, broker, probe)
 	defer monitor.end()
-	const calm = 500 * time.Millisecond // ahead of the strike
+	const calm = 500 * time.Millisecond // The cluster serves for this long before the strike.
 	_, err = monitor.firstAfter(ctx, time.Now().Add(calm))
 	must(err)
 	gap, err := happen(ctx, l, monitor)

@@ -84,7 +84,7 @@ func forward(from *net.TCPConn, to net.Conn, delay time.Duration) {
 			_, err = to.Write(c.bytes)
 		}
 		if err != nil {
-			from.Close() // which ends the reader
+			from.Close() // This ends the reader.
 		}
 	}
 	timer.file.Close()
@@ -128,7 +128,7 @@ func arrival(control []byte) time.Time {
 // A preciseTimer is a timer of the kernel. Go's own timers may be a millisecond late, which is the whole delay.
 type preciseTimer struct {
 	fd   int
-	file *os.File // the same descriptor, for Go's poller
+	file *os.File // file wraps fd for Go's poller.
 }
 
 func newPreciseTimer() (preciseTimer, error) {
@@ -160,7 +160,7 @@ func checkNoBypass(addrs []string) error {
 		var slot, localPort, remotePort int
 		var local, remote uint32
 		if _, err := fmt.Sscanf(line, "%d: %x:%x %x:%x", &slot, &local, &localPort, &remote, &remotePort); err != nil {
-			continue // the heading
+			continue // This is the heading.
 		}
 		relayed := slices.Contains(addrs, fmt.Sprint("127.0.0.1:", remotePort))
 		if relayed && hostOf(remote) == hiddenHost && hostOf(local) != relayHost {

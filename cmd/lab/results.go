@@ -31,9 +31,9 @@ type result struct {
 type cell struct {
 	Name    string
 	N       int                  `json:",omitempty"`
-	Rounds  int                  `json:",omitempty"` // so many runs in a row are slices of one set of processes
-	Figures map[string][]float64 `json:",omitempty"` // the value of each run
-	Stopped string               `json:",omitempty"` // what ran out before N reached its goal
+	Rounds  int                  `json:",omitempty"` // This many runs in a row are slices of one set of processes.
+	Figures map[string][]float64 `json:",omitempty"` // Each figure has one value for each run.
+	Stopped string               `json:",omitempty"` // Stopped says what ran out before N reached its goal.
 	Error   string               `json:",omitempty"`
 }
 

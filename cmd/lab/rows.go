@@ -19,14 +19,14 @@ const turnDuration = 200 * time.Millisecond
 // A row is a scenario in which several sides take turns.
 type row struct {
 	name   string
-	starts int // how often the servers start anew: their speed depends on where their memory happens to lie
-	turns  int // after each start
+	starts int // The servers start anew this often, because their speed depends on where their memory lies.
+	turns  int // The sides take this many turns after each start.
 	sides  []side
 }
 
 // A side is servers, and what is measured of them in each turn.
 type side struct {
-	name    string // the beginning of the names of its figures
+	name    string // The names of the side's figures begin with name.
 	system  system
 	setup   setup
 	measure func(*lab) figures

@@ -45,7 +45,7 @@ type interval struct{ low, high float64 }
 func medianInterval(samples []float64) (_ interval, found bool) {
 	n := len(samples)
 	leftOut := -1
-	exactly := math.Pow(0.5, float64(n)) // the chance that exactly leftOut+1 samples lie below the median
+	exactly := math.Pow(0.5, float64(n)) // This is the chance that exactly leftOut+1 samples lie below the median.
 	for miss := exactly; miss <= 0.025; miss += exactly {
 		leftOut++
 		exactly *= float64(n-leftOut) / float64(leftOut+1)

@@ -17,8 +17,8 @@ const slice = 40 * time.Millisecond
 
 // A participant is one of the things that a table compares. Its processes are running and warm.
 type participant struct {
-	cell    cell           // that gets its figures
-	measure func() figures // runs one slice, and returns the same names each time
+	cell    cell
+	measure func() figures // measure runs one slice, and returns the same names each time.
 }
 
 // takeTurns measures one set of processes, and hands all its slices to the parent. A set that fails hands over none.

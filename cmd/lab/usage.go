@@ -87,7 +87,7 @@ func secondsOfOthers() float64 {
 			}
 		}
 	}
-	return ticks / 100 // USER_HZ on every Linux that Go runs on
+	return ticks / 100 // USER_HZ is 100 on every Linux that Go runs on.
 }
 
 // places are the processors of servers and load. Without any, they share all processors.

@@ -14,7 +14,7 @@ import (
 	"ticketing.internal/cmd/internal/servercmd"
 )
 
-// Set by the linker (-X main.version=...); empty in a plain go build.
+// The linker sets these (-X main.version=...). They are empty in a plain go build.
 var version, commit string
 
 func main() {

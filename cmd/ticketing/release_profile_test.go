@@ -24,7 +24,7 @@ func profileStrings(t *testing.T, compressed []byte) (table []string) {
 	const hasLength, stringTable = 2, 6
 	for rest := bytes.NewBuffer(message); rest.Len() > 0; {
 		tag, _ := binary.ReadUvarint(rest)
-		number, _ := binary.ReadUvarint(rest) // the value itself, or its length
+		number, _ := binary.ReadUvarint(rest) // This is the value itself, or its length.
 		if tag&7 != hasLength {
 			continue
 		}

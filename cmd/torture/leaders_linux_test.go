@@ -16,7 +16,7 @@ import (
 // election is the candidates of one round, who all want to lead one name.
 type election struct {
 	*load
-	resigning context.Context // ends when the candidates are to finish
+	resigning context.Context
 	resign    context.CancelFunc
 	running   sync.WaitGroup
 

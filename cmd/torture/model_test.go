@@ -18,7 +18,7 @@ func TestPorcupineRejectsWhatNoLockDoes(t *testing.T) {
 		return o
 	}
 	for name, c := range map[string]struct {
-		then  []*history.Op // after the grant of token 2
+		then  []*history.Op // These operations follow the grant of token 2.
 		wrong bool
 	}{
 		"one after the other":     {[]*history.Op{did(20, history.Released, 2), did(40, history.Granted, 3)}, false},

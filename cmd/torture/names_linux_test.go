@@ -27,9 +27,9 @@ type resolver struct{ state atomic.Int32 }
 // The states of a resolver.
 const (
 	resolving   int32 = iota
-	failing           // both servers answer with a failure
-	silent            // neither answers
-	firstSilent       // a lookup takes 5 s
+	failing           // Both servers answer with a failure.
+	silent            // Neither server answers.
+	firstSilent       // The first server is silent, so a lookup takes 5 s.
 )
 
 var nameServers = []string{"127.0.0.1", "127.0.0.2"}

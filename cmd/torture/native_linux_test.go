@@ -24,7 +24,7 @@ import (
 func findNativeClients(t *testing.T) (languages []string) {
 	for _, c := range []struct{ language, runtime string }{
 		{"python", "python3"}, {"javascript", "node"}, {"java", "javac"},
-		{"ruby", "ruby"}, {"c", "cc"}, {"rust", "cargo"}, {"csharp", "micromamba"}, // which installs .NET
+		{"ruby", "ruby"}, {"c", "cc"}, {"rust", "cargo"}, {"csharp", "micromamba"}, // micromamba installs .NET.
 	} {
 		isQuick := c.language == "python" || c.language == "javascript"
 		if _, err := exec.LookPath(c.runtime); err != nil {
@@ -72,11 +72,11 @@ type nativeClient struct {
 	*load
 	language string
 	input    io.WriteCloser
-	ended    chan struct{} // closed when the output of the process has ended
+	ended    chan struct{} // ended is closed when the output of the process has ended.
 
 	mu      sync.Mutex
 	lastID  int
-	answers map[string]chan []string // by ID: the words behind it
+	answers map[string]chan []string // answers gets the words that follow each ID.
 }
 
 func (l *load) startNativeClient(language string) *nativeClient {

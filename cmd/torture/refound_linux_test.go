@@ -49,7 +49,7 @@ type refounding struct {
 // reports false if a replacement of this round keeps them from it.
 func (t *torture) refound() (done bool) {
 	for _, n := range t.machines {
-		n.mayFail = true // each ends once, to take part
+		n.mayFail = true // Each node ends once, to take part.
 	}
 	byItself := slices.Contains(t.seats[0].credential, automatic)
 	replacing := slices.ContainsFunc(t.seats, func(n *node) bool {
@@ -96,7 +96,7 @@ func (t *torture) runRefound(operators int) refounding {
 	for i := range results {
 		running.Go(func() {
 			out, _ := t.control("refound", "--json", "--timeout", "3s")
-			json.Unmarshal([]byte(out), &results[i]) // a command that fails says nothing, and is run again
+			json.Unmarshal([]byte(out), &results[i]) // A command that fails prints nothing, and is run again.
 			t.note("refound: %+v", results[i])
 		})
 	}

@@ -33,7 +33,7 @@ func (t *torture) stallInReboot(*node) (end func()) {
 		return slices.DeleteFunc(slices.Clone(t.seats), func(n *node) bool { return n.process.HasEnded() })
 	}
 	for over := t.now() + patience; len(waiting()) == len(t.seats) && t.now() < over; {
-		fault.Pause(time.Millisecond) // without the supervisor, which would start the next process
+		fault.Pause(time.Millisecond) // This pause does not run the supervisor, which would start the next process.
 	}
 	return t.stall(waiting())
 }
@@ -89,7 +89,7 @@ func (t *torture) rebootWithoutResolvers(*node) (end func()) {
 	t.terminate(t.seats...)
 	for _, n := range t.seats {
 		process := n.process
-		go func() { // each is back when its machine is
+		go func() { // Each resolver is back when its machine is.
 			<-process.Ended
 			n.resolver.set(resolving)
 		}()

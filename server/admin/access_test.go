@@ -18,7 +18,7 @@ func TestAnyHostWithTheTokenAndForProbes(t *testing.T) {
 		{"/readyz", "Accept: */*", 200},
 		{"/metrics", "Accept: */*", 421},
 		{"/metrics", "Authorization: Bearer wrong", 401},
-		{"/", "Accept: text/html,*/*", 401}, // the browser then asks for the token
+		{"/", "Accept: text/html,*/*", 401}, // The browser then asks for the token.
 	} {
 		if w := get(a, "GET", test.path, "Host: lock1:5425", test.header); w.Code != test.want {
 			t.Errorf("%s with %s: %d, want %d", test.path, test.header, w.Code, test.want)

@@ -24,7 +24,8 @@ func parseOwnPeers(list string) ([]string, error) {
 		case CheckDialAddress(entry) == nil:
 			peers = append(peers, entry)
 		case strings.Trim(entry, "0123456789") != "" && CheckDialAddress(entry+":"+defaultPeerPort) == nil:
-			peers = append(peers, entry+":"+defaultPeerPort) // digits alone are a port without its host
+			// Digits alone get no default port, because they are a port without its host.
+			peers = append(peers, entry+":"+defaultPeerPort)
 		default:
 			return nil, refusal
 		}

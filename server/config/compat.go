@@ -12,11 +12,13 @@ import (
 
 // Compat is the second client port, for the clients that were published for the original server.
 type Compat struct {
-	Listen      string // TICKETING_COMPAT_LISTEN: host:port; empty: off
-	Advertise   string // TICKETING_COMPAT_ADVERTISE: host:port as its clients write it; empty: derived from Listen
-	Fingerprint string // TICKETING_COMPAT_FINGERPRINT: 64 hex digits; empty: the SHA-256 of the domain
+	Listen string // Listen is TICKETING_COMPAT_LISTEN, a host:port. If it is empty, the port is off.
+	// Advertise is TICKETING_COMPAT_ADVERTISE, the host:port as the clients write it. The default comes from Listen.
+	Advertise string
+	// Fingerprint is TICKETING_COMPAT_FINGERPRINT, 64 hex digits. The default is the SHA-256 of the domain.
+	Fingerprint string
 
-	originalWarnings []string // about variables of the original server that the environment had
+	originalWarnings []string // These warn about variables of the original server in the environment.
 }
 
 func checkFingerprint(text string) error {
@@ -31,7 +33,7 @@ func (k *Compat) fingerprint() []byte {
 	if checkFingerprint(k.Fingerprint) != nil {
 		return nil
 	}
-	b, _ := hex.DecodeString(k.Fingerprint) // checked above
+	b, _ := hex.DecodeString(k.Fingerprint)
 	return b
 }
 

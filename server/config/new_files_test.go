@@ -60,7 +60,7 @@ func TestNewFilesThatWouldCutANodeOffAreRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		token        string
 		node, server tlstest.Files
-		want         string // in the error; empty: there is none
+		want         string // want is a part of the error, or "" for no error.
 	}{
 		"another seat has moved":  {token, moved, moved, ""},
 		"a new CA":                {token, newCA, newCA, ""},

@@ -34,7 +34,7 @@ func TestWhichFormsOfASecretAreAccepted(t *testing.T) {
 	}{
 		{"127.0.0.1:1", "new, old", []string{"new", "old", " old"}},
 		{":1", longSecret + "\n", []string{longSecret, longSecret + "\n"}},
-		{":1", short + "\n", []string{short + "\n"}}, // the clean form is too short for this address
+		{":1", short + "\n", []string{short + "\n"}}, // The clean form is too short for this address.
 	} {
 		c, err := FromEnv([]string{"TICKETING_LISTEN=" + test.listen, "TICKETING_TOKEN=" + test.secrets})
 		got := c.ClientTokens()

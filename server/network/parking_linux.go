@@ -20,15 +20,15 @@ import (
 // The runtime watches outer, which watches inner. It does not watch inner itself, because it cannot be told to stop:
 // each request to a busy loop would wake one of its threads.
 type parking struct {
-	inner int // the epoll instance of the loop
-	outer int // an epoll instance that contains only inner
-	timer int // a timerfd in inner, on the same clock as the loop
+	inner int // inner is the epoll instance of the loop.
+	outer int // outer is an epoll instance that contains only inner.
+	timer int // timer is a timerfd in inner, on the same clock as the loop.
 
-	file *os.File // owns outer
+	file *os.File // file owns outer.
 	raw  syscall.RawConn
 
-	watching bool  // outer reports the events of inner
-	timerAt  int64 // mono ns at which the timer expires; 0: it is not set
+	watching bool  // watching says that outer reports the events of inner.
+	timerAt  int64 // The timer expires at this time, in monotonic ns. It is 0 if the timer is not set.
 }
 
 // open prepares to wait for the epoll instance inner. close must follow, also after an error.

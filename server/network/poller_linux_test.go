@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	forever = 3_600_000 // a wait, in ms, that outlasts the test
+	forever = 3_600_000 // A wait of this many ms outlasts the test.
 	rest    = time.Duration(shortestRest)
 )
 

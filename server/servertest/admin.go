@@ -102,7 +102,7 @@ func (n *Node) get(path string, into any) error {
 	if answer.StatusCode != http.StatusOK {
 		return errors.New(answer.Status)
 	}
-	body, err := io.ReadAll(answer.Body) // to its end, so that the connection is used again
+	body, err := io.ReadAll(answer.Body) // Reading to the end lets the connection be used again.
 	if err != nil {
 		return err
 	}

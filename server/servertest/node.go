@@ -21,11 +21,11 @@ type Node struct {
 	t       testing.TB
 	server  *Server
 	environ []string
-	config  config.Config // with the ports that the last start has opened
+	config  config.Config // config has the ports that the last start has opened.
 	log     logBuffer
 
-	crash context.CancelFunc // nil while the node is down
-	ended chan error         // gets the result of Run
+	crash context.CancelFunc // crash is nil while the node is down.
+	ended chan error
 }
 
 // set sets variables. A secret and the file of that secret replace each other.

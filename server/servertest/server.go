@@ -32,7 +32,7 @@ type Server struct {
 	Nodes []*Node
 
 	t            testing.TB
-	certificates *tlstest.Files // nil without TLS
+	certificates *tlstest.Files
 	admin        *http.Client
 }
 
@@ -159,7 +159,7 @@ func (s *Server) planCluster(maxLease time.Duration) (hosts []string) {
 	must(s.t, err)
 	s.set("TICKETING_CLUSTER_SECRET="+secret, "TICKETING_BOOTSTRAP="+credential)
 	s.set("TICKETING_ALLOW_VOLATILE_STATE_DIR=yes")
-	s.set("TICKETING_HEARTBEAT=10ms") // followers learn by a heartbeat that the cluster is open
+	s.set("TICKETING_HEARTBEAT=10ms") // Followers learn from a heartbeat that the cluster is open.
 	return hosts
 }
 
@@ -201,7 +201,7 @@ func (s *Server) clientTLS() *tls.Config {
 	case cert == "":
 		return nil
 	case s.certificates == nil || cert != s.certificates.Cert:
-		return &tls.Config{InsecureSkipVerify: true} // Env has named a certificate, and its authority is not known
+		return &tls.Config{InsecureSkipVerify: true} // Env has named a certificate, and its authority is not known.
 	}
 	return &tls.Config{RootCAs: s.certificates.Pool(s.t)}
 }

@@ -18,7 +18,7 @@ import (
 	"ticketing.internal/server/servertest/freeport"
 )
 
-const long = 2 * time.Minute // as a wait or a lease, it outlasts a test
+const long = 2 * time.Minute // A wait or a lease of this length outlasts a test.
 
 // steady sets an election timeout so long that a busy machine causes no election.
 func steady() servertest.Option { return servertest.Env("TICKETING_ELECTION_TIMEOUT=2s") }
@@ -76,7 +76,7 @@ func TestALockOutlivesTheLeader(t *testing.T) {
 	s := servertest.Start(t, servertest.Nodes(3))
 	broker := s.Broker()
 	lock(t, broker, "held")
-	for round := range 2 { // the second election needs the node that came back
+	for round := range 2 { // The second election needs the node that came back.
 		stopped := s.StopLeader()
 		if s.Leader() == stopped {
 			t.Fatal("the node that was stopped still leads")

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOpenFilesAreCountedWithoutGarbage(t *testing.T) {
-	for range 200 { // more than one read of the directory returns
+	for range 200 { // One read of the directory returns fewer entries than this.
 		file, err := os.Open(os.DevNull)
 		if err != nil {
 			t.Fatal(err)

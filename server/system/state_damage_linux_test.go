@@ -15,7 +15,7 @@ func TestRecoverFromADamagedSlot(t *testing.T) {
 	f, disk := diskWith(t, nil)
 	last := restart.Record{Boot: restart.BootID{1}, Reserved: 1 << 30}
 	f.WriteFirst(restart.EncodeRecord(last))
-	for range 2 { // each slot is the newer one once
+	for range 2 { // Each slot is the newer one once.
 		last.Reserved += 1 << 24
 		last.Horizon, last.LongestMillis = 1e15, 200_000
 		f.Write(restart.EncodeRecord(last))

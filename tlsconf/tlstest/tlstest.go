@@ -15,7 +15,7 @@ import (
 
 // Authority is a certificate authority of a test.
 type Authority struct {
-	File string // its certificate, in PEM
+	File string // File is the path of the authority's certificate, in PEM.
 
 	t      testing.TB
 	issuer *tlsconf.Authority

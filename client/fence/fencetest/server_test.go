@@ -19,12 +19,12 @@ const patience = time.Minute
 type server struct {
 	t       *testing.T
 	dir     string
-	account *syscall.Credential // nil if this process is not root
+	account *syscall.Credential // account is nil if this process is not root.
 }
 
 func newServer(t *testing.T, accountName string) *server {
 	t.Helper()
-	dir, err := os.MkdirTemp("/tmp", "fencetest") // a socket's path may have 107 bytes
+	dir, err := os.MkdirTemp("/tmp", "fencetest") // The path of a socket may have at most 107 bytes.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestSQLite(t *testing.T) {
 			d := database{
 				db:             db,
 				dialect:        fence.SQLite,
-				levels:         []sql.IsolationLevel{sql.LevelSerializable}, // the only one
+				levels:         []sql.IsolationLevel{sql.LevelSerializable},
 				heading:        "SQLite",
 				drivers:        map[string]beginFunc{"sqlite3": throughSQL(db, fence.SQLite.Check)},
 				readersExclude: journal != "WAL",

@@ -63,7 +63,7 @@ func independent(t *testing.T, key string, staging, production session) {
 // postgresLayouts are databases with two sessions, each of which creates a table of marks at its start.
 var postgresLayouts = []struct {
 	name, setUp   string
-	first, second string // the settings of the sessions
+	first, second string // These are the settings of the two sessions.
 	shared        bool
 }{
 	{"data in public", "CREATE TABLE stock (n int)", "search_path=north,public", "search_path=south,public", true},

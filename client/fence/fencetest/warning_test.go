@@ -55,8 +55,8 @@ const (
 // warningLayouts are databases in which the roles north and south have run the schema, unless they found a table.
 var warningLayouts = []struct {
 	name, setUp string
-	settings    string // of both sessions
-	warnings    int    // in each process
+	settings    string // Both sessions have these settings.
+	warnings    int    // Each process logs this many warnings.
 }{
 	{"shared data", grantedData, "", 1},
 	{"shared data and their own", grantedData + migrated, "", 1},

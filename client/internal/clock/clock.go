@@ -33,7 +33,7 @@ func WallTime(c Clock, moment time.Duration) time.Time { return c.Wall().Add(mom
 
 // systemClock is the clock of the machine. Now and NewAlarm are in a file for each system.
 type systemClock struct {
-	start time.Time // for systems that offer nothing better than Go's monotonic clock
+	start time.Time // start serves systems that offer nothing better than Go's monotonic clock.
 }
 
 // System returns the clock of the machine.

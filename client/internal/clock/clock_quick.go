@@ -17,12 +17,12 @@ const quickSpan = time.Millisecond
 // moved by more than quickSpan, the offset is still right. The wall clock only says when to look: a step of it costs
 // one exact reading, and changes no result.
 type quickClock struct {
-	Clock                                    // the exact one
-	read  func() (awake, wall time.Duration) // Go's monotonic clock, and the wall clock
+	Clock                                    // This is the exact clock.
+	read  func() (awake, wall time.Duration) // read returns Go's monotonic clock and the wall clock.
 
-	mu          sync.Mutex   // held to write what follows
-	offset      atomic.Int64 // never too large, and it only grows: Now is never ahead, and never goes back
-	awake, wall atomic.Int64 // just before the last exact reading
+	mu          sync.Mutex   // mu is held to write the fields below.
+	offset      atomic.Int64 // offset is never too large and only grows, so Now is never ahead and never goes back.
+	awake, wall atomic.Int64 // These were read just before the last exact reading.
 }
 
 func newQuickClock(exact Clock, read func() (awake, wall time.Duration)) *quickClock {

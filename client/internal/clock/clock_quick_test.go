@@ -10,7 +10,7 @@ type machine struct {
 	awake, suspended, stepped time.Duration
 
 	readings int
-	during   func() // runs once, after the next exact reading
+	during   func() // during runs once, after the next exact reading.
 	ring     func()
 }
 

@@ -13,8 +13,8 @@ const SweepInterval = 5 * time.Second
 type Schedule struct {
 	clock   Clock
 	alarm   Alarm
-	wakeAt  time.Duration // what the alarm is set to
-	sweepAt time.Duration // when the next sweep is due
+	wakeAt  time.Duration
+	sweepAt time.Duration
 	stopped bool
 }
 

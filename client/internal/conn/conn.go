@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	pingAfter  = 5 * time.Second  // of sending nothing, or of reading nothing
-	deadAfter  = 15 * time.Second // of reading nothing
-	afterStall = time.Second      // how long a node has to show a sign of life after this process stood still
+	pingAfter  = 5 * time.Second  // A ping is sent after this long without a write, or without a read.
+	deadAfter  = 15 * time.Second // A connection is dead after this long without a read.
+	afterStall = time.Second      // After this process stood still, a node has this long to show a sign of life.
 )
 
 // Handler has the requests of a Conn, and takes their replies. The Conn calls it under the mutex.
@@ -53,32 +53,32 @@ type Conn struct {
 	mu      *waiting.Mutex
 	clock   clock.Clock
 	direct  DirectWrite
-	wake    chan struct{}  // makes the writer goroutine write; it holds one value, sent by whoever set writing
-	over    chan struct{}  // closed by StopWriting
-	back    chan error     // returns the reading to the reader; it holds one value, and is nil without lending
-	writers sync.WaitGroup // the writer goroutine, and the writes of callers
+	wake    chan struct{}  // wake makes the writer goroutine write. It holds one value, sent by whoever set writing.
+	over    chan struct{}  // StopWriting closes over.
+	back    chan error     // back returns the reading to the reader. It holds one value, and is nil without lending.
+	writers sync.WaitGroup // writers counts the writer goroutine and the writes of callers.
 
 	// Owned by whoever reads.
 	reply wire.Reply
-	lent  *time.Timer // the reader's, while the reading is lent
+	lent  *time.Timer // lent wakes the reader while the reading is lent.
 
 	// Owned by whoever has set writing, also while the mutex is free.
-	out     []byte // the batch that is being written
-	sealed  bool   // out holds records of TLS in place of frames
-	written int    // bytes of out
+	out     []byte // out is the batch that is being written.
+	sealed  bool   // sealed says that out holds TLS records in place of frames.
+	written int    // written counts the bytes of out that were written.
 
 	// Guarded by mu.
-	reason     error         // why the connection ends; nil while it lives
-	control    []byte        // encoded requests that go ahead of those of the Handler
-	writing    bool          // somebody owns out
-	writeBegan time.Duration // of a write that may block; 0 if there is none
-	encoded    uint64        // bytes of the stream that were encoded
-	handed     uint64        // bytes of the stream that the socket may have been handed
-	answered   int           // replies that the last read brought
+	reason     error         // reason says why the connection ends. It is nil while the connection lives.
+	control    []byte        // control holds encoded requests that go ahead of those of the Handler.
+	writing    bool          // Somebody owns out.
+	writeBegan time.Duration // writeBegan is the start of a write that may block, or 0 if there is none.
+	encoded    uint64        // encoded counts the bytes of the stream that were encoded.
+	handed     uint64        // handed counts the bytes of the stream that the socket may have been handed.
+	answered   int           // answered counts the replies that the last read brought.
 	loans      loans
 
-	wrote, read, pinged time.Duration // the last time of each
-	reprieve            time.Duration // see Reprieve
+	wrote, read, pinged time.Duration // These are the times of the last write, read and ping.
+	reprieve            time.Duration
 }
 
 // New takes stream over after its handshake. The caller must then run Read and Write, each in a goroutine.
@@ -100,7 +100,7 @@ func New(stream *Stream, handler Handler, mu *waiting.Mutex, clock clock.Clock, 
 		c.back = make(chan error, 1)
 		c.lent = time.NewTimer(lendTime)
 	}
-	c.writers.Add(1) // the writer goroutine
+	c.writers.Add(1) // This counts the writer goroutine.
 	return c
 }
 

@@ -31,10 +31,10 @@ const (
 
 // loans is the state of the lending. The mutex guards it.
 type loans struct {
-	offered  bool          // nobody reads, and a caller may borrow the reading
-	borrowed bool          // a caller reads
-	began    time.Duration // when the last loan began
-	used     bool          // a loan has begun since the reader looked last
+	offered  bool // Nobody reads, and a caller may borrow the reading.
+	borrowed bool
+	began    time.Duration // The last loan began at this time.
+	used     bool          // A loan has begun since the reader last looked.
 }
 
 // lendable is the connection from which a Conn reads, below its buffer and TLS. It belongs to whoever reads.

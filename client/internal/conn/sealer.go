@@ -10,11 +10,11 @@ import (
 // them as it sends plain frames. So encrypting never blocks, and a batch of any size takes one system call.
 type sealer struct {
 	net.Conn
-	tls   *tls.Conn // on top of the sealer
-	keeps bool      // the handshake is over
+	tls   *tls.Conn // tls is the layer on top of the sealer.
+	keeps bool      // The handshake is over.
 
-	mu      sync.Mutex // TLS may also write while it reads, for example to answer a change of keys
-	records []byte     // not taken yet
+	mu      sync.Mutex // TLS may also write while it reads, for example to answer a change of keys.
+	records []byte     // The Conn has not taken these records yet.
 }
 
 // Write sends p during the handshake, and keeps it afterwards.

@@ -11,12 +11,12 @@ const inboxSize = 32 << 10
 
 // Stream is a socket with the layers above it. It serves for the handshake first, and then New takes it over.
 type Stream struct {
-	In  *bufio.Reader // What the server sends. It belongs to whoever reads.
+	In  *bufio.Reader // In has what the server sends. It belongs to whoever reads.
 	TLS *tls.Conn     // It is nil on plaintext.
 
-	raw    net.Conn  // what is written and closed
-	source *lendable // raw, for reading
-	sealer *sealer   // nil on plaintext
+	raw    net.Conn  // raw is the socket, which the Conn writes to and closes.
+	source *lendable // source wraps raw for reading.
+	sealer *sealer   // sealer is nil on plaintext.
 }
 
 // NewStream returns the Stream of raw. config is nil for plaintext.

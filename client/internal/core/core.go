@@ -61,9 +61,9 @@ type Hooks struct {
 // System is what a client takes from the system that it runs on. Tests replace it.
 type System struct {
 	Clock       clock.Clock
-	Random      func() float64 // in [0, 1), for the jitter of pauses
+	Random      func() float64 // Random returns a number in [0, 1), for the jitter of pauses.
 	Sockets     conn.Options
-	MaxReleases int // that may be under way at a time
+	MaxReleases int // At most this many releases are under way at a time.
 }
 
 // RealSystem returns the System of a program.
@@ -80,11 +80,11 @@ func RealSystem() System {
 type Core struct {
 	// Immutable after New.
 	config                   Config
-	running                  context.Context // ends when Close begins
-	dialing                  context.Context // ends when Close has stopped waiting for answers
+	running                  context.Context // running ends when Close begins.
+	dialing                  context.Context // dialing ends when Close has stopped waiting for answers.
 	stopRunning, stopDialing context.CancelFunc
-	ended                    chan struct{}  // closed when Close is done
-	tasks                    sync.WaitGroup // the goroutines of peers and connections
+	ended                    chan struct{}  // ended is closed when Close is done.
+	tasks                    sync.WaitGroup // tasks counts the goroutines of peers and connections.
 
 	// Guarded by mu, which also guards what these parts contain.
 	mu       waiting.Mutex
@@ -93,9 +93,9 @@ type Core struct {
 	leases   *lease.Table
 	requests *requests.Table
 	peers    map[*route.Peer]*peer
-	changed  chan struct{} // closed and replaced at each change of the connections
-	delays   int           // see DelayClose
-	closeBy  time.Duration // when Close stops waiting for answers; clock.Never before Close
+	changed  chan struct{} // changed is closed and replaced at each change of the connections.
+	delays   int           // delays counts the calls of DelayClose that are not done.
+	closeBy  time.Duration // Close stops waiting for answers at this time. It is clock.Never before Close.
 	closed   bool          // Close has stopped waiting, and the connections end.
 
 	dials, dialFailures, redirects uint64

@@ -34,7 +34,7 @@ func (c *Core) Queue(ctx context.Context, key string, terms requests.Terms) func
 	terms.Began, terms.Retries, terms.InOrder = c.config.Clock.Now(), true, true
 	call, err := c.prepare(ctx, key, &terms, terms.Began)
 	var (
-		taken atomic.Bool // by the caller, or by the client when it has to ask again
+		taken atomic.Bool // The caller sets taken, or the client does when it has to ask again.
 		done  = make(chan struct{})
 		grant lease.Grant
 	)

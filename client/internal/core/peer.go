@@ -20,10 +20,10 @@ const (
 // peer is the goroutine of one route.Peer. It dials, shakes hands, reads the connection to its end, and dials again.
 type peer struct {
 	core    *Core
-	state   *route.Peer // guarded by the mutex, except for its Addr
+	state   *route.Peer // The mutex guards state, except for its Addr.
 	address *dial.Address
-	added   time.Duration // when its first dial was ordered
-	soon    chan struct{} // cuts a pause short; it holds one value
+	added   time.Duration // The first dial was ordered at this time.
+	soon    chan struct{} // soon cuts a pause short. It holds one value.
 }
 
 // dial starts the goroutine of a new peer, or cuts the pause of a known one short. The mutex is held.

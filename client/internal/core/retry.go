@@ -18,8 +18,8 @@ const maxPause = time.Second
 type retrying struct {
 	core  *Core
 	began time.Duration
-	until time.Duration // the end of the wait
-	pause time.Duration // the next one, if the server names no time
+	until time.Duration
+	pause time.Duration // pause is the length of the next pause, unless the server names one.
 	// hopAt is when another node may again be asked at once, so that two refusing nodes are not asked in a loop.
 	hopAt time.Duration
 }

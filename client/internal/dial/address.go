@@ -19,8 +19,8 @@ type Address struct {
 	addr       string
 	slowLookup func(obstacle error)
 
-	last    []string          // the newest addresses that a lookup has found
-	running chan lookupResult // of the lookup that is under way, or has ended unnoticed; nil if there is none
+	last    []string          // last has the newest addresses that a lookup has found.
+	running chan lookupResult // running is set while a lookup is under way, or has ended unnoticed.
 	lookups sync.WaitGroup
 }
 
@@ -45,7 +45,7 @@ func (a *Address) Connect(ctx context.Context) (*Greeted, error) {
 	}
 	results, open := make(chan result), 0
 	defer func() {
-		cancel() // those that are open end at once
+		cancel() // The attempts that are still open end at once.
 		for ; open > 0; open-- {
 			if r := <-results; r.err == nil {
 				r.g.Stream.Close()

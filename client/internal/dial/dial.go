@@ -30,7 +30,7 @@ type Dialer struct {
 type Greeted struct {
 	Stream      *conn.Stream
 	Serves      bool
-	MaxAcquires int // that may be in flight on this connection
+	MaxAcquires int // At most this many acquires may be in flight on this connection.
 	Domain      [16]byte
 	Leader      string
 	HasOthers   bool // The name that was dialled has other addresses too.

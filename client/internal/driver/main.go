@@ -19,7 +19,7 @@ type driver struct {
 	brokers  map[string]*client.Broker
 	requests map[string]*request
 
-	mu  sync.Mutex // guards out
+	mu  sync.Mutex // mu guards out.
 	out io.Writer
 }
 

@@ -26,11 +26,11 @@ type request struct {
 	driver  *driver
 	id      string
 	began   time.Time
-	waiting context.Context // ends at the line cancel
+	waiting context.Context // waiting ends when the line "cancel" is read.
 	cancel  context.CancelFunc
-	holds   atomic.Bool           // from the grant, or the start of the job, until the line that ends it
-	orders  chan string           // the verbs that come while it holds
-	granted atomic.Pointer[grant] // set at the grant of a lock or lead
+	holds   atomic.Bool           // holds is true from the grant, or the start of the job, until the line that ends it.
+	orders  chan string           // orders carries the verbs that come while holds is true.
+	granted atomic.Pointer[grant] // granted is set when a lock or lead is granted.
 }
 
 func (d *driver) newRequest(id string) *request {

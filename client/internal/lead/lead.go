@@ -25,7 +25,7 @@ const Forever = clock.Never
 type Terms struct {
 	Name        string
 	Wait, Lease time.Duration
-	Limit       time.Duration // The longest tenure, or 0 for none.
+	Limit       time.Duration // Limit is the longest tenure, or 0 for no limit.
 }
 
 // Check returns an error if the name, the wait or the lease is out of range.
@@ -50,23 +50,23 @@ type Lead struct {
 	core        *core.Core
 	clock       clock.Clock
 	terms       Terms
-	releases    context.Context // has the values of the caller's context, and never ends
-	acquires    context.Context // the same, and ends at opWithdraw
+	releases    context.Context // releases has the values of the caller's context, and never ends.
+	acquires    context.Context // acquires has the same values, and ends at opWithdraw.
 	withdraw    context.CancelFunc
 	workContext context.Context
 	cancelWork  context.CancelCauseFunc
-	ignoreClose func() bool   // stops watching for the end of the client
-	lost        chan struct{} // closed when the tenure is lost
-	done        chan struct{} // closed when state.done
+	ignoreClose func() bool // ignoreClose stops watching for the end of the client.
+	lost        chan struct{}
+	done        chan struct{} // done is closed when state.done reports true.
 
-	lastBusy atomic.Uint32 // the wire.Busy with which a server has last refused the next key; 0: none has
+	lastBusy atomic.Uint32 // lastBusy is the wire.Busy with which a server last refused the next key, or 0.
 
 	// Guarded by mu, which is taken before the mutex of the client.
 	mu       sync.Mutex
 	state    *state
-	timer    *time.Timer   // calls tick
-	extended chan struct{} // closed and replaced when the deadline moves forward, first when the tenure begins
-	obstacle error         // what kept the next key away, at the moment of the loss
+	timer    *time.Timer
+	extended chan struct{} // extended is closed and replaced at the tenure's start and at each extension.
+	obstacle error         // obstacle is what kept the next key away at the moment of the loss.
 }
 
 // New returns a candidate. The context of its work will end with ctx. The caller must call Campaign next.

@@ -18,7 +18,7 @@ const (
 	// MinLease is the shortest lease of a leader.
 	MinLease = wire.MinLeadLeaseMillis * time.Millisecond
 
-	candidatePause = 10 * time.Millisecond // before a candidate asks again, unless it has met a leader
+	candidatePause = 10 * time.Millisecond // A candidate that has met no leader asks again after this pause.
 
 	// maxCandidateWait bounds one acquire. A grant's deadline is early by a thousandth of the time in the queue, so
 	// after a much longer wait nothing would be left of CandidateLease.
@@ -38,28 +38,28 @@ type phase uint8
 const (
 	campaigning phase = iota
 	leading
-	lost   // the work may still run, so the key is kept, but no other is asked for
-	ending // the work has returned, or never began: everything is given back
+	lost   // The work may still run, so the key is kept, but no other key is asked for.
+	ending // The work has returned or never began, so everything is given back.
 )
 
 // op is what an action asks for.
 type op uint8
 
 const (
-	opCampaign     op = iota // acquire as a candidate; answered by granted or refused
-	opExtend                 // acquire as the leader; answered likewise
-	opWithdraw               // end the acquire that is under way; it is still answered
-	opRelease                // answered by released
-	opReleaseCheck           // the same, and "not held" shows a gap in the tenure
-	opReleaseAgain           // repeats either; "not held" shows a gap if it comes before the key's deadline
+	opCampaign     op = iota // opCampaign acquires as a candidate. The answer is granted or refused.
+	opExtend                 // opExtend acquires as the leader. The answer is granted or refused.
+	opWithdraw               // opWithdraw ends the acquire that is under way, which is still answered.
+	opRelease                // opRelease releases a key. The answer is released.
+	opReleaseCheck           // opReleaseCheck is an opRelease for which "not held" shows a gap in the tenure.
+	opReleaseAgain           // opReleaseAgain repeats a release. "Not held" shows a gap only before the key's deadline.
 )
 
 // action is a request that state wants to have made.
 type action struct {
 	op          op
-	key         string         // of an acquire
-	wait, lease time.Duration  // of an acquire
-	held        *requests.Held // of a release
+	key         string // Only an acquire has a key, a wait and a lease.
+	wait, lease time.Duration
+	held        *requests.Held // held is set only for a release.
 }
 
 // state decides everything about one call of Lead. It has no clock, goroutine or connection: each input comes with
@@ -67,29 +67,29 @@ type action struct {
 type state struct {
 	name      string
 	lease     time.Duration
-	oneTry    bool          // the wait is 0
-	waitUntil time.Duration // the end of the campaign; never for Forever
-	limit     time.Duration // the longest tenure; 0: there is no limit
+	oneTry    bool          // The wait is 0.
+	waitUntil time.Duration // The campaign ends at this time. It is clock.Never for a wait of Forever.
+	limit     time.Duration // limit is the longest tenure, or 0 for no limit.
 
 	phase     phase
-	at        int            // 0 or 1: the key that is held, or else the one to wait for
-	held      *requests.Held // of key at; nil: none
-	askAt     time.Duration  // when the next acquire is due; never while one is under way
-	asking    bool           // an acquire is under way
-	withdrawn bool           // opWithdraw was issued
-	releasing int            // releases under way
-	left      bool           // the held key is left to its lease: it is neither replaced nor released
+	at        int            // at is the index, 0 or 1, of the key that is held, or else of the key to wait for.
+	held      *requests.Held // held is the grant of the key with the index at, or nil.
+	askAt     time.Duration  // The next acquire is due at this time. It is clock.Never while one is under way.
+	asking    bool           // An acquire is under way.
+	withdrawn bool           // withdrawn says that opWithdraw was issued.
+	releasing int            // releasing counts the releases that are under way.
+	left      bool           // The held key is left to its lease, so it is neither replaced nor released.
 
-	token    uint64        // of the tenure; 0 until it begins
-	deadline time.Duration // of the tenure; it moves forward while leading, and back to the moment of a loss
-	limitAt  time.Duration // when the tenure reaches its limit; never until it begins, or without a limit
+	token    uint64        // token is 0 until the tenure begins.
+	deadline time.Duration // The tenure's deadline moves forward while leading, and back to the moment of a loss.
+	limitAt  time.Duration // limitAt is clock.Never until the tenure begins, and without a limit.
 
-	failure     error // why the campaign ended without a tenure
-	loss        error // why the tenure ended before its work did
-	unconfirmed error // of the release at the end
+	failure     error // failure says why the campaign ended without a tenure.
+	loss        error // loss says why the tenure ended before its work did.
+	unconfirmed error // unconfirmed is the error of the release at the end.
 
-	gaveUp       bool // the caller has stopped waiting for the campaign
-	keyMayRemain bool // a candidate's release was not confirmed, so its key may look like that of a leader
+	gaveUp       bool // The caller has stopped waiting for the campaign.
+	keyMayRemain bool // A candidate's release was not confirmed, so its key may look like that of a leader.
 
 	actions []action
 }

@@ -17,14 +17,14 @@ import (
 type simulation struct {
 	*testing.T
 	random  *rand.Rand
-	latency time.Duration // a message takes between half of this and this
+	latency time.Duration // A message takes between latency/2 and latency.
 	lease   time.Duration
 
 	now       time.Duration
-	events    []simulatedEvent // by time, then by age
+	events    []simulatedEvent // events is sorted by time, then by age.
 	keys      map[string]*simulatedKey
 	lastToken uint64
-	tenures   []*simulatedCandidate // in the order of their beginning
+	tenures   []*simulatedCandidate // tenures is in the order in which they began.
 }
 
 type simulatedEvent struct {
@@ -48,7 +48,7 @@ type simulatedAcquire struct {
 type simulatedCandidate struct {
 	*state
 	work        time.Duration
-	pausedUntil time.Duration // never: it was killed
+	pausedUntil time.Duration // pausedUntil is clock.Never if the candidate was killed.
 	request     *simulatedAcquire
 	tickAt      time.Duration
 	began       time.Duration
@@ -227,7 +227,7 @@ func TestLeadOfAHundredCandidatesAlwaysPassesOn(t *testing.T) {
 	const candidates, latency = 100, 10 * time.Millisecond
 	for seed := range uint64(5) {
 		m := newSimulation(t, seed, latency, 5*time.Second)
-		m.addCandidate(0, Forever, 10*time.Second) // so that all move from queue to queue first
+		m.addCandidate(0, Forever, 10*time.Second) // This leader makes all others move from queue to queue first.
 		for range candidates - 1 {
 			m.addCandidate(m.upTo(time.Second), Forever, m.upTo(200*time.Millisecond))
 		}

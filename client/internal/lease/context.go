@@ -12,10 +12,10 @@ import (
 // leaseContext ends with a lease, and with its parent. At the end of the lease, it and all contexts that are derived
 // from it report context.DeadlineExceeded.
 type leaseContext struct {
-	context.Context // a child of relay
+	context.Context // This context is the child of relay.
 	cancel          context.CancelCauseFunc
 	relay           relay
-	ignoreParent    func() bool // stops watching the parent; nil if the parent cannot end
+	ignoreParent    func() bool // ignoreParent stops watching the parent. It is nil if the parent cannot end.
 	lease           *Lease
 }
 

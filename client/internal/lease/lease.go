@@ -23,7 +23,7 @@ type Grant struct {
 	Domain       [16]byte
 	Deadline     time.Duration // It is 0 if it is not known.
 
-	place int // in Table.unreleased
+	place int // place is the grant's index in Table.unreleased.
 }
 
 // Deadline is a moment before which the lease cannot have ended, whatever the server's clock says: the node read the
@@ -39,16 +39,16 @@ func Deadline(sentAt, now, waited, lease time.Duration) time.Duration {
 type Lease struct {
 	grant      *Grant
 	table      *Table
-	releasedAt atomic.Int64 // when the holder first asked for the release; 0 until then
+	releasedAt atomic.Int64 // releasedAt is when the holder first asked for the release. It is 0 until then.
 
 	fixDeadline   sync.Once
-	fixedDeadline time.Time // what the contexts say
+	fixedDeadline time.Time // fixedDeadline is the deadline that the contexts report.
 
 	// Guarded by the mutex.
-	context *leaseContext // nil until it is asked for
-	work    *Work         // nil if there is none, or it has been ended
-	ended   error         // the cause with which these two were ended
-	place   int           // in Table.watched
+	context *leaseContext // context is nil until it is asked for.
+	work    *Work         // work is nil if there is none, or if it has been ended.
+	ended   error         // ended is the cause with which context and work were ended.
+	place   int           // place is the lease's index in Table.watched.
 }
 
 // Deadline returns the deadline of the grant as a time of day, or the moment of its release if that was earlier.

@@ -14,10 +14,10 @@ import (
 type relay struct {
 	parent context.Context // It gives the values. Its end is not passed on by itself.
 	open   <-chan struct{} // It is never closed, because the only child is told through notify.
-	notify func()          // ends the child
+	notify func()          // notify ends the child.
 
 	once  sync.Once
-	model atomic.Pointer[context.Context] // the argument of endAs
+	model atomic.Pointer[context.Context] // model is the argument of endAs.
 }
 
 // endAs ends the relay and its child as model has ended. model must have the values of the parent.

@@ -14,10 +14,10 @@ type Table struct {
 	mu       *waiting.Mutex
 	clock    clock.Clock
 	schedule *clock.Schedule
-	open     chan struct{} // shared by all relays, which saves an allocation for each context
+	open     chan struct{} // All relays share open, which saves an allocation for each context.
 
 	unreleased unreleased
-	watched    leaseHeap // the leases with a context that has not ended
+	watched    leaseHeap // watched has the leases with a context that has not ended.
 	closed     bool
 }
 

@@ -10,7 +10,7 @@ import (
 // unreleased has the grants for which Release has not been called. A grant remembers its place, so that adding and
 // removing it need no search and no hash. Only a timeout and a change of the domain search.
 type unreleased struct {
-	places  []heldKey // a free place is zero
+	places  []heldKey // A free place is zero.
 	free    []int
 	pruneAt time.Duration
 }

@@ -14,9 +14,9 @@ type Work struct {
 	parent context.Context
 	lease  *Lease
 
-	mu       sync.Mutex // held to write what follows
+	mu       sync.Mutex // mu is held to write the fields below.
 	made     atomic.Pointer[leaseContext]
-	returned atomic.Bool // the function has returned, and the context has ended
+	returned atomic.Bool // The function has returned, and the context has ended.
 }
 
 // Begin starts the context. It then ends with parent, as the context of l does, and at Finish. Begin takes the mutex.

@@ -22,19 +22,19 @@ type Acquires struct {
 	*shared
 	releases *Releases
 	created  time.Duration
-	pool     sync.Pool      // of *Call
-	resumed  sync.WaitGroup // the goroutines of Call.Resume
+	pool     sync.Pool
+	resumed  sync.WaitGroup // resumed counts the goroutines of Call.Resume.
 
 	// Guarded by the mutex.
-	owners *randv2.ChaCha8 // draws the owner of each acquire, which keeps others from releasing its lock
-	parked []*Call         // the acquires that wait for a serving node, or for their group
+	owners *randv2.ChaCha8 // owners draws the owner of each acquire, which keeps others from releasing its lock.
+	parked []*Call         // These acquires wait for a serving node, or for their group.
 	group  regrouping
 	closed bool
 }
 
 func newAcquires(shared *shared, releases *Releases) *Acquires {
 	var seed [32]byte
-	rand.Read(seed[:]) // never fails
+	rand.Read(seed[:]) // This never fails.
 	a := &Acquires{shared: shared, releases: releases, created: shared.Clock.Now(), owners: randv2.NewChaCha8(seed)}
 	a.pool.New = func() any { return &Call{waiter: waiting.NewWaiter()} }
 	a.group.next()

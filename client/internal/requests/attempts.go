@@ -14,15 +14,15 @@ import (
 // answer is lost. It then guesses that the lost attempt ended the grant, because forced releases are much rarer than
 // broken connections.
 type attempts struct {
-	open []*Session // the connection of each attempt that may still be answered, oldest first
-	lost bool       // an attempt may have taken effect, and its answer will not come
+	open []*Session // open has the connection of each attempt that may still be answered, oldest first.
+	lost bool       // An attempt may have taken effect, and its answer will not come.
 
-	firstLost bool // the lost attempt was the oldest one, so no open attempt counts as the first
+	firstLost bool // The lost attempt was the oldest one, so no open attempt counts as the first.
 
-	gone      bool // an attempt was answered N, so no further one is sent
-	excusable bool // a lost attempt would explain that N
+	gone      bool // An attempt was answered N, so no further attempt is sent.
+	excusable bool // A lost attempt would explain that N.
 
-	unmatched uint64 // Counts.Unmatched at the moment when the release was last given up
+	unmatched uint64 // unmatched is the value of Counts.Unmatched when the release was last given up.
 }
 
 // notHeld takes an N that came on s. running says that the lease of the grant cannot have ended by itself.

@@ -24,18 +24,18 @@ const (
 // Terms are what a caller asks for, and how. They pass from each of its acquires to the next.
 type Terms struct {
 	Wait, Lease time.Duration
-	Began       time.Duration // when the wait began
-	Retries     bool          // The caller asks again after an answer that passes.
-	Ageless     bool          // The caller wants no place back after a change of leader.
-	InOrder     bool          // The acquire must not overtake earlier ones that have this set.
+	Began       time.Duration
+	Retries     bool // The caller asks again after an answer that passes.
+	Ageless     bool // The caller wants no place back after a change of leader.
+	InOrder     bool // The acquire must not overtake earlier ones that have this set.
 
 	// LastBusy gets the wire.Busy of each refusal by a node, so that it is known while a Lock runs. It may be nil.
 	LastBusy *atomic.Uint32
 
-	number  uint64 // the place of the caller's first acquire among all; 0 until that is sent
+	number  uint64 // number is the place of the caller's first acquire among all. It is 0 until that is sent.
 	retry   bool   // There was an acquire before this one.
-	refuser string // the address of the node that refused that acquire, or ""
-	group   uint64 // the group with which that acquire was displaced, or 0
+	refuser string // refuser is the address of the node that refused the previous acquire, or "".
+	group   uint64 // group is the group with which the previous acquire was displaced, or 0.
 }
 
 // Retry makes t the terms of the acquire that follows a refused one.
@@ -76,15 +76,15 @@ type Call struct {
 	// Resume, if set, is started in a goroutine when the acquire should be repeated. Its caller may not be waiting yet.
 	Resume func()
 
-	waitUntil time.Duration // when a serving node must have been found
-	session   *Session      // nil while it is parked
+	waitUntil time.Duration // A serving node must have been found by this time.
+	session   *Session      // session is nil while the call is parked.
 	queued    bool          // It is in the queue of its session, and not encoded yet.
 	abandoned bool          // Nobody waits for it, so a grant is to be given back.
 	settled   bool          // Its caller has been woken, or is about to be.
-	position  uint64        // of its first byte in the stream of its session
-	sentAt    time.Duration // read before the write
+	position  uint64        // position is the offset of the call's first byte in the stream of its session.
+	sentAt    time.Duration // sentAt is read from the clock before the write.
 	replyBy   time.Duration
-	recallAt  time.Duration // of an acquire that was withdrawn
+	recallAt  time.Duration // An acquire that was withdrawn is recalled at this time.
 }
 
 func byNumber(a, b *Call) int { return cmp.Compare(a.number, b.number) }

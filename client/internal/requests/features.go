@@ -11,7 +11,7 @@ type features struct {
 	bits         wire.Features
 	known        bool
 	asked        bool          // The question is under way.
-	longestLease time.Duration // as the node said it while it served; 0 if it has not
+	longestLease time.Duration // longestLease is what the node has said while it served, or 0 if it has not.
 }
 
 // AskFeatures asks the node what it can do, unless that question is under way.

@@ -12,29 +12,29 @@ import (
 // Refusal is the error of an acquire that has timed out, was refused, or has an unknown outcome. Package client turns
 // it into the exported error of its kind, so it must never be wrapped.
 type Refusal struct {
-	Kind  error // failure.ErrTimeout, ErrBusy or ErrIndeterminate
+	Kind  error // Kind is failure.ErrTimeout, ErrBusy or ErrIndeterminate.
 	Key   string
-	Cause error // what stood in the way, or hid the answer; it may be nil
+	Cause error // Cause is what stood in the way, or hid the answer. It may be nil.
 	// GaveUp says why a caller that would have asked again did not, unless that was the end of its wait.
 	GaveUp error
 
-	// Of ErrTimeout.
+	// These fields belong to ErrTimeout.
 	HolderLeft time.Duration
 	OwnKey     bool // The holder is this client.
 
-	// Of ErrBusy.
+	// These fields belong to ErrBusy.
 	Code       wire.Busy
-	RetryAfter time.Duration // as the node has said it; 0 if it has not
-	Refuser    string        // the address of that node; "" if no node has answered
+	RetryAfter time.Duration // RetryAfter is 0 if the node has named no time.
+	Refuser    string        // Refuser is the address of the node that refused, or "" if no node has answered.
 
-	// Of ErrIndeterminate.
+	// These fields belong to ErrIndeterminate.
 	Owner  uint64
 	Until  time.Time // A grant that nobody knows of has ended by then.
-	Recall *Release  // the recall that the client has started, or nil
+	Recall *Release  // Recall is the recall that the client has started, or nil.
 	// Cancelled says that no answer was lost: the caller, or Close, has stopped waiting for it.
 	Cancelled bool
 
-	group uint64 // see regrouping; 0 for none
+	group uint64 // group is the number of a regrouping, or 0.
 }
 
 // Unreached says that no serving node was reached, and what stood in the way.

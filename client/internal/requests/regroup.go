@@ -16,9 +16,9 @@ const regroupPatience = 100 * time.Millisecond
 
 // regrouping is the present group of displaced acquires.
 type regrouping struct {
-	number uint64        // of the group, from 1
-	away   int           // its acquires whose callers have neither asked again nor given up
-	until  time.Duration // when the others are sent without them; 0 while none is parked for the group
+	number uint64        // Groups are numbered from 1.
+	away   int           // away counts the acquires whose callers have neither asked again nor given up.
+	until  time.Duration // The others are sent without them at this time. It is 0 while none is parked for the group.
 }
 
 // next ends the group.

@@ -38,16 +38,16 @@ const (
 // the grant of a holder never changes.
 type Release struct {
 	lease.Grant
-	holder *lease.Lease // nil if no caller of this client holds the grant
+	holder *lease.Lease // holder is nil if no caller of this client holds the grant.
 
 	over   bool // The server has said that the grant is no more.
 	lost   bool // If this is a recall, Counts.Recalled counts it.
 	queued bool // It is in the queue of its session.
 
-	earlier *attempts // nil until an attempt was left without an answer
+	earlier *attempts // earlier is nil until an attempt was left without an answer.
 
-	session  *Session // the one that carries it; nil while it waits for one
-	position uint64   // of its first byte in the stream of that session
+	session  *Session // session carries the release. It is nil while the release waits for one.
+	position uint64   // position is the offset of the release's first byte in the stream of session.
 	retryAt  time.Duration
 	giveUpAt time.Duration
 	waiters  waiting.List
@@ -62,10 +62,10 @@ type Held struct {
 // Releases repeats each release until it is answered, or its time is up.
 type Releases struct {
 	*shared
-	pool sync.Pool // of *waiting.Waiter
+	pool sync.Pool
 
 	// Guarded by the mutex.
-	byOwner map[uint64]*Release // those that are under way
+	byOwner map[uint64]*Release // byOwner has the releases that are under way.
 	outage  bool                // See Patience.
 	closed  bool
 }

@@ -22,13 +22,14 @@ type Session struct {
 
 	features features
 
-	calls        map[uint64]*Call // the acquires without an answer, by owner
-	acquireQueue []*Call          // of the calls, those that are not encoded yet, oldest first
-	releasing    int              // the number of releases that this Session carries
-	releaseQueue []*Release       // not encoded yet; some of them may have been moved or settled meanwhile
+	calls        map[uint64]*Call // calls has the acquires without an answer, by owner.
+	acquireQueue []*Call          // acquireQueue has the calls that are not encoded yet, oldest first.
+	releasing    int
+	releaseQueue []*Release // These are not encoded yet. Some may have been moved or settled meanwhile.
 
-	key    []byte        // of the request that is being encoded
-	agedAt time.Duration // when the ages of the acquires that the last batch left over were taken; 0 if it left none
+	key []byte // key is the key of the request that is being encoded.
+	// agedAt is when the ages of the acquires that the last batch left over were taken. It is 0 if the batch left none.
+	agedAt time.Duration
 }
 
 // NewSession returns an empty Session with the node at addr, which allows maxAcquires in flight. dialed is when the

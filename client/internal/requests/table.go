@@ -26,8 +26,8 @@ type Config struct {
 	Router   *route.Router
 	Leases   *lease.Table
 
-	TryFor      time.Duration // how long an acquire with a wait of 0 may look for a serving node
-	MaxReleases int           // that may be under way at a time
+	TryFor      time.Duration // An acquire with a wait of 0 may look for a serving node for this long.
+	MaxReleases int           // At most this many releases are under way at a time.
 }
 
 // Counts say what has become of the requests so far. The Stats of package client explain each one.

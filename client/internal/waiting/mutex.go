@@ -12,10 +12,10 @@ import (
 // Mutex is a mutex that puts off waking callers, and calling the code of users, until it is free.
 type Mutex struct {
 	mu    sync.Mutex
-	ready List     // to be woken at Unlock
-	after []func() // to be called at Unlock
+	ready List     // Unlock wakes these waiters.
+	after []func() // Unlock calls these functions.
 
-	condition func() bool // of Await; nil while nobody sleeps there
+	condition func() bool // condition is what Await waits for. It is nil while nobody sleeps there.
 	awaiting  *Waiter
 }
 

@@ -5,10 +5,10 @@ import "context"
 // Waiter is where one goroutine waits for one answer. Its channel holds one wake-up, so that waking never blocks and
 // wakes nobody else.
 type Waiter struct {
-	Err error // The answer, which is written before the wake-up.
+	Err error // Err is the answer. It is written before the wake-up.
 
 	wake chan struct{}
-	next *Waiter // in a List
+	next *Waiter
 }
 
 // NewWaiter returns a Waiter that has not been woken.

@@ -23,7 +23,7 @@ const (
 // every address under ip_nonlocal_bind.
 type Machine struct {
 	Name      func() (string, error)
-	Addresses func() ([]netip.Addr, error) // of its interfaces
+	Addresses func() ([]netip.Addr, error) // Addresses returns the addresses of the machine's interfaces.
 	LookUp    func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 

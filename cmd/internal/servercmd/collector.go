@@ -19,9 +19,9 @@ const (
 
 // heapState is what the runtime says of its heap.
 type heapState struct {
-	bytes       uint64 // taken from the system and not given back: in use, garbage or free
-	collections uint64 // so far
-	collectable bool   // GOGC is not off
+	bytes       uint64 // bytes is the memory taken from the system and not given back, whether in use, garbage or free.
+	collections uint64
+	collectable bool // GOGC is not off.
 }
 
 // keepCollecting calls collect whenever a large heap has had no collection for an interval, until ctx ends.

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	usualPercent = 100 // the default of GOGC
+	usualPercent = 100 // This is the default of GOGC.
 	smallPercent = 20
 	// smallLiveBytes is the most that a heap has in use while it counts as small. Collecting it takes about 1 ms.
 	smallLiveBytes = 8 << 20

@@ -14,7 +14,7 @@ func TestOnlyALargeHeapWithoutCollectionsIsCollected(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		heap   heapState
-		others uint64 // collections of the runtime between two readings
+		others uint64 // The runtime itself collects this often between two readings.
 		want   int
 	}{
 		{"large", heapState{bytes: 100 << 20, collectable: true}, 0, 4},

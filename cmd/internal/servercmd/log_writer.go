@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	logPatience     = time.Second // how long a line may take before its writer goes on without it
-	maxWaitingLines = 1024        // for a reader that has stalled; further lines are dropped
+	logPatience     = time.Second // Write waits this long for its line, and then goes on without it.
+	maxWaitingLines = 1024        // This many lines wait for a stalled reader. Further lines are dropped.
 )
 
 var errLogStalled = errors.New("nobody reads the log")
@@ -27,7 +27,7 @@ var errLogStalled = errors.New("nobody reads the log")
 // reader has caught up.
 type logWriter struct {
 	queue     chan queuedLine
-	unwritten atomic.Int32 // lines in the queue, and the one that is being written
+	unwritten atomic.Int32 // unwritten counts the lines in the queue, and the one that is being written.
 }
 
 type queuedLine struct {

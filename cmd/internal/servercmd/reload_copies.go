@@ -36,10 +36,10 @@ const fileVariables = `TICKETING_TOKEN_FILE TICKETING_ADMIN_TOKEN_FILE TICKETING
 // service is where systemd and the operator keep the files of this service.
 type service struct {
 	env         auth.Environment
-	folder      string   // has the operator's files
-	credentials string   // has systemd's copies of them; empty if the unit loads none
-	runtime     string   // belongs to the server; empty if the unit gives it none
-	unitFolders []string // have units and their drop-ins; the first has the last word
+	folder      string   // folder has the operator's files.
+	credentials string   // credentials has systemd's copies of those files. It is empty if the unit loads none.
+	runtime     string   // runtime is the server's own folder. It is empty if the unit gives it none.
+	unitFolders []string // unitFolders have the units and their drop-ins. The first folder takes precedence.
 }
 
 func newService(env auth.Environment) service {
@@ -55,8 +55,8 @@ type workingCopies struct {
 	service
 	// fromSystemd has the name of each working copy, and says whether it began as a copy that systemd has made.
 	fromSystemd map[string]bool
-	socket      *reloadSocket // nil if the unit has no reload step
-	unusable    error         // why there is no socket, although the unit has that step
+	socket      *reloadSocket // socket is nil if the unit has no reload step.
+	unusable    error         // unusable says why there is no socket although the unit has a reload step.
 }
 
 func (w *workingCopies) live() string { return filepath.Join(w.runtime, "reload.live") }

@@ -21,7 +21,7 @@ const (
 	retryPause     = 100 * time.Millisecond
 
 	// Limits, in bytes.
-	maxReloadedFile  = 1 << 20 // as for LoadCredential
+	maxReloadedFile  = 1 << 20 // LoadCredential has the same limit.
 	maxReloadRequest = 16 << 20
 	maxReloadAnswer  = 64 << 10
 )
@@ -29,21 +29,21 @@ const (
 // reloadRequest is what the privileged step sends, as JSON. After an upgrade the step is newer than the server, so
 // the fields of the request and of the answer must keep their meaning.
 type reloadRequest struct {
-	Files     map[string]sentFile // by name
-	Variables auth.Environment    // the settings with which systemd would start the server now
+	Files     map[string]sentFile
+	Variables auth.Environment // systemd would start the server with these settings now.
 }
 
 // sentFile is one of reloadedFiles. Only the server knows whether it needs the file.
 type sentFile struct {
 	Exists      bool
 	Content     []byte
-	Problem     string // why the file was not read, and what to do
-	OtherSource string // where the unit takes it from instead
+	Problem     string // Problem says why the file was not read, and what to do.
+	OtherSource string // OtherSource says where the unit takes the file from instead.
 }
 
 // reloadAnswer is what the server sends back.
 type reloadAnswer struct {
-	Error    string // empty: the files are in use
+	Error    string // Error is empty if the files are in use.
 	Warnings []string
 }
 

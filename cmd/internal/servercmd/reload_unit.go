@@ -23,7 +23,7 @@ const systemdUnitFolders = `/etc/systemd/system.control /run/systemd/system.cont
 // unit is what a unit and its drop-ins say about a reload. It comes from their files, because a service cannot ask
 // systemd without D-Bus, and `systemctl show` does not print credentials.
 type unit struct {
-	reloads bool // an ExecReload runs `server --reload`
+	reloads bool // An ExecReload runs `server --reload`.
 	// loaded has the source of each credential: the path of a plain file, or else the name of the setting.
 	loaded map[string]string
 }

@@ -44,8 +44,8 @@ const (
 
 // restarter replaces this process by a new one with the same program, arguments and environment.
 type restarter struct {
-	environ  []string // as the process got it, without restartsVariable
-	restarts int      // in a row, before this process
+	environ  []string // environ is the environment that the process got, without restartsVariable.
+	restarts int      // restarts counts the restarts in a row before this process.
 	started  time.Time
 }
 

@@ -25,9 +25,9 @@ type seating struct {
 	list    []nodes.Node
 	machine nodes.Machine
 
-	seat   int           // 0 until it is known
-	source string        // what has told the seat
-	cfg    config.Config // until the seat is known, that of some seat
+	seat   int           // seat is 0 until it is known.
+	source string        // source says how the seat was found.
+	cfg    config.Config // Until the seat is known, cfg is the configuration of an arbitrary seat.
 
 	hasState bool // The state directory has the state file of a node.
 	// stateErr says why the state file cannot be read. If the seat is found all the same, the server reports that.

@@ -31,8 +31,8 @@ type tlsConn struct {
 type recordConn struct {
 	net.Conn
 	buffered bool
-	in       bytes.Reader // records that the loop has read
-	out      []byte       // records that the loop is to write
+	in       bytes.Reader // The loop has read these records.
+	out      []byte       // The loop is to write these records.
 }
 
 func (c *recordConn) Read(b []byte) (int, error) {
@@ -58,7 +58,7 @@ func (c *recordConn) Write(b []byte) (int, error) {
 type encryptedTraffic struct {
 	traffic
 	conn      *tlsConn
-	plaintext []byte // the buffer for one decrypted record
+	plaintext []byte
 }
 
 // newEncryptedLoopConn takes the socket from below a TLS session, as newLoopConn does.

@@ -14,9 +14,9 @@ type Filter func(dst, src net.Conn)
 
 // A Proxy passes TCP connections on to a server. If the server cannot be reached, it closes the client's connection.
 type Proxy struct {
-	Server  string                             // the address to connect to
-	Dialer  net.Dialer                         // connects to Server
-	Filters func() (toServer, toClient Filter) // is called once for each connection
+	Server  string
+	Dialer  net.Dialer
+	Filters func() (toServer, toClient Filter) // Filters is called once for each connection.
 }
 
 // Start serves at addr until the test ends. It returns the address, which has a real port if addr has port 0.

@@ -17,7 +17,7 @@ import (
 const (
 	wait  = 10 * time.Second
 	lease = 15 * time.Second
-	hold  = 200 * time.Millisecond // also the pause after a failure
+	hold  = 200 * time.Millisecond // This is also the pause after a failure.
 )
 
 type witness struct {

@@ -74,7 +74,7 @@ func (s *Secrets) Answer(question []byte) ([]byte, error) {
 
 // pointAt returns one of the two points with the coordinate x. Their multiples have the same x coordinates too.
 func pointAt(x []byte) (*ecdh.PublicKey, error) {
-	const compressed, uncompressed = 2, 4 // the first byte of a point in SEC 1
+	const compressed, uncompressed = 2, 4 // In SEC 1, a point begins with one of these bytes.
 	_, y := elliptic.UnmarshalCompressed(elliptic.P256(), append([]byte{compressed}, x...))
 	if y == nil {
 		return nil, ErrMalformed

@@ -17,13 +17,13 @@ var ErrRejected = errors.New("rejected")
 
 // Time is a reading of the asker's clocks.
 type Time struct {
-	Mono int64 // ns
-	Wall int64 // Unix ms
+	Mono int64 // Mono is in ns.
+	Wall int64 // Wall is in Unix ms.
 }
 
 // Request is a request to the node at one address.
 type Request struct {
-	Seat    raft.Seat // 0 in a survey
+	Seat    raft.Seat // Seat is 0 in a survey.
 	Addr    string
 	Control *wire.ControlRequest
 }
@@ -51,15 +51,15 @@ type Plan struct {
 //
 // Its driver sends the requests that Begin and Answered return, and gives each outcome to Answered once.
 type Attempt struct {
-	Plan // that it follows
+	Plan
 
-	Peers       []string // that a survey asks beside the seats of the newest roster
+	Peers       []string // A survey asks these addresses and the seats of the newest roster.
 	Surveyed    func(now Time, complete *Survey) Plan
-	HandedOver  func(now Time) Plan // finds the outcome in Plan
-	Interrupted bool                // the driver has run out of time, so the last survey may lack answers
+	HandedOver  func(now Time) Plan // HandedOver finds the outcome in Plan.
+	Interrupted bool                // The driver has run out of time, so the last survey may lack answers.
 
-	survey  *Survey // that is under way; nil: none is
-	awaited int     // how many requests have no outcome yet
+	survey  *Survey
+	awaited int // awaited counts the requests that have no outcome yet.
 }
 
 // Deadline returns when Begin is due, in mono ns. It is Never unless the attempt pauses.

@@ -24,19 +24,19 @@ type Step uint8
 
 // The steps. Restart and Start need two surveys that agree.
 const (
-	Runs    Step = iota + 1 // a cluster has a leader: there is nothing to do
-	Silent                  // a seat does not answer: look again
-	Wait                    // something stands in the way that may pass: look again
-	Refuse                  // something stands in the way that only the operator can change
-	Restart                 // some processes must restart before they can take a credential
-	Start                   // hand the credential to all seats
+	Runs    Step = iota + 1 // A cluster has a leader, so there is nothing to do.
+	Silent                  // A seat does not answer. Look again.
+	Wait                    // Something stands in the way that may pass. Look again.
+	Refuse                  // Something stands in the way that only the operator can change.
+	Restart                 // Some processes must restart before they can take a credential.
+	Start                   // Hand the credential to all seats.
 )
 
 // Verdict is the outcome of a survey for a bootstrap.
 type Verdict struct {
 	Step   Step
-	Why    string  // what stands in the way, and what to do; "" with Runs and Start
-	Member *Report // with Runs: of a node in that cluster
+	Why    string  // Why says what stands in the way, and what to do. It is "" with Runs and Start.
+	Member *Report // With Runs, Member is the report of a node in that cluster.
 }
 
 // judge decides what to do about a complete survey that has asked b.Peers. The first rule whose verdict is not zero

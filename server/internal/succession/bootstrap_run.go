@@ -23,29 +23,30 @@ const (
 // Bootstrap is the Attempt of `ticketing cluster bootstrap`. It follows the verdicts until a cluster runs, or until its
 // time is up. Set the first two groups of fields, and then call Start.
 type Bootstrap struct {
-	MaxLeaseMillis uint32 // the longest lease of the new cluster; 0: the default
-	TokenFloor     uint64 // all fencing tokens of the new cluster are above it
-	NoPause        bool   // the operator states that there was no earlier cluster
-	AfterLoss      bool   // the operator states that the cluster whose state the seats have runs nowhere else
-	StartOver      bool   // the cluster that the seats are in is to end, even if it runs
+	MaxLeaseMillis uint32 // MaxLeaseMillis is the longest lease of the new cluster, or 0 for the default.
+	TokenFloor     uint64 // All fencing tokens of the new cluster are above TokenFloor.
+	NoPause        bool   // The operator states that there was no earlier cluster.
+	AfterLoss      bool   // The operator states that the cluster whose state the seats have runs nowhere else.
+	StartOver      bool   // The cluster that the seats are in is to end, even if it runs.
 
-	Until     int64 // mono ns up to which it waits for the seats
+	Until     int64 // The wait for the seats ends at this time, in monotonic ns.
 	Secrets   *auth.ClusterSecrets
-	NewDomain func() raft.Domain  // returns 16 random bytes
-	Progress  func(string)        // is told each reason to wait, and each step
-	Denial    func(*Survey) error // returns the error of a seat that has denied access, which no waiting mends
+	NewDomain func() raft.Domain // NewDomain returns 16 random bytes.
+	Progress  func(string)       // Progress is told each reason to wait, and each step.
+	// Denial returns the error of a seat that has denied access. Waiting will not help then.
+	Denial func(*Survey) error
 
 	Attempt
-	Survey      *Survey                   // the last one
-	Verdict     Verdict                   // about that survey
-	Credential  *auth.BootstrapCredential // the last one that was handed out; nil: none was
-	StateIn     raft.Seat                 // the first seat that had a state file then; 0: none had
-	PauseMillis uint32                    // how long the cluster of that credential grants nothing after it has opened
-	Acted       bool                      // a process has been asked to restart, or to take a credential
+	Survey      *Survey
+	Verdict     Verdict
+	Credential  *auth.BootstrapCredential // Credential is the last one that was handed out, or nil.
+	StateIn     raft.Seat                 // StateIn is the first seat that had a state file then, or 0.
+	PauseMillis uint32                    // The new cluster grants nothing for this long after it has opened.
+	Acted       bool                      // A process has been asked to restart, or to take a credential.
 
-	toConfirm Step  // of the last survey; 0: it has been acted on
-	opening   bool  // all seats have taken the credential
-	stepSince int64 // mono ns since which each survey has come to the same step
+	toConfirm Step  // toConfirm is the step of the last survey. It is 0 once it has been acted on.
+	opening   bool  // All seats have taken the credential.
+	stepSince int64 // Each survey since this time, in monotonic ns, has come to the same step.
 }
 
 // ErrSilentSeat is the Err of a Bootstrap whose Verdict names a seat that does not answer.

@@ -117,7 +117,8 @@ func (s *Survey) foundersAmong(candidates SeatSet) (best SeatSet) {
 		}
 		complaints := 0
 		for _, seat := range candidates.Seats() {
-			const weight = raft.MaxVoters * raft.MaxVoters // more than all complaints of the next kind together
+			// One complaint outweighs all those of the next kind together.
+			const weight = raft.MaxVoters * raft.MaxVoters
 			o := cmp.Or(s.seat(seat).Outlook, new(Outlook))
 			avoided, blamed := (o.Avoids & set).count(), (o.Blames & set).count()
 			if set.Has(seat) {

@@ -46,7 +46,7 @@ func TestFoundersOfAMarkedRoster(t *testing.T) {
 	for name, test := range map[string]struct {
 		change   func(all)
 		founders SeatSet
-		obstacle string // if there are no founders
+		obstacle string // obstacle is expected if there are no founders.
 	}{
 		"all":             {func(all) {}, SetOf(1, 2, 3), ""},
 		"one is silent":   {func(a all) { a[2] = nil }, SetOf(1, 3), ""},
@@ -140,7 +140,7 @@ func foundsAfter(reports seatReports, seat raft.Seat) time.Duration {
 func TestFoundersTryInTurn(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*Report)
-		want   []time.Duration // by seat, in s
+		want   []time.Duration // want has the seconds for each seat.
 	}{
 		"a marked roster": {func(*Report) {}, []time.Duration{5, 10, 15}},
 		"another roster":  {func(r *Report) { r.Roster.Marked = false }, []time.Duration{5, 0, 0}},

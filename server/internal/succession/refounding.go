@@ -27,9 +27,9 @@ func AnswerLimit(kind wire.ControlKind) time.Duration {
 // second case, Found lets it go on with the hand-over.
 type Refounding struct {
 	Attempt
-	Survey   *Survey   // the last one that counts
-	Obstacle *Obstacle // why it has ended without founders
-	Founders SeatSet   // on which two surveys agree, unless there is an obstacle
+	Survey   *Survey   // Survey is the last survey that counts.
+	Obstacle *Obstacle // Obstacle says why the attempt has ended without founders.
+	Founders SeatSet   // Two surveys agree on these founders, unless there is an obstacle.
 }
 
 // NewRefounding returns the attempt of an operator who knows these peer addresses.

@@ -13,37 +13,37 @@ import (
 
 // Report is a node's answer to a survey.
 type Report struct {
-	// Of its process.
+	// These fields describe the node's process.
 
 	Domain        raft.Domain
 	Self          raft.Member
-	WallMillis    int64              // its clock, Unix ms
-	InRaft        bool               // it takes part in the Raft of a domain that has opened
-	Configuration raft.Configuration // in force there
-	HearsLeader   bool               // of a domain that has opened
-	Founding      bool               // it is a first node of a successor that may still open
-	Automatic     bool               // it has TICKETING_AFTER_LOSS=refound or refound-majority
-	Busy          string             // why it cannot take a credential now; "": it can
+	WallMillis    int64              // WallMillis is the node's clock, in Unix ms.
+	InRaft        bool               // The node takes part in the Raft of a domain that has opened.
+	Configuration raft.Configuration // This configuration is in force in that Raft.
+	HearsLeader   bool               // The node hears the leader of a domain that has opened.
+	Founding      bool               // The node is a first node of a successor that may still open.
+	Automatic     bool               // The node has TICKETING_AFTER_LOSS=refound or refound-majority.
+	Busy          string             // Busy says why the node cannot take a credential now, or is "".
 
-	// Of its marker.
+	// These fields come from the node's marker.
 
 	Seat           raft.Seat
-	Homes          []raft.Home // that its state directory may be
+	Homes          []raft.Home // The node's state directory may be any of these homes.
 	Roster         raft.Roster
 	Changing       raft.NodeID
-	LookAt         []string // with Changing, the peer addresses of the members: the newcomer's is among them
+	LookAt         []string // With Changing, LookAt has the peer addresses of the members, including the newcomer's.
 	MaxLeaseMillis uint32
 	TokenMark      uint64
 
-	Standing *Standing // nil if the node or the asker speaks peer protocol 3
-	Outlook  *Outlook  // nil if the node or the asker speaks peer protocol 4 at most
+	Standing *Standing // Standing is nil if the node or the asker speaks peer protocol 3.
+	Outlook  *Outlook  // Outlook is nil if the node or the asker speaks peer protocol 4 at most.
 }
 
 // Outlook is the part of a report by which a majority chooses its founders, and its moment.
 type Outlook struct {
-	LeaderlessMillis uint32  // how long the process has had no leader, at least
-	Avoids           SeatSet // did not answer its last survey
-	Blames           SeatSet // have made its last attempts to found a successor fail
+	LeaderlessMillis uint32  // The process has had no leader for at least this long.
+	Avoids           SeatSet // These seats did not answer the node's last survey.
+	Blames           SeatSet // These seats made the node's last attempts to found a successor fail.
 }
 
 // TrimFor leaves out what an asker of that peer protocol does not know. It would reject the whole report.
@@ -58,24 +58,24 @@ func (r *Report) TrimFor(version uint16) {
 
 // Standing is the part of a report that `ticketing cluster bootstrap` needs beyond what refounding does.
 type Standing struct {
-	Waits         bool // it has TICKETING_WHEN_EMPTY=wait
-	HasState      bool // it has a state file
-	Unopened      bool // that state is of a bootstrap, and nothing in it says that the domain has opened
-	Bootstrapping bool // it is a first node of a new domain that may still open, and that is no successor
-	Spent         bool // it has taken a credential, or has been in a Raft: only the next process can take another one
+	Waits         bool // The node has TICKETING_WHEN_EMPTY=wait.
+	HasState      bool
+	Unopened      bool // That state is of a bootstrap, and nothing in it says that the domain has opened.
+	Bootstrapping bool // The node is a first node of a new domain that may still open and is no successor.
+	Spent         bool // The process has taken a credential or been in a Raft, so only the next one can take another.
 
-	Seat               raft.Seat // that it would take in a new cluster
-	PeerAddr           string    // at which it expects the other nodes to reach it
-	Peers              []string  // TICKETING_PEERS
-	LongestLeaseMillis uint32    // that may run, as its state file says; 0: not known
+	Seat               raft.Seat // The node would take this seat in a new cluster.
+	PeerAddr           string    // The node expects the other nodes to reach it at this address.
+	Peers              []string  // Peers is the value of TICKETING_PEERS.
+	LongestLeaseMillis uint32    // The state file says that a lease this long may run. It is 0 if unknown.
 
-	Caller Caller // that has dialled it in the last seconds; zero: none has
+	Caller Caller // Caller has dialled the node in the last seconds. It is zero if nobody has.
 }
 
 // Caller is a member of another domain that has dialled a node, as it dials all members of its cluster.
 type Caller struct {
 	Domain     raft.Domain
-	ClientAddr string // a handshake names no peer address
+	ClientAddr string // A handshake names no peer address.
 }
 
 // AwaitsNewCluster begins the Busy of a node that has the credential of a new cluster, which has not opened yet.
@@ -133,8 +133,8 @@ func DecodeReport(data []byte) (*Report, error) {
 // A form is written or read, so that the layout of a report stands in one place.
 type form struct {
 	reading bool
-	data    []byte // what is written, or what is left to read
-	bad     bool   // it does not decode
+	data    []byte // data is what has been written, or what is left to read.
+	bad     bool   // The data does not decode.
 }
 
 // report is the layout of docs/internals/protocol-peer.md.

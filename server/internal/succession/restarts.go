@@ -5,10 +5,11 @@ import "ticketing.internal/raft"
 // Restarts finds the seats whose nodes are in a crash loop. Such a node may live long enough to begin an attempt, but
 // never to finish one, and it forgets each failure. So the others have to blame it. The zero value has seen no survey.
 type Restarts struct {
-	Looping SeatSet // have restarted twice or more
+	Looping SeatSet // These seats have restarted twice or more.
 
-	restarted SeatSet                     // at least once
-	processes [raft.MaxVoters]raft.Member // that have answered last, by seat; zero for one that was founding
+	restarted SeatSet // These seats have restarted at least once.
+	// processes has the process that answered last for each seat. It is zero for one that was founding.
+	processes [raft.MaxVoters]raft.Member
 }
 
 // Note takes a complete survey. A restart into or out of a founding does not count, because it is part of an attempt.

@@ -26,35 +26,35 @@ const (
 // Answer is what has come back from one address.
 type Answer struct {
 	Addr       string
-	*Report          // nil: there is none
-	Err        error // why not
-	Older      bool  // the node there runs a version without surveys
-	skewMillis int64 // how far its clock is ahead of the asker's
+	*Report          // Report is nil if none has come.
+	Err        error // Err says why there is no report.
+	Older      bool  // The node there runs a version without surveys.
+	skewMillis int64 // The node's clock is this far ahead of the asker's.
 }
 
 // Survey is one round of questions to all seats. The zero value has asked nobody. Add keeps all fields up to date.
 type Survey struct {
 	Answers      []Answer
-	Roster       raft.Roster // the newest that a node has reported; zero: none has
-	reports      []*Report   // of all answers that have one
-	leaderSeenAt *Answer     // the first answer of a node that knows a leader; nil: none does
+	Roster       raft.Roster // Roster is the newest that a node has reported. It is zero if none has.
+	reports      []*Report
+	leaderSeenAt *Answer // leaderSeenAt is the first answer of a node that knows a leader, or nil.
 
 	// These are seats of the Roster.
-	Silent     SeatSet // have not answered
-	homes      SeatSet // their state directory answers, and accepts the roster
-	candidates SeatSet // are homes that can take a credential now
+	Silent     SeatSet // These seats have not answered.
+	homes      SeatSet // The state directories of these seats answer, and accept the roster.
+	candidates SeatSet // These seats are homes that can take a credential now.
 
-	began int64 // mono ns
+	began int64 // began is in monotonic ns.
 }
 
 // Obstacle is why a cluster cannot be refounded now.
 type Obstacle struct {
-	Alive bool      // the cluster is not lost
-	Seat  raft.Seat // that stands in the way; 0: none in particular
-	Why   string    // and what to do
+	Alive bool      // The cluster is not lost.
+	Seat  raft.Seat // Seat is the seat that stands in the way, or 0 for none in particular.
+	Why   string    // Why gives the reason, and says what to do.
 
-	NewCluster bool // an operator has begun to make a new cluster in its place
-	Passes     bool // it passes by itself within seconds
+	NewCluster bool // An operator has begun to make a new cluster in its place.
+	Passes     bool // The obstacle passes by itself within seconds.
 }
 
 // BeingFounded is the obstacle while an attempt is under way.

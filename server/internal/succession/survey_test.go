@@ -62,7 +62,7 @@ func TestObstacles(t *testing.T) {
 	type all = map[string]*Report
 	for name, test := range map[string]struct {
 		change func(reports all, second *Report)
-		want   string // "": none
+		want   string
 	}{
 		"none":                {func(all, *Report) {}, ""},
 		"a leader":            {func(_ all, r *Report) { r.HearsLeader = true }, "seat 2 (n2:5325) knows a leader"},

@@ -26,10 +26,11 @@ const (
 // The founder in the lowest seat goes first. It may not reach the others, so with a marked roster each of them tries
 // in its turn.
 type Trigger struct {
-	Founders SeatSet // of the last survey; none if that had an obstacle
+	Founders SeatSet // Founders come from the last survey. There are none if it had an obstacle.
 
-	past           []*Survey // since the last obstacle that does not pass by itself, oldest first
-	confirmedSince int64     // since when each survey has had no obstacle, and agreed with an earlier one; 0: not now
+	past []*Survey // past has the surveys since the last obstacle that does not pass by itself, oldest first.
+	// Each survey since confirmedSince has had no obstacle, and has agreed with an earlier one. It is 0 otherwise.
+	confirmedSince int64
 }
 
 // Judge takes a complete survey by the process self, and its obstacle. It reports whether that process is to found the

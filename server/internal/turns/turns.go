@@ -27,11 +27,13 @@ const handshakeTurns = 16
 // Otherwise the Queue draws one of the waiting addresses, however many connections each has, and serves its newest
 // connection.
 type Queue struct {
-	mu        sync.Mutex             // guards the fields below, and the state of each Conn
-	free      int                    // turns that nobody holds
-	begun     []*Conn                // the waiting connections whose handshake has begun, in the order of asking
-	waiting   map[netip.Addr][]*Conn // the others, for each address in the order of asking
-	addresses []netip.Addr           // the keys of waiting
+	mu   sync.Mutex // mu guards the fields below, and the state of each Conn.
+	free int
+	// begun has the waiting connections whose handshake has begun, in the order of asking.
+	begun []*Conn
+	// waiting has the other waiting connections of each address, in the order of asking.
+	waiting   map[netip.Addr][]*Conn
+	addresses []netip.Addr // addresses has the keys of waiting.
 	random    *rand.Rand
 }
 
@@ -42,12 +44,12 @@ type Conn struct {
 	from  netip.Addr
 
 	// Guarded by queue.mu.
-	turns    int       // how many it has had
-	waits    bool      // it is in the queue
-	holds    bool      // it has a turn
-	finished bool      // it takes no further turn
-	closed   bool      // Close was called
-	left     sync.Cond // is signalled when it leaves the queue
+	turns    int
+	waits    bool // The connection is in the queue.
+	holds    bool
+	finished bool // The connection takes no further turn.
+	closed   bool
+	left     sync.Cond // left is signalled when the connection leaves the queue.
 }
 
 // NewQueue returns a queue that lets so many handshakes compute at once.

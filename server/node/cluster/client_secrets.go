@@ -34,18 +34,18 @@ const (
 // secretsWatch notices that other seats accept other client secrets than this node. It only reports that: a node
 // cannot know which secrets are the right ones.
 type secretsWatch struct {
-	own     ClientSecrets // nil: this node neither asks nor answers
-	answers int           // how many it has given in this second
+	own     ClientSecrets // If own is nil, this node neither asks nor answers.
+	answers int           // answers counts the answers that this node has given in this second.
 	seats   [raft.MaxVoters + 1]seatSecrets
 }
 
 // seatSecrets is what a node knows of the client secrets of another seat. It outlasts a restart of that seat's node.
 type seatSecrets struct {
-	askAt      int64 // mono ns of the next question
-	answeredAt int64 // mono ns of the last answer
-	differs    bool  // by the last answer
-	since      int64 // mono ns of the first answer in a row that differed
-	reported   bool  // they have differed for too long
+	askAt      int64 // askAt is the time of the next question. All times here are in monotonic ns.
+	answeredAt int64
+	differs    bool  // The last answer has shown other secrets.
+	since      int64 // since is the time of the first answer in a row that differed.
+	reported   bool  // The secrets have differed for too long.
 }
 
 // CompareClientSecrets has this node compare secrets with those of the other seats from now on, and at once.

@@ -20,7 +20,7 @@ type link struct {
 	addr  string
 	code  engine.LinkCode
 	err   error
-	since int64 // mono ns of the first contact in a row with that code
+	since int64 // since is the time of the first contact in a row with this code, in monotonic ns.
 }
 
 // maxLinkError is how many characters of an error the status shows. The other node chooses some of them.

@@ -18,27 +18,29 @@ import (
 // loss is what a node without a leader finds out about its cluster: whether it is lost, and can be refounded. All times
 // are mono ns.
 type loss struct {
-	lookAt     int64 // when to look again
-	heardAt    int64 // when a leader was last known to be heard, or the process began
-	progressAt int64 // when the node last headed for another domain, or found that the cluster can be refounded
+	lookAt  int64
+	heardAt int64 // heardAt is when a leader was last known to be heard, or when the process began.
+	// progressAt is when the node last headed for another domain, or found that the cluster can be refounded.
+	progressAt int64
 
 	attempt     succession.Attempt
-	handOverAt  int64 // when the last hand-over began
-	earlierRuns bool  // it awaits a new cluster, and the last survey has found that the one before is not lost
+	handOverAt  int64
+	earlierRuns bool // The node awaits a new cluster, but the last survey found that the old one is not lost.
 	findings
 }
 
 // findings are what the surveys have found. A node drops them when it heads for another domain, or has a leader.
 type findings struct {
-	trigger    succession.Trigger
-	restarts   succession.Restarts
-	silent     succession.SeatSet // that did not answer the last survey
-	culprits   succession.SeatSet // that did not take the last credentials that this node has made
-	unanswered time.Duration      // the longest wait of a hand-over that got no answer, up to 1 min; 0: all got one
+	trigger  succession.Trigger
+	restarts succession.Restarts
+	silent   succession.SeatSet // These seats did not answer the last survey.
+	culprits succession.SeatSet // These seats did not take the last credentials that this node has made.
+	// unanswered is the longest wait, up to 1 min, of a hand-over without an answer, or 0.
+	unanswered time.Duration
 
 	verdict *engine.StatusRefound
-	advice  string // the verdict, as it follows the reason why the node is not ready
-	told    string // the last advice in the log
+	advice  string // advice is the verdict as the text that follows the reason why the node is not ready.
+	told    string // told is the last advice in the log.
 }
 
 // leaderless returns how long the process has had no leader, at least. It may have heard one until its next look.
@@ -143,7 +145,7 @@ func (m *Node) judgeSurvey(now succession.Time, survey *succession.Survey) succe
 		return again
 	}
 	if survey.Roster.IsZero() && !m.cfg.Refound {
-		return again // nothing is known beyond what the node says already
+		return again // Nothing is known beyond what the node says already.
 	}
 	found, next := l.trigger.Judge(survey, obstacle, m.Self, now.Mono)
 	if obstacle != nil {

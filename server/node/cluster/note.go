@@ -25,9 +25,9 @@ const (
 // process, because the note is on the disk.
 type noteRound struct {
 	newcomer raft.Member
-	noted    []raft.Member // the voters that have acknowledged
-	asking   []raft.Member // the voters whose answer is awaited
-	askAt    int64         // mono ns before which nobody is asked again
+	noted    []raft.Member // These voters have acknowledged.
+	asking   []raft.Member // The answers of these voters are awaited.
+	askAt    int64         // Nobody is asked again before this time, in monotonic ns.
 }
 
 // Changing implements raft.RosterKeeper.

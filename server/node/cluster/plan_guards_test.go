@@ -44,7 +44,7 @@ func TestPlanOfANodeThatWaits(t *testing.T) {
 	const notOfInit = "give a credential that ticketing cluster init has made"
 	for name, test := range map[string]struct {
 		change func(*Start)
-		want   string // the mode, or a part of the error
+		want   string // want is the mode, or a part of the error.
 	}{
 		"an empty disk":          {func(*Start) {}, "empty"},
 		"a marker":               {func(s *Start) { s.Kept.Marker = markerOf(ownDomain) }, "rejoin"},

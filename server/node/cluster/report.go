@@ -17,7 +17,7 @@ const callerMemory = 5 * time.Second
 // foreignCall is the last call of a member of another domain.
 type foreignCall struct {
 	caller succession.Caller
-	until  int64 // mono ns up to which it is reported
+	until  int64 // The call is reported until this time, in monotonic ns.
 }
 
 // noteForeignCall takes a handshake that was refused for its domain. If a member has dialled this node, its cluster has

@@ -16,14 +16,15 @@ import (
 type rosterKeeper struct {
 	node *Node
 
-	capable map[raft.Member]capability // who speaks a protocol with rosters
-	round   *noteRound                 // of the last replacement for which it has asked the others; nil: none
+	capable map[raft.Member]capability // These members speak a protocol with rosters.
+	// round belongs to the last replacement for which this node has asked the others. It may be nil.
+	round *noteRound
 }
 
 // capability is what a member has said in its handshake.
 type capability struct {
 	prior    peer.PriorLeases
-	majority bool // it has TICKETING_AFTER_LOSS=refound-majority
+	majority bool // The member has TICKETING_AFTER_LOSS=refound-majority.
 }
 
 // noteVersion remembers what a handshake has shown, for as long as the domain has no marked roster.
@@ -76,7 +77,8 @@ func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok 
 			return leases, false
 		}
 	}
-	if m.Plan.Mode != Bootstrap || m.entry.Marker.Opened { // it has opened without a roster, and so with the full pause
+	// The domain has opened without a roster, and so with the full pause.
+	if m.Plan.Mode != Bootstrap || m.entry.Marker.Opened {
 		return raft.Leases{PriorMillis: wire.MaxLeaseMillis, PauseMillis: wire.MaxLeaseMillis}, true
 	}
 	var absences []uint32

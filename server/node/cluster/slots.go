@@ -22,7 +22,7 @@ type slotFacts struct {
 	generation uint64
 	changing   raft.NodeID
 	tokenMark  uint64
-	longest    uint32 // lease that may run, in ms
+	longest    uint32 // longest is the longest lease that may run, in ms.
 }
 
 func factsOf(k *restart.Marker) slotFacts {
@@ -31,15 +31,15 @@ func factsOf(k *restart.Marker) slotFacts {
 
 // stateSlots follows the writes of this process. The slots are written in turn.
 type stateSlots struct {
-	begun   slotFacts    // of the last write that was begun
-	written [2]slotFacts // of the last two that have succeeded, the older first
+	begun   slotFacts    // begun has the facts of the last write that was begun.
+	written [2]slotFacts // written has those of the last two writes that succeeded, the older first.
 
 	// guarded says that this node follows the rules of a marked roster: its roster is marked, or may be so before the
 	// node hears of it. It stays set.
 	guarded bool
 
-	stuckAt    uint64 // the commit index at which the cluster waits for this node's disk; 0: it does not
-	stuckSince int64  // mono ns
+	stuckAt    uint64 // stuckAt is the commit index at which the cluster waits for this node's disk, or 0.
+	stuckSince int64  // stuckSince is in monotonic ns.
 }
 
 // noteWritten counts a write that has succeeded, and reports whether the other slot needs one too.

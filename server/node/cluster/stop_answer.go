@@ -14,7 +14,7 @@ import (
 
 // stopQuestion is a question of who may stop that a leader has not judged yet.
 type stopQuestion struct {
-	asked uint64 // tick of Raft
+	asked uint64 // The question was asked at this tick of Raft.
 	judge func(now lock.Time)
 }
 
@@ -45,7 +45,7 @@ func (m *Node) letStop(who raft.Member) *wire.ControlReply {
 		reply.Member = peer.PairOf(m.replica.state.Leader)
 		return reply
 	}
-	seat := raft.Seat(0) // of nobody
+	seat := raft.Seat(0)
 	if info := m.registry().Member(who); info != nil {
 		seat = info.Seat
 	}
@@ -78,7 +78,7 @@ func (m *Node) tellTurn(now lock.Time, who *raft.MemberInfo, yes *wire.ControlRe
 	if who.Member == m.Self {
 		m.replica.raft.NoteTurn()
 	}
-	if !m.replica.raft.Hears(who.Member) { // it is this node, or down already
+	if !m.replica.raft.Hears(who.Member) { // The member is this node, or it is down already.
 		answer(yes)
 		return
 	}

@@ -110,7 +110,7 @@ func TestEndedHandshakeInTheBacklogOpensNoSession(t *testing.T) {
 
 // A hint needs its own bytes and a small record. It needs neither a whole outbox of 4 KiB nor a piece of mail.
 func TestMemoryOfACrowdAtAFailover(t *testing.T) {
-	const mostBytes = 250 // for each connection
+	const mostBytes = 250 // This is the limit for each connection.
 	h := newHost(t)
 	crowd := h.crowd()
 	for _, c := range crowd {

@@ -14,8 +14,9 @@ import (
 
 // What the second port costs at worst, in bytes.
 const (
-	CompatWaiterBytes     = compat.WaiterBytes
-	CompatConnectionBytes = 2*compat.MaxRequestBytes + 512 // an unfinished frame with room to grow, and the session
+	CompatWaiterBytes = compat.WaiterBytes
+	// CompatConnectionBytes covers an unfinished frame with room to grow, and the session.
+	CompatConnectionBytes = 2*compat.MaxRequestBytes + 512
 )
 
 // ownerDenialDelay is denialDelay for the owner protocol, whose clients connect again at once when they are denied.
@@ -24,7 +25,7 @@ const ownerDenialDelay = time.Second
 // compatHandshake is the handshake of a connection of the second port.
 type compatHandshake struct {
 	greeting compat.Greeting
-	protocol compat.Protocol // of a client that is denied
+	protocol compat.Protocol // protocol is needed to deny a client.
 }
 
 // OpenCompat is Open for a connection of the second port.
@@ -55,7 +56,8 @@ func (e *Engine) noteLeaderSeat() {
 	case e.compat == nil:
 	case e.Leadership.Serving:
 		e.compat.Leader = e.Seat
-	case e.Leadership.LeaderSeat == e.Seat: // the node that this one replaces: clients know one address for each seat
+	case e.Leadership.LeaderSeat == e.Seat:
+		// The leader is the node that this one replaces, and clients know only one address for each seat.
 		e.compat.Leader = 0
 	default:
 		e.compat.Leader = e.Leadership.LeaderSeat
@@ -158,7 +160,7 @@ func (e *Engine) consumeCompat(now lock.Time, c *Conn, data []byte) (rest []byte
 	e.Log.Warn("a client sent a malformed frame: its connection is closed",
 		"from", c.Remote, "protocol", c.compat.Protocol.String())
 	e.closeSession(now, c)
-	c.box() // a connection closes when its outbox is sent
+	c.box() // A connection closes when its outbox is sent.
 	c.state = stateClosing
 	return nil
 }
@@ -168,7 +170,7 @@ func (c *Conn) answerCompat(e *Engine, r *lock.Reply) {
 	switch {
 	case c.session != 0:
 		c.compat.Answer(r)
-	case r.Op == wire.OpGranted: // the session has ended while this reply was in the mail
+	case r.Op == wire.OpGranted: // The session has ended while this reply was in the mail.
 		e.Manager.TakeBack(e.Now, r.Ref, r.Token)
 	}
 }

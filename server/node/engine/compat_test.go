@@ -125,7 +125,7 @@ func TestCompatStreamIsCutAtEveryByte(t *testing.T) {
 func TestCompatSilenceIsNeitherBrokenNorPunished(t *testing.T) {
 	h := newCompatHost(t, 0)
 	clients := []*client{h.wire3(), h.ownerProtocol()}
-	clients[0].room = 0 // it has been a slow reader once
+	clients[0].room = 0 // This client is a slow reader for a moment.
 	clients[0].sends([]byte(setRequest))
 	clients[0].room = 100
 	h.turn()
@@ -159,7 +159,7 @@ func TestCompatWrongSecret(t *testing.T) {
 	c.expectBytes("")
 	h.pass(900 * time.Millisecond)
 	c.expectBytes("\x00")
-	old.expectBytes("") // it would come back at once
+	old.expectBytes("") // This client would come back at once.
 	h.pass(200 * time.Millisecond)
 	old.expectBytes("Eauth_failed\n")
 	h.pass(2 * time.Second)
@@ -196,7 +196,7 @@ func TestCompatSetGoesOnAfterAnotherClientsRelease(t *testing.T) {
 func TestCompatUndeliveredSetIsTakenBack(t *testing.T) {
 	h := newCompatHost(t, 0)
 	c := h.wire3()
-	c.room = 18 // one byte too few
+	c.room = 18 // This is one byte too few.
 	c.sends([]byte(setRequest))
 	h.expectHeld(2, 0)
 	h.pass(slowReaderLimit + time.Second)
@@ -274,7 +274,8 @@ func TestStatusHasTheFingerprint(t *testing.T) {
 		t.Errorf("a single server shows %q", got)
 	}
 	h := newCompatHost(t, 1)
-	const ofZeros = "374708fff7719dd5979ec875d56cd2286f6d3cf7ec317a3b25632aab28ec37bb" // SHA-256 of 16 zero bytes
+	// This is the SHA-256 of 16 zero bytes.
+	const ofZeros = "374708fff7719dd5979ec875d56cd2286f6d3cf7ec317a3b25632aab28ec37bb"
 	if got := h.Status().CompatFingerprint; got != ofZeros {
 		t.Errorf("without the variable it is %q", got)
 	}

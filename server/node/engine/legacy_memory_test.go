@@ -10,7 +10,7 @@ func TestAQuietLegacySessionForgetsGrantsThatNoReleaseCanMean(t *testing.T) {
 	h := newHost(t)
 	c := h.legacy()
 	for i := range 4 * minSweep {
-		c.sends(fmt.Appendf(nil, "A\x00\x01\x00\x01key-%d\n", i)) // with a lease of 1 s
+		c.sends(fmt.Appendf(nil, "A\x00\x01\x00\x01key-%d\n", i)) // The lease is 1 s.
 	}
 	h.pass(250 * time.Second)
 	if n := h.Engine.legacy.grants; n != 4*minSweep {

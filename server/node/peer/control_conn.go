@@ -16,19 +16,19 @@ import (
 type controlConn struct {
 	call
 
-	open    *conn // nil while there is none
+	open    *conn
 	lastID  uint32
 	pending []request
-	pinging bool  // a ping is among pending
-	pingAt  int64 // mono ns at which the last ping was sent
+	pinging bool  // A ping is among the pending requests.
+	pingAt  int64 // The last ping was sent at this time, in monotonic ns.
 
-	roundTrips []time.Duration // the last few, oldest first
+	roundTrips []time.Duration // roundTrips has the last few measurements, oldest first.
 }
 
 // request is one that has left over a controlConn, and is not answered yet.
 type request struct {
 	id     uint32
-	until  int64 // mono ns
+	until  int64 // The answer is awaited until this time, in monotonic ns.
 	answer func(lock.Time, *wire.ControlReply, error)
 }
 
@@ -49,7 +49,7 @@ func (t *Transport) Ping(now lock.Time) {
 			k.ping(now)
 		case k.done == nil && d.open != nil && d.open.intro().Bound:
 			k.begin(now, HandshakeLimit, func(now lock.Time, c *conn, err error) {
-				if err == nil { // else the dialer meets the same error, and logs it
+				if err == nil { // The dialer meets any error too, and logs it.
 					k.adopt(now, c, d.target.Member)
 				}
 			})

@@ -13,9 +13,10 @@ var ErrPortClosed = errors.New("nothing listens there")
 
 // evidence is what the last attempt of a dialer has shown of its target's process. Silence shows nothing.
 type evidence struct {
-	reachedAt  netip.AddrPort // where the target answered last, in any attempt; zero: it never has
+	// reachedAt is where the target last answered, in any attempt. It is zero if it never has.
+	reachedAt  netip.AddrPort
 	portClosed bool
-	otherSeat  raft.Seat // of another process that answered; 0: none did
+	otherSeat  raft.Seat // otherSeat is the seat of another process that answered, or 0.
 }
 
 // failed takes an attempt that has tried the addresses where, with one problem for each. A name may lead elsewhere for

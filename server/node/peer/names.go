@@ -32,17 +32,17 @@ var (
 // But a forgotten machine may answer at such an address, and keep the seat from the machine that has the name now. So
 // the name is looked up again until an answer confirms the address, or ends the connection.
 type name struct {
-	addr    string           // host:port
-	host    string           // as a certificate must name it
-	where   []netip.AddrPort // nil until a lookup has succeeded
-	reached netip.AddrPort   // where a member was found last; zero: none was
-	origin  netip.AddrPort   // the name's port on the machine that a member has connected from; zero: not known
-	left    netip.AddrPort   // the fallback address that an answer has contradicted last; zero: none
-	failing bool             // the last lookup failed, and the log has said so
+	addr    string           // addr is a host:port.
+	host    string           // A certificate must name this host.
+	where   []netip.AddrPort // where is nil until a lookup has succeeded.
+	reached netip.AddrPort   // reached is where a member was found last, or zero.
+	origin  netip.AddrPort   // origin is the name's port on the machine that a member has connected from, or zero.
+	left    netip.AddrPort   // left is the fallback address that an answer has contradicted last, or zero.
+	failing bool             // The last lookup failed, and the log has said so.
 
 	running bool
-	began   int64   // mono ns at which the running lookup began
-	waiting []*call // for the running lookup, each until its own time
+	began   int64   // The running lookup began at this time, in monotonic ns.
+	waiting []*call // These calls wait for the running lookup, each until its own time.
 }
 
 // resolve has c go on when its name is resolved.
@@ -71,7 +71,7 @@ func (t *Transport) lookUp(now lock.Time, n *name) {
 
 // noteOrigin notes where the member at n has connected from, if it has. It may listen there too.
 func (t *Transport) noteOrigin(n *name) {
-	host, portText, _ := strings.Cut(n.addr, ":") // a name has no colon
+	host, portText, _ := strings.Cut(n.addr, ":") // A name has no colon.
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
 		return

@@ -34,9 +34,9 @@ type mutant struct {
 
 // finder names the tests that must fail with a mutant: "TESTS", "TESTS in 50 seeds" or "TESTS in package FOLDER".
 type finder struct {
-	tests  string // a regular expression for whole names
-	seeds  string // of TestSim and TestSimAlone
-	folder string // of the package; "": this one
+	tests  string // tests is a regular expression for whole names.
+	seeds  string // TestSim and TestSimAlone run this many seeds.
+	folder string // folder is the folder of the package, or "" for this one.
 }
 
 // edit replaces lines of a file. No line is indented.
@@ -137,7 +137,7 @@ func mutatedSources(t *testing.T, mutants []mutant) map[string]string {
 	}
 	for file, list := range splices {
 		slices.SortStableFunc(list, func(a, b splice) int { return cmp.Or(b.from-a.from, b.to-a.to) })
-		for i, s := range list { // from the end, so that the offsets stay true
+		for i, s := range list { // The splices go from the end, so that the offsets stay true.
 			if i > 0 && s.to > list[i-1].from {
 				t.Fatalf("the mutants %q and %q change the same text of %s", s.mutant, list[i-1].mutant, file)
 			}

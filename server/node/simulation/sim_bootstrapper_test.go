@@ -35,7 +35,7 @@ func (h *simHost) wipe() {
 	if h.running != nil {
 		h.running.crash(h.w.chance(500))
 	}
-	h.starts++ // so that no write of an earlier process arrives
+	h.starts++ // Now no write of an earlier process arrives.
 	h.disk.files, h.disk.marker, h.disk.id = map[string][]byte{}, nil, 0
 }
 

@@ -22,29 +22,29 @@ import (
 type simCompat struct {
 	*simClient
 	wire3 bool
-	holds []*simCompatCall // granted acquires
+	holds []*simCompatCall // holds has the acquires that were granted.
 
-	// Of the present connection.
+	// These fields belong to the present connection.
 	on      *simConn
 	pending []*simCompatCall
 	lastID  uint64
-	slot    byte // of the greeting
+	slot    byte // slot comes from the greeting.
 }
 
 // simCompatCall is a request of such a client.
 type simCompatCall struct {
-	id      uint64 // the id of wire 3, or the owner of an acquire
+	id      uint64 // id is the id of wire 3, or the owner of an acquire.
 	keys    []string
 	sentAt  int64
-	wait    uint32 // ms, as the server counts them
-	lease   uint32 // ms
-	floor   uint64 // the largest token that any client had before it was sent
-	token   uint64 // of a grant, and of a release
-	until   int64  // the client's view of the lease's end
+	wait    uint32 // wait is in ms, as the server counts it.
+	lease   uint32 // lease is in ms.
+	floor   uint64 // floor is the largest token that any client had before the call was sent.
+	token   uint64 // token is the one that was granted, or that is released.
+	until   int64  // The lease ends at this time, as the client sees it.
 	by      *simProcess
 	release bool
-	guessed bool // the release names a grant of the first port
-	again   bool // the release may have been carried out before
+	guessed bool // The release names a grant of the first port.
+	again   bool // The release may have been carried out before.
 }
 
 const (
@@ -139,10 +139,10 @@ func (c *simCompat) guess() {
 // send sends a request. fields are a byte each of wait and lease, or the token.
 func (c *simCompat) send(call *simCompatCall, fields []byte) {
 	if !c.wire3 && call.release && c.find(true, call.token, call.keys[0]) >= 0 {
-		return // the two replies could not be told apart
+		return // The two replies could not be told apart.
 	}
 	c.lastID++
-	call.id, call.sentAt = c.lastID, c.w.now // owners repeat on other connections, as those of forked processes do
+	call.id, call.sentAt = c.lastID, c.w.now // Owners repeat on other connections, as those of forked processes do.
 	c.pending = append(c.pending, call)
 	c.conn.calls = len(c.pending)
 	id, op := binary.BigEndian.AppendUint64(nil, call.id), call.op()
@@ -352,7 +352,7 @@ func (c *simCompat) granted(call *simCompatCall, token uint64) {
 }
 
 func (c *simCompat) timedOut(call *simCompatCall) {
-	const rounding = 2 // ms: the rest of a set's wait is rounded down
+	const rounding = 2 // The rest of a set's wait is rounded down, by up to this many ms.
 	if waited := c.w.now - call.sentAt; waited+rounding*ms < c.w.atLeast(call.wait) {
 		c.w.fail("timeout", "client %d is told T after %d of %d ms", c.index, waited/ms, call.wait)
 	}
@@ -368,7 +368,7 @@ func (c *simCompat) released(call *simCompatCall, found bool) {
 		w.cover["a guessed token frees nothing"]++
 	case found && call.by != p:
 		w.cover["the second port releases what another process has granted"]++
-	case found || call.again || call.by.Domain != p.Domain: // a single server has a new domain at each start
+	case found || call.again || call.by.Domain != p.Domain: // A single server has a new domain at each start.
 	case call.until > w.now+w.opt.latency+w.opt.jitter:
 		w.fail("lease", "client %d is told N for %q (token %d), whose lease runs for %d ms more",
 			c.index, call.keys, call.token, (call.until-w.now)/ms)

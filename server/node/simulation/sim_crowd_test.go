@@ -191,7 +191,7 @@ func TestScheduleCrowdLeavesASurvivor(t *testing.T) {
 		for _, h := range s.others(survivor) {
 			h.vanishes()
 		}
-		s.pass(25 * sec) // so that no idle timeout comes first
+		s.pass(25 * sec) // After this wait, no idle timeout comes first.
 		crowd := s.crowd(survivor, simCrowd, false)
 		s.until("the first client is sent away", func() bool { return slices.ContainsFunc(crowd, hasEnded) })
 		s.all(crowd, "is closed", hasEnded)
@@ -229,7 +229,7 @@ func TestScheduleBusyCrowdDoesNotHideOtherNodes(t *testing.T) {
 		for _, k := range crowd {
 			k.c.mute = true
 		}
-		s.reading = int64(200 * time.Microsecond) // so that a turn takes some milliseconds
+		s.reading = int64(200 * time.Microsecond) // This makes a turn take some milliseconds.
 		ask := c.asks("job", 0, 30_000)
 		for end := s.now + sec; s.now < end; s.step() {
 			if len(crowd[0].sock.in) > 0 { // The leader has not read the last pings yet.

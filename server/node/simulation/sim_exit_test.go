@@ -11,8 +11,8 @@ import (
 // simExit is the exit of a client's process. The process keeps its locks until it hangs up, so the rule "one holder"
 // finds a release at close that takes effect too early.
 type simExit struct {
-	holds []*simHold // for which it has sent a release at close
-	term  uint64     // of the node when they were sent
+	holds []*simHold // The process has sent a release at close for each of these.
+	term  uint64     // term is the node's term when they were sent.
 }
 
 const simExitNoted = "a release at close is due"

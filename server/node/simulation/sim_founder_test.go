@@ -21,9 +21,9 @@ var errSimNoAnswer = errors.New("no answer")
 // simCommand carries the requests of an operator's command.
 type simCommand struct {
 	w       *world
-	reaches []*simHost // the machines that answer this operator
-	gives   int        // to so many seats a credential is handed, before the command is killed
-	done    bool       // it has ended, or was killed
+	reaches []*simHost
+	gives   int  // The command is killed after it has handed a credential to this many seats.
+	done    bool // The command has ended, or was killed.
 }
 
 // simFounder is an operator who runs `ticketing cluster refound`.
@@ -41,7 +41,7 @@ func (w *world) refound(reaches []*simHost, gives int) *simFounder {
 		}
 	}
 	f := &simFounder{simCommand{w: w, reaches: reaches, gives: gives}, succession.NewRefounding(peers)}
-	w.after(10*sec, func() { f.Interrupted = true }) // --timeout
+	w.after(10*sec, func() { f.Interrupted = true }) // This stands for --timeout.
 	f.drive(&f.Attempt, nil, func() {
 		if f.done = f.Obstacle != nil; f.done {
 			w.tellOperator(f.Obstacle.Why)

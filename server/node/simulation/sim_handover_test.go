@@ -256,7 +256,7 @@ func TestScheduleInterruptedBootstrapIsRepeated(t *testing.T) {
 			s.startsNothing(s.bootstrap(succession.Bootstrap{}, 5*sec), "waits for a new cluster")
 			s.pass(15 * sec)
 			s.hosts[1].disk.hangs = false
-			s.pass(200 * ms) // until its write has come back
+			s.pass(200 * ms) // The write comes back meanwhile.
 			for _, h := range s.seated() {
 				s.check(h.starts == 1 && h.unready() == engine.NotReadyEmpty, "%s", s.describe())
 			}

@@ -29,8 +29,8 @@ func TestScheduleLinksShowAFault(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		fault func(s *schedule, third *simHost)
-		code  string // what the others see of seat 3
-		own   string // what seat 3 sees, if it runs
+		code  string // code is what the others see of seat 3.
+		own   string // own is what seat 3 sees, if it runs.
 	}{
 		"none":    {func(*schedule, *simHost) {}, "ok", "1 ok, 2 ok"},
 		"crashed": {func(_ *schedule, h *simHost) { h.crashes() }, "refused", ""},

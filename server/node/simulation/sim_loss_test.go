@@ -16,9 +16,9 @@ import (
 // simLosses is a run in which majorities are killed.
 type simLosses struct {
 	w         *world
-	maxLease  uint32 // ms
+	maxLease  uint32 // maxLease is in ms.
 	automatic bool
-	aims      []simAim // outages that wait for a step
+	aims      []simAim // These outages wait for a step.
 }
 
 // simLossSteps are the steps at which an outage may strike: those of a replacement, and those of a founding.
@@ -86,7 +86,7 @@ func (w *world) refoundAutomatically() {
 func (l *simLosses) live() {
 	w := l.w
 	mixed := w.chance(120)
-	if mixed { // the older version has no longest lease
+	if mixed { // The older version has no longest lease.
 		l.maxLease = 250_000
 		for _, h := range w.hosts {
 			h.older = w.chance(600)
@@ -250,7 +250,7 @@ func (l *simLosses) comeBack() {
 	for _, c := range w.clients {
 		c.quiet = true
 	}
-	w.run(w.now + 7*sec) // all machines have their power again
+	w.run(w.now + 7*sec) // All machines get their power back meanwhile.
 	for _, h := range w.hosts {
 		if h.older = false; h.running != nil && h.running.older && w.whole() != "" {
 			h.running.crash(false)
@@ -265,7 +265,7 @@ func (l *simLosses) comeBack() {
 		}
 		gives := simHosts
 		if l.automatic {
-			gives = 0 // the operator only asks
+			gives = 0 // The operator only asks.
 		}
 		f := w.refound(w.hosts, gives)
 		w.run(w.now + 5*sec)

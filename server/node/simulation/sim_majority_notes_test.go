@@ -67,7 +67,7 @@ func (s *schedule) leavesBehind() (old, witness *simHost) {
 	s.pass(3 * sec)
 	for _, h := range []*simHost{old, witness} {
 		h.vanishes()
-		h.starts++ // so that the write that hangs never arrives
+		h.starts++ // Now the write that hangs never arrives.
 		h.disk.hangs = false
 		s.setCut(h.index, leader.index, true, true)
 		s.setCut(h.index, spare.index, true, true)

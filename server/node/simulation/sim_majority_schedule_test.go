@@ -89,7 +89,7 @@ func TestScheduleSurvivorThatWasCutOffFollows(t *testing.T) {
 		survivor := s.leading()
 		s.isolates(survivor)
 		s.losesPower(s.others(survivor)...)
-		s.pass(2 * sec) // until it has stepped down
+		s.pass(2 * sec) // The survivor steps down meanwhile.
 		s.grantsWithin(73*sec, hold)
 		s.check(survivor.starts == 1, "the survivor has restarted")
 		s.connect()

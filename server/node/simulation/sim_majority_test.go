@@ -15,8 +15,8 @@ import (
 // faults is followed by trials. In each trial a minority stays faulty, and simComeback sees that the others come back.
 type simMajority struct {
 	*simWaiting
-	switches bool // the nodes get the setting one by one
-	trials   int  // that have ended; a lasting fault ends with its trial
+	switches bool // The nodes get the setting one by one.
+	trials   int  // trials counts the trials that have ended. A lasting fault ends with its trial.
 }
 
 const (
@@ -98,7 +98,7 @@ func (m *simMajority) open() {
 		order.TokenFloor = 4 * raft.ClockTokenBase(w.wall())
 	}
 	healed := w.healed
-	w.healed = true // no write fails
+	w.healed = true // Now no write fails.
 	w.bootstrap(order, 60*sec)
 	w.await("the domain opens", 60*sec, w.whole)
 	w.healed = healed
@@ -206,7 +206,7 @@ func (m *simMajority) keepsGranting() bool {
 func (m *simMajority) grantsAgain() {
 	w := m.w
 	if k := w.clients[0].conn; k != nil && k.sock != nil && k.sock.p.paused {
-		k.lost("silence") // as a real client does when its pings get no answer
+		k.lost("silence") // A real client does this when its pings get no answer.
 	}
 	w.clients[0].probe(0)
 	w.await("a key is granted again", 45*sec, w.clients[0].pending)

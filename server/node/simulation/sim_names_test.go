@@ -17,9 +17,9 @@ type simResolver uint8
 
 const (
 	resolverWorks   simResolver = iota
-	resolverStopped             // a lookup fails at once
-	resolverSilent              // a lookup fails after 20 s
-	resolverSlow                // the first of two servers is silent: a lookup takes 5 s
+	resolverStopped             // A lookup fails at once.
+	resolverSilent              // A lookup fails after 20 s.
+	resolverSlow                // The first of two servers is silent, so a lookup takes 5 s.
 )
 
 // simEverybody is a name that stands for all machines.
@@ -50,7 +50,7 @@ func (n simNet) Resolve(
 // addressesOf is what a name stands for on this machine. It leads astray now and then.
 func (h *simHost) addressesOf(name string) []netip.AddrPort {
 	w := h.w
-	if name == simEverybody { // this machine first
+	if name == simEverybody { // This machine comes first.
 		where := []netip.AddrPort{netip.MustParseAddrPort(h.peerAddr)}
 		for _, other := range w.hosts {
 			where = append(where, netip.MustParseAddrPort(other.peerAddr))

@@ -17,18 +17,19 @@ type simService struct {
 
 // simOrder checks that the waiters of a key are served in order, by what their clients can know.
 type simOrder struct {
-	began  map[simService]int64 // when it began to serve; a single server has no entry, and began with the world
-	grants map[string][]simTurn // the last few of each key
+	// began has the start of each service. A single server has no entry, and began with the world.
+	began  map[simService]int64
+	grants map[string][]simTurn // grants has the last few grants of each key.
 }
 
 // simTurn is a granted acquire. Its times are the world's, in ns.
 type simTurn struct {
 	service         simService
 	owner, token    uint64
-	age             int64 // 0, or so high that it reaches back before the world began
-	sentAt, readBy  int64 // the server read it between these
+	age             int64 // age is 0, or so high that it reaches back before the world began.
+	sentAt, readBy  int64 // The server read the acquire between these times.
 	proposedAtLeast int64
-	placeKnown      bool // its age is 0, or was read in time to count
+	placeKnown      bool // The age is 0, or was read in time to count.
 }
 
 // drawAge returns the age of an acquire, in ms. A third have waited since before any node served.
@@ -64,7 +65,7 @@ func (o *simOrder) granted(p *simProcess, a *simAsk, r *wire.Reply) {
 			first, second = second, first
 		}
 		if first.service != second.service || second.readBy >= first.proposedAtLeast || !second.placeKnown {
-			continue // the second may not have been waiting when the first was chosen
+			continue // The second may not have been waiting when the first was chosen.
 		}
 		w.cover["the order of two waiters is checked"]++
 		if second.standsBefore(&first) {
@@ -83,7 +84,7 @@ func (t *simTurn) standsBefore(other *simTurn) bool {
 	if t.age == 0 {
 		return other.age == 0 && t.readBy < other.sentAt
 	}
-	const drift = 200 * ms // of a clock, in 30 s
+	const drift = 200 * ms // A clock may drift this far in 30 s.
 	return other.age == 0 || t.readBy-t.age+drift < other.sentAt-other.age
 }
 
@@ -108,7 +109,7 @@ func TestScheduleWaitersKeepTheirPlace(t *testing.T) {
 			c := s.client(leader)
 			c.conn.send(c.acquireAged(nil, "job", 60_000, 1000, uint32((s.now-since)/ms)))
 			asks = slices.Insert(asks, 0, c.conn.asks[0])
-			c.conn.asks[0].service = simService{} // its age is lower than simOrder assumes
+			c.conn.asks[0].service = simService{} // This age is lower than simOrder assumes.
 		}
 		s.pass(10 * ms)
 		s.gives(s.client(leader), lock)

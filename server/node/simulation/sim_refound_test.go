@@ -231,7 +231,7 @@ func TestScheduleRefoundDuringALongerPause(t *testing.T) {
 		s.opensAnew(first)
 		s.check(s.pauseLeft() > 39*sec && s.pauseLeft() <= 40*sec, "it pauses for %d ms", s.pauseLeft()/ms)
 		s.pass(3 * sec)
-		for _, longest := range []int64{40 * sec, 2 * sec} { // once the pause is served, the longer limit is forgotten
+		for _, longest := range []int64{40 * sec, 2 * sec} { // Once the pause is served, the longer limit is forgotten.
 			before := s.leader().Domain
 			s.losesPower(s.others()...)
 			s.check(s.refounds(s.others()...) == "", "the command refuses")

@@ -21,7 +21,7 @@ func (s *schedule) outdates(leaderCatchesUp bool) []*simHost {
 	s.addSpare()
 	s.opens()
 	s.pass(sec)
-	b := s.hosts[1] // seat 1 proposes a bootstrap, and is not to be the one that refuses
+	b := s.hosts[1] // Seat 1 proposes a bootstrap, and must not be the one that refuses.
 	s.handsOver(b)
 	a, c, d, e := s.others(b)[0], s.others(b)[1], s.hosts[3], s.hosts[4]
 	a.disk.hangs, c.disk.hangs = true, true

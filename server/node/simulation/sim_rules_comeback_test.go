@@ -26,11 +26,12 @@ const (
 
 	// These are the times of the promise, which come on top of the longest lease.
 	simComebackLimit = 15 * sec
-	simSurvivorWait  = 30 * sec // if the silent seats could give a survivor a quorum
-	simFailedDisk    = 20 * sec // if a leader needs a voter whose disk has failed, until that process ends
-	simFailedAttempt = 20 * sec // for each attempt that a fault has spoiled
-	simDistantNodes  = 10 * sec // if a round trip takes over 100 ms, so that handovers are slow and elections split
-	simSlowWrites    = 15       // so many writes of the slowest disk, for each attempt
+	simSurvivorWait  = 30 * sec // This is added if the silent seats could give a survivor a quorum.
+	// This is added if a leader needs a voter whose disk has failed, until that process ends.
+	simFailedDisk    = 20 * sec
+	simFailedAttempt = 20 * sec // This is added for each attempt that a fault has spoiled.
+	simDistantNodes  = 10 * sec // This is added if round trips over 100 ms slow handovers and split elections.
+	simSlowWrites    = 15       // Each attempt may take this many writes of the slowest disk.
 
 	// simAdviceLimit is how long the nodes may take to say that an exception holds.
 	simAdviceLimit = 20 * sec
@@ -51,25 +52,26 @@ const (
 type simComeback struct {
 	w *world
 
-	suspended  bool // new faults still strike, or an operator is at work
-	overridden bool // an operator may have told homes to make a new cluster
+	suspended  bool // New faults still strike, or an operator is at work.
+	overridden bool // An operator may have told homes to make a new cluster.
 
-	longest   int64                        // lease that may run, in ns
-	logEnd    uint64                       // of the leader, at the last look
-	granting  bool                         // a leader grants locks
-	refusedAt int64                        // when granting was false last
-	outages   [1 << raft.MaxVoters]*outage // by the set of seats that runs and can talk; nil: it does not
-	noteAge   [simHosts]int64              // for how long each machine has kept a note that it should have cleared
+	longest   int64  // longest is the longest lease that may run, in ns.
+	logEnd    uint64 // The leader's log ended here at the last look.
+	granting  bool
+	refusedAt int64 // refusedAt is the last time at which granting was false.
+	// The index is a set of seats. The entry is nil unless they run and can talk.
+	outages [1 << raft.MaxVoters]*outage
+	noteAge [simHosts]int64 // Each machine has kept a note that it should have cleared for this long.
 }
 
 // outage is a time without locks, in all of which one majority has run and could talk.
 type outage struct {
 	since     int64
-	exception string   // that holds for this majority; "": none
-	advised   bool     // a status has said what to do about the exception
-	waits     bool     // it is the case in which survivors wait for the silent seats
-	stuck     bool     // a leader has waited for a failed disk
-	attempts  []string // the domains that were being founded, in hex
+	exception string   // exception is the one that holds for this majority, or "".
+	advised   bool     // A status has said what to do about the exception.
+	waits     bool     // Survivors wait for the silent seats.
+	stuck     bool     // A leader has waited for a failed disk.
+	attempts  []string // attempts has the domains that were being founded, in hex.
 }
 
 func (o *outage) noteAttempt(domain string) {

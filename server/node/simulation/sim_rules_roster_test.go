@@ -14,16 +14,16 @@ import (
 
 // simRoster is what the rules know of the roster of one domain.
 type simRoster struct {
-	recorded  bool                  // the entry with the first roster is committed
-	refounded bool                  // the domain has opened as a successor
-	granting  map[*simProcess]bool  // that have been ready to grant
-	steps     map[simFoundStep]bool // that were taken
+	recorded  bool                 // The entry with the first roster is committed.
+	refounded bool                 // The domain has opened as a successor.
+	granting  map[*simProcess]bool // These processes have been ready to grant.
+	steps     map[simFoundStep]bool
 
-	newest      raft.Roster        // that any process has applied
-	leases      raft.Leases        // that were recorded with it
-	committedBy raft.Configuration // in which the last entry was committed
-	counted     []raft.Member      // for that commit
-	covered     uint64             // the token up to which a majority of the disks is known to have a mark
+	newest      raft.Roster        // newest is the newest roster that any process has applied.
+	leases      raft.Leases        // leases were recorded with that roster.
+	committedBy raft.Configuration // The last entry was committed in this configuration.
+	counted     []raft.Member      // These members counted for that commit.
+	covered     uint64             // A majority of the disks is known to have a mark up to this token.
 }
 
 // simFoundStep is a step of one process towards a successor.
@@ -57,7 +57,8 @@ func (c *simRules) checkOnlyDomain() {
 // checkChanging checks a leader that appends a joint entry. If that lets another state directory in, both slots of the
 // leader's state file say so. With a marked roster, so do those of a majority of its homes.
 func (c *simRules) checkChanging(r *simRecord) {
-	registry := r.p.Member.Raft().Registry() // its own: a leader that is deposed may be far behind what is committed
+	// This is the leader's own registry, because a deposed leader may be far behind what is committed.
+	registry := r.p.Member.Raft().Registry()
 	under, roster := registry.Replacement, registry.Roster
 	if roster.IsZero() {
 		return
@@ -85,7 +86,7 @@ func (d *simDisk) says(is func(*restart.Marker) bool) (says bool) {
 	for part := range slices.Chunk(d.files[system.StateName], restart.SlotSize) {
 		slot, err := restart.Open(part)
 		if err != nil {
-			continue // torn by a write that has failed
+			continue // A write that failed has torn this slot.
 		}
 		if k, err := restart.DecodeMarker(slot); err != nil || !is(k) {
 			return false

@@ -155,7 +155,7 @@ func TestScheduleElectionOverADistance(t *testing.T) {
 					s.pass(s.between(11*sec, 12*sec))
 					old := s.leading()
 					term := old.running.term()
-					if round%3 == 2 { // the first in rank lacks an entry
+					if round%3 == 2 { // In this round, the first in rank lacks an entry.
 						c := s.client(old)
 						old.silences(s.firstInRank(old))
 						c.asks(s.keyOf(round), 0, 1000)

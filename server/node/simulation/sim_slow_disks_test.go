@@ -104,7 +104,7 @@ func TestScheduleCommandAsksSlowDisksSideBySide(t *testing.T) {
 		s.losesPowerAndSlows(4*sec, s.seated()...)
 		s.pass(10 * sec)
 		f := s.refound(s.seated(), simHosts)
-		s.pass(11 * sec) // 2 s for the surveys, the first seat's write, and that of all others
+		s.pass(11 * sec) // The surveys take 2 s. Then the first seat writes, and then all others.
 		s.check(f.done && len(f.Taken.Seats()) == 5, "the command has not asked all seats")
 		s.opensAnew(s.domain)
 	})

@@ -22,10 +22,11 @@ import (
 // TICKETING_PEERS does not have: such a cluster shows only by its calls, which a partition would hide.
 type simWaiting struct {
 	*simLosses
-	keeper *simHost // whose disk is never wiped, so that operators may change the limit and omit the pause; or nil
+	// keeper is nil, or a machine whose disk is never wiped, so that operators may change the limit and omit the pause.
+	keeper *simHost
 	aims   []simAim
 	taken  map[simFoundStep]bool
-	stale  *wire.ControlRequest // a credential that was made before, and is handed over once more
+	stale  *wire.ControlRequest // stale is an earlier credential that is handed over once more.
 }
 
 // simWaitingSteps are the steps at which a fault may strike: those of a bootstrap, and those of taking a seat.
@@ -139,7 +140,7 @@ func (s *simWaiting) wipe(h *simHost) {
 			highest = max(highest, other.disk.marker.TokenMark)
 		}
 	}
-	const reserve = 1 << 25 // by which a mark is ahead of the tokens
+	const reserve = 1 << 25 // A mark is this far ahead of the tokens.
 	knows := func(o *simHost) bool {
 		return o != h && o.disk.marker != nil && o.disk.marker.TokenMark+reserve/2 >= highest
 	}

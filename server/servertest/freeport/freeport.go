@@ -49,7 +49,7 @@ func Port(host string, offsets ...int) (port int, err error) {
 // checkFree binds the ports for a moment. It holds the lock of fork meanwhile: a child that inherited a listener
 // would keep its port until it executes its program.
 func checkFree(host string, port int, offsets []int) error {
-	if runtime.GOOS == "linux" { // elsewhere net.Listen takes this lock itself
+	if runtime.GOOS == "linux" { // Elsewhere net.Listen takes this lock itself.
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}

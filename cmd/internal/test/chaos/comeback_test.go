@@ -29,8 +29,8 @@ const comebackPatience = 200 * time.Second
 type markedCluster struct {
 	*networkedCluster
 	longestLease time.Duration
-	unplugged    map[*rig.Node]func() // the machines that are off, and what plugs each in again
-	heldKey      string               // whose lease ran at the last loss
+	unplugged    map[*rig.Node]func() // unplugged has a function for each machine that is off, which plugs it in again.
+	heldKey      string               // The lease of this key was running at the last loss.
 	lostDomain   string
 }
 
@@ -249,7 +249,7 @@ func (c *markedCluster) startPipe(binary string) (take func(key string)) {
 		o := history.Op{Client: "pipe", Kind: history.Acquire, Key: key, Lease: loadLease, Sent: c.history.now()}
 		fmt.Fprintf(pipe.Input, "acquire %s 55 %.0f %[1]s\n", key, loadLease.Seconds())
 		answer := strings.Fields(pipe.Line())
-		if slices.Contains(answer, "ended") { // the lease of the key before
+		if slices.Contains(answer, "ended") { // The lease of the previous key has ended.
 			answer = strings.Fields(pipe.Line())
 		}
 		if len(answer) < 3 || answer[1] != "granted" {

@@ -57,7 +57,7 @@ func TestComposeUpdatesOneNodeAtATime(t *testing.T) {
 	d.run(d.commands("To end the cluster"))
 
 	manual, _ := os.ReadFile(filepath.Join(rig.Root(t), "docs", "operation", "cluster.md"))
-	_, loop, _ := strings.Cut(update, "\n") // after the build
+	_, loop, _ := strings.Cut(update, "\n") // The first line is the build.
 	if !strings.Contains(strings.ReplaceAll(string(manual), "\n    ", "\n"), loop) {
 		t.Errorf("docs/operation/cluster.md does not have the commands of compose.yaml:\n%s", loop)
 	}

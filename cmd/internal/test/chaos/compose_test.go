@@ -24,9 +24,9 @@ type compose struct {
 	*rig.Cluster
 	file, dir string
 	translate *strings.Replacer
-	nodeEnv   []string     // of the nodes, beyond the file's variables
-	noPause   bool         // the service bootstrap gets --no-pause, which spares a test 60 s
-	job       *rig.Running // the last container that runs one command and exits: bootstrap, or app
+	nodeEnv   []string     // The nodes get these variables in addition to those of the file.
+	noPause   bool         // The service bootstrap gets --no-pause, which spares a test 60 s.
+	job       *rig.Running // job is the last container that runs one command and exits: bootstrap or app.
 }
 
 func newCompose(t *testing.T) *compose { return composeOf(t, "compose.yaml") }

@@ -25,7 +25,7 @@ import (
 type tlsCluster struct {
 	*rig.Cluster
 	trust  *tls.Config
-	compat map[*rig.Node]string // the address of each node's second port
+	compat map[*rig.Node]string // compat has the address of each node's second port.
 }
 
 func startTLSCluster(t *testing.T, environ ...string) *tlsCluster {
@@ -115,7 +115,7 @@ func isAnswered(conn net.Conn) bool {
 // flood keeps so many handshakes from 127.0.0.2 under way at addr until ctx ends. It returns once one is answered.
 func (c *tlsCluster) flood(ctx context.Context, workers *sync.WaitGroup, addr string, handshakes int) {
 	c.T.Helper()
-	const pause = 100 * time.Millisecond // after each handshake, which bounds their number
+	const pause = 100 * time.Millisecond // A pause after each handshake bounds their number.
 	hello := c.clientHello()
 	var answered atomic.Bool
 	for range handshakes {

@@ -32,7 +32,7 @@ func parallelLongChaos(t *testing.T) {
 type tenure struct {
 	token        uint64
 	began, ended time.Time
-	deadline     time.Time // of its lease, when it ended
+	deadline     time.Time // deadline is what the lease's deadline was when the tenure ended.
 }
 
 // election is candidates for one name, each with a Broker of its own.
@@ -42,7 +42,7 @@ type election struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	tenures []tenure // in the order of their end
+	tenures []tenure // tenures is in the order in which they ended.
 }
 
 // startElection lets candidates stand again and again. Each tenure works for up to longest, and must not be lost.

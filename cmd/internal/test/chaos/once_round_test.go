@@ -21,7 +21,7 @@ func TestChaosOnceRunsEachRoundOnce(t *testing.T) {
 	parallelLongChaos(t)
 	const round = 6 * time.Second
 	type step struct {
-		at  time.Duration // from the beginning of the first round
+		at  time.Duration // at counts from the beginning of the first round.
 		run func()
 	}
 	second := func(n float64) time.Duration { return time.Duration(n * float64(time.Second)) }

@@ -19,9 +19,9 @@ import (
 // turns is the queue of one key as its waiters see it.
 type turns struct {
 	mu        sync.Mutex
-	waiting   []int // in the order in which they asked
+	waiting   []int
 	grants    int
-	overtakes int // grants to a waiter that was not the first
+	overtakes int // overtakes counts the grants to a waiter that was not the first.
 }
 
 func (q *turns) ask(waiter int) {
@@ -54,7 +54,7 @@ func TestChaosWaitersKeepTheirPlace(t *testing.T) {
 		t.Skip("takes long: LONG=1 runs it")
 	}
 	const waiters, changes = 50, 10
-	const gap = 100 * time.Millisecond // between the first acquires: closer ones may swap
+	const gap = 100 * time.Millisecond // The first acquires are this far apart, because closer ones may swap.
 	c := rig.NewCluster(t, 3, rig.Failover)
 	c.StartAll()
 

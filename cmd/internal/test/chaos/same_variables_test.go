@@ -25,7 +25,7 @@ type twins struct {
 	*rig.Cluster
 	t        *testing.T
 	machines []*twin
-	token    uint64 // the last fencing token that was granted
+	token    uint64 // token is the last fencing token that was granted.
 }
 
 type twin struct {

@@ -54,7 +54,7 @@ func domainOf(c *rig.Cluster) string {
 type takenLease struct {
 	token     uint64
 	domain    string
-	runsUntil time.Time // at least
+	runsUntil time.Time // The lease runs at least until this time.
 }
 
 func takeLease(c *rig.Cluster, lease time.Duration) takenLease {

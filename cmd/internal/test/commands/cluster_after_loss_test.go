@@ -70,7 +70,7 @@ func TestAfterALossEachSecuritySettingIsKeptOrRefused(t *testing.T) {
 	for _, c := range []struct {
 		variables string
 		tls       bool
-		kept      string // a variable of the new seat, or "" if the command must refuse
+		kept      string // kept is a variable of the new seat, or "" if the command must refuse.
 		advice    string
 	}{
 		{"TICKETING_TLS_CA=" + ca, false, "", "--tls"},

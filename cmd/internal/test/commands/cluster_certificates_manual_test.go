@@ -26,7 +26,7 @@ import (
 // deploy/package/test-cluster runs the same pages with the real systemd, but takes minutes.
 type machines struct {
 	t        *testing.T
-	home     string // has cluster/ and client/
+	home     string // home contains cluster/ and client/.
 	operator []string
 	clients  []string
 	nodes    [3]*unitMachine
@@ -160,7 +160,7 @@ func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	rig.Run(t, m.clients, "acquire", "--wait", "1m", "--lease", "250s", "held").Expect(t, 0)
 	for _, step := range manualBlocks(t, "secrets.md", "Change the CAs") {
 		m.follow(step)
-		m.expectHeld() // with the client's files of the step before
+		m.expectHeld() // The client still has the files of the previous step.
 		m.copyFiles("cluster/client", "client")
 		m.expectHeld()
 	}
@@ -226,7 +226,7 @@ func TestTheRunbookRecoversFromExpiredCertificates(t *testing.T) {
 	t.Parallel()
 	steps := manualBlocks(t, "runbook.md", "The certificates have expired")[0]
 	for name, c := range map[string]struct {
-		restarted int // nodes that somebody has restarted after the expiry
+		restarted int // Somebody has restarted this many nodes after the expiry.
 		first     string
 	}{
 		"with the same CAs":   {},

@@ -23,7 +23,7 @@ func TestBenchFindsTheLeader(t *testing.T) {
 	for _, n := range append(c.Others(leader), leader) {
 		args = append(args, "--addr", n.Client)
 	}
-	rig.Eventually(t, "bench to measure the leader", func() bool { // it may change meanwhile
+	rig.Eventually(t, "bench to measure the leader", func() bool { // The leader may change meanwhile.
 		o := rig.Run(t, nil, args...)
 		return o.Code == exitOK && strings.HasPrefix(o.Stdout, c.Leader().Client+": ")
 	})

@@ -19,8 +19,8 @@ import (
 type folderCluster struct {
 	clusterFolder
 	peers   []string
-	disks   map[string]string       // by peer address
-	running map[string]*rig.Running // the same
+	disks   map[string]string // The key of both maps is the peer address.
+	running map[string]*rig.Running
 }
 
 func startFolderCluster(t *testing.T) *folderCluster {

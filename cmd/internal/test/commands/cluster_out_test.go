@@ -19,12 +19,12 @@ import (
 	"ticketing.internal/server/servertest/freeport"
 )
 
-// What ticketing cluster init --out writes.
+// These constants describe what ticketing cluster init --out writes.
 const (
 	seatVariables     = "ticketing.env"
 	clientVariables   = "client.env"
 	operatorVariables = "operator.env"
-	portDistance      = 100 // between the client port, the peer port and the admin port of a node
+	portDistance      = 100 // The client port, the peer port and the admin port of a node are this far apart.
 )
 
 // freePeerAddr returns a peer address whose client and admin ports are free too.
@@ -221,7 +221,7 @@ func TestAReplacementThatWouldBeLessStrictIsRefused(t *testing.T) {
 	ownCA := filepath.Join(secure, "operator", "ca.crt")
 	for _, c := range []struct {
 		cluster, variable string
-		advice, cure      string // cure is the variable that follows the advice
+		advice, cure      string // cure is the variable that follows the advice.
 	}{
 		{plain, "TICKETING_TLS_INSECURE=yes", "Set TICKETING_TLS_CA", "TICKETING_TLS_CA=" + ownCA},
 		{plain, "TICKETING_ADMIN_ADDRS=https://proxy.test", "unset TICKETING_ADMIN_ADDRS", "TICKETING_ADMIN_ADDRS="},

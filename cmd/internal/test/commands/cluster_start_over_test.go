@@ -41,7 +41,7 @@ type changingCluster struct {
 	peers    []string
 	disks    string
 	nodes    [5]*rig.Running
-	seats    int // in the latest files
+	seats    int // The latest files have this many seats.
 	operator []string
 }
 
@@ -91,7 +91,7 @@ func TestStartOverFromThreeNodesToFiveAndBack(t *testing.T) {
 // startOverWith starts a cluster with the first number of seats, and then starts over with each later one.
 func startOverWith(t *testing.T, first int, later ...int) {
 	t.Parallel()
-	const lease = 5 * time.Second // longer than a start-over and an election, which the pause must outlast
+	const lease = 5 * time.Second // This is longer than a start-over and an election, which the pause must outlast.
 	m := &changingCluster{t: t, disks: t.TempDir()}
 	m.operator = []string{"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", rig.ElectionTimeout}
 	for range m.nodes {

@@ -18,7 +18,7 @@ import (
 // crossing is a proxy that holds an acquire back until its withdrawal comes. It then passes the acquire on and drops
 // the withdrawal, so that the client gets a grant which it no longer wants.
 type crossing struct {
-	acquired  chan struct{} // closed at the first acquire
+	acquired  chan struct{}
 	once      sync.Once
 	givenBack atomic.Bool
 }

@@ -33,7 +33,7 @@ type scriptedJob struct {
 	console  *rig.Console // It is nil without a terminal.
 	folder   string
 	key      string
-	pid      int // of ticketing
+	pid      int // pid is the process ID of ticketing.
 }
 
 // inEverySetting runs a test with dash and bash, with and without a terminal.

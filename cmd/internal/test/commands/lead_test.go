@@ -13,7 +13,7 @@ import (
 // candidate is a `ticketing lead n` whose command runs until it is ended.
 type candidate struct {
 	*rig.Running
-	pid   int // of the command
+	pid   int // pid is the process ID of the command.
 	token uint64
 }
 

@@ -46,7 +46,7 @@ func TestServerWithADamagedSlot(t *testing.T) {
 			if err := os.WriteFile(path, file, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			for start := range 2 { // the pause outlives a process that has written over the damage
+			for start := range 2 { // The pause outlives a process that has written over the damage.
 				s := startTestServer(t, "TICKETING_STATE_DIR="+dir)
 				s.Run("acquire", "--wait", "0s", "job").Expect(t, exitNotGranted)
 				s.Signal(syscall.SIGKILL)

@@ -22,7 +22,7 @@ type unitMachine struct {
 	t       *testing.T
 	root    string
 	program string
-	environ []string // as in ticketing.env
+	environ []string // environ stands for ticketing.env.
 	server  *rig.Running
 }
 

@@ -24,7 +24,7 @@ const (
 type singleUnit struct {
 	*unitMachine
 	addr string
-	ca   string // of the certificate that was put there last
+	ca   string // ca is the CA of the certificate that was installed last.
 }
 
 func newSingleUnit(t *testing.T, program string) *singleUnit {

@@ -13,7 +13,7 @@ const LeadLease = 6 * time.Second
 // Tenure is the time for which a client may rely on its lead.
 type Tenure struct {
 	Token        uint64
-	Began, Ended time.Duration // when its work began; when that returned, or the deadline if that was earlier
+	Began, Ended time.Duration // The work began and returned at these times. Ended is the deadline if that was earlier.
 }
 
 // String describes t for a report.

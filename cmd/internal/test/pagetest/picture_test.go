@@ -58,7 +58,7 @@ func TestPicture(t *testing.T) {
 		t.Fatalf("take the picture on a quiet machine, because the page says:\n%s", verdict)
 	}
 
-	const margin = 8 // half of the gap between two cards
+	const margin = 8 // This is half of the gap between two cards.
 	bottom := p.MustEval(`() => $('queues').parentElement.getBoundingClientRect().bottom`).Num()
 	shot, err := p.Screenshot(false, &proto.PageCaptureScreenshot{
 		Clip: &proto.PageViewport{Width: pictureWidth, Height: bottom + margin, Scale: 1},

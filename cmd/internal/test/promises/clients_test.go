@@ -19,9 +19,9 @@ import (
 // change only adds lines.
 type language struct {
 	name   string
-	folder string   // below client/
-	tools  []string // the commands that the script needs
-	script string   // runs in a copy of the folder
+	folder string // folder is relative to client/.
+	tools  []string
+	script string // script runs in a copy of the folder.
 	// mutation renames one public name in the copy, and lost is part of a fact that disappears with it.
 	mutation, lost string
 }

@@ -18,7 +18,7 @@ func TestALostClusterOfAnEarlierReleaseIsRefounded(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []struct {
 		fixture string
-		waiting bool // whether the nodes have TICKETING_WHEN_EMPTY=wait, and so restart themselves
+		waiting bool // The nodes have TICKETING_WHEN_EMPTY=wait, and so restart themselves.
 		mark    uint64
 	}{
 		{"0.2.0-lost", false, fixtureMark},

@@ -130,7 +130,7 @@ func TestASingleServerGoesOnFromAnEarlierFormat(t *testing.T) {
 	} {
 		dir := copyOf(t, format+"single-stopped")
 		floor := uint64(fixtureReserved)
-		for range 2 { // the second start reads what this build has made of the file
+		for range 2 { // The second start reads what this build has made of the file.
 			server := rig.StartServer(t, "TICKETING_STATE_DIR="+dir)
 			out := server.Run("lock", "--wait", "1m", "key", "--", "printenv", "TICKETING_LOCK_TOKEN").Expect(t, 0)
 			token, _ := strconv.ParseUint(strings.TrimSpace(out.Stdout), 10, 64)

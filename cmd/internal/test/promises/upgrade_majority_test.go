@@ -18,8 +18,8 @@ import (
 // upgradedCluster has been upgraded from an earlier release, and goes on to TICKETING_AFTER_LOSS=refound-majority.
 type upgradedCluster struct {
 	*rig.Cluster
-	old     string          // the program of that release
-	restart func(*rig.Node) // stops a node, starts it with its Binary and Env, and waits until clients are served
+	old     string          // old is the program of that release.
+	restart func(*rig.Node) // restart restarts a node with its Binary and Env, and waits until clients are served.
 }
 
 // oldHas reports whether the earlier release has a command of `ticketing cluster`. Control and Run use that release.
@@ -103,7 +103,7 @@ func (c *upgradedCluster) expectOldRefused() {
 		c.T.Error("the earlier release is a member")
 	}
 	process.Kill()
-	c.Control("abort") // of the replacement that was prepared for it
+	c.Control("abort") // This aborts the replacement that was prepared for the node.
 	c.StartLate(n)
 }
 

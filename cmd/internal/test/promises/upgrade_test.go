@@ -167,7 +167,7 @@ func TestAClusterUpgradesNodeByNode(t *testing.T) {
 		n.Binary = rig.Binary(t)
 		restart(n)
 	}
-	restart(c.Leader()) // from a marker that this build has written
+	restart(c.Leader()) // The leader now starts from a marker that this build has written.
 	c.Control("status").Expect(t, 0)
 	expectKept()
 

@@ -120,7 +120,8 @@ func TestVersionShowsThePeerProtocolsAndStateFormats(t *testing.T) {
 		t.Errorf("it shows %+v; there are fixtures for %s, and 0.1.0 speaks peer protocol 2", shown, formats)
 	}
 	text := rig.Run(t, nil, "version").Expect(t, 0).Stdout
-	want := `^ticketing \S+\ncommit     \S+\ngo         .+\nprotocols  v1, v0\n` + // as in the releases
+	// The releases print these lines too.
+	want := `^ticketing \S+\ncommit     \S+\ngo         .+\nprotocols  v1, v0\n` +
 		`peer       protocol 2 to \d\nstate      format 1 to \d\n$`
 	if !regexp.MustCompile(want).MatchString(text) {
 		t.Errorf("it prints\n%s", text)

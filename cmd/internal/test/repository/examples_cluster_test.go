@@ -33,7 +33,7 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 	c.paste(". " + folder + "/env")
 	for _, command := range commandNames(t) {
 		switch {
-		case command == "cluster refound": // it refuses a cluster that serves
+		case command == "cluster refound": // The command refuses a cluster that serves.
 			wrote, _ := c.paste(strings.TrimSpace(helpExample(t, command)) + "; test $? = 1")
 			if !strings.Contains(strings.Join(wrote, "\n"), "the cluster is not lost") {
 				t.Errorf("the example of %s says %q", command, wrote)

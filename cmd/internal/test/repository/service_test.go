@@ -185,8 +185,8 @@ func through(t *testing.T, server *rig.Server, toServer, toClient fault.Filter) 
 
 // slowNetwork delays bytes, and loses none.
 type slowNetwork struct {
-	open   atomic.Int32 // counts the directions of connections that may still carry bytes
-	loaded atomic.Bool  // reports whether a request for an account has passed
+	open   atomic.Int32 // open counts the directions of connections that may still carry bytes.
+	loaded atomic.Bool  // A request for an account has passed.
 }
 
 func (n *slowNetwork) delay(dst, src net.Conn) {

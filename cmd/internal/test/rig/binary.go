@@ -56,7 +56,7 @@ func built(t testing.TB, program, variable string) string {
 	must(t, err)
 	defer lock.Close()
 	must(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
-	if path := os.Getenv(variable); path != "" { // a parallel test has built it meanwhile
+	if path := os.Getenv(variable); path != "" { // A parallel test has built the program meanwhile.
 		return path
 	}
 	path := filepath.Join(folder, program)

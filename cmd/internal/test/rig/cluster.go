@@ -34,10 +34,10 @@ const (
 type Node struct {
 	Seat                int
 	Client, Peer, Admin string
-	Listen              string   // its peer port, if a proxy listens at Peer; "": Peer is its peer port
-	Dir                 string   // its state directory is "state" in there
-	Env                 []string // beyond what all nodes have
-	Binary              string   // the program that it runs; "": that of the cluster
+	Listen              string   // Listen is the node's peer port if a proxy listens at Peer, and otherwise "".
+	Dir                 string   // Dir contains the state directory, which is called "state".
+	Env                 []string // The node gets these variables in addition to Cluster.Env.
+	Binary              string   // Binary is the program that the node runs, or "" for Cluster.Binary.
 	Place               Place
 	Process             *Running
 }
@@ -46,10 +46,10 @@ type Node struct {
 type Cluster struct {
 	T         testing.TB
 	Nodes     []*Node
-	Bootstrap string   // the credential
-	Env       []string // of all nodes and of operators
-	Binary    string   // the program that nodes and operators run; "": that of this source
-	Place     Place    // of clients and operators
+	Bootstrap string
+	Env       []string // All nodes and operators get these variables.
+	Binary    string   // Binary is the program that nodes and operators run, or "" for a build of this source.
+	Place     Place    // Clients and operators run in this place.
 }
 
 // Place runs a function somewhere else, such as in a network namespace. The nil Place is here.

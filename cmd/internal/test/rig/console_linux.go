@@ -17,7 +17,7 @@ import (
 // Console is a shell with job control on a terminal of its own.
 type Console struct {
 	T     testing.TB
-	keys  *os.File // what is typed; the terminal's other end
+	keys  *os.File // keys is the terminal's other end, which takes what is typed.
 	Lines chan string
 }
 
@@ -47,7 +47,7 @@ func OpenConsole(t testing.TB, environ []string) *Console {
 	if err != nil {
 		t.Skip("needs /dev/pts: ", err)
 	}
-	if signal.Ignored(syscall.SIGINT) { // as in the background of a script; the shell would inherit that
+	if signal.Ignored(syscall.SIGINT) { // The shell would inherit that. It happens in the background of a script.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	}
 	shell := exec.Command(bash, "--norc", "--noprofile", "-i")

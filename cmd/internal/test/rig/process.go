@@ -62,7 +62,7 @@ func CommandOf(t testing.TB, program string, environ []string, args ...string) *
 // Outcome is how a process ended.
 type Outcome struct {
 	Stdout, Stderr string
-	Code           int // -1 if a signal ended it
+	Code           int // Code is -1 if a signal ended the process.
 }
 
 // Run runs the program to its end.
@@ -113,9 +113,9 @@ func (o Outcome) Said(t testing.TB, name string, code int, want ...string) {
 type Running struct {
 	*exec.Cmd
 	T     testing.TB
-	Out   *bufio.Reader // its standard output, unless the command had its own
-	Log   Buffer        // its standard error, unless the command had its own
-	Ended chan struct{} // closed when the process has ended
+	Out   *bufio.Reader // Out has the standard output, unless the command had its own.
+	Log   Buffer        // Log has the standard error, unless the command had its own.
+	Ended chan struct{}
 }
 
 // Start starts the program. It is killed when the test ends.

@@ -14,9 +14,9 @@ const ClientSecret = "a secret of the tests"
 // Server is the process of a single server.
 type Server struct {
 	*Running
-	Addr      string   // of its client port
-	AdminURL  string   // of its admin endpoint
-	ClientEnv []string // the variables with which commands reach it
+	Addr      string // Addr is the address of the client port.
+	AdminURL  string
+	ClientEnv []string // Commands reach the server with these variables.
 }
 
 // StartServer starts a server on free ports, with further variables, and waits until it serves.

@@ -25,13 +25,13 @@ func killLeftovers(grace time.Duration) (left []string) {
 		case <-limit:
 			for _, pid := range children() {
 				command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-				folder, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // often that of a test, which it names
+				folder, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // The folder often names the test.
 				words := strings.ReplaceAll(string(command), "\x00", " ")
 				left = append(left, fmt.Sprint(pid, " ", words, "in ", folder))
 				unix.Kill(pid, unix.SIGKILL)
 				unix.Wait4(pid, nil, 0, nil)
 			}
-			limit = time.After(0) // their children are next
+			limit = time.After(0) // The children of the killed processes are next.
 		}
 	}
 	return left

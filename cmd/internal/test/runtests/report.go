@@ -16,7 +16,7 @@ import (
 // event is a line of `go test -json`.
 type event struct {
 	Action, Package, Test, Output string
-	Elapsed                       float64 // seconds
+	Elapsed                       float64 // Elapsed is in seconds.
 }
 
 // test names a test of a package. Without a name it stands for the package.
@@ -25,8 +25,8 @@ type test struct{ folder, name string }
 // report turns events into text for people.
 type report struct {
 	out     io.Writer
-	output  map[test][]string              // the lines of each test that has not ended
-	skipped map[string]map[string][]string // the names of tests by reason, then by folder
+	output  map[test][]string              // output has the lines of each test that has not ended.
+	skipped map[string]map[string][]string // skipped has the names of tests by reason, then by folder.
 	failed  []string
 	passed  int
 }
@@ -70,7 +70,7 @@ func (r *report) handle(e event) {
 		}
 		delete(r.output, t)
 	case "skip":
-		if t.name != "" { // else the package has no tests
+		if t.name != "" { // A skip without a name means that the package has no tests.
 			r.noteSkip(t)
 		}
 		delete(r.output, t)

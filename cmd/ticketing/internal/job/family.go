@@ -24,11 +24,11 @@ import (
 // a command in a group of its own would compete for it with the rest of its pipeline, and take Control-C away from its
 // script. That command stays in the group of its job.
 type family struct {
-	command int // Its pid, or 0 while a keeper has not started it.
-	group   int // The process group that the command leads, or 0.
-	keeper  int // Its pid, or 0.
-	session int // The session of ticketing.
-	heir    int // The process that has adopted the children of a keeper that was killed, or 0.
+	command int // command is the pid of the command, or 0 while a keeper has not started it.
+	group   int // group is the process group that the command leads, or 0.
+	keeper  int // keeper is the pid of the keeper, or 0.
+	session int // session is the session of ticketing.
+	heir    int // heir is the process that has adopted the children of a keeper that was killed, or 0.
 
 	suSessions map[int]bool // These sessions were begun by su or runuser. All copies of the family share the map.
 

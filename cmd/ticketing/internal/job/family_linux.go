@@ -14,7 +14,7 @@ import (
 type procEntry struct {
 	process
 	parent int
-	began  uint64 // In clock ticks since the boot.
+	began  uint64 // began is in clock ticks since the boot.
 	ended  bool   // It is a zombie.
 }
 

@@ -21,7 +21,8 @@ const watchOrder = "watch %d %d %d %d %d\n"
 // environment has the two halves of family.mark under other names, so that the guard is not marked itself.
 func startGuard(key string, token uint64) (*helper, error) {
 	return startHelper(&exec.Cmd{
-		Env: []string{fewThreads, "KEY=" + key, fmt.Sprint("FENCE=", token)}, // no secrets, and little memory
+		// The guard gets no secrets, and needs little memory.
+		Env: []string{fewThreads, "KEY=" + key, fmt.Sprint("FENCE=", token)},
 		Dir: "/", SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}, "guard")
 }
@@ -29,7 +30,7 @@ func startGuard(key string, token uint64) (*helper, error) {
 // watch tells a new guard which family to kill at until, on cli.SuspendClock. The pipe keeps that until the guard has
 // started, also if ticketing is killed meanwhile.
 func (h *helper) watch(f family, until time.Duration) error {
-	h.tell(f, until) // an error means that it has ended, which ready notices
+	h.tell(f, until) // An error means that the guard has ended, which ready notices.
 	return h.ready()
 }
 
@@ -63,7 +64,7 @@ func runGuard(p *cli.Process, args []string) error {
 		}
 	}
 	if f.keeper <= 1 && f.group <= 1 {
-		return cli.ExitWith(cli.ExitNegative) // ticketing has ended, and started nothing
+		return cli.ExitWith(cli.ExitNegative) // ticketing has ended without starting anything.
 	}
 	f.kill()
 	if f.keeper != 0 {

@@ -28,47 +28,48 @@ var ErrOverdue = errors.New("the command was ended")
 
 // Permit is what lets a command run, and for how long.
 type Permit struct {
-	Key   string    // TICKETING_LOCK_KEY
-	Token uint64    // TICKETING_LOCK_TOKEN
-	Shown time.Time // TICKETING_LOCK_DEADLINE; zero: none
+	Key   string    // The command gets Key as TICKETING_LOCK_KEY.
+	Token uint64    // The command gets Token as TICKETING_LOCK_TOKEN.
+	Shown time.Time // The command gets Shown as TICKETING_LOCK_DEADLINE, unless it is zero.
 
-	Deadline func() time.Time // it may move; nil: the command may take any time, and leave processes behind
-	Tenure   context.Context  // ends if the permit is taken away before its deadline; nil: it is not
-	Grace    time.Duration    // between SIGTERM and SIGKILL
-	Lease    time.Duration    // how long other processes may outlast a command that was told to stop
-	Max      time.Duration    // SIGTERM comes after that long at the latest; 0: no limit
-	Warning  func() string    // why the command gets SIGTERM
+	// Deadline may move. If it is nil, the command may take any time and leave processes behind.
+	Deadline func() time.Time
+	Tenure   context.Context // Tenure ends if the permit is taken away before its deadline. It may be nil.
+	Grace    time.Duration   // Grace is the time between SIGTERM and SIGKILL.
+	Lease    time.Duration   // Other processes may outlast a command that was told to stop by this long.
+	Max      time.Duration   // SIGTERM comes after this long at the latest. 0 means no limit.
+	Warning  func() string   // Warning says why the command gets SIGTERM.
 }
 
 // Job is the command of lock, lead or once.
 type Job struct {
 	*cli.Process
-	Name           string // lock, lead or once
-	path           string // the command's file
+	Name           string // Name is lock, lead or once.
+	path           string
 	argv           []string
 	signals        chan os.Signal
-	ignoresSIGPIPE bool     // the parent of this process has asked for that
-	terminal       *os.File // the controlling one; nil: none
-	own            int      // this process's group
+	ignoresSIGPIPE bool     // The parent of this process has asked to ignore SIGPIPE.
+	terminal       *os.File // terminal is the controlling terminal, or nil.
+	own            int      // own is the group of this process.
 
 	// SignalsCommandOnly keeps the SIGTERM or SIGINT that ticketing gets from the others until the command has exited.
 	SignalsCommandOnly bool
 
-	// Set by Run.
+	// Run sets these fields.
 	Permit
 	guard       *helper
-	launch      *helper // the keeper, or the process that becomes the command
+	launch      *helper // launch is the keeper, or the process that becomes the command.
 	family      family
-	sharesGroup bool          // the command is in this process's group
-	until       time.Duration // when the command gets SIGKILL, on cli.SuspendClock
-	latest      time.Duration // a bound of until, which only moves back
-	maxEnd      time.Duration // the bound that Permit.Max sets
-	guarded     time.Duration // until, as the guard knows it
-	said        chan struct{} // closed when the last line of say is written; nil: there was none
-	Began       bool          // the command was executed
-	Outlived    bool          // a process has outlived SIGKILL, so the key must be left to its lease
+	sharesGroup bool          // The command is in the group of this process.
+	until       time.Duration // The command gets SIGKILL at this time of cli.SuspendClock.
+	latest      time.Duration // latest is an upper bound of until. It only moves back.
+	maxEnd      time.Duration // maxEnd is the bound that Permit.Max sets.
+	guarded     time.Duration // guarded is the value of until that the guard knows.
+	said        chan struct{} // said is closed when the last line of say is written. It is nil before any line.
+	Began       bool          // The command was executed.
+	Outlived    bool          // A process has outlived SIGKILL, so the key must be left to its lease.
 
-	dieBy syscall.Signal // that has ended the whole job, during the wait or the run; 0: none
+	dieBy syscall.Signal // dieBy is the signal that ended the whole job during the wait or the run, or 0.
 }
 
 // forwardedSignals are passed on to the command.
@@ -80,7 +81,7 @@ func forwardedSignals() []os.Signal {
 
 // New takes KEY -- CMD ARGS..., and returns KEY and the command, which exists but has not begun.
 func New(p *cli.Process, name string, args []string) (key string, r *Job, err error) {
-	if len(args) > 0 && args[0] == "--" { // lock -- -key -- CMD
+	if len(args) > 0 && args[0] == "--" { // A key that begins with a dash follows "--": lock -- -key -- CMD.
 		args = args[1:]
 	}
 	if len(args) < 3 || args[1] != "--" {
@@ -160,7 +161,7 @@ func (r *Job) Run(permit Permit) error {
 		return cli.WithExit(cli.ExitNotExecutable, fmt.Errorf("starting the process that becomes the command: %w", err))
 	}
 	if !r.sharesGroup { // Otherwise this process must stop with the command, so that the shell sees it.
-		signal.Ignore(syscall.SIGTTOU) // for handTerminal; the command must not inherit that
+		signal.Ignore(syscall.SIGTTOU) // handTerminal needs this, but the command must not inherit it.
 	}
 	defer r.reclaimTerminal(cli.Foreground(r.terminal) == r.own)
 	if err := r.startCommand(); err != nil {
@@ -228,7 +229,7 @@ func (r *Job) startCommand() error {
 		name: r.Name, path: r.path, argv: r.argv, environ: r.commandEnviron(),
 		ownGroup: !r.sharesGroup, ignoresSIGPIPE: r.ignoresSIGPIPE,
 	}
-	r.launch.pipe.WriteString(order.encode()) // an error means that it has ended, which is noticed anyway
+	r.launch.pipe.WriteString(order.encode()) // An error means that the helper has ended, which is noticed anyway.
 	switch first := <-r.launch.reports; first.kind {
 	case failed:
 		return cli.ExitWith(cli.ExitNotExecutable)

@@ -37,7 +37,7 @@ func runKeeper(p *cli.Process, args []string) error {
 		return err
 	}
 	parent.report(started, f.command)
-	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU) // only now, or the command would inherit it
+	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU) // The command must not inherit this.
 	go reapFamily(f.command, sharesGroup, parent, seen)
 	for {
 		line, err := parent.orders.ReadString('\n')

@@ -17,8 +17,8 @@ import (
 // launchOrder tells a keeper or a launch to start the command. It travels through the pipe, because a keeper with the
 // command among its arguments would be counted by `pgrep -f COMMAND`, and signalled by `pkill -f COMMAND`.
 type launchOrder struct {
-	name           string // lock, lead or once
-	path           string // the command's file
+	name           string // name is lock, lead or once.
+	path           string
 	argv           []string
 	environ        []string // It differs from the helper's own environment, which has fewThreads.
 	ownGroup       bool     // A keeper gives the command a process group of its own.
@@ -67,7 +67,7 @@ func runLaunch(p *cli.Process, args []string) error {
 func launchOnRequest(p *cli.Process, parent *parentPipe, execute func(launchOrder, string, []string) error) error {
 	order, err := readLaunchOrder(parent.orders)
 	if err != nil || len(order.argv) == 0 {
-		return cli.ExitWith(cli.ExitNegative) // ticketing has ended
+		return cli.ExitWith(cli.ExitNegative) // ticketing has ended.
 	}
 	if order.ignoresSIGPIPE {
 		signal.Ignore(syscall.SIGPIPE)

@@ -20,7 +20,7 @@ func TestALockThatCrossedASignalIsNotCalledGivenBackInVain(t *testing.T) {
 			t.Fatal(err)
 		}
 		if want != "was given back" {
-			broker.Close() // no release can succeed
+			broker.Close() // Now no release can succeed.
 		}
 		if err := giveBack(ticket); !strings.Contains(err.Error(), want) {
 			t.Errorf("the message is %q, want %q", err, want)

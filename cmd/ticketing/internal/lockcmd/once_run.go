@@ -70,7 +70,7 @@ func (f *onceFlags) takeKey(ctx context.Context, p *cli.Process, key string) (*c
 		}
 	}
 	var ticket *client.Ticket
-	var last error // of the last attempt
+	var last error
 	err = broker.Claim(ctx, func() error {
 		ticket, last = broker.Lock(ctx, key, 0, f.window)
 		return last
@@ -103,7 +103,7 @@ func (f *onceFlags) runAlone(
 	asking, cancel := context.WithTimeout(ctx, f.patience())
 	defer cancel()
 	f.leadLease = connect.CutLeadLease(asking, broker, f.leadLease, f.patience())
-	var last error // of the last attempt, or of the command
+	var last error // last is the error of the last attempt, or of the command.
 	err = broker.Claim(asking, func() error {
 		if led, last = runAsLeader(ctx, stop, r, broker, name, 0, f.leadLease, p); led {
 			return nil

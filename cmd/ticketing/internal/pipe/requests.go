@@ -26,9 +26,9 @@ const maxLimitSeconds = 366 * 24 * 60 * 60
 type pipeRequest struct {
 	id, key     string
 	wait, lease time.Duration
-	limit       time.Duration // of a lead; 0: none
-	isDefault   bool          // the lease is the client library's, and may be cut to the longest that is granted
-	read        time.Duration // when it was read, on cli.SuspendClock
+	limit       time.Duration // limit is the longest tenure of a lead, or 0 for no limit.
+	isDefault   bool          // The lease is the client library's default, and may be cut to the longest one.
+	read        time.Duration // The line was read at this time of cli.SuspendClock.
 }
 
 // read takes requests until the input ends, and returns io.EOF then.
@@ -119,7 +119,7 @@ func (s *pipe) start(op string, args []string) {
 		s.tasks.Go(func() { s.lead(waiting, r, l) })
 		return
 	}
-	outcome := s.queue(waiting, r) // not in the goroutine: the order of the lines counts
+	outcome := s.queue(waiting, r) // This stays outside the goroutine, because the order of the lines counts.
 	s.tasks.Go(func() { s.lock(waiting, r, l, outcome) })
 }
 

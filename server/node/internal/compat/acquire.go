@@ -24,7 +24,7 @@ func (s *Session) acquire(now lock.Time, c *call) {
 		s.giveUp(now, c)
 		return
 	}
-	if len(c.missing) == 0 { // it has lost a key while it waited for a later one, and starts again
+	if len(c.missing) == 0 { // The call has lost a key while it waited for a later one, and starts again.
 		s.giveBack(now, c)
 		c.missing = c.keys
 	}
@@ -74,7 +74,7 @@ func (p *Port) holdsEarlierKeys(c *call) bool {
 // giveUp ends an acquire that is refused.
 func (s *Session) giveUp(now lock.Time, c *call) {
 	if len(c.grants) > 0 && !s.port.leads() {
-		c.outcome = unknown // only a leader can give keys back: they may stay held until their leases end
+		c.outcome = unknown // Only a leader can give keys back, so they may stay held until their leases end.
 	}
 	s.giveBack(now, c)
 	s.finish(c, c.outcome)

@@ -66,7 +66,7 @@ func TestSetIsNotGrantedWithAKeyWhoseLeaseHasEnded(t *testing.T) {
 	n.holdByV1("a", 2)
 	n.free("b")
 	c.expect("")
-	n.expectHeld(1, 1) // it has given b back, and waits for a
+	n.expectHeld(1, 1) // The set has given b back, and waits for a.
 	n.free("a")
 	c.expect("S1:6")
 	n.expectHeld(2, 0)

@@ -22,10 +22,10 @@ type node struct {
 	now     lock.Time
 	conns   map[lock.Session]*conn
 
-	verdict  lock.Verdict // on proposals
-	room     int          // for so many more proposals; negative: for any number
-	recorded [][]byte     // the commands that it has applied
-	v1       lock.Reply   // the last reply to a session of the first port
+	verdict  lock.Verdict
+	room     int        // This many more proposals are taken, or any number if room is negative.
+	recorded [][]byte   // recorded has the commands that the node has applied.
+	v1       lock.Reply // v1 is the last reply to a session of the first port.
 }
 
 type conn struct {

@@ -39,9 +39,9 @@ const (
 )
 
 const (
-	greetingStart = "TCKCLI3\x00\x00\x03" // the magic and the version
+	greetingStart = "TCKCLI3\x00\x00\x03" // These are the magic and the version.
 	proofLabel    = "TCK/CLIENT/AUTH3"
-	singleDomain  = "ticketing/single/v3" // its SHA-256 is the fingerprint of every single server
+	singleDomain  = "ticketing/single/v3" // The SHA-256 of this text is the fingerprint of every single server.
 	base64URL     = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 	// Denial and acceptance are the last byte of a handshake of wire 3.
@@ -68,10 +68,10 @@ func (g *Greeting) lineNonce() []byte { return g[nonceAt+1 : len(g)-1] }
 
 // Hello is the judgement of a client's answer to the greeting.
 type Hello struct {
-	Protocol Protocol // 0: more bytes must arrive first
+	Protocol Protocol // Protocol is 0 if more bytes must arrive first.
 	Accepted bool
-	Secret   []byte // that the client has proved
-	Size     int    // of an accepted answer, in bytes
+	Secret   []byte // The client has proved this secret.
+	Size     int    // Size is the length of an accepted answer, in bytes.
 }
 
 // Judge reads the answer to g at the start of b. fingerprint is that of the cluster; a single server ignores it.

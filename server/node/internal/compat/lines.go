@@ -59,7 +59,7 @@ func decodeLine(b []byte, r *request) (n int, err error) {
 // either one on which the client hangs up and asks again, or it comes with a T.
 func appendLineReply(dst []byte, r *request, o outcome, token uint64) []byte {
 	switch o {
-	case notLeader: // never M: see Session.Hint
+	case notLeader: // The reply is never M. Session.Hint says why.
 		return wire.AppendLegacyError(dst, wire.LegacyNoLeader)
 	case stopping, unknown:
 		return wire.AppendLegacyError(dst, wire.LegacyNotActive)

@@ -26,7 +26,8 @@ func (s *Session) release(now lock.Time, c *call) {
 		s.begin(c, holder.Owner)
 		s.releaseKeys(now, c, mark)
 		s.settle(c)
-	case first.op == wire.OpRelease && p.repeats < maxRepeats: // the manager's replies would not tell the two apart
+	case first.op == wire.OpRelease && p.repeats < maxRepeats:
+		// The manager's replies would not tell the two releases apart.
 		first.repeats = append(first.repeats, c)
 		p.repeats++
 	default:
@@ -82,7 +83,7 @@ func (s *Session) settle(c *call) {
 		s.schedule(repeat)
 	}
 	if c.freed && c.outcome != released && c.outcome != notHeld {
-		c.outcome = unknown // a refusal would promise that nothing has happened
+		c.outcome = unknown // A refusal would promise that nothing has happened.
 	}
 	s.finish(c, c.outcome)
 }

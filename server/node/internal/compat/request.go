@@ -8,13 +8,13 @@ import (
 
 // request is a decoded frame of either protocol.
 type request struct {
-	op          wire.Op // wire.OpAcquire, wire.OpRelease or wire.OpKeepAlive
-	set         bool    // it is an S or a G of wire 3
-	id          uint64  // what its reply repeats: the id of wire 3, or the owner that an acquire names
-	token       uint64  // of a release
-	waitMillis  uint32  // of an acquire, as the lock manager is to count it
-	leaseMillis uint32  // of an acquire
-	keys        keyList // one key unless it is a set
+	op          wire.Op // op is wire.OpAcquire, wire.OpRelease or wire.OpKeepAlive.
+	set         bool    // The request is an S or a G of wire 3.
+	id          uint64  // The reply repeats id. It is the id of wire 3, or the owner that an acquire names.
+	token       uint64
+	waitMillis  uint32 // waitMillis is the wait of an acquire, as the lock manager is to count it.
+	leaseMillis uint32
+	keys        keyList // There is one key unless the request is a set.
 }
 
 // keyList is keys as a set of wire 3 carries them: each is its length in one byte, and its bytes.
@@ -58,7 +58,7 @@ func (l keyList) count() (n int) {
 func (r *request) check() outcome {
 	switch {
 	case r.op == wire.OpRelease && (r.token == 0 || r.token == wire.RecallToken):
-		return badToken // the lock manager would take it for a withdrawal or a recall
+		return badToken // The lock manager would take this token for a withdrawal or a recall.
 	case r.set:
 		return r.keys.checkSet()
 	}
@@ -91,11 +91,11 @@ const (
 	timedOut
 	released
 	notHeld
-	full       // a limit refuses it
-	recovering // leases of an earlier process may still run
+	full       // A limit refuses the request.
+	recovering // Leases of an earlier process may still run.
 	stopping
 	notLeader
-	unknown // it may have had an effect
+	unknown // The request may have had an effect.
 	badKey
 	badLease
 	badSet
@@ -121,7 +121,7 @@ func outcomeOf(op wire.Op, code uint16) outcome {
 		return badKey
 	case wire.InvalidLease:
 		return badLease
-	case wire.InvalidOwner: // the key's holder has the same serial number; the next attempt gets another
+	case wire.InvalidOwner: // The key's holder has the same serial number. The next attempt gets another.
 		return full
 	}
 	return unknown

@@ -15,13 +15,13 @@ type Port struct {
 
 	manager  *lock.Manager
 	random   *rand.ChaCha8
-	addr     string                // at which clients reach this port
-	serial   uint64                // of the last owner
-	sessions map[lock.Session]bool // those of this port, also if closed: they may still hold keys
-	repeats  int                   // releases that wait for an equal one
-	spare    []*call               // to be used again
+	addr     string                // Clients reach this port at addr.
+	serial   uint64                // serial is the serial number of the last owner.
+	sessions map[lock.Session]bool // sessions has this port's sessions, even closed ones, which may still hold keys.
+	repeats  int                   // repeats counts the releases that wait for an equal one.
+	spare    []*call
 
-	// Scratch of the request path.
+	// These fields are scratch space for the request path.
 	asked   wire.Request
 	decoded request
 	reply   []byte
@@ -46,27 +46,27 @@ type Session struct {
 	port     *Port
 	conn     Conn
 	id       lock.Session
-	calls    map[uint64]*call // those that the lock manager knows of, by owner
-	due      []*call          // those whose next step waits for Resume
-	busy     bool             // Consume or Resume runs, and will take those steps
-	hintedAt int64            // mono ns of the last hint of the leader
+	calls    map[uint64]*call // calls has the calls that the lock manager knows of, by owner.
+	due      []*call          // The next step of these calls waits for Resume.
+	busy     bool             // Consume or Resume is running, and will take those steps.
+	hintedAt int64            // hintedAt is the time of the last hint of the leader, in monotonic ns.
 }
 
 // call is a request that is not answered yet.
 type call struct {
 	request
-	owner   uint64  // under which the lock manager knows it
-	outcome outcome // so far; 0 while all goes well
+	owner   uint64  // The lock manager knows the call by this owner.
+	outcome outcome // outcome is 0 while all goes well.
 
-	// Of an acquire.
-	deadline int64   // mono ns at which the wait ends
-	missing  keyList // the keys that it does not have yet
-	grants   []grant // of the keys before those
+	// These fields belong to an acquire.
+	deadline int64   // The wait ends at this time, in monotonic ns.
+	missing  keyList // The call does not have these keys yet.
+	grants   []grant // grants has the grants of the keys before the missing ones.
 
-	// Of a release.
-	unanswered int     // releases of its keys that the lock manager has not answered
-	freed      bool    // some key was released
-	repeats    []*call // equal releases that came meanwhile
+	// These fields belong to a release.
+	unanswered int     // unanswered counts the releases of its keys that the lock manager has not answered.
+	freed      bool    // At least one key was released.
+	repeats    []*call // repeats has the equal releases that came meanwhile.
 }
 
 // WaiterBytes is what a waiting acquire costs here at worst, in bytes. That is a set of the longest keys.
@@ -119,7 +119,7 @@ func (p *Port) leads() bool { return p.Leader == p.Seat }
 // error is wire.Malformed; the session must then be closed.
 func (s *Session) Consume(now lock.Time, data []byte) (rest []byte, err error) {
 	if s.Protocol == OwnerProtocol && len(data) > 0 && now.Mono-s.hintedAt >= hintPause {
-		s.Hint(now) // a deposed leader may have named itself since, and nobody else corrects that
+		s.Hint(now) // A deposed leader may have named itself since, and nobody else corrects that.
 	}
 	r := &s.port.decoded
 	for {
@@ -160,7 +160,7 @@ func (p *Port) newCall(now lock.Time, r *request) *call {
 // Resume takes the steps that are due. They call the lock manager, so Answer cannot take them.
 func (s *Session) Resume(now lock.Time) {
 	s.busy = true
-	for i := 0; i < len(s.due); i++ { // a step can make another one due
+	for i := 0; i < len(s.due); i++ { // A step can make another one due.
 		if c := s.due[i]; c.op == wire.OpAcquire {
 			s.acquire(now, c)
 		} else {

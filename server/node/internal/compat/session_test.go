@@ -226,12 +226,12 @@ func TestWaiterBytes(t *testing.T) {
 		return int64(stats.HeapAlloc)
 	}
 	const waiters = 900
-	c.send(acquireSet(1, 5, 30, keys...)) // the manager makes room for many
+	c.send(acquireSet(1, 5, 30, keys...)) // The manager makes room for many waiters now.
 	before := heap()
 	for range waiters {
 		c.send(acquireSet(1, 5, 30, keys...))
 	}
-	each := (heap()-before)/waiters + maxSetKeys*16 // these have no grants yet
+	each := (heap()-before)/waiters + maxSetKeys*16 // These waiters have no grants yet.
 	n.expectHeld(1, waiters+1)
 	if each > WaiterBytes || each < WaiterBytes*3/4 {
 		t.Errorf("a waiter costs %d bytes; WaiterBytes is %d", each, WaiterBytes)

@@ -64,7 +64,7 @@ func TestHandshakesOfTheVectors(t *testing.T) {
 	v, tried := readVectors(t), 0
 	for _, h := range v.Handshakes {
 		if len(h.Greeting) != len(Greeting{}) {
-			continue // the greeting of the first port
+			continue // This is the greeting of the first port.
 		}
 		tried++
 		g, secrets := Greeting(h.Greeting), auth.NewTokens([]byte("another secret"), []byte(h.Secret))
@@ -125,7 +125,7 @@ func TestExchangesOfTheVectors(t *testing.T) {
 				nodes[x.Client], conns[x.Client] = n, []*conn{n.connect(protocol), n.connect(protocol)}
 			}
 			if len(x.Frames) == 0 {
-				continue // the client has refused by itself
+				continue // The client has refused by itself.
 			}
 			n, c, request := nodes[x.Client], conns[x.Client][x.Frames[0].Conn-1], x.Frames[0].Client
 			var want []byte
@@ -190,7 +190,7 @@ func TestRefusalsHaveTheWantedReaction(t *testing.T) {
 			reply, want := appendWire3Reply(nil, r, tt.outcome, 0, 0), tt.wire3
 			if protocolOf(client) == OwnerProtocol {
 				reply, want = appendLineReply(nil, r, tt.outcome, 0), tt.owner
-				if bytes.HasPrefix(reply, []byte("Einvalid_")) { // the client only logs this line
+				if bytes.HasPrefix(reply, []byte("Einvalid_")) { // The client only logs this line.
 					_, reply, _ = bytes.Cut(reply, []byte("\n"))
 				}
 			}

@@ -8,10 +8,10 @@ import (
 
 // The operations that wire 3 has beside those of package wire.
 const (
-	opAcquireSet wire.Op = 'S' // also the reply that grants it
-	opReleaseSet wire.Op = 'G' // also the reply that it is released
+	opAcquireSet wire.Op = 'S' // S is also the reply that grants a set.
+	opReleaseSet wire.Op = 'G' // G is also the reply that a set is released.
 	opUnknown    wire.Op = 'I'
-	opLeader     wire.Op = 'L' // the owner protocol has it too
+	opLeader     wire.Op = 'L' // The owner protocol has this operation too.
 )
 
 // The codes of an E reply.
@@ -106,7 +106,7 @@ func appendWire3Reply(dst []byte, r *request, o outcome, token uint64, leader in
 		return appendWire3Head(dst, wire.OpNotHeld, 0, r.id)
 	case o == unknown:
 		return appendWire3Head(dst, opUnknown, 0, r.id)
-	case o == full && r.op == wire.OpAcquire: // the client takes a B to a release for a broken server
+	case o == full && r.op == wire.OpAcquire: // The client takes a B to a release for a broken server.
 		return appendWire3Head(dst, wire.OpBusy, 0, r.id)
 	case o == notLeader && leader != 0:
 		return append(appendWire3Head(dst, wire.OpMoved, 1, r.id), slotOf(leader))

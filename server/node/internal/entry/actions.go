@@ -18,7 +18,7 @@ type (
 	Query struct {
 		Addr     string
 		Request  *wire.ControlRequest
-		Patience time.Duration // for the handshake
+		Patience time.Duration // The handshake may take this long.
 
 		id uint64
 	}

@@ -22,8 +22,8 @@ const copyStaysOut = 2 * time.Minute
 
 // ownAddress is what a process knows of the peer address that it claims.
 type ownAddress struct {
-	query      uint64 // whose answer is awaited; 0: none
-	takenUntil int64  // mono ns up to which another process counts as being there
+	query      uint64 // query is the id of the query whose answer is awaited, or 0.
+	takenUntil int64  // Another process counts as being there until this time, in monotonic ns.
 }
 
 // ownAddressAnswered is the outcome of the query to that address.

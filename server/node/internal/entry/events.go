@@ -13,16 +13,17 @@ import (
 // View is what the rest of the node knows at the moment of an event or a question.
 type View struct {
 	Now         lock.Time
-	Running     bool          // the process has started, and has not ended its work
-	DiskFailing bool          // the last write of the marker has failed, or hangs
-	SlowWrite   time.Duration // how long the slowest write since the last leader has taken; 0: all were quick
+	Running     bool // The process has started, and has not ended its work.
+	DiskFailing bool // The last write of the marker has failed, or hangs.
+	// SlowWrite is the time of the slowest write since the last leader, or 0 if all were quick.
+	SlowWrite time.Duration
 
 	// These say what the process's Raft knows. They are false until it has started.
 
-	Open          bool // it has applied the opening of its domain
-	Burned        bool // it has applied that its domain never opens
-	BootstrapHeld bool // it has acknowledged the first entry, so it cannot tell alone that the domain never opened
-	HearsLeader   bool // it leads a domain that has opened, or has just heard the leader of one
+	Open          bool // Raft has applied the opening of its domain.
+	Burned        bool // Raft has applied that its domain never opens.
+	BootstrapHeld bool // Raft has acknowledged the first entry, so it cannot tell alone that the domain never opened.
+	HearsLeader   bool // Raft leads a domain that has opened, or has just heard the leader of one.
 }
 
 // Event is one of the types in this file.
@@ -75,7 +76,7 @@ type (
 // Offer is a request that concerns a new domain. It gets one Reply, unless the process ends first.
 type Offer struct {
 	Request *wire.ControlRequest
-	Asker   any // comes back in the Reply
+	Asker   any // Asker comes back in the Reply.
 }
 
 // These events are the kinds of Offer.

@@ -110,7 +110,7 @@ func TestMarkerNotesALeftoverCredential(t *testing.T) {
 	p.check(p.Marker.Earlier == nil, "it notes its own domain as left")
 
 	p = joining(t, waits).written().due().answer(rejected(raft.ReasonCredentialExpired))
-	p.Marker.Domain, p.Marker.Earlier = oldDomain, make([]raft.Domain, 16) // as many as a marker holds
+	p.Marker.Domain, p.Marker.Earlier = oldDomain, make([]raft.Domain, 16) // A marker holds at most 16.
 	k := p.on(BootstrapOffered(p.offer(p.handedCredential()))).proposedTo().Marker
 	left := k.Earlier
 	p.check(len(left) == 16 && left[0] == ownDomain && left[15] == oldDomain, "it has left %x", left)

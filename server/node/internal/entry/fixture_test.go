@@ -38,8 +38,8 @@ type process struct {
 	*Machine
 	t       *testing.T
 	view    View
-	actions []Action // of the last event
-	asked   []Query  // that have no answer yet
+	actions []Action // The last event has caused these actions.
+	asked   []Query  // These queries have no answer yet.
 	ended   error
 	logged  string
 }

@@ -22,16 +22,18 @@ const (
 
 // founding is the state of a first node of a domain that has not opened yet.
 type founding struct {
-	boot      *raft.Bootstrap
-	prior     peer.PriorLeases    // what this process says in its handshakes
-	beganAt   int64               // mono ns at which this process began to take part
-	askedAt   int64               // mono ns at which it last asked whether its credential was used before
-	accepting *raft.InitialConfig // what it accepts when its marker is on the disk
+	boot    *raft.Bootstrap
+	prior   peer.PriorLeases // This process says prior in its handshakes.
+	beganAt int64            // This process began to take part at this time, in monotonic ns.
+	// At askedAt, in monotonic ns, the process last asked whether its credential was used before.
+	askedAt   int64
+	accepting *raft.InitialConfig // The process accepts this once its marker is on the disk.
 
-	otherCredential raft.Seat   // whose node has shown another credential than this bootstrap's; 0: none
-	missing         []raft.Seat // who had not taken part when the credential ended
-	restarted       raft.Seat   // of a first node that has restarted; 0: none
-	burned          bool        // the domain is burned: this process ends at the next Due, when the others know it too
+	// otherCredential is the seat whose node has shown another credential than this bootstrap's, or 0.
+	otherCredential raft.Seat
+	missing         []raft.Seat // These seats had not taken part when the credential ended.
+	restarted       raft.Seat   // restarted is the seat of a first node that has restarted, or 0.
+	burned          bool        // The domain is burned. This process ends at the next Due, when the others know it too.
 }
 
 // Boot returns the bootstrap of the domain that this process is making, or nil.
@@ -60,7 +62,7 @@ func (m *Machine) becomeFounding() {
 		AfterLoss: c.AfterLoss, Vacant: succession.SeatSet(c.VacantSeats).Seats(),
 		Self: raft.MemberInfo{Member: m.Self, Seat: r.Seat, PeerAddr: r.PeerAddr, ClientAddr: m.cfg.ClientAddr},
 	}
-	if k := r.Marker; k != nil { // of another domain
+	if k := r.Marker; k != nil { // The marker is of another domain.
 		cfg.OtherDomain, cfg.TokenMark = true, k.TokenMark
 	}
 	for _, s := range c.Seats {
@@ -102,7 +104,8 @@ func (m *Machine) foundingDue(Due) {
 		m.dueIn(repeatPause)
 		return
 	}
-	if f.missing == nil || m.view.Now.Wall <= m.Route.CredentialEnd { // later, nodes end one after the other
+	// After the credential's end, the nodes end one after the other.
+	if f.missing == nil || m.view.Now.Wall <= m.Route.CredentialEnd {
 		f.missing = f.boot.Missing()
 	}
 	awaited, connected := m.awaitedSeats()
@@ -153,7 +156,7 @@ func (m *Machine) firstMarker() *restart.Marker {
 		fresh.Succession = before.Succeed(raft.Roster{})
 	}
 	if r.Succeeds() || r.IsHandedOver() {
-		fresh.NoteToken(c.TokenBase) // there may be no pause in which to write the mark
+		fresh.NoteToken(c.TokenBase) // There may be no pause in which to write the mark.
 	}
 	fresh.MaxLeaseMillis = c.MaxLeaseMillis
 	if c.MaxLeaseMillis != 0 { // Without a limit, the marker stays in the format that version 0.1.0 reads.

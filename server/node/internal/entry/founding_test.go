@@ -145,7 +145,7 @@ func TestWhatAFirstNodeKnowsOfEarlierLeasesAndTokens(t *testing.T) {
 	for name, test := range map[string]struct {
 		p               *process
 		prior           peer.PriorLeases
-		longest         uint32 // in the marker
+		longest         uint32 // longest is the longest lease in the marker.
 		earlier         int
 		coversTokenBase bool
 	}{

@@ -60,7 +60,7 @@ func TestRejoinEndsOnlyIfItsDomainHasNeverOpened(t *testing.T) {
 		p.answer(&wire.ControlReply{Code: wire.ControlNotLeader, Reason: uint8(raft.ReasonAlreadyOpen)})
 	}
 	for name, test := range map[string]struct {
-		early, late []round // the answers before the credential's end, and long after it
+		early, late []round // These are the answers before the credential's end, and long after it.
 		want        outcome
 	}{
 		"both others say so":    {nil, []round{denies, denies}, givesUp},

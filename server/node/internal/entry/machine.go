@@ -20,76 +20,76 @@ type Phase uint16
 
 // The phases.
 const (
-	Seeking   Phase = 1 << iota // it is in no domain, and asks the other seats for a leader
-	Preparing                   // it asks that leader to prepare the replacement of the silent member in its seat
-	Reserving                   // it writes its marker, and then checks that the member is still silent
-	Claiming                    // it asks that leader to admit it
-	Probing                     // it has a join credential, and keeps its old marker until the new domain answers
-	Joining                     // it writes its marker, and then asks to be admitted by its join credential
-	Rejoining                   // it writes its marker, and then asks to replace an earlier process of its own
-	Admitted                    // it writes the NodeID that it was given
-	Founding                    // it agrees with the other first nodes on the first voters of a new domain
-	Opening                     // it takes part in the Raft of a new domain that has not opened yet
-	Member                      // it takes part in the Raft of a domain that has opened
-	Leaving                     // it is about to end, so that the next process can enter another domain
-	Ended                       // it does nothing any more
+	Seeking   Phase = 1 << iota // The process is in no domain, and asks the other seats for a leader.
+	Preparing                   // It asks that leader to prepare the replacement of the silent member in its seat.
+	Reserving                   // It writes its marker, and then checks that the member is still silent.
+	Claiming                    // It asks that leader to admit it.
+	Probing                     // It has a join credential, and keeps its old marker until the new domain answers.
+	Joining                     // It writes its marker, and then asks to be admitted by its join credential.
+	Rejoining                   // It writes its marker, and then asks to replace an earlier process of its own.
+	Admitted                    // It writes the NodeID that it was given.
+	Founding                    // It agrees with the other first nodes on the first voters of a new domain.
+	Opening                     // It takes part in the Raft of a new domain that has not opened yet.
+	Member                      // It takes part in the Raft of a domain that has opened.
+	Leaving                     // It is about to end, so that the next process can enter another domain.
+	Ended
 )
 
 // Config is what the environment says about the way in.
 type Config struct {
-	ClientAddr string // host:port at which clients reach this node
-	Join       string // the text of the join credential; "": none
-	ElseRejoin bool   // if another process has used that credential, this one rejoins instead of ending
+	ClientAddr string // Clients reach this node at this host:port.
+	Join       string // Join is the text of the join credential, or "".
+	ElseRejoin bool   // If another process has used that credential, this one rejoins instead of ending.
 
-	Automatic bool      // it refounds a lost cluster without an operator
-	Waits     bool      // TICKETING_WHEN_EMPTY=wait
-	Seat      raft.Seat // TICKETING_SEAT; 0: not given
-	Peers     []string  // TICKETING_PEERS; with Waits, the addresses of all seats in their order
+	Automatic bool      // The node refounds a lost cluster without an operator.
+	Waits     bool      // The node has TICKETING_WHEN_EMPTY=wait.
+	Seat      raft.Seat // Seat is TICKETING_SEAT, or 0 if that is not set.
+	Peers     []string  // Peers is TICKETING_PEERS. With Waits, it has the addresses of all seats in their order.
 
 	Secrets *auth.ClusterSecrets
-	Random  *rand.Rand // of incarnations and pauses
+	Random  *rand.Rand // Random draws incarnations and pauses.
 }
 
 // Machine is the way of one process into a cluster. It is not safe for concurrent use.
 type Machine struct {
 	// The node reads these fields. Once Raft has started, the node also keeps the marker up to date.
 
-	Self   raft.Member // its NodeID is 0 until it is known
+	Self   raft.Member // The NodeID of Self is 0 until it is known.
 	Route  Route
-	Marker *restart.Marker // what the disk is to say; nil: no domain was entered here
+	Marker *restart.Marker // Marker is what the disk is to say. It is nil if no domain was entered here.
 
 	// These fields last as long as the process.
 
 	cfg       Config
 	table     []transition
-	given     raft.Domain     // of the credential from the environment with which it began; zero: none
-	startedAt int64           // mono ns
-	wasInRaft bool            // at any time
-	waiting   engine.NotReady // what it waits for until Raft starts
-	vacancy   vacancy         // what it has seen of its seat while it was empty
-	queries   uint64          // how many it has made
+	given     raft.Domain // given is the domain that the credential in the environment names. It is zero without one.
+	startedAt int64       // startedAt is in monotonic ns.
+	wasInRaft bool
+	waiting   engine.NotReady // The process waits for this until Raft starts.
+	vacancy   vacancy         // vacancy is what the process has seen of its seat while it was empty.
+	queries   uint64
 
 	state state
 
 	// These fields belong to the event that is being handled.
 
 	view    View
-	allowed Phase // to which its transition may lead
+	allowed Phase // The event's transition may lead to these phases.
 	actions []Action
 }
 
 // state is the phase, and all that belongs to it. Machine.become replaces it as a whole.
 type state struct {
 	phase   Phase
-	dueAt   int64  // mono ns of the next Due
-	query   uint64 // whose answer is awaited; 0: none
-	writing bool   // Written is awaited
+	dueAt   int64  // dueAt is the time of the next Due, in monotonic ns.
+	query   uint64 // query is the id of the query whose answer is awaited, or 0.
+	writing bool   // The event Written is awaited.
 
-	question *question  // in Seeking, Probing, Joining and Rejoining
-	own      ownAddress // in Rejoining, Founding and Opening
-	attempt  *attempt   // in Preparing, Reserving and Claiming
+	question *question  // Seeking, Probing, Joining and Rejoining use question.
+	own      ownAddress // Rejoining, Founding and Opening use own.
+	attempt  *attempt   // Preparing, Reserving and Claiming use attempt.
 	admitted *wire.ControlReply
-	founding *founding // in Founding and Opening
+	founding *founding // Founding and Opening use founding.
 	leaving  *leaving
 }
 
@@ -205,7 +205,7 @@ func (m *Machine) freshIncarnation() (i raft.Incarnation) {
 func (m *Machine) newMarker() *restart.Marker {
 	r, self := &m.Route, m.Self
 	if r.Path != Bootstrap {
-		self.NodeID = 0 // until it is admitted
+		self.NodeID = 0 // The process has no NodeID until it is admitted.
 	}
 	return &restart.Marker{
 		Domain: r.Domain, Seat: r.Seat, Incarnations: []raft.Member{self},

@@ -29,7 +29,7 @@ var (
 // leaving is the state of a process that ends, so that the next one can take part in another domain.
 type leaving struct {
 	why   error
-	asker any // who is answered when the marker is on the disk
+	asker any // asker is answered when the marker is on the disk.
 }
 
 // bootstrapOffered makes this process a first node of the domain of `ticketing cluster bootstrap`. The credential is
@@ -93,7 +93,7 @@ func (m *Machine) successorOffered(e SuccessorOffered) {
 		return
 	}
 	k := m.Marker
-	if !m.HasRoster() { // with one it stays for the next attempt, should this one fail
+	if !m.HasRoster() { // An existing roster stays for the next attempt, should this one fail.
 		k.AdoptRoster(succession.RosterOf(c), c.MaxLeaseMillis)
 	}
 	m.log(slog.LevelWarn, "the cluster is lost, and is being refounded: this process ends, and the next one takes part",

@@ -29,19 +29,19 @@ const (
 // is final: done, or rejected for a reason that does not pass by itself.
 type question struct {
 	request   *wire.ControlRequest
-	pause     time.Duration // after this round
-	leader    string        // who has answered as the leader: it is asked first
-	sawOpen   bool          // a member has answered that knows the domain to be open
-	sawMember bool          // any member has answered
+	pause     time.Duration // pause follows the present round.
+	leader    string        // leader is the address that has answered as the leader. It is asked first.
+	sawOpen   bool          // A member has answered that knows the domain to be open.
+	sawMember bool
 
 	// These fields belong to the present round.
 
-	queue     []string // addresses to be asked
+	queue     []string
 	asked     []string
-	unheard   bool // an address has neither answered nor refused the connection
-	missed    bool // the address of another seat has not answered
-	sawDomain bool // a node has answered that is in a domain, or heads for one
-	answered  bool // by somebody: from then on an address that is out of reach is not the reason for waiting
+	unheard   bool // An address has neither answered nor refused the connection.
+	missed    bool // The address of another seat has not answered.
+	sawDomain bool // A node has answered that is in a domain, or heads for one.
+	answered  bool // Somebody has answered, so an address that is out of reach is not the reason for waiting.
 }
 
 // ask begins, after a pause, to put a request to the members.
@@ -109,7 +109,7 @@ func (m *Machine) finalAnswer(e Answered) *wire.ControlReply {
 		q.sawOpen = true // Only an open domain gives these reasons.
 	}
 	switch {
-	case reason == raft.ReasonBurned && m.HasRoster(): // it stays, for the next attempt to refound the cluster
+	case reason == raft.ReasonBurned && m.HasRoster(): // The process stays for the next attempt to refound the cluster.
 	case reply.Code == wire.ControlDone, reply.Code == wire.ControlRejected && !reason.Retry():
 		return reply
 	case reply.Code == wire.ControlRejected:

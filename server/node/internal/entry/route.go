@@ -16,10 +16,10 @@ type Path uint8
 
 // The paths.
 const (
-	Bootstrap Path = iota + 1 // as a first node of a new domain
-	Join                      // as the replacement that a credential names
-	Rejoin                    // as the replacement of an earlier process of this state directory
-	Empty                     // into no domain yet
+	Bootstrap Path = iota + 1 // The process enters as a first node of a new domain.
+	Join                      // It enters as the replacement that a credential names.
+	Rejoin                    // It enters as the replacement of an earlier process of this state directory.
+	Empty                     // It enters no domain yet.
 )
 
 // String returns the name of the path.
@@ -28,15 +28,15 @@ func (p Path) String() string { return [...]string{"none", "bootstrap", "join", 
 // Route says which domain and seat a process is heading for, and how it gets there.
 type Route struct {
 	Path     Path
-	Domain   raft.Domain // zero on the path Empty
+	Domain   raft.Domain // Domain is zero on the path Empty.
 	Seat     raft.Seat
-	PeerAddr string   // host:port at which the other nodes reach this one
-	LookAt   []string // peer addresses at which the cluster may be found
+	PeerAddr string   // The other nodes reach this one at this host:port.
+	LookAt   []string // The cluster may be found at these peer addresses.
 
-	Credential    raft.CredentialID         // of a bootstrap
-	CredentialEnd int64                     // Unix ms; on the path Rejoin it is the marker's
-	Bootstrap     *auth.BootstrapCredential // nil on other paths
-	Join          *auth.JoinCredential      // nil unless the route began as a join
+	Credential    raft.CredentialID         // Credential identifies the credential of a bootstrap.
+	CredentialEnd int64                     // CredentialEnd is in Unix ms. On the path Rejoin it comes from the marker.
+	Bootstrap     *auth.BootstrapCredential // Bootstrap is nil on other paths.
+	Join          *auth.JoinCredential      // Join is nil unless the route began as a join.
 
 	// Marker is what the state directory held when the route began, or nil. It may be of another domain.
 	Marker *restart.Marker

@@ -43,12 +43,12 @@ const (
 
 // vacancy is what an empty node knows of its seat in a cluster that runs.
 type vacancy struct {
-	unheard      unheardMember // that the present leader has never heard
-	unheardSince int64         // mono ns at which this node first saw that
-	backOff      time.Duration // the pause after the last failed attempt
-	prepared     uint32        // the NodeID of the newcomer of the last replacement that this node has had prepared
-	ahead        uint32        // the NodeID of the newcomer of the last replacement that this node has waited for
-	aheadSince   int64         // mono ns at which this node first saw that replacement
+	unheard      unheardMember // The present leader has never heard this member.
+	unheardSince int64         // This node first saw that at this time, in monotonic ns.
+	backOff      time.Duration // backOff is the pause after the last failed attempt.
+	prepared     uint32        // prepared is the newcomer's NodeID in the last replacement prepared for this node.
+	ahead        uint32        // ahead is the newcomer's NodeID in the last replacement that this node waited for.
+	aheadSince   int64         // This node first saw that replacement at this time, in monotonic ns.
 }
 
 // unheardMember is a member in the term of one leader.
@@ -60,9 +60,9 @@ type unheardMember struct {
 // attempt is one attempt to take the seat. Any other answer than a success ends it, because a request that is repeated
 // later would rest on an outdated look at the seat.
 type attempt struct {
-	leader     string                    // its peer address
-	credential string                    // of the replacement that the leader has prepared
-	behind     *engine.StatusReplacement // that was under way when the attempt began; nil: none was
+	leader     string                    // leader is the leader's peer address.
+	credential string                    // credential belongs to the replacement that the leader has prepared.
+	behind     *engine.StatusReplacement // behind was under way when the attempt began. It may be nil.
 }
 
 func (m *Machine) startSeeking(Started) {

@@ -13,7 +13,7 @@ const (
 // transition is a row of the table.
 type transition struct {
 	from, to Phase
-	take     func(*Machine, Event) bool // handles the event, and reports false if it is of another type
+	take     func(*Machine, Event) bool // take handles the event, and reports false if it is of another type.
 }
 
 func on[E Event](from Phase, handle func(*Machine, E), to Phase) transition {
