@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// What --out writes with TICKETING_WHEN_EMPTY=wait. TestChaosTheCommandsOfTheClusterPage starts nodes from such files.
+// What --out writes with TICKETING_WHEN_EMPTY=wait. TestChaosTheTasksOfTheClusterPage starts nodes from such files.
 
 const waitWhenEmpty = "TICKETING_WHEN_EMPTY=wait"
 
