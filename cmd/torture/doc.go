@@ -2,6 +2,18 @@
 // told. `make torture` runs it. It is a module of its own, so that porcupine is no dependency of
 // the program.
 //
+// A cluster may end only by kill -9 of a majority or of all. Any stop without permission fails the run. A leap of a
+// server's monotonic clock may shorten leases and waits by its size, and by no more. With an even seed, all nodes have
+// TICKETING_AFTER_LOSS=refound-majority. Such a cluster gets no help unless all its disks are wiped, and its power is
+// not cut during a replacement.
+//
+// The clients of the other languages take part in every other round. All but Python and JavaScript need a TIME of 1m,
+// or LONG=1. They hide their retries, so those rounds do not count the tokens that reached no client.
+//
+// `make torture OTHER=BINARY` puts another version on seat 1. Its clocks do not jump, and the run leaves out kill -9 of
+// all. Beside 0.1.0 a run can fail with "has stopped without permission", which is a fault of that release. Only its
+// false warning when it is retired is excused. `go test -time 1m -only snapshot` chooses faults by their names.
+//
 //	model.go                a lock, for porcupine; cmd/internal/test/history has the other checks
 //	torture_linux_test.go   the rounds, and the evidence of a failure
 //	faults_linux_test.go    what is done in a round

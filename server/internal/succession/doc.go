@@ -10,7 +10,10 @@
 // majority of an outdated roster has a seat that refuses it.
 //
 // `ticketing cluster bootstrap` uses the same survey for another rule: a new cluster may start if the process in every
-// seat is empty, or has only the state of a bootstrap that it has not seen open.
+// seat is empty, or has only the state of a bootstrap that it has not seen open. That survey need not be fresh. The
+// credential names the surveyed processes, each checks it against its present state, and the domain opens only when
+// all of them have recorded its first entry. The markers prove that a refounded cluster has ended, but for a
+// bootstrap only the operator can state that.
 //
 //	attempt.go        the sequence of surveys and hand-overs, as a state machine: start here
 //	report.go         what one node says, and which rosters it accepts

@@ -17,4 +17,15 @@
 //	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
 //	client_secrets.go                whether the other seats accept the same secrets from clients
 //	links.go                         what this node sees of the other seats, for its status
+//
+// # The way of a stop
+//
+// A restarted node has forgotten its votes, so a majority must never stop at once. A node that is told to stop serves
+// on, hands over if it leads, and asks the leader for its turn (raft/stopping.go). After a yes it closes its client
+// port and drains (server/node/engine/stopping.go). Another node may have crashed meanwhile, so it then asks again,
+// and leaves Raft in the same batch as the second yes. A yes counts for 3 s, and only in that leader's term. The
+// question goes over a connection that stays open, so it needs no resolver.
+//
+// A node goes on without a yes after a further signal, after `ticketing cluster can-stop --all`, at the end of
+// TICKETING_STOP_PATIENCE, or after 10 s without a leader while a majority is known to have ended.
 package cluster

@@ -29,8 +29,7 @@ const (
 	stopEverybody = int64(10 * time.Minute)
 )
 
-// stopState is all that a member keeps about stops, beside the turn, which is in its Raft (docs/internals/architecture.md, The
-// way of a stop).
+// stopState is all that a member keeps about stops, beside the turn, which is in its Raft. doc.go has the steps.
 type stopState struct {
 	own       permission     // once this process was told to stop
 	freeTill  int64          // mono ns until which an operator lets everybody stop without asking

@@ -6,6 +6,10 @@
 // An Authority stands between what the lock manager wants and what takes effect. It is all that
 // tells a standalone server (package alone) from a node of a cluster (package cluster).
 //
+// However many clients there are, Raft must get its turn in time. So backlog.go bounds the writes and closes of one
+// turn, and a crowded turn reads the other nodes first. New connections are bounded only by the 1,024 places for
+// handshakes.
+//
 // Ready sockets, the time and the ends of writes come in. Replies, events and figures go out.
 //
 //	loop.go, engine.go        a batch: start here

@@ -16,13 +16,14 @@ import (
 //
 //	size field
 //	16   home; zero: not known yet
-//	2+n  roster: its length, then raft.AppendRoster
+//	2+n  roster: its length, the generation (8; 0: none; the top bit is set if the roster is marked),
+//	     the number of seats (1), then each seat's home (16) and peer address (1+n)
 //	4    NodeID of the newcomer that may take a seat; 0: none
 //	4    longest lease of the domain, ms; 0: that of the protocol
 //	4    longest lease that may run, ms; 0: not known
 //	1    number of earlier domains, at most 16; each 16 bytes
 //	2+n  credential of the successor: its length, then its text
-//	4    how long this home had been out of Raft when it got that credential, ms
+//	4    how long this home had been out of Raft when it got that credential, ms; 0 if it was in Raft
 type Succession struct {
 	// Home names this state directory. It is zero until the directory knows its domain to have a roster.
 	Home raft.Home

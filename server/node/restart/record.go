@@ -14,7 +14,7 @@ import (
 // The record of a standalone server is the body of a slot in mode 1 (slot.go has the frame):
 //
 //	offset size field
-//	0      16   boot id; zero: unknown, equal to no other
+//	0      16   boot id, its last 8 bytes XOR the time namespace's offset in ns; zero: unknown, equal to no other
 //	16     8    horizon: ns on that boot's CLOCK_BOOTTIME that no lease granted so far outlives; below 2^63
 //	24     8    reserved: no token granted so far is above it; below 2^63
 //	32     4    longest lease granted, ms, rounded up to 10 s; at most 250000

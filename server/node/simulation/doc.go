@@ -2,6 +2,23 @@
 // simulated networks, disks and clocks. A seed comes in and chooses what clients, operators and
 // faults do. A broken rule goes out, with the command that replays it. See docs/internals/testing.md.
 //
+// Every run checks these rules. The files sim_rules_*_test.go add those of Raft, of lost clusters and of rosters.
+//
+//   - A key has one holder, tokens grow, and equal logs give equal lock tables.
+//   - Waiters are served in order, those with an age first.
+//   - A recalled acquire is never granted, and neither is one that got T or B.
+//   - A T of v1 is not early, and never for a key that nobody else wants.
+//   - A client gets its hint before it is told that the node does not lead.
+//   - A turn of a loop writes to, or closes, at most 320 clients that it has not read.
+//   - A node promises nothing before its marker is on disk.
+//   - No node exits for good without a reason, or stops without permission.
+//   - No node calls for a new cluster, without an "if", while this one can serve.
+//   - No message names TICKETING_BOOTSTRAP unless a node has it.
+//   - A node of an older version never meets a roster, or a mark, that it cannot read.
+//   - A restarted node that has its disk and can talk to the leader votes again within 25 s.
+//
+// These are the main files:
+//
 //	sim_world_test.go     the clock and the queue of events: start here
 //	sim_test.go           runs the seeds
 //	sim_fault_test.go     what goes wrong

@@ -20,6 +20,11 @@
 //	refounding       Leaving; the next process goes through Founding, Opening, Member
 //	a latecomer      Rejoining in the lost domain, Rejoining in its successor, Admitted, Member
 //
+// Taking a seat is safe because a live majority commits it. The old member loses its vote in the same change that
+// gives the new one its vote, so two machines never vote in one seat. An empty node never undoes a replacement that
+// an operator has prepared for another address. Only one replacement runs at a time, and a rejoin is one too. So
+// nothing may keep a node out for long, or the next failure would end the cluster.
+//
 // Each transition discards the state of the phase that it leaves, with its timer, its query and its write. So a late
 // answer cannot act on a later attempt.
 //
