@@ -10,6 +10,8 @@
 //	connect      makes a client from flags and variables, and gives its errors their exit codes
 //	inspect      status, keys, events
 //	lockcmd      acquire, release, lock, lead, once
+//	certificates issues and reads certificates
+//	folder       writes, updates and renews the folder of a cluster
 //	clustercmd   the cluster commands, and gen-token
 //	pipe         takes locks for the clients in other languages
 //

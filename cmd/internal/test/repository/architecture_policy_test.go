@@ -102,10 +102,17 @@ var mayImport = map[string][]string{
 		"cmd/internal/cli", "cmd/ticketing/internal/job",
 		"cmd/ticketing/internal/connect", "cmd/ticketing/internal/inspect",
 	},
+	"cmd/ticketing/internal/certificates": {"auth", "tlsconf"},
+	"cmd/ticketing/internal/folder": {
+		"auth", "tlsconf", "server/config",
+		"server/control", // It mints the credentials. No node is contacted.
+		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/certificates",
+	},
 	"cmd/ticketing/internal/clustercmd": {
 		"wire", "auth", "tlsconf", "server/admin", "server/config", "server/control",
 		"server/network", "server/node/engine", // Their codes say what was seen at a port.
 		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/inspect", "cmd/ticketing/internal/diagnosis",
+		"cmd/ticketing/internal/certificates", "cmd/ticketing/internal/folder",
 	},
 	"cmd/ticketing/internal/pipe": {
 		"wire", "client",

@@ -12,6 +12,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/cmd/ticketing/internal/folder"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 )
@@ -60,11 +61,16 @@ expires, and update TICKETING_PEERS on all nodes and in operator.env.`,
 		if err := cmp.Or(config.CheckDialAddress(*addr), ambiguous); err != nil {
 			return cli.UsageError("--peer-addr %q: %v", auth.ShowAddress(*addr), err)
 		}
+		prepare := func() (*control.Prepared, error) { return client.Prepare(ctx, *seat, *addr, *valid) }
 		if *out != "" {
-			folder := replacementFolder{dir: *out, peer: *addr, seat: *seat, valid: *valid, asJSON: *asJSON}
-			return folder.run(ctx, p, client, c.Flags.Lookup("peer").Value.String())
+			peers, err := peerAddresses(p.Env(), *c.Flags.Lookup("peer").Value.(*cli.ListFlag))
+			if err != nil {
+				return err
+			}
+			r := folder.Replacement{Dir: *out, Seat: *seat, PeerAddr: *addr, Peers: peers, JSON: *asJSON}
+			return r.Write(p, time.Now(), prepare)
 		}
-		prepared, err := client.Prepare(ctx, *seat, *addr, *valid)
+		prepared, err := prepare()
 		if err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/cmd/ticketing/internal/folder"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/control"
 	"ticketing.internal/tlsconf"
@@ -121,20 +121,11 @@ func clusterSecrets(p *cli.Process) (*auth.ClusterSecrets, error) {
 	})
 	files := func(string) ([]byte, error) { return read() }
 	list, _, _ := p.Env().Secrets("TICKETING_CLUSTER_SECRET", files)
-	warnOfSuspects(p.Stderr, "TICKETING_CLUSTER_SECRET", list)
+	folder.WarnOfSuspects(p.Stderr, "TICKETING_CLUSTER_SECRET", list)
 	secrets, err := config.ClusterSecretsFromEnv(p.Env(), files)
 	if secrets == nil && err == nil {
 		err = errors.New("TICKETING_CLUSTER_SECRET is not set: set it to the secret that the nodes have, " +
 			"or load operator.env. For a new cluster, ticketing gen-token makes one")
 	}
 	return secrets, cli.WithExit(cli.ExitConfig, err)
-}
-
-// warnOfSuspects names the secrets of a variable that were probably written with more than was meant.
-func warnOfSuspects(w io.Writer, variable string, secrets []string) {
-	for i, secret := range secrets {
-		if why := auth.SuspectSecret(secret); why != "" {
-			fmt.Fprintf(w, "warning: %s: secret %d of %d %s\n", variable, i+1, len(secrets), why)
-		}
-	}
 }

@@ -1,11 +1,10 @@
 package clustercmd
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/ticketing/internal/folder"
 )
 
 // GenTokenCommand returns the command `ticketing gen-token`.
@@ -20,15 +19,8 @@ func GenTokenCommand() *cli.Command {
 		Example: "(umask 077; ticketing gen-token > new-token)",
 	}
 	c.Run = func(p *cli.Process, args []string) error {
-		_, err := fmt.Fprintln(p.Stdout, newSecret())
+		_, err := fmt.Fprintln(p.Stdout, folder.NewSecret())
 		return err
 	}
 	return c
-}
-
-// newSecret returns 256 random bits in base64url.
-func newSecret() string {
-	var secret [32]byte
-	rand.Read(secret[:]) // never fails: it ends the program instead
-	return base64.RawURLEncoding.EncodeToString(secret[:])
 }

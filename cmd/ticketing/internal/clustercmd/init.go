@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ticketing.internal/cmd/internal/cli"
-	"ticketing.internal/server/config"
+	"ticketing.internal/cmd/ticketing/internal/folder"
 	"ticketing.internal/server/control"
 	"ticketing.internal/wire"
 )
@@ -99,30 +99,31 @@ func InitCommand() *cli.Command {
 	c.Flags.DurationVar(&d.MaxLease, "max-lease", wire.MaxLeaseMillis*time.Millisecond,
 		"with a credential: the longest lease that the cluster grants, 1s to 250s")
 	asJSON := c.Flags.Bool("json", false, "print JSON")
-	var folders initFolders
+	folders := initFolders{Init: folder.Init{Domain: &d}}
 	folders.register(c)
 	c.Run = func(p *cli.Process, args []string) (err error) {
 		if d.MaxLease == 0 {
 			return cli.UsageError("--max-lease 0s: allowed: 1s to 250s")
 		}
+		folders.JSON = *asJSON
 		switch {
 		case len(folders.hosts) > 0:
-			return folders.runWithNodes(c, p, &d, args, *asJSON)
+			return folders.runWithNodes(c, p, args)
 		case len(args) > 0:
-			return folders.runWithHosts(c, p, &d, args, *asJSON)
-		case len(d.Seats) == 0 || folders.noTLS:
-			usage := "name a new folder, and the 3 or 5 hosts of the cluster: " + nodesUsage
-			if _, err := clusterSecrets(p); err != nil && !folders.wanted() && !folders.noTLS {
+			return folders.runWithHosts(c, p, args)
+		case len(d.Seats) == 0 || folders.NoTLS:
+			usage := "name a new folder, and the 3 or 5 hosts of the cluster: " + folder.NodesUsage
+			if _, err := clusterSecrets(p); err != nil && !folders.wanted() && !folders.NoTLS {
 				return fmt.Errorf("%s\nwith --seat instead: %w", usage, err) // A missing secret has its own exit code.
 			}
 			return cli.UsageError("%s", usage)
 		case folders.wanted():
-			return folders.run(c, p, p.Env(), &d, *asJSON)
+			return folders.runWithSeats(c, p)
 		}
 		if d.Secrets, err = clusterSecrets(p); err != nil {
 			return err
 		}
-		credential, ends, err := mintBootstrap(&d, time.Now())
+		credential, ends, err := folder.MintBootstrap(&d, time.Now())
 		switch {
 		case err != nil:
 			return err
@@ -137,13 +138,4 @@ func InitCommand() *cli.Command {
 		return err
 	}
 	return c
-}
-
-// mintBootstrap is NewDomain.Mint, with exit codes.
-func mintBootstrap(d *control.NewDomain, now time.Time) (credential string, ends time.Time, err error) {
-	credential, ends, err = d.Mint(now)
-	if config.ExitCode(err) == cli.ExitConfig {
-		return "", ends, cli.WithExit(cli.ExitConfig, err)
-	}
-	return credential, ends, cli.WithExit(cli.ExitUsage, err)
 }

@@ -1,6 +1,6 @@
 package clustercmd
 
-// `cluster replace --seat SEAT` without an address: the seat moves to the waiting node at its host in TICKETING_NODES.
+// `cluster replace --seat SEAT` without an address moves the seat to the waiting node at its host in TICKETING_NODES.
 
 import (
 	"context"
@@ -31,7 +31,7 @@ type seatMove struct {
 	PeerAddr string `json:"peer_addr"`
 
 	client         *control.Client
-	valid, timeout time.Duration // of the replacement, and of each request
+	valid, timeout time.Duration // valid limits the replacement, and timeout limits each request.
 }
 
 // run prepares the replacement unless an earlier run has, and waits until the new node has the seat.

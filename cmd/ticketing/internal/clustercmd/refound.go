@@ -13,8 +13,10 @@ import (
 // refounding is what `cluster refound` prints as JSON.
 type refounding struct {
 	*control.Loss
-	Domain string `json:"domain,omitempty"` // of the new cluster, once the founders have taken it; hex
-	Open   bool   `json:"open"`             // the new cluster has opened
+	// Domain is the new cluster's domain in hex. It is empty until the founders have taken it.
+	Domain string `json:"domain,omitempty"`
+	// Open is true if the new cluster has opened.
+	Open bool `json:"open"`
 }
 
 // RefoundCommand returns the command `ticketing cluster refound`.

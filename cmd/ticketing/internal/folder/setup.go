@@ -1,7 +1,8 @@
-package clustercmd
+package folder
 
 import (
 	"crypto/rand"
+	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -13,21 +14,23 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/ticketing/internal/certificates"
 )
 
 // clusterSetup is what all machines of a cluster share. folders.go writes it out.
 type clusterSetup struct {
-	secrets  map[string][]string // by the name of the file
-	settings map[string]string   // variables that are the same on every seat
-	peers    []string            // peer addresses
-	hosts    string              // the value of TICKETING_NODES; empty if each seat gets a folder of its own
+	secrets  map[string][]string // The key is the name of the secret's file.
+	settings map[string]string   // These variables are the same on every seat.
+	peers    []string
+	hosts    string // This is TICKETING_NODES. It is empty if each seat gets a folder of its own.
 
-	nodeCA, serverCA   *authority // of the peer port, and of the other ports; nil on plaintext
-	clientCertificates bool       // clients must show one from serverCA
+	// nodeCA is the CA of the peer port, and serverCA is the CA of the other ports. Each is nil without TLS.
+	nodeCA, serverCA   *certificates.Authority
+	clientCertificates bool // Clients must show a certificate from serverCA.
 	admin              adminReach
 
-	reused []string // variables whose values were taken from the environment
-	made   []string // variables of secrets and CAs that the environment lacked
+	reused []string // The values of these variables were taken from the environment.
+	made   []string // The environment lacked these variables, so their secrets and CAs were generated.
 }
 
 // secretFile is a secret of a cluster: its variable, and its file in a folder.
@@ -38,6 +41,22 @@ func secretFiles() []secretFile {
 		{"TICKETING_TOKEN", "token"},
 		{"TICKETING_ADMIN_TOKEN", "admin-token"},
 		{"TICKETING_CLUSTER_SECRET", "cluster-secret"},
+	}
+}
+
+// NewSecret returns 256 random bits in base64url.
+func NewSecret() string {
+	var secret [32]byte
+	rand.Read(secret[:]) // Read never returns an error.
+	return base64.RawURLEncoding.EncodeToString(secret[:])
+}
+
+// WarnOfSuspects names the secrets of a variable that were probably written with more than was meant.
+func WarnOfSuspects(w io.Writer, variable string, secrets []string) {
+	for i, secret := range secrets {
+		if why := auth.SuspectSecret(secret); why != "" {
+			fmt.Fprintf(w, "warning: %s: secret %d of %d %s\n", variable, i+1, len(secrets), why)
+		}
 	}
 }
 
@@ -70,12 +89,12 @@ func readSetup(env auth.Environment, warnings io.Writer) (*clusterSetup, error) 
 	for _, secret := range secretFiles() {
 		list, _, err := env.Secrets(secret.variable, auth.ReadSecretFile)
 		if text := auth.Trim(env[secret.variable]); secret.file == "admin-token" && err == nil && text != "" {
-			list = []string{text} // there is one, and a comma is a part of it
+			list = []string{text} // There is only one admin secret, so a comma is a part of it.
 		}
 		if err != nil {
 			return nil, cli.WithExit(cli.ExitConfig, err)
 		}
-		warnOfSuspects(warnings, secret.variable, list)
+		WarnOfSuspects(warnings, secret.variable, list)
 		if len(list) > 0 {
 			s.secrets[secret.file], s.reused = list, append(s.reused, secret.variable)
 		}
@@ -91,13 +110,13 @@ func newSetup(env auth.Environment, withTLS bool, now time.Time, warnings io.Wri
 	}
 	for _, secret := range secretFiles() {
 		if s.secrets[secret.file] == nil {
-			s.secrets[secret.file] = []string{newSecret()}
+			s.secrets[secret.file] = []string{NewSecret()}
 			s.made = append(s.made, secret.variable)
 		}
 	}
 	if s.settings["TICKETING_COMPAT_FINGERPRINT"] == "" {
 		var fingerprint [32]byte
-		rand.Read(fingerprint[:]) // never fails
+		rand.Read(fingerprint[:]) // Read never returns an error.
 		s.settings["TICKETING_COMPAT_FINGERPRINT"] = hex.EncodeToString(fingerprint[:])
 	}
 	if !withTLS {
@@ -105,11 +124,11 @@ func newSetup(env auth.Environment, withTLS bool, now time.Time, warnings io.Wri
 	}
 	err = s.loadAuthorities(env)
 	if err == nil && s.nodeCA == nil {
-		s.nodeCA, err = newAuthority(nodeCAName, now)
+		s.nodeCA, err = certificates.NewAuthority(nodeCAName, now)
 		s.made = append(s.made, "TICKETING_PEER_TLS_CA")
 	}
 	if err == nil && s.serverCA == nil {
-		s.serverCA, err = newAuthority(serverCAName, now)
+		s.serverCA, err = certificates.NewAuthority(serverCAName, now)
 		s.made = append(s.made, "TICKETING_TLS_CA")
 	}
 	return s, err
@@ -133,10 +152,10 @@ func existingSetup(env auth.Environment, warnings io.Writer) (*clusterSetup, err
 
 // loadAuthorities loads the CAs that env names.
 func (s *clusterSetup) loadAuthorities(env auth.Environment) (err error) {
-	fields := map[string]**authority{"TICKETING_PEER_TLS_CA": &s.nodeCA, "TICKETING_TLS_CA": &s.serverCA}
+	fields := map[string]**certificates.Authority{"TICKETING_PEER_TLS_CA": &s.nodeCA, "TICKETING_TLS_CA": &s.serverCA}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if path := auth.CleanPath(env[name]); path != "" {
-			if *fields[name], err = loadAuthority(path); err != nil {
+			if *fields[name], err = certificates.LoadAuthority(path); err != nil {
 				return cli.WithExit(cli.ExitConfig, fmt.Errorf("%s names the CA to issue from: %w", name, err))
 			}
 			s.reused = append(s.reused, name)

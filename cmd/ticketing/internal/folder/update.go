@@ -1,6 +1,6 @@
-package clustercmd
+package folder
 
-// `cluster init --nodes` on a folder that exists.
+// `cluster init --nodes` updates a folder that exists.
 
 import (
 	"cmp"
@@ -23,24 +23,24 @@ import (
 // Each step compares a file with what it should be, so the next run completes one that was interrupted.
 type folderUpdate struct {
 	dir   string
-	hosts string       // the new list, as the operator has spelled it
-	list  []nodes.Node // the same
+	hosts string       // hosts is the new list, as the operator has spelled it.
+	list  []nodes.Node // list is the new list, parsed.
 	now   time.Time
 
-	old     []nodes.Node   // the list that the nodes' files have
-	earlier [][]nodes.Node // old, and the list of an interrupted run, which some files may have
-	source  string         // the folder that has the nodes' secrets
+	old     []nodes.Node   // old is the list that the nodes' files have.
+	earlier [][]nodes.Node // earlier has old, and the list of an interrupted run, which some files may have.
+	source  string         // source is the folder that has the nodes' secrets.
 
-	node     *folder      // that a conversion writes
-	changes  []fileChange // in the order in which they are made
-	relink   bool         // client/token must become a link
-	obsolete []string     // files and folders to remove
+	node     *folder      // node is the folder that a conversion writes. It is nil in an update.
+	changes  []fileChange // The changes are made in this order.
+	relink   bool         // If relink is set, client/token must become a link.
+	obsolete []string     // These files and folders will be removed.
 	warnings strings.Builder
 }
 
 // run updates or converts the folder, and returns what to tell the operator.
-func (u *folderUpdate) run(flags *initFolders) (string, error) {
-	if err := u.plan(flags); err != nil {
+func (u *folderUpdate) run(options *Init) (string, error) {
+	if err := u.plan(options); err != nil {
 		return "", cli.WithExit(cli.ExitCodeOr(err, cli.ExitConfig), fmt.Errorf("%w. Nothing was changed", err))
 	}
 	if err := u.apply(); err != nil {
@@ -64,7 +64,7 @@ func (u *folderUpdate) glob(pattern string) (paths []string) {
 
 func (u *folderUpdate) seatFolders() []string { return u.glob("seat-[1-5]") }
 
-func (u *folderUpdate) plan(flags *initFolders) error {
+func (u *folderUpdate) plan(options *Init) error {
 	converts := !exists(u.path("node"))
 	read := u.readNode
 	if converts {
@@ -75,7 +75,7 @@ func (u *folderUpdate) plan(flags *initFolders) error {
 		return err
 	}
 	u.earlier = [][]nodes.Node{u.old}
-	if err := checkFlagsAgainst(settings, flags); err != nil {
+	if err := checkFlagsAgainst(settings, options); err != nil {
 		return err
 	}
 	// The operator's file changes first and the nodes' last. So after an interruption these two have both lists.
@@ -139,14 +139,14 @@ func checkChangeOfList(old, next []string) error {
 }
 
 // checkFlagsAgainst refuses a flag that contradicts the nodes' settings. A flag that is left out changes nothing.
-func checkFlagsAgainst(settings *variablesFile, flags *initFolders) error {
+func checkFlagsAgainst(settings *variablesFile, options *Init) error {
 	hasTLS := settings.value("TICKETING_TLS_CERT") != "" || settings.value("TICKETING_PEER_TLS_CERT") != ""
 	switch {
-	case flags.noTLS && hasTLS:
+	case options.NoTLS && hasTLS:
 		return cli.UsageError("the folder's cluster uses TLS, and cannot turn it off: leave out --no-tls")
-	case flags.tls && !hasTLS:
+	case options.TLS && !hasTLS:
 		return cli.UsageError("the folder's cluster has no TLS, and cannot turn it on: leave out --tls")
-	case flags.clientCertificates && settings.value("TICKETING_TLS_CLIENT_CA") == "":
+	case options.ClientCertificates && settings.value("TICKETING_TLS_CLIENT_CA") == "":
 		return cli.UsageError("the folder's cluster does not require client certificates, and an update keeps " +
 			"that: leave out --client-certificates")
 	}

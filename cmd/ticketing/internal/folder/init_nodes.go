@@ -1,6 +1,6 @@
-package clustercmd
+package folder
 
-// The form `cluster init FOLDER --nodes HOST,HOST,HOST`, which gives all nodes the same files.
+// The form `cluster init FOLDER --nodes HOST,HOST,HOST` gives all nodes the same files.
 
 import (
 	"cmp"
@@ -19,10 +19,10 @@ import (
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
-	"ticketing.internal/server/control"
 )
 
-const nodesUsage = "ticketing cluster init FOLDER --nodes HOST,HOST,HOST"
+// NodesUsage is the command line that leads to WithNodes.
+const NodesUsage = "ticketing cluster init FOLDER --nodes HOST,HOST,HOST"
 
 // New folders are written into the first of these, which gets the second name when they are complete. So the run after
 // an interrupted one can tell whether to drop them or to move them into place.
@@ -31,39 +31,31 @@ const (
 	completeFolders   = ".complete"
 )
 
-// runWithNodes creates, updates or converts the folder that args name.
-func (f *initFolders) runWithNodes(
-	c *cli.Command, p *cli.Process, d *control.NewDomain, args []string, asJSON bool,
-) error {
-	if len(args) != 1 {
-		return cli.UsageError("name one folder, and give the hosts with commas and without spaces. Use: %s", nodesUsage)
-	}
-	if err := cmp.Or(f.checkFlagsWithHosts(c, nodesUsage), refuseCredentialFlags(c)); err != nil {
-		return err
-	}
-	hosts, dir := f.hosts.String(), auth.CleanPath(args[0])
+// WithNodes creates, updates or converts the folder. hosts is the list of nodes, as TICKETING_NODES has it.
+func (f *Init) WithNodes(p *cli.Process, hosts string, now time.Time) error {
+	dir := f.Dir
 	list, err := nodes.Parse(hosts)
 	if err != nil {
 		return cli.UsageError("--nodes: %v", err)
 	}
 	if dir == "" {
-		return cli.UsageError("the name of the folder is empty. Use: %s", nodesUsage)
+		return cli.UsageError("the name of the folder is empty. Use: %s", NodesUsage)
 	}
 	if err := moveIntoPlace(dir); err != nil {
 		return cli.WithExit(cli.ExitNegative, err)
 	}
-	u := &folderUpdate{dir: dir, hosts: hosts, list: list, now: time.Now()}
+	u := &folderUpdate{dir: dir, hosts: hosts, list: list, now: now}
 	var text string
 	if exists(filepath.Join(dir, "node")) || len(u.seatFolders()) > 0 {
 		text, err = u.run(f)
 		fmt.Fprint(p.Stderr, u.warnings.String())
 	} else {
-		text, err = f.create(p, d, dir, list)
+		text, err = f.create(p, hosts, list, now)
 	}
 	if err != nil {
 		return err
 	}
-	if asJSON {
+	if f.JSON {
 		folders := []string{filepath.Join(dir, "node"), filepath.Join(dir, "client"), filepath.Join(dir, "operator")}
 		return cli.WriteJSON(p.Stdout, writtenFolders{Folders: folders})
 	}
@@ -71,8 +63,9 @@ func (f *initFolders) runWithNodes(
 }
 
 // create writes the folders of a new cluster, and returns what to tell the operator.
-func (f *initFolders) create(p *cli.Process, d *control.NewDomain, dir string, list []nodes.Node) (string, error) {
-	if err := checkNewFolder(dir, nodesUsage); err != nil {
+func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.Time) (string, error) {
+	dir, d := f.Dir, f.Domain
+	if err := checkNewFolder(dir, NodesUsage); err != nil {
 		return "", err
 	}
 	peers := nodes.Peers(list)
@@ -83,14 +76,14 @@ func (f *initFolders) create(p *cli.Process, d *control.NewDomain, dir string, l
 	if err != nil {
 		return "", err
 	}
-	env, now := maps.Clone(p.Env()), time.Now()
+	env := maps.Clone(p.Env())
 	delete(env, whenEmpty)
 	delete(env, afterLossName)
-	s, err := newSetup(env, !f.noTLS, now, p.Stderr)
+	s, err := newSetup(env, !f.NoTLS, now, p.Stderr)
 	if err != nil {
 		return "", err
 	}
-	s.clientCertificates, s.hosts, s.peers = f.clientCertificates, f.hosts.String(), peers
+	s.clientCertificates, s.hosts, s.peers = f.ClientCertificates, hosts, peers
 	for i, peer := range s.peers {
 		d.Seats[i+1] = peer
 	}

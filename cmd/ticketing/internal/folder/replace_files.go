@@ -1,4 +1,4 @@
-package clustercmd
+package folder
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ func replaceFiles(changes []fileChange, warnings io.Writer) error {
 	if err != nil {
 		return cli.WithExit(cli.ExitConfig, err)
 	}
-	suffix := ".new-" + newSecret()[:8]
+	suffix := ".new-" + NewSecret()[:8]
 	var out newFiles
 	for _, change := range changes {
 		out.write(change.path+suffix, change.content, privateFile)
@@ -45,7 +45,7 @@ func replaceFiles(changes []fileChange, warnings io.Writer) error {
 
 // followLinks returns one change for each file that the paths lead to.
 func followLinks(changes []fileChange) (targets []fileChange, err error) {
-	var names []string // by which each target was first named
+	var names []string // names[i] is the first path that has led to targets[i].
 	for _, change := range changes {
 		path := realPath(change.path)
 		switch i := slices.IndexFunc(targets, func(other fileChange) bool { return other.path == path }); {

@@ -1,4 +1,4 @@
-package clustercmd
+package folder
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/cmd/ticketing/internal/certificates"
 	"ticketing.internal/server/config"
 )
 
@@ -94,19 +95,19 @@ func (s *clusterSetup) keepClientCertificates(env auth.Environment) error {
 	name := firstSet(env, "TICKETING_TLS_CLIENT_CA", "TICKETING_TLS_CLIENT_CERT")
 	isNewCA := slices.Contains(s.made, "TICKETING_TLS_CA")
 	if name == "" || name == "TICKETING_TLS_CLIENT_CERT" && isNewCA {
-		return nil // the operator asks for a new CA, so all clients get new certificates
+		return nil // The operator asks for a new CA, so all clients get new certificates.
 	}
 	text, err := auth.ReadPEMFile(auth.CleanPath(env[name]))
 	if err != nil {
 		return fmt.Errorf("%s: %w. Copy that file to this machine", name, err)
 	}
-	list, err := parseCertificates(text)
+	list, err := certificates.Parse(text)
 	if err != nil {
 		return fmt.Errorf("%s: %w. Correct that file", name, err)
 	}
-	same := issuerOf(list[0], s.serverCA.trusted) != nil
+	same := certificates.IssuerOf(list[0], s.serverCA.Trusted) != nil
 	if name == "TICKETING_TLS_CLIENT_CA" {
-		same = containsAll(list, s.serverCA.trusted) && containsAll(s.serverCA.trusted, list)
+		same = containsAll(list, s.serverCA.Trusted) && containsAll(s.serverCA.Trusted, list)
 	}
 	if same {
 		return nil
@@ -138,7 +139,7 @@ func (s *clusterSetup) keepListeners(env auth.Environment, seats []nodes.Node) e
 		value, isAdmin := auth.CleanValue(env[name]), name == "TICKETING_ADMIN_LISTEN"
 		host, _, _ := net.SplitHostPort(value)
 		if value == "" && isNode {
-			host = "127.0.0.1" // the default of both ports
+			host = "127.0.0.1" // Both ports listen there by default.
 		}
 		address, _ := netip.ParseAddr(host)
 		on, notBool := auth.ParseBool(value)
@@ -156,7 +157,7 @@ func (s *clusterSetup) keepListeners(env auth.Environment, seats []nodes.Node) e
 	}
 	if !slices.ContainsFunc(seats, func(at nodes.Node) bool { return !config.IsLoopback(at.Host) }) &&
 		s.admin == adminOnLoopback {
-		s.admin = adminOnNetwork // the seats' own addresses are on loopback
+		s.admin = adminOnNetwork // The seats' own addresses are on loopback.
 	}
 	return nil
 }

@@ -1,15 +1,14 @@
-package clustercmd
+package folder
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/cmd/ticketing/internal/certificates"
 	"ticketing.internal/tlsconf"
 )
 
@@ -27,24 +26,24 @@ func (u *folderUpdate) planCertificates() error {
 		if !exists(path) {
 			continue // The cluster has no TLS, or each node gets a certificate of its own.
 		}
-		old, err := readCertificate(path)
+		old, err := certificates.Read(path)
 		if err != nil {
 			return err
 		}
-		subject := subjectOf(old)
+		subject := certificates.SubjectOf(old)
 		if subject.Usage == tlsconf.ForClient {
 			continue
 		}
 		lacksHost := slices.ContainsFunc(u.list, func(at nodes.Node) bool { return old.VerifyHostname(at.Host) != nil })
 		hasDropped := slices.ContainsFunc(subject.Hosts, u.isDropped)
-		isNeeded := lacksHost || !hasItsKey(path)
+		isNeeded := lacksHost || !certificates.HasItsKey(path)
 		if !isNeeded && !hasDropped {
 			continue
 		}
 		pair, err := u.issueLike(kind, path)
 		switch {
 		case err == nil:
-			u.changes = append(u.changes, fileChange{keyBeside(path), pair.Key}, fileChange{path, pair.Cert})
+			u.changes = append(u.changes, pairChanges(path, pair)...)
 		case isNeeded && !slices.Equal(u.old, u.list):
 			return fmt.Errorf("%w. If you issue the certificates yourself, first put one there that names all "+
 				"hosts of the new list", err)
@@ -53,6 +52,11 @@ func (u *folderUpdate) planCertificates() error {
 		}
 	}
 	return nil
+}
+
+// pairChanges returns the changes that replace the certificate at path, and the key beside it.
+func pairChanges(path string, pair tlsconf.KeyPair) []fileChange {
+	return []fileChange{{certificates.KeyBeside(path), pair.Key}, {path, pair.Cert}}
 }
 
 // isDropped reports whether a name in a certificate is that of a host which has left the list.
@@ -67,59 +71,38 @@ func sameHost(a, b string) bool {
 	return nodes.IndexOfPeer([]string{peer(a)}, peer(b)) == 0
 }
 
-// hasItsKey reports whether the key beside a certificate belongs to it. An interrupted run can leave them apart.
-func hasItsKey(path string) bool {
-	cert, _ := auth.ReadPEMFile(path)
-	key, _ := auth.ReadPEMFile(keyBeside(path))
-	_, err := tls.X509KeyPair(cert, key) // This also fails if a file could not be read.
-	return err == nil
-}
-
-// readCertificate returns the first certificate of a file.
-func readCertificate(path string) (*x509.Certificate, error) {
-	text, err := auth.ReadPEMFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	list, err := parseCertificates(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return list[0], nil
-}
-
 // issueLike issues one certificate for all hosts of the list, in place of those in paths. It keeps their other names.
 // They must be from the CA that issues now, because only then is it known that all nodes and clients trust that CA.
 func (u *folderUpdate) issueLike(kind nodeCertificate, paths ...string) (none tlsconf.KeyPair, err error) {
 	caPath := u.path("operator", kind.caFile)
-	ca, err := loadAuthority(caPath)
+	ca, err := certificates.LoadAuthority(caPath)
 	if err != nil {
 		return none, fmt.Errorf("a certificate like %s cannot be issued: %w", paths[0], err)
 	}
 	subject := tlsconf.Subject{Name: nodeName}
 	for _, path := range paths {
-		old, err := readCertificate(path)
+		old, err := certificates.Read(path)
 		switch {
 		case err != nil:
 			return none, err
-		case issuerOf(old, ca.trusted) == nil:
+		case certificates.IssuerOf(old, ca.Trusted) == nil:
 			return none, fmt.Errorf("%s is from another CA than %s, so a certificate like it cannot be issued",
 				path, caPath)
-		case issuerOf(old, []*x509.Certificate{ca.certificate}) == nil:
+		case certificates.IssuerOf(old, []*x509.Certificate{ca.Certificate}) == nil:
 			return none, fmt.Errorf("%s is still from the old CA: first finish the change of the CAs (%s)",
-				path, changeOfCA)
+				path, certificates.ChangeOfCA)
 		}
-		subject.Usage |= subjectOf(old).Usage
-		subject.Hosts = addHosts(subject.Hosts, slices.DeleteFunc(subjectOf(old).Hosts, u.isDropped)...)
+		subject.Usage |= certificates.SubjectOf(old).Usage
+		subject.Hosts = addHosts(subject.Hosts, slices.DeleteFunc(certificates.SubjectOf(old).Hosts, u.isDropped)...)
 	}
 	if subject.Usage&tlsconf.ForServer != 0 {
 		subject.Hosts = addHosts(subject.Hosts, certificateHosts(u.list, kind.file == "server.crt")...)
 	}
-	pair, err := ca.issue(subject, u.now, certificateLifetime)
+	pair, err := ca.Issue(subject, u.now, certificates.Lifetime)
 	if err != nil {
 		return none, fmt.Errorf("%s: %w", filepath.Join(u.dir, "node", kind.file), err)
 	}
-	warnIfShortened(&u.warnings, u.now, certificateLifetime, ca)
+	certificates.WarnIfShortened(&u.warnings, u.now, certificates.Lifetime, ca)
 	return pair, nil
 }
 

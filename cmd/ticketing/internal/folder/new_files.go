@@ -1,4 +1,4 @@
-package clustercmd
+package folder
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 	"ticketing.internal/cmd/internal/cli"
 )
 
-// Modes of the files that commands write.
+// Files and folders are created with these modes.
 const (
 	privateFile   = 0o600
 	publicFile    = 0o644
@@ -20,7 +20,7 @@ const (
 
 // newFiles writes files that do not exist yet: all of them, or after undo none. The first error stops it.
 type newFiles struct {
-	made []string // files and folders, oldest first
+	made []string // These files and folders were created, in this order.
 	err  error
 }
 

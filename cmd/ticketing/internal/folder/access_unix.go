@@ -1,6 +1,6 @@
 //go:build unix
 
-package clustercmd
+package folder
 
 import (
 	"fmt"

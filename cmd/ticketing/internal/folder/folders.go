@@ -1,4 +1,4 @@
-package clustercmd
+package folder
 
 import (
 	"errors"
@@ -15,24 +15,31 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/cmd/ticketing/internal/certificates"
 	"ticketing.internal/server/config"
 	"ticketing.internal/tlsconf"
 )
 
-// Files of variables. Their names differ, so that a machine can be a node and a client.
+// The files of variables have different names, so that a machine can be a node and a client.
 const (
 	seatVariables     = "ticketing.env"
 	clientVariables   = "client.env"
 	operatorVariables = "operator.env"
 )
 
+// A cluster has two CAs. The server CA is for the client and admin ports, and the node CA is for the peer port.
+const (
+	serverCAFile, serverCAName = "ca.crt", "Ticketing servers"
+	nodeCAFile, nodeCAName     = "node-ca.crt", "Ticketing nodes"
+)
+
 // folder is the content of a folder for a seat, the clients or the operator, before it is written.
 type folder struct {
-	home      string            // where it will be used; the paths in its variables begin with that
-	files     map[string][]byte // by name
-	variables []string          // NAME=value
-	text      strings.Builder   // of the file of variables, which shells, systemd and docker --env-file can read
-	err       error             // the first
+	home      string            // The folder will be used at this path, so the paths in its variables begin with it.
+	files     map[string][]byte // The key is the name of the file.
+	variables []string          // Each has the form NAME=value.
+	text      strings.Builder   // This is the file of variables, for shells, systemd and docker --env-file.
+	err       error             // Only the first error is kept.
 }
 
 func newFolder(home, heading string) *folder {
@@ -83,8 +90,10 @@ func (f *folder) addSecret(secret secretFile, list []string) {
 }
 
 // addCertificate adds name.crt and name.key, and their variables, which have prefix before _CERT and _KEY.
-func (f *folder) addCertificate(prefix, name string, ca *authority, subject tlsconf.Subject, now time.Time) {
-	pair, err := ca.issue(subject, now, certificateLifetime)
+func (f *folder) addCertificate(
+	prefix, name string, ca *certificates.Authority, subject tlsconf.Subject, now time.Time,
+) {
+	pair, err := ca.Issue(subject, now, certificates.Lifetime)
 	f.fail(cli.WithExit(cli.ExitUsage, err))
 	f.addFile("TICKETING_"+prefix+"_CERT", name+".crt", pair.Cert)
 	f.addFile("TICKETING_"+prefix+"_KEY", name+".key", pair.Key)
@@ -135,7 +144,7 @@ func (s *clusterSetup) seatFolder(seat int, first bool, at nodes.Node, now time.
 
 const (
 	statusComment = "\n# For `ticketing status` on this machine.\n"
-	nodeName      = "node" // in the certificates that all nodes share
+	nodeName      = "node" // The certificates that all nodes share have this name.
 )
 
 func newNodeFolder(hosts string) *folder {
@@ -165,7 +174,7 @@ func (s *clusterSetup) addServerFiles(f *folder, name string, list []nodes.Node,
 	if s.nodeCA != nil {
 		subject := tlsconf.Subject{Name: name, Hosts: certificateHosts(list, false), Usage: tlsconf.ForNode}
 		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
-		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.bundle())
+		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.Bundle())
 	}
 	if s.serverCA != nil {
 		subject := tlsconf.Subject{Name: name, Hosts: certificateHosts(list, true), Usage: tlsconf.ForServer}
@@ -225,8 +234,8 @@ func (s *clusterSetup) operatorFolder(home string, seats []nodes.Node, now time.
 	if s.nodeCA != nil {
 		subject := tlsconf.Subject{Name: "operator", Usage: tlsconf.ForClient}
 		f.addCertificate("PEER_TLS", "node", s.nodeCA, subject, now)
-		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.bundle())
-		f.files["node-ca.key"], f.files["ca.key"] = s.nodeCA.key(), s.serverCA.key()
+		f.addFile("TICKETING_PEER_TLS_CA", nodeCAFile, s.nodeCA.Bundle())
+		f.files["node-ca.key"], f.files["ca.key"] = s.nodeCA.Key(), s.serverCA.Key()
 	}
 	if s.hosts != "" {
 		// The lists above follow from this one. They are there for programs that do not know it, and to replace the
@@ -260,7 +269,7 @@ func (s *clusterSetup) addClientTLS(f *folder, name string, now time.Time) {
 	if s.serverCA == nil {
 		return
 	}
-	f.addFile("TICKETING_TLS_CA", serverCAFile, s.serverCA.bundle())
+	f.addFile("TICKETING_TLS_CA", serverCAFile, s.serverCA.Bundle())
 	if s.clientCertificates {
 		subject := tlsconf.Subject{Name: name, Usage: tlsconf.ForClient}
 		f.addCertificate("TLS_CLIENT", "client", s.serverCA, subject, now)

@@ -1,49 +1,45 @@
-package clustercmd
+package folder
 
-// The form `cluster init FOLDER HOST HOST HOST`. It also writes the files for other seats of a cluster that runs.
+// The form `cluster init FOLDER HOST HOST HOST` writes the files of a new cluster, or those for other seats of a
+// cluster that runs.
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/server/config"
-	"ticketing.internal/server/control"
 )
 
+// HostsUsage is the command line that leads to WithHosts.
+const HostsUsage = "ticketing cluster init FOLDER HOST HOST HOST [HOST HOST]"
+
 const (
-	hostsUsage    = "ticketing cluster init FOLDER HOST HOST HOST [HOST HOST]"
 	afterLossName = "TICKETING_AFTER_LOSS"
 	byMajority    = "refound-majority"
 )
 
-// runWithHosts writes the folders of a cluster with the recommended settings. args are the folder and the hosts.
-func (f *initFolders) runWithHosts(
-	c *cli.Command, p *cli.Process, d *control.NewDomain, args []string, asJSON bool,
-) error {
-	if err := f.checkFlagsWithHosts(c, hostsUsage); err != nil {
-		return err
-	}
-	list, err := nodes.ParseHosts(args[1:])
+// WithHosts writes a folder for the seat of each host, with the recommended settings.
+func (f *Init) WithHosts(p *cli.Process, hosts []string, now time.Time) error {
+	list, err := nodes.ParseHosts(hosts)
 	if errors.Is(err, nodes.ErrCount) {
 		return cli.UsageError("%v, so name as many hosts after the folder, not %d. Use: %s",
-			nodes.ErrCount, len(args)-1, nodesUsage)
+			nodes.ErrCount, len(hosts), NodesUsage)
 	}
 	if err != nil {
 		return cli.WithExit(cli.ExitUsage, err)
 	}
 	peers := nodes.Peers(list)
-	*f.dir, f.tls = auth.CleanPath(args[0]), !f.noTLS
-	if err := checkNewFolder(*f.dir, hostsUsage); err != nil {
+	f.TLS = !f.NoTLS
+	if err := checkNewFolder(f.Dir, HostsUsage); err != nil {
 		return err
 	}
 	loaded := loadedCluster(p.Env(), peers)
@@ -51,49 +47,21 @@ func (f *initFolders) runWithHosts(
 		return err
 	}
 	for i, peer := range peers {
-		d.Seats[i+1] = peer
+		f.Domain.Seats[i+1] = peer
 	}
 	env := maps.Clone(p.Env())
 	delete(env, whenEmpty)
 	delete(env, afterLossName)
 	f.settings = map[string]string{whenEmpty: "wait", afterLossName: byMajority}
 	if loaded != nil {
-		operatorFile := filepath.Join(*f.dir, "operator", operatorVariables)
+		operatorFile := filepath.Join(f.Dir, "operator", operatorVariables)
 		setting := auth.CleanValue(p.Env()[afterLossName])
 		if firstSet(p.Env(), nodes.Variable) != "" {
 			setting = cmp.Or(setting, byMajority)
 		}
 		f.changeSteps = changeSteps(operatorFile, loaded, peers, setting)
 	}
-	return f.run(c, p, env, d, asJSON)
-}
-
-func (f *initFolders) checkFlagsWithHosts(c *cli.Command, usage string) error {
-	switch {
-	case c.Given("seat") || c.Given("out"):
-		return cli.UsageError("--seat and --out do not go with FOLDER and HOST arguments. Use: %s", usage)
-	case c.Given("after-loss"):
-		return cli.UsageError("a lost cluster needs no new files: start all nodes with the files that you have, " +
-			"and run `ticketing cluster bootstrap --after-loss`")
-	case f.noTLS && (f.tls || f.clientCertificates):
-		return cli.UsageError("--no-tls goes with neither --tls nor --client-certificates")
-	case c.Given("tls") && !f.tls:
-		return cli.UsageError("to turn TLS off, give --no-tls")
-	}
-	return nil
-}
-
-// checkNewFolder returns an error unless dir is a new or empty folder.
-func checkNewFolder(dir, usage string) error {
-	_, notIP := netip.ParseAddr(dir)
-	if dir == "" || notIP == nil {
-		return cli.UsageError("the first argument is the folder to write, and not %q. Use: %s", dir, usage)
-	}
-	info, err := os.Stat(dir)
-	if entries, _ := os.ReadDir(dir); err == nil && (!info.IsDir() || len(entries) > 0) {
-		return cli.UsageError("%s exists, and nothing is overwritten: name a new folder", dir)
-	}
-	return nil
+	return f.WithSeats(p, env, now)
 }
 
 // loadedCluster returns the peer addresses of the cluster whose variables are loaded, if one of its nodes is among
@@ -110,7 +78,7 @@ func loadedCluster(env auth.Environment, peers []string) []string {
 }
 
 // checkChange returns an error if the nodes of the loaded cluster could not take the new files one after another.
-func (f *initFolders) checkChange(env auth.Environment, loaded, peers []string) error {
+func (f *Init) checkChange(env auth.Environment, loaded, peers []string) error {
 	const orUnload = "To write the files of another cluster, use a shell without this cluster's variables"
 	list := firstSet(env, nodes.Variable, "TICKETING_PEERS")
 	for i, addr := range loaded {
@@ -120,7 +88,7 @@ func (f *initFolders) checkChange(env auth.Environment, loaded, peers []string) 
 		}
 	}
 	hasTLS := firstSet(env, "TICKETING_PEER_TLS_CA", "TICKETING_PEER_TLS_CERT") != ""
-	if loaded == nil || hasTLS == !f.noTLS {
+	if loaded == nil || hasTLS == !f.NoTLS {
 		return nil
 	}
 	problem := "has no TLS, and a running cluster cannot turn it on: add --no-tls"

@@ -1,6 +1,6 @@
-package clustercmd
+package folder
 
-// `cluster init --nodes` on a folder with seat-1, seat-2 and so on.
+// `cluster init --nodes` converts a folder that has seat-1, seat-2 and so on.
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
+	"ticketing.internal/cmd/ticketing/internal/certificates"
 	"ticketing.internal/server/config"
 )
 
@@ -194,8 +195,8 @@ func (u *folderUpdate) convertFiles(seats []*variablesFile) error {
 			if err != nil {
 				return err
 			}
-			u.node.files[kind.file], u.node.files[keyBeside(kind.file)] = pair.Cert, pair.Key
-			done = append(done, kind.file, keyBeside(kind.file))
+			u.node.files[kind.file], u.node.files[certificates.KeyBeside(kind.file)] = pair.Cert, pair.Key
+			done = append(done, kind.file, certificates.KeyBeside(kind.file))
 		}
 	}
 	for _, found := range u.glob("seat-[1-5]/*") {

@@ -1,6 +1,6 @@
-package clustercmd
+package folder
 
-// Folders for nodes that wait for `cluster bootstrap` when their state directory is empty.
+// Nodes that wait for `cluster bootstrap` when their state directory is empty need no credential in their folders.
 
 import (
 	"fmt"
@@ -10,7 +10,6 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
-	"ticketing.internal/server/config"
 )
 
 const whenEmpty = "TICKETING_WHEN_EMPTY"
@@ -46,39 +45,6 @@ func (s *clusterSetup) keepDefaultsOfNodes(env auth.Environment, warnings io.Wri
 
 // waits reports whether the nodes get TICKETING_WHEN_EMPTY=wait.
 func (s *clusterSetup) waits() bool { return s.settings[whenEmpty] != "" }
-
-// refuseCredentialFlags returns an error if `cluster init` was given a flag whose value only a credential can carry.
-func refuseCredentialFlags(c *cli.Command) error {
-	for _, flag := range []struct{ name, advice string }{
-		{"max-lease", "Give --max-lease to `ticketing cluster bootstrap` instead"},
-		{"valid", "Leave out --valid: these files have no deadline"},
-		{"token-floor", "Give --token-floor to `ticketing cluster bootstrap` instead"},
-	} {
-		if c.Given(flag.name) {
-			return cli.UsageError("--%s would have no effect: it is stored in a credential, and the files of nodes "+
-				"that wait for a bootstrap have no credential. %s", flag.name, flag.advice)
-		}
-	}
-	return nil
-}
-
-// peersAfterMove returns the TICKETING_PEERS of a waiting node that takes over seat at the peer address addr. It does
-// not use --peer, which may name any nodes in any order.
-func peersAfterMove(env auth.Environment, seat int, addr string) ([]string, error) {
-	peers, err := config.ParsePeers(auth.CleanValue(env["TICKETING_PEERS"]))
-	if err == nil {
-		err = config.CheckSeatAddresses(peers)
-	}
-	if err != nil {
-		return nil, cli.WithExit(cli.ExitConfig,
-			fmt.Errorf("with %s=wait, the new node needs this command's TICKETING_PEERS: %w", whenEmpty, err))
-	}
-	if seat > len(peers) {
-		return nil, cli.UsageError("--seat %d: TICKETING_PEERS has the seats 1 to %d", seat, len(peers))
-	}
-	peers[seat-1] = addr
-	return peers, nil
-}
 
 // bootstrapSteps says how to start a cluster from folders without a credential.
 func bootstrapSteps(operatorFile string) string {

@@ -1,0 +1,103 @@
+package clustercmd
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"ticketing.internal/auth"
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/ticketing/internal/folder"
+)
+
+// folderFlag defines a flag that names a folder. It refuses an empty name, so "" means that the flag is not given.
+func folderFlag(c *cli.Command, name, usage string) *string {
+	dir := new(string)
+	c.Flags.Func(name, usage, func(text string) error {
+		if *dir = auth.CleanPath(text); *dir == "" {
+			return errors.New("want the name of a folder")
+		}
+		return nil
+	})
+	return dir
+}
+
+// initFolders are the flags of `cluster init` that make it write folders.
+type initFolders struct {
+	folder.Init
+	out   *string
+	hosts cli.ListFlag
+}
+
+func (f *initFolders) register(c *cli.Command) {
+	c.Flags.Var(&f.hosts, "nodes", "the 3 or 5 `hosts` of the cluster, with commas, in the order of their seats")
+	f.out = folderFlag(c, "out", "with --seat: write the files into this `folder`")
+	c.Flags.BoolVar(&f.TLS, "tls", false, "with --out: create certificate authorities, and use TLS on all ports")
+	c.Flags.BoolVar(&f.NoTLS, "no-tls", false, "use no TLS; the traffic can then be read and altered")
+	c.Flags.BoolVar(&f.ClientCertificates, "client-certificates", false,
+		"with TLS: clients must show a certificate on the client and admin ports")
+}
+
+// wanted reports whether any of the flags is given.
+func (f *initFolders) wanted() bool { return *f.out != "" || f.TLS || f.ClientCertificates }
+
+// runWithNodes runs the form with --nodes. Its only argument is the folder.
+func (f *initFolders) runWithNodes(c *cli.Command, p *cli.Process, args []string) error {
+	if len(args) != 1 {
+		return cli.UsageError("name one folder, and give the hosts with commas and without spaces. Use: %s",
+			folder.NodesUsage)
+	}
+	if err := cmp.Or(f.checkFlagsWithHosts(c, folder.NodesUsage), refuseCredentialFlags(c)); err != nil {
+		return err
+	}
+	f.Dir = auth.CleanPath(args[0])
+	return f.WithNodes(p, f.hosts.String(), time.Now())
+}
+
+// runWithHosts runs the older form whose arguments are the folder and the hosts.
+func (f *initFolders) runWithHosts(c *cli.Command, p *cli.Process, args []string) error {
+	if err := f.checkFlagsWithHosts(c, folder.HostsUsage); err != nil {
+		return err
+	}
+	f.Dir, f.NeedsCredential = auth.CleanPath(args[0]), refuseCredentialFlags(c)
+	return f.WithHosts(p, args[1:], time.Now())
+}
+
+// runWithSeats runs the older form with --seat and --out.
+func (f *initFolders) runWithSeats(c *cli.Command, p *cli.Process) error {
+	if *f.out == "" || f.ClientCertificates && !f.TLS {
+		return cli.UsageError("--tls goes with --out, and --client-certificates with both")
+	}
+	f.Dir, f.NeedsCredential = *f.out, refuseCredentialFlags(c)
+	return f.WithSeats(p, p.Env(), time.Now())
+}
+
+func (f *initFolders) checkFlagsWithHosts(c *cli.Command, usage string) error {
+	switch {
+	case c.Given("seat") || c.Given("out"):
+		return cli.UsageError("--seat and --out do not go with FOLDER and HOST arguments. Use: %s", usage)
+	case c.Given("after-loss"):
+		return cli.UsageError("a lost cluster needs no new files: start all nodes with the files that you have, " +
+			"and run `ticketing cluster bootstrap --after-loss`")
+	case f.NoTLS && (f.TLS || f.ClientCertificates):
+		return cli.UsageError("--no-tls goes with neither --tls nor --client-certificates")
+	case c.Given("tls") && !f.TLS:
+		return cli.UsageError("to turn TLS off, give --no-tls")
+	}
+	return nil
+}
+
+// refuseCredentialFlags returns an error if `cluster init` was given a flag whose value only a credential can carry.
+func refuseCredentialFlags(c *cli.Command) error {
+	for _, flag := range []struct{ name, advice string }{
+		{"max-lease", "Give --max-lease to `ticketing cluster bootstrap` instead"},
+		{"valid", "Leave out --valid: these files have no deadline"},
+		{"token-floor", "Give --token-floor to `ticketing cluster bootstrap` instead"},
+	} {
+		if c.Given(flag.name) {
+			return cli.UsageError("--%s would have no effect: it is stored in a credential, and the files of nodes "+
+				"that wait for a bootstrap have no credential. %s", flag.name, flag.advice)
+		}
+	}
+	return nil
+}
