@@ -8,6 +8,7 @@
 //
 //	job          runs a child process under a deadline
 //	connect      makes a client from flags and variables, and gives its errors their exit codes
+//	diagnosis    turns what nodes and commands have observed into a verdict and advice
 //	inspect      status, keys, events
 //	lockcmd      acquire, release, lock, lead, once
 //	certificates issues and reads certificates
