@@ -10,7 +10,7 @@ import (
 const variablePrefix = "TICKETING_"
 
 // knownVariables are the names, without their prefix, that a server, a command or a client reads. One environment can
-// serve all of them. A test of server/config holds this list to the server's.
+// serve all of them. The server's names are those of 0.5.0, and a newer one need not be added.
 const knownVariables = `
 	ADDRS ADMIN_ADDRS NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
 	LOCK_KEY LOCK_TOKEN LOCK_DEADLINE

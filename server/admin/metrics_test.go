@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/internal/reference"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/wire"
 )
@@ -109,10 +109,6 @@ func TestMetricsByServer(t *testing.T) {
 
 // docs/reference/reference.md has the same table.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/reference.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var want strings.Builder
 	for _, m := range slices.Concat(processMetrics, serverMetrics, raftMetrics) {
 		name := m.name
@@ -121,29 +117,18 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		fmt.Fprintf(&want, "| `%s` | %s | %s |\n", name, m.kind, m.help)
 	}
-	const head = "| metric | type | meaning |\n|---|---|---|\n"
-	_, table, _ := strings.Cut(string(page), head)
-	if table, _, _ = strings.Cut(table, "\n\n"); table+"\n" != want.String() {
-		t.Errorf("the table of docs/reference/reference.md should be\n%s%s", head, want.String())
-	}
+	reference.CheckTable(t, "| metric | type | meaning |\n|---|---|---|\n", want.String())
 }
 
 // The kinds come from the code. What each means is written on the page.
 func TestEventsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/reference.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := "| kind | says |\n|---|---|\n"
+	const head = "| kind | says |\n|---|---|\n"
+	rows := ""
 	for _, kind := range engine.EventKinds() {
-		row := "| `" + kind + "` | "
-		_, says, _ := strings.Cut(string(page), row)
-		says, _, _ = strings.Cut(says, "\n")
-		want += row + says + "\n"
+		name := "`" + kind + "`"
+		rows += fmt.Sprintf("| %s | %s |\n", name, reference.Meaning(t, head, name))
 	}
-	if !strings.Contains(string(page), want+"\n") {
-		t.Errorf("the table of docs/reference/reference.md should be\n%s", want)
-	}
+	reference.CheckTable(t, head, rows)
 }
 
 // What Prometheus itself says of the answer.

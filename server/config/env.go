@@ -31,7 +31,6 @@ func Read(environ []string, files auth.FileReader) (Config, error) {
 	c.serviceLinks = env.TakeServiceLinks()
 	c.Compat.originalWarnings = originalVariableWarnings(env)
 	useSystemdCopies(env, files)
-	known := clientVariables()
 	for _, v := range c.variables() {
 		given, err := v.value.read(v.name, env, files)
 		if err != nil {
@@ -40,11 +39,8 @@ func Read(environ []string, files auth.FileReader) (Config, error) {
 		if given {
 			c.given = append(c.given, v.name)
 		}
-		known = append(known, v.name)
-		if _, ok := v.value.(secretValue); ok {
-			known = append(known, v.name+"_FILE")
-		}
 	}
+	known := append(clientVariables(), VariableNames()...)
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		if strings.HasPrefix(name, variablePrefix) && !slices.Contains(known, name) && auth.CleanValue(env[name]) != "" {
 			problems.add("%q: unknown variable; %s", name, hint(name, known))

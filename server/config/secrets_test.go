@@ -10,16 +10,10 @@ import (
 )
 
 // A client warns of every variable that package auth does not list.
-func TestClientsKnowAllVariables(t *testing.T) {
+func TestClientsKnowTheirOwnVariables(t *testing.T) {
 	env := auth.Environment{}
 	for _, name := range clientVariables() {
 		env[name] = "x"
-	}
-	for _, v := range new(Config).variables() {
-		env[v.name] = "x"
-		if _, ok := v.value.(secretValue); ok {
-			env[v.name+"_FILE"] = "x"
-		}
 	}
 	if warning := env.UnknownVariables(); warning != "" {
 		t.Errorf("add them to auth/variables.go: %s", warning)

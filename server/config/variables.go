@@ -104,6 +104,17 @@ func clientVariables() []string {
 	}
 }
 
+// VariableNames returns the names of all variables that the server reads. A secret also has a name that ends in _FILE.
+func VariableNames() (names []string) {
+	for _, v := range new(Config).variables() {
+		names = append(names, v.name)
+		if _, ok := v.value.(secretValue); ok {
+			names = append(names, v.name+"_FILE")
+		}
+	}
+	return names
+}
+
 // SecretVariables returns the names of the variables that hold a secret themselves.
 func SecretVariables() (names []string) {
 	for _, v := range new(Config).variables() {

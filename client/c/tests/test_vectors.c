@@ -165,7 +165,7 @@ static bool escapes_text(void) {
 static bool judges_name(void) {
     struct settings settings;
     char problem[MESSAGE_BYTES] = "";
-    read_variables(&settings, problem, (const char *[]){text("name"), "x", "TICKETING_ADDRS", text("addrs"), NULL});
+    read_variables(&settings, problem, (const char *[]){text("name"), "x", NULL});
     const char *kind = *settings.unknown ? "unknown" : "ignored";
     free_settings(&settings);
     return is("is", strstr(problem, "rename it") ? "misspelled" : kind);

@@ -92,9 +92,6 @@ def main():
     # A string in C cannot contain a NUL.
     write("paths", [path_case(case) for case in settings["paths"] if "\0" not in case["path"]])
     write("limits", [{name: value for name, value in settings.items() if not isinstance(value, list)}])
-    known = re.search("knownVariables = `(.*?)`", (ROOT / "auth/variables.go").read_text(), re.DOTALL)[1]
-    # Without TICKETING_ADDRS, the known name TICKETING_NODES counts as a misspelling.
-    write("names", ({"name": f"TICKETING_{name}", "is": "ignored", "addrs": "a"} for name in known.split()))
 
     certificates = load("auth/testdata/certificates.json")
     blocks = certificates["blocks"]

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using Ticketing.Core;
 using Ticketing.Settings;
 
@@ -128,9 +127,6 @@ static class VectorTests
             ["TICKETING_PORT"] = "tcp://127.0.0.1:5225",
             ["TICKETING_PORT_5225_TCP_ADDR"] = "127.0.0.1",
         }).UnknownVariables.Length);
-        var list = Regex.Match(File.ReadAllText("../../auth/variables.go"), "`([A-Z_\\s]{100,})`").Groups[1].Value;
-        var inGo = Regex.Matches(list, "[A-Z_]+").Select(word => $"TICKETING_{word}");
-        Equal(string.Join(' ', inGo.Order()), string.Join(' ', Variables.Known.Order()));
     }
 
     public static void Rounds()

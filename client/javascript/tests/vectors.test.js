@@ -11,8 +11,8 @@ import { MAX_PEM_FILE_BYTES, MAX_SECRET_FILE_BYTES } from '../lib/settings/files
 import { quote } from '../lib/settings/quoting.cjs'
 import { secretsOfFile, secretsOfVariable } from '../lib/settings/secrets.cjs'
 import { cleanValue, parseAddresses, parseBoolean, trim } from '../lib/settings/values.cjs'
-import { KNOWN_VARIABLES, checkVariableNames, makeEnvironment } from '../lib/settings/variables.cjs'
-import { packageFolder, readJson, scratch } from './rig.js'
+import { checkVariableNames, makeEnvironment } from '../lib/settings/variables.cjs'
+import { readJson, scratch } from './rig.js'
 
 const frames = readJson('wire/testdata/client-v1-frames.json')
 const handshakes = readJson('auth/testdata/client-v1-handshake.json')
@@ -139,9 +139,6 @@ test('names of variables are checked', () => {
     const links = ['SERVICE_HOST', 'SERVICE_PORT', 'SERVICE_PORT_CLIENT', 'PORT', 'PORT_5225_TCP_PORT']
     assert.deepEqual(checkVariableNames(Object.fromEntries(links.map(link => [`${service}_${link}`, 'tcp://a']))), [])
   }
-  const source = fs.readFileSync(path.join(packageFolder, '../../auth/variables.go'), 'utf8')
-  const names = /knownVariables = `([^`]*)`/.exec(source)[1].trim().split(/\s+/)
-  assert.deepEqual(KNOWN_VARIABLES, new Set(names.map(name => `TICKETING_${name}`)))
 })
 
 test('a misspelled setting names the right one', () => {

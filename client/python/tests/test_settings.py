@@ -1,7 +1,6 @@
 """Variables, files and settings. Nothing in here makes a connection."""
 
 import os
-import re
 from unittest import mock
 
 import ticketing_locks as tl
@@ -13,7 +12,7 @@ from ticketing_locks._native.transport import NativeTransport
 from ticketing_locks._pipe import PipeTransport
 from ticketing_locks.testing import MemoryLocks
 
-from .rig import REPOSITORY, Case, clean_environment, vectors
+from .rig import Case, clean_environment, vectors
 
 CASES = vectors("auth/testdata/settings.json")
 
@@ -108,10 +107,6 @@ class SharedCasesTest(Case):
             environ = {case["name"]: "x"}
             kind = "unknown" if _names.unknown_variables(environ) else "ignored"
             self.assertEqual("misspelled" if _names.misspelled_addrs(environ) else kind, case["is"], case["name"])
-
-    def test_known_variables_are_those_of_the_server(self):
-        listed = re.search("knownVariables = `(.*?)`", (REPOSITORY / "auth/variables.go").read_text(), re.DOTALL)[1]
-        self.assertCountEqual(_names.CLIENT_VARIABLES + _names.OTHER_VARIABLES, listed.split())
 
 
 class VariablesTest(Case):

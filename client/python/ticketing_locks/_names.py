@@ -13,7 +13,7 @@ from ._values import clean_value, split_list
 PREFIX = "TICKETING_"
 ADDRS = "TICKETING_ADDRS"
 
-# Without their prefix. One environment can serve clients, commands and servers. A test holds the lists to the server's.
+# Without their prefix. One environment can serve clients, commands and servers. These are the names of 0.5.0.
 CLIENT_VARIABLES = """
     ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
 """.split()

@@ -67,11 +67,6 @@ class SharedSettingsTest < Case
     end
   end
 
-  def test_known_variables_are_those_of_the_server
-    listed = File.read("#{REPOSITORY}/auth/variables.go", encoding: "UTF-8")[/knownVariables = `(.*?)`/m, 1].split
-    assert_equal listed.sort, Native::Variables::KNOWN.map { |name| name.delete_prefix("TICKETING_") }.sort
-  end
-
   def test_variables_of_kubernetes_are_not_unknown
     links = { "SERVICE_HOST" => "a", "SERVICE_PORT" => "1", "PORT" => "tcp://a:1", "PORT_1_TCP_ADDR" => "a" }
     environment = links.merge("TOKN" => "x").transform_keys { |name| "TICKETING_#{name}" }

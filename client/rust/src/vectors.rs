@@ -5,13 +5,9 @@ use serde_json::Value;
 
 pub const SETTINGS: &str = "auth/testdata/settings.json";
 
-/// Returns the content of a file of the repository.
-pub fn read(file: &str) -> String {
-    std::fs::read_to_string(format!("{}/../../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap()
-}
-
 pub fn load(file: &str) -> Value {
-    serde_json::from_str(&read(file)).unwrap()
+    let text = std::fs::read_to_string(format!("{}/../../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    serde_json::from_str(&text).unwrap()
 }
 
 pub fn cases(file: &str, name: &str) -> Vec<Value> {

@@ -7,7 +7,7 @@
 
 enum { VARIABLE_NAME_BYTES = 256 };
 
-/* One environment can serve clients, commands and servers. A test holds this list to the server's. */
+/* One environment can serve clients, commands and servers. These are the names of 0.5.0. */
 static const char known_variables[] =
     "ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY "
     "ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE "

@@ -21,7 +21,7 @@ internal sealed class Variables
     private const string Nodes = "TICKETING_NODES";
 
     /// <summary>
-    /// One environment can serve clients, commands and a server. A test compares this with Go's list.
+    /// One environment can serve clients, commands and a server. These are the names of 0.5.0.
     /// </summary>
     public static readonly string[] Known = """
         ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY

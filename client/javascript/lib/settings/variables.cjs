@@ -16,7 +16,7 @@ const prefixed = words => words.trim().split(/\s+/).map(word => PREFIX + word)
 const CLIENT_VARIABLES = prefixed(`
   ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY`)
 
-/** One environment can serve clients, commands and a server. A test holds this list to auth/variables.go. */
+/** One environment can serve clients, commands and a server. These are the names of 0.5.0. */
 const KNOWN_VARIABLES = new Set([...CLIENT_VARIABLES, ...prefixed(`
   ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
   BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
@@ -151,4 +151,4 @@ function trimNames(environment) {
   return Object.fromEntries(entries.map(([name, value]) => [trim(name), environment[trim(name)] ?? value]))
 }
 
-module.exports = { KNOWN_VARIABLES, makeEnvironment, checkVariableNames, refuseNamespace, trimNames }
+module.exports = { makeEnvironment, checkVariableNames, refuseNamespace, trimNames }

@@ -124,7 +124,7 @@ func TestInitWarnsOfSecuritySettingsThatItDoesNotTake(t *testing.T) {
 	said.Said(t, "with --tls", 0, "warning: TICKETING_TLS_CLIENT_CERT", "--client-certificates")
 }
 
-// Whoever adds a variable to the server must decide here what `cluster init --after-loss` does with it.
+// `cluster init --after-loss` copies each variable of the server that is not listed here.
 func TestAfterALossNoVariableIsForgotten(t *testing.T) {
 	t.Parallel()
 	handled := strings.Fields(`

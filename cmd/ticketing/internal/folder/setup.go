@@ -15,6 +15,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/ticketing/internal/certificates"
+	"ticketing.internal/server/config"
 )
 
 // clusterSetup is what all machines of a cluster share. folders.go writes it out.
@@ -60,14 +61,17 @@ func WarnOfSuspects(w io.Writer, variable string, secrets []string) {
 	}
 }
 
-// sharedSettings are the variables that go from the command's environment to every seat.
+// sharedSettings returns the variables that go from the command's environment to every seat as they are. These are all
+// of the server's, except the secrets and those that belong to one machine or one start, or have a rule of their own.
 func sharedSettings() []string {
-	return strings.Fields(`TICKETING_AFTER_LOSS TICKETING_REJOIN TICKETING_HEARTBEAT TICKETING_ELECTION_TIMEOUT
-		TICKETING_STOP_PATIENCE TICKETING_LOG_MEMORY TICKETING_IDLE_TIMEOUT TICKETING_DRAIN_TIMEOUT
-		TICKETING_LEGACY TICKETING_COMPAT_LISTEN TICKETING_COMPAT_FINGERPRINT TICKETING_TLS_BINDING
-		TICKETING_MAX_CONNECTIONS TICKETING_MAX_KEYS TICKETING_MAX_WAITERS TICKETING_MAX_WAITERS_PER_KEY
-		TICKETING_MAX_IN_FLIGHT TICKETING_MAX_BUFFERED TICKETING_LOG_LEVEL TICKETING_LOG_FORMAT
-		TICKETING_ALLOW_VOLATILE_STATE_DIR`)
+	notShared := strings.Fields(`LISTEN ADVERTISE COMPAT_ADVERTISE ADMIN_LISTEN PEER_LISTEN PEER_ADVERTISE
+		TLS_CERT TLS_KEY TLS_CLIENT_CA PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
+		NODES PEERS SEAT STATE_DIR TOKEN_FLOOR ALLOW_EMPTY_TOKEN WHEN_EMPTY`)
+	secrets := config.SecretVariables()
+	return slices.DeleteFunc(config.VariableNames(), func(name string) bool {
+		isSecret := slices.Contains(secrets, strings.TrimSuffix(name, "_FILE"))
+		return isSecret || slices.Contains(notShared, strings.TrimPrefix(name, "TICKETING_"))
+	})
 }
 
 // readSetup returns the secrets and settings that env has.

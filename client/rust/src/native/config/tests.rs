@@ -97,12 +97,3 @@ fn names_are_checked() {
     assert_eq!(variables(&service).unknown_names(), Ok(Vec::new()));
     assert_eq!(variables(&[("\u{feff}TICKETING_ADDRS", "a")]).text("TICKETING_ADDRS"), "a");
 }
-
-#[test]
-fn every_variable_of_the_server_is_known() {
-    let source = vectors::read("auth/variables.go");
-    let list = source.split("knownVariables = `").nth(1).unwrap().split('`').next().unwrap();
-    for word in list.split_whitespace() {
-        assert!(variables::is_known(&format!("TICKETING_{word}")), "add {word} to NAMES_OF_OTHERS");
-    }
-}

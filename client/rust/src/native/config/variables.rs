@@ -8,7 +8,7 @@ use std::ffi::{OsStr, OsString};
 const PREFIX: &str = "TICKETING_";
 const ADDRS: &str = "TICKETING_ADDRS";
 
-/// One environment can serve clients, commands and a server. A test holds this list to auth/variables.go.
+/// One environment can serve clients, commands and a server. These are the names of 0.5.0.
 const NAMES_OF_OTHERS: &str = "
     ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
     BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
@@ -72,7 +72,7 @@ impl Variables {
     }
 }
 
-pub fn is_known(name: &str) -> bool {
+fn is_known(name: &str) -> bool {
     let mut known = NAMES.into_iter().chain(NAMES_OF_OTHERS.split_whitespace());
     name.strip_prefix(PREFIX).is_some_and(|word| known.any(|known| known == word))
 }

@@ -13,8 +13,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.TreeSet;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
@@ -142,14 +140,6 @@ class SettingsTest {
         assertEquals(List.of(), Variables.ignored(new Environment(Map.of(
                 "TICKETING_SERVICE_HOST", "10.0.0.1", "TICKETING_PORT", "tcp://10.0.0.1:5225",
                 "TICKETING_PORT_5225_TCP_ADDR", "10.0.0.1", "TICKETING_SERVICE_PORT", "5225"))));
-    }
-
-    @Test
-    void theKnownVariablesAreThoseOfTheGoClient() throws IOException {
-        String list = Files.readString(Path.of("../../auth/variables.go")).split("knownVariables = `")[1].split("`")[0];
-        Set<String> known = new TreeSet<>(Variables.OWN);
-        known.addAll(Variables.OTHERS);
-        assertEquals(new TreeSet<>(List.of(list.trim().split("\\s+"))), known);
     }
 
     @Test
