@@ -8,8 +8,11 @@
 //
 //	job          runs a child process under a deadline
 //	connect      makes a client from flags and variables, and gives its errors their exit codes
+//	diagnosis    turns what nodes and commands have observed into a verdict and advice
 //	inspect      status, keys, events
 //	lockcmd      acquire, release, lock, lead, once
+//	certificates issues and reads certificates
+//	folder       writes, updates and renews the folder of a cluster
 //	clustercmd   the cluster commands, and gen-token
 //	pipe         takes locks for the clients in other languages
 //
