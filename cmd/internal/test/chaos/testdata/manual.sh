@@ -26,9 +26,8 @@ expect() {
   local status=0
   said=$("${@:3}" 2>&1) || status=$?
   printf '$ %s\n%s\n' "${*:3}" "$said"
-  ((status == $1))
   # shellcheck disable=SC2053 # It is a pattern.
-  [[ $said == *$2* ]]
+  [[ $status == "$1" && $said == *$2* ]]
 }
 
 # shows BLOCK COMMAND... checks that the command prints each line of a block, but for its numbers.
@@ -228,9 +227,9 @@ story_readme_starts_over() {
   eventually check
 
   # TLS is added later, with the files of a new folder.
+  env -i ~/bin/ticketing cluster init ~/cluster --nodes 10.0.0.1,10.0.0.9,10.0.0.3
   follow_at 1 cluster/stop-a-cluster-for-good/1
   end_node TERM 1 9 3
-  env -i ~/bin/ticketing cluster init ~/cluster --nodes 10.0.0.1,10.0.0.9,10.0.0.3
   for n in 1 9 3; do
     cp ~/cluster/node/* ~/$n/etc/ticketing/
     sed -n 's/^TICKETING/export &/p' ~/cluster/node/ticketing.env >~/$n/etc/variables
@@ -386,6 +385,13 @@ story_script_refuses() {
   expect 78 'nothing was reloaded*would not trust it*stopped at 10.0.0.1' roll reload
   expect 78 'nothing was reloaded*would not trust it*stopped at 10.0.0.1' roll restart
   cp ~/good/* ~/cluster/node
+  folder=~/foreign expect 1 'stopped at 10.0.0.1, which already runs' roll set-up 10.0.0.1 10.0.0.2
+  roll set-up 10.0.0.1
+
+  # With a wrong secret, this machine finds no cluster leader, although there is one.
+  ticketing gen-token >~/cluster/node/cluster-secret
+  expect 1 'the cluster may need: 1 2 3' hastily roll restart --force
+  cp ~/good/* ~/cluster/node
   echo TICKETING_MAX_KEYS=many >>~/cluster/node/ticketing.env
   expect 78 'TICKETING_MAX_KEYS*stopped at 10.0.0.1' roll restart --force
   shows cluster/a-folder-and-ssh/3 echo "$said"
@@ -420,7 +426,7 @@ story_script_misses() {
   expect 1 '10.0.0.2: has the files*10.0.0.3: done*missed: 10.0.0.2' roll reload
   all_have token 1 2 3
   expect 1 'restarted no node*DEGRADED*--force' roll restart
-  expect 1 'the cluster needs them: 1 3*missed: 10.0.0.2' hastily roll restart --force
+  expect 1 'the cluster may need: 1 3*missed: 10.0.0.2' hastily roll restart --force
   [[ $(processes) == "$before" ]]
 
   # The restart is the repair of seat 3, so that seat comes first.
