@@ -104,8 +104,8 @@ func blocksOf(t *testing.T, path, language string) (blocks []string) {
 
 func TestInstallFromAGitServer(t *testing.T) {
 	blocks := blocksOf(t, guidePage, "sh")
-	if len(blocks) != 2 {
-		t.Fatalf("the guide has %d shell blocks, and this test runs 2", len(blocks))
+	if len(blocks) != 4 {
+		t.Fatalf("the guide has %d shell blocks, but this test and deploy/package/test-clients run 2 each", len(blocks))
 	}
 	clientLines := blocks[0]
 	settings, _, _ := strings.Cut(clientLines, "go mod edit")

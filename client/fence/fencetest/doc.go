@@ -3,7 +3,8 @@
 //
 //	fence_test.go      paused and competing holders, on each database and at each isolation level
 //	example_test.go    the README's first example, with a real lock server
-//	recipes_*_test.go  the Go, the SQL and the Lua of docs/guides/recipes.md
+//	example_*_test.go  the examples to which docs/guides/recipes.md points, for users to copy
+//	recipes_*_test.go  the tests of those examples, and of the Go on that page
 //	schema_test.go     processes that make the table at once
 //	tables_test.go     sessions of PostgreSQL that see different tables of marks
 //	driver_test.go     one kind of transaction for database/sql, pgx and the statements of the README

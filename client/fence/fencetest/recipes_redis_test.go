@@ -37,7 +37,6 @@ func startRedis(t *testing.T) func(command ...string) string {
 func TestRecipeOfRedisRejectsEarlierHolders(t *testing.T) {
 	t.Parallel()
 	send := startRedis(t)
-	script := recipeBlocks(t, "lua")[0]
 	const stale = "STALE a later holder has used this key"
 	for _, step := range []struct{ what, arguments, want string }{
 		{"the first holder reads", "stock 99", ""},
@@ -51,7 +50,7 @@ func TestRecipeOfRedisRejectsEarlierHolders(t *testing.T) {
 		{"a token above 2^53 writes", "stock 4611686018427387905 two", "two"},
 		{"the token before it writes", "stock 4611686018427387904 one", stale},
 	} {
-		got := send(append([]string{"EVAL", script, "1"}, strings.Fields(step.arguments)...)...)
+		got := send(append([]string{"EVAL", redisFence, "1"}, strings.Fields(step.arguments)...)...)
 		if got != step.want {
 			t.Errorf("%s: got %q, want %q", step.what, got, step.want)
 		}

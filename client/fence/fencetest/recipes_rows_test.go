@@ -19,12 +19,12 @@ import (
 
 var errOnPurpose = errors.New("the test makes this step fail")
 
-// recipeBlocks returns the blocks of one language in docs/guides/recipes.md.
-func recipeBlocks(t *testing.T, language string) (blocks []string) {
+// recipeBlocks returns the Go blocks of docs/guides/recipes.md.
+func recipeBlocks(t *testing.T) (blocks []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/guides/recipes.md")
 	expectError(t, err, nil)
-	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		blocks = append(blocks, block[1])
 	}
 	return blocks
@@ -41,7 +41,7 @@ func TestRecipesAreThoseOfThePage(t *testing.T) {
 	source, err := os.ReadFile("recipes_code_test.go")
 	expectError(t, err, nil)
 	_, code, _ := strings.Cut(string(source), " compares the two.\n\n")
-	if code != strings.Join(recipeBlocks(t, "go"), "\n") {
+	if code != strings.Join(recipeBlocks(t), "\n") {
 		t.Error("recipes_code_test.go differs from the Go blocks of docs/guides/recipes.md")
 	}
 }
@@ -91,11 +91,7 @@ func atOnce(t *testing.T, call func() error) {
 func TestRecipesWithADatabase(t *testing.T) {
 	t.Parallel()
 	db, _ := startPostgres(t)
-	statements := recipeBlocks(t, "sql")
-	if len(statements) != 2 {
-		t.Fatalf("the page has %d blocks of SQL, and this test runs 2", len(statements))
-	}
-	must(t, db, statements[0])
+	must(t, db, createDone)
 	must(t, db, "CREATE TABLE ledger (number serial, label text)")
 	run := func(name string, test func(ledger)) {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +103,7 @@ func TestRecipesWithADatabase(t *testing.T) {
 	run("a job behind a paused caller", jobBehindPausedCaller)
 	run("a job behind a caller that crashes", jobBehindCrash)
 	run("an event that is delivered again", eventDeliveredAgain)
-	run("an event after 24 hours", func(l ledger) { eventAfterADay(l, statements[1]) })
+	run("an event after 24 hours", eventAfterADay)
 	run("a fenced write", fencedWrite)
 	run("a worker that releases", workerReleases)
 	run("a worker that is late", workerIsLate)
@@ -187,7 +183,7 @@ func eventDeliveredAgain(l ledger) {
 	l.expect("seven eight")
 }
 
-func eventAfterADay(l ledger, forget string) {
+func eventAfterADay(l ledger) {
 	deliverAll := func() {
 		for _, id := range []string{"old", "young"} {
 			expectError(l.T, handleEvent(l.Context(), l.db, id, record(id), func() error { return nil }), nil)
@@ -197,7 +193,7 @@ func eventAfterADay(l ledger, forget string) {
 	deliverAll()
 	must(l.T, l.db, "UPDATE done SET done_at = done_at - interval '24 hours 10 minutes' WHERE id = 'old'")
 	must(l.T, l.db, "UPDATE done SET done_at = done_at - interval '23 hours 50 minutes' WHERE id = 'young'")
-	must(l.T, l.db, forget)
+	must(l.T, l.db, forgetEvents)
 	deliverAll()
 	l.expect("old young job old")
 }
@@ -253,7 +249,7 @@ func workerReleases(l ledger) {
 	expectError(l.T, finish(l.Context(), worker, l.db, held, recordAndFail("failed")), errOnPurpose)
 	expectHeld(l.T, worker, "video")
 	atOnce(l.T, func() error {
-		// One Broker refuses a release that it is sending already. The page says to retry after such an error.
+		// One Broker refuses a release that it is sending already. The example says to retry after such an error.
 		for deadline := time.Now().Add(patience); ; {
 			err := finish(l.Context(), worker, l.db, held, record("first"))
 			if !errors.Is(err, client.ErrUnconfirmed) || time.Now().After(deadline) {

@@ -259,7 +259,7 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 	case "docs/operation/install.md sh", // deploy/package/test
 		"docs/operation/kubernetes.md sh",                                         // deploy/helm/test
 		"docs/guides/install-clients.md sh", "docs/guides/install-clients.md xml", // deploy/package/test-clients
-		"docs/operation/cluster.md sh", "docs/operation/runbook.md sh", "docs/guides/recipes.md crontab": // deploy/package/test-cluster
+		"docs/operation/cluster.md sh", "docs/operation/runbook.md sh", "docs/guides/jobs.md crontab": // deploy/package/test-cluster
 		return true
 	case "docs/operation/secrets.md sh": // cmd/internal/test/chaos/manual_linux_test.go
 		return true
@@ -267,14 +267,13 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return true
 	case "docs/reference/older.md sh": // cmd/internal/test/chaos/manual_linux_test.go
 		return true
-	case "docs/guides/client.md sh": // client/gocron/install_test.go
+	case "docs/guides/client.md sh": // client/gocron/install_test.go, deploy/package/test-clients
 		return true
 	case "docs/guides/client.md go": // if it is the service, or a test that runs
 		return isService(b) || strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "docs/guides/jobs.md go": // if it is part of an example that runs
 		return strings.Contains(readPage(t, "client/once_example_test.go"), b.text)
-	case "docs/guides/recipes.md go", "docs/guides/recipes.md sql",
-		"docs/guides/recipes.md lua": // client/fence/fencetest
+	case "docs/guides/recipes.md go": // client/fence/fencetest
 		return true
 	case "docs/guides/choosing.md python": // client/python/test_recipes.py, which runs the first such block
 		return strings.Contains(b.text, "order_lock = both")

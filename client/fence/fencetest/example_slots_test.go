@@ -1,0 +1,41 @@
+package fencetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"ticketing.internal/client"
+)
+
+// withSlot is a semaphore that lets three exports run at a time. It tries three keys in turn, and calls work under the
+// first free one. It waits for a free slot until ctx ends. Callers poll, and are not served in order.
+//
+// work runs at most once, and must stop when its context ends with the lease. A holder that is paused or works past its
+// lease is no longer counted, so more than three can then run. While instances disagree about the number of slots, the
+// larger number applies.
+//
+// For longer work, let all callers use Lead in place of Do, because callers of the two do not count each other.
+func withSlot(ctx context.Context, b *client.Broker, work func(context.Context) error) error {
+	const slots, lease = 3, 30 * time.Second
+	for {
+		for _, slot := range rand.Perm(slots) {
+			started := false
+			err := b.Do(ctx, fmt.Sprint("export-slot-", slot), 0, lease,
+				func(ctx context.Context, _ *client.Ticket) error {
+					started = true
+					return work(ctx)
+				})
+			if started || !errors.Is(err, client.ErrTimeout) {
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}
