@@ -117,7 +117,7 @@ func (c *Client) CanStop(ctx context.Context, seat int, takeTurn bool) (yes bool
 	}
 	reply, err := c.do(ctx, &wire.ControlRequest{Kind: wire.ControlCanStop, Seat: uint8(seat), TakeTurn: takeTurn})
 	if errors.Is(err, ErrRejected) {
-		return false, reasonOf(&reply, new(engine.Status)), nil
+		return false, reasonOf(&reply), nil
 	}
 	return err == nil, reply.Text, err
 }
@@ -242,22 +242,18 @@ func (c *Client) round(ctx context.Context, request *wire.ControlRequest) (reply
 		case wire.ControlDone:
 			return reply, nil
 		case wire.ControlRejected:
-			return reply, fmt.Errorf("%w: %s", ErrRejected, reasonOf(&reply, new(engine.Status)))
+			return reply, fmt.Errorf("%w: %s", ErrRejected, reasonOf(&reply))
 		case wire.ControlUnknown:
 			return reply, fmt.Errorf("%s: %w", addr, ErrOutcomeUnknown)
 		}
 		if request.Kind == wire.ControlCanStop && request.Seat == 0 {
 			request.Seat = reply.Seat // the leader must know who was asked
 		}
-		var status engine.Status // only that says what the node waits for
-		json.Unmarshal(reply.Data, &status)
-		if reply.Leader == "" && request.Kind != wire.ControlStatus {
-			status = c.statusOf(ctx, addr, len(queue))
-		} else if reply.Leader != "" && redirects < cluster.MostRedirects {
+		if reply.Leader != "" && redirects < cluster.MostRedirects {
 			redirects++
 			queue = append([]string{reply.Leader}, queue...)
 		}
-		problems = append(problems, &notLeading{addr: addr, why: reasonOf(&reply, &status)})
+		problems = append(problems, &notLeading{addr: addr, why: reasonOf(&reply)})
 	}
 	return reply, worst(problems)
 }

@@ -136,7 +136,7 @@ func TestControlWithASilentNode(t *testing.T) {
 	}
 }
 
-// The error has what each node has observed, and none of the advice that an older node guesses.
+// The error refers to the diagnosis, and has none of the advice that an older node guesses.
 func TestControlTellsWhyNobodyLeads(t *testing.T) {
 	node := answering(t, func(r *wire.ControlRequest) *wire.ControlReply {
 		reply := &wire.ControlReply{Code: wire.ControlNotLeader, Text: "raft: not the leader"}
@@ -145,7 +145,7 @@ func TestControlTellsWhyNobodyLeads(t *testing.T) {
 		}
 		return reply
 	})
-	want := ErrNoLeader.Error() + ": `ticketing cluster status` says why\n" + node + ": no leader is known"
+	want := ErrNoLeader.Error() + ": `ticketing cluster status` says why\n" + node + ": not the leader"
 	for _, kind := range []wire.ControlKind{wire.ControlStatus, wire.ControlTransfer} {
 		_, err := clientOf(t, secretA, node).round(inTime(t), &wire.ControlRequest{Kind: kind})
 		if !errors.Is(err, ErrNoLeader) || err.Error() != want {

@@ -9,7 +9,6 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/succession"
-	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
@@ -47,25 +46,19 @@ func (n *notLeading) Unwrap() error { return ErrNoLeader }
 func worst(problems []error) error {
 	all := errors.Join(problems...)
 	switch {
-	case errors.Is(all, ErrClusterSecret), errors.Is(all, ErrNodesUseTLS):
+	case errors.Is(all, ErrClusterSecret), errors.Is(all, ErrNodesUseTLS), errors.Is(all, ErrPeerCertificate):
 		return all
-	case errors.Is(all, ErrPeerCertificate):
-		return fmt.Errorf("%w\n%w", ErrPeerCertificate, all)
 	case errors.Is(all, ErrNoLeader):
 		return fmt.Errorf("%w: `ticketing cluster status` says why\n%w", ErrNoLeader, all)
 	}
 	return fmt.Errorf("%w\n%w", ErrClusterUnreachable, all)
 }
 
-// reasonOf puts a reply that is no success into words. What the node itself waits for, which its status says, says most.
-func reasonOf(r *wire.ControlReply, st *engine.Status) string {
+// reasonOf puts a reply that is no success into words.
+func reasonOf(r *wire.ControlReply) string {
 	switch {
 	case r.Code == wire.ControlNotLeader && r.Leader != "":
 		return "the leader is at " + r.Leader
-	case st.WhyNotReady != "":
-		// The node's advice follows the semicolon. It is left to `ticketing cluster status`, which hears all nodes.
-		why, _, _ := strings.Cut(st.WhyNotReady, "; ")
-		return why
 	case r.Text != "":
 		return strings.TrimPrefix(r.Text, "raft: ")
 	case r.Reason != 0:
@@ -79,7 +72,6 @@ func failureOf(addr string, err error, changes bool) error {
 	var unproved *peer.UnprovedRefusal
 	var plain tls.RecordHeaderError
 	var fault wire.PeerFault
-	var theirs *tls.CertificateVerificationError
 	switch {
 	case errors.Is(err, peer.ErrSecret):
 		return fmt.Errorf("%s: %w", addr, ErrClusterSecret)
@@ -87,17 +79,10 @@ func failureOf(addr string, err error, changes bool) error {
 		return fmt.Errorf("%s: %w", addr, ErrNodesUseTLS)
 	case errors.Is(err, peer.ErrRequestSent) && changes:
 		return fmt.Errorf("%s: %w (%w)", addr, ErrOutcomeUnknown, err)
-	case errors.As(err, &theirs):
-		return &refusedCertificate{fmt.Errorf("%s: %w: compare TICKETING_PEER_TLS_CA with the node's, and look at the dates of its certificate", addr, err)}
-	case tlsconf.IsAlert(err):
-		return &refusedCertificate{fmt.Errorf("%s: %w: the node refuses the certificate in TICKETING_PEER_TLS_CERT; take one of the nodes' CA that is valid now", addr, err)}
+	case tlsconf.IsRefusal(err):
+		return fmt.Errorf("%s: %w: %w", addr, err, ErrPeerCertificate)
 	case errors.As(err, &plain), errors.As(err, &fault), errors.Is(err, io.EOF):
 		return fmt.Errorf("%s: %w: check that this is the peer port, and set TICKETING_PEER_TLS_* only if the nodes use TLS", addr, err)
 	}
 	return fmt.Errorf("%s: %w", addr, err)
 }
-
-// refusedCertificate is an ErrPeerCertificate.
-type refusedCertificate struct{ error }
-
-func (r *refusedCertificate) Unwrap() []error { return []error{ErrPeerCertificate, r.error} }

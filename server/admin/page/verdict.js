@@ -33,7 +33,7 @@ function clientsOf(top) {
 const problem = (tone, title, text, advice) => ({ tone, title, text, advice })
 
 function judge(status, top) {
-  const problems = [emptyNode, quorum, refounding, absentNodes, links, disks, secrets, limits, greedyClients, stalls]
+  const problems = [refounding, absentNodes, links, disks, secrets, limits, greedyClients, stalls]
     .flatMap(rule => [...rule(status, top)])
   const since = `${between(status.ready_since, status.now)}, since ${instant(status.ready_since)}`
 
@@ -84,16 +84,6 @@ function judgeFailure({ code, message = '' }, lastAnswer) {
 
 const seeStatus = '`ticketing cluster status` shows what each node sees, and what to do.'
 
-function* emptyNode(status) {
-  if (status.not_ready_code !== 'empty') return
-  yield problem('bad', 'This node is in no cluster', 'It never starts a cluster by itself.', seeStatus)
-}
-
-function* quorum(status) {
-  if (status.not_ready_code !== 'no_majority' || status.refound?.possible) return
-  yield problem('bad', 'No quorum: this node knows no cluster leader', 'It grants nothing without one.', seeStatus)
-}
-
 function* refounding(status) {
   if (status.refound?.possible) {
     yield problem('bad', 'The cluster is lost, and can be refounded',
@@ -109,7 +99,7 @@ function* absentNodes(status) {
   for (const member of status.members.filter(member => member.role === 'voter')) {
     const node = `The node of seat ${member.seat}`
     if (status.replacement?.seat === member.seat && status.replacement.restart) {
-      yield problem('warn', `${node} has restarted`, 'It is catching up.', 'Stop no other node until it is back.')
+      yield problem('warn', `${node} has restarted`, 'It has not rejoined yet.', 'Stop no other node until it is back.')
     } else if (status.replacement?.seat === member.seat) {
       yield problem('warn', `${node} is being replaced`, `The replacement is in the phase “${status.replacement.phase}”.`,
         'Stop no other node until it is done.')

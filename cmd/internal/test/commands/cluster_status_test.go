@@ -65,9 +65,6 @@ func TestClusterStatusFollowsAClusterThroughItsFaults(t *testing.T) {
 	const next = "the next secret of the clients"
 	setToken("third", next, rig.ClientSecret)
 	third.Process.Signal(syscall.SIGHUP)
-	awaitDiagnosis(c, first, exitOK, "healthy client_secrets[3]")
-	setToken("third", next)
-	third.Process.Signal(syscall.SIGHUP)
 	awaitDiagnosis(c, first, exitNegative, "degraded client_secrets[3]")
 
 	setToken("third", rig.ClientSecret)

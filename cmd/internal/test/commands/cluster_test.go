@@ -169,9 +169,9 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 		{"a missing certificate", secured, with("TICKETING_PEER_TLS_CERT=/none", "TICKETING_PEER_TLS_KEY=/none", "TICKETING_PEER_TLS_CA=/none"), exitConfig,
 			[]string{`TICKETING_PEER_TLS_CERT="/none"`, "no such file"}},
 		{"an expired certificate", secured, with(peerTLS(ca, "expired", -time.Hour)...), exitAuth,
-			[]string{"expired certificate: the node refuses the certificate in TICKETING_PEER_TLS_CERT"}},
+			[]string{"expired certificate: a certificate was refused: "}},
 		{"a CA that the nodes do not know", secured, with(peerTLS(tlstest.NewAuthority(t, "others"), "stranger", time.Hour)...), exitAuth,
-			[]string{": a certificate was refused: ", "unknown authority: compare TICKETING_PEER_TLS_CA"}},
+			[]string{"unknown authority: a certificate was refused: "}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			for _, command := range [][]string{

@@ -263,7 +263,7 @@ func testCluster(l *lab) {
 	p.shows("members", victim.addr+" follower does not answer")
 	behind.shows("verdict", "One more failure ends the cluster.*"+dead+" is down")
 	follower.kill()
-	p.shows("verdict", "^Not serving .*No quorum")
+	p.shows("verdict", "^Not serving .*ticketing cluster status")
 }
 
 // The page's own refresh runs 50,000 times, which is 14 hours. Each 250th asks the server and is painted. The others get the last answers

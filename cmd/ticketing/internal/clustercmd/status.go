@@ -1,10 +1,15 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
+	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/cmd/ticketing/internal/diagnosis"
 	"ticketing.internal/cmd/ticketing/internal/inspect"
 	"ticketing.internal/server/admin"
@@ -32,10 +37,7 @@ func StatusCommand() *cli.Command {
 	asJSON := c.Flags.Bool("json", false, "print JSON: the cluster leader's /status, and the diagnosis")
 	healthy := c.Flags.Bool("healthy", false, "exit with 1 unless every node answers and is ready, and has no fault")
 	return asksCluster(c, func(ctx context.Context, p *cli.Process, client *control.Client) error {
-		survey, err := surveyCluster(ctx, p, client, *c.Flags.Lookup("peer").Value.(*cli.ListFlag))
-		if err != nil {
-			return err
-		}
+		survey := surveyCluster(ctx, p.Env(), client, *c.Flags.Lookup("peer").Value.(*cli.ListFlag))
 		leader, found := survey.Leader(), diagnosis.Diagnose(survey)
 		if err := printDiagnosis(p, leader, &found, *asJSON); err != nil {
 			return err
@@ -45,11 +47,36 @@ func StatusCommand() *cli.Command {
 			return cli.WithExit(cli.ExitAuth, errors.New("no cluster leader was found, and a node refuses access"))
 		case leader == nil:
 			return cli.WithExit(cli.ExitUnreachable, errors.New("no cluster leader was found"))
-		case *healthy && !found.Healthy():
+		case *healthy && found.Verdict != "healthy":
 			return cli.ExitWith(cli.ExitNegative)
 		}
 		return nil
 	})
+}
+
+// surveyCluster observes the cluster at the addresses of --peer or of the environment.
+func surveyCluster(
+	ctx context.Context, env auth.Environment, client *control.Client, flagged cli.ListFlag,
+) *diagnosis.Survey {
+	peers, _ := peerAddresses(env, flagged) // The client was made from them.
+	s := &surveyor{client: client}
+	s.UsesNodes = auth.CleanValue(env[nodes.Variable]) != ""
+	s.UsesTLS = auth.CleanPath(env["TICKETING_PEER_TLS_CERT"]) != ""
+	s.SecretVariable = "TICKETING_CLUSTER_SECRET"
+	if auth.CleanPath(env["TICKETING_CLUSTER_SECRET_FILE"]) != "" {
+		s.SecretVariable += "_FILE"
+	}
+	if s.UsesNodes && len(flagged) == 0 {
+		s.List = peers
+	}
+	s.run(ctx, peers)
+	leader := cmp.Or(s.Leader(), new(admin.Status))
+	for _, r := range s.Reports { // Only a member itself knows its version and its disk.
+		if i := slices.IndexFunc(leader.Members, r.IsFrom); i >= 0 {
+			leader.Members[i].Version, leader.Members[i].DiskFailing = &r.Status.Version, new(r.Status.DiskFailing())
+		}
+	}
+	return &s.Survey
 }
 
 // printDiagnosis prints the verdict, the table of the leader, which may be nil, and the findings.
@@ -60,10 +87,11 @@ func printDiagnosis(p *cli.Process, leader *admin.Status, found *diagnosis.Diagn
 			Diagnosis *diagnosis.Diagnosis `json:"diagnosis"`
 		}{leader, found})
 	}
-	err := p.Print(found.Headline())
+	var table strings.Builder
 	if leader != nil {
 		width, _ := cli.TerminalSize(p.Stdout)
-		err = errors.Join(err, p.Print("\n"), inspect.PrintCluster(p.Stdout, *leader, width))
+		table.WriteString("\n")
+		inspect.PrintCluster(&table, *leader, width) // A Builder never fails.
 	}
-	return errors.Join(err, p.Print(found.Paragraphs()))
+	return p.Print(found.Text(table.String()))
 }

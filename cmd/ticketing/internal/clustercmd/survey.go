@@ -9,14 +9,10 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
-	"ticketing.internal/auth"
-	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/cmd/ticketing/internal/diagnosis"
-	"ticketing.internal/cmd/ticketing/internal/inspect"
 	"ticketing.internal/server/control"
 	"ticketing.internal/server/network"
 	"ticketing.internal/server/node/engine"
@@ -25,205 +21,126 @@ import (
 const (
 	// silenceLimit is how long a port may take to answer.
 	silenceLimit = 3 * time.Second
-	// leaderPoll is how often the nodes are asked while none of them leads.
-	leaderPoll = 250 * time.Millisecond
-	// clientGrace is how long client ports may take after the peer ports, if no remote one has answered. A firewall may
-	// close them all to this machine, and that must not slow down the look at a healthy cluster.
-	clientGrace = 300 * time.Millisecond
-	// mostAddresses bounds how many addresses the nodes can have this command ask.
-	mostAddresses = 32
+	// surveyPause is the pause between two attempts at one port.
+	surveyPause = 250 * time.Millisecond
 )
 
-// surveyor asks all nodes at once, and the further nodes that their answers name.
+// surveyor tries each port again and again, so that all answers are recent when the slowest port has been waited for.
+// The attempts run side by side, and each hands its result to run as a function, so only run touches the survey.
 type surveyor struct {
-	client *control.Client
-	// seeking ends when a leader has answered, or when none can. dialing ends when client ports no longer matter.
-	seeking, dialing context.Context
-	stopSeeking      context.CancelFunc
-	asks, dials      sync.WaitGroup
-
-	mu sync.Mutex // It guards the survey.
 	diagnosis.Survey
+	client *control.Client
+	limit  time.Duration
+	notes  chan func()
+	// clientPorts has what was seen at each client address, or "" while the first dial is under way.
+	clientPorts map[string]engine.LinkCode
 }
 
-// surveyCluster observes the cluster at the addresses of --peer or of the environment.
-func surveyCluster(
-	ctx context.Context, p *cli.Process, client *control.Client, flagged cli.ListFlag,
-) (*diagnosis.Survey, error) {
-	env := p.Env()
-	peers, err := peerAddresses(env, flagged)
-	if err != nil {
-		return nil, err
-	}
-	s := &surveyor{client: client}
-	s.UsesNodes = auth.CleanValue(env[nodes.Variable]) != ""
-	s.UsesTLS = auth.CleanPath(env["TICKETING_PEER_TLS_CERT"]) != ""
-	s.SecretVariable = "TICKETING_CLUSTER_SECRET"
-	if auth.CleanPath(env["TICKETING_CLUSTER_SECRET_FILE"]) != "" {
-		s.SecretVariable += "_FILE"
-	}
-	if s.UsesNodes && len(flagged) == 0 {
-		s.List = peers
-	}
-	s.run(ctx, peers)
-	leader := s.Leader()
-	if leader == nil {
-		return &s.Survey, nil
-	}
-	for _, r := range s.Reports {
-		for i, m := range leader.Members {
-			if r.IsFrom(m) {
-				leader.Members[i].Version = &r.Status.Version
-				leader.Members[i].DiskFailing = new(r.Status.DiskFailing())
-			}
-		}
-	}
-	differs := func(r diagnosis.Report) bool { return r.Status != nil && len(r.Status.SecretsDifferFrom) > 0 }
-	s.SecretShared = slices.ContainsFunc(s.Reports, differs) && inspect.IsSecretShared(ctx, p, leader)
-	return &s.Survey, nil
-}
-
+// run observes the peers, and the nodes that they name, until the survey is complete or the deadline of ctx has come.
 func (s *surveyor) run(ctx context.Context, peers []string) {
-	var stopDialing context.CancelFunc
-	s.dialing, stopDialing = context.WithCancel(ctx)
-	defer stopDialing()
-	s.seeking, s.stopSeeking = context.WithCancel(ctx)
-	defer s.stopSeeking()
-	began := time.Now()
-	s.mu.Lock()
+	deadline, _ := ctx.Deadline()
+	s.limit = min(silenceLimit, time.Until(deadline)*3/4) // A short --timeout still shows how each port fails.
+	s.notes, s.clientPorts = make(chan func()), map[string]engine.LinkCode{}
+	attempts, stop := context.WithCancel(context.WithoutCancel(ctx)) // An attempt that is cut short shows nothing.
+	defer stop()
 	for _, addr := range peers {
-		s.add(ctx, addr, "")
+		s.add(attempts, addr, "")
 	}
-	s.mu.Unlock()
-	s.asks.Wait()
-	if s.hasLeader() && time.Since(began) > leaderPoll {
-		s.refresh(ctx)
-		for !s.hasLeader() && ctx.Err() == nil { // The leader has handed over meanwhile.
-			<-time.After(leaderPoll)
-			s.refresh(ctx)
+	for !s.isComplete() && ctx.Err() == nil {
+		select {
+		case note := <-s.notes:
+			note()
+		case <-ctx.Done():
 		}
 	}
-	grace := time.AfterFunc(clientGrace, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		isOpen := func(r diagnosis.Report) bool { return !r.Local && r.ClientCode == engine.LinkOK }
-		if !slices.ContainsFunc(s.Reports, isOpen) {
-			stopDialing()
-		}
-	})
-	defer grace.Stop()
-	s.dials.Wait()
-}
-
-func (s *surveyor) hasLeader() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.Leader() != nil
-}
-
-// refresh asks those again that have answered. Their view may have changed while the command waited for others.
-func (s *surveyor) refresh(ctx context.Context) {
-	s.mu.Lock()
 	for i, r := range s.Reports {
-		if r.Status != nil {
-			s.asks.Go(func() { s.ask(ctx, ctx, i, r.Addr) })
-		}
+		s.Reports[i].Code, s.Reports[i].ClientCode = cmp.Or(r.Code, engine.LinkNoAnswer), s.clientPorts[r.ClientAddr]
 	}
-	s.mu.Unlock()
-	s.asks.Wait()
 }
 
-// add begins to ask a peer address and to dial its client port, unless that has begun. The caller holds mu.
+// isComplete reports whether each port was tried, and a cluster leader has answered or none can.
+func (s *surveyor) isComplete() bool {
+	mayLead := false
+	for _, r := range s.Reports {
+		if r.Code == "" || r.ClientAddr != "" && s.clientPorts[r.ClientAddr] == "" {
+			return false
+		}
+		mayLead = mayLead || r.Code == engine.LinkOK || r.Code == engine.LinkStalls
+	}
+	return !mayLead || s.Leader() != nil
+}
+
+// add begins to ask a peer address and to dial its client port, unless that has begun.
 func (s *surveyor) add(ctx context.Context, addr, clientAddr string) {
 	i := slices.IndexFunc(s.Reports, func(r diagnosis.Report) bool { return r.Addr == addr })
 	if i < 0 {
-		if i = len(s.Reports); i == mostAddresses {
-			return
-		}
+		i = len(s.Reports)
 		s.Reports = append(s.Reports, diagnosis.Report{Addr: addr})
-		s.asks.Go(func() { s.follow(ctx, i, addr) })
+		go s.ask(ctx, i, addr)
 		if derived, err := nodes.AtPeer(addr); err == nil && s.UsesNodes {
-			clientAddr = cmp.Or(clientAddr, derived.Client)
+			s.Reports[i].ClientAddr = derived.Client
 		}
 	}
-	if r := &s.Reports[i]; clientAddr != "" && clientAddr != r.ClientAddr {
-		r.ClientAddr, r.ClientCode = clientAddr, ""
-		s.dials.Go(func() { s.dial(i, clientAddr) })
+	clientAddr = cmp.Or(clientAddr, s.Reports[i].ClientAddr)
+	s.Reports[i].ClientAddr = clientAddr
+	if _, begun := s.clientPorts[clientAddr]; !begun && clientAddr != "" {
+		s.clientPorts[clientAddr] = ""
+		go s.dial(ctx, clientAddr)
 	}
 }
 
-// follow asks one address once, and then again and again until a leader is found.
-func (s *surveyor) follow(ctx context.Context, i int, addr string) {
-	s.asks.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, silenceLimit)
-		defer cancel()
-		host, _, _ := net.SplitHostPort(addr)
-		_, err := nodes.ThisMachine().Seats(ctx, []nodes.Node{{Host: host}})
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.Reports[i].Local = err == nil
-	})
-	s.ask(ctx, ctx, i, addr)
-	for s.seeking.Err() == nil {
-		select {
-		case <-s.seeking.Done():
-		case <-time.After(leaderPoll):
-			s.ask(ctx, s.seeking, i, addr)
-		}
-	}
-}
-
-// ask puts the answer of an address into its report, and adds the nodes that it names, for which ctx counts. An attempt
-// that the end of attempt has cut short does not replace an earlier one.
-func (s *surveyor) ask(ctx, attempt context.Context, i int, addr string) {
-	limited, cancel := context.WithTimeout(attempt, silenceLimit)
+// ask keeps a report up to date, and adds the nodes that the answers name.
+func (s *surveyor) ask(ctx context.Context, i int, addr string) {
+	host, _, _ := net.SplitHostPort(addr)
+	lookup, cancel := context.WithTimeout(ctx, s.limit/4)
 	defer cancel()
-	status, code, err := s.client.NodeStatus(limited, addr)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := &s.Reports[i]
-	if err != nil && r.Code != "" && hasEnded(attempt) {
-		return
-	}
-	r.Status, r.Code, r.Error = status, code, ""
-	r.BadCertificate = errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.HostnameError))
-	if err != nil {
-		r.Error = err.Error()
-	} else if len(status.Members) > 0 {
-		for _, m := range status.Members {
-			s.add(ctx, m.PeerAddr, m.ClientAddr)
+	_, notLocal := nodes.ThisMachine().Seats(lookup, []nodes.Node{{Host: host}})
+	s.repeat(ctx, func(attempt context.Context) func() {
+		status, code, err := s.client.NodeStatus(attempt, addr)
+		return func() {
+			r := &s.Reports[i]
+			r.Local, r.Status, r.Code, r.Error = notLocal == nil, status, code, ""
+			r.BadCertificate = errors.As(err, new(x509.CertificateInvalidError)) ||
+				errors.As(err, new(x509.HostnameError))
+			if err != nil {
+				r.Error = err.Error()
+				return
+			}
+			for _, m := range status.Members {
+				s.add(ctx, m.PeerAddr, m.ClientAddr)
+			}
+			for _, l := range status.Links {
+				s.add(ctx, l.Addr, "")
+			}
+			if len(status.Members) == 0 { // The list of a member may be outdated.
+				for _, peer := range status.Peers {
+					s.add(ctx, peer, "")
+				}
+			}
 		}
-	} else {
-		for _, peer := range status.Peers {
-			s.add(ctx, peer, "")
-		}
-		for _, l := range status.Links {
-			s.add(ctx, l.Addr, "")
-		}
-	}
-	mayLead := func(r diagnosis.Report) bool {
-		return slices.Contains([]engine.LinkCode{"", engine.LinkOK, engine.LinkStalls}, r.Code)
-	}
-	if s.Leader() != nil || !slices.ContainsFunc(s.Reports, mayLead) {
-		s.stopSeeking()
-	}
+	})
 }
 
-// hasEnded reports whether ctx is over. A dial notices the deadline a moment before ctx itself does.
-func hasEnded(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
+// dial keeps noting whether a client port accepts a connection.
+func (s *surveyor) dial(ctx context.Context, addr string) {
+	s.repeat(ctx, func(attempt context.Context) func() {
+		conn, err := new(net.Dialer).DialContext(attempt, "tcp", addr)
+		if err == nil {
+			conn.Close()
+		}
+		return func() { s.clientPorts[addr] = network.LinkCodeOf(err, false) }
+	})
 }
 
-// dial notes whether a client port accepts a connection.
-func (s *surveyor) dial(i int, addr string) {
-	conn, err := (&net.Dialer{Timeout: silenceLimit}).DialContext(s.dialing, "tcp", addr)
-	if err == nil {
-		conn.Close()
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := &s.Reports[i]; r.ClientAddr == addr {
-		r.ClientCode = network.LinkCodeOf(err, false)
+// repeat makes attempts until ctx ends, and hands their results to run.
+func (s *surveyor) repeat(ctx context.Context, try func(context.Context) (note func())) {
+	for ctx.Err() == nil {
+		attempt, cancel := context.WithTimeout(ctx, s.limit)
+		select {
+		case s.notes <- try(attempt):
+		case <-ctx.Done():
+		}
+		cancel()
+		<-time.After(surveyPause)
 	}
 }

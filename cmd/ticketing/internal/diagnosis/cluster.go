@@ -9,20 +9,15 @@ import (
 	"ticketing.internal/server/node/engine"
 )
 
-// silentAfterMillis is when a member counts as silent, as it does in the alerts.
-const silentAfterMillis = 2000
-
 // cluster is a survey, sorted into seats.
 type cluster struct {
 	*Survey
 	// leader is the status of the cluster leader, or nil if none has answered.
 	leader *engine.Status
 	// list has the peer address of each seat. If nobody knows the seats, it has the addresses that were asked.
-	list  []string
-	nodes []*node
-	links []sighting
-	// here is the node on this machine. It is nil if there is none, or if there are several.
-	here *node
+	list     []string
+	nodes    []*node
+	findings []Finding
 }
 
 // node is a seat. Its number is 0 if that is unknown, and member is empty unless a node has named its members.
@@ -30,14 +25,9 @@ type node struct {
 	Report
 	seat   int
 	member engine.StatusMember
-	// foreign says that the node at its address is a member of another cluster.
-	foreign bool
-}
-
-// sighting is what one node sees of another.
-type sighting struct {
-	from, to *node
-	engine.StatusLink
+	// broken are the failed attempts to reach its peer port. life says why it is known to run, or is "".
+	broken []sighting
+	life   string
 }
 
 // Leader returns the status of the cluster leader, or nil if none has answered.
@@ -48,32 +38,21 @@ func (s *Survey) Leader() *engine.Status {
 	return nil
 }
 
-// WasRefused reports whether a node has refused the command's cluster secret or certificate, or its lack of TLS.
-func (s *Survey) WasRefused() bool {
-	return slices.ContainsFunc(s.Reports, func(r Report) bool {
-		return isOfCredentials(r.Code) && !(r.Code == engine.LinkTLS && s.UsesTLS)
-	})
-}
-
 // bestInformed returns the status whose view counts: a leader's, or else a member's, or else any. Among those of one
 // kind, it takes the one with which most nodes agree, and then the one of the latest term.
 func (s *Survey) bestInformed() *engine.Status {
 	best, bestRank := new(engine.Status), []int(nil)
-	for _, r := range s.Reports {
-		if r.Status == nil {
-			continue
-		}
-		kind, agree, term := min(len(r.Status.Members), 1), 0, cmp.Or(r.Status.Term, new(uint64))
+	answers := filter(s.Reports, func(r Report) bool { return r.Status != nil })
+	for _, r := range answers {
+		kind, term := min(len(r.Status.Members), 1), cmp.Or(r.Status.Term, new(uint64))
 		if r.Status.Role == "leader" {
 			kind = 2
 		}
-		for _, other := range s.Reports {
-			if o := other.Status; o != nil && o.Domain == r.Status.Domain &&
-				(kind > 0 || len(o.Peers) > 0 && slices.Equal(o.Peers, r.Status.Peers)) {
-				agree++
-			}
-		}
-		if rank := []int{kind, agree, int(*term)}; slices.Compare(rank, bestRank) > 0 {
+		agreeing := filter(answers, func(o Report) bool {
+			sameList := len(o.Status.Peers) > 0 && slices.Equal(o.Status.Peers, r.Status.Peers)
+			return o.Status.Domain == r.Status.Domain && (kind > 0 || sameList)
+		})
+		if rank := []int{kind, len(agreeing), int(*term)}; slices.Compare(rank, bestRank) > 0 {
 			best, bestRank = r.Status, rank
 		}
 	}
@@ -81,70 +60,52 @@ func (s *Survey) bestInformed() *engine.Status {
 }
 
 func newCluster(s *Survey) *cluster {
-	c, best := &cluster{Survey: s, leader: s.Leader()}, s.bestInformed()
-	seatsKnown := true
-	var members []engine.StatusMember
+	c, best := &cluster{Survey: s, leader: s.Leader(), findings: []Finding{}}, s.bestInformed()
+	var voters []engine.StatusMember
 	for _, m := range best.Members {
-		if m.Role == "voter" && m.Seat == len(members)+1 { // They are sorted by seat.
-			members, c.list = append(members, m), append(c.list, m.PeerAddr)
+		if m.Role == "voter" && m.Seat == len(voters)+1 { // They are sorted by seat.
+			voters, c.list = append(voters, m), append(c.list, m.PeerAddr)
 		}
 	}
-	switch {
-	case c.list != nil:
-	case len(best.Peers) > 0:
+	if c.list == nil {
 		c.list = best.Peers
-	case s.List != nil:
+	}
+	if c.list == nil {
 		c.list = s.List
-	default:
-		seatsKnown = false
-		for _, r := range s.Reports {
-			c.list = append(c.list, r.Addr)
-		}
 	}
 	for i, addr := range c.list {
-		n := &node{Report: c.reportAt(addr)}
-		if seatsKnown {
-			n.seat = i + 1
-		} else if n.Status != nil && n.Status.Seat != nil {
-			n.seat = *n.Status.Seat
-		}
-		if members != nil {
-			n.member = members[i]
-			c.identify(n, members)
+		n := &node{Report: c.reportAt(addr), seat: i + 1}
+		if voters != nil {
+			c.identify(n, voters)
 		}
 		c.nodes = append(c.nodes, n)
 	}
-	if local := c.where(func(n *node) bool { return n.Local }); len(local) == 1 {
-		c.here = local[0]
+	if c.list == nil { // Each node can only tell its own seat.
+		for _, r := range s.Reports {
+			seat := cmp.Or(cmp.Or(r.Status, new(engine.Status)).Seat, new(int))
+			c.nodes, c.list = append(c.nodes, &node{Report: r, seat: *seat}), append(c.list, r.Addr)
+		}
 	}
-	c.links = c.collectLinks()
+	for _, n := range c.nodes {
+		c.observe(n)
+	}
 	return c
 }
 
 func (c *cluster) reportAt(addr string) Report {
-	for _, r := range c.Reports {
-		if isSameAddr(r.Addr, addr) {
-			return r
-		}
+	if i := slices.IndexFunc(c.Reports, func(r Report) bool { return isSameAddr(r.Addr, addr) }); i >= 0 {
+		return c.Reports[i]
 	}
 	return Report{Addr: addr, Code: engine.LinkNoAnswer}
 }
 
-// identify drops an answer that has come from another node than that of the seat. It takes one that the right node has
-// given at another address, such as that of a tunnel.
-func (c *cluster) identify(n *node, members []engine.StatusMember) {
-	if s := n.Status; s != nil {
-		if i := slices.IndexFunc(members, n.IsFrom); i >= 0 && i+1 != n.seat {
-			n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there has seat "+strconv.Itoa(i+1)
-		} else if c.leader != nil && len(s.Members) > 0 && s.Domain != c.leader.Domain {
-			n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there is in another cluster"
-			n.foreign = true
-		}
-	}
-	for _, r := range c.Reports {
-		if n.Status == nil && r.IsFrom(n.member) {
-			n.Status, n.Code = r.Status, engine.LinkOK
-		}
+// identify gives n the answer of its own process, which may have come through a tunnel, and never that of another seat.
+func (c *cluster) identify(n *node, voters []engine.StatusMember) {
+	n.member = voters[n.seat-1]
+	if i := slices.IndexFunc(c.Reports, func(r Report) bool { return r.IsFrom(n.member) }); i >= 0 {
+		n.Status = c.Reports[i].Status
+	} else if i := slices.IndexFunc(voters, n.IsFrom); i >= 0 {
+		n.Status, n.Code, n.Error = nil, engine.LinkOtherNode, "the node there has seat "+strconv.Itoa(i+1)
 	}
 }
 
@@ -153,36 +114,33 @@ func (r Report) IsFrom(m engine.StatusMember) bool {
 	return r.Status != nil && r.Status.Incarnation != nil && *r.Status.Incarnation == m.Incarnation
 }
 
-func isSameAddr(a, b string) bool { return nodes.IndexOfPeer([]string{a}, b) == 0 }
-
-func (c *cluster) where(is func(*node) bool) []*node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !is(n) })
-}
-
-func (c *cluster) isMajority(some []*node) bool { return 2*len(some) > len(c.nodes) }
-
-// isPartial reports whether the command knows fewer nodes than any cluster has.
-func (c *cluster) isPartial() bool { return len(c.nodes) < 3 }
-
-// serves reports whether the cluster grants locks. A leader does so with a full disk too, and until it has stopped.
-func (c *cluster) serves() bool {
-	return c.leader != nil && (c.leader.Ready || c.leader.NotReadyCode == engine.NotReadyMarker ||
-		c.leader.NotReadyCode == engine.NotReadyStopping)
-}
+func (n *node) answers() bool { return n.Status != nil }
 
 func (n *node) isReady() bool { return n.Status != nil && n.Status.Ready }
 
-// unheardMillis returns for how long the cluster leader has not heard the node's member, or 0 if that is not long.
+// unheardMillis returns for how long the cluster leader has not heard the node, or 0 below the 2 s of the alerts.
 func (n *node) unheardMillis() int64 {
-	if heard := n.member.LastHeardMs; heard != nil && *heard >= silentAfterMillis {
+	if heard := n.member.LastHeardMs; heard != nil && *heard >= 2000 {
 		return *heard
 	}
 	return 0
 }
 
-func (c *cluster) isHeard(n *node) bool {
-	return c.leader != nil && n.member.LastHeardMs != nil && n.unheardMillis() == 0
+// isBeingReplaced reports whether the seat of n is being given to a new node.
+func (c *cluster) isBeingReplaced(n *node) bool {
+	r := cmp.Or(c.leader, new(engine.Status)).Replacement
+	return r != nil && r.Seat == n.seat && !r.Restart
 }
 
-// spare returns how many more failures the cluster survives.
-func (c *cluster) spare() int { return *cmp.Or(c.leader.FailuresTolerated, new(int)) }
+// size returns the number of seats. No cluster has fewer than three, even if the command knows fewer.
+func (c *cluster) size() int { return max(len(c.nodes), 3) }
+
+func (c *cluster) isMajority(some []*node) bool { return 2*len(some) > c.size() }
+
+func (c *cluster) where(is func(*node) bool) []*node { return filter(c.nodes, is) }
+
+func filter[T any](list []T, is func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return !is(item) })
+}
+
+func isSameAddr(a, b string) bool { return nodes.IndexOfPeer([]string{a}, b) == 0 }

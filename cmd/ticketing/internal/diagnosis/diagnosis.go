@@ -1,18 +1,15 @@
 // Package diagnosis turns what the nodes and a command have observed into a verdict and advice. It is a pure function
 // of its input, and it is the one place in which the commands decide who is at fault.
 //
-// A broken connection has two ends, and each end accuses the other. The rule is to blame the odd one out: a node that
-// nobody reaches, or a node or this machine that fails to reach those whom the others reach.
-//
 //	diagnosis.go  the input, the result and the verdict: start here
 //	cluster.go    sorts the reports into seats
-//	blame.go      decides who is to blame for a broken connection
-//	links.go      the findings about connections
+//	links.go      the findings about connections, and who is to blame for a broken one
 //	state.go      the findings about what nodes report of themselves
 //	words.go      wording, also for `ticketing status`
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,8 +26,6 @@ type Survey struct {
 	UsesNodes, UsesTLS bool
 	// SecretVariable is the variable from which the command has the cluster secret.
 	SecretVariable string
-	// SecretShared says that every member has accepted one and the same client secret from the command.
-	SecretShared bool
 }
 
 // Report is what the command has seen at one peer address.
@@ -57,73 +52,89 @@ type Diagnosis struct {
 	Findings []Finding `json:"findings"`
 }
 
-// Finding is an observation, and what to do about it.
+// Finding is a fault that was observed, and what to do about it.
 type Finding struct {
-	// Seats are those to blame. There are none if this machine is to blame, and is no node.
+	// Seats are those to blame. There are none if this machine or the whole cluster is to blame.
 	Seats []int `json:"seats"`
 	// Code is the code of a link, or one of the further codes in docs/reference/reference.md.
-	Code  string `json:"code"`
-	Fault bool   `json:"fault"`
-	Text  string `json:"text"`
+	Code string `json:"code"`
+	Text string `json:"text"`
 }
 
 // Diagnose says what is wrong with the cluster.
 func Diagnose(s *Survey) Diagnosis {
 	c := newCluster(s)
-	findings := append([]Finding{}, c.ofOwnList()...)
-	findings = append(findings, c.ofThisMachine()...)
-	findings = append(findings, c.ofSilentMajority()...)
+	c.findOwnList()
+	c.findOutgoing(nil)
+	c.findSilentMajority()
 	for _, n := range c.nodes {
-		found := slices.Concat(c.ofPeerPort(n), c.ofClientPort(n), c.ofList(n), c.ofDisk(n), c.ofClientSecrets(n))
-		findings = append(findings, found...)
+		c.findIncoming(n)
+		c.findOutgoing(n)
+		c.findClientPort(n)
+		c.findList(n)
+		c.findDisk(n)
+		c.findClientSecrets(n)
+		c.findUnready(n)
 	}
-	findings = append(findings, c.ofReadiness(findings)...)
-	slices.SortStableFunc(findings, func(a, b Finding) int { return slices.Compare(a.Seats, b.Seats) })
-	verdict, summary := c.verdict(slices.ContainsFunc(findings, func(f Finding) bool { return f.Fault }))
-	return Diagnosis{Verdict: verdict, Summary: summary, Findings: findings}
+	c.findLeaderless()
+	slices.SortStableFunc(c.findings, func(a, b Finding) int { return slices.Compare(a.Seats, b.Seats) })
+	verdict, summary := c.verdict()
+	return Diagnosis{Verdict: verdict, Summary: summary, Findings: c.findings}
 }
 
-// Healthy reports whether every node answers and is ready, and no fault was found.
-func (d *Diagnosis) Healthy() bool { return d.Verdict == "healthy" }
-
-// Headline returns the line with the verdict.
-func (d *Diagnosis) Headline() string { return strings.ToUpper(d.Verdict) + ": " + d.Summary + "\n" }
-
-// Paragraphs returns the findings, each node's in one paragraph that follows an empty line.
-func (d *Diagnosis) Paragraphs() string {
-	var text strings.Builder
+// Text returns the verdict, a table, which may be empty, and the findings, each node's in one paragraph.
+func (d *Diagnosis) Text(table string) string {
+	text := strings.ToUpper(d.Verdict) + ": " + d.Summary + "\n" + table
 	for i, f := range d.Findings {
 		if i == 0 || !slices.Equal(f.Seats, d.Findings[i-1].Seats) {
-			text.WriteString("\n")
+			text += "\n"
 		}
-		text.WriteString(f.Text + "\n")
+		text += f.Text + "\n"
 	}
-	return text.String()
+	return text
 }
 
-func (c *cluster) verdict(faulty bool) (verdict, summary string) {
-	if c.leader == nil {
-		heardOf := c.where(func(n *node) bool { return n.Status != nil || c.hasStopped(n) })
-		switch {
-		case len(c.where((*node).isReady)) > 0:
-			return "unknown", "the cluster has a leader, but this machine cannot ask it. Stop no node."
-		case !c.isPartial() && c.isMajority(heardOf):
-			return "down", "the cluster has no leader, and grants no locks."
-		}
-		return "unknown", "this machine finds no cluster leader, so it cannot tell whether locks are granted."
-	}
-	spare := c.spare()
-	survives := "the cluster grants locks, and survives 1 more failure"
-	if spare > 1 {
-		survives = fmt.Sprintf("the cluster grants locks, and survives %d more failures", spare)
+// add adds a finding that blames some nodes, or none.
+func (c *cluster) add(code engine.LinkCode, text string, blamed ...*node) {
+	c.findings = append(c.findings, Finding{Seats: seatsOf(blamed), Code: string(code), Text: text})
+}
+
+func (c *cluster) verdict() (verdict, summary string) {
+	const cannotTell = "this machine finds no cluster leader, so it cannot tell whether locks are granted."
+	answering, stopped := c.where((*node).answers), c.where((*node).hasStopped)
+	survives := fmt.Sprintf("the cluster grants locks, and survives %d more failure", c.spare())
+	if c.spare() > 1 {
+		survives += "s"
 	}
 	switch {
+	case c.leader == nil && slices.ContainsFunc(c.nodes, (*node).isReady):
+		return "unknown", "the cluster has a leader, but this machine cannot ask it. Stop no node."
+	case c.leader == nil && len(c.nodes) < c.size():
+		return "unknown", cannotTell + " Name all nodes with --peer."
+	case c.leader == nil && len(answering) > 0 && c.isMajority(append(answering, stopped...)):
+		return "down", "the cluster has no leader, and grants no locks."
+	case c.leader == nil:
+		return "unknown", cannotTell
 	case !c.serves():
 		return "waiting", "the cluster has a leader, but grants no locks yet: " + reasonIn(c.leader) + "."
-	case spare == 0:
+	case c.spare() == 0:
 		return "degraded", "the cluster grants locks, but one more failure would end that. Stop no node."
-	case faulty:
-		return "degraded", survives + ", but a fault was found."
+	case len(c.findings) > 0 || c.spare() < c.size()/2:
+		return "degraded", survives + ", but it has a fault."
 	}
 	return "healthy", survives + "."
+}
+
+// serves reports whether the cluster grants locks. A leader does so with a full disk too, and until it has stopped.
+func (c *cluster) serves() bool {
+	return c.leader != nil && (c.leader.Ready || c.leader.NotReadyCode == engine.NotReadyMarker ||
+		c.leader.NotReadyCode == engine.NotReadyStopping)
+}
+
+// spare returns how many more failures the cluster survives.
+func (c *cluster) spare() int {
+	if c.leader == nil {
+		return 0
+	}
+	return *cmp.Or(c.leader.FailuresTolerated, new(int))
 }

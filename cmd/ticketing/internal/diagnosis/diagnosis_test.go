@@ -48,7 +48,7 @@ func cases() []testCase {
 			spoil: func(s *scene) { s.notReady(engine.NotReadyRecovering, "recovering", 1, 2, 3) },
 		},
 		{
-			name: "a node lags", want: "degraded not_ready[]", says: []string{"BEHIND"},
+			name: "a node lags", want: "degraded",
 			spoil: func(s *scene) { *s.statuses[1].FailuresTolerated = 0 },
 		},
 
@@ -128,17 +128,17 @@ func cases() []testCase {
 		},
 		{
 			name: "a frozen process", spoil: func(s *scene) { s.fail(3, stalls) }, want: "degraded stalls[3]",
-			says: []string{"frozen", "MTU"},
+			says: []string{"frozen", "MTU"}, never: []string{"kill"},
 		},
 		{
-			name: "a name does not resolve", want: "down no_name[3]", says: []string{"DNS"},
+			name: "a name does not resolve", want: "down no_name[3]", says: []string{"DNS", "container"},
 			spoil: func(s *scene) {
 				s.end(noName, 3)
 				s.wipe(1, 2)
 			},
 		},
 		{
-			name: "a name leads to another node", want: "degraded other_node[]", says: []string{"has seat 1"},
+			name: "a name leads to another node", want: "degraded other_node[3]", says: []string{"has seat 1"},
 			spoil: func(s *scene) { s.report(3).Status = s.statuses[1] },
 		},
 		{
@@ -234,12 +234,30 @@ func cases() []testCase {
 			},
 		},
 		{
-			name: "a stopped node and another secret, seen from the latter", want: "down stopped[2] secret[3]",
+			name: "a stopped node and another secret, seen from the latter", want: "down secret[1 3] stopped[2]",
 			spoil: func(s *scene) {
 				s.on(3)
 				s.end(refused, 2)
 				s.fail(1, secret)
 				s.restart(engine.NotReadyJoining, "rejoin", 3)
+			},
+		},
+		{
+			name: "a node that was not started and another secret", want: "down secret[1 3] stopped[2]",
+			says: []string{"The two differ"}, never: []string{"Give"},
+			spoil: func(s *scene) {
+				s.on(1)
+				s.end(refused, 2)
+				s.fail(3, secret)
+				s.wipe(1)
+			},
+		},
+		{
+			name: "two firewalls drop the peer port", want: "unknown no_answer[2] no_answer[3]",
+			spoil: func(s *scene) {
+				s.fail(2, noAnswer)
+				s.fail(3, noAnswer)
+				s.depose()
 			},
 		},
 		{
@@ -266,16 +284,21 @@ func cases() []testCase {
 			name: "it lacks TLS", spoil: func(s *scene) { s.hide(noTLS, 1, 2, 3) }, want: "unknown tls[]",
 			says: []string{"Only this machine lacks TLS"},
 		},
+		{
+			name: "all nodes reject it", spoil: func(s *scene) { s.end(refused, 1, 2, 3) },
+			want: "unknown stopped[1] stopped[2] stopped[3]", says: []string{"firewall"},
+		},
 		{name: "its firewall", spoil: func(s *scene) { s.hide(noAnswer, 1, 2, 3) }, want: "unknown no_answer[]"},
 		{
-			name: "it does not reach one machine", want: "degraded no_answer[]",
+			name: "it does not reach one machine", want: "degraded no_answer[3]",
+			says: []string{"This machine has", "between these machines"},
 			spoil: func(s *scene) {
 				s.hide(noAnswer, 3)
 				s.report(3).ClientCode = noAnswer
 			},
 		},
 		{
-			name: "it reaches only an older follower", want: "unknown no_answer[] silent[2]",
+			name: "it reaches only an older follower", want: "unknown no_answer[1] silent[2]",
 			spoil: func(s *scene) {
 				s.downgrade(3)
 				s.hide(noAnswer, 1, 2)
@@ -319,8 +342,17 @@ func cases() []testCase {
 			},
 		},
 		{
-			name: "a change of the client secret", want: "healthy client_secrets[3]",
-			spoil: func(s *scene) { s.statuses[3].SecretsDifferFrom, s.SecretShared = []int{1, 2}, true },
+			name: "a change of the client secret", want: "degraded client_secrets[3]",
+			spoil: func(s *scene) { s.statuses[3].SecretsDifferFrom = []int{1, 2} },
+		},
+		{
+			name: "other client secrets beside a dead machine",
+			says: []string{"reload", "cluster replace --seat 2"}, never: []string{"restart"},
+			want: "degraded client_secrets[1] silent[2] client_secrets[3]",
+			spoil: func(s *scene) {
+				s.end(noAnswer, 2)
+				s.statuses[3].SecretsDifferFrom = []int{1}
+			},
 		},
 
 		// Lists differ.
@@ -356,7 +388,23 @@ func cases() []testCase {
 		},
 		{
 			name: "a new host has the place of a healthy one", want: "degraded other_list[]",
+			says: []string{"switch it off"}, never: []string{"restart"},
 			spoil: func(s *scene) { s.addNewcomer(1, 9, 3) },
+		},
+		{
+			name: "a seat has moved, and the lists are old", want: "degraded other_list[1]",
+			says:  []string{"restart the node"},
+			spoil: func(s *scene) { s.statuses[1].Peers = addrsOf(1, 8, 3) },
+		},
+		{
+			name: "a seat has moved, and then a machine dies", want: "degraded other_list[1] other_list[2] silent[3]",
+			says: []string{"leave it running", "cluster replace --seat 3"}, never: []string{"restart"},
+			spoil: func(s *scene) {
+				s.on(1)
+				s.end(noAnswer, 3)
+				s.List = addrsOf(1, 8, 3)
+				s.statuses[1].Peers, s.statuses[2].Peers = s.List, s.List
+			},
 		},
 
 		// Members change.
@@ -407,6 +455,14 @@ func cases() []testCase {
 			},
 		},
 		{
+			name: "a dead machine and a wrong clock", want: "down not_ready[1] not_ready[2] silent[3]",
+			says: []string{"set the clocks.\n"},
+			spoil: func(s *scene) {
+				s.end(noAnswer, 3)
+				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; set the clocks; "+engine.MajorityAdvice, 1, 2)
+			},
+		},
+		{
 			name: "a stopped majority", want: "down stopped[2] stopped[3]",
 			spoil: func(s *scene) {
 				s.end(refused, 2, 3)
@@ -414,7 +470,8 @@ func cases() []testCase {
 			},
 		},
 		{
-			name: "older nodes that all answer, and are cut off from each other", want: "down no_leader[]",
+			name: "older nodes that all answer, and are cut off from each other",
+			want: "down not_ready[1] not_ready[2] not_ready[3]", says: []string{"port 5325 is open"},
 			spoil: func(s *scene) {
 				s.depose()
 				s.notReady(engine.NotReadyWithoutMajority, "no leader; run `ticketing cluster init --after-loss`", 1)
@@ -462,7 +519,7 @@ func TestDiagnose(t *testing.T) {
 	for _, test := range cases() {
 		t.Run(test.name, func(t *testing.T) {
 			d := Diagnose(&test.scene().Survey)
-			got, text := d.Verdict, d.Headline()+d.Paragraphs()
+			got, text := d.Verdict, d.Text("")
 			for _, f := range d.Findings {
 				got += fmt.Sprintf(" %s%v", f.Code, f.Seats)
 			}
@@ -519,11 +576,11 @@ func TestTextOfOtherNodesStaysText(t *testing.T) {
 			text += strings.Join(BrokenLinks(status), "")
 		}
 		d := Diagnose(&s.Survey)
-		text += d.Headline() + d.Paragraphs()
+		text += d.Text("")
 		s.statuses[3].DiskFailure = escape
 		s.breakLinks(0, 2, escape)
 		d = Diagnose(&s.Survey)
-		if text += d.Paragraphs(); strings.ContainsAny(text, "\x1b\u202e") {
+		if text += d.Text(""); strings.ContainsAny(text, "\x1b\u202e") {
 			t.Errorf("%s: %q", test.name, text)
 		}
 	}
@@ -549,9 +606,9 @@ func TestAnyObservationsHaveADiagnosis(t *testing.T) {
 		}
 		d := Diagnose(&s.Survey)
 		unwell := slices.ContainsFunc(s.Reports, func(r Report) bool { return r.Status == nil || !r.Status.Ready })
-		unexplained := len(d.Findings) == 0 || strings.Contains(d.Paragraphs(), "because .")
-		if unwell && d.Healthy() || !d.Healthy() && unexplained {
-			t.Errorf("seed %d: %s%s", seed, d.Headline(), d.Paragraphs())
+		unexplained := len(d.Findings) == 0 || strings.Contains(d.Text(""), "because .")
+		if healthy := d.Verdict == "healthy"; unwell && healthy || !healthy && unexplained {
+			t.Errorf("seed %d: %s", seed, d.Text(""))
 		}
 	}
 }

@@ -1,156 +1,249 @@
 package diagnosis
 
+// A broken connection has two ends, and one rule says which of them is to blame. A witness, which is a node or this
+// machine, is to blame if it fails in the same way at most of the nodes that run. Otherwise the node that it dials is.
+
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"ticketing.internal/server/node/engine"
 )
 
-const majorityIsGone = `see "A majority is gone" in the manual (docs/operation/cluster.md)`
+const majorityIsGone = `see "A majority is gone" in the manual (docs/operation/cluster.md).`
 
-// ofThisMachine finds what keeps this machine, and its node if it has one, from nodes that are not to blame.
-func (c *cluster) ofThisMachine() (found []Finding) {
-	hidden := c.where(c.isHiddenFromHere)
-	for len(hidden) > 0 {
-		code := hidden[0].Code
-		var seen []sighting
-		for _, n := range hidden {
-			if n.Code == code {
-				seen = append(seen, n.sightingFromHere())
+// sighting is what a witness sees at the peer port of a node. If the witness is this machine, from is nil.
+type sighting struct {
+	from, to *node
+	engine.StatusLink
+}
+
+// observe collects the failed attempts to reach n, and a sign that it runs.
+func (c *cluster) observe(n *node) {
+	reached := false
+	for _, from := range c.where((*node).answers) {
+		for _, l := range from.Status.Links {
+			switch {
+			case n.seat != 0 && n.seat != l.Seat || !isSameAddr(l.Addr, n.Addr):
+			case l.Code == engine.LinkOK: // It takes a link some seconds to notice that a node has gone silent.
+				reached = reached || n.unheardMillis() == 0 || l.ForMs <= n.unheardMillis()
+			case n.Status == nil || n.Status.UptimeSeconds >= 5: // It also takes that long to notice a start.
+				n.broken = append(n.broken, sighting{from, n, l})
 			}
 		}
-		hidden = slices.DeleteFunc(hidden, func(n *node) bool { return n.Code == code })
-		subject, culprit, blamed := "This machine", "this machine", (*node)(nil)
-		if c.here != nil && (c.here.Status != nil || c.here.BadCertificate) {
-			subject, culprit, blamed = "This machine, "+c.here.name()+",", "this node", c.here
-		}
-		f := fault(string(code), blamed, whatItSees(subject, seen), c.remedy(code, culprit, seen[0].to, true))
-		if c.isPartial() {
-			f.Text += "\nThe fault may also be that node's. To find out, name all nodes with --peer."
-		}
-		found = append(found, f)
 	}
-	return found
+	// Older releases report no links, so it also counts that the cluster leader hears n, or that a node follows n.
+	follows := func(o *node) bool { return o.isReady() && o.Status.Leader != nil && o.Status.Leader.Seat == n.seat }
+	heard := c.leader != nil && n.member.LastHeardMs != nil && n.unheardMillis() == 0
+	isItsLearner := func(m engine.StatusMember) bool { return m.Role == "learner" && m.PeerAddr == n.Addr }
+	switch {
+	case n.ClientCode == engine.LinkOK:
+		n.life = "its client port answers"
+	case n.Status != nil:
+		n.life = "it answers this machine"
+	case !reached && n.code() == engine.LinkRefused && n.ClientCode == engine.LinkRefused: // It may have just ended.
+	case reached || heard || len(n.broken) == 0 && slices.ContainsFunc(c.nodes, follows):
+		n.life = "another node hears it"
+	case c.leader != nil && slices.ContainsFunc(c.leader.Members, isItsLearner):
+		n.life = "it has asked the cluster leader to let it join"
+	}
+	if n.Status == nil && len(withCode(n.broken, n.Code)) == 0 { // This machine speaks only if it has news.
+		n.broken = append(n.broken, sighting{nil, n, engine.StatusLink{Code: n.Code, Error: n.Error}})
+	}
 }
 
-// ofSilentMajority advises no command, because one machine cannot tell a silent majority from its own isolation.
-func (c *cluster) ofSilentMajority() []Finding {
-	silent := c.where(c.isSilent)
-	if c.leader != nil || !c.isMajority(silent) {
-		return nil
-	}
-	f := fault("silent_majority", nil,
-		"This machine has had no answer from "+namesOf(silent)+".",
-		"Those machines may be down, or a firewall or the network may cut this machine off from them.",
-		"Look from another machine, and start those that are down.",
-		"If they are gone for good, "+majorityIsGone+".")
-	f.Seats = seatsOf(silent)
-	return []Finding{f}
+func withCode(seen []sighting, code engine.LinkCode) []sighting {
+	return filter(seen, func(s sighting) bool { return s.Code == code })
 }
 
-// ofPeerPort finds why others do not reach n, or else why n does not reach them.
-func (c *cluster) ofPeerPort(n *node) []Finding {
-	seen, code := c.evidence(n)
-	stopped, silent := c.hasStopped(n), c.isSilent(n)
-	switch broken := c.cutOff(n); {
-	case (stopped || silent) && c.isBeingReplaced(n), silent && c.ofSilentMajority() != nil:
-		return nil // Other findings have these.
-	case code == engine.LinkOtherNode && c.hasOtherList(n), n == c.here && n.BadCertificate && c.ofThisMachine() != nil:
-		return nil // Other findings have the cause.
-	case stopped:
-		return one("stopped", n, n.name()+" has stopped, or could not start.", whoSees(seen),
-			"Start it. If it exits, its log and `ticketing server --check` on that machine say why.",
-			"If it does run, its firewall rejects connections: open its ports.")
-	case silent:
-		return one("silent", n, n.name()+" is silent: none of its ports answers, and no node hears it.", whoSees(seen),
-			"Start that machine, or repair its network or firewall.", c.ifGone(n))
-	case code == engine.LinkNoAnswer || code == engine.LinkRefused:
-		f := fault(string(code), n, n.name()+" runs, because "+c.signOfLife(n)+".",
-			whoSees(seen)+" "+c.remedy(code, "that node", n, false))
-		if len(seen) == 1 { // One witness cannot tell which end is closed.
-			f.Text += "\nIf it is open there, the firewall of the other machine does not let connections out."
-		}
-		return []Finding{f}
-	case code != "":
-		return one(string(code), n, "Connections to "+n.name()+" fail.", whoSees(seen),
-			c.remedy(code, "that node", n, false))
-	case broken != nil && (n != c.here || c.ofThisMachine() == nil):
-		code = broken[0].Code
-		return one(string(code), n, whatItSees(n.name(), broken), c.remedy(code, "that node", broken[0].to, true))
+// codesOf returns each code of the sightings once, the most telling one first.
+func codesOf(seen []sighting) (codes []engine.LinkCode) {
+	order := []engine.LinkCode{
+		engine.LinkSecret, engine.LinkTLS, engine.LinkCertificate, engine.LinkOtherNode, engine.LinkStalls,
+		engine.LinkRefused, engine.LinkNoAnswer, engine.LinkNoName,
 	}
-	return nil
+	for _, s := range seen {
+		codes = append(codes, s.Code)
+	}
+	slices.SortFunc(codes, func(a, b engine.LinkCode) int { return slices.Index(order, a) - slices.Index(order, b) })
+	return slices.Compact(codes)
+}
+
+// code returns the most telling thing that was seen at the peer port of n.
+func (n *node) code() engine.LinkCode { return append(codesOf(n.broken), engine.LinkOK)[0] }
+
+// isSilent reports whether no port of n answers, and no node hears it.
+func (n *node) isSilent() bool {
+	return n.life == "" && n.code() == engine.LinkNoAnswer && n.ClientCode != engine.LinkRefused
+}
+
+// hasStopped reports whether a port of n is closed, and nothing shows that it runs.
+func (n *node) hasStopped() bool {
+	return n.life == "" && !n.isSilent() && (n.code() == engine.LinkRefused || n.code() == engine.LinkNoAnswer)
+}
+
+// ownFailures returns the failed attempts of a witness for which it is to blame itself.
+func (c *cluster) ownFailures(witness *node) []sighting {
+	running := c.where(func(n *node) bool { return !n.isSilent() && !n.hasStopped() })
+	var seen []sighting
+	for _, n := range running {
+		// An expired certificate is the fault of its node. So is a port that fails from a second machine too.
+		failsHereToo := witness != nil && !witness.Local && n.Status == nil && !isOfCredentials(n.Code)
+		if !n.BadCertificate && !failsHereToo {
+			seen = append(seen, filter(n.broken, func(s sighting) bool { return s.from == witness })...)
+		}
+	}
+	return filter(seen, func(s sighting) bool { return 2*len(withCode(seen, s.Code)) > len(running) })
+}
+
+// accusations returns the failed attempts to reach n for which n is to blame.
+func (c *cluster) accusations(n *node) []sighting {
+	return filter(n.broken, func(s sighting) bool { return !slices.Contains(c.ownFailures(s.from), s) })
+}
+
+// findOutgoing finds why a witness does not reach the nodes, unless findIncoming has the same cause.
+func (c *cluster) findOutgoing(witness *node) {
+	seen := c.ownFailures(witness)
+	if len(seen) == 0 || witness != nil && len(withCode(c.accusations(witness), seen[0].Code)) > 0 {
+		return
+	}
+	var targets []*node
+	for _, s := range seen {
+		targets = append(targets, s.to)
+	}
+	subject, culprit := "This machine", "this machine"
+	if witness != nil && witness.Local {
+		subject, culprit = "This machine, "+witness.name()+",", "this node"
+	} else if witness != nil {
+		subject, culprit = witness.name(), "that node"
+	}
+	text := subject + " has " + describe(seen, "the peer port of "+seatsText(targets)) + "\n" +
+		c.remedy(seen[0], culprit, true)
+	if len(seen) == 1 {
+		text += "\nNo other node was heard, so the fault may also be at the other end."
+	}
+	c.add(seen[0].Code, text, witness)
+}
+
+// findSilentMajority advises no command, because one machine cannot tell a silent majority from its own isolation.
+func (c *cluster) findSilentMajority() {
+	if silent := c.where((*node).isSilent); c.leader == nil && c.isMajority(silent) {
+		c.add("silent_majority", "This machine has had no answer from "+namesOf(silent)+".\n"+
+			"Those machines may be down, or a firewall or the network may cut this machine off from them.\n"+
+			"Look from another machine, and start those that are down.\n"+
+			"If they are gone for good, "+majorityIsGone, silent...)
+	}
+}
+
+// findIncoming finds why others do not reach the peer port of n.
+func (c *cluster) findIncoming(n *node) {
+	seen := c.accusations(n)
+	if len(seen) == 0 {
+		return
+	}
+	code, sightings := codesOf(seen)[0], whoSees(seen)
+	first := withCode(seen, code)[0]
+	switch {
+	case n.life == "" && c.isBeingReplaced(n), code == engine.LinkOtherNode && c.hasOtherList(n),
+		n.isSilent() && c.leader == nil && c.isMajority(c.where((*node).isSilent)): // Other findings have these.
+	case n.hasStopped():
+		c.add("stopped", n.name()+" has stopped, or could not start.\n"+sightings+"\n"+
+			"Start it. If it exits, its log and `ticketing server --check` on that machine say why.\n"+
+			"If it does run, a firewall rejects connections to it: open its ports.", n)
+	case n.isSilent():
+		c.add("silent", n.name()+" is silent: none of its ports answers, and no node hears it.\n"+sightings+"\n"+
+			"Start that machine, or repair its network or firewall.\nIf it is gone for good, "+c.ifGone(n), n)
+	case n.life != "" && (code == engine.LinkNoAnswer || code == engine.LinkRefused):
+		text := n.name() + " runs, because " + n.life + ".\n" + sightings + " Open that port in its firewall."
+		if len(seen) == 1 {
+			text += "\nIf it is open there, open it in the other firewalls between these machines."
+		}
+		c.add(code, text, n)
+	case isOfCredentials(code) && !n.BadCertificate && c.leader == nil && len(c.where((*node).answers)) < 2:
+		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\n"+
+			"The two differ, and no third node shows which one is right. Compare "+c.settingOf(code)+"\n"+
+			"on both with the other machines, and correct the one that differs.", first.from, n)
+	default:
+		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\n"+c.remedy(first, "that node", false), n)
+	}
+}
+
+// WasRefused reports whether a node has refused the command's cluster secret or certificate, or its lack of TLS.
+func (s *Survey) WasRefused() bool {
+	return slices.ContainsFunc(s.Reports, func(r Report) bool {
+		return isOfCredentials(r.Code) && !(r.Code == engine.LinkTLS && s.UsesTLS)
+	})
+}
+
+func isOfCredentials(code engine.LinkCode) bool {
+	return code == engine.LinkSecret || code == engine.LinkTLS || code == engine.LinkCertificate
+}
+
+// settingOf returns the variables that hold the credentials which fail with code.
+func (c *cluster) settingOf(code engine.LinkCode) string {
+	if code == engine.LinkSecret {
+		return c.SecretVariable
+	}
+	return "TICKETING_PEER_TLS_*"
 }
 
 // ifGone says what to do if the machine of a silent seat will not return.
 func (c *cluster) ifGone(n *node) string {
-	const replace = "To use another address, %srun `ticketing cluster replace --seat %d%s`."
-	const sameAddress = "If it is gone for good, set up an empty node at the same address, which takes the seat.\n"
 	switch {
 	case !c.serves():
-		return "If it is gone for good, and the others find no leader without it, " + majorityIsGone + "."
+		return "and the others find no leader without it, " + majorityIsGone
 	case c.UsesNodes:
-		return sameAddress + fmt.Sprintf(replace, "put that "+ordinal(n.seat)+" in the list, and ", n.seat, "")
+		return fmt.Sprintf("set up an empty node at the same address, which takes the seat.\nTo use another "+
+			"address, put that %s in the list, and run `ticketing cluster replace --seat %d`.", ordinal(n.seat), n.seat)
 	}
-	return fmt.Sprintf("If it is gone for good, run `ticketing cluster replace --seat %d --peer-addr HOST:PORT`.",
-		n.seat)
+	return fmt.Sprintf("run `ticketing cluster replace --seat %d --peer-addr HOST:PORT`.", n.seat)
 }
 
-// remedy says how to repair connections to target that fail with code. The culprit is the side to blame, in words, and
-// dials says whether that is the side which dials.
-func (c *cluster) remedy(code engine.LinkCode, culprit string, target *node, dials bool) string {
+// remedy says how to repair a connection. The culprit is the end to blame, in words, and dials says which end that is.
+func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 	restart, reload := ", and restart the node.", ", and reload it (SIGHUP)."
-	if culprit == "this machine" {
+	if dials && s.from == nil {
 		restart, reload = ".", "."
 	}
-	switch code {
+	switch s.Code {
 	case engine.LinkSecret:
-		return fmt.Sprintf("Give %s the cluster secret of the others, in %s%s", culprit, c.SecretVariable, restart)
+		if !strings.HasSuffix(c.SecretVariable, "_FILE") { // A reload reads only files.
+			reload = restart
+		}
+		return "Give " + culprit + " the cluster secret of the others, in " + c.SecretVariable + reload
 	case engine.LinkTLS:
 		if dials == c.UsesTLS { // Whoever answers this command has TLS if the command has.
-			return fmt.Sprintf("Only %s uses TLS. Remove its TICKETING_PEER_TLS_* and TICKETING_TLS_*%s",
-				culprit, restart)
+			return "Only " + culprit + " uses TLS. Remove its TICKETING_PEER_TLS_* and TICKETING_TLS_*" + restart
 		}
-		return fmt.Sprintf("Only %s lacks TLS. Give it the TICKETING_PEER_TLS_* and TICKETING_TLS_* of the others%s",
-			culprit, restart)
+		return "Only " + culprit + " lacks TLS. Give it the others' TICKETING_PEER_TLS_* and TICKETING_TLS_*" + restart
 	case engine.LinkCertificate:
-		return fmt.Sprintf("Copy the cluster's current .crt and .key files, with those of its CAs, to %s%s\n", culprit,
-			reload) + "If those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
+		return "Copy the cluster's current .crt and .key files, with those of its CAs, to " + culprit + reload +
+			"\nIf those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
-		if target.foreign {
+		if there := s.to.Status; there != nil && there.Domain != "" && there.Domain != c.bestInformed().Domain {
 			return "If that is the right machine, stop its node, empty its state directory, and start the node again."
 		}
 		return "Correct the name in DNS or /etc/hosts, where it leads to the wrong machine.\n" +
 			"If it leads to the right one, run this command there."
 	case engine.LinkStalls:
-		return "If the process there is frozen (state T or D in ps), continue it with SIGCONT, or kill it.\n" +
+		return "If the process that does not answer is frozen (state T or D in ps), continue it with SIGCONT.\n" +
 			"Otherwise the network drops large packets: lower the MTU of the machines, or raise that of the path."
 	case engine.LinkNoName:
-		return "Add the name to DNS, or to /etc/hosts on each machine that does not resolve it."
-	case engine.LinkNoAnswer, engine.LinkRefused:
-		if dials {
-			return fmt.Sprintf("The other side runs. Open port %s in both directions in the firewall of %s.\n",
-				portOf(target.Addr), culprit) + "If it is open there, a firewall on the other side keeps it out."
-		}
-		if c.sightings(func(s sighting) bool { return s.to == target && s.Code == engine.LinkOK }) != nil {
-			return "Other nodes reach that port, so open it in the firewalls between these machines."
-		}
-		return "Open that port in its firewall."
+		return "If it is a container, start it.\n" +
+			"Otherwise add the name to DNS, or to /etc/hosts on each machine that does not resolve it."
 	}
-	return "Read the log of " + culprit + "." // A later release may know more codes.
+	return "The other side runs. Open port " + portOf(s.to.Addr) + " in both directions in the firewall of " + culprit +
+		".\nIf it is open there, open it in the firewalls of the other side."
 }
 
-// ofClientPort finds a client port that this machine does not reach. That is a fault only if it reaches the port of
+// findClientPort finds a client port that this machine does not reach. That is a fault only if it reaches the port of
 // another remote node, because a firewall may keep the nodes from each other's client ports.
-func (c *cluster) ofClientPort(n *node) []Finding {
-	open := c.where(func(o *node) bool { return !o.Local && o.ClientCode == engine.LinkOK })
-	if !n.isReady() || n.ClientCode == "" || n.ClientCode == engine.LinkOK || len(open) == 0 {
-		return nil
+func (c *cluster) findClientPort(n *node) {
+	isOpen := func(o *node) bool { return !o.Local && o.ClientCode == engine.LinkOK }
+	if n.isReady() && n.ClientCode != "" && n.ClientCode != engine.LinkOK && slices.ContainsFunc(c.nodes, isOpen) {
+		c.add("client_port", fmt.Sprintf("%s runs, but this machine has %s its client port, %s.\n"+
+			"Clients here get no lock while that node leads. Open port %s in its firewall.",
+			n.name(), seenAt(n.ClientCode), plain(n.ClientAddr), portOf(n.ClientAddr)), n)
 	}
-	harm := "Clients here will get no lock when it becomes the cluster leader."
-	if n.Status.Role == "leader" {
-		harm = "It is the cluster leader, so clients here get no lock."
-	}
-	return one("client_port", n, fmt.Sprintf("%s runs, but this machine has %s its client port, %s.", n.name(),
-		seenAt(n.ClientCode), plain(n.ClientAddr)), harm, "Open port "+portOf(n.ClientAddr)+" in its firewall.")
 }

@@ -16,37 +16,42 @@ func (c *cluster) differs(list []string) bool {
 	})
 }
 
-// ofOwnList compares this machine's TICKETING_NODES with the cluster's list.
-func (c *cluster) ofOwnList() []Finding {
+// findOwnList compares this machine's TICKETING_NODES with the cluster's list.
+func (c *cluster) findOwnList() {
 	if !c.differs(c.List) {
-		return nil
+		return
 	}
-	subject, action, note := "This machine", "Set TICKETING_NODES here to the cluster's list.", ""
-	local := slices.DeleteFunc(slices.Clone(c.List), func(addr string) bool { return !c.reportAt(addr).Local })
-	if len(local) == 1 {
-		subject = "This machine, " + hostOf(local[0]) + ","
-		action += "\nIf its node was started with the other list, restart the node."
+	subject, note, action := "This machine", "", "Set TICKETING_NODES here to the cluster's list."
+	var here *node
+	if local := c.where(func(n *node) bool { return n.Local }); len(local) == 1 {
+		here = local[0]
+		subject = "This machine, " + hostOf(here.Addr) + ","
+		action += "\nIf its node was started with the other list, " + c.restartAdvice(here)
 	}
-	silent := c.where(c.isSilent)
+	silent := c.where((*node).isSilent)
 	for i, addr := range c.List {
 		r := c.reportAt(addr)
-		if slices.Contains(c.list, addr) || r.Status == nil || r.Status.NotReadyCode != engine.NotReadyEmpty {
+		if slices.Contains(c.list, addr) || r.Status == nil && !r.Local {
 			continue
 		}
-		action += "\nTo bring in " + hostOf(addr) + ` instead, see "Move a seat to a new address" in the manual.`
-		if len(silent) == 1 && c.serves() && !slices.Contains(c.List, silent[0].Addr) {
+		if r.Local {
+			subject = "This machine, " + hostOf(addr) + ","
+		}
+		action += "\n" + hostOf(addr) + " has no seat. If another machine has replaced it, switch it off.\n" +
+			`To bring it in, see "Move a seat to a new address" in the manual (docs/operation/cluster.md).`
+		isEmpty := r.Status != nil && r.Status.NotReadyCode == engine.NotReadyEmpty
+		if isEmpty && len(silent) == 1 && c.serves() && !slices.Contains(c.List, silent[0].Addr) {
 			seat := silent[0].seat
 			note = fmt.Sprintf("   (seat %d does not answer)", seat)
-			action = fmt.Sprintf("To replace seat %d, run `ticketing cluster replace --seat %[1]d`.", seat)
+			action = fmt.Sprintf("To replace seat %d, put %s %s in the list, and run `ticketing cluster replace "+
+				"--seat %[1]d`.", seat, hostOf(addr), ordinal(seat))
 			if seat != i+1 {
-				action = fmt.Sprintf("To replace seat %d, put %s %s in the list, and run `ticketing cluster replace "+
-					"--seat %[1]d`.\nRestart the node at %[2]s first, so that it has that list.",
-					seat, hostOf(addr), ordinal(seat))
+				action += "\nRestart the node at " + hostOf(addr) + " first, so that it has that list."
 			}
 		}
 	}
-	return one("other_list", c.here, subject+" has another list than the cluster.",
-		"  here:     "+listText(c.List), "  cluster:  "+listText(c.list)+note, action)
+	c.add("other_list", fmt.Sprintf("%s has another list than the cluster.\n  here:     %s\n  cluster:  %s%s\n%s",
+		subject, listText(c.List), listText(c.list), note, action), here)
 }
 
 // hasOtherList reports whether n has another list than the cluster. An older release shows only the seat that follows
@@ -56,133 +61,108 @@ func (c *cluster) hasOtherList(n *node) bool {
 	return s != nil && (c.differs(s.Peers) || s.Seat != nil && *s.Seat != n.seat)
 }
 
-func (c *cluster) ofList(n *node) []Finding {
-	if !c.hasOtherList(n) || n == c.here && c.differs(c.List) {
-		return nil
+func (c *cluster) findList(n *node) {
+	if !c.hasOtherList(n) || n.Local && c.differs(c.List) {
+		return
 	}
 	variable, theirs := "TICKETING_NODES", listText(n.Status.Peers)
 	if !c.UsesNodes {
-		variable = "TICKETING_NODES (or TICKETING_PEERS)"
+		variable += " (or TICKETING_PEERS)"
 	}
 	if !c.differs(n.Status.Peers) {
 		theirs = fmt.Sprintf("it takes itself for seat %d", *n.Status.Seat)
 	}
-	return one("other_list", n, n.name()+" has another list than the cluster.", "  there:    "+theirs,
-		"  cluster:  "+listText(c.list), "Set its "+variable+" to the cluster's list, and restart the node.")
+	c.add("other_list", fmt.Sprintf("%s has another list than the cluster.\n  there:    %s\n  cluster:  %s\n"+
+		"Set its %s to the cluster's list, and %s", n.name(), theirs, listText(c.list), variable, c.restartAdvice(n)), n)
 }
 
-func (c *cluster) ofDisk(n *node) []Finding {
+// restartAdvice advises a restart. That of a member must wait while it would cost the majority, and so the locks.
+func (c *cluster) restartAdvice(n *node) string {
+	if n.Status != nil && len(n.Status.Members) > 0 && c.spare() == 0 {
+		return "leave it running until the other faults are repaired."
+	}
+	return "restart the node. Restart only one node at a time."
+}
+
+func (c *cluster) findDisk(n *node) {
 	if n.Status == nil || !n.Status.DiskFailing() {
-		return nil
+		return
 	}
 	seen := "the disk of its state directory is full"
 	if n.Status.DiskFailure != "" {
 		seen = "it cannot write its state file: " + plain(n.Status.DiskFailure)
 	}
-	return one("disk", n, n.name()+" reports that "+seen+".",
-		"Make room on that disk, or mount it again for writing. Do not restart the node before that.")
+	c.add("disk", n.name()+" reports that "+seen+".\n"+
+		"Make room on that disk, or mount it again for writing. Do not restart the node before that.", n)
 }
 
-// ofClientSecrets blames n if its client secrets differ from those of at least as many nodes as its opponents' do.
-func (c *cluster) ofClientSecrets(n *node) []Finding {
-	opponents := func(n *node) []*node {
-		return c.where(func(o *node) bool {
-			return n.Status != nil && slices.Contains(n.Status.SecretsDifferFrom, o.seat) ||
-				o.Status != nil && slices.Contains(o.Status.SecretsDifferFrom, n.seat)
-		})
-	}
+// findClientSecrets blames n if its client secrets differ from those of at least as many nodes as its opponents' do.
+func (c *cluster) findClientSecrets(n *node) {
+	accuses := func(a, b *node) bool { return a.Status != nil && slices.Contains(a.Status.SecretsDifferFrom, b.seat) }
+	opponents := func(a *node) []*node { return c.where(func(b *node) bool { return accuses(a, b) || accuses(b, a) }) }
 	others := opponents(n)
-	if len(others) == 0 || slices.ContainsFunc(others, func(o *node) bool { return len(opponents(o)) > len(others) }) {
-		return nil
+	if len(others) > 0 && !slices.ContainsFunc(others, func(o *node) bool { return len(opponents(o)) > len(others) }) {
+		c.add("client_secrets", n.name()+" accepts other client secrets than "+seatsText(others)+".\n"+
+			"Give all nodes the same client secrets, and reload those that you change (SIGHUP).", n)
 	}
-	seen := n.name() + " accepts other client secrets than " + seatsText(others) + "."
-	if c.SecretShared {
-		f := fault("client_secrets", n, seen,
-			"All nodes accept one secret of this machine, as during a change of secret.",
-			"Finish that change, so that all nodes have the same secrets.")
-		f.Fault = false
-		return []Finding{f}
-	}
-	return one("client_secrets", n, seen,
-		"Give it the same client secrets as the other nodes, and reload or restart the node.")
 }
 
-// ofReadiness finds the nodes that are not ready, as far as the earlier findings do not explain that.
-func (c *cluster) ofReadiness(earlier []Finding) (found []Finding) {
-	if c.leader == nil {
-		explains := func(f Finding) bool { return !strings.HasPrefix(f.Code, "client_") }
-		return c.ofLeaderless(slices.ContainsFunc(earlier, explains))
+// findUnready finds why n takes no part in a cluster that has a leader, unless an earlier finding explains that.
+func (c *cluster) findUnready(n *node) {
+	isAboutIt := func(f Finding) bool { return slices.Contains(f.Seats, n.seat) }
+	switch s := n.Status; {
+	case c.leader == nil || slices.ContainsFunc(c.findings, isAboutIt):
+	case c.isBeingReplaced(n):
+		c.add("replacement", n.name()+" is being replaced by a new node.\n"+
+			"Start the new node. If it does not join, run this command on its machine.\n"+
+			"If none is to come, cancel the replacement with `ticketing cluster abort`.", n)
+	case s == nil || s.NotReadyCode == c.leader.NotReadyCode && !c.serves(): // Another finding or the verdict has it.
+	case s.NotReadyCode.LacksMajority() || s.Ready && n.unheardMillis() > 0:
+		c.add("not_ready", n.name()+" and the cluster leader do not hear each other.\n"+checkPort(n), n)
+	case !s.Ready:
+		c.add("not_ready", n.name()+" is not ready: "+reasonIn(s)+".\n"+
+			"That usually ends by itself, so wait. If it lasts for a minute, read the node's log.", n)
 	}
-	for _, n := range c.nodes {
-		isAbout := func(f Finding) bool { return f.Fault && slices.Contains(f.Seats, n.seat) }
-		check := "Check that port " + portOf(n.Addr) + " is open between it and the others, in both directions."
-		switch s := n.Status; {
-		case slices.ContainsFunc(earlier, isAbout):
-		case c.isBeingReplaced(n):
-			advice := "Wait until that has joined. If it does not, run this command on the new machine."
-			if c.leader.Replacement.Phase == "prepared" {
-				advice = "Start the new node. If none is to come, cancel that with `ticketing cluster abort`."
-			}
-			found = append(found, fault("replacement", n, n.name()+" is being replaced by a new node.", advice))
-		case s == nil || !s.Ready && s.NotReadyCode == c.leader.NotReadyCode && !c.serves(): // The verdict has it.
-		case !s.Ready && s.NotReadyCode.LacksMajority():
-			found = append(found, fault("not_ready", n, n.name()+" does not find the cluster's leader.", check))
-		case !s.Ready:
-			found = append(found, fault("not_ready", n, n.name()+" is not ready: "+reasonIn(s)+".",
-				"That usually ends by itself, so wait. If it lasts for a minute, read the node's log."))
-		case n.unheardMillis() > 0:
-			seen := "The cluster leader has not heard " + n.name() + forHowLong(n.unheardMillis()) + "."
-			found = append(found, fault("not_ready", n, seen, check))
-		}
-	}
-	isFault := func(f Finding) bool { return f.Fault }
-	if c.serves() && c.spare() < len(c.nodes)/2 && len(found) == 0 && !slices.ContainsFunc(earlier, isFault) {
-		return one("not_ready", nil, "A node does not keep up with the cluster leader, as BEHIND or HEARD shows.",
-			"Wait. A node that stays behind needs more CPU or memory.")
-	}
-	return found
 }
 
-// ofLeaderless finds why there is no leader. Unless another fault explains that, all nodes have answered, and only then
-// may a new cluster be advised. The older forms of a cluster say themselves what they need from their operator.
-func (c *cluster) ofLeaderless(explained bool) (found []Finding) {
+func checkPort(n *node) string {
+	return "Check that port " + portOf(n.Addr) + " is open between it and the others, in both directions."
+}
+
+// findLeaderless finds why there is no leader. It advises a new cluster only if all nodes answer, and no other fault
+// explains their state. Otherwise the nodes say themselves what they wait for.
+func (c *cluster) findLeaderless() {
 	with := func(is func(*engine.Status) bool) []*node {
 		return c.where(func(n *node) bool { return n.Status != nil && is(n.Status) })
 	}
+	answering := c.where((*node).answers)
 	empty := with(func(s *engine.Status) bool { return s.NotReadyCode == engine.NotReadyEmpty })
 	forming := with(func(s *engine.Status) bool { return s.NotReadyCode == engine.NotReadyBootstrap })
 	members := with(func(s *engine.Status) bool { return len(s.Members) > 0 })
 	withRoster := with(func(s *engine.Status) bool { return s.RosterGeneration != nil })
-	const afterLoss = "Make sure that the old nodes run nowhere else, and run `ticketing cluster %s --after-loss`."
-	speakers := with(func(*engine.Status) bool { return true })
+	explained := slices.ContainsFunc(c.findings, func(f Finding) bool { return !strings.HasPrefix(f.Code, "client_") })
+	isStranded := !explained && len(answering) == c.size() && len(forming) == 0 && !c.isMajority(members)
 	switch {
-	case explained || len(speakers) < len(c.nodes):
-		speakers = forming
-	case len(forming) > 0 || c.isPartial():
-	case len(empty) == len(c.nodes):
-		return one("empty", nil,
-			"All nodes answer, and are empty. To start the cluster, run `ticketing cluster bootstrap`.",
+	case c.leader != nil, explained && (!c.isMajority(answering) || slices.ContainsFunc(c.nodes, (*node).isReady)):
+	case isStranded && len(empty) == c.size():
+		c.add("empty", "All nodes answer, and are empty. To start the cluster, run `ticketing cluster bootstrap`.\n"+
 			"It needs --after-loss if a cluster has ever run on these machines.")
-	case c.isMajority(empty):
-		return one("lost", nil, "All nodes answer, but cannot refound the cluster, because these are empty: "+
-			namesOf(empty)+".", fmt.Sprintf(afterLoss, "bootstrap"))
-	case c.isMajority(members):
-		return one("no_leader", nil, "All nodes answer, and a majority of them still has the locks, but none leads.",
-			"Check that port "+portOf(c.list[0])+" is open between the nodes, and restart none.")
-	case len(withRoster) == 0:
+	case isStranded && (c.isMajority(empty) || len(withRoster) == 0):
 		command := "init"
 		if c.UsesNodes || len(empty) > 0 || len(c.bestInformed().Peers) > 0 {
 			command = "bootstrap"
 		}
-		return one("lost", nil, "All nodes answer, but most have restarted, and they cannot refound the cluster.",
-			fmt.Sprintf(afterLoss, command))
-	}
-	for _, n := range speakers {
-		reason := withoutReferral(n.Status.WhyNotReady)
-		if c.isPartial() {
-			reason = reasonIn(n.Status) + ". Name all nodes with --peer"
+		c.add("lost", "All nodes answer, but most have lost their state, so they cannot refound the cluster.\n"+
+			"Make sure that the old nodes run nowhere else, and run `ticketing cluster "+command+" --after-loss`.")
+	default:
+		for _, n := range answering {
+			text := n.name() + " is not ready: " + reasonIn(n.Status) + "."
+			if len(n.Status.Links) == 0 && c.isMajority(members) { // An older release does not say what it sees.
+				text += "\n" + checkPort(n)
+			}
+			if !explained || !slices.Contains(empty, n) {
+				c.add("not_ready", text, n)
+			}
 		}
-		found = append(found, fault("not_ready", n, n.name()+" is not ready: "+strings.TrimSuffix(reason, ".")+"."))
 	}
-	return found
 }

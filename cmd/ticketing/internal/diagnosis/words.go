@@ -29,8 +29,8 @@ func Reason(s *engine.Status) string {
 func BrokenLinks(s *engine.Status) (list []string) {
 	for _, l := range s.Links {
 		if l.Code != engine.LinkOK {
-			list = append(list, fmt.Sprintf("seat %v has %s %s (seat %d)%s%s", cli.Known(s.Seat), seenAt(l.Code),
-				plain(l.Addr), l.Seat, forHowLong(l.ForMs), detail(l)))
+			seen := describe([]sighting{{StatusLink: l}}, fmt.Sprintf("%s (seat %d)", plain(l.Addr), l.Seat))
+			list = append(list, fmt.Sprintf("seat %v has %s", cli.Known(s.Seat), seen))
 		}
 	}
 	return list
@@ -39,65 +39,42 @@ func BrokenLinks(s *engine.Status) (list []string) {
 // plain makes the text of another node safe for a terminal.
 func plain(text string) string { return cli.PlainText(text) }
 
-func reasonIn(s *engine.Status) string { return withoutReferral(Reason(s)) }
-
-// withoutReferral drops the part of a node's reason that refers to the command which prints it.
-func withoutReferral(reason string) string {
-	refers := func(part string) bool { return strings.Contains(part, "`ticketing cluster status`") }
-	parts := strings.Split(reason, "; ")
-	return plain(strings.Join(append(parts[:1], slices.DeleteFunc(parts[1:], refers)...), "; "))
+// reasonIn returns the reason of a node without its referral to the command that prints it.
+func reasonIn(s *engine.Status) string {
+	return plain(strings.TrimSuffix(Reason(s), "; "+engine.MajorityAdvice))
 }
-
-// fault returns a finding that blames n, which may be nil.
-func fault(code string, n *node, lines ...string) Finding {
-	f := Finding{Seats: []int{}, Code: code, Fault: true, Text: strings.Join(lines, "\n")}
-	if n != nil {
-		f.Seats = seatsOf([]*node{n})
-	}
-	return f
-}
-
-func one(code string, n *node, lines ...string) []Finding { return []Finding{fault(code, n, lines...)} }
 
 // whoSees says who has seen what at the peer port of one node, in a sentence for each code.
 func whoSees(seen []sighting) string {
 	var sentences []string
-	for len(seen) > 0 {
-		first := seen[0]
+	for _, code := range codesOf(seen) {
+		alike := withCode(seen, code)
 		var witnesses []*node
-		for _, s := range seen {
-			if s.Code == first.Code && s.from != nil {
-				witnesses = append(witnesses, s.from)
-				first.ForMs = min(first.ForMs, s.ForMs)
-			}
+		for _, s := range alike {
+			witnesses = append(witnesses, s.from)
 		}
-		subject := "This machine has"
-		if len(witnesses) == 1 {
-			subject = "S" + seatsText(witnesses)[1:] + " has"
-		} else if len(witnesses) > 1 {
-			subject = "S" + seatsText(witnesses)[1:] + " have"
+		subject := "This machine has "
+		if len(witnesses) > 1 {
+			subject = "S" + seatsText(witnesses)[1:] + " have "
+		} else if witnesses[0] != nil {
+			subject = "S" + seatsText(witnesses)[1:] + " has "
 		}
-		port := plain(first.to.Addr)
-		if first.Code == engine.LinkNoAnswer {
-			port = "its port " + portOf(first.to.Addr)
-		}
-		sentences = append(sentences, fmt.Sprintf("%s %s %s%s%s.", subject, seenAt(first.Code),
-			port, forHowLong(first.ForMs), detail(first.StatusLink)))
-		seen = slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool { return s.Code == first.Code })
+		sentences = append(sentences, subject+describe(alike, "its port "+portOf(alike[0].to.Addr)))
 	}
 	return strings.Join(sentences, "\n")
 }
 
-// whatItSees says what one observer has seen at several nodes. All sightings have the same code.
-func whatItSees(subject string, seen []sighting) string {
-	var targets []*node
-	first := seen[0]
-	for _, s := range seen {
-		targets = append(targets, s.to)
-		first.ForMs = min(first.ForMs, s.ForMs)
+// describe returns the end of a sentence, after "has", about sightings that have the same code.
+func describe(seen []sighting, place string) string {
+	l := slices.MinFunc(seen, func(a, b sighting) int { return cmp.Compare(a.ForMs, b.ForMs) })
+	text := seenAt(l.Code) + " " + place
+	if l.ForMs >= 1000 {
+		text += " for " + cli.Roughly(time.Duration(l.ForMs)*time.Millisecond)
 	}
-	return fmt.Sprintf("%s has %s the peer port of %s%s%s.", subject, seenAt(first.Code), seatsText(targets),
-		forHowLong(first.ForMs), detail(first.StatusLink))
+	if l.Error != "" && (l.Code == engine.LinkCertificate || l.Code == engine.LinkOtherNode) { // It says more there.
+		text += ": " + plain(l.Error)
+	}
+	return text + "."
 }
 
 // seenAt returns the words between "has" and a port.
@@ -106,21 +83,6 @@ func seenAt(code engine.LinkCode) string {
 		return "had no answer from"
 	}
 	return "seen " + plain(code.Describe()) + " at"
-}
-
-// detail returns the error of a link, if that says more than its code.
-func detail(l engine.StatusLink) string {
-	if l.Error == "" || l.Code != engine.LinkCertificate && l.Code != engine.LinkOtherNode {
-		return ""
-	}
-	return ": " + plain(l.Error)
-}
-
-func forHowLong(millis int64) string {
-	if millis < 1000 {
-		return ""
-	}
-	return " for " + cli.Roughly(time.Duration(millis)*time.Millisecond)
 }
 
 // name is "10.0.0.3 (seat 3)". It has the port too, unless that is the usual one.
@@ -142,10 +104,11 @@ func namesOf(list []*node) string {
 func seatsOf(list []*node) []int {
 	seats := []int{}
 	for _, n := range list {
-		if n.seat != 0 {
+		if n != nil && n.seat != 0 {
 			seats = append(seats, n.seat)
 		}
 	}
+	slices.Sort(seats)
 	return seats
 }
 

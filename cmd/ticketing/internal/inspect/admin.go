@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -82,62 +81,60 @@ type AdminEndpoint struct {
 	URL    string
 	where  string                 // host:port of the URL
 	secret func() auth.SecretText // returns the admin token; may be nil
-	tls    *tls.Config
 	http   http.Client
 	limit  time.Duration // of one request
-	pinned bool          // http goes to the one address of the URL's name that has answered last
+	addrs  []string      // that may answer; the first is asked
 	spoke  bool          // it has answered in HTTP, so the port is the right one
 }
 
-// at returns a copy of the endpoint that connects to addr, in place of the URL's name.
-func (e *AdminEndpoint) at(addr string) *AdminEndpoint {
-	pinned := *e
-	pinned.pinned = true
-	pinned.http.Transport = &http.Transport{
-		TLSClientConfig: e.tls.Clone(),
-		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, addr)
-		},
-	}
-	return &pinned
+// dial connects to that address, in place of the URL's name.
+func (e *AdminEndpoint) dial(ctx context.Context, network, _ string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, e.addrs[0])
 }
 
-// get returns the JSON at path, from the address of the endpoint's name that has answered first, until that one fails.
+// get returns the JSON at path, from the first address of the endpoint's name that answers. What follows is asked of the same.
 func (e *AdminEndpoint) get(ctx context.Context, path string) (body []byte, err error) {
-	if e.pinned {
-		body, err = e.getFrom(ctx, path, e.limit)
-		e.pinned = connect.ExitCode(err) != cli.ExitUnreachable
-		return body, err
+	if e.addrs == nil {
+		if e.addrs = connect.AddressesOf(ctx, e.where); len(e.addrs) > 1 {
+			quickestFirst(ctx, e.addrs, e.limit/2)
+		}
 	}
-	return e.getFromAny(ctx, path, connect.AddressesOf(ctx, e.where))
+	limit := e.limit / time.Duration(len(e.addrs))
+	for {
+		body, err = e.getFrom(ctx, path, limit)
+		if connect.ExitCode(err) != cli.ExitUnreachable {
+			return body, err
+		}
+		if len(e.addrs) == 1 {
+			e.addrs = nil // the next request looks the name up again
+			return nil, err
+		}
+		e.addrs = e.addrs[1:]
+	}
 }
 
-// getFromAny asks all addrs at once, and pins the endpoint to the first that answers.
-func (e *AdminEndpoint) getFromAny(ctx context.Context, path string, addrs []string) (body []byte, err error) {
-	type answer struct {
-		from *AdminEndpoint
-		body []byte
-		err  error
-	}
-	ctx, cancel := context.WithCancel(ctx)
+// quickestFirst dials all addrs side by side, and moves the first that accepts to the front. It sends nothing, so the
+// admin token goes to one address at a time.
+func quickestFirst(ctx context.Context, addrs []string, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	answers := make(chan answer, len(addrs))
-	for _, addr := range addrs {
-		from := e.at(addr)
+	accepted := make(chan int, len(addrs))
+	for i, addr := range addrs {
 		go func() {
-			body, err := from.getFrom(ctx, path, from.limit)
-			answers <- answer{from, body, err}
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr); err != nil {
+				accepted <- -1
+			} else {
+				conn.Close()
+				accepted <- i
+			}
 		}()
 	}
 	for range addrs {
-		a := <-answers
-		if connect.ExitCode(a.err) != cli.ExitUnreachable {
-			*e = *a.from
-			return a.body, a.err
+		if i := <-accepted; i >= 0 {
+			addrs[0], addrs[i] = addrs[i], addrs[0]
+			return
 		}
-		err = cmp.Or(err, a.err)
 	}
-	return nil, err
 }
 
 // getFrom returns the JSON at path, or an error when limit is over.

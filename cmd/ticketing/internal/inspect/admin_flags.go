@@ -64,8 +64,9 @@ func (f *AdminFlags) Endpoints(p *cli.Process) (list []*AdminEndpoint, err error
 		}
 		e := &AdminEndpoint{
 			URL: strings.TrimSuffix(u.String(), "/"), where: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)),
-			secret: secret, tls: tls, limit: adminTimeout,
+			secret: secret, limit: adminTimeout,
 		}
+		e.http.Transport = &http.Transport{TLSClientConfig: tls, DialContext: e.dial}
 		e.http.CheckRedirect = func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse // the token must go to no other address than the one given
 		}

@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
+	"net/http"
 	"strings"
 	"sync"
 
 	"ticketing.internal/auth"
 	"ticketing.internal/cmd/internal/cli"
-	"ticketing.internal/cmd/ticketing/internal/connect"
-	"ticketing.internal/server/admin"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
 )
@@ -39,7 +37,11 @@ func checkClientSecret(ctx context.Context, env auth.Environment, best nodeRepor
 	var trying sync.WaitGroup
 	for i, m := range best.status.Members {
 		trying.Go(func() {
-			if _, refused := trySecret(ctx, m.ClientAddr, config, secret); refused {
+			refused := refusesSecret(ctx, m.ClientAddr, config, secret.Clean)
+			if refused && secret.Written != secret.Clean { // An old node does not trim its secrets.
+				refused = refusesSecret(ctx, m.ClientAddr, config, secret.Written)
+			}
+			if refused {
 				refusals[i] = fmt.Errorf("seat %d, at %s, refuses the client secret in TICKETING_TOKEN or its file",
 					m.Seat, cli.Plain(m.ClientAddr))
 			}
@@ -52,51 +54,22 @@ func checkClientSecret(ctx context.Context, env auth.Environment, best nodeRepor
 	return cli.WithExit(cli.ExitNegative, err)
 }
 
-// IsSecretShared reports whether every member accepts one and the same client secret of p. That is so in the middle of
-// a change of secret, although the nodes' lists of secrets differ then.
-func IsSecretShared(ctx context.Context, p *cli.Process, s *admin.Status) bool {
-	secrets, _, _ := p.Env().SecretTexts("TICKETING_TOKEN", auth.ReadRegularSecretFile)
-	config, err := new(connect.TLSFlags).Config(p)
-	if err != nil {
-		return false
-	}
-	if config.RootCAs == nil && !config.InsecureSkipVerify {
-		config = nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, stragglerLimit)
-	defer cancel()
-	return slices.ContainsFunc(secrets, func(secret auth.SecretText) bool {
-		for _, m := range s.Members {
-			if accepted, _ := trySecret(ctx, m.ClientAddr, config, secret); !accepted {
-				return false
-			}
-		}
-		return true
-	})
-}
-
 // clientTLS returns how to reach a client port, which has the same certificate as the admin port. Nil is plaintext.
 func (e *AdminEndpoint) clientTLS() *tls.Config {
-	if strings.HasPrefix(e.URL, "https:") {
-		return e.tls
+	if transport, ok := e.http.Transport.(*http.Transport); ok && strings.HasPrefix(e.URL, "https:") {
+		config := transport.TLSClientConfig.Clone()
+		config.NextProtos = nil
+		return config
 	}
 	return nil
 }
 
-// trySecret reports how the server at addr answers a proof of secret. Both results are false if it does not answer.
-func trySecret(ctx context.Context, addr string, config *tls.Config, secret auth.SecretText) (accepted, refused bool) {
-	accepted, refused = prove(ctx, addr, config, secret.Clean)
-	if refused && secret.Written != secret.Clean { // An old node does not trim its secrets.
-		return prove(ctx, addr, config, secret.Written)
-	}
-	return accepted, refused
-}
-
-// prove makes the handshake itself, because a Broker would go on to the cluster leader.
-func prove(ctx context.Context, addr string, config *tls.Config, secret string) (accepted, refused bool) {
+// refusesSecret reports whether the server at addr answers a proof of secret with a refusal. It makes the handshake
+// itself, because a Broker would go on to the cluster leader.
+func refusesSecret(ctx context.Context, addr string, config *tls.Config, secret string) bool {
 	conn, binding, err := dialClientPort(ctx, addr, config)
 	if err != nil {
-		return false, false
+		return false
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -106,22 +79,21 @@ func prove(ctx context.Context, addr string, config *tls.Config, secret string) 
 		nonce, n, err = wire.ParseGreeting(b)
 		return n, err
 	}) {
-		return false, false
+		return false
 	}
 	hello := wire.Hello{Name: []byte(probeName)}
 	rand.Read(hello.Nonce[:]) // It never fails.
 	hello.Proof = auth.ClientProof([]byte(secret), nonce, hello.Nonce[:], binding, hello.Name)
 	if _, err := conn.Write(wire.AppendHello(nil, &hello)); err != nil {
-		return false, false
+		return false
 	}
 	var refusal wire.Reply
-	answered := readMessage(conn, func(b []byte) (int, error) {
+	return readMessage(conn, func(b []byte) (int, error) {
 		if b[0] != byte(wire.OpError) {
 			return wire.DecodeWelcome(b, new(wire.Welcome))
 		}
 		return wire.DecodeReply(b, &refusal)
-	})
-	return answered && refusal.Code == 0, answered && wire.Failure(refusal.Code) == wire.AuthFailed
+	}) && wire.Failure(refusal.Code) == wire.AuthFailed
 }
 
 // dialClientPort connects to addr. binding ties a proof to the session of TLS, and is nil on plaintext.

@@ -3,9 +3,9 @@ package inspect
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -97,26 +97,35 @@ func TestAdminEndpointThatIsSilent(t *testing.T) {
 	}
 }
 
-// Behind one name may be several nodes. A silent one holds nobody up, and the pages of a list are all one node's.
+// Behind one name may be several nodes. The pages of a list, and the status before it, are one node's.
 func TestAdminEndpointStaysWithTheNodeThatAnswers(t *testing.T) {
+	dead := freeport.Addr(t)
+	var asked []string
 	node := func(name string) string {
-		return fakeEndpoint(t, func(w http.ResponseWriter, r *http.Request) {
-			if name == "" {
-				<-r.Context().Done()
-			}
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			asked = append(asked, name)
 			w.Header().Set("Connection", "close")
-			fmt.Fprint(w, name)
-		}).where
+		}))
+		t.Cleanup(s.Close)
+		return s.Listener.Addr().String()
 	}
-	e := AdminEndpoint{URL: "http://nodes.test", limit: time.Hour}
-	first, err := e.getFromAny(t.Context(), "/keys", []string{freeport.Addr(t), node(""), node("a"), node("b")})
-	if err != nil || len(first) == 0 {
-		t.Fatalf("the first answer is %q, %v", first, err)
-	}
-	for range 10 {
-		if next, err := e.get(t.Context(), "/keys"); err != nil || string(next) != string(first) {
-			t.Fatalf("after %q came %q, %v", first, next, err)
+	e := AdminEndpoint{URL: "http://nodes.test", limit: 10 * time.Second, addrs: []string{dead, node("first"), node("second")}}
+	e.http.Transport = &http.Transport{DialContext: e.dial}
+	for range 3 {
+		if _, err := e.get(t.Context(), "/keys"); err != nil {
+			t.Fatal(err)
 		}
+	}
+	if got := strings.Join(asked, " "); got != "first first first" {
+		t.Errorf("asked were %s", got)
+	}
+}
+
+func TestTheAddressThatAcceptsComesFirstAndGetsNoRequest(t *testing.T) {
+	open := fakeEndpoint(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") }).where
+	addrs := []string{freeport.Addr(t), freeport.Addr(t), open}
+	if quickestFirst(t.Context(), addrs, time.Hour); addrs[0] != open {
+		t.Errorf("%s is not the first of %q", open, addrs)
 	}
 }
 

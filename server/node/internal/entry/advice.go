@@ -47,7 +47,7 @@ func (m *Machine) BootstrapAdvice() string {
 	case m.Route.IsHandedOver():
 		return succession.SeeStatus
 	}
-	return SameCredential + ", and " + succession.SeeStatus
+	return SameCredential + "; " + succession.SeeStatus
 }
 
 // occasion is what operators call the making of the route's domain.
@@ -122,6 +122,9 @@ func (m *Machine) ReplaceAdvice() string {
 
 // retiredAdvice is for a node whose seat another machine has taken over.
 func (m *Machine) retiredAdvice() string {
+	if m.cfg.Waits {
+		return `switch this node off; to give it the seat back, see "Move a seat to a new address" in the manual`
+	}
 	return "switch this node off; to give it the seat back, " + m.ReplaceAdvice()
 }
 
