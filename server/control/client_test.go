@@ -203,7 +203,7 @@ func TestControlQuestionWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// A certificate that is refused is told before the nodes that could be asked.
+// A certificate that is refused counts for more than the nodes that could not be asked.
 func TestControlTellsOfACertificate(t *testing.T) {
 	refused := failureOf("b:1", &tls.CertificateVerificationError{Err: errors.New("unknown authority")}, false)
 	plain := failureOf("d:1", &peer.UnprovedRefusal{Refusal: peer.Refusal{Reason: raft.RefuseTLS}}, true)
@@ -214,7 +214,7 @@ func TestControlTellsOfACertificate(t *testing.T) {
 	dial := failureOf("a:1", &net.OpError{Op: "dial", Err: errors.New("refused")}, false)
 	for _, certificate := range []error{refused, alert} {
 		err := worst([]error{dial, &notLeading{addr: "d:1", why: "not the leader"}, certificate})
-		if !errors.Is(err, ErrPeerCertificate) || !strings.HasPrefix(err.Error(), ErrPeerCertificate.Error()+"\n") {
+		if !errors.Is(err, ErrPeerCertificate) || errors.Is(err, ErrClusterUnreachable) {
 			t.Errorf("%v", err)
 		}
 	}

@@ -73,7 +73,8 @@ func (c *cluster) findList(n *node) {
 		theirs = fmt.Sprintf("it takes itself for seat %d", *n.Status.Seat)
 	}
 	c.add("other_list", fmt.Sprintf("%s has another list than the cluster.\n  there:    %s\n  cluster:  %s\n"+
-		"Set its %s to the cluster's list, and %s", n.name(), theirs, listText(c.list), variable, c.restartAdvice(n)), n)
+		"Set its %s to the cluster's list, and %s",
+		n.name(), theirs, listText(c.list), variable, c.restartAdvice(n)), n)
 }
 
 // restartAdvice advises a restart. That of a member must wait while it would cost the majority, and so the locks.

@@ -59,7 +59,11 @@ func whoSees(seen []sighting) string {
 		} else if witnesses[0] != nil {
 			subject = "S" + seatsText(witnesses)[1:] + " has "
 		}
-		sentences = append(sentences, subject+describe(alike, "its port "+portOf(alike[0].to.Addr)))
+		place := plain(alike[0].to.Addr)
+		if code == engine.LinkNoAnswer {
+			place = "its port " + portOf(alike[0].to.Addr)
+		}
+		sentences = append(sentences, subject+describe(alike, place))
 	}
 	return strings.Join(sentences, "\n")
 }
