@@ -489,6 +489,18 @@ func cases() []testCase {
 			},
 		},
 		{
+			name: "one node lacks the credential of a new cluster", want: "down not_ready[1] not_ready[2] not_ready[3]",
+			says: []string{"same TICKETING_BOOTSTRAP."}, never: []string{"cluster status"},
+			spoil: func(s *scene) {
+				s.olderForm()
+				s.isolate(3, otherNode)
+				const advice = "waiting; all need the same TICKETING_BOOTSTRAP; " + engine.MajorityAdvice
+				s.restart(engine.NotReadyBootstrap, advice, 1, 2)
+				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; "+engine.MajorityAdvice, 3)
+				s.statuses[3].Domain = "earlier"
+			},
+		},
+		{
 			name: "it must be refounded by hand", want: "down not_ready[1] not_ready[2] not_ready[3]",
 			says: []string{"run `ticketing cluster refound`."},
 			spoil: func(s *scene) {

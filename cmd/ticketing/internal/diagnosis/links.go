@@ -26,6 +26,8 @@ func (c *cluster) observe(n *node) {
 		for _, l := range from.Status.Links {
 			switch {
 			case n.seat != 0 && n.seat != l.Seat || !isSameAddr(l.Addr, n.Addr):
+			case l.Code == engine.LinkOtherNode && c.leader == nil && inOtherClusters(from, n):
+				// A new cluster is being formed, and its nodes say themselves what they wait for.
 			case l.Code == engine.LinkOK: // It takes a link some seconds to notice that a node has gone silent.
 				reached = reached || n.unheardMillis() == 0 || l.ForMs <= n.unheardMillis()
 			case n.Status == nil || n.Status.UptimeSeconds >= 5: // It also takes that long to notice a start.
@@ -51,6 +53,12 @@ func (c *cluster) observe(n *node) {
 	if n.Status == nil && len(withCode(n.broken, n.Code)) == 0 { // This machine speaks only if it has news.
 		n.broken = append(n.broken, sighting{nil, n, engine.StatusLink{Code: n.Code, Error: n.Error}})
 	}
+}
+
+// inOtherClusters reports whether two nodes answer, and are in different clusters. One of those may be an earlier one.
+func inOtherClusters(a, b *node) bool {
+	isInOne := func(n *node) bool { return n != nil && n.Status != nil && n.Status.Domain != "" }
+	return isInOne(a) && isInOne(b) && a.Status.Domain != b.Status.Domain
 }
 
 func withCode(seen []sighting, code engine.LinkCode) []sighting {
@@ -221,8 +229,9 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 		return "Copy the cluster's current .crt and .key files, with those of its CAs, to " + culprit + reload +
 			"\nIf those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
-		if there := s.to.Status; there != nil && there.Domain != "" && there.Domain != c.bestInformed().Domain {
-			return "If that is the right machine, stop its node, empty its state directory, and start the node again."
+		if inOtherClusters(s.from, s.to) {
+			return "If the cluster was refounded a moment ago, wait: the node rejoins by itself.\n" +
+				"Otherwise, if that is the right machine, restart its node with an empty state directory."
 		}
 		return "Correct the name in DNS or /etc/hosts, where it leads to the wrong machine.\n" +
 			"If it leads to the right one, run this command there."
