@@ -335,6 +335,26 @@ func cases() []testCase {
 			},
 		},
 		{
+			name: "all nodes listen only on loopback", want: "degraded client_port[2]",
+			says: []string{"TICKETING_LISTEN"},
+			spoil: func(s *scene) {
+				s.on(2)
+				for seat := 1; seat <= 3; seat++ {
+					s.report(seat).ClientCode = refused
+				}
+			},
+		},
+		{
+			name: "the cluster is going from three nodes to five", want: "degraded other_list[]",
+			says: []string{"Go from three nodes to five"}, never: []string{"switch it off", "restart"},
+			spoil: func(s *scene) {
+				s.List = addrsOf(1, 2, 3, 4, 5)
+				for _, status := range s.statuses[1:] {
+					status.Peers = s.List
+				}
+			},
+		},
+		{
 			name: "other client secrets", want: "degraded client_secrets[3]",
 			spoil: func(s *scene) {
 				s.statuses[1].SecretsDifferFrom = []int{3}

@@ -247,10 +247,16 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 }
 
 // findClientPort finds a client port that this machine does not reach. That is a fault only if it reaches the port of
-// another remote node, because a firewall may keep the nodes from each other's client ports.
+// another remote node, because a firewall may keep the nodes from each other's client ports. A closed port on this
+// very machine is a fault in any case.
 func (c *cluster) findClientPort(n *node) {
 	isOpen := func(o *node) bool { return !o.Local && o.ClientCode == engine.LinkOK }
-	if n.isReady() && n.ClientCode != "" && n.ClientCode != engine.LinkOK && slices.ContainsFunc(c.nodes, isOpen) {
+	switch {
+	case !n.isReady() || n.ClientCode == "" || n.ClientCode == engine.LinkOK:
+	case n.Local && n.ClientCode == engine.LinkRefused:
+		c.add("client_port", fmt.Sprintf("%s runs on this machine, but its client port, %s, is closed.\n"+
+			"Remove or correct its TICKETING_LISTEN, and %s", n.name(), plain(n.ClientAddr), c.restartAdvice(n)), n)
+	case slices.ContainsFunc(c.nodes, isOpen):
 		c.add("client_port", fmt.Sprintf("%s runs, but this machine has %s its client port, %s.\n"+
 			"Clients here get no lock while that node leads. Open port %s in its firewall.",
 			n.name(), seenAt(n.ClientCode), plain(n.ClientAddr), portOf(n.ClientAddr)), n)

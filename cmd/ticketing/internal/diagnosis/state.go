@@ -8,6 +8,8 @@ import (
 	"ticketing.internal/server/node/engine"
 )
 
+const resizeAdvice = `If the number of nodes is changing, go on with "Go from three nodes to five" in the manual.`
+
 // differs reports whether a list names other nodes than the cluster has. It accepts another address of the same node,
 // and any address in a seat that is being replaced.
 func (c *cluster) differs(list []string) bool {
@@ -50,6 +52,9 @@ func (c *cluster) findOwnList() {
 			}
 		}
 	}
+	if len(c.List) != len(c.list) {
+		action = resizeAdvice + "\nOtherwise, set TICKETING_NODES to the cluster's list, here and on its nodes."
+	}
 	c.add("other_list", fmt.Sprintf("%s has another list than the cluster.\n  here:     %s\n  cluster:  %s%s\n%s",
 		subject, listText(c.List), listText(c.list), note, action), here)
 }
@@ -62,7 +67,8 @@ func (c *cluster) hasOtherList(n *node) bool {
 }
 
 func (c *cluster) findList(n *node) {
-	if !c.hasOtherList(n) || n.Local && c.differs(c.List) {
+	// findOwnList has already spoken of this machine's node, and of a change of size.
+	if !c.hasOtherList(n) || c.differs(c.List) && (n.Local || len(c.List) != len(c.list)) {
 		return
 	}
 	variable, theirs := "TICKETING_NODES", listText(n.Status.Peers)
