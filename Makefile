@@ -46,7 +46,7 @@ PACKAGES := ./server/node/simulation ./server ./cmd/... ./...
 test: ## the quick tests: in memory, against one server, and a few of a real cluster. LONG=1 adds the long ones
 	$(RUNTESTS) $(KEEP) -p 4 -parallel 8 $(if $(LONG),,-short) $(TESTFLAGS) $(PACKAGES)
 	@echo 'More tests: make test-clusters, make race, make chaos and client/test. LONG=1 adds the long ones.'
-	@echo '.ci/run runs all that a change must pass. docs/internals/testing.md lists every command.'
+	@echo '.ci/run runs all that a change must pass. docs/internals/testing.md says which test to run.'
 
 # The build tag adds these files to their packages. Naming their tests keeps the quick tests from running again.
 CLUSTER_FILES = $(shell grep -rlE --include='*_test.go' '^//go:build.*[ &]clusters' client cmd interop server)

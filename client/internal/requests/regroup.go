@@ -18,7 +18,7 @@ const regroupPatience = 100 * time.Millisecond
 type regrouping struct {
 	number uint64        // Groups are numbered from 1.
 	away   int           // away counts the acquires whose callers have neither asked again nor given up.
-	until  time.Duration // The others are sent without them at this time. It is 0 while none is parked for the group.
+	until  time.Duration // The parked acquires are sent at this time, even if some are away. It is 0 without any.
 }
 
 // next ends the group.

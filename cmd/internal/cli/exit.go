@@ -9,14 +9,14 @@ import (
 // Exit codes, after sysexits.h where it has one. docs/reference/reference.md lists them.
 const (
 	ExitOK            = 0
-	ExitNegative      = 1  // The answer is negative, or a start has failed.
-	ExitUsage         = 64 // The command line is wrong.
-	ExitUnreachable   = 69 // No server can be reached, or none of them leads.
-	ExitLeaseOver     = 70 // The lease of `lock` ran out, and the command was ended.
-	ExitNotGranted    = 75 // The wait timed out, or a busy server refused.
-	ExitIndeterminate = 76 // The outcome is unknown, or a release is not confirmed.
-	ExitAuth          = 77 // Authentication has failed, or a certificate was refused.
-	ExitConfig        = 78 // The environment or a file is wrong.
+	ExitNegative      = 1  // a negative answer, or a start that failed
+	ExitUsage         = 64 // the command line is wrong
+	ExitUnreachable   = 69 // no server reachable, or none that leads
+	ExitLeaseOver     = 70 // lock: the lease ran out and the command was ended
+	ExitNotGranted    = 75 // timed out, or refused by a server that is busy
+	ExitIndeterminate = 76 // the outcome is unknown, or a release unconfirmed
+	ExitAuth          = 77 // authentication or certificate
+	ExitConfig        = 78 // environment or files
 	ExitNotExecutable = 126
 	ExitNotFound      = 127
 )

@@ -58,8 +58,8 @@ type Attempt struct {
 	HandedOver  func(now Time) Plan // HandedOver finds the outcome in Plan.
 	Interrupted bool                // The driver has run out of time, so the last survey may lack answers.
 
-	survey  *Survey
-	awaited int // awaited counts the requests that have no outcome yet.
+	survey  *Survey // survey is nil unless a survey is under way.
+	awaited int     // awaited counts the requests that have no outcome yet.
 }
 
 // Deadline returns when Begin is due, in mono ns. It is Never unless the attempt pauses.

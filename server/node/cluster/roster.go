@@ -77,7 +77,7 @@ func (k *rosterKeeper) Leases(voters []raft.MemberInfo) (leases raft.Leases, ok 
 			return leases, false
 		}
 	}
-	// The domain has opened without a roster, and so with the full pause.
+	// A domain that has opened without a roster has had the full pause.
 	if m.Plan.Mode != Bootstrap || m.entry.Marker.Opened {
 		return raft.Leases{PriorMillis: wire.MaxLeaseMillis, PauseMillis: wire.MaxLeaseMillis}, true
 	}

@@ -45,7 +45,7 @@ func (m *Node) letStop(who raft.Member) *wire.ControlReply {
 		reply.Member = peer.PairOf(m.replica.state.Leader)
 		return reply
 	}
-	seat := raft.Seat(0)
+	seat := raft.Seat(0) // The seat stays 0 if the process is no member.
 	if info := m.registry().Member(who); info != nil {
 		seat = info.Seat
 	}

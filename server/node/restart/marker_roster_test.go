@@ -26,7 +26,7 @@ func markerWithSuccession() *Marker {
 	return m
 }
 
-// The wanted bytes were written from the table of docs/internals/state-file.md.
+// The wanted bytes were written from the layout that docs/internals/state-file.md points to.
 func TestMarkerOfFormat3(t *testing.T) {
 	const rest = "000000000000000000000000000000 "
 	succession := fromHex(t, "b2"+rest+"0051 0000000000000004 03 "+

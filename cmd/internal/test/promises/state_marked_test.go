@@ -4,7 +4,7 @@ package promises
 
 import "testing"
 
-// The wanted values were read from the files by the tables of docs/internals/state-file.md, without this code.
+// The wanted values were read from the files by the layouts that state-file.md points to, without this code.
 func TestFormat4IsReadWhole(t *testing.T) {
 	t.Parallel()
 	const (

@@ -35,7 +35,7 @@ func describeRoster(dir string) (string, error) {
 	return text, nil
 }
 
-// The wanted values were read from the files by the tables of docs/internals/state-file.md, without this code.
+// The wanted values were read from the files by the layouts that state-file.md points to, without this code.
 func TestFormat3IsReadWhole(t *testing.T) {
 	t.Parallel()
 	const (

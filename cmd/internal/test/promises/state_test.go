@@ -77,7 +77,7 @@ func describeState(t *testing.T, dir string) string {
 	return text
 }
 
-// The wanted values were read from the files by the tables of docs/internals/state-file.md, without this code.
+// The wanted values were read from the files by the layouts that state-file.md points to, without this code.
 func TestStateDirectoriesAreReadWhole(t *testing.T) {
 	t.Parallel()
 	single := func(horizon, longest int, clean bool) string {

@@ -37,7 +37,8 @@ func runKeeper(p *cli.Process, args []string) error {
 		return err
 	}
 	parent.report(started, f.command)
-	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU) // The command must not inherit this.
+	// This comes after the start, because the command must not inherit it.
+	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	go reapFamily(f.command, sharesGroup, parent, seen)
 	for {
 		line, err := parent.orders.ReadString('\n')

@@ -15,7 +15,7 @@ type View struct {
 	Now         lock.Time
 	Running     bool // The process has started, and has not ended its work.
 	DiskFailing bool // The last write of the marker has failed, or hangs.
-	// SlowWrite is the time of the slowest write since the last leader, or 0 if all were quick.
+	// SlowWrite is how long the slowest write since the last leader has taken, or 0 if all were quick.
 	SlowWrite time.Duration
 
 	// These say what the process's Raft knows. They are false until it has started.

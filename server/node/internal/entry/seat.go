@@ -46,7 +46,7 @@ type vacancy struct {
 	unheard      unheardMember // The present leader has never heard this member.
 	unheardSince int64         // This node first saw that at this time, in monotonic ns.
 	backOff      time.Duration // backOff is the pause after the last failed attempt.
-	prepared     uint32        // prepared is the newcomer's NodeID in the last replacement prepared for this node.
+	prepared     uint32        // prepared is the newcomer's NodeID in the last replacement that this node asked for.
 	ahead        uint32        // ahead is the newcomer's NodeID in the last replacement that this node waited for.
 	aheadSince   int64         // This node first saw that replacement at this time, in monotonic ns.
 }
