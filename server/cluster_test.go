@@ -291,10 +291,13 @@ func TestClusterLosesItsMajority(t *testing.T) {
 	c.start(slices.Index(c.nodes, leader), nil)
 	c.start(slices.Index(c.nodes, nil), nil)
 	operator := operator(t, c.seats[0].PeerAddr, c.seats[1].PeerAddr, c.seats[2].PeerAddr)
-	await(t, "an operator who is told to refound, and not to wait", func() bool {
+	await(t, "an operator who is told where to look", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := operator.Status(ctx)
-		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), "`ticketing cluster refound`")
+		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), advice)
+	})
+	await(t, "a node that says to refound, and not to wait", func() bool {
+		return strings.Contains(again.Node.Ready().String(), "`ticketing cluster refound`")
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ticketing.internal/internal/reference"
+	"ticketing.internal/server/internal/reference"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ticketing.internal/auth"
-	"ticketing.internal/internal/reference"
+	"ticketing.internal/server/internal/reference"
 )
 
 // Names, defaults and ranges come from the code. What each variable means is written on the page.

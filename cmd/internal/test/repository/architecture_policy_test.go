@@ -120,7 +120,7 @@ var mayImport = map[string][]string{
 	},
 
 	// For tests alone.
-	"internal/reference":           {},
+	"server/internal/reference":    {},
 	"tlsconf/tlstest":              {"tlsconf"},
 	"server/internal/intest":       {},
 	"server/servertest/freeport":   {},
@@ -136,7 +136,7 @@ var mayImport = map[string][]string{
 }
 
 // everyTestMayImport is what the tests of any package may import.
-var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/servertest/...", "internal/reference"}
+var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/servertest/...", "server/internal/reference"}
 
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
 // stands on the package.
@@ -254,7 +254,7 @@ var programs = []string{"cmd/ticketing", "cmd/ticketing-server", "cmd/internal/t
 // readsEnvironment are the packages that may read the environment.
 var readsEnvironment = []string{
 	"client", "cmd/ticketing", "cmd/ticketing-server", "cmd/internal/servercmd", "cmd/internal/test/rig",
-	"internal/reference",
+	"server/internal/reference",
 }
 
 var bans = []ban{
