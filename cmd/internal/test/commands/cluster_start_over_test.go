@@ -179,7 +179,7 @@ func TestStartOverRefusesBeforeItEndsAnything(t *testing.T) {
 	c, first := startServing(t)
 	expectRefusal(c, first.Domain, "", "TICKETING_WHEN_EMPTY=exit", "does not have TICKETING_WHEN_EMPTY=wait")
 	list := "TICKETING_PEERS=" + strings.Join([]string{c.Nodes[0].Peer, rig.FreeAddr(t), c.Nodes[2].Peer}, ",")
-	expectRefusal(c, first.Domain, "", list, "has "+list)
+	expectRefusal(c, first.Domain, "", list, "has the list "+strings.TrimPrefix(list, "TICKETING_PEERS="))
 }
 
 func TestStartOverRefusesANodeOfAnOlderVersion(t *testing.T) {
