@@ -294,7 +294,9 @@ func TestClusterLosesItsMajority(t *testing.T) {
 	await(t, "an operator who is told to refound, and not to wait", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+		status, _, _ := operator.NodeStatus(ctx, c.seats[0].PeerAddr)
 		_, err := operator.Status(ctx)
-		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), "`ticketing cluster refound`")
+		return errors.Is(err, control.ErrNoLeader) && strings.Contains(err.Error(), advice) &&
+			status != nil && strings.Contains(status.WhyNotReady, "`ticketing cluster refound`")
 	})
 }
