@@ -226,8 +226,8 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 		}
 		return "Only " + culprit + " lacks TLS. Give it the others' TICKETING_PEER_TLS_* and TICKETING_TLS_*" + restart
 	case engine.LinkCertificate:
-		return "Copy the cluster's current .crt and .key files, with those of its CAs, to " + culprit + reload +
-			"\nIf those have expired too, and the clocks are right, `ticketing cluster renew` makes new ones."
+		return "Copy the cluster's current certificates, their keys and its CAs' certificates to " + culprit + reload +
+			"\nIf those have expired, and the clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
 		if inOtherClusters(s.from, s.to) {
 			return "If the cluster was refounded a moment ago, wait: the node rejoins by itself.\n" +
@@ -242,8 +242,8 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 		return "If it is a container, start it.\n" +
 			"Otherwise add the name to DNS, or to /etc/hosts on each machine that does not resolve it."
 	}
-	return "The other side runs. Open port " + portOf(s.to.Addr) + " in both directions in the firewall of " + culprit +
-		".\nIf it is open there, open it in the firewalls of the other side."
+	return "Those nodes run. Open port " + portOf(s.to.Addr) + " in both directions in the firewall of " + culprit +
+		".\nIf it is open there, open it in the firewalls of those nodes."
 }
 
 // findClientPort finds a client port that this machine does not reach. That is a fault only if it reaches the port of
