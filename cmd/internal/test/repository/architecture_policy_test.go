@@ -102,10 +102,17 @@ var mayImport = map[string][]string{
 		"cmd/internal/cli", "cmd/ticketing/internal/job",
 		"cmd/ticketing/internal/connect", "cmd/ticketing/internal/inspect",
 	},
+	"cmd/ticketing/internal/certificates": {"auth", "tlsconf"},
+	"cmd/ticketing/internal/folder": {
+		"auth", "tlsconf", "server/config",
+		"server/control", // It mints the credentials. No node is contacted.
+		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/certificates",
+	},
 	"cmd/ticketing/internal/clustercmd": {
 		"wire", "auth", "tlsconf", "server/admin", "server/config", "server/control",
 		"server/network", "server/node/engine", // Their codes say what was seen at a port.
 		"cmd/internal/cli", "cmd/internal/nodes", "cmd/ticketing/internal/inspect", "cmd/ticketing/internal/diagnosis",
+		"cmd/ticketing/internal/certificates", "cmd/ticketing/internal/folder",
 	},
 	"cmd/ticketing/internal/pipe": {
 		"wire", "client",
@@ -113,6 +120,7 @@ var mayImport = map[string][]string{
 	},
 
 	// For tests alone.
+	"internal/reference":           {},
 	"tlsconf/tlstest":              {"tlsconf"},
 	"server/internal/intest":       {},
 	"server/servertest/freeport":   {},
@@ -128,7 +136,7 @@ var mayImport = map[string][]string{
 }
 
 // everyTestMayImport is what the tests of any package may import.
-var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/servertest/..."}
+var everyTestMayImport = []string{"tlsconf", "tlsconf/tlstest", "server/servertest/...", "internal/reference"}
 
 // testsMayImport is what the tests of a package may import beyond that: the other end of the wire, and what
 // stands on the package.
@@ -246,6 +254,7 @@ var programs = []string{"cmd/ticketing", "cmd/ticketing-server", "cmd/internal/t
 // readsEnvironment are the packages that may read the environment.
 var readsEnvironment = []string{
 	"client", "cmd/ticketing", "cmd/ticketing-server", "cmd/internal/servercmd", "cmd/internal/test/rig",
+	"internal/reference",
 }
 
 var bans = []ban{
