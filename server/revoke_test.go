@@ -63,7 +63,7 @@ func TestSessionsOfAnOldTokenEnd(t *testing.T) {
 			late.expect(wire.OpError, uint16(wire.AuthFailed), 0)
 			old.expectEnd()
 			v0.expectEnd()
-			over.ts.waitLog(t, "a token that is not accepted any more\" connections=2")
+			over.ts.waitLog(t, "a secret that is not accepted any more\" connections=2")
 			kept.send(join(ping(3), acquire(4, "k", 0, 60_000)))
 			kept.expect(wire.OpPong, 0, 3)
 			kept.expect(wire.OpTimeout, 0, 4) // a lock outlives the connection of its holder

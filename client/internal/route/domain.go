@@ -12,7 +12,7 @@ const domainQuiet = 250 * time.Second
 
 // ErrTwoDomains is why nothing is acquired while nodes of two domains serve.
 var ErrTwoDomains = errors.New(
-	"two domains serve at once: some addresses lead to another server or cluster; correct them")
+	"the addresses lead to two separate servers or clusters, which share no locks: give those of only one")
 
 // Domain names one life of a server or a cluster, within which tokens and terms can be compared. Zero stands for none.
 type Domain = [16]byte
@@ -27,21 +27,22 @@ func (r *Router) Domain() Domain { return r.domain }
 // leaves the present one. holdsLocks says that the client has a lock whose deadline has not passed.
 func (r *Router) Admit(p *Peer, w Welcome, holdsLocks bool, now time.Duration) error {
 	if only := r.config.Domain; only != (Domain{}) && w.Domain != only {
-		return fmt.Errorf("connect to %s: its domain is %x, and Config.Domain allows %x alone", p.Addr, w.Domain, only)
+		return fmt.Errorf("connect to %s: the ID of its server or cluster is %x, and Config.Domain allows only %x",
+			p.Addr, w.Domain, only)
 	}
 	if w.Domain == r.domain {
 		return nil
 	}
 	if holdsLocks || !r.givesWay(w, now) {
-		err := fmt.Errorf("connect to %s: its domain is %x, and this client is in %x, which is not over: "+
-			"it has a connection, or tickets before their deadline", p.Addr, w.Domain, r.domain)
+		err := fmt.Errorf("connect to %s: it has restarted, or belongs to another cluster: its ID is %x, "+
+			"and this client still has a connection or an unexpired lock under the ID %x", p.Addr, w.Domain, r.domain)
 		if w.Serves {
 			return servingStranger{err}
 		}
 		return err
 	}
 	for _, l := range r.links {
-		l.Conn.End(errors.New("its domain serves no more, and another has taken its place"))
+		l.Conn.End(errors.New("its cluster grants no more locks, and another has taken its place"))
 	}
 	r.domain, r.lastServed, r.hasServed = w.Domain, now, false
 	r.leader, r.term, r.hinted = "", 0, 0 // Terms of another domain mean nothing in this one.

@@ -120,7 +120,7 @@ func (b *Bootstrap) handedOver(now Time) Plan {
 	}
 	if b.Verdict.Step == Start {
 		b.opening = true
-		b.Progress(fmt.Sprintf("all seats have taken the credential of domain %x", b.Credential.Domain))
+		b.Progress("all nodes have answered, and are starting the new cluster")
 	}
 	return b.retry(now, retryPause, errors.New("the new cluster has not opened yet: run this command again"))
 }

@@ -283,7 +283,8 @@ func (e *Engine) revoke(p *proof) {
 	p.revokeAt = Never
 	hasProved := func(c *Conn) bool { return bytes.Equal(c.token, p.token) }
 	e.postToSessions(hasProved, (*Conn).end)
-	e.Log.Warn("connections were closed: they had proved a token that is not accepted any more", "connections", p.sessions)
+	e.Log.Warn("connections were closed: they had logged in with a secret that is not accepted any more",
+		"connections", p.sessions)
 }
 
 // closeSession ends c's session, if it has one: its waiters leave their queues.

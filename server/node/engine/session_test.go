@@ -64,7 +64,7 @@ func TestSessionsOfAnOldTokenEnd(t *testing.T) {
 	if h.pass(1500 * time.Millisecond); !old.ended || old.reset || kept.ended {
 		t.Errorf("closed: the old session %v, the new one %v", old.ended, kept.ended)
 	}
-	if lines := h.logged(); len(lines) != 1 || !strings.Contains(lines[0], "a token that is not accepted any more") {
+	if lines := h.logged(); len(lines) != 1 || !strings.Contains(lines[0], "a secret that is not accepted any more") {
 		t.Errorf("the log says %s", lines)
 	}
 }

@@ -29,7 +29,7 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 
 	operator := slices.Concat(c.Env, peerTLS(ca, "operator", day))
 	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "3s").
-		Said(t, "the bootstrap", exitOK, "is open")
+		Said(t, "the bootstrap", exitOK, "has started")
 	c.AwaitReady(c.Nodes...)
 	before := takeToken(t, c)
 
@@ -50,7 +50,7 @@ func TestAWipedNodeTakesItsSeat(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
 	startEmpty(c, c.Nodes...)
-	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "is open", "it grants locks\n")
+	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "has started", "it grants locks\n")
 	c.AwaitReady(c.Nodes...)
 	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "60s", "held").Expect(t, exitOK)
 

@@ -55,7 +55,8 @@ func TestDifferentDomainsAreNamed(t *testing.T) {
 	t.Parallel()
 	a, b := startTestServer(t).AdminURL, startTestServer(t).AdminURL
 	for _, typed := range []string{"status", "status --json", "keys"} {
-		rig.Run(t, []string{"TICKETING_ADMIN_ADDRS=" + a + "," + b}, strings.Fields(typed)...).Said(t, typed, exitOK, a+" and "+b+" are of different domains")
+		got := rig.Run(t, []string{"TICKETING_ADMIN_ADDRS=" + a + "," + b}, strings.Fields(typed)...)
+		got.Said(t, typed, exitOK, a+" and "+b+" are not in the same cluster")
 	}
 }
 

@@ -127,10 +127,10 @@ func bootstrap(p *cli.Process, flagged cli.ListFlag, o control.BootstrapOptions)
 // printBootstrapped says what has become of the cluster, which has opened by now.
 func printBootstrapped(w io.Writer, result *control.Bootstrapped, noPause bool, now time.Time) {
 	if !result.Started {
-		fmt.Fprintf(w, "the cluster runs already, domain %s: nothing was changed\n", result.Domain)
+		fmt.Fprintf(w, "the cluster runs already, with the ID %s: nothing was changed\n", result.Domain)
 		return
 	}
-	fmt.Fprintf(w, "the new cluster is open, domain %s; its longest lease is %gs\n",
+	fmt.Fprintf(w, "the new cluster has started, with the ID %s; its longest lease is %gs\n",
 		result.Domain, float64(result.MaxLeaseMillis)/1000)
 	if result.PauseMillis == 0 {
 		fmt.Fprintln(w, "it grants locks")

@@ -78,7 +78,7 @@ func refound(ctx context.Context, client *control.Client, onlyAsk bool, w io.Wri
 	if len(result.VacantSeats) > 0 {
 		founders = "the other seats"
 	}
-	fmt.Fprintf(w, "%s have taken the new cluster, domain %s; the locks of the old one are lost\n",
+	fmt.Fprintf(w, "%s are starting a new cluster, with the ID %s; the locks of the old one are lost\n",
 		founders, result.Domain)
 	status, open := client.AwaitDomain(ctx, result.Loss, result.Domain)
 	switch result.Open = open; {

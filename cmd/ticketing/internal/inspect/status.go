@@ -131,7 +131,8 @@ func mixedDomains(nodes []nodeReport) string {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n nodeReport) bool { return n.Error != "" || n.status.Role == "joining" })
 	for _, n := range nodes {
 		if n.status.Domain != nodes[0].status.Domain {
-			return fmt.Sprintf("%s and %s are of different domains and share no locks: name the nodes of one cluster", nodes[0].Admin, n.Admin)
+			return fmt.Sprintf("%s and %s are not in the same cluster, and share no locks: name the nodes of only one",
+				nodes[0].Admin, n.Admin)
 		}
 	}
 	return ""
@@ -216,6 +217,17 @@ func printVerdict(w io.Writer, best nodeReport, before admin.Status) {
 	fmt.Fprintln(w)
 }
 
+// explainedDomain returns the domain, and says what it is. The word stays, because JSON, logs and metrics use it.
+func explainedDomain(s admin.Status) string {
+	switch {
+	case s.Domain == "":
+		return ""
+	case s.Mode == "cluster":
+		return cli.Plain(s.Domain) + " (the ID of this cluster)"
+	}
+	return cli.Plain(s.Domain) + " (the ID of this server's run)"
+}
+
 func printNode(w io.Writer, s admin.Status, width int) {
 	t := cli.NewTable(w)
 	row := func(name string, value any) { fmt.Fprintf(t, "%s\t%v\n", name, value) }
@@ -223,7 +235,7 @@ func printNode(w io.Writer, s admin.Status, width int) {
 	row("role", cli.Plain(s.Role))
 	row("ready", readiness(s))
 	row("failures", tolerance(s))
-	row("domain", cli.Plain(s.Domain))
+	row("domain", explainedDomain(s))
 	if s.Mode == "cluster" {
 		row("seat", cli.Known(s.Seat))
 		row("term", cli.Known(s.Term))

@@ -15,7 +15,7 @@ import (
 // PrintCluster shows a cluster as its leader sees it.
 func PrintCluster(w io.Writer, s admin.Status, width int) error {
 	t := cli.NewTable(w)
-	fmt.Fprintf(t, "domain\t%s\n", cli.Plain(s.Domain))
+	fmt.Fprintf(t, "domain\t%s\n", explainedDomain(s))
 	if s.CompatFingerprint != "" {
 		fmt.Fprintf(t, "fingerprint\t%s\n", cli.Plain(s.CompatFingerprint))
 	}

@@ -71,7 +71,7 @@ func (m *Machine) becomeRejoining() {
 // report of a node of that domain.
 func (m *Machine) becomeLatecomer(member *succession.Report) {
 	k := m.Marker
-	m.log(slog.LevelInfo, "the cluster runs in another domain, which has a seat for this node: it rejoins there",
+	m.log(slog.LevelInfo, "the other nodes have started a new cluster, and this node takes its seat there",
 		"domain", fmt.Sprintf("%x", member.Domain))
 	route := Route{Path: Rejoin, Domain: member.Domain, Seat: k.Seat, PeerAddr: k.PeerAddr}
 	for _, seat := range member.Roster.Seats {
@@ -142,6 +142,7 @@ func (m *Machine) becomeAdmitted(reply *wire.ControlReply) {
 func (m *Machine) becomeLearner(Written) {
 	m.Self = peer.MemberOf(m.state.admitted.Member)
 	m.Route.Seat, m.Route.PeerAddr = m.Marker.Seat, m.Marker.PeerAddr
-	m.log(slog.LevelInfo, "admitted: catching up as a learner", "member", m.Self.String(), "seat", uint8(m.Route.Seat))
+	m.log(slog.LevelInfo, "admitted: catching up with the cluster leader",
+		"member", m.Self.String(), "seat", uint8(m.Route.Seat))
 	m.startRaft(Member, raft.Start{})
 }

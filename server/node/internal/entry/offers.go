@@ -49,7 +49,7 @@ func (m *Machine) bootstrapOffered(e BootstrapOffered) {
 		return
 	}
 	seat := raft.Seat(1 + slices.Index(c.HandOver.Incarnations, [16]byte(m.Self.Incarnation)))
-	m.log(slog.LevelInfo, "this node has got the credential of a new cluster", "domain", fmt.Sprintf("%x", c.Domain))
+	m.log(slog.LevelInfo, "this node takes part in starting a new cluster", "domain", fmt.Sprintf("%x", c.Domain))
 	m.setRoute(BootstrapRoute(c, raft.CredentialID(id), seat))
 	m.becomeFounding()
 	m.do(Rerouted{})
