@@ -73,7 +73,7 @@ func TestRequestOnAnOutdatedConnection(t *testing.T) {
 		says    string
 	}{
 		"a joiner":                     {wire.PeerRoleJoin, ownDomain, wire.PeerVersion, "not the leader"},
-		"a joiner of another domain":   {wire.PeerRoleJoin, otherDomain, wire.PeerVersion, "another domain"},
+		"a joiner of another domain":   {wire.PeerRoleJoin, otherDomain, wire.PeerVersion, "not in the same cluster"},
 		"a joiner of an older version": {wire.PeerRoleJoin, ownDomain, wire.PeerVersionLowest, "needs peer protocol 3"},
 		"an older command":             {wire.PeerRoleControl, raft.Domain{}, wire.PeerVersionLowest, "not the leader"},
 	} {

@@ -163,7 +163,7 @@ func TestChaosStrangers(t *testing.T) {
 		other.Nodes[1].Peer, other.Nodes[2].Peer = c.Nodes[1].Peer, c.Nodes[2].Peer
 		other.Init("--valid", "1m")
 		c.Start(stranger)
-		stranger.Process.AwaitLog("another domain")
+		stranger.Process.AwaitLog("not in the same cluster")
 		c.expectStranger(stranger)
 	})
 	t.Run("plaintext and garbage", func(t *testing.T) {

@@ -79,7 +79,7 @@ func TestFirstNodeAsksWhetherItsCredentialWasUsed(t *testing.T) {
 	p.check(len(p.asked) == 0, "it asks before the others could have connected")
 	p.due().due()
 	p.check(len(p.asked) == 1, "it asks %v", p.asked)
-	p.fails(errSilent).due().fails(refusal("another domain")).on(Connected{}).due()
+	p.fails(errSilent).due().fails(refusal("not in the same cluster")).on(Connected{}).due()
 	p.check(len(p.asked) == 0, "it asks twice in a second")
 	p.due().fails(refusal(SpentCredential)).comesTo(waitsAnew)
 
