@@ -39,7 +39,7 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 	startEmpty(c, c.Nodes[1:]...)
 	rig.Eventually(t, "a new cluster", func() bool {
 		o := rig.Run(t, operator, "cluster", "bootstrap", "--after-loss", "--max-lease", "3s").Expect(t, exitOK)
-		return strings.Contains(o.Stdout, "is open") // At first the survivor may still count on its leader.
+		return strings.Contains(o.Stdout, "has started") // At first the survivor may still count on its leader.
 	})
 	if after := takeToken(t, c); after <= before {
 		t.Errorf("the token %d comes after %d", after, before)
