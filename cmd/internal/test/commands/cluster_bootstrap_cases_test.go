@@ -29,7 +29,7 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 
 	operator := slices.Concat(c.Env, peerTLS(ca, "operator", day))
 	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "3s").
-		Said(t, "the bootstrap", exitOK, "is open")
+		Said(t, "the bootstrap", exitOK, "has started")
 	c.AwaitReady(c.Nodes...)
 	before := takeToken(t, c)
 
@@ -39,7 +39,7 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 	startEmpty(c, c.Nodes[1:]...)
 	rig.Eventually(t, "a new cluster", func() bool {
 		o := rig.Run(t, operator, "cluster", "bootstrap", "--after-loss", "--max-lease", "3s").Expect(t, exitOK)
-		return strings.Contains(o.Stdout, "is open") // At first the survivor may still count on its leader.
+		return strings.Contains(o.Stdout, "has started") // At first the survivor may still count on its leader.
 	})
 	if after := takeToken(t, c); after <= before {
 		t.Errorf("the token %d comes after %d", after, before)
@@ -50,7 +50,7 @@ func TestAWipedNodeTakesItsSeat(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
 	startEmpty(c, c.Nodes...)
-	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "is open", "it grants locks\n")
+	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "has started", "it grants locks\n")
 	c.AwaitReady(c.Nodes...)
 	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "60s", "held").Expect(t, exitOK)
 
