@@ -17,8 +17,8 @@ const (
 	highestTokenFloor = 1 << 62
 )
 
-const bootstrapDetails = `Start all 3 or 5 nodes with the files of ticketing cluster init, and run this command with the
-same TICKETING_NODES as the nodes. It starts a cluster only if every node answers, and no node has the state of an
+const bootstrapDetails = `Start all 3 or 5 nodes, and run this command with the same TICKETING_NODES and
+cluster secret as the nodes. It starts a cluster only if every node answers, and no node has the state of an
 earlier cluster. If the cluster already runs, the command changes nothing, so it is safe to run it again.
 
 The new cluster grants no locks at first, because the disks of an earlier cluster may have been wiped while a client

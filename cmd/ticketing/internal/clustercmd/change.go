@@ -26,10 +26,10 @@ func ReplaceCommand() *cli.Command {
 		Details: `Gives a seat to a machine at a new address, while the cluster keeps its locks. At the old address you
 do not need this command, because an empty node takes its seat by itself.
 
-First run ticketing cluster init with the new list, and load operator.env again. Copy the files to the nodes that stay,
-and reload them. Set up the new machine like any other. This command then gives the seat to its host in
-TICKETING_NODES, and waits until the new node has joined. If the old node still runs, it stops serving. Afterwards,
-restart the other nodes, so that they have the new list.
+Put the new host in the place of the old one in TICKETING_NODES, for this command and on the new machine, and start that
+node. With TLS, first have ticketing cluster init issue certificates for the new list, and reload the nodes that stay.
+This command then gives the seat to the new host, and waits until its node has joined. If the old node still runs, it
+stops serving. Afterwards, restart the other nodes in turn with the new list.
 
 With --peer-addr, the command does not wait. It prints a credential, which a new node needs as TICKETING_JOIN unless it
 has TICKETING_NODES or TICKETING_WHEN_EMPTY=wait. For a cluster with a folder for each seat, --out writes the new

@@ -53,8 +53,8 @@ func (m *seatMove) run(ctx context.Context, p *cli.Process, asJSON bool) error {
 	if err != nil {
 		return err
 	}
-	result := fmt.Sprintf("seat %d is at %s already: nothing was changed. To move it, run `ticketing cluster init` "+
-		"with the new list, and load operator.env again", m.Seat, m.PeerAddr)
+	result := fmt.Sprintf("seat %d is at %s already: nothing was changed. To move it, put the new host in "+
+		"that place of this command's TICKETING_NODES", m.Seat, m.PeerAddr)
 	if m.isDone(status) && !m.answers(status) { // A script must not go on to restart the other nodes.
 		return cli.WithExit(cli.ExitNegative, fmt.Errorf("%s. The node there does not answer", result))
 	}

@@ -41,7 +41,7 @@ that runs every minute, or 15m for a job at 03:00. --no-overlap skips a run whil
 
 If no server can grant KEY, no machine runs CMD, and the exit code is 69, 75 or 76.
 
-For a crontab, outages and the variables that CMD gets, see docs/guides/commands.md#once.`,
+For a crontab, outages and the variables that CMD gets, see docs/guides/jobs.md.`,
 		Environ: connect.ClientEnviron(),
 		Exits: []string{
 			"0 CMD succeeded, or another machine had taken KEY (--taken changes that code)",
