@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 )
 
@@ -28,7 +29,7 @@ func (m *Node) advice(why engine.NotReady) string {
 	case m.loss.advice != "":
 		return m.loss.advice
 	case code.LacksMajority():
-		return engine.MajorityAdvice
+		return succession.SeeStatus
 	}
 	return why.Advice
 }

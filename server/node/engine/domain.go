@@ -27,7 +27,7 @@ func (e *Engine) whyNoCluster() string {
 	if !e.noDomain { // A welcome must name a domain.
 		return e.leaderless
 	}
-	advice := MajorityAdvice
+	advice := seeStatus
 	if why := e.unready.Load(); why.Code == NotReadyEmpty && why.Advice != "" { // Other advice may not fit a reply.
 		advice = why.Advice
 	}

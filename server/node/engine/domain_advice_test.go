@@ -10,8 +10,8 @@ func TestClientsGetOnlyTheAdviceOfAnEmptyNode(t *testing.T) {
 	e := &Engine{noDomain: true}
 	for why, want := range map[NotReady]string{
 		{Code: NotReadyEmpty, Advice: "run bootstrap"}:            "run bootstrap",
-		{Code: NotReadyEmpty}:                                     MajorityAdvice,
-		{Code: NotReadyJoining, Advice: strings.Repeat("x", 300)}: MajorityAdvice,
+		{Code: NotReadyEmpty}:                                     seeStatus,
+		{Code: NotReadyJoining, Advice: strings.Repeat("x", 300)}: seeStatus,
 	} {
 		e.unready.Store(&why)
 		if got := e.whyNoCluster(); got != "the node waits for a cluster: "+want {

@@ -36,7 +36,7 @@ func (c NotReadyCode) LacksMajority() bool {
 type NotReady struct {
 	Code NotReadyCode
 	Why  string
-	// Advice is what to do. If it is empty, a node without a majority gives MajorityAdvice.
+	// Advice is what to do. If it is empty, a node without a majority refers to `ticketing cluster status`.
 	Advice string
 }
 
@@ -51,13 +51,20 @@ func (n NotReady) String() string {
 		return n.Why + "; " + n.Advice
 	}
 	if n.Code.LacksMajority() {
-		return n.Why + "; " + MajorityAdvice
+		return n.Why + "; " + seeStatus
 	}
 	return n.Why
 }
 
-// MajorityAdvice is what to do without a majority. One node cannot tell a lost majority from its own isolation.
-const MajorityAdvice = "`ticketing cluster status` shows what each node sees, and what to do"
+// seeStatus is what to do without a majority. One node cannot tell a lost majority from its own isolation.
+const seeStatus = "`ticketing cluster status` shows what each node sees, and what to do"
+
+// MajorityAdvice keeps its value for programs that name it.
+//
+// Deprecated: No node gives this advice. Show NotReady.String instead.
+const MajorityAdvice = "wait, if the other processes still run (they start, elect, or the network is cut); if a " +
+	"majority of them has ended, starting them again does not help: make a new cluster with " +
+	"`ticketing cluster init --after-loss`"
 
 // NoteReadiness publishes whether acquires are served, for readers that do not take the engine's lock. It logs when that changes, and
 // when an election has become the lack of a leader.

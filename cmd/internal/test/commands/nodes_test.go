@@ -103,7 +103,9 @@ func TestAdviceForNATIsComplete(t *testing.T) {
 func TestCloneIsToldOfItsStateFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	succeeds(t, os.CopyFS(dir, os.DirFS("../promises/testdata/state/format-4/0.5.0-lost/seat-1")))
+	if err := os.CopyFS(dir, os.DirFS("../promises/testdata/state/format-4/0.5.0-lost/seat-1")); err != nil {
+		t.Fatal(err)
+	}
 	const peer = "127.0.0.1:15321"
 	// The node of this state file was on loopback, so another variable supplies the address that is missing.
 	environ := nodeVariables(t, "TICKETING_STATE_DIR="+dir, "TICKETING_NODES="+peer+",127.0.0.2,127.0.0.3",

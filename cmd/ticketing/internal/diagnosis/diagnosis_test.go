@@ -479,7 +479,7 @@ func cases() []testCase {
 			says: []string{"set the clocks.\n"},
 			spoil: func(s *scene) {
 				s.end(noAnswer, 3)
-				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; set the clocks; "+engine.MajorityAdvice, 1, 2)
+				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; set the clocks; "+referral, 1, 2)
 			},
 		},
 		{
@@ -514,9 +514,9 @@ func cases() []testCase {
 			spoil: func(s *scene) {
 				s.olderForm()
 				s.isolate(3, otherNode)
-				const advice = "waiting; all need the same TICKETING_BOOTSTRAP; " + engine.MajorityAdvice
+				const advice = "waiting; all need the same TICKETING_BOOTSTRAP; " + referral
 				s.restart(engine.NotReadyBootstrap, advice, 1, 2)
-				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; "+engine.MajorityAdvice, 3)
+				s.restart(engine.NotReadyJoiningNoLeader, "rejoin; "+referral, 3)
 				s.statuses[3].Domain = "earlier"
 			},
 		},

@@ -13,6 +13,9 @@ import (
 	"ticketing.internal/server/node/engine"
 )
 
+// referral is how a node's reason ends if the node does not know the cause.
+const referral = "`ticketing cluster status` shows what each node sees, and what to do"
+
 // Reason returns why a node is not ready, as the node has worded it. The advice of an older release, which reports no
 // links, is left out: it is a guess, and may be to replace a healthy node or cluster.
 func Reason(s *engine.Status) string {
@@ -41,7 +44,7 @@ func plain(text string) string { return cli.PlainText(text) }
 
 // reasonIn returns the reason of a node without its referral to the command that prints it.
 func reasonIn(s *engine.Status) string {
-	return plain(strings.TrimSuffix(Reason(s), "; "+engine.MajorityAdvice))
+	return plain(strings.TrimSuffix(Reason(s), "; "+referral))
 }
 
 // whoSees says who has seen what at the peer port of one node, in a sentence for each code.
