@@ -139,7 +139,7 @@ func TestChaosSameVariablesOnAllNodes(t *testing.T) {
 			c.start(late)
 			late.Process.AwaitLog(waitsForAddress)
 			if hasState {
-				late.Process.AwaitLog("TICKETING_SEAT=2 TICKETING_PEER_LISTEN=:5325 TICKETING_LISTEN=:5225")
+				late.Process.AwaitLog("is that of seat 2, which listens on 10.83.0.2")
 			}
 			arrive()
 		})
