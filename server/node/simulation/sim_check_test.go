@@ -100,8 +100,10 @@ func (c *checks) look(p *simProcess) {
 		return
 	}
 	st := m.Raft().Status()
-	if serving && !p.served && st.Undecided != 0 {
-		c.w.fail("reign", "%v begins to serve with %d of its proposals undecided", p, st.Undecided)
+	// The node itself asserts that the manager begins a term without proposals. The manager may make some in that very
+	// batch, as when it takes back a late grant, so only those that Raft alone remembers are of an earlier term.
+	if earlier := st.Undecided - p.Engine.Manager.Stats().Pending; serving && !p.served && earlier != 0 {
+		c.w.fail("reign", "%v begins to serve with %d proposals of an earlier term undecided", p, earlier)
 	}
 	if serving && !p.served {
 		c.order.serves(p)
