@@ -150,9 +150,9 @@ func (w *world) stopAll(*simHost) bool {
 	return told >= w.opt.voters
 }
 
-// stop tells one node of a whole cluster to stop.
+// stop tells one node of a whole cluster to stop. A paused node may have been told already, and still look whole.
 func (w *world) stop(h *simHost) bool {
-	if h.running == nil || w.whole() != "" {
+	if h.running == nil || h.told == h.starts || w.whole() != "" {
 		return false
 	}
 	h.told = h.starts
