@@ -55,7 +55,7 @@ func (p *play) withLongestLease(longest string) (options []servertest.Option) {
 func (p *play) useServers(servers *servertest.Server) {
 	p.servers = servers
 	for _, variable := range servers.Environ() {
-		if name, value, _ := strings.Cut(variable, "="); !strings.Contains(name, "ADMIN") {
+		if name, value, _ := strings.Cut(variable, "="); value != "" && !strings.Contains(name, "ADMIN") {
 			p.reach[name] = value
 		}
 	}

@@ -207,6 +207,8 @@ func (s *Server) clientTLS() *tls.Config {
 }
 
 // Environ returns the variables with which client.FromEnv and the commands reach the servers, each as NAME=VALUE.
+// Some values are empty. They switch off settings of the developer's shell that would contradict the others, such as
+// TICKETING_TOKEN_FILE. So set all of them, as with cmd.Env = append(os.Environ(), s.Environ()...).
 func (s *Server) Environ() []string {
 	s.t.Helper()
 	config := s.Config()
@@ -222,6 +224,11 @@ func (s *Server) Environ() []string {
 	}
 	if s.certificates != nil {
 		environ = append(environ, "TICKETING_TLS_CA="+s.certificates.CA)
+	}
+	environ = append(environ, "TICKETING_TOKEN_FILE=", "TICKETING_ADMIN_TOKEN_FILE=")
+	if config.TLS == nil {
+		environ = append(environ,
+			"TICKETING_TLS_CA=", "TICKETING_TLS_CLIENT_CERT=", "TICKETING_TLS_CLIENT_KEY=", "TICKETING_TLS_INSECURE=")
 	}
 	return environ
 }

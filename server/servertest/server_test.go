@@ -136,21 +136,20 @@ func TestRestartWhileTheTestStartsPrograms(t *testing.T) {
 }
 
 func TestEnvironLeadsClientsToTheServer(t *testing.T) {
-	s := servertest.Start(t, servertest.TLS())
-	for _, variable := range s.Environ() {
-		name, value, _ := strings.Cut(variable, "=")
-		t.Setenv(name, value)
+	shell := []string{"TICKETING_TOKEN_FILE=/of/a/real/cluster", "TICKETING_TLS_CA=/of/a/real/cluster"}
+	for withTLS, options := range map[bool][]servertest.Option{false: nil, true: {servertest.TLS()}} {
+		s := servertest.Start(t, options...)
+		config, err := client.FromEnviron(append(s.Environ(), shell...)) // Here the first of two values counts.
+		if err != nil || (config.TLS != nil) != withTLS {
+			t.Fatalf("TLS is %v, and the error %v", config.TLS, err)
+		}
+		broker, err := client.New(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer broker.Close()
+		lock(t, broker, "k")
 	}
-	config, err := client.FromEnv()
-	if err != nil || config.TLS == nil {
-		t.Fatalf("TLS is %v, and the error %v", config.TLS, err)
-	}
-	broker, err := client.New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer broker.Close()
-	lock(t, broker, "k")
 }
 
 func TestEverythingEndsWithTheTest(t *testing.T) {
