@@ -142,7 +142,7 @@ func reportMedian(b *testing.B, took []time.Duration) {
 // dialEcho starts this test's binary as an echo process.
 func dialEcho(b *testing.B) net.Conn {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestEchoProcess$", "-test.v")
-	cmd.Env = append(os.Environ(), "TICKETING_BENCH_ECHO=1")
+	cmd.Env = []string{"TICKETING_BENCH_ECHO=1"}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		b.Fatal(err)

@@ -177,6 +177,11 @@ func TestFromEnvReadsTheEnvironment(t *testing.T) {
 	if err := os.WriteFile(file, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "TICKETING_") {
+			t.Setenv(name, "")
+		}
+	}
 	t.Setenv("TICKETING_ADDRS", "here:1")
 	t.Setenv("TICKETING_TOKEN", "") // no value
 	t.Setenv("TICKETING_TOKEN_FILE", file)

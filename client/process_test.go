@@ -80,7 +80,7 @@ func startHolder(t *testing.T) *holder {
 	h := &holder{Cmd: exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestHolderProgram$"), t: t}
 	var addr string
 	addr, h.releases = watchedServer(t)
-	h.Env = append(os.Environ(), holderVariable+"="+addr)
+	h.Env = []string{holderVariable + "=" + addr}
 	stdin, input, pipeErr := os.Pipe()
 	h.Stdin, h.input = stdin, input
 	output, outputErr := h.StdoutPipe()

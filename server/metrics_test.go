@@ -80,9 +80,9 @@ func TestMetricsOfACluster(t *testing.T) {
 func TestMetricsDuringAMassExpiry(t *testing.T) {
 	t.Parallel()
 	const batch = 20_000
-	keys, err := strconv.Atoi(os.Getenv("EXPIRING_KEYS"))
-	if err != nil {
-		keys = 100_000
+	keys := 100_000
+	if os.Getenv("LONG") != "" {
+		keys = 1_000_000
 	}
 	end := time.Now().Add(time.Second + time.Duration(keys)*4*time.Microsecond) // of all leases
 	ts := startServer(t, nil)

@@ -2,11 +2,11 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,7 +18,7 @@ import (
 func notifications(t *testing.T, why error, onRestart func()) string {
 	cfg := config.Default()
 	cfg.Listen, cfg.AdminListen, cfg.OnRestart = "127.0.0.1:0", "", onRestart
-	cfg.NotifySocket = filepath.Join(t.TempDir(), "notify")
+	cfg.NotifySocket = "@ticketing-test-" + rand.Text() // A path below TMPDIR could be too long for a socket.
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: cfg.NotifySocket, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

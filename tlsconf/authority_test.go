@@ -66,6 +66,7 @@ func TestOpenSSLAcceptsWhatAnAuthorityIssues(t *testing.T) {
 	cert := serverFiles(t, dir, a, "a.example").Cert
 	for _, purpose := range []string{"sslserver", "sslclient"} {
 		verify := exec.Command("openssl", "verify", "-x509_strict", "-purpose", purpose, "-CAfile", ca, cert)
+		verify.Env = []string{"OPENSSL_CONF=/dev/null"}
 		if out, err := verify.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", purpose, err, out)
 		}

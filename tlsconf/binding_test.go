@@ -62,7 +62,9 @@ s.recv(1)
 `
 
 func TestNoBindingWithoutExtendedMasterSecret(t *testing.T) {
-	python, err := exec.LookPath("python3")
+	// The python3 in PATH may be the script of a version manager, which works only with the user's variables.
+	const probe = "import ssl, sys; assert ssl.OPENSSL_VERSION.startswith('OpenSSL 3'); print(end=sys.executable)"
+	python, err := exec.Command("python3", "-I", "-c", probe).Output()
 	if err != nil {
 		t.Skip("needs python3 with OpenSSL 3 for a TLS 1.2 client without extended master secret")
 	}
@@ -74,7 +76,8 @@ func TestNoBindingWithoutExtendedMasterSecret(t *testing.T) {
 		}
 		defer l.Close()
 		_, port, _ := net.SplitHostPort(l.Addr().String())
-		cmd := exec.CommandContext(t.Context(), python, "-c", withoutExtendedMasterSecret, port, option)
+		cmd := exec.CommandContext(t.Context(), string(python), "-I", "-c", withoutExtendedMasterSecret, port, option)
+		cmd.Env = []string{"OPENSSL_CONF=/dev/null"} // A system's policy may forbid this kind of client.
 		done := make(chan error, 1)
 		go func() {
 			out, err := cmd.CombinedOutput()

@@ -99,7 +99,7 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 		n := min(left, clientsInProcess)
 		leads := n * leadPercent / 100
 		cmd := exec.Command(program, fmt.Sprint("-clients=", n), fmt.Sprint("-leads=", leads))
-		cmd.Env = rig.Environ("TICKETING_ADDRS=" + addrs)
+		cmd.Env = rig.CompilerEnviron("TICKETING_ADDRS=" + addrs)
 		f.processes = append(f.processes, startCaller(cmd))
 		f.leads += leads
 		f.ask("") // It answers when its clients have connected.

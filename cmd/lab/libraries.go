@@ -87,7 +87,7 @@ func (l *lab) playClient() {
 // openForClients starts a server, and returns the environment of programs that use it.
 func (l *lab) openForClients(where places) []string {
 	addr := l.openBeside(oneServer, setup{places: where}).addr()
-	return rig.Environ("TICKETING_ADDRS="+addr, "TICKETING_TRANSPORT=native")
+	return rig.CompilerEnviron("TICKETING_ADDRS="+addr, "TICKETING_TRANSPORT=native")
 }
 
 // start runs the tools/bench of a tree. It takes locks without a pause, and its answers count from its start.

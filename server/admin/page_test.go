@@ -35,9 +35,10 @@ func TestPageIsOneDocumentThatAllowsOnlyItself(t *testing.T) {
 
 // The page writes all text by textContent, as the test above shows. A backtick would still turn text into a command.
 func TestPageShowsFailingLinksAsText(t *testing.T) {
-	node, err := exec.LookPath("node")
+	// The node in PATH may be the script of a version manager, which works only with the user's variables.
+	path, err := exec.Command("node", "-p", "globalThis?.process.execPath").Output()
 	if err != nil {
-		t.Skip("needs node")
+		t.Skip("needs node 14 or newer")
 	}
 	var status Status
 	var want string
@@ -65,7 +66,9 @@ func TestPageShowsFailingLinksAsText(t *testing.T) {
 	}
 	script += "const status = { ..." + string(data) + `, members: [], refusing: [], ready: true }
 		for (const p of judge(status, { clients: [], longest_queues: [] }).problems) console.log(p.title, '|', p.text)`
-	if got, err := exec.Command(node, "-e", script).CombinedOutput(); err != nil || string(got) != want {
+	node := exec.Command(strings.TrimSpace(string(path)), "-e", script)
+	node.Env = []string{"TZ=UTC"}
+	if got, err := node.CombinedOutput(); err != nil || string(got) != want {
 		t.Errorf("the page says (%v)\n%s\nwant\n%s", err, got, want)
 	}
 }

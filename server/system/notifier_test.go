@@ -17,6 +17,12 @@ import (
 
 const second = int64(time.Second)
 
+// socketPath returns a path in a new folder. It is relative, because a path below TMPDIR could be too long for a socket.
+func socketPath(t *testing.T) string {
+	t.Chdir(t.TempDir())
+	return "notify"
+}
+
 // listenAsManager opens the socket of a service manager.
 func listenAsManager(t *testing.T, name string) *net.UnixConn {
 	t.Helper()
@@ -51,7 +57,7 @@ func messagesOf(t *testing.T, c *net.UnixConn) func() []string {
 }
 
 func TestNotifier(t *testing.T) {
-	for _, name := range []string{filepath.Join(t.TempDir(), "notify"), fmt.Sprintf("@ticketing-test-%d", os.Getpid())} {
+	for _, name := range []string{socketPath(t), fmt.Sprintf("@ticketing-test-%d", os.Getpid())} {
 		messages := messagesOf(t, listenAsManager(t, name))
 		n, err := NewNotifier(name, 20*time.Second)
 		if err != nil {
@@ -75,7 +81,7 @@ func TestNotifier(t *testing.T) {
 
 // The text may quote another node. It must neither add a message, nor be one that systemd drops.
 func TestNotifierStatusIsOneShortLine(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "notify")
+	name := socketPath(t)
 	manager := listenAsManager(t, name)
 	n, err := NewNotifier(name, 0)
 	if err != nil {
@@ -95,7 +101,7 @@ func TestNotifierStatusIsOneShortLine(t *testing.T) {
 
 // A manager that does not read must not hold the engine up.
 func TestNotifierDoesNotBlock(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "notify")
+	name := socketPath(t)
 	listenAsManager(t, name)
 	n, err := NewNotifier(name, 2)
 	if err != nil {
@@ -111,7 +117,7 @@ func TestNotifierDoesNotBlock(t *testing.T) {
 }
 
 func TestNotifierRepeatsASignOfLifeThatWasNotSent(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "notify")
+	name := socketPath(t)
 	messages := messagesOf(t, listenAsManager(t, name))
 	n, err := NewNotifier(name, 10*time.Minute)
 	if err != nil {
@@ -145,7 +151,7 @@ func TestNotifierWithoutManager(t *testing.T) {
 }
 
 func TestNotifierWithoutWatchdog(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "notify")
+	name := socketPath(t)
 	messages := messagesOf(t, listenAsManager(t, name))
 	n, err := NewNotifier(name, 0)
 	if err != nil {

@@ -122,7 +122,7 @@ func TestStateDirectoryIsLockedForOtherProcesses(t *testing.T) {
 	}
 	dir := t.TempDir()
 	holder := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-	holder.Env = append(os.Environ(), holderDir+"="+dir)
+	holder.Env = []string{holderDir + "=" + dir}
 	stdin, err := holder.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

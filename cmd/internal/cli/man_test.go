@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 
 func TestFormattedManualSaysWhatHelpSays(t *testing.T) {
 	t.Parallel()
-	mandoc := exec.Command("mandoc", "-Tutf8", "-Wwarning")
+	mandoc := rig.CommandOf(t, "mandoc", nil, "-Tutf8", "-Wwarning")
 	if mandoc.Err != nil {
 		t.Skip("needs mandoc")
 	}

@@ -26,23 +26,24 @@ func TestTheCommandLoadsAServerOverTLS(t *testing.T) {
 		name    string
 		server  *rig.Server
 		environ []string
-		flags   string
+		flags   string // A line break separates two flags, because a path may have spaces.
 		code    int
 		says    string
 	}{
-		{"batches of several records", open, nil, "--tls-ca " + server.CA + " --in-flight 2000", 0, "requests/s"},
-		{"on schedule, with held keys", open, []string{trust}, "--rate 400 --held 2000", 0, "before sending"},
-		{"unverified, on one key", open, nil, "--tls-insecure --contended", 0, "hand-offs/s"},
+		{"batches of several records", open, nil, "--tls-ca=" + server.CA + "\n--in-flight=2000", 0, "requests/s"},
+		{"on schedule, with held keys", open, []string{trust}, "--rate=400\n--held=2000", 0, "before sending"},
+		{"unverified, on one key", open, nil, "--tls-insecure\n--contended", 0, "hand-offs/s"},
 		{"client certificate", mutual, identity, "", 0, "requests/s"},
 		{"no client certificate", mutual, []string{trust}, "", exitAuth, "TICKETING_TLS_CLIENT_CERT"},
-		{"another CA", open, nil, "--tls-ca " + stranger.CA, exitAuth, "unknown authority"},
+		{"another CA", open, nil, "--tls-ca=" + stranger.CA, exitAuth, "unknown authority"},
 		{"another secret", open, []string{trust, "TICKETING_TOKEN=wrong"}, "", exitAuth, "auth_failed"},
 		{"a server without TLS", plaintext, []string{trust}, "", exitUnreachable, "leave TLS out"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			_, port, _ := net.SplitHostPort(c.server.Addr)
-			args := strings.Fields("bench --duration 500ms --addr localhost:" + port + " " + c.flags)
+			args := strings.Fields("bench --duration 500ms --addr localhost:" + port)
+			args = append(args, strings.FieldsFunc(c.flags, func(r rune) bool { return r == '\n' })...)
 			got := rig.Run(t, slices.Concat(c.server.ClientEnv, c.environ), args...).Expect(t, c.code)
 			if output := got.Stdout + got.Stderr; !strings.Contains(output, c.says) {
 				t.Errorf("the output does not say %q:\n%s", c.says, output)

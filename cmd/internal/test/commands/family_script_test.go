@@ -57,7 +57,17 @@ func newScriptedJob(t *testing.T, s *testServer, shell string, terminal bool) *s
 		t.Skip("needs " + shell)
 	}
 	key := fmt.Sprint("k", crc32.ChecksumIEEE([]byte(t.Name())))
-	return &scriptedJob{t: t, server: s, shell: shell, terminal: terminal, folder: t.TempDir(), key: key}
+	return &scriptedJob{t: t, server: s, shell: shell, terminal: terminal, folder: folderWithProgram(t), key: key}
+}
+
+// folderWithProgram returns a new folder in which ./ticketing is our program. Unlike the program's own path, that name
+// needs no quotes in a shell. The folder's path has no links, so /proc shows the same path.
+func folderWithProgram(t *testing.T) string {
+	t.Helper()
+	folder, err := filepath.EvalSymlinks(t.TempDir())
+	succeeds(t, err)
+	succeeds(t, os.Symlink(rig.Binary(t), filepath.Join(folder, "ticketing")))
+	return folder
 }
 
 // start runs the script under a command line such as `exec $T lock`, where $T is our program.
@@ -66,11 +76,11 @@ func (j *scriptedJob) start(command, script string) {
 	j.write("worker", workerScript)
 	j.write("job", "echo $$ >job.pid\n"+script)
 	j.write("start", fmt.Sprintf("echo $$ >ticketing.pid\n%s %s -- %s job 2>stderr", command, j.key, j.shell))
-	environ := append(slices.Clone(j.server.ClientEnv), "T="+rig.Binary(j.t))
+	environ := append(slices.Clone(j.server.ClientEnv), "T=./ticketing", "FOLDER="+j.folder)
 	const saveCode = "echo $? >code"
 	if j.terminal {
 		j.console = rig.OpenConsole(j.t, environ)
-		j.console.Enter(fmt.Sprintf("cd '%s'; PROMPT_COMMAND='%s'; sh start", j.folder, saveCode))
+		j.console.Enter(fmt.Sprintf(`cd "$FOLDER"; PROMPT_COMMAND='%s'; sh start`, saveCode))
 	} else {
 		cmd := rig.CommandOf(j.t, "sh", environ, "-c", "sh start; "+saveCode)
 		cmd.Dir = j.folder

@@ -4,7 +4,6 @@ package commands
 
 import (
 	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 
@@ -26,9 +25,8 @@ func skipWithoutSu(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for several seconds: -short=false runs it")
 	}
-	if os.Getuid() != 0 || exec.Command("sh", "-c", su+" -c true && "+runuser+" -c true").Run() != nil {
-		t.Skip("needs root, the user nobody, and su(1) and runuser(1) of util-linux")
-	}
+	// Only root gets past runuser, so su never asks for a password.
+	rig.Needs(t, "root, the user nobody, and su(1) and runuser(1) of util-linux", runuser+" -c true; "+su+" -c true")
 }
 
 // pidUnderSu is pidOf for a process that may have left the job's folder, and that killAll would then miss.

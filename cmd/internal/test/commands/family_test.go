@@ -3,8 +3,6 @@
 package commands
 
 import (
-	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -248,9 +246,7 @@ func TestControlCDuringTheWaitForLeftoversEndsTheCallingScript(t *testing.T) {
 func TestACommandThatProcHidesGetsItsSignal(t *testing.T) {
 	t.Parallel()
 	const unshare, hide = "unshare --map-root-user --mount", "mount -t tmpfs none /proc/$$"
-	if exec.Command("sh", "-c", unshare+" sh -c '"+hide+"'").Run() != nil {
-		t.Skip("needs unshare(1) and user namespaces")
-	}
+	rig.Needs(t, "unshare(1) and user namespaces", unshare+" sh -c '"+hide+"'")
 	j := newScriptedJob(t, startTestServer(t), "dash", false)
 	j.start("exec "+unshare+" $T lock --lease 250s", hide+" && echo $$ >hidden.pid && exec sleep 200")
 	j.pidOf("hidden")
@@ -264,9 +260,8 @@ func TestACommandThatProcHidesIsNotTakenForEnded(t *testing.T) {
 		t.Skip("waits for 5 s: -short=false runs it")
 	}
 	const hide = "mount -t tmpfs none /proc/$$"
-	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "setpriv", "sh", "-c", hide).Run() != nil {
-		t.Skip("needs root, unshare(1) and setpriv(1)")
-	}
+	rig.Needs(t, "unshare(1) and the right to mount", "unshare --mount sh -c '"+hide+"'")
+	needsSetpriv(t)
 	s := startTestServer(t)
 	for name, c := range map[string]struct {
 		terminal      bool
@@ -393,9 +388,7 @@ func TestAKilledKeeperTakesOnlyTheFamilyAlong(t *testing.T) {
 func TestWithoutAKeeperTheGroupIsTheFamily(t *testing.T) {
 	t.Parallel()
 	const unshare = "unshare --map-root-user --pid --fork"
-	if exec.Command("sh", "-c", unshare+" true").Run() != nil {
-		t.Skip("needs unshare(1) and user namespaces")
-	}
+	rig.Needs(t, "unshare(1) and user namespaces", unshare+" true")
 	j := newScriptedJob(t, startTestServer(t), "dash", false)
 	j.start("exec "+unshare+" $T lock", `
 		sh -c 'trap "echo w TERM >>log; exit" TERM; sleep 200 & echo $$ >w.pid; wait' &
@@ -412,9 +405,7 @@ func TestAProcessThatOutlivesSIGKILLKeepsTheKeyTaken(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for 8 s: -short=false runs it")
 	}
-	if _, err := exec.LookPath("setpriv"); err != nil || os.Getuid() != 0 {
-		t.Skip("needs root and setpriv(1)")
-	}
+	needsSetpriv(t)
 	s := startTestServer(t)
 	for _, command := range []string{"lock", "lead"} {
 		t.Run(command, func(t *testing.T) {

@@ -25,7 +25,7 @@ func TestCommandsBehaveAsFlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startTestServer(t)
-	binary := rig.Binary(t)
+	const binary = "./ticketing"
 	wrappers := map[string]string{"flock": flock + " %s", "lock": binary + " lock --lease 250s %s --"}
 	wrappers["once"] = binary + " once %s --"
 	if os.Getenv("LONG") != "" { // They share the code of lock.
@@ -49,8 +49,8 @@ func TestCommandsBehaveAsFlock(t *testing.T) {
 // replay holds a terminal to a transcript, in a new folder. testdata/flock.txt explains the lines.
 func replay(t *testing.T, environ []string, transcript string) {
 	t.Helper()
-	c := rig.OpenConsole(t, environ)
-	c.Enter(fmt.Sprintf("cd '%s' && mkfifo fifo && exec 9<>fifo", t.TempDir()))
+	c := openConsole(t, environ)
+	c.Enter("mkfifo fifo && exec 9<>fifo")
 	var forbidden, shown []string
 	await := func(want string) {
 		t.Helper()
@@ -92,11 +92,11 @@ func TestControlCDuringTheWaitEndsAScript(t *testing.T) {
 	s := startTestServer(t)
 	s.acquire("k", "--lease", "250s")
 	s.acquire("k#lead.0", "--lease", "250s")
-	c := rig.OpenConsole(t, s.ClientEnv)
+	c := openConsole(t, s.ClientEnv)
 	for _, command := range []string{
 		"lock --wait 1h k -- true", "lead --wait forever k -- true", "acquire --wait 1h k",
 	} {
-		c.Enter(fmt.Sprintf(`bash -c '"%s" %s; exit 9'`, rig.Binary(t), command))
+		c.Enter(fmt.Sprintf(`bash -c './ticketing %s; exit 9'`, command))
 		rig.Eventually(t, "it waits", func() bool { return s.waiters() == 1 })
 		c.Press(3)
 		c.Enter("echo code $?")
@@ -134,22 +134,22 @@ func TestLeaseEndsTheWholeCommandOnATerminal(t *testing.T) {
 			t.Parallel()
 			script := filepath.Join(t.TempDir(), "script")
 			text := fmt.Sprintf(`(read x <&9; echo neighbour lives) &
-				%s lock --lease %s %s -- sh -c '%s; %s' &
+				./ticketing lock --lease %s %s -- sh -c '%s; %s' &
 				echo $! >lock; exec sleep 100`,
-				rig.Binary(t), c.lease, strings.ReplaceAll(name, " ", "-"), tree, c.last)
+				c.lease, strings.ReplaceAll(name, " ", "-"), tree, c.last)
 			if err := os.WriteFile(script, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			begin := fmt.Sprintf("$ sh '%s' &\nready\n$ until [ -s lock ]; do :; done; %s", script, c.then)
-			replay(t, s.ClientEnv, begin+check)
+			begin := "$ sh \"$SCRIPT\" &\nready\n$ until [ -s lock ]; do :; done; " + c.then
+			replay(t, append([]string{"SCRIPT=" + script}, s.ClientEnv...), begin+check)
 		})
 	}
 }
 
 func TestSignalForLockAloneReachesTheCommandOnATerminal(t *testing.T) {
 	t.Parallel()
-	replay(t, append(startTestServer(t).ClientEnv, "T="+rig.Binary(t)), `
-		$ $T lock k -- sh -c 'trap "echo asked; exit 3" INT; echo ready; while :; do sleep 0.01; done' &
+	replay(t, startTestServer(t).ClientEnv, `
+		$ ./ticketing lock k -- sh -c 'trap "echo asked; exit 3" INT; echo ready; while :; do sleep 0.01; done' &
 		ready
 		$ kill -INT $!; wait $!; echo code $?
 		asked

@@ -134,16 +134,17 @@ func TestLockHandsItsCommandWhatItWasGiven(t *testing.T) {
 	s := startTestServer(t)
 	// A file is listed if it is open still once the list is made: that of the list is not.
 	const look = `for f in /proc/$$/fd/*; do [ -e $f ] && echo fd ${f##*/}; done; env; pwd; umask; ulimit -n; grep -E "^Sig(Blk|Ign)" /proc/self/status`
+	folder := t.TempDir()
 	given := func(t *testing.T, command string) []string {
 		cmd := rig.Command(t, append(s.ClientEnv, "ODD= a=b ", "GOGC=50", "TICKETING_LOCK_KEY=old"))
 		cmd.Path = "/bin/sh"
 		cmd.Args = []string{"sh", "-c", `trap "" INT; ulimit -Sn 77; exec 3</dev/null 4</dev/null 9</dev/null; exec ` + command, "sh", look, rig.Binary(t)}
-		cmd.Dir = t.TempDir()
+		cmd.Dir = folder
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatal(err)
 		}
-		lines := slices.DeleteFunc(strings.Split(strings.ReplaceAll(string(out), cmd.Dir, "DIR"), "\n"), func(line string) bool {
+		lines := slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool {
 			return strings.HasPrefix(line, "TICKETING_LOCK_")
 		})
 		slices.Sort(lines)

@@ -244,10 +244,10 @@ func TestLocksOfTwoProcessesExcludeEachOther(t *testing.T) {
 	if err := os.WriteFile(path, []byte("0"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const processes = 6
+	const processes, increment = 6, `n=$(cat "$0"); sleep 0.02; echo $((n+1)) >"$0"`
 	var all []*rig.Running
 	for range processes {
-		all = append(all, s.Start("lock", "counter", "--", "sh", "-c", "n=$(cat "+path+"); sleep 0.02; echo $((n+1)) >"+path))
+		all = append(all, s.Start("lock", "counter", "--", "sh", "-c", increment, path))
 	}
 	for _, r := range all {
 		r.Await().Expect(t, exitOK)

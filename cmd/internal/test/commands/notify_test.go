@@ -13,7 +13,7 @@ import (
 
 // serviceManager returns the path of a socket for NOTIFY_SOCKET, and a function that waits for the next message.
 func serviceManager(t *testing.T) (path string, next func() string) {
-	path = filepath.Join(t.TempDir(), "notify")
+	path = filepath.Join(rig.ShortTempDir(t), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Skip("there are no datagram sockets here:", err)

@@ -159,17 +159,15 @@ func TestMisspelledVariables(t *testing.T) {
 }
 
 func TestARunningClientFollowsItsFiles(t *testing.T) {
+	t.Parallel()
 	cert, key := rig.Certificate(t)
 	secret := saveSetting(t, "the first secret\n")
 	s := rig.StartServer(t, "TICKETING_TOKEN=", "TICKETING_TOKEN_FILE="+secret, "TICKETING_DRAIN_TIMEOUT=0s",
 		"TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, "TICKETING_TLS_CLIENT_CA="+cert)
-	for name, value := range map[string]string{
-		"ADDRS": s.Addr, "TOKEN": "", "TOKEN_FILE": secret,
-		"TLS_CA": cert, "TLS_CLIENT_CERT": cert, "TLS_CLIENT_KEY": key,
-	} {
-		t.Setenv("TICKETING_"+name, value)
-	}
-	cfg, err := client.FromEnv()
+	cfg, err := client.FromEnviron([]string{
+		"TICKETING_ADDRS=" + s.Addr, "TICKETING_TOKEN_FILE=" + secret,
+		"TICKETING_TLS_CA=" + cert, "TICKETING_TLS_CLIENT_CERT=" + cert, "TICKETING_TLS_CLIENT_KEY=" + key,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,17 +2,13 @@
 
 package commands
 
-import (
-	"testing"
-
-	"ticketing.internal/cmd/internal/test/rig"
-)
+import "testing"
 
 func TestStatusWatchOnATerminal(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	c := rig.OpenConsole(t, s.ClientEnv)
-	c.Enter(rig.Binary(t) + " status --watch; printf '\\nended %d\\n' $?")
+	c := openConsole(t, s.ClientEnv)
+	c.Enter("./ticketing status --watch; printf '\\nended %d\\n' $?")
 	c.Await("\x1b[Keach second")
 	s.acquire("since-the-start")
 	s.acquire("brief", "--lease", "1s")

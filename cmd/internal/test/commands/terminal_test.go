@@ -9,11 +9,19 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
+// openConsole starts an interactive shell in a new folder, in which ./ticketing is our program.
+func openConsole(t *testing.T, environ []string) *rig.Console {
+	t.Helper()
+	c := rig.OpenConsole(t, append([]string{"FOLDER=" + folderWithProgram(t)}, environ...))
+	c.Enter(`cd "$FOLDER"`)
+	return c
+}
+
 func TestLockOnATerminal(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	c := rig.OpenConsole(t, s.ClientEnv)
-	lock := `"$TEST_BINARY" lock k -- `
+	c := openConsole(t, s.ClientEnv)
+	lock := `./ticketing lock k -- `
 
 	// The command reads from the terminal, which only the foreground may.
 	c.Enter(lock + `sh -c 'echo "who?"; read name; echo "hello $name"'`)
@@ -37,8 +45,8 @@ func TestLockOnATerminal(t *testing.T) {
 func TestLockIsAJobOfItsShell(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	c := rig.OpenConsole(t, s.ClientEnv)
-	lock := `"$TEST_BINARY" lock --lease 250s k -- `
+	c := openConsole(t, s.ClientEnv)
+	lock := `./ticketing lock --lease 250s k -- `
 
 	// Control-Z stops both, the shell goes on, and fg continues both in the foreground.
 	c.Enter(lock + `sh -c 'echo ready; read line; echo "read $line"'`)
@@ -62,7 +70,7 @@ func TestLockIsAJobOfItsShell(t *testing.T) {
 	c.Await("got more")
 
 	// Without a terminal on stdin the command is in the background, and Control-Z stops it all the same.
-	c.Enter("mkfifo " + t.TempDir() + "/pipe && exec 9<>$_")
+	c.Enter("mkfifo pipe && exec 9<>pipe")
 	c.Enter(lock + `sh -c 'echo ready; read line <&9; echo done' </dev/null`)
 	c.Await("ready")
 	c.Press(26)
@@ -74,8 +82,8 @@ func TestLockIsAJobOfItsShell(t *testing.T) {
 func TestStoppedLockEndsWithItsLease(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	c := rig.OpenConsole(t, s.ClientEnv)
-	c.Enter(`"$TEST_BINARY" lock --lease 1s k -- sh -c 'echo pid $$; read line'`)
+	c := openConsole(t, s.ClientEnv)
+	c.Enter(`./ticketing lock --lease 1s k -- sh -c 'echo pid $$; read line'`)
 	var pid int
 	fmt.Sscanf(c.Await("pid"), "pid %d", &pid)
 	c.Press(26)

@@ -26,14 +26,16 @@ type unitMachine struct {
 	server  *rig.Running
 }
 
+func needsSetpriv(t *testing.T) {
+	t.Helper()
+	rig.Needs(t, "setpriv(1), and the rights to drop capabilities and to change the user",
+		"setpriv --pdeathsig=keep "+asRoot+" "+asService+" true")
+}
+
 func newUnitMachine(t *testing.T, program string) *unitMachine {
-	probe := exec.Command("unshare", "--mount", "setpriv", "--pdeathsig=keep", "--bounding-set=-all", "true")
-	if os.Getuid() != 0 || probe.Run() != nil {
-		t.Skip("needs root, mount namespaces and util-linux")
-	}
-	root, err := os.MkdirTemp("", "unit") // The path of a socket must be short.
-	succeeds(t, err)
-	t.Cleanup(func() { os.RemoveAll(root) })
+	rig.Needs(t, "unshare(1) and the right to mount", "unshare --mount mount --bind /etc /etc")
+	needsSetpriv(t)
+	root := rig.ShortTempDir(t)
 	m := &unitMachine{t: t, root: root, program: filepath.Join(root, "bin", filepath.Base(program))}
 	for _, folder := range strings.Fields(". bin state etc etc/ticketing etc/systemd etc/systemd/system " + dropIns) {
 		succeeds(t, os.MkdirAll(m.path(folder), 0o755))

@@ -19,8 +19,8 @@ type lab struct {
 }
 
 func newLab(t *testing.T) *lab {
-	if os.Getenv("PAGE") == "" {
-		t.Skip("takes minutes: set PAGE=1")
+	if os.Getenv("LONG") == "" {
+		t.Skip("takes minutes: LONG=1 runs it")
 	}
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {

@@ -6,7 +6,7 @@
 //	browser_test.go   a tab; an exception or a breach of the page's policy fails the test
 //	servers_test.go   the processes and their clients
 //
-// The tests take minutes, and skip without PAGE=1 or chromium. In the root of the repository, run:
+// The tests take minutes, and skip without LONG=1 or chromium. In the root of the repository, run:
 //
-//	PAGE=1 go test -C cmd/internal/test/pagetest -count=1 -v -timeout 20m
+//	LONG=1 go test -C cmd/internal/test/pagetest -count=1 -v -timeout 20m
 package pagetest

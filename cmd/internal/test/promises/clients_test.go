@@ -83,7 +83,7 @@ func (l language) list(t *testing.T, source, mutation string) []string {
 		cd "$WORK/$0"
 		[ -z "$MUTATION" ] || find . -type f -exec perl -pi -e "$MUTATION" {} +
 		`+l.script, l.folder))
-	cmd.Dir, cmd.Env = filepath.Join(source, "client"), rig.Environ(environ...)
+	cmd.Dir, cmd.Env = filepath.Join(source, "client"), rig.CompilerEnviron(environ...)
 	var errors strings.Builder
 	cmd.Stderr = &errors
 	out, err := cmd.Output()

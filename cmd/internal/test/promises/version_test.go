@@ -16,9 +16,9 @@ import (
 
 // shell runs a script in a folder, and returns its output.
 func shell(dir, script string) (string, error) {
-	cmd := exec.Command("bash", "-ec", script)
+	cmd := exec.Command("sh", "-ec", script)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_AUTHOR_NAME=test", "GIT_COMMITTER_NAME=test",
+	cmd.Env = rig.Environ("GIT_CONFIG_NOSYSTEM=1", "GIT_AUTHOR_NAME=test", "GIT_COMMITTER_NAME=test",
 		"GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_EMAIL=test@example.org")
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
@@ -62,6 +62,7 @@ func copyVersionedFiles(t *testing.T) string {
 
 func TestEveryPackageHasTheVersionOfTheProgram(t *testing.T) {
 	t.Parallel()
+	rig.Needs(t, "bash and perl", "command -v bash; command -v perl")
 	mustShell(t, rig.Root(t), "deploy/package/version check")
 
 	dir := copyVersionedFiles(t)
@@ -77,6 +78,7 @@ func TestEveryPackageHasTheVersionOfTheProgram(t *testing.T) {
 
 func TestOnlyTheReleaseHasABareNumber(t *testing.T) {
 	t.Parallel()
+	rig.Needs(t, "bash, perl and git", "command -v bash; command -v perl; command -v git")
 	dir := copyVersionedFiles(t)
 	for _, step := range []struct{ change, want string }{
 		{"deploy/package/version set 90.1.0", `v90.1.0\+unknown`},

@@ -54,10 +54,14 @@ type listed struct {
 // than the module's own source is checked for types.
 func loadTree(root string) (*sourceTree, error) {
 	root, err := filepath.Abs(root)
+	if err == nil {
+		root, err = filepath.EvalSymlinks(root)
+	}
 	if err != nil {
 		return nil, err
 	}
-	list := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles,Standard", "./...")
+	list := exec.Command("go", "list", "-buildvcs=false", "-export", "-deps",
+		"-json=ImportPath,Dir,Export,GoFiles,Standard", "./...")
 	list.Dir = root
 	var stderr bytes.Buffer
 	list.Stderr = &stderr

@@ -181,8 +181,6 @@ func TestExamplesOfReadme(t *testing.T) {
 
 	// With these settings of `make build`, the build cache serves a clone at any path.
 	environ := append(withoutNetwork(t), "GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0")
-	// The reader's shell has no supervisor, even if this test has one.
-	environ = append(environ, "INVOCATION_ID=", "KUBERNETES_SERVICE_HOST=", "SUPERVISOR_ENABLED=")
 	var c *terminal
 	var wrote []string
 	terminals, serving := map[string]*terminal{}, map[*terminal]bool{}
@@ -305,9 +303,10 @@ func TestAtMostTenBlocksAreNotRun(t *testing.T) {
 
 // Each page gets a machine on which a new server runs.
 func TestExamplesOfDocs(t *testing.T) {
-	if os.Getenv("DOCS") == "" {
-		t.Skip("takes long, and needs curl, openssl and promtool: DOCS=1 runs it")
+	if os.Getenv("LONG") == "" {
+		t.Skip("takes long: LONG=1 runs it")
 	}
+	rig.Needs(t, "curl, openssl and promtool", "command -v curl; command -v openssl; command -v promtool")
 	for name, page := range manualPages(t) {
 		blocks := slices.DeleteFunc(blocksOf(page), func(b block) bool { return b.notRun != "" || runElsewhere(t, name, b) })
 		if name == "README.md" || name == firstSteps || !slices.ContainsFunc(blocks, block.isCode) {
@@ -362,11 +361,15 @@ func copyClone(t *testing.T, folder string) {
 // withoutNetwork is the environment in which go uses what this machine has fetched already.
 func withoutNetwork(t *testing.T) []string {
 	t.Helper()
-	modules, err := exec.Command("go", "env", "GOMODCACHE").Output()
+	out, err := exec.Command("go", "env", "GOROOT", "GOCACHE", "GOMODCACHE").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []string{"GOPROXY=file://" + strings.TrimSpace(string(modules)) + "/cache/download", "GOSUMDB=off"}
+	folders := strings.Split(string(out), "\n")
+	return []string{
+		"PATH=" + filepath.Join(folders[0], "bin") + ":" + os.Getenv("PATH"),
+		"GOCACHE=" + folders[1], "GOMODCACHE=" + folders[2], "GOPROXY=off", "GOSUMDB=off",
+	}
 }
 
 // commandNames returns the commands that help lists, in its order.

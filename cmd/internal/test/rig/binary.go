@@ -74,6 +74,7 @@ func built(t testing.TB, program, variable string) string {
 // readFolders lists every folder of the sources. The cache of go test records what a test has read, and so runs the
 // test again when a source of the program changes.
 func readFolders(root string) error {
+	root += "/" // Without the slash, WalkDir does not enter a root that is a link.
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), ".") {
 			return filepath.SkipDir

@@ -20,15 +20,6 @@ import (
 // Patience is how long a test waits for something that must come. It is generous, because machines are busy.
 const Patience = 60 * time.Second
 
-// Environ returns the environment of this process without its settings for Ticketing and systemd, and then extra.
-func Environ(extra ...string) []string {
-	kept := slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		prefix, _, _ := strings.Cut(variable, "_")
-		return prefix == "TICKETING" || prefix == "NOTIFY" || prefix == "WATCHDOG"
-	})
-	return append(kept, extra...)
-}
-
 // Tie makes Linux kill the process of cmd when this process ends, also by a crash. Call it before the start.
 //
 // Linux watches the thread that started the process. So no goroutine of a test may end while it is locked to its
