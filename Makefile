@@ -53,7 +53,7 @@ CLUSTER_FILES = $(shell grep -rlE --include='*_test.go' '^//go:build.*[ &]cluste
 CLUSTER_TESTS = $(shell sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $(CLUSTER_FILES) </dev/null | paste -sd '|' -)
 
 test-clusters: ## the other tests of real clusters, which have the build tag "clusters". LONG=1 adds the long ones
-	@$(RUNTESTS) $(KEEP) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' $(TESTFLAGS) \
+	@$(RUNTESTS) $(KEEP) -tags clusters -p 4 -parallel 8 -run '^($(CLUSTER_TESTS))$$' -skip '^TestChaos' $(TESTFLAGS) \
 		$(addprefix ./,$(sort $(dir $(CLUSTER_FILES))))
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone
@@ -97,7 +97,7 @@ PURE    := ./server/node/simulation ./server/node/alone ./lock ./raft
 DRIVING := ./cmd/internal/test/repository ./cmd/internal/test/promises
 
 race: ## the tests of concurrent code under the race detector (needs a C compiler). LONG=1: of all packages
-	CGO_ENABLED=1 $(RUNTESTS) $(KEEP) -race -tags clusters -p 3 -parallel 6 -skip 'Mutants$$' $(TESTFLAGS) \
+	CGO_ENABLED=1 $(RUNTESTS) $(KEEP) -race -tags clusters -p 3 -parallel 6 -skip 'Mutants$$|^TestChaos' $(TESTFLAGS) \
 		$$($(GO) list -tags clusters $(PACKAGES) $(if $(LONG),,| grep -vxF "$$($(GO) list $(PURE) $(DRIVING))"))
 
 fuzz: ## every fuzz target, FUZZTIME (20s) each, FUZZJOBS (1) at a time
@@ -107,7 +107,7 @@ sim: ## SEEDS (10000) simulated runs of the server that ships, in each of the ST
 	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run "^($$(echo $(STORIES) | tr ' ' '|'))$$"
 
 chaos: build ## real processes killed, stopped and partitioned. LONG=1: more often
-	CHAOS=1 $(RUNTESTS) -tags clusters -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
+	$(RUNTESTS) -tags clusters -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }
@@ -142,7 +142,7 @@ cluster: build ## three nodes on this machine, until interrupted
 picture: ## docs/guides/page.png: the status page of a real cluster (needs chromium)
 	@command -v chromium >/dev/null || { echo "the picture needs chromium"; exit 1; }
 	$(MAKE) build OUT=.scratch/picture/ticketing VERSION=$(firstword $(subst +, ,$(VERSION)))
-	PAGE=1 PICTURE='$(CURDIR)/docs/guides/page.png' TEST_BINARY='$(CURDIR)/.scratch/picture/ticketing' \
+	LONG=1 PICTURE='$(CURDIR)/docs/guides/page.png' TEST_BINARY='$(CURDIR)/.scratch/picture/ticketing' \
 		$(GO) test -C cmd/internal/test/pagetest -count=1 -run '^TestPicture$$'
 
 clean: ## remove what the other targets made, including all packages in dist/
