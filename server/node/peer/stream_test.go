@@ -51,3 +51,22 @@ func TestFlushWhileSomebodyWrites(t *testing.T) {
 		t.Errorf("%d frames are written; the socket is ended %d times; something waits: %v", b.written, b.ended, b.stream.queue.waiting())
 	}
 }
+
+// Decoded frames point into the stream's buffer, so a second read before Receive would overwrite them.
+func TestAPeerIsReadOnceInABatch(t *testing.T) {
+	n := newNetwork(t)
+	p := n.node(1)
+	other := p.client(member(2), wire.PeerRolePeer)
+
+	other.end.write(frameBytes(wire.PeerTypeAppendEntries, "first"))
+	p.loop.Serve(ports.Ready{Fd: p.loop.streams[0].Fd, Is: ports.Readable})
+	other.end.write(frameBytes(wire.PeerTypeAppendEntries, "later"))
+	p.loop.ServeAll()
+	p.batch(p.loop.Receive)
+
+	for _, want := range []string{"first", "later"} {
+		if got := p.await("received").body; got != want {
+			t.Errorf("the node has received %q, want %q", got, want)
+		}
+	}
+}
