@@ -65,6 +65,14 @@ func (t *Transport) RoundTrip(m raft.Member) (roundTrip time.Duration, ok bool) 
 	return 0, false
 }
 
+// VersionOf returns the peer protocol of the control connection to m, or 0 if none is open.
+func (t *Transport) VersionOf(m raft.Member) uint16 {
+	if d := t.dialerOf(m); d != nil && d.control.open != nil {
+		return d.control.open.intro().Version
+	}
+	return 0
+}
+
 // CanAsk reports whether a control connection to m is open, and m knows requests of that kind.
 func (t *Transport) CanAsk(m raft.Member, kind wire.ControlKind) bool {
 	d := t.dialerOf(m)
