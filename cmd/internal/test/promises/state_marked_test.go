@@ -18,6 +18,9 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		home050  = "home 0e66042eb0389e30abea4c2aa2268871 generation 1 changing 0 leases 1000 1000 "
 		seats050 = `successor "" age 0 5638a1c4f5a671b7edcd39c62f099478=127.0.0.1:15321 ` +
 			"0e66042eb0389e30abea4c2aa2268871=127.0.0.1:15322 3d254c59dd00608d375dd6c5c1e4e0c2=127.0.0.1:15323 marked"
+		home060  = "home c1615d744980c284137b3208ca3cbbca generation 1 changing 0 leases 1000 1000 "
+		seats060 = `successor "" age 0 dc5068b2b4d05a8466ce09275f425e19=127.0.0.1:15321 ` +
+			"c1615d744980c284137b3208ca3cbbca=127.0.0.1:15322 ad08a6b30f57b923bf230b95113681f6=127.0.0.1:15323 marked"
 	)
 	for fixture, want := range map[string]struct{ marker, roster string }{
 		"lost/seat-2": {
@@ -49,6 +52,16 @@ func TestFormat4IsReadWhole(t *testing.T) {
 			"domain 1af5a84a730d051ca174b04c666c2ae3 seat 2 opened true mark 2305843009280802816 end 1798560960377 " +
 				addresses + "voter 0bbc298d624c95469db5d98f807c5ef3 2=0bbc298d624c95469db5d98f807c5ef3",
 			home050 + "earlier [22410a3f997bd2078892dd081e0cb7a1] " + seats050,
+		},
+		"0.6.0-lost/seat-2": {
+			"domain 7684d41f2a9b077270832c6fe9ea43ab seat 2 opened true mark 2305843009247248384 end 1798599449671 " +
+				addresses + "voter c1615d744980c284137b3208ca3cbbca 2=c1615d744980c284137b3208ca3cbbca",
+			home060 + "earlier [] " + seats060,
+		},
+		"0.6.0-successor": {
+			"domain 1b0259984a36a7b2ee36f48fed105dbd seat 2 opened true mark 2305843009280802816 end 1798599560053 " +
+				addresses + "voter a80b68600ba409ee8bcb5943f9247fa6 2=a80b68600ba409ee8bcb5943f9247fa6",
+			home060 + "earlier [7684d41f2a9b077270832c6fe9ea43ab] " + seats060,
 		},
 	} {
 		dir := copyOf(t, "format-4/"+fixture)
