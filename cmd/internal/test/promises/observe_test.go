@@ -265,9 +265,9 @@ func observeWaitingNodes(t *testing.T, s *surface) {
 	for _, n := range c.Nodes {
 		c.Start(n)
 	}
-	rig.Eventually(t, "the first node says that it is empty", func() bool {
+	rig.Eventually(t, "the first node says that it is empty, and has tried to reach another", func() bool {
 		view, _ := c.View(c.Nodes[0])
-		return view.NotReadyCode == "empty"
+		return view.NotReadyCode == "empty" && len(view.Links) > 0
 	})
 	s.addAdminEndpoint(t, "empty", "http://"+c.Nodes[0].Admin)
 	bootstrap("of empty nodes", "--no-pause", "--max-lease", "1s")
