@@ -149,11 +149,11 @@ func (c *chaosCluster) adminURLs() (list []string) {
 	return list
 }
 
-// A real Prometheus tells real faults, with the alerts as they ship. ALERTS=all waits for every alert;
+// A real Prometheus tells real faults, with the alerts as they ship. LONG=1 waits for every alert;
 // else there are the three that come at once.
 func TestChaosAlerts(t *testing.T) {
-	parallelChaos(t)
-	all := os.Getenv("ALERTS") == "all"
+	t.Parallel()
+	all := long()
 	t.Run("one server", func(t *testing.T) {
 		t.Parallel()
 		testAlertsOfClients(t, all)

@@ -37,23 +37,8 @@ func newChaosCluster(t *testing.T, n int, environ ...string) *chaosCluster {
 	return &chaosCluster{Cluster: rig.NewCluster(t, n, environ...)}
 }
 
-// requireChaos skips a test that takes long unless it is asked for.
-func requireChaos(t *testing.T) {
-	t.Helper()
-	if os.Getenv("CHAOS") == "" {
-		t.Skip("takes a while: make chaos (CHAOS=1) runs it")
-	}
-}
-
 // long reports whether the tests repeat their faults as often as `make chaos LONG=1` asks for.
 func long() bool { return os.Getenv("LONG") != "" }
-
-// parallelChaos is requireChaos for a test that runs beside others.
-func parallelChaos(t *testing.T) {
-	t.Helper()
-	requireChaos(t)
-	t.Parallel()
-}
 
 // peerTLS is the environment of nodes at those addresses that speak TLS to each other.
 func peerTLS(t *testing.T, hosts ...net.IP) []string {
@@ -65,7 +50,6 @@ func peerTLS(t *testing.T, hosts ...net.IP) []string {
 // startChaosCluster bootstraps a cluster of n.
 func startChaosCluster(t *testing.T, n int, environ ...string) *chaosCluster {
 	t.Helper()
-	requireChaos(t)
 	c := newChaosCluster(t, n, environ...)
 	c.startAll()
 	return c

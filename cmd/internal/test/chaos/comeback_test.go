@@ -56,7 +56,7 @@ func startMarkedCluster(t *testing.T, seats int) *markedCluster {
 
 // forThreeAndFive runs a test on a cluster of each size.
 func forThreeAndFive(t *testing.T, test func(c *markedCluster, majority int)) {
-	parallelChaos(t)
+	t.Parallel()
 	for _, seats := range []int{3, 5} {
 		t.Run(fmt.Sprint(seats, " nodes"), func(t *testing.T) {
 			t.Parallel()

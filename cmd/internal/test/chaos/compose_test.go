@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -95,7 +94,7 @@ func (d *compose) run(commands string) {
 	fromTest, codes, _ := os.Pipe()
 	defer calls.Close()
 	defer codes.Close()
-	shell := exec.Command("sh", "-ec", dockerFunction+commands)
+	shell := rig.CommandOf(d.T, "sh", nil, "-ec", dockerFunction+commands)
 	shell.Dir, shell.ExtraFiles = d.dir, []*os.File{toTest, fromTest}
 	running := rig.StartCommand(d.T, shell)
 	toTest.Close()
@@ -113,9 +112,17 @@ func (d *compose) run(commands string) {
 	running.Await().Expect(d.T, exitOK)
 }
 
+// arguments splits a command before it translates the words, because a path of this machine may contain spaces.
+func (d *compose) arguments(command string) (args []string) {
+	for word := range strings.FieldsSeq(command) {
+		args = append(args, d.translate.Replace(word))
+	}
+	return args
+}
+
 // docker does what one docker command would.
 func (d *compose) docker(command string) rig.Outcome {
-	args := strings.Fields(d.translate.Replace(command))
+	args := d.arguments(command)
 	switch {
 	case strings.HasPrefix(command, "compose run --rm client "):
 		return rig.Run(d.T, d.variables("  client"), args[4:]...)
@@ -153,7 +160,7 @@ func (d *compose) start(n *rig.Node) {
 
 // startJob starts a service that has a command.
 func (d *compose) startJob(service string) {
-	args := strings.Fields(d.translate.Replace(d.section(`(?m)^  ` + service + `:\n(?:    .*\n)*?    command: (.*)`)))
+	args := d.arguments(d.section(`(?m)^  ` + service + `:\n(?:    .*\n)*?    command: (.*)`))
 	if d.noPause {
 		args = append(args, "--no-pause")
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 func TestChaosLeaderKilled(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3, rig.Failover)
 	l := c.load()
 	for range 3 {
@@ -38,7 +38,7 @@ func TestChaosLeaderKilled(t *testing.T) {
 // A leader that stood still through an election, for itself no time at all, is the leader no more when it goes on,
 // and says nothing untrue.
 func TestChaosLeaderStopped(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3, rig.Failover)
 	leader := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(leader)
@@ -82,7 +82,7 @@ func (u *uncommitted) pass(l *letter) bool {
 // What a leader had proposed before it stood still is committed by the next one. When it goes on it learns so, and tells its clients:
 // a lock whose lease is over by then, which becomes no Ticket, and a release that took effect.
 func TestChaosLateReplies(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startGatedCluster(t, 3, onlySeat1Leads, rig.Failover)
 	h, leader := c.history, c.Leader()
 	conn, err := dialFrames(nil, leader.Client, h.now)
@@ -156,7 +156,7 @@ func TestChaosLateReplies(t *testing.T) {
 }
 
 func TestChaosFollowerKilled(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	follower := c.Others(c.Leader())[0]
@@ -170,7 +170,7 @@ func TestChaosFollowerKilled(t *testing.T) {
 }
 
 func TestChaosRollingReboot(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	for _, n := range c.Nodes {
@@ -189,7 +189,7 @@ func TestChaosRollingReboot(t *testing.T) {
 
 // Without a majority nothing is granted, never again, and the nodes say so.
 func TestChaosMajorityLost(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	h, leader := c.history, c.Leader()
 	l := c.load()
@@ -270,7 +270,7 @@ func (c *chaosCluster) expectOver(lost time.Duration) {
 // All processes end, and are started with the environment of before while the credential is still valid: the domain is over, also
 // when the credential is over.
 func TestChaosAllRestarted(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := newChaosCluster(t, 3)
 	const valid = 15 * time.Second // The cluster must start and be killed in this time, also on a busy machine.
 	end := time.Now().Add(valid)

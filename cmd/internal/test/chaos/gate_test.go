@@ -68,7 +68,6 @@ func (g *gates) pass(l *letter) bool {
 // startGatedCluster bootstraps a cluster of n whose nodes have gates, with the first rule.
 func startGatedCluster(t *testing.T, n int, first rule, environ ...string) *chaosCluster {
 	t.Helper()
-	requireChaos(t)
 	c := newChaosCluster(t, n, environ...)
 	c.gates = &gates{t: t, rule: first}
 	for _, node := range c.Nodes {

@@ -184,7 +184,6 @@ func burst(t *testing.T, addr string, hello []byte, connections int) (answers in
 }
 
 func TestChaosFloodOfHandshakesKeepsNobodyOut(t *testing.T) {
-	requireChaos(t)
 	atClientPorts, atOtherPorts := 10, 10
 	if long() {
 		atClientPorts, atOtherPorts = 1500, 100 // These are more than the ports have places.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/raft"
 )
 
 // prepareReplacement prepares the replacement of a seat and returns its node, not started yet.
@@ -37,7 +38,7 @@ func (c *chaosCluster) mayJoin(n *rig.Node, credential string) {
 
 // A node that was only believed dead finds its seat taken when it comes to itself, also one that led.
 func TestChaosPredecessorComesBack(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			c := startChaosCluster(t, 3, rig.Failover)
@@ -65,7 +66,7 @@ func TestChaosPredecessorComesBack(t *testing.T) {
 
 // A leader that lives is replaced like any other: it hands over, and ends when its seat is taken.
 func TestChaosLeaderReplaced(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	l.progress()
@@ -83,7 +84,7 @@ func TestChaosLeaderReplaced(t *testing.T) {
 // Of two replacements that are prepared at once one is, and the other is told why it is not. A joined node whose credential was
 // taken from its environment is still a node after a reboot; nobody else has any use for the credential.
 func TestChaosReplaceAndReboot(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	old := c.Others(c.Leader())[0]
@@ -101,9 +102,7 @@ func TestChaosReplaceAndReboot(t *testing.T) {
 	if won < 0 {
 		t.Fatalf("neither replacement was prepared: %v", outcomes)
 	}
-	if lost := outcomes[1-won]; lost.Code != exitNegative || !strings.Contains(lost.Stderr, "a replacement is under way") {
-		t.Errorf("the other replacement: exit code %d, %s", lost.Code, lost.Stderr)
-	}
+	outcomes[1-won].Said(t, "the other replacement", exitNegative, raft.ReasonUnderWay.Error())
 	next := candidates[won]
 	c.mayJoin(next, outcomes[won].Stdout)
 	environ := next.Env
@@ -123,9 +122,7 @@ func TestChaosReplaceAndReboot(t *testing.T) {
 	c.AwaitReady(next)
 
 	// The retired process, and a second use of the credential at its own address, end with 78.
-	if o := c.Start(old).Await().Expect(t, exitConfig); !strings.Contains(o.Stderr, "seat taken by another process") {
-		t.Errorf("stderr %q", o.Stderr)
-	}
+	c.Start(old).Await().Said(t, "the retired process", exitConfig, raft.ReasonSeatTaken.Error())
 	thief := rig.NewNode(t, old.Seat)
 	thief.Peer = next.Peer
 	thief.Env = environ
@@ -140,7 +137,7 @@ func TestChaosReplaceAndReboot(t *testing.T) {
 
 // A second process on the same state directory, and a second use of a bootstrap credential, are refused.
 func TestChaosSecondUse(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	n := c.Nodes[0]

@@ -64,7 +64,7 @@ const newcomer raft.NodeID = 4
 // A leader that is only believed dead is replaced, comes back while the joint entry is in the log, and is elected: by then it votes in
 // the old half alone. It serves, hands over to the new half as soon as it can, and ends when its seat is taken.
 func TestChaosPredecessorLeadsJoint(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	for name, early := range map[string]bool{"joint entry not committed": true, "final entry appended": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -126,7 +126,7 @@ func TestChaosPredecessorLeadsJoint(t *testing.T) {
 
 // A learner that dies while it catches up, before it has anything, comes back by itself, as another learner.
 func TestChaosLearnerCrashes(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startGatedCluster(t, 3, nil)
 	l := c.load()
 	old := c.Others(c.Leader())[0]

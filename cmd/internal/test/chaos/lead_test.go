@@ -25,7 +25,7 @@ func parallelLongChaos(t *testing.T) {
 	if !long() {
 		t.Skip("takes long: LONG=1 runs it")
 	}
-	parallelChaos(t)
+	t.Parallel()
 }
 
 // tenure is one call of a leader's work.
@@ -193,7 +193,7 @@ func expectAlone(r *rig.Running) {
 }
 
 func TestChaosLeaderThatIsCutOff(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startNetworkedCluster(t, 3, 1, false)
 	away, lockFile := c.network.Hosts[3], filepath.Join(t.TempDir(), "lock")
 	leader := c.leadCommand(away.Do, lockFile, "5s", "1000")
@@ -205,7 +205,7 @@ func TestChaosLeaderThatIsCutOff(t *testing.T) {
 }
 
 func TestChaosLeadOutlastsDeadCandidates(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	lockFile := filepath.Join(t.TempDir(), "lock")
 	leader := c.leadCommand(nil, lockFile, "12s", "15")
@@ -226,7 +226,7 @@ func TestChaosLeadOutlastsDeadCandidates(t *testing.T) {
 
 // The node that has committed the leader's next key is killed before it answers.
 func TestChaosLeadThroughALostChangeOfKeys(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := newChaosCluster(t, 3, rig.Failover)
 	instead := c.buildAnswerGates()
 	c.startAll()

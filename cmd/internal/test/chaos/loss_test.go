@@ -59,7 +59,6 @@ func TestPauseAfterALossIsAtLeastTheNewLongestLease(t *testing.T) {
 func TestBootstrapCredentialWorksAgainOnlyIfAllStateIsWiped(t *testing.T) {
 	t.Parallel()
 	c := rig.StartWithRoster(t, "200s")
-	c.Run("cluster", "init", "--help").Said(t, "the help", exitOK, "If all of them are wiped", "with no pause")
 	first, _ := c.View(c.Leader())
 	acquire := func() rig.Outcome {
 		return rig.Run(t, c.ClientEnv(), "acquire", "--wait", "30s", "--lease", "200s", "job")

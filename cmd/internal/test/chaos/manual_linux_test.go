@@ -20,7 +20,7 @@ import (
 // package, systemd and ssh.
 
 func TestChaosRollOut(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	playStories(t, "script_with_an_awkward_folder", "script_refuses", "script_misses",
 		"script_stops_at_an_unhealthy_cluster", "saved_functions")
 }
@@ -29,7 +29,7 @@ func TestChaosTheTasksOfTheClusterPage(t *testing.T) {
 	if !long() {
 		t.Skip("takes long: LONG=1 runs it")
 	}
-	parallelChaos(t)
+	t.Parallel()
 	playStories(t, "readme_keeps_locks", "readme_starts_over", "folder")
 }
 
@@ -37,7 +37,7 @@ func TestChaosTheClusterPageWithAnOlderRelease(t *testing.T) {
 	if os.Getenv("OLD_BINARY") == "" {
 		t.Skip("needs a release from 0.5.0 on in OLD_BINARY: .ci/older runs it")
 	}
-	parallelChaos(t)
+	t.Parallel()
 	playStories(t, "readme_upgrades", "script_with_older_nodes")
 }
 

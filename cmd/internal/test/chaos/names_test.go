@@ -33,9 +33,6 @@ func bindMount(from, to string) error {
 // apart is a thread with mounts and a host name of its own, which prepare may change, and the processes that it starts.
 func apart(t *testing.T, prepare func() error) rig.Place {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: it mounts an /etc/hosts of its own")
-	}
 	tasks, over, ready := make(chan func()), make(chan struct{}), make(chan error, 1)
 	go func() {
 		// The thread is of no use to others afterwards. It must not end either: see rig.Tie.
@@ -75,7 +72,7 @@ func apart(t *testing.T, prepare func() error) rig.Place {
 // One name stands for all nodes, as a headless service of Kubernetes does, and the first of them is stopped. Whoever asks for the name
 // gets through to the others all the same, and a newcomer that is behind the name itself is admitted.
 func TestChaosOneNameForAllNodes(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	stopped := c.Others(c.Leader())[0]
 	next := rig.NewNode(t, stopped.Seat)

@@ -34,7 +34,6 @@ func startNetworkedCluster(t *testing.T, seats, spare int, tls bool, environ ...
 // newNetworkedCluster makes the network and the nodes, and starts nothing.
 func newNetworkedCluster(t *testing.T, seats, spare int, tls bool) *networkedCluster {
 	t.Helper()
-	requireChaos(t)
 	n := fault.NewNetwork(t, seats+spare+1)
 	c := &networkedCluster{network: n, clients: n.Hosts[len(n.Hosts)-1]}
 	c.chaosCluster = &chaosCluster{Cluster: &rig.Cluster{
@@ -112,7 +111,7 @@ func (c *networkedCluster) expectDeposed(n *rig.Node) {
 }
 
 func TestChaosPartition(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	unplugged := func(n *fault.Network, leader *fault.Host, _ []*fault.Host) func() {
 		return n.Unplug(leader)
 	}
@@ -165,7 +164,7 @@ func TestChaosPartition(t *testing.T) {
 // A leader and a follower that do not reach each other, while the third reaches both: the majority that there was goes on, and
 // the follower, who hears of nobody, deposes nobody.
 func TestChaosPartialPartition(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startNetworkedCluster(t, 3, 0, false)
 	leader := c.Leader()
 	before, _ := c.View(leader)
@@ -189,7 +188,7 @@ func TestChaosPartialPartition(t *testing.T) {
 
 // A leader that is cut off, alive and taken for dead is replaced. When it is back it finds its seat taken, and ends.
 func TestChaosReplacedBehindPartition(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startNetworkedCluster(t, 3, 1, false, rig.Failover)
 	old := c.Leader()
 	l, loyal := c.load(), c.loyalLoad(old)

@@ -53,7 +53,7 @@ func TestChaosPowerCutWithSlowDisks(t *testing.T) {
 	if !long() {
 		t.Skip("takes minutes: LONG=1 runs it")
 	}
-	parallelChaos(t)
+	t.Parallel()
 	binary := fault.Build(t, rig.Root(t))
 	var clusters sync.WaitGroup
 	defer clusters.Wait()
@@ -81,7 +81,7 @@ func TestChaosPowerCutBesideAnOlderRelease(t *testing.T) {
 	if old == "" {
 		t.Skip("needs a release from 0.4.0 on: .ci/older runs it")
 	}
-	parallelChaos(t)
+	t.Parallel()
 	var clusters sync.WaitGroup
 	defer clusters.Wait()
 	for _, oldSeats := range [][]int{{1}, {2, 3}} {

@@ -20,7 +20,7 @@ func (a *auditor) mustRound(t *testing.T, conn *frameConn, m move) {
 
 // A leader that stood still does not know of the locks that others granted meanwhile, and must not deny them.
 func TestChaosUnknownToken(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3, rig.Failover)
 	leader := c.Leader()
 	var old []*frameConn

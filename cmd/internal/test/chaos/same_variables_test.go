@@ -128,7 +128,7 @@ func (c *twins) bootstrap() {
 // Three machines with the same variables start, survive a power cut that takes one of them, and seat an empty one.
 // What the second machine needs to be found comes late at both of its starts.
 func TestChaosSameVariablesOnAllNodes(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
 		c := newTwins(t, 3)
@@ -187,7 +187,7 @@ func (c *twins) survivePowerCut(startSecond func(hasState bool)) {
 
 // The nodes restart with a longer list than their state files have, and then with a shorter one.
 func TestChaosSameVariablesFromThreeNodesToFiveAndBack(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := newTwins(t, 5)
 	c.list(c.addresses()[:3]...)
 	c.start(c.machines[:3]...)

@@ -5,8 +5,6 @@ package chaos
 import (
 	"context"
 	"fmt"
-	"os"
-	"strconv"
 	"sync"
 	"syscall"
 	"testing"
@@ -18,14 +16,10 @@ import (
 	"ticketing.internal/cmd/ticketing/fault"
 )
 
-// restartRounds is how often each test of planned stops restarts all nodes: once, with LONG twice, or CHAOS_RESTARTS
-// times.
+// restartRounds is how often each test of planned stops restarts all nodes.
 func restartRounds() int {
-	if n, err := strconv.Atoi(os.Getenv("CHAOS_RESTARTS")); err == nil {
-		return n
-	}
 	if long() {
-		return 2
+		return 20
 	}
 	return 1
 }
@@ -105,7 +99,7 @@ func (c *chaosCluster) steadyCalls() (end func()) {
 
 // A tool restarts the service on all machines at the same moment, under load.
 func TestChaosAllToldToStop(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
@@ -135,7 +129,7 @@ func TestChaosAllToldToStop(t *testing.T) {
 // Two operators go from machine to machine with the documented loop, side by side. The machines go down two seconds after the yes: every other
 // one hard, so that its node cannot ask again.
 func TestChaosTwoOperators(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()

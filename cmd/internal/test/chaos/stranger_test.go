@@ -104,7 +104,7 @@ func (f *forger) await(t *testing.T, refusals int) {
 // Whoever sits at a peer's address without the secret can say what he likes: nobody believes a refusal without proof, neither those
 // who look for a dead member nor the node that wants to be one again.
 func TestChaosForgedRefusal(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	reasons := []raft.Refusal{raft.RefuseRetired, raft.RefuseRegressed, raft.RefuseOtherIncarnation}
@@ -131,7 +131,7 @@ func TestChaosForgedRefusal(t *testing.T) {
 
 // Strangers are kept out, and the cluster does not notice.
 func TestChaosStrangers(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startChaosCluster(t, 3)
 	l := c.load()
 	l.progress()
@@ -180,7 +180,7 @@ func TestChaosStrangers(t *testing.T) {
 
 // A node without TLS is none for those that have it, and the other way round, until somebody repairs its configuration.
 func TestChaosPlaintextToTLS(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	for name, usual := range map[string]bool{"plaintext to TLS": true, "TLS to plaintext": false} {
 		t.Run(name, func(t *testing.T) {
 			c := newChaosCluster(t, 3)

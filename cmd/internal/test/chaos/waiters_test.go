@@ -5,8 +5,6 @@ package chaos
 import (
 	"context"
 	"fmt"
-	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -50,15 +48,13 @@ func (k *contendedKey) take() time.Duration {
 }
 
 // 200 wait up to a minute for a few keys, while leaders are changed and killed. Each of them gets its lock. The leases
-// are longer than that minute, so a single grant that nobody knows of would make them fail. WAITERS_CHANGES sets how
-// many leaders are changed, and how many are killed.
+// are longer than that minute, so a single grant that nobody knows of would make them fail. With LONG=1, ten
+// leaders are changed, and ten are killed.
 func TestChaosWaitersAreAllGranted(t *testing.T) {
 	t.Parallel()
 	changes, nodes := 1, 3
-	if n, err := strconv.Atoi(os.Getenv("WAITERS_CHANGES")); err == nil {
-		changes, nodes = n, 5
-	} else if long() {
-		changes, nodes = 3, 5
+	if long() {
+		changes, nodes = 10, 5
 	}
 	c := newChaosCluster(t, nodes, rig.Failover)
 	c.startAll()

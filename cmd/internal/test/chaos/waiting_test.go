@@ -112,7 +112,7 @@ func TestARepeatedBootstrapKeepsTheLocks(t *testing.T) {
 
 // Each command is followed by an acquire. If a later command started another cluster, the key would be granted again.
 func TestChaosCompetingBootstrapsStartOneCluster(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := rig.NewWaitingCluster(t, 5)
 	script := `"$0" cluster bootstrap --no-pause --wait 50s || exit; "$0" acquire --wait 2s --lease 60s job; exit 0`
 	var operators []*rig.Running
@@ -133,7 +133,7 @@ func TestChaosCompetingBootstrapsStartOneCluster(t *testing.T) {
 }
 
 func TestChaosAWipedNodeTakesItsSeat(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startWaitingChaos(t)
 	l := c.load()
 	wiped := c.Leader()
@@ -150,7 +150,7 @@ func TestChaosAWipedNodeTakesItsSeat(t *testing.T) {
 }
 
 func TestChaosANodeThatIsKilledWhileItJoinsComesBack(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	moments := []time.Duration{0}
 	if long() {
 		moments = append(moments, time.Millisecond, 5*time.Millisecond, 20*time.Millisecond, 100*time.Millisecond)
@@ -182,7 +182,7 @@ func TestChaosANodeThatIsKilledWhileItJoinsComesBack(t *testing.T) {
 
 // Nothing but the test's power cuts starts a process here: there is no supervisor.
 func TestChaosWaitingNodesRefoundWithoutASupervisor(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startWaiting(t, "10s", "TICKETING_AFTER_LOSS=refound")
 	cuts := 1
 	if long() {
@@ -198,7 +198,7 @@ func TestChaosWaitingNodesRefoundWithoutASupervisor(t *testing.T) {
 }
 
 func TestChaosBootstrapAfterTheLossOfAMajorityAndADisk(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startWaiting(t, "15s")
 	lease := takeLease(c, 15*time.Second)
 	bootstrap(c, "--after-loss").Expect(t, exitOK) // It finds a leader, and does nothing.
@@ -226,7 +226,7 @@ func TestChaosBootstrapAfterTheLossOfAMajorityAndADisk(t *testing.T) {
 }
 
 func TestChaosBootstrapLeavesALostClusterToRefound(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startWaiting(t, "1s")
 	lease := takeLease(c, time.Second)
 	c.KillAll()
@@ -239,7 +239,7 @@ func TestChaosBootstrapLeavesALostClusterToRefound(t *testing.T) {
 }
 
 func TestChaosAllDisksAreWipedWhileALeaseRuns(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	c := startWaiting(t, "12s")
 	lease := takeLease(c, 12*time.Second)
 	c.KillAll()
@@ -266,7 +266,7 @@ func awaitThreeVoters(c *rig.Cluster) {
 }
 
 func TestChaosABootstrappedClusterGoesBackToOlderNodes(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	binary := oldBinary(t)
 	c := startWaiting(t, "250s")
 	takeLease(c, 250*time.Second)
@@ -279,7 +279,7 @@ func TestChaosABootstrappedClusterGoesBackToOlderNodes(t *testing.T) {
 }
 
 func TestChaosAnOlderNodeAmongWaitingNodes(t *testing.T) {
-	parallelChaos(t)
+	t.Parallel()
 	binary := oldBinary(t)
 	c := rig.NewClusterOf(t, binary, 3)
 	c.StartAll()
