@@ -14,6 +14,14 @@ import (
 	"ticketing.internal/tlsconf/tlstest"
 )
 
+// expectStart checks that the command has started a cluster with that longest lease and that pause.
+func expectStart(t *testing.T, got bootstrapped, maxLeaseMillis, pauseMillis int) {
+	t.Helper()
+	if !got.Started || got.MaxLeaseMillis != maxLeaseMillis || got.PauseMillis != pauseMillis {
+		t.Errorf("got %+v, want a start with leases of %d ms and a pause of %d ms", got, maxLeaseMillis, pauseMillis)
+	}
+}
+
 func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
@@ -28,8 +36,7 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 	rig.Run(t, stranger, "cluster", "bootstrap").Said(t, "another CA", exitAuth, "certificate")
 
 	operator := slices.Concat(c.Env, peerTLS(ca, "operator", day))
-	rig.Run(t, operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "3s").
-		Said(t, "the bootstrap", exitOK, "has started")
+	expectStart(t, bootstrapJSON(t, operator, "--no-pause", "--max-lease", "3s"), 3000, 0)
 	c.AwaitReady(c.Nodes...)
 	before := takeToken(t, c)
 
@@ -38,8 +45,8 @@ func TestClusterBootstrapWithTLSBetweenTheNodes(t *testing.T) {
 	c.Wipe(c.Nodes[2])
 	startEmpty(c, c.Nodes[1:]...)
 	rig.Eventually(t, "a new cluster", func() bool {
-		o := rig.Run(t, operator, "cluster", "bootstrap", "--after-loss", "--max-lease", "3s").Expect(t, exitOK)
-		return strings.Contains(o.Stdout, "has started") // At first the survivor may still count on its leader.
+		// At first the survivor may still count on its leader.
+		return bootstrapJSON(t, operator, "--after-loss", "--max-lease", "3s").Started
 	})
 	if after := takeToken(t, c); after <= before {
 		t.Errorf("the token %d comes after %d", after, before)
@@ -50,7 +57,7 @@ func TestAWipedNodeTakesItsSeat(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
 	startEmpty(c, c.Nodes...)
-	c.Run("cluster", "bootstrap", "--no-pause").Said(t, "the bootstrap", exitOK, "has started", "it grants locks\n")
+	expectStart(t, bootstrapJSON(t, c.Env, "--no-pause"), 60_000, 0)
 	c.AwaitReady(c.Nodes...)
 	rig.Run(t, c.ClientEnv(), "acquire", "--lease", "60s", "held").Expect(t, exitOK)
 
@@ -67,7 +74,7 @@ func TestClusterBootstrapAfterLoss(t *testing.T) {
 	t.Parallel()
 	c := rig.NewWaitingCluster(t, 3)
 	startEmpty(c, c.Nodes...)
-	c.Run("cluster", "bootstrap", "--max-lease", "2s").Said(t, "the bootstrap", exitOK, "it grants locks in 2s, at ")
+	expectStart(t, bootstrapJSON(t, c.Env, "--max-lease", "2s"), 2000, 2000)
 	before := takeToken(t, c)
 
 	// One process survives, one restarts, and one loses its disk.
@@ -80,8 +87,9 @@ func TestClusterBootstrapAfterLoss(t *testing.T) {
 		return o.Code == exitNegative && strings.Contains(o.Stderr, "`ticketing cluster bootstrap --after-loss`")
 	})
 	c.Run("cluster", "refound").Said(t, "refound", exitNegative, "empty", "`ticketing cluster bootstrap --after-loss`")
-	c.Run("cluster", "bootstrap", "--after-loss").Said(t, "--after-loss", exitOK,
-		"seat 1 ("+c.Nodes[0].Peer+") has been in another cluster", "its longest lease is 2s", "it grants locks in 2s")
+	o := c.Run("cluster", "bootstrap", "--after-loss", "--json")
+	o.Said(t, "the survivor", exitOK, "seat 1 ("+c.Nodes[0].Peer+")", "restarts")
+	expectStart(t, printed[bootstrapped](t, o), 2000, 2000)
 	if after := takeToken(t, c); after <= before {
 		t.Errorf("the token %d comes after %d", after, before)
 	}
@@ -107,7 +115,7 @@ func TestClusterBootstrapNoticesANodeOfAnotherCluster(t *testing.T) {
 	c.Env = append(c.Env, "TICKETING_PEERS="+c.Nodes[0].Peer+","+c.Nodes[1].Peer+","+other.Nodes[2].Peer)
 	startEmpty(c, c.Nodes[:2]...)
 	c.Run("cluster", "bootstrap").Said(t, "a mistyped address", exitNegative,
-		"whose seats are at "+other.Nodes[0].Peer+","+other.Nodes[1].Peer, "correct the list of nodes")
+		other.Nodes[0].Peer+","+other.Nodes[1].Peer)
 }
 
 // Nodes and commands of version 0.2.0 meet an empty node and the new command.

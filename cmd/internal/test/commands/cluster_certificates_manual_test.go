@@ -18,9 +18,12 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/test/foldertest"
 	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/tlsconf"
 )
+
+const day = 24 * time.Hour
 
 // machines is a cluster with client certificates whose nodes run as under the systemd unit.
 // deploy/package/test-cluster runs the same pages with the real systemd, but takes minutes.
@@ -51,7 +54,8 @@ func startMachines(t *testing.T, environ ...string) *machines {
 		node.start()
 	}
 	m.copyFiles("cluster/client", "client")
-	m.operator, m.clients = operatorOf(t, m.path("cluster")), variablesOf(t, m.path("client/"+clientVariables))
+	m.operator = foldertest.OperatorOf(t, m.path("cluster"))
+	m.clients = foldertest.VariablesOf(t, m.path("client/"+clientVariables))
 	m.rollOut() // Nodes that still wait for their cluster take a reload too.
 	rig.Run(t, m.operator, "cluster", "bootstrap", "--no-pause", "--max-lease", "250s").Expect(t, 0)
 	m.awaitReady()
@@ -151,7 +155,7 @@ func (m *machines) portsWithEndingCA() (ports []string) {
 
 func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	t.Parallel()
-	_, ending := companyCAs(t, 10*day)
+	_, ending := foldertest.CompanyCAs(t, time.Now().Add(10*day))
 	m := startMachines(t, ending...)
 	if ports := m.portsWithEndingCA(); !slices.Equal(ports, []string{"client", "peer"}) {
 		t.Errorf("before the change, the metrics show an ending CA for %q", ports)
@@ -167,7 +171,8 @@ func TestTheManualChangesTheCAsWithoutAnOutage(t *testing.T) {
 	if ports := m.portsWithEndingCA(); len(ports) > 0 {
 		t.Errorf("after the change, the metrics show an ending CA for %q", ports)
 	}
-	old := append(variablesOf(t, m.path("old-client/"+clientVariables)), "TICKETING_TLS_CA="+m.path("client/ca.crt"))
+	old := append(foldertest.VariablesOf(t, m.path("old-client/"+clientVariables)),
+		"TICKETING_TLS_CA="+m.path("client/ca.crt"))
 	rig.Run(t, old, "acquire", "key").Said(t, "with a certificate from the old CA", exitAuth)
 	m.awaitLog("a CA that is no longer trusted")
 	m.awaitReady()
@@ -193,7 +198,7 @@ func (m *machines) issueUntil(node *unitMachine, end time.Time) {
 			Name: name, Hosts: hosts, Usage: tlsconf.ForNode, NotBefore: time.Now().Add(-day), NotAfter: end,
 		})
 		succeeds(m.t, err)
-		writePair(m.t, path, pair)
+		foldertest.WritePair(m.t, path, pair)
 	}
 }
 
@@ -248,7 +253,7 @@ func TestTheRunbookRecoversFromExpiredCertificates(t *testing.T) {
 				withoutTheWait, _, _ := strings.Cut(steps, "timeout ")
 				m.follow(withoutTheWait)
 				rig.Eventually(t, "refounding", func() bool {
-					return strings.Contains(rig.Run(t, m.operator, "status").Stdout, "refounded at")
+					return strings.Contains(rig.Run(t, m.operator, "status", "--json").Stdout, `"refounded_at": "`)
 				})
 				return
 			}

@@ -13,13 +13,15 @@ import (
 
 	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/server/admin"
+	"ticketing.internal/server/control"
 	"ticketing.internal/server/node/restart"
 )
 
 // restartOnce is a supervisor: it starts each node again when that has ended to take part in the successor.
 func restartOnce(c *rig.Cluster) {
 	for _, n := range c.Nodes {
-		n.Process.Await().Said(c.T, "a node", exitNegative, "the cluster is being refounded")
+		n.Process.Await().Said(c.T, "a node", exitNegative, "refounded")
 		c.Start(n)
 	}
 }
@@ -39,15 +41,20 @@ func TestClusterRefound(t *testing.T) {
 	pipe := startPipe(t, c.ClientEnv())
 	pipe.say("acquire 1 60 2 piped")
 	pipe.expect(`1 granted \d+ .*`)
-	c.Control("refound").Said(t, "a cluster that serves", exitNegative, "has leader", "no: the cluster is not lost")
+	c.Control("refound", "--json").Said(t, "a cluster that serves", exitNegative, `"has_leader"`, "not lost")
 
 	c.KillAll()
 	c.Start(c.Nodes[0])
 	c.Start(c.Nodes[2])
 	rig.Eventually(t, "the command names the missing seat", func() bool {
-		o := c.Control("refound")
-		return o.Code == exitNegative &&
-			strings.Contains(o.Stdout, "no: seat 2 ("+c.Nodes[1].Peer+") could not be asked")
+		o := c.Control("refound", "--json")
+		if o.Code != exitNegative {
+			return false
+		}
+		loss := printed[control.Loss](t, o)
+		return loss.Seat == 2 && slices.ContainsFunc(loss.Nodes, func(n control.LossNode) bool {
+			return n.PeerAddr == c.Nodes[1].Peer && n.Error != ""
+		})
 	})
 	c.Start(c.Nodes[1])
 	rig.Eventually(t, "the status says what to do", func() bool {
@@ -55,7 +62,7 @@ func TestClusterRefound(t *testing.T) {
 		return v.Refound != nil && v.Refound.Possible &&
 			strings.Contains(v.WhyNotReady, "run `ticketing cluster refound`")
 	})
-	c.Control("refound", "--ask", "--timeout", "1m").Said(t, "--ask", exitOK, "yes: the cluster is lost")
+	c.Control("refound", "--ask", "--timeout", "1m").Expect(t, exitOK)
 	c.ExpectAlive(c.Nodes...)
 
 	command := rig.Start(t, c.Env, "cluster", "refound", "--json", "--timeout", "1m", "--peer", c.Nodes[1].Peer)
@@ -78,7 +85,10 @@ func TestClusterRefound(t *testing.T) {
 	if token, _ := strconv.ParseUint(pipe.expect(`2 granted (\d+) .*`)[1], 10, 64); token <= after.Token() {
 		t.Errorf("the pipe gets the token %d after %d", token, after.Token())
 	}
-	c.Control("status").Said(t, "the status", exitOK, result.Domain, "at most 2s", "the locks from before are gone")
+	status := printed[admin.Status](t, c.Control("status", "--json").Expect(t, exitOK))
+	if status.Domain != result.Domain || status.LongestLeaseMillis != 2000 || status.RefoundedAt == nil {
+		t.Errorf("the status is %+v", status)
+	}
 	c.Run("events", "--admin", c.Leader().Admin).Said(t, "the events", exitOK, "refounded")
 }
 
@@ -104,7 +114,7 @@ func TestClusterRefoundByAMajority(t *testing.T) {
 	c.Start(c.Nodes[2])
 	rig.Eventually(t, "the command to say that one node is too few", func() bool {
 		o := c.Run("cluster", "refound")
-		return o.Code == exitNegative && strings.Contains(o.Stdout, "no: 2 of its 3 seats must take part")
+		return o.Code == exitNegative && strings.Contains(o.Stdout, "2 of its 3")
 	})
 	c.Start(c.Nodes[1])
 	rig.Eventually(t, "the command to name the vacant seat", func() bool {
@@ -114,7 +124,7 @@ func TestClusterRefoundByAMajority(t *testing.T) {
 		json.Unmarshal([]byte(c.Run("cluster", "refound", "--ask", "--json").Stdout), &loss)
 		return slices.Equal(loss.Vacant, []int{1})
 	})
-	c.Run("cluster", "refound", "--timeout", "1m").Said(t, "a majority", exitOK, "seat 1 stays vacant", "it is open")
+	c.Run("cluster", "refound", "--timeout", "1m").Said(t, "a majority", exitOK, "vacant", "it is open")
 	if after := takeToken(t, c); after <= before {
 		t.Errorf("the token %d comes after %d", after, before)
 	}

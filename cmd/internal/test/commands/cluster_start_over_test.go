@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/test/foldertest"
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
@@ -59,14 +60,14 @@ func (m *changingCluster) giveFiles(seats int) {
 			}
 			old.Await().Expect(t, exitOK)
 		}
-		environ := variablesOf(t, filepath.Join(dir, fmt.Sprint("seat-", i+1), seatVariables))
+		environ := foldertest.VariablesOf(t, filepath.Join(dir, fmt.Sprint("seat-", i+1), seatVariables))
 		environ = append(environ, "TICKETING_STATE_DIR="+filepath.Join(m.disks, fmt.Sprint(i)))
 		m.nodes[i] = rig.Start(t, environ, "server")
 		rig.Eventually(t, "the node to answer", func() bool {
 			return strings.Contains(rig.Run(t, environ, "status", "--json").Stdout, `"seat"`)
 		})
 	}
-	m.seats, m.operator = seats, quotedVariablesOf(t, dir)
+	m.seats, m.operator = seats, foldertest.OperatorOf(t, dir)
 }
 
 // hold takes a lock that it never releases. It returns the fencing token, and a time before which the lease cannot end.
@@ -104,8 +105,7 @@ func startOverWith(t *testing.T, first int, later ...int) {
 		if plain := bootstrapJSON(t, m.operator); plain.Started || plain.Domain != before.Domain {
 			t.Fatalf("the cluster has not survived its new files for %d seats: %+v", seats, plain)
 		}
-		rig.Run(t, m.operator, "cluster", "bootstrap").Said(t, "another number of seats", exitOK,
-			fmt.Sprintf("seats, not %d", seats), "--start-over")
+		rig.Run(t, m.operator, "cluster", "bootstrap").Said(t, "another number of seats", exitOK, "--start-over")
 		oldToken, oldLeaseEnd := m.hold(lease)
 		after := bootstrapJSON(t, m.operator, "--start-over")
 		want := bootstrapped{Domain: after.Domain, Started: true, MaxLeaseMillis: 5000, PauseMillis: 5000}
@@ -136,8 +136,11 @@ func startServing(t *testing.T, environ ...string) (*rig.Cluster, bootstrapped) 
 func TestStartOverChangesTheLongestLease(t *testing.T) {
 	t.Parallel()
 	c, _ := startServing(t, byMajority)
-	c.Run("cluster", "bootstrap", "--max-lease", "120s").Said(t, "another limit", exitOK, "nothing was changed",
-		"is 60s, not 120s", "`ticketing cluster bootstrap --start-over --max-lease 120s`")
+	o := c.Run("cluster", "bootstrap", "--json", "--max-lease", "120s")
+	o.Said(t, "another limit", exitOK, "60s", "`ticketing cluster bootstrap --start-over --max-lease 120s`")
+	if printed[bootstrapped](t, o).Started {
+		t.Error("another limit has started a new cluster without --start-over")
+	}
 	pauseLeft := regexp.MustCompile(`^recovering: .* may run for (\w+) more`)
 	for _, limit := range []int{120_000, 60_000} {
 		began := time.Now()

@@ -3,8 +3,6 @@
 package commands
 
 import (
-	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +11,7 @@ import (
 	"testing"
 
 	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/server/admin"
 )
 
 // awaitDiagnosis waits until `cluster status --healthy --json`, asking one node, has that verdict, findings and code.
@@ -20,25 +19,9 @@ func awaitDiagnosis(c *rig.Cluster, asked *rig.Node, code int, want string) {
 	c.T.Helper()
 	rig.Eventually(c.T, "the diagnosis "+want, func() bool {
 		o := c.Run("cluster", "status", "--healthy", "--json", "--timeout", "4s", "--peer", asked.Peer)
-		var printed struct {
-			Domain    string
-			Diagnosis struct {
-				Verdict  string
-				Findings []struct {
-					Code  string
-					Seats []int
-				}
-			}
-		}
-		if err := json.Unmarshal([]byte(o.Stdout), &printed); err != nil {
-			c.T.Fatalf("%v in %s%s", err, o.Stdout, o.Stderr)
-		}
-		got := printed.Diagnosis.Verdict
-		for _, f := range printed.Diagnosis.Findings {
-			got += fmt.Sprintf(" %s%v", f.Code, f.Seats)
-		}
+		got, domain := diagnosisOf(c.T, o), printed[admin.Status](c.T, o).Domain
 		hasLeader := code == exitOK || code == exitNegative
-		return got == want && o.Code == code && (printed.Domain != "") == hasLeader
+		return got == want && o.Code == code && (domain != "") == hasLeader
 	})
 }
 
@@ -82,5 +65,5 @@ func TestClusterStatusFollowsAClusterThroughItsFaults(t *testing.T) {
 	awaitDiagnosis(c, first, exitNegative, "degraded stalls[3]")
 	c.Kill(third)
 	awaitDiagnosis(c, first, exitNegative, "degraded stopped[3]")
-	c.Control("status").Said(t, "without --healthy", exitOK, "DEGRADED", "has stopped")
+	c.Control("status").Said(t, "without --healthy", exitOK, "DEGRADED", third.Peer)
 }

@@ -8,13 +8,46 @@ import (
 	"net"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/raft"
+	"ticketing.internal/server/admin"
+	"ticketing.internal/server/control"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/tlsconf/tlstest"
 )
+
+// printed decodes the JSON that a command has printed.
+func printed[T any](t testing.TB, o rig.Outcome) (value T) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(o.Stdout), &value); err != nil {
+		t.Fatalf("%v in %s%s", err, o.Stdout, o.Stderr)
+	}
+	return value
+}
+
+// diagnosisOf returns the verdict and the findings of `cluster status --json`, such as "degraded stopped[3]".
+func diagnosisOf(t testing.TB, o rig.Outcome) string {
+	t.Helper()
+	type status struct {
+		Diagnosis struct {
+			Verdict  string
+			Findings []struct {
+				Code  string
+				Seats []int
+			}
+		}
+	}
+	diagnosis := printed[status](t, o).Diagnosis
+	text := diagnosis.Verdict
+	for _, f := range diagnosis.Findings {
+		text += fmt.Sprintf(" %s%v", f.Code, f.Seats)
+	}
+	return text
+}
 
 func TestClusterCommands(t *testing.T) {
 	t.Parallel()
@@ -24,7 +57,7 @@ func TestClusterCommands(t *testing.T) {
 	others := c.Others(leader)
 	seat := func(n *rig.Node) string { return fmt.Sprint(n.Seat) }
 	named := func(n *rig.Node) string { return fmt.Sprintf("seat %d (%s)", n.Seat, n.Peer) }
-	control := func(code int, args []string, want ...string) rig.Outcome {
+	expect := func(code int, args []string, want ...string) rig.Outcome {
 		t.Helper()
 		o := c.Control(args...)
 		o.Said(t, strings.Join(args, " "), code, want...)
@@ -32,47 +65,48 @@ func TestClusterCommands(t *testing.T) {
 	}
 	rig.Eventually(t, "all to be heard", func() bool { return c.Control("can-stop").Code == exitOK })
 
-	control(exitOK, []string{"status"}, "serving    yes", leader.Client)
-	rig.Eventually(t, "the version of each member", func() bool { return strings.Count(c.Control("status").Stdout, "v0.0.0-test") == 3 })
-	control(exitOK, []string{"can-stop"}, "yes: "+named(c.Nodes[0])+" may stop")
-	control(exitUsage, []string{"can-stop", "--seat", "4"}, "seat 4: the cluster has no such seat; its seats are 1, 2, 3")
-	control(exitUsage, []string{"can-stop", "--seat", "6"}, `--seat "6": a seat is 1 to 5`)
-	control(exitUsage, []string{"transfer", "--to", "0"}, `--to "0": a seat is 1 to 5`)
-	control(exitUsage, []string{"can-stop", "2"}, "want 0")
-	control(exitOK, []string{"transfer", "--to", seat(leader)}, named(leader)+" leads already")
-	control(exitUsage, []string{"transfer", "--to", "4"}, "seat 4: the cluster has no such seat")
-	control(exitUsage, []string{"replace", "--seat", "4", "--peer-addr", "10.0.0.9:5325"}, "seat 4: the cluster has no such seat")
-	control(exitUsage, []string{"replace", "--seat", "9", "--peer-addr", "10.0.0.9:5325"}, `--seat "9": a seat is 1 to 5`)
-	control(exitUsage, []string{"replace", "--seat", "two"}, `--seat "two": a seat is 1 to 5`)
-	for _, timeout := range []string{"0s", "-1s"} {
-		control(exitUsage, []string{"status", "--timeout", timeout}, "--timeout "+timeout+": want a duration above 0s")
+	current := func() admin.Status { return printed[admin.Status](t, expect(exitOK, []string{"status", "--json"})) }
+	own := func(n *rig.Node) admin.Status {
+		return printed[admin.Status](t, c.Run("status", "--json", "--admin", n.Admin))
 	}
-	control(exitNegative, []string{"abort"}, "rejected: no such replacement is under way")
-	control(exitUsage, []string{"replace", "--seat", "2"}, "--peer-addr are required")
-	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9"}, `--peer-addr "10.0.0.9": use host:port`)
-	control(exitUsage, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:1", "--valid", "25h"}, "--valid 25h0m0s: allowed: 1s to 24h")
+	if s := current(); !s.Ready || s.Leader.ClientAddr != leader.Client {
+		t.Errorf("the status is %+v", s)
+	}
+	expect(exitOK, []string{"status"}, leader.Client)
+	noSuchSeat := control.ErrUnknownSeat.Error()
+	rig.Eventually(t, "the version of each member", func() bool { return strings.Count(c.Control("status").Stdout, "v0.0.0-test") == 3 })
+	expect(exitOK, []string{"can-stop"}, named(c.Nodes[0]))
+	expect(exitUsage, []string{"can-stop", "--seat", "4"}, noSuchSeat, "1, 2, 3")
+	expect(exitOK, []string{"transfer", "--to", seat(leader)}, named(leader))
+	expect(exitUsage, []string{"transfer", "--to", "4"}, noSuchSeat)
+	expect(exitUsage, []string{"replace", "--seat", "4", "--peer-addr", "10.0.0.9:5325"}, noSuchSeat)
+	expect(exitNegative, []string{"abort"}, raft.ReasonNoReplacement.Error())
 
 	var prepared struct {
-		Domain, Credential, Expires string
-		Seat                        int
-		PeerAddr                    string `json:"peer_addr"`
+		Domain, Credential string
+		Expires            time.Time
+		Seat               int
+		PeerAddr           string `json:"peer_addr"`
 	}
-	o := control(exitOK, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:5325", "--json"})
+	o := expect(exitOK, []string{"replace", "--seat", "2", "--peer-addr", "10.0.0.9:5325", "--json"})
 	if err := json.Unmarshal([]byte(o.Stdout), &prepared); err != nil || prepared.Seat != 2 || prepared.PeerAddr != "10.0.0.9:5325" ||
-		!regexp.MustCompile(`^[0-9a-f]{32}$`).MatchString(prepared.Domain) || !isUTC(prepared.Expires) || !strings.HasPrefix(prepared.Credential, "tkj1.") {
+		!regexp.MustCompile(`^[0-9a-f]{32}$`).MatchString(prepared.Domain) ||
+		prepared.Expires.IsZero() || prepared.Expires.Location() != time.UTC ||
+		!strings.HasPrefix(prepared.Credential, "tkj1.") {
 		t.Errorf("replace --json: %v in %s", err, o.Stdout)
 	}
-	const shown = `replacement:? seat 2 by node 4: prepared`
-	for _, args := range [][]string{{"cluster", "status", "--peer", leader.Peer}, {"status", "--admin", leader.Admin}, {"status", "--admin", leader.Admin, "--admin", others[0].Admin}} {
-		if o := rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, args...); len(regexp.MustCompile(shown).FindAllString(strings.Join(strings.Fields(o.Stdout), " "), -1)) != 1 {
-			t.Errorf("%q does not show the replacement once:\n%s%s", args, o.Stdout, o.Stderr)
+	for _, s := range []admin.Status{current(), own(leader)} {
+		if r := s.Replacement; r == nil || r.Seat != 2 || r.NodeID != 4 || r.Phase != "prepared" || r.Restart {
+			t.Errorf("the replacement is %+v", r)
 		}
 	}
-	control(exitOK, []string{"can-stop", "--seat", "1", "--ask"}, "yes: "+named(c.Nodes[0])+" may stop")
-	control(exitNegative, []string{"replace", "--seat", "3", "--peer-addr", "10.0.0.9:5325"}, "rejected: a replacement is under way: seat 2 is being replaced by node 4 (prepared): wait for it, or cancel it with `ticketing cluster abort`")
-	control(exitOK, []string{"abort"}, "the replacement is given up")
+	expect(exitOK, []string{"can-stop", "--seat", "1", "--ask"}, named(c.Nodes[0]))
+	expect(exitNegative, []string{"replace", "--seat", "3", "--peer-addr", "10.0.0.9:5325"},
+		raft.ReasonUnderWay.Error(), "seat 2", "`ticketing cluster abort`")
+	expect(exitOK, []string{"abort"})
+	rig.Eventually(t, "the replacement to be gone", func() bool { return current().Replacement == nil })
 
-	o = control(exitOK, []string{"status", "--json"})
+	o = expect(exitOK, []string{"status", "--json"})
 	var status struct {
 		Domain, Incarnation, Token string
 		StateHash                  string `json:"state_hash"`
@@ -85,18 +119,17 @@ func TestClusterCommands(t *testing.T) {
 
 	c.Kill(others[0])
 	rig.Eventually(t, "the leader to miss it", func() bool { return c.Control("can-stop", "--ask", "--seat", seat(others[1])).Code == exitNegative })
-	control(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--ask"}, "no: "+named(others[0])+" ", "without it and seat "+seat(others[1])+" there is no majority: wait until it is back")
-	control(exitUsage, []string{"can-stop", "--all", "--seat", "1"}, "--all goes with no other flag than --cancel")
-	control(exitUsage, []string{"can-stop", "--cancel"}, "--cancel goes with --all")
-	control(exitOK, []string{"can-stop", "--all"}, "for 10 min 2 nodes stop as soon as", "to take this back: ticketing cluster can-stop --all --cancel", "not told: "+others[0].Peer)
-	control(exitOK, []string{"status"}, "stopping   all nodes may stop at once until ")
-	rig.Run(t, nil, "status", "--admin", leader.Admin, "--admin", others[1].Admin).Said(t, "status", exitOK, "\nstopping:\n  http://"+leader.Admin+": all nodes may stop at once until ")
-	control(exitOK, []string{"can-stop", "--all", "--cancel"}, "2 nodes wait for their turn again")
-	if o := control(exitOK, []string{"status"}); strings.Contains(o.Stdout, "stopping") {
-		t.Errorf("what was taken back is still shown:\n%s", o.Stdout)
+	expect(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--ask"}, named(others[0]), "no majority")
+	expect(exitOK, []string{"can-stop", "--all"}, others[0].Peer)
+	if current().AllMayStopUntil == nil || own(others[1]).AllMayStopUntil == nil {
+		t.Error("a node that runs was not told that all may stop")
 	}
-	control(exitOK, []string{"can-stop", "--seat", seat(others[0])})
-	o = control(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--json"}, "it is the turn of "+named(others[0]))
+	expect(exitOK, []string{"can-stop", "--all", "--cancel"})
+	if current().AllMayStopUntil != nil || own(others[1]).AllMayStopUntil != nil {
+		t.Error("what was taken back is still shown")
+	}
+	expect(exitOK, []string{"can-stop", "--seat", seat(others[0])})
+	o = expect(exitNegative, []string{"can-stop", "--seat", seat(others[1]), "--json"}, "turn", named(others[0]))
 	var answer struct {
 		MayStop *bool `json:"may_stop"`
 		Why     string
@@ -104,16 +137,20 @@ func TestClusterCommands(t *testing.T) {
 	if err := json.Unmarshal([]byte(o.Stdout), &answer); err != nil || answer.MayStop == nil || *answer.MayStop || answer.Why == "" {
 		t.Errorf("can-stop --json: %v in %s", err, o.Stdout)
 	}
-	control(exitNegative, []string{"transfer", "--to", seat(others[0])}, "rejected: "+named(others[0])+" ", "name another seat")
+	expect(exitNegative, []string{"transfer", "--to", seat(others[0])}, control.ErrRejected.Error(), named(others[0]))
 
 	c.Kill(others[1])
 	rig.Eventually(t, "the last node to say that nobody leads", func() bool {
-		o := c.Control("status", "--timeout", "1s") // On a busy machine that can be too short to be answered.
-		return o.Code == exitUnreachable && strings.Count(o.Stdout, "has stopped") == 2
+		// On a busy machine, one second can be too short for an answer.
+		o := c.Control("status", "--json", "--timeout", "1s")
+		return o.Code == exitUnreachable && strings.Count(diagnosisOf(t, o), "stopped[") == 2
 	})
 	c.Kill(leader)
-	control(exitUnreachable, []string{"status"}, leader.Peer+" has stopped")
-	control(exitUnreachable, []string{"abort"}, "no node of the cluster can be reached", "connection refused")
+	o = expect(exitUnreachable, []string{"status", "--json"}, leader.Peer)
+	if found := diagnosisOf(t, o); strings.Count(found, "stopped[") != 3 {
+		t.Errorf("without any node, the diagnosis is %s", found)
+	}
+	expect(exitUnreachable, []string{"abort"}, control.ErrClusterUnreachable.Error(), syscall.ECONNREFUSED.Error())
 }
 
 // peerTLS is the environment of nodes at hosts, or of a command, with a certificate that ends so long from now.
@@ -147,12 +184,13 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 	with := func(environ ...string) []string {
 		return append([]string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}, environ...)
 	}
-	diagnoses := map[string][]string{ // `cluster status` has words of its own.
-		"another secret":                  {"Give this machine the cluster secret", "TICKETING_CLUSTER_SECRET."},
-		"TLS to plaintext":                {"Only this machine uses TLS"},
-		"plaintext to TLS":                {"Only this machine lacks TLS"},
-		"an expired certificate":          {"expired certificate", "to this machine"},
-		"a CA that the nodes do not know": {"unknown authority", "to this machine"},
+	// `cluster status` has a code for the cause. A finding without seats blames this machine.
+	diagnoses := map[string]struct{ found, detail string }{
+		"another secret":                  {"unknown secret[]", "TICKETING_CLUSTER_SECRET."},
+		"TLS to plaintext":                {"unknown tls[]", ""},
+		"plaintext to TLS":                {"unknown tls[]", ""},
+		"an expired certificate":          {"unknown certificate[]", "expired certificate"},
+		"a CA that the nodes do not know": {"unknown certificate[]", "unknown authority"},
 	}
 	for _, test := range []struct {
 		name    string
@@ -161,17 +199,19 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 		code    int
 		want    []string
 	}{
-		{"plaintext", plain, with(), exitOK, []string{"serving"}},
-		{"TLS", secured, with(peerTLS(ca, "operator", time.Hour)...), exitOK, []string{"serving"}},
-		{"another secret", plain, []string{"TICKETING_CLUSTER_SECRET=another secret of the tests"}, exitAuth, []string{"compare TICKETING_CLUSTER_SECRET"}},
-		{"TLS to plaintext", plain, with(peerTLS(ca, "eager", time.Hour)...), exitUnreachable, []string{"TICKETING_PEER_TLS_* only if the nodes use TLS"}},
-		{"plaintext to TLS", secured, with(), exitAuth, []string{"the node uses TLS, and this command does not: set TICKETING_PEER_TLS_CERT"}},
+		{"plaintext", plain, with(), exitOK, nil},
+		{"TLS", secured, with(peerTLS(ca, "operator", time.Hour)...), exitOK, nil},
+		{"another secret", plain, []string{"TICKETING_CLUSTER_SECRET=another secret of the tests"}, exitAuth,
+			[]string{control.ErrClusterSecret.Error()}},
+		{"TLS to plaintext", plain, with(peerTLS(ca, "eager", time.Hour)...), exitUnreachable,
+			[]string{"TICKETING_PEER_TLS_*"}},
+		{"plaintext to TLS", secured, with(), exitAuth, []string{control.ErrNodesUseTLS.Error()}},
 		{"a missing certificate", secured, with("TICKETING_PEER_TLS_CERT=/none", "TICKETING_PEER_TLS_KEY=/none", "TICKETING_PEER_TLS_CA=/none"), exitConfig,
 			[]string{`TICKETING_PEER_TLS_CERT="/none"`, "no such file"}},
 		{"an expired certificate", secured, with(peerTLS(ca, "expired", -time.Hour)...), exitAuth,
-			[]string{"expired certificate: a certificate was refused: "}},
+			[]string{"expired certificate", control.ErrPeerCertificate.Error()}},
 		{"a CA that the nodes do not know", secured, with(peerTLS(tlstest.NewAuthority(t, "others"), "stranger", time.Hour)...), exitAuth,
-			[]string{"unknown authority: a certificate was refused: "}},
+			[]string{"unknown authority", control.ErrPeerCertificate.Error()}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			for _, command := range [][]string{
@@ -184,11 +224,16 @@ func TestClusterCommandsThatReachNobody(t *testing.T) {
 				for _, n := range test.cluster.Nodes {
 					args = append(args, "--peer", n.Peer)
 				}
-				want := test.want
-				if own := diagnoses[test.name]; own != nil && command[0] == "status" {
-					want = own
+				want, isDiagnosed := diagnoses[test.name]
+				if !isDiagnosed || command[0] != "status" {
+					rig.Run(t, test.environ, args...).Said(t, command[0], test.code, test.want...)
+					continue
 				}
-				rig.Run(t, test.environ, args...).Said(t, command[0], test.code, want...)
+				o := rig.Run(t, test.environ, append(args, "--json")...)
+				o.Said(t, "status", test.code, want.detail)
+				if found := diagnosisOf(t, o); found != want.found {
+					t.Errorf("the diagnosis is %s, want %s", found, want.found)
+				}
 			}
 		})
 	}

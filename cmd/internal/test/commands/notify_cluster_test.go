@@ -29,15 +29,15 @@ func TestNodeTellsItsServiceManagerItsStatus(t *testing.T) {
 	watched := c.Nodes[0]
 	watched.Env = append(watched.Env, "NOTIFY_SOCKET="+path, "TICKETING_STOP_PATIENCE=5m")
 	p := c.Start(watched)
-	awaitStatus("Not serving: ", "need the same TICKETING_BOOTSTRAP")
+	awaitStatus("Not serving: ", "TICKETING_BOOTSTRAP")
 	c.Start(c.Nodes[1])
 	away := c.Start(c.Nodes[2])
 	awaitStatus("Serving")
 	away.Signal(syscall.SIGKILL)
 	away.Await()
 	p.Signal(syscall.SIGTERM)
-	awaitStatus("Waiting to stop: ")
+	awaitStatus("Waiting")
 	p.Signal(syscall.SIGTERM)
-	awaitStatus("Stopped without permission: another signal has come. It was waiting because ")
+	awaitStatus("Stopped", "signal", "because")
 	p.Await().Expect(t, exitOK)
 }

@@ -4,10 +4,12 @@ package commands
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/server/admin"
 )
 
 func (m *machines) writeSecret(name string, lines ...string) {
@@ -35,7 +37,7 @@ func TestALeadOutlastsANewClusterSecret(t *testing.T) {
 		node.reload().Expect(t, 0)
 	}
 	rig.Eventually(t, "the third node to be cut off", func() bool {
-		return strings.Contains(rig.Run(t, m.operator, "status").Stdout, "ONE MORE FAILURE")
+		return strings.Contains(rig.Run(t, m.operator, "status", "--json").Stdout, `"failures_tolerated": 0`)
 	})
 	m.expectHeld()
 	m.rollOut()
@@ -49,16 +51,18 @@ func TestStatusTellsOfANodeWithAnotherClientSecret(t *testing.T) {
 	t.Parallel()
 	m := startMachines(t)
 	warns := func() bool {
-		return strings.Contains(rig.Run(t, m.operator, "status").Stdout, "seats 1 and 2 accept different client")
+		nodes := printed[[]struct{ Status admin.Status }](t, rig.Run(t, m.operator, "status", "--json"))
+		return slices.Contains(nodes[0].Status.SecretsDifferFrom, 2) ||
+			slices.Contains(nodes[1].Status.SecretsDifferFrom, 1)
 	}
 	m.nodes[1].put("token", secretAfter)
 	m.nodes[1].reload().Expect(t, 0)
 	var said rig.Outcome
 	rig.Eventually(t, "the refusal", func() bool { // A busy machine may take too long for one try.
 		said = rig.Run(t, m.operator, "status")
-		return strings.Contains(said.Stderr, "refuses the client secret")
+		return strings.Contains(said.Stderr, "refuses")
 	})
-	if said.Said(t, "status", 1, "seat 2, at "); strings.Count(said.Stderr, "refuses") != 1 {
+	if said.Said(t, "status", 1, "seat 2"); strings.Count(said.Stderr, "refuses") != 1 {
 		t.Errorf("only seat 2 refuses: %s", said.Stderr)
 	}
 	rig.Eventually(t, "the warning", warns) // The test's patience is shorter than that of the alert.

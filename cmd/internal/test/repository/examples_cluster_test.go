@@ -29,13 +29,13 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 	rig.Eventually(t, "the nodes to be ready", func() bool {
 		return strings.Contains(said.String(), "Three nodes are ready")
 	})
-	c := openTerminal(t, t.TempDir(), commandPath(t))
-	c.paste(". " + folder + "/env")
+	c := openTerminal(t, t.TempDir(), commandPath(t), "FOLDER="+folder)
+	c.paste(`. "$FOLDER/env"`)
 	for _, command := range commandNames(t) {
 		switch {
 		case command == "cluster refound": // The command refuses a cluster that serves.
 			wrote, _ := c.paste(strings.TrimSpace(helpExample(t, command)) + "; test $? = 1")
-			if !strings.Contains(strings.Join(wrote, "\n"), "the cluster is not lost") {
+			if !strings.Contains(strings.Join(wrote, "\n"), "not lost") {
 				t.Errorf("the example of %s says %q", command, wrote)
 			}
 		case strings.HasPrefix(command, "cluster "):
@@ -61,15 +61,17 @@ func TestClusterOfReadme(t *testing.T) {
 	hosts := fault.NewNetwork(t, 4).Hosts
 	network := strings.TrimSuffix(hosts[0].Addr(), "1")
 	open := func(h *fault.Host) (c *terminal) {
-		h.Do(func() { c = openTerminal(t, t.TempDir(), commandPath(t), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes") })
+		environ := []string{
+			commandPath(t), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
+			"SECRETS=" + secrets, "STATE=" + filepath.Join(t.TempDir(), "ticketing"),
+		}
+		h.Do(func() { c = openTerminal(t, t.TempDir(), environ...) })
 		return c
 	}
-	var start string
+	start := strings.NewReplacer("10.0.0.", network, "/etc/ticketing", `"$SECRETS"`, "/var/lib/ticketing", `"$STATE"`).
+		Replace(blocks[0].text)
 	for _, h := range hosts[:3] {
-		state := filepath.Join(t.TempDir(), "ticketing")
 		killLeftovers(t, h)
-		start = strings.NewReplacer("10.0.0.", network, "/etc/ticketing", secrets, "/var/lib/ticketing", state).
-			Replace(blocks[0].text)
 		// The node keeps its terminal, so its log goes to a file that nobody has to drain.
 		open(h).Enter(strings.TrimSuffix(start, "\n") + " 2>log")
 	}
@@ -79,7 +81,7 @@ func TestClusterOfReadme(t *testing.T) {
 	operator.paste(blocks[1].text)
 
 	client := open(hosts[3])
-	client.paste("export TICKETING_TOKEN_FILE=" + secrets + "/token")
+	client.paste(`export TICKETING_TOKEN_FILE="$SECRETS/token"`)
 	client.paste("export TICKETING_ADDRS=" + strings.ReplaceAll("@1,@2,@3", "@", network))
 	wrote, _ := client.paste("ticketing lock --wait 5s account-7 -- true; test $? = 75")
 	if !strings.Contains(strings.Join(wrote, "\n"), "recovering") {

@@ -279,7 +279,25 @@ func cases() []testCase {
 		},
 
 		// The operator's machine is to blame.
-		{name: "its secret", spoil: func(s *scene) { s.hide(secret, 1, 2, 3) }, want: "unknown secret[]"},
+		{
+			name: "its secret", want: "unknown secret[]",
+			says: []string{"Give this machine the cluster secret", "TICKETING_CLUSTER_SECRET."},
+			spoil: func(s *scene) {
+				s.SecretVariable = "TICKETING_CLUSTER_SECRET"
+				s.hide(secret, 1, 2, 3)
+			},
+		},
+		{
+			name: "only it uses TLS", want: "unknown tls[]", says: []string{"Only this machine uses TLS"},
+			spoil: func(s *scene) {
+				s.UsesTLS = true
+				s.hide(noTLS, 1, 2, 3)
+			},
+		},
+		{
+			name: "its certificate", want: "unknown certificate[]", says: []string{"certificates to this machine"},
+			spoil: func(s *scene) { s.hide(engine.LinkCertificate, 1, 2, 3) },
+		},
 		{
 			name: "it lacks TLS", spoil: func(s *scene) { s.hide(noTLS, 1, 2, 3) }, want: "unknown tls[]",
 			says: []string{"Only this machine lacks TLS"},

@@ -4,7 +4,35 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"ticketing.internal/server/admin"
 )
+
+func TestEachViewShowsAReplacementAndAShutdownOnce(t *testing.T) {
+	const text = `{"mode": "cluster", "ready": true, "all_may_stop_until": "2030-01-01T00:10:00Z",
+		"longest_lease_ms": 2000, "refounded_at": "2030-01-01T00:00:00Z",
+		"replacement": {"seat": 2, "node_id": 4, "phase": "prepared"}}`
+	var status admin.Status
+	if err := json.Unmarshal([]byte(text), &status); err != nil {
+		t.Fatal(err)
+	}
+	var cluster, one, several strings.Builder
+	PrintCluster(&cluster, status, 0)
+	printNode(&one, status, 0)
+	printNodes(&several, []nodeReport{{Admin: "http://a", status: status}, {Admin: "http://b", status: status}}, 0)
+	const replaced, stopping = "seat 2 by node 4: prepared", "all nodes may stop at once until 2030-01-01T00:10:00Z"
+	for view, wanted := range map[string][]string{
+		cluster.String(): {"replacement " + replaced, "stopping " + stopping, "serving yes", "at most 2s", "are gone"},
+		one.String():     {"replacement " + replaced, "stopping " + stopping},
+		several.String(): {"replacement: " + replaced, replaced, "stopping: http://a: " + stopping},
+	} {
+		for _, want := range wanted {
+			if strings.Count(strings.Join(strings.Fields(view), " "), want) != 1 {
+				t.Errorf("want %q once:\n%s", want, view)
+			}
+		}
+	}
+}
 
 func TestSeveralNodesNameARefoundingAndARestartOnce(t *testing.T) {
 	nodes := make([]nodeReport, 3)
@@ -17,7 +45,9 @@ func TestSeveralNodesNameARefoundingAndARestartOnce(t *testing.T) {
 	}
 	var view strings.Builder
 	printNodes(&view, nodes, 0)
-	for _, notice := range []string{"refounded at 2030-01-01T00:00:00Z", "seat 2 restarted"} {
+	for _, notice := range []string{
+		"refounded at 2030-01-01T00:00:00Z: the locks from before are gone", "seat 2 restarted",
+	} {
 		if strings.Count(view.String(), notice) != 1 {
 			t.Errorf("want one line with %q:\n%s", notice, &view)
 		}

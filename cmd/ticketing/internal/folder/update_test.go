@@ -1,6 +1,6 @@
 //go:build linux
 
-package commands
+package folder_test
 
 import (
 	"crypto/tls"
@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/test/foldertest"
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
@@ -25,15 +27,17 @@ type clusterFolder struct {
 func newClusterFolder(t *testing.T, args ...string) clusterFolder {
 	t.Helper()
 	dir, said := initHosts(t, nil, args...)
-	said.Expect(t, exitOK)
+	said.Expect(t, cli.ExitOK)
 	return clusterFolder{t, dir}
 }
 
 func (f clusterFolder) path(name string) string { return filepath.Join(f.dir, name) }
 
-func (f clusterFolder) read(name string) string { return loadSetting(f.t, f.path(name)) }
+func (f clusterFolder) read(name string) string { return foldertest.Read(f.t, f.path(name)) }
 
-func (f clusterFolder) write(name, content string) { overwriteSetting(f.t, f.path(name), content) }
+func (f clusterFolder) write(name, content string) {
+	succeeds(f.t, os.WriteFile(f.path(name), []byte(content), 0o600))
+}
 
 // edit replaces a text that the file must have.
 func (f clusterFolder) edit(name, old, next string) {
@@ -45,14 +49,14 @@ func (f clusterFolder) edit(name, old, next string) {
 }
 
 func (f clusterFolder) update(hosts string, flags ...string) rig.Outcome {
-	return rig.Run(f.t, nil, append([]string{"cluster", "init", f.dir, "--nodes", hosts}, flags...)...)
+	return run(f.t, nil, append([]string{"cluster", "init", f.dir, "--nodes", hosts}, flags...)...)
 }
 
 // changes returns the files that do makes, changes or removes.
 func (f clusterFolder) changes(do func()) (names []string) {
-	before := filesBelow(f.t, f.dir)
+	before := foldertest.FilesBelow(f.t, f.dir)
 	do()
-	after := filesBelow(f.t, f.dir)
+	after := foldertest.FilesBelow(f.t, f.dir)
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after))) {
 		if before[name] != after[name] {
 			names = append(names, name)
@@ -123,24 +127,26 @@ func TestOneFolderHasTheFilesOfASeat(t *testing.T) {
 		if slices.Contains(f.names("operator"), "token") {
 			t.Errorf("%q: the operator has a copy of the secret", flags)
 		}
-		node := append(variablesOf(t, f.path("node/"+seatVariables)), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes")
+		node := append(foldertest.VariablesOf(t, f.path("node/"+seatVariables)),
+			"TICKETING_ALLOW_VOLATILE_STATE_DIR=yes")
 		for i, host := range strings.Split(threeHosts, ",") {
-			rig.Run(t, append(node, fmt.Sprint("TICKETING_SEAT=", i+1)), "server", "--check").
-				Said(t, host, exitOK, host+":5225")
+			run(t, append(node, fmt.Sprint("TICKETING_SEAT=", i+1)), "server", "--check").
+				Said(t, host, cli.ExitOK, host+":5225")
 		}
-		f.changesNothing(exitOK, "nothing was changed", "192.0.2.1:5325, 192.0.2.2,192.0.2.3")
+		f.changesNothing(cli.ExitOK, "nothing was changed", "192.0.2.1:5325, 192.0.2.2,192.0.2.3")
 	}
 }
 
 func TestOneFolderAndTheEnvironment(t *testing.T) {
 	t.Parallel()
 	_, said := initHosts(t, []string{"TICKETING_REJOIN=off"}, "--nodes", threeHosts)
-	said.Said(t, "a setting that waiting nodes refuse", exitConfig, "TICKETING_REJOIN=off")
+	said.Said(t, "a setting that waiting nodes refuse", cli.ExitConfig, "TICKETING_REJOIN=off")
 
-	operator := quotedVariablesOf(t, newClusterFolder(t, "--nodes", threeHosts).dir)
+	operator := foldertest.OperatorOf(t, newClusterFolder(t, "--nodes", threeHosts).dir)
 	dir, said := initFolder(t, operator, "--tls", "--after-loss")
-	said.Said(t, "the older form", exitOK, "the settings that only node/ticketing.env has")
-	expectSettings(t, filepath.Join(dir, "seat-1", seatVariables), waitWhenEmpty, byMajority, "TICKETING_LEGACY=off")
+	said.Said(t, "the older form", cli.ExitOK, "the settings that only node/ticketing.env has")
+	foldertest.ExpectSettings(t, filepath.Join(dir, "seat-1", seatVariables),
+		waitWhenEmpty, byMajority, "TICKETING_LEGACY=off")
 }
 
 func TestUpdateChangesOnlyTheListsAndTheCertificates(t *testing.T) {
@@ -158,14 +164,15 @@ func TestUpdateChangesOnlyTheListsAndTheCertificates(t *testing.T) {
 		{movedHosts, "cluster replace --seat 2"}, {threeHosts, "disable the service at 192.0.2.9"},
 		{fiveHosts, "--start-over"}, {threeHosts, "Stop the nodes on 192.0.2.4,192.0.2.5"},
 	} {
-		got := f.changes(func() { f.update(step.hosts).Said(t, step.hosts, exitOK, step.says) })
+		got := f.changes(func() { f.update(step.hosts).Said(t, step.hosts, cli.ExitOK, step.says) })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s changes %q", step.hosts, got)
 		}
 		f.expectNames(step.hosts)
-		expectSettings(t, f.path(files[0]), "TICKETING_ADDRS="+strings.ReplaceAll(step.hosts, ",", ":5225,")+":5225")
-		expectSettings(t, f.path(files[1]), "TICKETING_NODES="+step.hosts)
-		expectSettings(t, f.path(files[2]), "TICKETING_NODES="+step.hosts)
+		foldertest.ExpectSettings(t, f.path(files[0]),
+			"TICKETING_ADDRS="+strings.ReplaceAll(step.hosts, ",", ":5225,")+":5225")
+		foldertest.ExpectSettings(t, f.path(files[1]), "TICKETING_NODES="+step.hosts)
+		foldertest.ExpectSettings(t, f.path(files[2]), "TICKETING_NODES="+step.hosts)
 	}
 	for _, name := range files {
 		if f.read(name) != original[name] {
@@ -174,8 +181,8 @@ func TestUpdateChangesOnlyTheListsAndTheCertificates(t *testing.T) {
 	}
 
 	f.edit(files[0], "192.0.2.1:5225", "public.test:5225")
-	f.update(fiveHosts).Said(t, "the operator's own list", exitOK, "has your own TICKETING_ADDRS")
-	expectSettings(t, f.path(files[0]), "TICKETING_ADDRS=public.test:5225,192.0.2.2:5225,192.0.2.3:5225")
+	f.update(fiveHosts).Said(t, "the operator's own list", cli.ExitOK, "has your own TICKETING_ADDRS")
+	foldertest.ExpectSettings(t, f.path(files[0]), "TICKETING_ADDRS=public.test:5225,192.0.2.2:5225,192.0.2.3:5225")
 }
 
 func TestUpdateRefusesOtherChanges(t *testing.T) {
@@ -190,23 +197,23 @@ func TestUpdateRefusesOtherChanges(t *testing.T) {
 		"a,b,2001:db8::3,d":   "3 or 5 nodes",
 		"a,b,localhost":       "every machine would take seat 3",
 	} {
-		f.changesNothing(exitUsage, says, hosts)
+		f.changesNothing(cli.ExitUsage, says, hosts)
 	}
-	f.changesNothing(exitUsage, "leave out --no-tls", "a,b,c", "--no-tls")
-	f.changesNothing(exitUsage, "leave out --client-certificates", "a,b,c", "--client-certificates")
-	f.changesNothing(exitUsage, "without spaces", "a,", "b,", "c")
+	f.changesNothing(cli.ExitUsage, "leave out --no-tls", "a,b,c", "--no-tls")
+	f.changesNothing(cli.ExitUsage, "leave out --client-certificates", "a,b,c", "--client-certificates")
+	f.changesNothing(cli.ExitUsage, "without spaces", "a,", "b,", "c")
 
 	renew := func(flags ...string) {
-		rig.Run(t, nil, append([]string{"cluster", "renew", f.dir}, flags...)...).Expect(t, exitOK)
+		run(t, nil, append([]string{"cluster", "renew", f.dir}, flags...)...).Expect(t, cli.ExitOK)
 	}
 	renew("--new-ca")
-	f.changesNothing(exitConfig, "first finish the change of the CAs", "a,b,c")
+	f.changesNothing(cli.ExitConfig, "first finish the change of the CAs", "a,b,c")
 	renew()
 	renew("--drop-old-ca")
-	f.update("a,b,c").Expect(t, exitOK)
+	f.update("a,b,c").Expect(t, cli.ExitOK)
 	f.expectLink()
 	succeeds(t, os.Remove(f.path("operator/ca.key")))
-	f.changesNothing(exitConfig, "the CA's key must lie beside", "a,b,d")
+	f.changesNothing(cli.ExitConfig, "the CA's key must lie beside", "a,b,d")
 }
 
 func TestUpdateReadsFilesAsPeopleSaveThem(t *testing.T) {
@@ -222,7 +229,7 @@ func TestUpdateReadsFilesAsPeopleSaveThem(t *testing.T) {
 		"TICKETING_NODES='%s, ' \n":                  "TICKETING_NODES=%s \n",
 	} {
 		f.write(name, fmt.Sprintf(written, threeHosts))
-		f.update(movedHosts).Expect(t, exitOK)
+		f.update(movedHosts).Expect(t, cli.ExitOK)
 		if want == "" {
 			want = written
 		}
@@ -237,7 +244,7 @@ func TestUpdateReadsFilesAsPeopleSaveThem(t *testing.T) {
 		"# TICKETING_NODES=a,b,c\n":             "set it to the list that the nodes have",
 	} {
 		f.write(name, written)
-		f.changesNothing(exitConfig, says, "a,b,c")
+		f.changesNothing(cli.ExitConfig, says, "a,b,c")
 	}
 }
 
@@ -248,10 +255,10 @@ func TestUpdateRepairsAFolderThatWasRestoredElsewhere(t *testing.T) {
 	succeeds(t, os.Rename(old.dir, f.dir))
 	succeeds(t, os.Remove(f.path("client/token")))
 	f.write("client/token", "a secret that only the copy has\n")
-	f.changesNothing(exitConfig, "is a copy with a secret that", threeHosts)
+	f.changesNothing(cli.ExitConfig, "is a copy with a secret that", threeHosts)
 
 	f.write("client/token", asPowerShell(f.read("node/token")))
-	f.update(threeHosts).Expect(t, exitOK)
+	f.update(threeHosts).Expect(t, cli.ExitOK)
 	f.expectLink()
 	text := f.read("operator/operator.env")
 	if strings.Contains(text, old.dir) || !strings.Contains(text, "='"+f.path("node/token")+"'\n") {
@@ -273,12 +280,12 @@ func TestInterruptedUpdateCanBeRepeatedOrTakenBack(t *testing.T) {
 			for _, name := range order[done:] {
 				before[name] = f.read(name)
 			}
-			f.update(movedHosts).Expect(t, exitOK)
+			f.update(movedHosts).Expect(t, cli.ExitOK)
 			for name, content := range before {
 				f.write(name, content)
 			}
 			f.write("node/node.key.new-12345678", "a key")
-			f.update(hosts).Expect(t, exitOK)
+			f.update(hosts).Expect(t, cli.ExitOK)
 			f.expectNames(hosts)
 			has := strings.Contains(f.read(order[0])+f.read(order[1]), "192.0.2.9")
 			if has != (hosts == movedHosts) || len(f.names("node")) != 10 {
@@ -295,7 +302,7 @@ func TestInterruptedCreationCanBeRepeated(t *testing.T) {
 	if changed := f.changes(func() {
 		succeeds(t, os.Mkdir(f.path(".complete"), 0o700))
 		succeeds(t, os.Rename(f.path("node"), f.path(".complete/node")))
-		f.update(threeHosts).Expect(t, exitOK)
+		f.update(threeHosts).Expect(t, cli.ExitOK)
 	}); changed != nil {
 		t.Errorf("the second run has changed %q", changed)
 	}
@@ -303,96 +310,8 @@ func TestInterruptedCreationCanBeRepeated(t *testing.T) {
 	f.dir = t.TempDir()
 	succeeds(t, os.MkdirAll(f.path(".incomplete/node"), 0o700))
 	f.write(".incomplete/node/token", "half")
-	f.update(threeHosts).Expect(t, exitOK)
+	f.update(threeHosts).Expect(t, cli.ExitOK)
 	if !slices.Equal(f.names("."), []string{"client", "node", "operator"}) {
 		t.Errorf("the folder has %q", f.names("."))
 	}
-}
-
-// effectiveSettings returns what `server --check` lists for a node, without the paths and the remarks.
-func effectiveSettings(t *testing.T, file string, seat int) (settings []string) {
-	environ := append(variablesOf(t, file), fmt.Sprint("TICKETING_SEAT=", seat))
-	listed := rig.Run(t, environ, "server", "--check").Stdout // An empty node that does not wait fails the check.
-	for line := range strings.Lines(listed) {
-		words := strings.Fields(line)
-		if len(words) > 1 && strings.HasPrefix(line, "TICKETING_") && !strings.Contains(line, os.TempDir()) &&
-			words[0] != "TICKETING_NODES" && words[0] != "TICKETING_BOOTSTRAP" {
-			settings = append(settings, words[0]+"="+words[1])
-		}
-	}
-	return settings
-}
-
-func TestConversionKeepsWhatTheNodesDo(t *testing.T) {
-	t.Parallel()
-	withCredential := clusterFolder{t, filepath.Join(t.TempDir(), "cluster")}
-	peers := strings.Split(strings.ReplaceAll(threeHosts, ",", ":5325,")+":5325", ",")
-	rig.Run(t, nil, append(initArguments(withCredential.dir, peers...), "--tls")...).Expect(t, exitOK)
-	for _, f := range []clusterFolder{newSeatFolders(t, "--client-certificates"), withCredential} {
-		var before [][]string
-		for i, host := range strings.Split(threeHosts, ",") {
-			name := fmt.Sprintf("seat-%d/%s", i+1, seatVariables)
-			f.edit(name, "TICKETING_ADMIN_LISTEN="+host, "# Only from here.\nTICKETING_ADMIN_LISTEN=127.0.0.1")
-			f.write(name, f.read(name)+"TICKETING_MAX_KEYS=77")
-			before = append(before, effectiveSettings(t, f.path(name), i+1))
-		}
-		secret, oldSeat := f.read("seat-1/token"), f.read("seat-3/cluster-secret")
-		f.write("seat-2/token", asPowerShell(secret))
-		f.write("seat-2/ticketing.env", "\ufeff"+strings.ReplaceAll(f.read("seat-2/ticketing.env"), "\n", "\r\n"))
-		f.update(threeHosts).Said(t, "the conversion", exitOK, "seat-3: removed")
-
-		for i, want := range before {
-			got := effectiveSettings(t, f.path("node/ticketing.env"), i+1)
-			if !slices.Equal(got, want) || !slices.Contains(got, "TICKETING_LEGACY=on") {
-				t.Errorf("seat %d has\n%q\nand had\n%q", i+1, got, want)
-			}
-		}
-		text := f.read("node/ticketing.env")
-		if strings.Contains(text, "BOOTSTRAP") || strings.Count(text, "# Only from here.") != 1 {
-			t.Errorf("ticketing.env is\n%s", text)
-		}
-		for name, content := range filesBelow(t, f.dir) {
-			if strings.Contains(content, secret) != (name == "node/token" || name == "client/token") {
-				t.Errorf("%s has the secret, or lacks it", name)
-			}
-		}
-		f.expectLink()
-		f.expectNames(threeHosts)
-		if !slices.Contains(quotedVariablesOf(t, f.dir), "TICKETING_TOKEN_FILE="+f.path("node/token")) {
-			t.Errorf("operator.env is\n%s", f.read("operator/operator.env"))
-		}
-
-		// The run was interrupted while it removed the last seat.
-		succeeds(t, os.Mkdir(f.path("seat-3"), 0o700))
-		f.write("seat-3/cluster-secret", oldSeat)
-		f.update(threeHosts).Said(t, "the second run", exitOK, "seat-3: removed")
-		f.changesNothing(exitOK, "nothing was changed", threeHosts)
-	}
-}
-
-func TestConversionNamesWhatStandsInItsWay(t *testing.T) {
-	t.Parallel()
-	const variables, certificate = "seat-2/ticketing.env", "seat-3/node.crt"
-	other := newSeatFolders(t)
-	for says, spoil := range map[string]func(clusterFolder){
-		"differ in TICKETING_MAX_KEYS": func(f clusterFolder) { f.edit(variables, "\n", "\nTICKETING_MAX_KEYS=7\n") },
-		"differ in TICKETING_LISTEN":   func(f clusterFolder) { f.edit(variables, "192.0.2.2:5225", ":5225") },
-		"if a seat has moved":          func(f clusterFolder) { f.edit(variables, "192.0.2.3", "192.0.2.9") },
-		"has TICKETING_SEAT=3":         func(f clusterFolder) { f.edit(variables, "SEAT=2", "SEAT=3") },
-		"seat-3/token differ":          func(f clusterFolder) { f.write("seat-3/token", other.read("seat-3/token")) },
-		"operator/token and":           func(f clusterFolder) { f.write("operator/token", other.read("seat-3/token")) },
-		"seat-2/notes exists, but":     func(f clusterFolder) { f.write("seat-2/notes", "mine") },
-		"is from another CA":           func(f clusterFolder) { f.write(certificate, other.read(certificate)) },
-		"cannot be issued":             func(f clusterFolder) { os.Remove(f.path("operator/node-ca.key")) },
-		"which would be removed": func(f clusterFolder) {
-			os.Remove(f.path("operator/ca.crt"))
-			succeeds(t, os.Symlink("../seat-1/ca.crt", f.path("operator/ca.crt")))
-		},
-	} {
-		f := newSeatFolders(t)
-		spoil(f)
-		f.changesNothing(exitConfig, says, threeHosts)
-	}
-	other.changesNothing(exitUsage, "has TICKETING_PEER_ADVERTISE=192.0.2.2:5325", movedHosts)
-	other.changesNothing(exitUsage, "--nodes has 5 hosts", fiveHosts)
 }

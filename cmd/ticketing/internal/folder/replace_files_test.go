@@ -1,6 +1,6 @@
 //go:build linux
 
-package commands
+package folder_test
 
 import (
 	"crypto/tls"
@@ -13,7 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/test/foldertest"
 )
 
 const accessList = "system.posix_acl_access"
@@ -28,8 +29,8 @@ func accessOf(t *testing.T, path string) string {
 	return fmt.Sprintf("%v %d:%d %x", info.Mode(), ids.Uid, ids.Gid, list[:max(n, 0)])
 }
 
+// The test changes the umask of the whole process, so it does not run beside others.
 func TestRenewalKeepsWhoMayReadAFile(t *testing.T) {
-	t.Parallel()
 	dir, _ := initFolder(t, nil, "--tls", "--client-certificates")
 	before, contents := map[string]string{}, map[string]string{}
 	// The owner and user 4242 may read, and the group may not.
@@ -41,23 +42,23 @@ func TestRenewalKeepsWhoMayReadAFile(t *testing.T) {
 	} {
 		path := filepath.Join(dir, name)
 		succeeds(t, os.Chmod(path, mode))
-		if os.Getuid() == 0 {
-			succeeds(t, os.Chown(path, 4343, 4444))
-		}
+		t.Log("giving the file to another user:", os.Chown(path, 4343, 4444))
 		switch name {
 		case "seat-1/node.key":
 			t.Log("setting an access list:", syscall.Setxattr(path, accessList, list, 0))
 		case "seat-2/node.key": // New files in its folder inherit a list that it does not have.
 			t.Log("setting a default list:", syscall.Setxattr(filepath.Dir(path), "system.posix_acl_default", list, 0))
 		}
-		before[path], contents[path] = accessOf(t, path), loadSetting(t, path)
+		before[path], contents[path] = accessOf(t, path), foldertest.Read(t, path)
 	}
-	steps := `umask 077; for flag in --new-ca "" --drop-old-ca; do ticketing cluster renew $flag "$DIR"; done`
-	if said := rig.RunCommand(t, shell(t, []string{"DIR=" + dir}, steps)).Expect(t, 0); said.Stderr != "" {
-		t.Error(said.Stderr)
+	defer syscall.Umask(syscall.Umask(0o077))
+	for _, step := range []string{"renew --new-ca", "renew", "renew --drop-old-ca"} {
+		if said := run(t, nil, append(strings.Fields("cluster "+step), dir)...).Expect(t, 0); said.Stderr != "" {
+			t.Error(said.Stderr)
+		}
 	}
 	for path, want := range before {
-		if got := accessOf(t, path); got != want || loadSetting(t, path) == contents[path] {
+		if got := accessOf(t, path); got != want || foldertest.Read(t, path) == contents[path] {
 			t.Errorf("%s was %s, and is %s; or its content is the old one", path, want, got)
 		}
 	}
@@ -81,26 +82,26 @@ func TestRenewalWritesThroughLinks(t *testing.T) {
 	link("operator/client.key", "../client/client.key")
 	link("operator/client.crt", "../client/client.crt")
 	link("seat-1/ca.crt", "../operator/ca.crt")
-	oldKey := loadSetting(t, key)
+	oldKey := foldertest.Read(t, key)
 	for _, step := range []string{"renew --new-ca", "renew", "renew --drop-old-ca"} {
-		rig.Run(t, nil, append(strings.Fields("cluster "+step), dir)...).Expect(t, 0)
+		run(t, nil, append(strings.Fields("cluster "+step), dir)...).Expect(t, 0)
 	}
 	for _, name := range []string{"client/client.key", "operator/client.key", "operator/client.crt", "seat-1/ca.crt"} {
 		if _, err := os.Readlink(in(name)); err != nil {
 			t.Errorf("%s is no link any more", name)
 		}
 	}
-	if _, err := tls.LoadX509KeyPair(in("operator/client.crt"), key); err != nil || loadSetting(t, key) == oldKey {
+	if _, err := tls.LoadX509KeyPair(in("operator/client.crt"), key); err != nil || foldertest.Read(t, key) == oldKey {
 		t.Errorf("the file behind the link does not have the new key: %v", err)
 	}
 
 	// Others may need a CA's key that lies elsewhere, and two certificates cannot each get their key in one file.
 	moveOut("operator/ca.key")
 	link("seat-1/server.key", "node.key")
-	before := filesBelow(t, dir)
-	rig.Run(t, nil, "cluster", "renew", "--new-ca", dir).Said(t, "a CA elsewhere", exitConfig, "would overwrite")
-	rig.Run(t, nil, "cluster", "renew", dir).Said(t, "a shared key", exitConfig, "are the same file")
-	if !maps.Equal(before, filesBelow(t, dir)) {
+	before := foldertest.FilesBelow(t, dir)
+	run(t, nil, "cluster", "renew", "--new-ca", dir).Said(t, "a CA elsewhere", cli.ExitConfig, "would overwrite")
+	run(t, nil, "cluster", "renew", dir).Said(t, "a shared key", cli.ExitConfig, "are the same file")
+	if !maps.Equal(before, foldertest.FilesBelow(t, dir)) {
 		t.Error("the folder has changed")
 	}
 }

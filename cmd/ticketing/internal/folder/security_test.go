@@ -1,6 +1,6 @@
 //go:build linux
 
-package commands
+package folder_test
 
 import (
 	"os"
@@ -10,36 +10,20 @@ import (
 	"strings"
 	"testing"
 
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/test/foldertest"
 	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/tlsconf"
 )
 
 var distantPeers = []string{"192.0.2.1:5325", "192.0.2.2:5325", "192.0.2.3:5325"}
 
-// initFolder runs `cluster init --out` for machines that are never contacted, and returns the folder.
-func initFolder(t *testing.T, environ []string, flags ...string) (string, rig.Outcome) {
-	dir := filepath.Join(t.TempDir(), "cluster")
-	return dir, rig.Run(t, environ, append(initArguments(dir, distantPeers...), flags...)...)
-}
-
-// settingsOfSeat returns the variables of the first seat, without its credential.
-func settingsOfSeat(t *testing.T, dir string) []string {
-	lines := strings.Split(loadSetting(t, filepath.Join(dir, "seat-1", seatVariables)), "\n")
-	return slices.DeleteFunc(lines, func(line string) bool {
-		return !strings.HasPrefix(line, "TICKETING_") || strings.HasPrefix(line, "TICKETING_BOOTSTRAP=")
-	})
-}
-
-func operatorOf(t *testing.T, dir string) []string {
-	return variablesOf(t, filepath.Join(dir, "operator", operatorVariables))
-}
-
 // joinCAs returns a CA file that issues as the cluster in dir does, and also trusts the cluster in other.
 func joinCAs(t *testing.T, dir, other string) string {
-	read := func(dir, name string) []byte { return []byte(loadSetting(t, filepath.Join(dir, "operator", name))) }
+	read := func(dir, name string) []byte { return []byte(foldertest.Read(t, filepath.Join(dir, "operator", name))) }
 	path := filepath.Join(t.TempDir(), "ca")
 	both := slices.Concat(read(dir, "ca.crt"), read(other, "ca.crt"))
-	writePair(t, path, tlsconf.KeyPair{Cert: both, Key: read(dir, "ca.key")})
+	foldertest.WritePair(t, path, tlsconf.KeyPair{Cert: both, Key: read(dir, "ca.key")})
 	return path + ".crt"
 }
 
@@ -48,13 +32,14 @@ func TestAfterALossTheClusterIsAsStrictAsBefore(t *testing.T) {
 	strict := []string{"TICKETING_LEGACY=off", "TICKETING_TLS_BINDING=exporter", "TICKETING_REJOIN=off"}
 	lost, said := initFolder(t, strict, "--tls", "--client-certificates")
 	said.Expect(t, 0)
-	next, said := initFolder(t, operatorOf(t, lost), "--after-loss", "--tls")
+	next, said := initFolder(t, foldertest.OperatorOf(t, lost), "--after-loss", "--tls")
 	said.Said(t, "with the operator's variables", 0, "client certificates required: yes", "TICKETING_LEGACY: off")
 	if before, after := settingsOfSeat(t, lost), settingsOfSeat(t, next); !slices.Equal(before, after) {
 		t.Errorf("the lost cluster had\n%q\nand the new one has\n%q", before, after)
 	}
 	for _, name := range []string{"token", "admin-token", "cluster-secret", "ca.crt", "node-ca.crt"} {
-		if loadSetting(t, filepath.Join(lost, "seat-1", name)) != loadSetting(t, filepath.Join(next, "seat-1", name)) {
+		before := foldertest.Read(t, filepath.Join(lost, "seat-1", name))
+		if before != foldertest.Read(t, filepath.Join(next, "seat-1", name)) {
 			t.Errorf("%s has changed", name)
 		}
 	}
@@ -68,7 +53,7 @@ func TestAfterALossEachSecuritySettingIsKeptOrRefused(t *testing.T) {
 	third, _ := initFolder(t, nil, "--tls")
 	withOther, withThird := joinCAs(t, lost, other), joinCAs(t, lost, third)
 	for _, c := range []struct {
-		variables string
+		variables string // variables has one variable in each line.
 		tls       bool
 		kept      string // kept is a variable of the new seat, or "" if the command must refuse.
 		advice    string
@@ -80,23 +65,23 @@ func TestAfterALossEachSecuritySettingIsKeptOrRefused(t *testing.T) {
 		{"TICKETING_PEER_TLS_CERT=node.crt", false, "", "peer port"},
 		{"TICKETING_TLS_CLIENT_CA=" + ca, true, "TICKETING_TLS_CLIENT_CA=/etc/ticketing/ca.crt", ""},
 		{"TICKETING_TLS_CLIENT_CA=" + otherCA, true, "", "another CA"},
-		{"TICKETING_TLS_CLIENT_CA=" + withOther + " TICKETING_TLS_CA=" + withThird, true, "", "another CA"},
+		{"TICKETING_TLS_CLIENT_CA=" + withOther + "\nTICKETING_TLS_CA=" + withThird, true, "", "another CA"},
 		{"TICKETING_TLS_CLIENT_CERT=" + filepath.Join(other, "client", "client.crt"), true, "", "another CA"},
 		{"TICKETING_ADMIN_LISTEN=off", true, "TICKETING_ADMIN_LISTEN=off", ""},
 		{"TICKETING_ADMIN_LISTEN=no", false, "TICKETING_ADMIN_LISTEN=off", ""},
 		{"TICKETING_ADMIN_LISTEN=localhost:5425", true, "TICKETING_ADMIN_LISTEN=127.0.0.1:5425", ""},
-		{"TICKETING_PEER_LISTEN=:5325 TICKETING_LISTEN=:5225", false, "TICKETING_ADMIN_LISTEN=127.0.0.1:5425", ""},
+		{"TICKETING_PEER_LISTEN=:5325\nTICKETING_LISTEN=:5225", false, "TICKETING_ADMIN_LISTEN=127.0.0.1:5425", ""},
 		{"TICKETING_ADMIN_LISTEN=198.51.100.1:5425", false, "", "TICKETING_ADMIN_LISTEN=0.0.0.0:0"},
 		{"TICKETING_ADMIN_LISTEN=0.0.0.0:0", false, "TICKETING_ADMIN_LISTEN=192.0.2.1:5425", ""},
 		{"TICKETING_LISTEN=127.0.0.1:5225", false, "", "TICKETING_LISTEN=0.0.0.0:0"},
 	} {
-		environ, flags := strings.Fields(c.variables), []string{"--after-loss"}
+		environ, flags := strings.Split(c.variables, "\n"), []string{"--after-loss"}
 		if c.tls {
-			environ, flags = append(operatorOf(t, lost), environ...), append(flags, "--tls")
+			environ, flags = append(foldertest.OperatorOf(t, lost), environ...), append(flags, "--tls")
 		}
 		next, said := initFolder(t, environ, flags...)
 		if c.kept == "" {
-			said.Said(t, c.variables, exitConfig, c.advice, "leave out --out")
+			said.Said(t, c.variables, cli.ExitConfig, c.advice, "leave out --out")
 			if _, err := os.Stat(next); err == nil {
 				t.Errorf("%s: the folder was written", c.variables)
 			}
@@ -104,7 +89,7 @@ func TestAfterALossEachSecuritySettingIsKeptOrRefused(t *testing.T) {
 		}
 		said.Expect(t, 0)
 		// The setting must also survive a second loss, through the new operator.env.
-		last, said := initFolder(t, operatorOf(t, next), flags...)
+		last, said := initFolder(t, foldertest.OperatorOf(t, next), flags...)
 		said.Expect(t, 0)
 		for _, dir := range []string{next, last} {
 			if got := settingsOfSeat(t, dir); !slices.Contains(got, c.kept) {
@@ -118,9 +103,9 @@ func TestAfterALossEachSecuritySettingIsKeptOrRefused(t *testing.T) {
 func TestInitWarnsOfSecuritySettingsThatItDoesNotTake(t *testing.T) {
 	t.Parallel()
 	other, _ := initFolder(t, nil, "--tls", "--client-certificates")
-	_, said := initFolder(t, operatorOf(t, other))
+	_, said := initFolder(t, foldertest.OperatorOf(t, other))
 	said.Said(t, "without --tls", 0, "warning: TICKETING_TLS_CA")
-	_, said = initFolder(t, operatorOf(t, other), "--tls")
+	_, said = initFolder(t, foldertest.OperatorOf(t, other), "--tls")
 	said.Said(t, "with --tls", 0, "warning: TICKETING_TLS_CLIENT_CERT", "--client-certificates")
 }
 
@@ -134,7 +119,7 @@ func TestAfterALossNoVariableIsForgotten(t *testing.T) {
 	dropped := strings.Fields(`
 		ADVERTISE COMPAT_ADVERTISE PEER_LISTEN PEER_ADVERTISE PEERS SEAT STATE_DIR BOOTSTRAP JOIN TOKEN_FLOOR
 		ALLOW_EMPTY_TOKEN NODES`)
-	table := loadSetting(t, filepath.Join(rig.Root(t), "server/config/variables.go"))
+	table := foldertest.Read(t, filepath.Join(rig.Root(t), "server/config/variables.go"))
 	variables := regexp.MustCompile(`(?m)^\t\t\{"TICKETING_(\w+)", "([^"]*)"`).FindAllStringSubmatch(table, -1)
 	if len(variables) < 40 {
 		t.Fatalf("only %d variables were found", len(variables))

@@ -1,12 +1,14 @@
 //go:build linux
 
-package commands
+package folder_test
 
 import (
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ticketing.internal/cmd/internal/test/foldertest"
 )
 
 // What --out writes with TICKETING_WHEN_EMPTY=wait. TestChaosTheTasksOfTheClusterPage starts nodes from such files.
@@ -28,7 +30,7 @@ func TestFoldersHaveACredentialUnlessTheNodesWaitForABootstrap(t *testing.T) {
 		dir, said := initFolder(t, []string{c.variable}, strings.Fields(c.flags)...)
 		said.Expect(t, 0)
 		for _, file := range []string{"seat-1/" + seatVariables, "seat-3/" + seatVariables, "operator/operator.env"} {
-			text := loadSetting(t, filepath.Join(dir, file))
+			text := foldertest.Read(t, filepath.Join(dir, file))
 			credential := c.credential && strings.HasPrefix(file, "seat")
 			if strings.Contains(text, "WHEN_EMPTY") != c.waits || strings.Contains(text, "BOOTSTRAP") != credential {
 				t.Errorf("%+v: %s is\n%s", c, file, text)

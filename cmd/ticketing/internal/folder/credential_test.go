@@ -1,4 +1,6 @@
-package commands
+//go:build linux
+
+package folder_test
 
 import (
 	"encoding/json"
@@ -6,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
@@ -18,12 +21,12 @@ func isUTC(text string) bool {
 func TestClusterInit(t *testing.T) {
 	t.Parallel()
 	const threeSeats = "1=a:1 2=b:2 3=c:3"
-	run := func(secret, seats string, flags ...string) rig.Outcome {
+	mint := func(secret, seats string, flags ...string) rig.Outcome {
 		args := append([]string{"cluster", "init"}, flags...)
 		for seat := range strings.FieldsSeq(seats) {
 			args = append(args, "--seat", seat)
 		}
-		return rig.Run(t, []string{"TICKETING_CLUSTER_SECRET=" + secret}, args...)
+		return run(t, []string{"TICKETING_CLUSTER_SECRET=" + secret}, args...)
 	}
 	for seats, says := range map[string]string{
 		"1=a:1 2=b:2":           "2 seats: a cluster has 3 or 5",
@@ -37,20 +40,20 @@ func TestClusterInit(t *testing.T) {
 		"1=127.0.0.1:1 2=10.0.0.2:2 3=c:3": "127.0.0.1:1 can be reached only from its own machine, " +
 			"but another seat is at 10.0.0.2:2",
 	} {
-		run(rig.ClusterSecret, seats).Said(t, seats, exitUsage, says)
+		mint(rig.ClusterSecret, seats).Said(t, seats, cli.ExitUsage, says)
 	}
-	run(rig.ClusterSecret, threeSeats, "--token-floor", "18446744073709551615").
-		Said(t, "a floor that is too high", exitUsage, "token floor 18446744073709551615: use at most ")
-	run("short", threeSeats).Said(t, "a short secret", exitConfig, "TICKETING_CLUSTER_SECRET: ")
-	run("", threeSeats).Said(t, "no secret", exitConfig, "TICKETING_CLUSTER_SECRET is not set")
+	mint(rig.ClusterSecret, threeSeats, "--token-floor", "18446744073709551615").
+		Said(t, "a floor that is too high", cli.ExitUsage, "token floor 18446744073709551615: use at most ")
+	mint("short", threeSeats).Said(t, "a short secret", cli.ExitConfig, "TICKETING_CLUSTER_SECRET: ")
+	mint("", threeSeats).Said(t, "no secret", cli.ExitConfig, "TICKETING_CLUSTER_SECRET is not set")
 
 	// A script takes stdout as the credential.
-	alone := run(rig.ClusterSecret, threeSeats).Expect(t, exitOK).Stdout
+	alone := mint(rig.ClusterSecret, threeSeats).Expect(t, cli.ExitOK).Stdout
 	credential, rest, _ := strings.Cut(alone, "\n")
 	if !strings.HasPrefix(credential, "tkb1.") || len(strings.Split(credential, ".")) != 3 || rest != "" {
 		t.Errorf("stdout is not the credential alone: %q", alone)
 	}
-	o := run(rig.ClusterSecret, threeSeats, "--json")
+	o := mint(rig.ClusterSecret, threeSeats, "--json")
 	var made struct{ Expires, Credential string }
 	err := json.Unmarshal([]byte(o.Stdout), &made)
 	if err != nil || !isUTC(made.Expires) || !strings.HasPrefix(made.Credential, "tkb1.") || o.Stderr != "" {
@@ -63,6 +66,6 @@ func TestClusterInitBoundsTheLongestLease(t *testing.T) {
 	environ := []string{"TICKETING_CLUSTER_SECRET=" + rig.ClusterSecret}
 	for _, lease := range []string{"999ms", "251s", "-1s", "0s"} {
 		args := strings.Fields("cluster init --seat 1=a:1 --seat 2=b:1 --seat 3=c:1 --max-lease " + lease)
-		rig.Run(t, environ, args...).Said(t, lease, exitUsage, "1s to 250s")
+		run(t, environ, args...).Said(t, lease, cli.ExitUsage, "1s to 250s")
 	}
 }

@@ -1,56 +1,41 @@
 //go:build linux
 
-package commands
+package folder_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/test/foldertest"
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
-const byMajority = "TICKETING_AFTER_LOSS=refound-majority"
-
-// initHosts runs `cluster init FOLDER ARGS...`, and returns the folder.
-func initHosts(t *testing.T, environ []string, args ...string) (string, rig.Outcome) {
-	dir := filepath.Join(t.TempDir(), "my cluster")
-	return dir, rig.Run(t, environ, append([]string{"cluster", "init", dir}, args...)...)
-}
-
-func expectSettings(t *testing.T, file string, wanted ...string) {
-	t.Helper()
-	lines := strings.Split(loadSetting(t, file), "\n")
-	for _, want := range wanted {
-		if !slices.Contains(lines, want) {
-			t.Errorf("%s lacks %s", file, want)
-		}
-	}
-}
+const byMajority = rig.RefoundMajority
 
 func TestInitWithHostsHasTheRecommendedSettings(t *testing.T) {
 	t.Parallel()
 	contrary := []string{"TICKETING_WHEN_EMPTY=exit", "TICKETING_AFTER_LOSS=wait", "TICKETING_MAX_KEYS=77"}
 	dir, said := initHosts(t, contrary,
 		"a.test", "192.0.2.2:6325", "2001:db8::3", "[2001:db8::4]", "[2001:db8::5]:7325")
-	said.Said(t, "five hosts", exitOK, "Next steps", "ticketing cluster bootstrap\n", "for clients 192.0.2.2:6225")
-	expectSettings(t, filepath.Join(dir, "seat-5", seatVariables),
+	said.Said(t, "five hosts", cli.ExitOK, "Next steps", "ticketing cluster bootstrap\n", "for clients 192.0.2.2:6225")
+	foldertest.ExpectSettings(t, filepath.Join(dir, "seat-5", seatVariables),
 		waitWhenEmpty, byMajority, "TICKETING_MAX_KEYS=77", "TICKETING_SEAT=5", "TICKETING_LISTEN=[2001:db8::5]:7225",
 		"TICKETING_PEERS=a.test:5325,192.0.2.2:6325,[2001:db8::3]:5325,[2001:db8::4]:5325,[2001:db8::5]:7325",
 		"TICKETING_PEER_TLS_CA=/etc/ticketing/node-ca.crt", "TICKETING_TLS_CERT=/etc/ticketing/server.crt")
 
 	load := regexp.MustCompile(`set -a.*`).FindString(said.Stdout)
-	loaded, err := exec.Command("sh", "-ec", load+"; env").Output()
+	loaded, err := rig.CommandOf(t, "sh", nil, "-ec", load+"; env").Output()
 	if err != nil || !strings.Contains(string(loaded), byMajority) {
 		t.Errorf("the printed step %q does not load the operator's variables: %v", load, err)
 	}
 
 	dir, said = initHosts(t, nil, "--no-tls", "a.test", "b.test", "c.test")
-	said.Expect(t, exitOK)
+	said.Expect(t, cli.ExitOK)
 	if text := strings.Join(settingsOfSeat(t, dir), "\n"); strings.Contains(text, "TLS") {
 		t.Errorf("with --no-tls, a seat has\n%s", text)
 	}
@@ -82,90 +67,86 @@ func TestInitWithHostsRefusesBadInput(t *testing.T) {
 		"a b c --max-lease 5s":                 "Give --max-lease to `ticketing cluster bootstrap`",
 	} {
 		dir, said := initHosts(t, nil, strings.Fields(args)...)
-		said.Said(t, args, exitUsage, says)
+		said.Said(t, args, cli.ExitUsage, says)
 		if _, err := os.Stat(dir); err == nil {
 			t.Errorf("%s: the folder was written", args)
 		}
 	}
-	run := func(args ...string) rig.Outcome {
-		return rig.Run(t, nil, append([]string{"cluster", "init"}, args...)...)
+	initWith := func(args ...string) rig.Outcome {
+		return run(t, nil, append([]string{"cluster", "init"}, args...)...)
 	}
-	run().Said(t, "no argument", exitConfig, "FOLDER --nodes HOST,HOST,HOST")
-	run("192.0.2.1", "a", "b", "c").Said(t, "no folder", exitUsage, "the first argument is the folder")
+	initWith().Said(t, "no argument", cli.ExitConfig, "FOLDER --nodes HOST,HOST,HOST")
+	initWith("192.0.2.1", "a", "b", "c").Said(t, "no folder", cli.ExitUsage, "the first argument is the folder")
 
 	dir := t.TempDir()
-	run(dir, "a", "b", "c").Said(t, "an empty folder", exitOK)
+	initWith(dir, "a", "b", "c").Said(t, "an empty folder", cli.ExitOK)
 	for _, used := range []string{filepath.Join(dir, "client"), filepath.Join(dir, "client", "token")} {
-		run(used, "a", "b", "c").Said(t, used, exitUsage, "exists", "name a new folder")
+		initWith(used, "a", "b", "c").Said(t, used, cli.ExitUsage, "exists", "name a new folder")
 	}
 }
 
 func TestInitWithHostsWritesFurtherSeatsOfALoadedCluster(t *testing.T) {
 	t.Parallel()
 	three, said := initHosts(t, nil, "--client-certificates", "a", "b", "c")
-	said.Expect(t, exitOK)
-	operator := quotedVariablesOf(t, three)
+	said.Expect(t, cli.ExitOK)
+	operator := foldertest.OperatorOf(t, three)
 	five, said := initHosts(t, operator, "a", "b", "c", "d", "e")
-	said.Said(t, "five seats", exitOK, "nodes at a:5325, b:5325, c:5325, and restart", "new nodes at d:5325, e:5325",
-		"ticketing cluster bootstrap --start-over")
+	said.Said(t, "five seats", cli.ExitOK, "nodes at a:5325, b:5325, c:5325, and restart",
+		"new nodes at d:5325, e:5325", "ticketing cluster bootstrap --start-over")
 	want := settingsOfSeat(t, three)
 	want[slices.Index(want, "TICKETING_PEERS=a:5325,b:5325,c:5325")] += ",d:5325,e:5325"
 	if got := settingsOfSeat(t, five); !slices.Equal(got, want) {
 		t.Errorf("seat 1 has\n%q\nand should have\n%q", got, want)
 	}
 	for _, name := range []string{"token", "admin-token", "cluster-secret", "ca.crt", "node-ca.crt"} {
-		if loadSetting(t, filepath.Join(three, "seat-1", name)) != loadSetting(t, filepath.Join(five, "seat-5", name)) {
+		before := foldertest.Read(t, filepath.Join(three, "seat-1", name))
+		if before != foldertest.Read(t, filepath.Join(five, "seat-5", name)) {
 			t.Errorf("%s has changed", name)
 		}
 	}
 
-	_, said = initHosts(t, quotedVariablesOf(t, five), "a", "b", "c")
-	said.Said(t, "three seats again", exitOK, "--start-over", "Stop the nodes at d:5325, e:5325")
+	_, said = initHosts(t, foldertest.OperatorOf(t, five), "a", "b", "c")
+	said.Said(t, "three seats again", cli.ExitOK, "--start-over", "Stop the nodes at d:5325, e:5325")
 	_, said = initHosts(t, operator, "a", "c", "b", "d", "e")
-	said.Said(t, "another order", exitUsage, "b:5325 has seat 2", "give it as host 2")
+	said.Said(t, "another order", cli.ExitUsage, "b:5325 has seat 2", "give it as host 2")
 	_, said = initHosts(t, operator, "--no-tls", "a", "b", "c", "d", "e")
-	said.Said(t, "TLS is turned off", exitUsage, "leave out --no-tls")
+	said.Said(t, "TLS is turned off", cli.ExitUsage, "leave out --no-tls")
 	_, said = initHosts(t, operator, "x", "y", "z")
-	said.Said(t, "another cluster", exitOK, "ticketing cluster bootstrap\n")
+	said.Said(t, "another cluster", cli.ExitOK, "ticketing cluster bootstrap\n")
 
 	older, _ := initFolder(t, nil)
-	_, said = initHosts(t, operatorOf(t, older), distantPeers...)
-	said.Said(t, "TLS is turned on", exitUsage, "add --no-tls")
-	_, said = initHosts(t, operatorOf(t, older), append([]string{"--no-tls"}, distantPeers...)...)
-	said.Said(t, "an older cluster", exitOK, "from wait to refound-majority", "refuses older versions")
+	_, said = initHosts(t, foldertest.OperatorOf(t, older), distantPeers...)
+	said.Said(t, "TLS is turned on", cli.ExitUsage, "add --no-tls")
+	_, said = initHosts(t, foldertest.OperatorOf(t, older), append([]string{"--no-tls"}, distantPeers...)...)
+	said.Said(t, "an older cluster", cli.ExitOK, "from wait to refound-majority", "refuses older versions")
 }
 
 func TestInitKeepsALoadedClusterAsItIs(t *testing.T) {
 	t.Parallel()
-	readme := nodeVariables(t, "TICKETING_NODES=a,b,c")
-	withTLS := quotedVariablesOf(t, newClusterFolder(t, "--nodes", "a,b,c").dir)
+	readme := []string{
+		"TICKETING_TOKEN=the-secret-of-the-clients", "TICKETING_CLUSTER_SECRET=the-secret-of-the-nodes",
+		"TICKETING_STATE_DIR=" + t.TempDir(), "TICKETING_ALLOW_VOLATILE_STATE_DIR=yes", "TICKETING_NODES=a,b,c",
+	}
+	withTLS := foldertest.OperatorOf(t, newClusterFolder(t, "--nodes", "a,b,c").dir)
 	for _, test := range []struct {
 		environ []string
 		args    string
 		code    int
 		says    string
 	}{
-		{readme, "--nodes a,b,c,d,e", exitUsage, "the cluster of TICKETING_NODES has no TLS"},
-		{readme, "--nodes a,b,c --client-certificates", exitUsage, "add --no-tls"},
-		{readme, "a b c d e", exitUsage, "add --no-tls"},
-		{readme, "--nodes a,c,b --no-tls", exitUsage, "b:5325 has seat 2 in the cluster of TICKETING_NODES"},
-		{readme, "--nodes a,b,c,d,e --no-tls", exitOK, "seat 5"},
-		{readme, "--nodes x,y,z", exitOK, "seat 3"},
-		{withTLS, "--nodes a,b,c --no-tls", exitUsage, "leave out --no-tls"},
-		{withTLS, "--nodes a,b,c,d,e", exitOK, "seat 5"},
+		{readme, "--nodes a,b,c,d,e", cli.ExitUsage, "the cluster of TICKETING_NODES has no TLS"},
+		{readme, "--nodes a,b,c --client-certificates", cli.ExitUsage, "add --no-tls"},
+		{readme, "a b c d e", cli.ExitUsage, "add --no-tls"},
+		{readme, "--nodes a,c,b --no-tls", cli.ExitUsage, "b:5325 has seat 2 in the cluster of TICKETING_NODES"},
+		{readme, "--nodes a,b,c,d,e --no-tls", cli.ExitOK, "seat 5"},
+		{readme, "--nodes x,y,z", cli.ExitOK, "seat 3"},
+		{withTLS, "--nodes a,b,c --no-tls", cli.ExitUsage, "leave out --no-tls"},
+		{withTLS, "--nodes a,b,c,d,e", cli.ExitOK, "seat 5"},
 	} {
 		dir, said := initHosts(t, test.environ, strings.Fields(test.args)...)
 		said.Said(t, test.args, test.code, test.says)
-		if _, err := os.Stat(dir); (err == nil) != (test.code == exitOK) {
+		if _, err := os.Stat(dir); (err == nil) != (test.code == cli.ExitOK) {
 			t.Errorf("%s: the folder: %v", test.args, err)
 		}
 	}
-}
-
-// quotedVariablesOf returns the variables of the operator of dir, whose name has a space, as a shell reads them.
-func quotedVariablesOf(t *testing.T, dir string) (environ []string) {
-	for _, variable := range operatorOf(t, dir) {
-		environ = append(environ, strings.ReplaceAll(variable, "'", ""))
-	}
-	return environ
 }

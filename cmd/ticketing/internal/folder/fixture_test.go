@@ -1,0 +1,63 @@
+//go:build linux
+
+package folder_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/servercmd"
+	"ticketing.internal/cmd/internal/test/foldertest"
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/internal/clustercmd"
+	"ticketing.internal/cmd/ticketing/internal/commandtest"
+)
+
+const seatVariables = "ticketing.env"
+
+// run runs a command that writes a folder, or `server --check`, in this process.
+func run(t *testing.T, environ []string, args ...string) rig.Outcome {
+	t.Helper()
+	commands := func() []*cli.Command {
+		return []*cli.Command{
+			clustercmd.InitCommand(), clustercmd.RenewCommand(), clustercmd.ReplaceCommand(),
+			servercmd.Command(rig.Version),
+		}
+	}
+	return commandtest.Run(t, commands, environ, args...)
+}
+
+// initHosts runs `cluster init FOLDER ARGS...`, and returns the folder.
+func initHosts(t *testing.T, environ []string, args ...string) (string, rig.Outcome) {
+	dir := filepath.Join(t.TempDir(), "my cluster")
+	return dir, run(t, environ, append([]string{"cluster", "init", dir}, args...)...)
+}
+
+// initFolder runs `cluster init --out` for machines that are never contacted, and returns the folder.
+func initFolder(t *testing.T, environ []string, flags ...string) (string, rig.Outcome) {
+	dir := filepath.Join(t.TempDir(), "cluster")
+	return dir, run(t, environ, append(foldertest.InitArguments(dir, distantPeers...), flags...)...)
+}
+
+// settingsOfSeat returns the variables of the first seat, without its credential.
+func settingsOfSeat(t *testing.T, dir string) []string {
+	lines := strings.Split(foldertest.Read(t, filepath.Join(dir, "seat-1", seatVariables)), "\n")
+	return slices.DeleteFunc(lines, func(line string) bool {
+		return !strings.HasPrefix(line, "TICKETING_") || strings.HasPrefix(line, "TICKETING_BOOTSTRAP=")
+	})
+}
+
+func succeeds(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// asPowerShell returns ASCII text as the operator > of Windows PowerShell writes it.
+func asPowerShell(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(strings.ReplaceAll(text, "\n", "\r\n"), ""), "\x00") + "\x00"
+}

@@ -1,0 +1,45 @@
+package control
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"strings"
+	"testing"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/node/peer"
+)
+
+func TestFailuresToConnectSayWhatToDo(t *testing.T) {
+	needsTLS := new(peer.UnprovedRefusal)
+	needsTLS.Reason = raft.RefuseTLS
+	stranger := &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}
+	for cause, want := range map[error]string{
+		peer.ErrSecret: "compare TICKETING_CLUSTER_SECRET",
+		io.EOF:         "TICKETING_PEER_TLS_* only if the nodes use TLS",
+		needsTLS:       "the node uses TLS, and this command does not: set TICKETING_PEER_TLS_CERT",
+		stranger:       "unknown authority: a certificate was refused: ",
+	} {
+		if err := failureOf("n1:5325", cause, false); !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q in: %v", want, err)
+		}
+	}
+}
+
+func TestBootstrapSaysHowTheRunningClusterDiffers(t *testing.T) {
+	var said string
+	b := &succession.Bootstrap{MaxLeaseMillis: 120_000, Progress: func(line string) { said += line + "\n" }}
+	b.Peers = make([]string, 5)
+	b.Verdict.Member = &succession.Report{MaxLeaseMillis: 60_000}
+	b.Verdict.Member.Roster.Seats = make([]raft.RosterSeat, 3)
+	bootstrapped(b)
+	for _, want := range []string{
+		"is 60s, not 120s", "`ticketing cluster bootstrap --start-over --max-lease 120s`", "has 3 seats, not 5",
+	} {
+		if !strings.Contains(said, want) {
+			t.Errorf("want %q in %q", want, said)
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package entry
+
+import (
+	"fmt"
+	"testing"
+
+	"ticketing.internal/raft"
+	"ticketing.internal/server/node/engine"
+)
+
+// The exit code is the same for several causes, so operators and tests of real clusters tell them apart by these words.
+func TestAProcessSaysWhyItEndsOrWaits(t *testing.T) {
+	p := joining(t).written().due().answer(rejected(raft.ReasonCredentialConsumed))
+	p.says(fmt.Sprint(p.ended), "TICKETING_JOIN is refused")
+
+	taken := rejected(raft.ReasonSeatTaken)
+	taken.Text = raft.ReasonSeatTaken.Error()
+	p = rejoining(t).written().due().answer(taken)
+	p.says(fmt.Sprint(p.ended), "seat 2 cannot be taken again")
+	p.says(fmt.Sprint(p.ended), "seat taken by another process")
+
+	elsewhere := leaderStatus(func(s *engine.Status) { s.Members[2].PeerAddr = "n5:5325" })
+	p = seeking(t).due().answer(elsewhere)
+	p.says(p.why(), "a cluster runs, and its seat 2 is at n5:5325")
+
+	p.says(errRefounding.Error(), "the cluster is being refounded")
+}
