@@ -32,7 +32,7 @@ func lostWaitingCluster(t *testing.T) *rig.Cluster {
 // listenAsSystemd gives the node a socket for its notifications, and returns what arrives there, one in each line.
 func listenAsSystemd(t *testing.T, n *rig.Node) *rig.Buffer {
 	t.Helper()
-	path := "@ticketing-test-" + n.Peer // The name is abstract, because a path below TMPDIR may be too long.
+	path := filepath.Join(rig.ShortTempDir(t), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

@@ -96,10 +96,16 @@ func buildGoDriver(t *testing.T) string {
 // startWorker starts a driver, and opens its client. The worker is heard until its output ends.
 func (q *queue) startWorker(path, language, transport string) {
 	q.T.Helper()
-	cmd := rig.CommandOf(q.T, path, q.ClientEnv())
+	cmd := rig.CommandOf(q.T, path, nil)
+	cmd.Env = rig.CompilerEnviron(q.ClientEnv()...) // Some drivers first compile themselves.
 	cmd.Stderr = os.Stderr
 	driver := rig.StartDriver(q.T, nil, cmd)
-	settings := append(q.ClientEnv(), "TICKETING_TRANSPORT="+transport, "TICKETING_BINARY="+rig.Binary(q.T))
+	// Spaces separate the settings, so the program needs a path without one.
+	binary := filepath.Join(rig.ShortTempDir(q.T), "ticketing")
+	if err := os.Symlink(rig.Binary(q.T), binary); err != nil {
+		q.T.Fatal(err)
+	}
+	settings := append(q.ClientEnv(), "TICKETING_TRANSPORT="+transport, "TICKETING_BINARY="+binary)
 	fmt.Fprintln(driver.Input, "open 1/o", strings.Join(settings, " "))
 	if line := driver.Line(); line != "1/o opened" {
 		q.T.Fatalf("the driver for %s does not open a client: %q", language, line)
