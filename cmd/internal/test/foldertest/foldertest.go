@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package foldertest prepares and reads the folders of `ticketing cluster init`. The tests of package folder share it
 // with the tests that start real nodes from such folders.
 package foldertest

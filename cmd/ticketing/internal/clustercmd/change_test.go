@@ -1,7 +1,10 @@
+//go:build unix
+
 package clustercmd
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"ticketing.internal/cmd/internal/cli"
@@ -84,4 +87,38 @@ func TestReplacingAWaitingNodeNeedsAndPrintsTheWholeList(t *testing.T) {
 	replace("4").Said(t, "seat 4 of 3", cli.ExitUsage, "the seats 1 to 3")
 	replace("2", "TICKETING_PEERS="+peers[0]).Said(t, "one address", cli.ExitConfig, "all 3 or 5 seats")
 	replace("2").Said(t, "a move", cli.ExitOK, "TICKETING_PEERS="+peers[0]+","+moved+","+peers[2]+" on every node")
+}
+
+func TestAMoveSaysHowItHasEnded(t *testing.T) {
+	t.Parallel()
+	const (
+		atOld  = `{"members": [{"seat": 2, "peer_addr": "old:5325"}]}`
+		atNew  = `{"members": [{"seat": 2, "peer_addr": "new:5325", "last_heard_ms": 1}]}`
+		silent = `{"members": [{"seat": 2, "peer_addr": "new:5325"}]}`
+	)
+	for says, test := range map[string]struct {
+		before, after string // The cluster leader has this status before and after it prepares the replacement.
+		code          int
+	}{
+		"has joined":                     {atOld, atNew, cli.ExitOK},
+		"has not joined":                 {atOld, atOld, cli.ExitNegative},
+		"nothing was changed":            {atNew, atNew, cli.ExitOK},
+		"The node there does not answer": {silent, silent, cli.ExitNegative},
+	} {
+		t.Run(says, func(t *testing.T) {
+			t.Parallel()
+			var status atomic.Pointer[string]
+			status.Store(&test.before)
+			leader := scriptedNode(t, func(r *wire.ControlRequest) wire.ControlReply {
+				if r.Kind == wire.ControlPrepare {
+					status.Store(&test.after)
+				}
+				reply := agrees(r)
+				reply.Data = []byte(*status.Load())
+				return reply
+			})
+			runCluster(t, []string{withSecret, "TICKETING_NODES=a,new,c"}, "replace", "--seat", "2", "--peer", leader).
+				Said(t, "the move", test.code, says)
+		})
+	}
 }

@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package commandtest runs a command inside the test's process, which is quicker than starting the program.
 package commandtest
 
