@@ -6,6 +6,8 @@
 . "${0%/*}/machines.sh"
 trap 'echo "FAILED in ${FUNCNAME[*]:-main} at line $LINENO: $BASH_COMMAND" >&2; tail -n 15 /run/*/log >&2' ERR
 
+umask 022 # The service runs as another user, who must be able to enter the folders of the machines.
+
 # follow BLOCK runs a block on the operator's machine.
 follow() {
   sed 's/^/$ /' ~/blocks/"$1"
