@@ -133,6 +133,11 @@ var mayImport = map[string][]string{
 	"cmd/internal/test/runtests":   {},
 	"cmd/internal/test/promises":   {},
 	"cmd/internal/test/repository": {},
+
+	"cmd/internal/test/foldertest": {"tlsconf", "server/servertest/freeport", "cmd/internal/test/rig"},
+	"cmd/ticketing/internal/commandtest": {
+		"server/config", "cmd/internal/cli", "cmd/internal/test/rig", "cmd/ticketing/internal/connect",
+	},
 }
 
 // everyTestMayImport is what the tests of any package may import.
@@ -153,7 +158,17 @@ var testsMayImport = map[string][]string{
 	"cmd/internal/servercmd": {"cmd/internal/test/rig"},
 	"cmd/internal/test/commands": {
 		"wire", "auth", "client", "server/...", "cmd/ticketing/bench", "cmd/ticketing/fault", "cmd/internal/test/rig",
+		"raft", "cmd/internal/test/foldertest",
 	},
+	"cmd/ticketing/internal/folder": {
+		"cmd/internal/servercmd", "cmd/internal/test/rig", "cmd/internal/test/foldertest",
+		"cmd/ticketing/internal/clustercmd", "cmd/ticketing/internal/commandtest",
+	},
+	"cmd/ticketing/internal/clustercmd": { // raft and peer: to act as a node
+		"raft", "server/node/peer", "cmd/internal/test/rig", "cmd/internal/test/foldertest",
+		"cmd/ticketing/internal/commandtest",
+	},
+	"cmd/ticketing/internal/inspect": {"server/node/engine", "cmd/internal/test/rig"},
 	"cmd/internal/test/chaos": { // raft: to act as a node
 		"wire", "auth", "tlsconf", "raft", "client", "server/...", "cmd/ticketing/...", "cmd/internal/test/rig",
 		"cmd/internal/test/history",
