@@ -107,7 +107,7 @@ sim: ## SEEDS (10000) simulated runs of the server that ships, in each of the ST
 	SIM_SEEDS=$(SEEDS) $(GO) test ./server/node/simulation -count=1 -v -timeout 60m -run "^($$(echo $(STORIES) | tr ' ' '|'))$$"
 
 chaos: build ## real processes killed, stopped and partitioned. LONG=1: more often
-	$(RUNTESTS) -tags clusters -parallel $(if $(LONG),2,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
+	$(RUNTESTS) -tags clusters -parallel $(if $(LONG),2 -timeout 3h,6) -run '^TestChaos' $(TESTFLAGS) ./cmd/internal/test/chaos
 
 torture: ## every fault, to 1, 3 and 5 servers, for TIME (1m). SEED, NODES, ROUND repeat; OTHER=BINARY sits on seat 1
 	@[ "$$(uname)" = Linux ] || { echo "the torture needs Linux"; exit 1; }

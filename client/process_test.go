@@ -116,11 +116,18 @@ func realTicket(t *testing.T, addr string, lease time.Duration) (*Broker, *Ticke
 
 // Go cannot fork. A child process inherits no connection.
 func TestProcessFork(t *testing.T) {
+	inherited := func() string {
+		out, err := exec.Command("find", "/proc/self/fd/", "-lname", "socket:*", "-o", "-lname", "*timerfd*").Output()
+		if err != nil {
+			t.Skip("needs /proc, and a find(1) that has -lname:", err)
+		}
+		return string(out)
+	}
+	before := inherited() // Some terminals pass a socket of their own to every process.
 	b, _ := realTicket(t, listen(t, func(conn net.Conn) { grantAll(conn, nil) }), time.Minute)
 	defer b.Close()
-	inherited, err := exec.Command("find", "/proc/self/fd/", "-lname", "socket:*", "-o", "-lname", "*timerfd*").Output()
-	if err != nil || len(inherited) > 0 {
-		t.Errorf("the child has %q, %v", inherited, err)
+	if after := inherited(); after != before {
+		t.Errorf("the child has %q, and without a broker %q", after, before)
 	}
 }
 

@@ -78,11 +78,11 @@ func TestMetricsOfACluster(t *testing.T) {
 
 // A scrape does not wait while very many leases end, and shows one moment: what was granted is held or has ended.
 func TestMetricsDuringAMassExpiry(t *testing.T) {
-	t.Parallel()
 	const batch = 20_000
-	keys := 100_000
-	if os.Getenv("LONG") != "" {
-		keys = 1_000_000
+	keys := 1_000_000 // So many need the processors for themselves.
+	if os.Getenv("LONG") == "" {
+		keys = 100_000
+		t.Parallel()
 	}
 	end := time.Now().Add(time.Second + time.Duration(keys)*4*time.Microsecond) // of all leases
 	ts := startServer(t, nil)

@@ -137,7 +137,8 @@ func TestStateDirectoryIsLockedForOtherProcesses(t *testing.T) {
 	if line, err := bufio.NewReader(stdout).ReadString('\n'); line != "held\n" {
 		t.Fatalf("the other process says %q, %v", line, err)
 	}
-	if _, err := OpenStateFile(dir); !errors.Is(err, errStateLocked) {
+	_, err = OpenStateFile(dir)
+	if !errors.Is(err, errStateLocked) || !strings.Contains(err.Error(), "another process uses the directory") {
 		t.Errorf("while another process holds it: %v", err)
 	}
 	// A process that is killed gives the lock back.

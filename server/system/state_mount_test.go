@@ -18,9 +18,6 @@ import (
 // mountTmpfs gives the test a file system of its own.
 func mountTmpfs(t *testing.T, options string) (dir string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount a tmpfs")
-	}
 	dir = t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, options); err != nil {
 		t.Skipf("needs to mount a tmpfs: %v", err)

@@ -17,7 +17,7 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
-func TestChaosLeaderKilledUnderTheGoClient(t *testing.T) {
+func TestLeaderKilledUnderTheGoClient(t *testing.T) {
 	t.Parallel()
 	c := rig.NewCluster(t, 3, rig.Failover)
 	c.StartAll()

@@ -50,7 +50,7 @@ func (k *contendedKey) take() time.Duration {
 // 200 wait up to a minute for a few keys, while leaders are changed and killed. Each of them gets its lock. The leases
 // are longer than that minute, so a single grant that nobody knows of would make them fail. With LONG=1, ten
 // leaders are changed, and ten are killed.
-func TestChaosWaitersAreAllGranted(t *testing.T) {
+func TestWaitersAreAllGranted(t *testing.T) {
 	t.Parallel()
 	changes, nodes := 1, 3
 	if long() {

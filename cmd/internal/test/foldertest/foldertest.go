@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -117,12 +116,7 @@ func CompanyCAs(t *testing.T, end time.Time) (dir string, environ []string) {
 
 // NeedBashAndOpenSSL3 skips a test on a machine that lacks one of the two.
 func NeedBashAndOpenSSL3(t *testing.T) {
-	if version, _ := exec.Command("openssl", "version").Output(); !strings.HasPrefix(string(version), "OpenSSL 3") {
-		t.Skip("needs OpenSSL 3")
-	}
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("needs bash")
-	}
+	rig.Needs(t, "bash and OpenSSL 3", "command -v bash; openssl version | grep '^OpenSSL 3'")
 }
 
 func succeeds(t *testing.T, err error) {

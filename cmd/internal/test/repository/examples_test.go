@@ -3,7 +3,6 @@
 package repository
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -58,8 +57,8 @@ type terminal struct{ *rig.Console }
 // openTerminal opens a shell in a folder. Each of its prompts tells how the command before has ended.
 func openTerminal(t *testing.T, folder string, environ ...string) *terminal {
 	t.Helper()
-	c := &terminal{rig.OpenConsole(t, environ)}
-	c.Enter(fmt.Sprintf(`cd '%s'; PS1='\n@$?@\n'; trap 'echo @exit@' EXIT`, folder))
+	c := &terminal{rig.OpenConsole(t, append([]string{"START_IN=" + folder}, environ...))}
+	c.Enter(`cd "$START_IN"; PS1='\n@$?@\n'; trap 'echo @exit@' EXIT`)
 	c.awaitPrompt()
 	return c
 }
