@@ -46,12 +46,23 @@ func TestMutants(t *testing.T) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			failure := m.try(t, dir)
-			if failure == "" || m.tests == promiseTests && !strings.HasPrefix(failure, "FAILED promise") {
+			if !m.isFoundBy(failure) {
 				t.Fatalf("not found by %+v, which says: %q", m.finder, failure)
 			}
 			t.Log("found:", failure)
 		})
 	}
+}
+
+// isFoundBy reports whether the mutant's tests have failed for the right reason.
+func (m mutant) isFoundBy(failure string) bool {
+	switch {
+	case m.tests == promiseTests:
+		return strings.HasPrefix(failure, "FAILED promise")
+	case strings.HasPrefix(m.tests, "TestExplore"): // A search also fails if it merely reaches fewer states.
+		return strings.Contains(failure, "violation: ")
+	}
+	return failure != ""
 }
 
 // chooseMutants returns the mutants to try, and the tests that must pass in their build while none is switched on.
