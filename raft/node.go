@@ -103,7 +103,6 @@ type Node struct {
 
 type batch struct {
 	from, limit uint64
-	maxBytes    int
 	entries     []Entry
 }
 
