@@ -166,8 +166,8 @@ func (c *simRules) controlProposed(r *simRecord, e *raft.Event) {
 	}
 }
 
-// finalProposed checks the rule without which two leaders in one term are possible: the joint entry is committed, and an entry of the
-// leader's own term at or behind it.
+// finalProposed checks the rule for the final entry: the joint entry is committed, and so is an entry of the leader's
+// own term at or behind it.
 func (c *simRules) finalProposed(r *simRecord, index uint64, config raft.Configuration) {
 	joint := simConfig{}
 	for _, k := range r.configs {
