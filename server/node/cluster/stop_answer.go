@@ -12,7 +12,7 @@ import (
 	"ticketing.internal/wire"
 )
 
-// stopQuestion is a question of who may stop that a leader has not judged yet.
+// stopQuestion is a question that a leader has not judged yet: who may stop, or whether a refusal is final.
 type stopQuestion struct {
 	asked uint64 // The question was asked at this tick of Raft.
 	judge func(now lock.Time)

@@ -60,6 +60,31 @@ func TestScheduleCredentialOfAGivenUpReplacement(t *testing.T) {
 	})
 }
 
+// A deposed leader that wakes up knows nothing of its own replacement. A final refusal would end the newcomer for good.
+func TestScheduleDeposedLeaderGivesNoFinalRefusal(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		deposed, spare := s.leading(), s.hosts[3]
+		s.isolates(deposed)
+		s.pass(10 * ms)
+		wakesAt := s.now + 5*sec
+		deposed.pauses(5 * sec)
+		s.until("another node leads", func() bool { return s.leading() != deposed })
+		admit := &wire.ControlRequest{
+			Kind: wire.ControlAdmit, Credential: s.prepares(deposed.seat, spare, 60_000),
+			Self: wire.PeerPair{Incarnation: raft.Incarnation{1}},
+		}
+		s.run(wakesAt + ms)
+		reply := s.asks(deposed, admit)
+		s.check(reply.Code == wire.ControlUnavailable, "the deposed leader answers %v: %s", reply.Code, reply.Text)
+
+		s.asks(s.leading(), &wire.ControlRequest{Kind: wire.ControlAbort})
+		reply = s.asks(s.leading(), admit)
+		s.check(reply.Code == wire.ControlRejected, "after an abort, the leader answers %v: %s", reply.Code, reply.Text)
+	})
+}
+
 // A leader that is cut off has put a joint configuration into its log, and nobody else has it. What the next leader puts in its place takes the
 // configuration along.
 func TestScheduleConfigurationOfALostEntry(t *testing.T) {
