@@ -9,7 +9,7 @@ import (
 )
 
 // maxStates fails a search that does not end, before it has used up the memory.
-const maxStates = 20_000_000
+const maxStates = 5_000_000
 
 // explorer is one search.
 type explorer struct {

@@ -102,31 +102,32 @@ func TestExploreLarge(t *testing.T) {
 		bounds
 	}{
 		{"five terms", bounds{
-			seats: 3, terms: 5, replace: [][]Seat{{3}}, instantCommit: true, leastStates: 0,
+			seats: 3, terms: 5, replace: [][]Seat{{3}}, instantCommit: true, leastStates: 1_000_000,
 		}},
 		{"five seats", bounds{
-			seats: 5, terms: 3, replace: [][]Seat{{3}}, admitted: true, instantCommit: true, leastStates: 0,
+			seats: 5, terms: 3, replace: [][]Seat{{3}}, admitted: true, instantCommit: true, leastStates: 355_000,
 		}},
 		{"two replacements", bounds{
-			seats: 3, terms: 2, replace: [][]Seat{{3}, {1, 2, 3}}, leastStates: 0,
+			seats: 3, terms: 2, replace: [][]Seat{{3}, {1, 2, 3}}, leastStates: 455_000,
 		}},
 		{"a replacement and a command", bounds{
-			seats: 3, terms: 3, commands: 1, replace: [][]Seat{{3}}, leastStates: 0,
+			seats: 3, terms: 3, commands: 1, replace: [][]Seat{{3}}, leastStates: 1_800_000,
 		}},
 		{"delayed snapshots", bounds{
-			seats: 3, terms: 2, delayed: 1, replace: [][]Seat{{3}}, snapshots: true, leastStates: 0,
+			seats: 3, terms: 2, delayed: 1, replace: [][]Seat{{3}}, snapshots: true, leastStates: 1_930_000,
 		}},
 		{"overlap with a replacement", bounds{
-			seats: 3, terms: 2, replace: [][]Seat{{3}}, overlap: true, transfers: true, leastStates: 0,
+			seats: 3, terms: 2, replace: [][]Seat{{3}}, overlap: true, transfers: true, leastStates: 845_000,
 		}},
 		{"overlap with delays", bounds{
-			seats: 3, terms: 3, delayed: 1, overlap: true, transfers: true, leastStates: 0,
+			seats: 3, terms: 3, delayed: 1, overlap: true, transfers: true, leastStates: 1_170_000,
 		}},
 		{"recovery in three terms", bounds{
-			seats: 3, terms: 3, replace: [][]Seat{{3}}, instantCommit: true, recovery: true, leastStates: 0,
+			seats: 3, terms: 3, replace: [][]Seat{{3}}, instantCommit: true, recovery: true, leastStates: 23_500,
 		}},
 		{"recovery with a command", bounds{
-			seats: 3, terms: 2, commands: 1, replace: [][]Seat{{3}}, admitted: true, recovery: true, leastStates: 0,
+			seats: 3, terms: 2, commands: 1, replace: [][]Seat{{3}}, admitted: true, recovery: true,
+			leastStates: 41_500,
 		}},
 	} {
 		t.Run(search.name, func(t *testing.T) { explore(t, search.bounds) })
