@@ -18,8 +18,8 @@ func TestCompletionInRealShells(t *testing.T) {
 	t.Parallel()
 	for _, shell := range []struct{ name, flags, load string }{
 		{"bash", "--norc", `eval "$(cat _ticketing)"`},
-		{"zsh", "-f", `autoload compinit; compinit -uD; eval "$(cat _ticketing)"`},
-		{"zsh", "-f", `fpath+=($PWD); autoload compinit; compinit -uD`},
+		{"zsh", "-f", `autoload compinit; compinit -u -D; eval "$(cat _ticketing)"`},
+		{"zsh", "-f", `fpath+=($PWD); autoload compinit; compinit -u -D`},
 		{"fish", "--no-config", "cat _ticketing | source"},
 	} {
 		t.Run(shell.name, func(t *testing.T) {
