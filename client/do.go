@@ -27,6 +27,9 @@ import (
 // inner ErrUnconfirmed says only that the inner work has succeeded. Unless it comes with ErrLeaseEnded or ErrNotHeld,
 // the outer work should go on as after nil. If it returns that error, its caller takes it for a success.
 //
+// work need not call [Ticket.Release]. If it does, Do reports the outcome of that release: it is no error if the lock
+// was held until then. Whatever work does after its own release is not protected by the lock.
+//
 // Do waits up to 5 s for the answer to its release. Once a release has waited that long in vain and no node serves, Do
 // stops waiting until a node serves again, and its releases go on in the background.
 //
@@ -57,10 +60,10 @@ func (b *Broker) finishDo(ctx context.Context, t *Ticket, held *lease.Work, err 
 		err = fmt.Errorf("%w: %w", failure.Cause(held), err) // By itself, err may only say "deadline exceeded".
 	}
 	held.Finish()
-	if t.left.Load() {
+	if t.left.Load() && !t.held.Lease.Released() {
 		return b.joinEnding(err, t.held.Lease.CheckHeld())
 	}
-	released := b.core.ReleaseWith(b.endless(ctx), &t.held.Release, requests.WaitUnlessOutage)
+	released := b.core.ReleaseWith(b.endless(ctx), &t.held.Release, requests.AfterWork)
 	err = b.joinEnding(err, released)
 	if errors.Is(released, ErrUnconfirmed) && t.held.Lease.ReleasedLate() && !errors.Is(err, ErrLeaseEnded) {
 		return fmt.Errorf("%s: %w: %w", t.Key(), ErrLeaseEnded, err) // No server could say "not held".

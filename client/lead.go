@@ -140,5 +140,6 @@ func (l *Leadership) LeaveToLease() { l.lead.Leave() }
 
 // Release gives the lead up, also after LeaveToLease, and ends the context of the work with the cause ErrReleased.
 // Most programs need not call it, because Lead releases when the work returns. Its error is ErrLeadLost if the lead
-// was lost before, and otherwise one of those of Ticket.Release.
+// was lost before, and otherwise one of those of Ticket.Release. Whatever the work does after this call is not
+// protected by the lead, and Lead does not report that as a loss.
 func (l *Leadership) Release(ctx context.Context) error { return l.lead.Release(ctx) }

@@ -67,16 +67,16 @@ func (c *Core) Hold(held *requests.Held, grant lease.Grant) { c.requests.Release
 
 // Release starts r unless it is under way, and waits for its end.
 func (c *Core) Release(ctx context.Context, r *requests.Release) error {
-	return c.ReleaseWith(ctx, r, requests.WaitAlways)
+	return c.ReleaseWith(ctx, r, requests.Explicit)
 }
 
-// ReleaseWith is Release for a caller that chooses whether to wait in an outage.
-func (c *Core) ReleaseWith(ctx context.Context, r *requests.Release, patience requests.Patience) error {
+// ReleaseWith is Release for a caller that names the occasion.
+func (c *Core) ReleaseWith(ctx context.Context, r *requests.Release, occasion requests.Occasion) error {
 	began := c.config.Clock.Now()
 	if c.config.Hooks.Request != nil {
 		c.config.Hooks.Request(ctx, wire.OpRelease)
 	}
-	err := c.requests.Releases.Await(ctx, r, patience, began)
+	err := c.requests.Releases.Await(ctx, r, occasion, began)
 	if err != nil {
 		err = fmt.Errorf("release %q: %w", r.Key, err)
 	}

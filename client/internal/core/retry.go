@@ -109,7 +109,7 @@ func (r *retrying) recall(ctx context.Context, lost *requests.Refusal) bool {
 	defer context.AfterFunc(r.core.running, cancel)() // The recall goes on without its caller.
 	for {
 		recall := releases.RecallOf(lost.Key, lost.Owner, lost.Recall)
-		err := releases.Await(limited, recall, requests.WaitAlways, clock.Now())
+		err := releases.Await(limited, recall, requests.Explicit, clock.Now())
 		if err == nil || errors.Is(err, failure.ErrNotHeld) {
 			return true
 		}

@@ -82,7 +82,7 @@ func (l *Lease) CheckHeld() error {
 	l.table.mu.Lock()
 	defer l.table.mu.Unlock()
 	switch {
-	case l.released() || l.Expired():
+	case l.Released() || l.Expired():
 		return fmt.Errorf("lock %q: %w", l.grant.Key, failure.ErrNotHeld)
 	case l.table.closed:
 		return fmt.Errorf("lock %q: %w", l.grant.Key, failure.ErrClosed)
@@ -90,7 +90,8 @@ func (l *Lease) CheckHeld() error {
 	return nil
 }
 
-func (l *Lease) released() bool { return l.releasedAt.Load() != 0 }
+// Released reports whether the holder has asked for the release.
+func (l *Lease) Released() bool { return l.releasedAt.Load() != 0 }
 
 // endContexts ends the contexts of l, also those that are made later. The mutex is held.
 func (l *Lease) endContexts(cause error) {

@@ -34,7 +34,7 @@ func (t *Table) Bind(l *Lease, g *Grant) { l.table, l.grant = t, g }
 
 // Release notes that the holder has asked for the release of l, and ends its contexts. Only the first call counts.
 func (t *Table) Release(l *Lease, now time.Duration) {
-	if l.released() {
+	if l.Released() {
 		return
 	}
 	l.releasedAt.Store(int64(now))
@@ -77,7 +77,7 @@ func (t *Table) watch(l *Lease) {
 	switch {
 	case l.ended != nil:
 		l.endContexts(l.ended)
-	case l.released():
+	case l.Released():
 		l.endContexts(failure.ErrReleased)
 	case t.closed:
 		l.endContexts(failure.ErrClosed)

@@ -24,14 +24,16 @@ const (
 	overtakePatience = 250 * time.Millisecond
 )
 
-// Patience says whether the caller of a release waits for the answer during an outage. An outage begins when a release
-// is given up while no node serves, and ends when a node serves again.
-type Patience int
+// Occasion says why a release is asked for.
+type Occasion int
 
-// The kinds of Patience.
 const (
-	WaitAlways Patience = iota
-	WaitUnlessOutage
+	// Explicit is a release that always waits for its answer. It is ErrNotHeld if an earlier release was answered.
+	Explicit Occasion = iota
+	// AfterWork is the release at the end of a Do. If the work has released the lock itself, the answer to that release
+	// counts. It does not wait during an outage, which begins when a release is given up while no node serves, and ends
+	// when a node serves again.
+	AfterWork
 )
 
 // Release is a grant that can be given back, for its holder or because it has reached nobody. The mutex guards it, but
@@ -40,9 +42,10 @@ type Release struct {
 	lease.Grant
 	holder *lease.Lease // holder is nil if no caller of this client holds the grant.
 
-	over   bool // The server has said that the grant is no more.
-	lost   bool // If this is a recall, Counts.Recalled counts it.
-	queued bool // It is in the queue of its session.
+	over      bool // The server has said that the grant is no more.
+	confirmed bool // The grant is over because this release has ended it.
+	lost      bool // If this is a recall, Counts.Recalled counts it.
+	queued    bool // It is in the queue of its session.
 
 	earlier *attempts // earlier is nil until an attempt was left without an answer.
 
@@ -66,7 +69,7 @@ type Releases struct {
 
 	// Guarded by the mutex.
 	byOwner map[uint64]*Release // byOwner has the releases that are under way.
-	outage  bool                // See Patience.
+	outage  bool                // See AfterWork.
 	closed  bool
 }
 
@@ -93,8 +96,15 @@ func (rs *Releases) Named(key string, owner, token uint64) *Release {
 }
 
 // Await starts r unless it is under way, and waits for its end. r goes on if ctx ends first. Await takes the mutex.
-func (rs *Releases) Await(ctx context.Context, r *Release, patience Patience, began time.Duration) error {
+func (rs *Releases) Await(ctx context.Context, r *Release, occasion Occasion, began time.Duration) error {
 	rs.Mutex.Lock()
+	if occasion == AfterWork && r.over { // This also holds after Close.
+		defer rs.Mutex.Unlock()
+		if r.confirmed {
+			return nil
+		}
+		return failure.ErrNotHeld
+	}
 	if r.holder != nil {
 		rs.Leases.Release(r.holder, began)
 	}
@@ -106,7 +116,7 @@ func (rs *Releases) Await(ctx context.Context, r *Release, patience Patience, be
 		}
 		s = rs.assign(r, began)
 	}
-	if patience == WaitUnlessOutage && rs.outage && s == nil {
+	if occasion == AfterWork && rs.outage && s == nil {
 		rs.Mutex.Unlock()
 		return fmt.Errorf("%w: no node serves, so the release goes on in the background", failure.ErrUnconfirmed)
 	}
@@ -280,7 +290,8 @@ func (rs *Releases) refuse(s *Session, reply *wire.Reply, now time.Duration) {
 
 // settle ends r, and tells all who wait for it.
 func (rs *Releases) settle(r *Release, err error) {
-	r.over = err == nil || err == failure.ErrNotHeld
+	r.confirmed = err == nil
+	r.over = r.confirmed || err == failure.ErrNotHeld
 	if r.over {
 		r.detach()
 		r.earlier = nil
