@@ -27,7 +27,8 @@ import (
 type Config struct {
 	// Addrs are the servers, host:port each; :5225 is added where no port is given. At least one. Names are resolved
 	// anew at each dial. One name may stand for all nodes. An empty address is refused, and so is an ambiguous one such
-	// as 127.0.0.010.
+	// as 127.0.0.010. List one server, or the nodes of one cluster: separate servers share no locks, and the client may
+	// take a lock from one of them before it notices the others.
 	Addrs []string
 	// Token is the secret shared with the servers. It never crosses the wire.
 	Token string
@@ -43,6 +44,7 @@ type Config struct {
 	// keep-alive; of a name with several addresses each is tried, until a node proves itself.
 	Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Logger is told of connections, of lost leads and of warnings, but not of each request. Default: silence.
+	// Like the Hooks, it must not block, because a connection waits for each line that it logs.
 	Logger *slog.Logger
 	// Hooks are called as things happen, for metrics and traces.
 	Hooks Hooks

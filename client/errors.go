@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -51,15 +52,16 @@ type TimeoutError struct {
 }
 
 func (e *TimeoutError) Error() string {
-	if e.ownKey {
-		return fmt.Sprintf("acquire %q: not granted within the wait: "+
-			"this client holds the key itself, and locks are not reentrant", e.Key)
-	}
-	text := fmt.Sprintf("acquire %q: %v", e.Key, ErrTimeout)
+	left := ""
 	if e.HolderLeft > 0 {
-		text += fmt.Sprintf(", for another %v at most", e.HolderLeft)
+		left = fmt.Sprintf(", for another %v at most", e.HolderLeft)
 	}
-	return text
+	if e.ownKey { // The client cannot tell another goroutine from a nested call.
+		return fmt.Sprintf("acquire %q: not granted within the wait: the key is held in this process, "+
+			"probably by another goroutine%s (if this call is nested in the holder's work: "+
+			"this client holds the key itself, and locks are not reentrant)", e.Key, left)
+	}
+	return fmt.Sprintf("acquire %q: %v%s", e.Key, ErrTimeout, left)
 }
 
 func (e *TimeoutError) Unwrap() error { return ErrTimeout }
@@ -103,6 +105,9 @@ type IndeterminateError struct {
 func (e *IndeterminateError) Error() string {
 	if e.cancelled {
 		return fmt.Sprintf("acquire %q (owner %d): cancelled before the answer came: %v", e.Key, e.Owner, e.Cause)
+	}
+	if errors.Is(e.Cause, failure.ErrLateGrant) {
+		return fmt.Sprintf("acquire %q (owner %d): indeterminate: do not start the work: %v", e.Key, e.Owner, e.Cause)
 	}
 	text := fmt.Sprintf("acquire %q (owner %d): indeterminate: the answer was lost, so do not start the work; "+
 		"the key may stay locked until %s",

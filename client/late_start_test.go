@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -48,7 +49,9 @@ func TestQueueReturnsNoTicketAfterItsLease(t *testing.T) {
 		call := w.start(outcome)
 		call.pending()
 		r.notHeld(r.release("k", 1))
-		call.fails(ErrIndeterminate, failure.ErrLateGrant)
+		if err := call.fails(ErrIndeterminate, failure.ErrLateGrant).err; strings.Contains(err.Error(), "stay locked") {
+			w.Errorf("the grant was given back, but the error is %q", err)
+		}
 	})
 }
 

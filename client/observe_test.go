@@ -107,6 +107,36 @@ func TestLogOfConnections(t *testing.T) {
 	})
 }
 
+func TestLogOfAFailover(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var log bytes.Buffer
+		h := w.host("a:1")
+		w.host("silent:1", func(h *host) { h.hold = true })
+		logger := slog.New(slog.NewTextHandler(&log, nil))
+		b := w.openWith(Config{Addrs: []string{"a:1", "silent:1"}, Logger: logger}, nil)
+		r := w.next(h)
+		r.moved("", 2)
+		r.moved("a:1", 3)
+		w.change(h, func() { h.hold = true })
+		r.hangUp()
+		w.next(h).hangUp() // The port of a dying process can still accept a connection.
+		ended, cancel := context.WithCancel(w.Context())
+		cancel()
+		said := log.String() + b.WaitReady(ended).Error()
+		for text, want := range map[string]bool{
+			`msg="no leader is known" addr=a:1 term=2`:     true,
+			`msg="a leader was elected" leader=a:1 term=3`: true,
+			"this address has worked before":               true,
+			"the leader moved":                             false,
+			"TLS":                                          false,
+		} {
+			if strings.Contains(said, text) != want {
+				w.Errorf("want %q: %v, in\n%s", text, want, said)
+			}
+		}
+	})
+}
+
 func TestALeadCanBeWatched(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var log bytes.Buffer

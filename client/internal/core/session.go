@@ -32,6 +32,7 @@ func (s *session) HandleReply(r *wire.Reply, now time.Duration) error {
 // handleMoved takes the node's idea of who leads in a term. The mutex is held.
 func (s *session) handleMoved(named string, term uint64, now time.Duration) {
 	c := s.core
+	served := s.link.Serves()
 	isNews, sendsAway := c.router.Moved(s.link, named, term, now)
 	c.routesChanged(now)
 	if sendsAway {
@@ -43,7 +44,14 @@ func (s *session) handleMoved(named string, term uint64, now time.Duration) {
 	c.redirects++
 	from, leader := s.link.Peer.Addr, c.router.Leader()
 	c.mu.AfterUnlock(func() {
-		c.config.Logger.Info("the leader moved", "from", from, "leader", leader, "term", term)
+		switch {
+		case leader == "":
+			c.config.Logger.Info("no leader is known", "addr", from, "term", term)
+		case served && leader != from:
+			c.config.Logger.Info("the leader moved", "from", from, "leader", leader, "term", term)
+		default: // The node that says so is not the previous leader.
+			c.config.Logger.Info("a leader was elected", "leader", leader, "term", term)
+		}
 		if c.config.Hooks.Redirect != nil {
 			c.config.Hooks.Redirect(from, leader, term)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ticketing.internal/client/internal/failure"
@@ -22,6 +23,8 @@ type Address struct {
 	last    []string          // last has the newest addresses that a lookup has found.
 	running chan lookupResult // running is set while a lookup is under way, or has ended unnoticed.
 	lookups sync.WaitGroup
+
+	hasWorked atomic.Bool // A node has proved itself here, so the port and the setting of TLS were right.
 }
 
 // NewAddress returns the Address of addr. Connect calls slowLookup with an error when it has to wait for a slow lookup,
@@ -58,7 +61,7 @@ func (a *Address) Connect(ctx context.Context) (*Greeted, error) {
 		if i < len(targets) {
 			open++
 			go func() {
-				g, err := a.dialer.connectTo(ctx, a.addr, targets[i])
+				g, err := a.connectTo(ctx, targets[i])
 				results <- result{g, err}
 			}()
 		}
@@ -72,6 +75,7 @@ func (a *Address) Connect(ctx context.Context) (*Greeted, error) {
 			if found != nil {
 				found.Stream.Close()
 			}
+			a.hasWorked.Store(true)
 			found = r.g
 			found.HasOthers = len(targets) > 1
 			if found.Serves || found.Leader != "" {

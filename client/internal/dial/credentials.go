@@ -9,13 +9,13 @@ import (
 	"ticketing.internal/wire"
 )
 
-// connectTo dials target, which is addr or one of the addresses of its name, and shakes hands. A server that does not
+// connectTo dials target, which is a.addr or one of the addresses of its name, and shakes hands. A server that does not
 // trim its secrets knows only the written form, so a refusal is followed by a second try with that.
-func (d *Dialer) connectTo(ctx context.Context, addr, target string) (*Greeted, error) {
-	secret, config := d.Credentials()
-	g, err := d.connectWith(ctx, addr, target, []byte(secret.Clean), config)
+func (a *Address) connectTo(ctx context.Context, target string) (*Greeted, error) {
+	secret, config := a.dialer.Credentials()
+	g, err := a.connectWith(ctx, target, []byte(secret.Clean), config)
 	if errors.Is(err, wire.AuthFailed) && secret.Written != secret.Clean {
-		g, err = d.connectWith(ctx, addr, target, []byte(secret.Written), config)
+		g, err = a.connectWith(ctx, target, []byte(secret.Written), config)
 	}
 	if !errors.Is(err, wire.AuthFailed) || secret.Clean == "" {
 		return g, err

@@ -22,20 +22,18 @@ import (
 const handshakeTime = 5 * time.Second
 
 // connectWith is one try of connectTo. config is nil on plaintext.
-func (d *Dialer) connectWith(
-	ctx context.Context, addr, target string, secret []byte, config *tls.Config,
-) (*Greeted, error) {
-	where := addr
-	if target != addr {
-		where = fmt.Sprintf("%s (%s)", addr, target)
+func (a *Address) connectWith(ctx context.Context, target string, secret []byte, config *tls.Config) (*Greeted, error) {
+	where := a.addr
+	if target != a.addr {
+		where = fmt.Sprintf("%s (%s)", a.addr, target)
 	}
-	raw, err := d.Open(ctx, "tcp", target)
+	raw, err := a.dialer.Open(ctx, "tcp", target)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w (is the address right, and a server running there?)", where, err)
 	}
 	// A conn has no context: its reads and writes end when it is closed.
 	unwatch := context.AfterFunc(ctx, func() { raw.Close() })
-	g, err := d.shakeHands(ctx, raw, addr, secret, config)
+	g, err := a.shakeHands(ctx, raw, secret, config)
 	if !unwatch() && err == nil {
 		err = ctx.Err()
 	}
@@ -53,12 +51,10 @@ func (d *Dialer) connectWith(
 	return g, nil
 }
 
-func (d *Dialer) shakeHands(
-	ctx context.Context, raw net.Conn, addr string, secret []byte, config *tls.Config,
-) (*Greeted, error) {
+func (a *Address) shakeHands(ctx context.Context, raw net.Conn, secret []byte, config *tls.Config) (*Greeted, error) {
 	if config != nil && config.ServerName == "" {
 		config = config.Clone()
-		config.ServerName, _, _ = net.SplitHostPort(addr)
+		config.ServerName, _, _ = net.SplitHostPort(a.addr)
 	}
 	stream := conn.NewStream(raw, config)
 	var binding []byte
@@ -68,14 +64,14 @@ func (d *Dialer) shakeHands(
 			return nil, err
 		}
 	}
-	nonce, err := readGreeting(stream.In, config != nil)
+	nonce, err := a.readGreeting(stream.In, config != nil)
 	if err != nil {
 		return nil, err
 	}
 
-	hello := wire.Hello{Name: d.Name}
+	hello := wire.Hello{Name: a.dialer.Name}
 	rand.Read(hello.Nonce[:]) // never fails
-	hello.Proof = auth.ClientProof(secret, nonce[:], hello.Nonce[:], binding, d.Name)
+	hello.Proof = auth.ClientProof(secret, nonce[:], hello.Nonce[:], binding, a.dialer.Name)
 	if _, err := stream.Write(wire.AppendHello(nil, &hello)); err != nil {
 		return nil, fmt.Errorf("send the hello: %w", err)
 	}
@@ -137,9 +133,11 @@ func readFrame(in *bufio.Reader, ended error, decode func([]byte) (n int, err er
 	}
 }
 
-func readGreeting(in *bufio.Reader, overTLS bool) (nonce [auth.EncodedNonceSize]byte, err error) {
+func (a *Address) readGreeting(in *bufio.Reader, overTLS bool) (nonce [auth.EncodedNonceSize]byte, err error) {
 	ended := fmt.Errorf("no greeting (%w)", failure.ErrPerhapsTLS)
-	if overTLS {
+	if a.hasWorked.Load() {
+		ended = errors.New("no greeting (this address has worked before: has its server stopped, or changed settings?)")
+	} else if overTLS {
 		ended = errors.New("no greeting (is it the client port? the server may want a client certificate)")
 	}
 	err = readFrame(in, ended, func(b []byte) (int, error) {

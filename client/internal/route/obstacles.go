@@ -60,7 +60,7 @@ func (r *Router) obstacle(p *Peer) error {
 		return p.Err
 	case p.SlowLookup != nil:
 		return fmt.Errorf("connect to %s: %w", p.Addr, p.SlowLookup)
-	case r.config.TLS:
+	case r.config.TLS || r.domain != (Domain{}): // If a node has answered, the setting of TLS is right.
 		return fmt.Errorf("connect to %s: no answer yet (is it the client port?)", p.Addr)
 	}
 	return fmt.Errorf("connect to %s: no answer yet (%w)", p.Addr, failure.ErrPerhapsTLS)
