@@ -123,3 +123,33 @@ func TestSetsidOutlastsTheLockUnderSuAndBesideIt(t *testing.T) {
 		t.Errorf("the daemon beside su has ended: %v, and the one under su: %v", gone(beside), gone(under))
 	}
 }
+
+func TestAStepEndsWithTheLockAfterTimeoutHasEndedItsSu(t *testing.T) {
+	t.Parallel()
+	skipWithoutSu(t)
+	s := startTestServer(t)
+	const (
+		daemon  = `setsid sh -c 'sleep 200 & echo $!' >daemon.pid; ` // The leader of its session has ended too.
+		timeout = `sh -c 'echo $$ >timeout.pid; exec timeout 2h "$@"' - `
+	)
+	for name, script := range map[string]string{
+		"su":                    "exec " + timeout + su + suStep,
+		"runuser":               "exec " + timeout + runuser + suStep,
+		"su in a longer script": timeout + su + suStep + "; sleep 0.3; exit 124",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := newScriptedJob(t, s, "dash", false)
+			j.start(underLock, daemon+script)
+			step := j.pidUnderSu("step")
+			syscall.Kill(j.pidOf("timeout"), syscall.SIGALRM) // This is how timeout learns that its time is up.
+			j.expectExit(124)
+			if !gone(step) {
+				t.Error("the step works on after the release")
+			}
+			if gone(j.pidOf("daemon")) {
+				t.Error("the daemon has ended")
+			}
+		})
+	}
+}

@@ -4,6 +4,8 @@ package job
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -17,7 +19,9 @@ import (
 // no keeper, and the family is the command's process group.
 //
 // The sessions that su and runuser begin for their commands count too. Such a session can be told from that of a daemon
-// only while its su lives, so each search notes these sessions, and a search must come before a signal that ends su.
+// while its su lives, so each search notes these sessions, and a search must come before a signal that ends su. If
+// somebody else signals su, as timeout(1) does, su kills the leader of the session and exits without reaping it. So a
+// session also counts once the keeper finds that a signal has ended its leader. A daemon does not begin that way.
 //
 // The command leads a process group of its own, so that `kill 0` in it does not hit the script that has called
 // ticketing. The exception is a command below a keeper on a terminal. A terminal serves one process group at a time, so
@@ -71,6 +75,13 @@ func (f family) isEmpty() bool {
 		}
 	}
 	return true
+}
+
+// forgetEndedSessions removes the suSessions that have no process left. The kernel may then use their numbers again,
+// perhaps for the session of a daemon.
+func (f family) forgetEndedSessions() {
+	live := liveSessions(slices.Collect(maps.Keys(f.suSessions)))
+	maps.DeleteFunc(f.suSessions, func(session int, _ bool) bool { return !live[session] })
 }
 
 // signal sends the signals to each process of the family once.

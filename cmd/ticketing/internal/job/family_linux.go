@@ -59,6 +59,19 @@ func (f family) noteSuSessions(members []process) (foundNew bool) {
 	return foundNew
 }
 
+// liveSessions returns those of the sessions that have a process. It looks twice for the others, as isEmpty does.
+func liveSessions(sessions []int) map[int]bool {
+	live := make(map[int]bool)
+	for looks := 0; looks < 2 && len(live) < len(sessions); looks++ {
+		for _, pid := range listNumbers("/proc") {
+			if session, _ := unix.Getsid(pid); slices.Contains(sessions, session) {
+				live[session] = true
+			}
+		}
+	}
+	return live
+}
+
 // searchSessions returns the members in the sessions that are known so far, the oldest first.
 func (f family) searchSessions() []process {
 	table := make(processTable)

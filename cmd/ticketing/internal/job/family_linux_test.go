@@ -1,6 +1,13 @@
 package job
 
-import "testing"
+import (
+	"bufio"
+	"maps"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+)
 
 func TestParseStat(t *testing.T) {
 	t.Parallel()
@@ -19,5 +26,35 @@ func TestParseStat(t *testing.T) {
 		if got, ok := parseStat(text); got != want || ok != (want.pid != 0) {
 			t.Errorf("%q is parsed as %+v, %v", text, got, ok)
 		}
+	}
+}
+
+// The kernel may give the number of a session that has ended to a daemon.
+func TestASessionOfSuIsForgottenWhenItHasEnded(t *testing.T) {
+	t.Parallel()
+	ended := exec.Command("true")
+	ended.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := ended.Run(); err != nil {
+		t.Fatal(err)
+	}
+	orders, pipe, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer orders.Close()
+	f, guard := newFamily(), &helper{pipe: pipe, suSessions: make(map[int]bool)}
+	f.suSessions[f.session], f.suSessions[ended.Process.Pid] = true, true
+	guard.tellSuSessions(f)
+	f.forgetEndedSessions()
+	guard.tellSuSessions(f)
+	pipe.Close()
+
+	ofGuard := newFamily()
+	for lines := bufio.NewScanner(orders); lines.Scan(); {
+		ofGuard.learnSuSession(lines.Text() + "\n")
+	}
+	want := map[int]bool{f.session: true}
+	if !maps.Equal(f.suSessions, want) || !maps.Equal(ofGuard.suSessions, want) {
+		t.Errorf("ticketing knows %v, and the guard %v, want %v", f.suSessions, ofGuard.suSessions, want)
 	}
 }

@@ -6,3 +6,5 @@ package job
 func adoptOrphans() bool { return false }
 
 func (family) descendants() []process { return nil }
+
+func liveSessions([]int) map[int]bool { return nil }

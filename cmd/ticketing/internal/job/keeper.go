@@ -53,14 +53,25 @@ func runKeeper(p *cli.Process, args []string) error {
 
 // reapFamily waits for the command and for the orphans that the keeper adopts, until no child is left.
 func reapFamily(command int, sharesGroup bool, parent *parentPipe, seen *witness) {
+	var killed []int // A signal has ended these orphans. They are collected, because each report searches /proc.
 	for {
+		options := syscall.WUNTRACED
+		if len(killed) > 0 {
+			options |= syscall.WNOHANG
+		}
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil)
+		pid, err := syscall.Wait4(-1, &status, options, nil)
 		switch {
 		case err == syscall.ECHILD:
 			parent.report(childless, 0)
 			return
+		case pid == 0:
+			reportSuSessions(parent, killed)
+			killed = nil
 		case pid != command:
+			if status.Signaled() {
+				killed = append(killed, pid)
+			}
 		case status.Stopped():
 			parent.report(stopped, int(status.StopSignal()))
 		default:
@@ -69,20 +80,35 @@ func reapFamily(command int, sharesGroup bool, parent *parentPipe, seen *witness
 			if sharesGroup && endsSilently(sig) && seen.hasEverHad(sig) {
 				parent.report(jobEndedBy, int(sig))
 			}
-			if !reapEnded(-1) { // This comes first, and saves ticketing a search for other processes.
+			if alsoKilled, othersRemain := reapEnded(-1); othersRemain {
+				reportSuSessions(parent, append(killed, alsoKilled...))
+			} else { // This comes first, and saves ticketing a search for other processes.
 				parent.report(childless, 0)
 			}
+			killed = nil
 			parent.report(exited, int(status))
 		}
 	}
 }
 
-// reapEnded reaps the children that have ended, of those that wait4(2) selects by which. It reports whether others of
-// them remain.
-func reapEnded(which int) (othersRemain bool) {
+// reportSuSessions reports the sessions that were led by the killed orphans, and still have a process.
+func reportSuSessions(parent *parentPipe, killed []int) {
+	for session := range liveSessions(killed) {
+		parent.report(leftBySu, session)
+	}
+}
+
+// reapEnded reaps the children that have ended, of those that wait4(2) selects by which. It returns those that a
+// signal has ended, and whether others remain.
+func reapEnded(which int) (killed []int, othersRemain bool) {
 	for {
-		if pid, err := syscall.Wait4(which, nil, syscall.WNOHANG, nil); pid <= 0 {
-			return err != syscall.ECHILD
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(which, &status, syscall.WNOHANG, nil)
+		if pid <= 0 {
+			return killed, err != syscall.ECHILD
+		}
+		if status.Signaled() {
+			killed = append(killed, pid)
 		}
 	}
 }

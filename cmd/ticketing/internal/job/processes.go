@@ -53,6 +53,7 @@ const (
 	childless                        // The keeper has no child left.
 	witnessed                        // The helper has had the signal about which it was asked.
 	missed                           // The helper has not had that signal.
+	leftBySu                         // The session of that number is one of family.suSessions.
 )
 
 const (
@@ -60,6 +61,8 @@ const (
 	signalQuestion = "signal %d\n"
 	// suSessionOrder tells a guard or a keeper of one of family.suSessions.
 	suSessionOrder = "su %d\n"
+	// endedSessionOrder takes a suSessionOrder back.
+	endedSessionOrder = "ended %d\n"
 	// fewThreads is the variable that keeps a helper small. Threads count towards the user's limit of processes.
 	fewThreads = "GOMAXPROCS=1"
 	// helperPatience is how long ticketing waits for a helper, which may be stopped.
@@ -134,8 +137,14 @@ func (h *helper) order(format string, args ...any) error {
 	return err
 }
 
-// tellSuSessions tells a guard or a keeper of the sessions that it could not find after the end of their su.
+// tellSuSessions tells a guard or a keeper of the sessions that it could not find after the end of their su, and of
+// those that have ended.
 func (h *helper) tellSuSessions(f family) {
+	for session := range h.suSessions {
+		if !f.suSessions[session] && h.order(endedSessionOrder, session) == nil {
+			delete(h.suSessions, session)
+		}
+	}
 	for session := range f.suSessions {
 		if !h.suSessions[session] {
 			h.suSessions[session] = h.order(suSessionOrder, session) == nil
@@ -143,11 +152,13 @@ func (h *helper) tellSuSessions(f family) {
 	}
 }
 
-// learnSuSession notes the session in a line from ticketing, if that line is an order of tellSuSessions.
+// learnSuSession notes or forgets the session in a line from ticketing, if that line is an order of tellSuSessions.
 func (f family) learnSuSession(line string) {
 	var session int
 	if _, err := fmt.Sscanf(line, suSessionOrder, &session); err == nil {
 		f.suSessions[session] = true
+	} else if _, err := fmt.Sscanf(line, endedSessionOrder, &session); err == nil {
+		delete(f.suSessions, session)
 	}
 }
 

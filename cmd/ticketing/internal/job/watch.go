@@ -69,6 +69,7 @@ func (w *watch) run() {
 
 		if !w.ending.hasKilled() {
 			w.keepGuard()
+			w.family.forgetEndedSessions()
 			w.guard.tellSuSessions(w.family)
 			w.launch.tellSuSessions(w.family)
 		}
@@ -109,6 +110,8 @@ func (w *watch) handleReport(r report) {
 	case exited:
 		w.status = syscall.WaitStatus(r.number)
 		w.ending.exited(cli.SuspendClock())
+	case leftBySu:
+		w.family.suSessions[r.number] = true
 	case childless:
 		w.childless = true
 	}
@@ -125,7 +128,11 @@ func (w *watch) handleLostKeeper() {
 // adoptedCommandIsGone reports whether the command of a keeper that was killed has ended, or has never begun.
 func (w *watch) adoptedCommandIsGone() bool {
 	pid := w.family.command
-	return pid == 0 || !reapEnded(pid) && syscall.Kill(pid, 0) == syscall.ESRCH
+	if pid == 0 {
+		return true
+	}
+	_, remains := reapEnded(pid)
+	return !remains && syscall.Kill(pid, 0) == syscall.ESRCH
 }
 
 // handleSignal deals with a signal that this process has got.
