@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -130,39 +129,25 @@ func (f *ClientFlags) Config(p *cli.Process) (client.Config, error) {
 // Connect returns a broker that is connected to a serving node. It waits for one as long as it would wait for the lock, but at
 // least 1 s. That long an attempt with wait 0 goes on, too.
 func (f *ClientFlags) Connect(ctx context.Context, p *cli.Process, wait time.Duration) (*client.Broker, error) {
-	broker, config, err := f.Open(p, max(wait, time.Second))
+	limit := max(wait, time.Second)
+	c, err := f.Open(p, limit)
 	if err != nil {
 		return nil, err
 	}
 	if f.StrictWait {
-		return broker, AwaitServer(ctx, broker, config, config.TryFor)
+		return c.Broker, c.AwaitServer(ctx, limit)
 	}
-	return broker, AwaitServerBehindLookup(ctx, broker, config, config.TryFor)
+	return c.Broker, c.AwaitServerBehindLookup(ctx, limit)
 }
 
-// Open returns a broker, whose attempts with wait 0 go on for tryFor.
-func (f *ClientFlags) Open(p *cli.Process, tryFor time.Duration) (*client.Broker, client.Config, error) {
+// Open returns a client, whose attempts with wait 0 go on for tryFor.
+func (f *ClientFlags) Open(p *cli.Process, tryFor time.Duration) (*Client, error) {
 	config, err := f.Config(p)
 	if err != nil {
-		return nil, config, err
+		return nil, err
 	}
 	config.TryFor = tryFor
-	broker, err := client.New(config)
-	return broker, config, cli.WithExit(cli.ExitConfig, err)
-}
-
-// AwaitServer waits until broker is connected to a serving node, at most for limit.
-func AwaitServer(ctx context.Context, broker *client.Broker, config client.Config, limit time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err := broker.WaitReady(limited)
-	switch {
-	case !errors.Is(err, client.ErrAuth):
-		return cli.WithExit(cli.ExitUnreachable, err)
-	case config.Token == "" && errors.Is(err, wire.AuthFailed):
-		return fmt.Errorf("no secret is set: set TICKETING_TOKEN_FILE or TICKETING_TOKEN: %w", err)
-	}
-	return err
+	return newClient(config)
 }
 
 // Settled reports whether the servers have confirmed that no failed or cancelled acquire holds anything. After a

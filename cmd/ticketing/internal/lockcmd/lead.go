@@ -93,11 +93,20 @@ func (f *leadFlags) lead(r *job.Job, name string) error {
 		return err
 	}
 	defer broker.Close() // A key that was asked for may still be on its way, and would keep the successor waiting.
+	endWait := stop
+	if wait == client.Forever {
+		stopReports := reportOutages(broker.WaitReady, func(text string) { cli.WriteError(r.Stderr, r.Name, text) })
+		defer stopReports()
+		endWait = func() bool {
+			stopReports()
+			return stop()
+		}
+	}
 	if !f.leaseGiven {
 		f.lease = connect.CutLeadLease(ctx, broker, f.lease, connect.WaitLeft(wait, time.Since(begin)))
 	}
 	wait = connect.WaitLeft(wait, time.Since(begin))
-	led, err := runAsLeader(ctx, stop, r, broker, name, wait, f.lease, job.Permit{Key: name, Max: f.max})
+	led, err := runAsLeader(ctx, endWait, r, broker, name, wait, f.lease, job.Permit{Key: name, Max: f.max})
 	if !led && errors.Is(err, client.ErrTimeout) {
 		if env := r.Env(); env["TICKETING_LOCK_KEY"] == name && env["TICKETING_LOCK_DEADLINE"] == "" {
 			return nestedError("lead", name)
@@ -110,21 +119,25 @@ func (f *leadFlags) lead(r *job.Job, name string) error {
 
 // connectCandidate is connect for a wait that may be endless.
 func (f *leadFlags) connectCandidate(ctx context.Context, r *job.Job, wait time.Duration) (*client.Broker, error) {
-	broker, config, err := f.Open(r.Process, time.Second)
+	c, err := f.Open(r.Process, time.Second)
 	if err != nil {
 		return nil, err
 	}
 	if wait == 0 {
-		return broker, connect.AwaitServerBehindLookup(ctx, broker, config, time.Second)
+		return c.Broker, c.AwaitServerBehindLookup(ctx, time.Second)
 	}
-	if wait == client.Forever {
-		err := connect.AwaitServer(ctx, broker, config, quietConnect)
-		if connect.ExitCode(err) != cli.ExitUnreachable || ctx.Err() != nil {
-			return broker, err
-		}
-		cli.WriteError(r.Stderr, r.Name, "still waiting: "+err.Error())
+	if wait != client.Forever {
+		return c.Broker, c.AwaitServer(ctx, max(wait, time.Second))
 	}
-	return broker, connect.AwaitServer(ctx, broker, config, max(wait, time.Second))
+	err = c.AwaitServer(ctx, quietConnect)
+	if connect.ExitCode(err) != cli.ExitUnreachable || ctx.Err() != nil {
+		return c.Broker, err
+	}
+	cli.WriteError(r.Stderr, r.Name, "still waiting: "+err.Error())
+	if err = c.AwaitServer(ctx, wait); err == nil {
+		cli.WriteError(r.Stderr, r.Name, serversAreBack)
+	}
+	return c.Broker, err
 }
 
 // runAsLeader runs the command under p while this process leads name. ctx and stop are those of UntilSignalled. led
@@ -173,17 +186,11 @@ func runAsLeader(
 	return true, result
 }
 
-// obstaclesError is the part of an error of Broker.WaitReady that says, for each address, why it does not serve.
-type obstaclesError interface {
-	error
-	Obstacles() []error
-}
-
 // lateKeyCause says why the next key of a lead has not come in time.
 func lateKeyCause(broker *client.Broker) string {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
-	if obstacles, ok := errors.AsType[obstaclesError](broker.WaitReady(now)); ok {
+	if obstacles, ok := errors.AsType[connect.ObstaclesError](broker.WaitReady(now)); ok {
 		return "its next lease did not come in time, because the server is out of reach or has restarted: " +
 			obstacles.Error()
 	}

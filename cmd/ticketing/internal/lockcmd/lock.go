@@ -43,7 +43,8 @@ ended. Other callers queue for KEY, and run their commands afterwards. To run a 
 ticketing once instead.
 
 The lease is the longest time for which you can hold KEY, and it is never renewed. CMD gets SIGTERM when 10 % of the
-lease is left, and SIGKILL when the lease ends. If CMD may take over 250 s, use ticketing lead. ` + switchWarning + `.
+lease is left, and SIGKILL when the lease ends. So by default, CMD is stopped after 54 s. If it may take longer, use
+ticketing lead, or a longer --lease if the servers allow that. ` + switchWarning + `.
 
 CMD runs without a shell, and gets these variables:
 

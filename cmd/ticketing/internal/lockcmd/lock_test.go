@@ -3,6 +3,8 @@
 package lockcmd
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -18,5 +20,17 @@ func TestTermLead(t *testing.T) {
 		if got := termLead(tt.lease, tt.left); got != tt.want {
 			t.Errorf("with %v of %v left SIGTERM comes %v before the deadline, not %v", tt.left, tt.lease, got, tt.want)
 		}
+	}
+}
+
+func TestHelpSaysWhenTheDefaultLeaseStopsTheCommand(t *testing.T) {
+	c := LockCommand()
+	lease, err := time.ParseDuration(c.Flags.Lookup("lease").DefValue)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := fmt.Sprintf("stopped after %.0f s", (lease - termLead(lease, lease)).Seconds())
+	if !strings.Contains(c.Details, want) {
+		t.Errorf("no %q in:\n%s", want, c.Details)
 	}
 }

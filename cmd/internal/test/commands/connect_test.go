@@ -1,0 +1,66 @@
+//go:build unix
+
+package commands
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/cmd/internal/test/rig"
+	"ticketing.internal/cmd/ticketing/fault"
+)
+
+// slowAddr returns an address of s at which each connection gets its first byte only after delay.
+func (s *testServer) slowAddr(delay time.Duration) string {
+	slow := func(dst, src net.Conn) {
+		<-time.After(delay)
+		_, _ = io.Copy(dst, src)
+	}
+	proxy := fault.Proxy{Server: s.Addr, Filters: func() (_, _ fault.Filter) { return nil, slow }}
+	return proxy.Start(s.T, "127.0.0.1:0")
+}
+
+func TestCommandsRefuseSeparateServersOfWhichOneAnswersFirst(t *testing.T) {
+	t.Parallel()
+	near, far := startTestServer(t), startTestServer(t)
+	addrs := near.Addr + "," + far.slowAddr(30*time.Millisecond)
+	running := make(map[string]*rig.Running)
+	for _, line := range []string{"once --window 8s a", "lock --wait 0s b", "lead --wait 1s c"} {
+		running[line] = near.Start(append(strings.Fields(line), "--addr", addrs, "--", "true")...)
+	}
+	for line, command := range running {
+		command.Await().Said(t, line, exitUnreachable, "two separate servers")
+	}
+}
+
+func TestAShortWaitOutlastsASlowDial(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	addr := s.slowAddr(1500 * time.Millisecond)
+	running := make(map[string]*rig.Running)
+	for _, line := range []string{"lock --wait 0s a", "lock --wait 1s b", "lead --wait 0s c", "lead --wait 1s d"} {
+		running[line] = s.Start(append(strings.Fields(line), "--addr", addr, "--", "echo", "it ran")...)
+	}
+	for line, command := range running {
+		command.Await().Said(t, line, exitOK, "it ran")
+	}
+}
+
+func TestAStandbySaysThatItHasLostTheServers(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits for several seconds: -short=false runs it")
+	}
+	listen := "TICKETING_LISTEN=" + rig.FreeAddr(t)
+	s := startTestServer(t, listen)
+	s.acquire("n#lead.0")
+	standby := s.Start("lead", "--wait", "forever", "n", "--", "true")
+	rig.Eventually(t, "the standby waits", func() bool { return s.waiters() == 1 })
+	s.Kill()
+	standby.AwaitLog("still waiting")
+	startTestServer(t, listen)
+	standby.Await().Said(t, "the standby", exitOK, "reachable again")
+}
