@@ -28,6 +28,7 @@ type Client struct {
 	Broker *client.Broker
 
 	state     brokerState // state is Broker, except in tests.
+	now       func() time.Time
 	hasSecret bool
 	addresses uint64        // addresses counts the distinct addresses of the configuration.
 	dials     atomic.Uint64 // dials counts the dials that have begun. Stats.Dials counts those that have ended.
@@ -46,13 +47,18 @@ type ObstaclesError interface {
 	Obstacles() []error
 }
 
-func newClient(config client.Config) (*Client, error) {
+func newClient(config client.Config, now func() time.Time) (*Client, error) {
 	distinct := make(map[string]bool)
 	for _, addr := range config.Addrs {
 		parsed, _ := auth.ParseAddress(addr, "5225") // client.New reports a wrong address.
 		distinct[parsed] = true
 	}
-	c := &Client{hasSecret: config.Token != "", addresses: uint64(len(distinct)), connected: make(chan struct{}, 1)}
+	c := &Client{
+		now:       now,
+		hasSecret: config.Token != "",
+		addresses: uint64(len(distinct)),
+		connected: make(chan struct{}, 1),
+	}
 	config.Hooks.Dial = func(string) { c.dials.Add(1) }
 	config.Hooks.Connect = func(string, time.Duration) {
 		select {
@@ -71,17 +77,17 @@ func newClient(config client.Config) (*Client, error) {
 // AwaitServer waits until a serving node is connected, for limit or until ctx ends. While a dial is under way, a limit
 // below 5 s is extended to 5 s, because TCP repeats a lost packet of its handshake only after 1 s.
 func (c *Client) AwaitServer(ctx context.Context, limit time.Duration) error {
-	began := time.Now()
+	began := c.now()
 	err := c.waitReady(ctx, limit)
 	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, syscall.EINPROGRESS) {
-		c.awaitDials(ctx, dialTime-time.Since(began), func(s client.Stats) bool { return s.Serving > 0 })
+		c.awaitDials(ctx, dialTime-c.now().Sub(began), func(s client.Stats) bool { return s.Serving > 0 })
 		err = c.waitReady(ctx, 0)
 	}
 	if err == nil && c.addresses > 1 {
 		c.awaitSecondAnswer(ctx)
-		err = c.waitReady(ctx, limit-time.Since(began))
+		err = c.waitReady(ctx, limit-c.now().Sub(began))
 	}
-	return c.explain(err, time.Since(began))
+	return c.explain(err, c.now().Sub(began))
 }
 
 // AwaitServerBehindLookup is AwaitServer for a limit that the user did not give. The time of a slow lookup does not
@@ -110,7 +116,7 @@ func (c *Client) waitReady(ctx context.Context, limit time.Duration) error {
 func (c *Client) awaitSecondAnswer(ctx context.Context) {
 	limit := secondAnswerTime
 	if deadline, limited := ctx.Deadline(); limited {
-		limit = min(limit, time.Until(deadline)/2) // The acquire needs time too.
+		limit = min(limit, deadline.Sub(c.now())/2) // The acquire needs time too.
 	}
 	c.awaitDials(ctx, limit, func(s client.Stats) bool { return s.Connections > 1 })
 }

@@ -88,7 +88,7 @@ func TestHowLongACommandWaitsForItsServers(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(tt.timeout, time.Hour))
 			defer cancel()
 			began := time.Now()
-			c := &Client{state: scriptedDials{began, tt.dials}, addresses: uint64(len(tt.dials))}
+			c := &Client{state: scriptedDials{began, tt.dials}, now: time.Now, addresses: uint64(len(tt.dials))}
 			err := c.AwaitServer(ctx, cmp.Or(tt.limit, time.Second))
 			if took := time.Since(began); took != tt.want || (err != nil) != tt.fails {
 				t.Errorf("%s: after %v: %v", name, took, err)

@@ -128,9 +128,11 @@ func (f *ClientFlags) Config(p *cli.Process) (client.Config, error) {
 
 // Connect returns a broker that is connected to a serving node. It waits for one as long as it would wait for the lock, but at
 // least 1 s. That long an attempt with wait 0 goes on, too.
-func (f *ClientFlags) Connect(ctx context.Context, p *cli.Process, wait time.Duration) (*client.Broker, error) {
+func (f *ClientFlags) Connect(
+	ctx context.Context, p *cli.Process, wait time.Duration, now func() time.Time,
+) (*client.Broker, error) {
 	limit := max(wait, time.Second)
-	c, err := f.Open(p, limit)
+	c, err := f.Open(p, limit, now)
 	if err != nil {
 		return nil, err
 	}
@@ -141,13 +143,13 @@ func (f *ClientFlags) Connect(ctx context.Context, p *cli.Process, wait time.Dur
 }
 
 // Open returns a client, whose attempts with wait 0 go on for tryFor.
-func (f *ClientFlags) Open(p *cli.Process, tryFor time.Duration) (*Client, error) {
+func (f *ClientFlags) Open(p *cli.Process, tryFor time.Duration, now func() time.Time) (*Client, error) {
 	config, err := f.Config(p)
 	if err != nil {
 		return nil, err
 	}
 	config.TryFor = tryFor
-	return newClient(config)
+	return newClient(config, now)
 }
 
 // Settled reports whether the servers have confirmed that no failed or cancelled acquire holds anything. After a

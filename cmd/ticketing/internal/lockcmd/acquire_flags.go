@@ -53,7 +53,7 @@ func (f *lockFlags) acquire(ctx context.Context, p *cli.Process, key string) (*c
 	}
 	begin := time.Now()
 	f.StrictWait = f.wait > 0
-	broker, err := f.Connect(ctx, p, f.wait)
+	broker, err := f.Connect(ctx, p, f.wait, time.Now)
 	if err != nil {
 		return nil, err
 	}

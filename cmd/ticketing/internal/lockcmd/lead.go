@@ -119,7 +119,7 @@ func (f *leadFlags) lead(r *job.Job, name string) error {
 
 // connectCandidate is connect for a wait that may be endless.
 func (f *leadFlags) connectCandidate(ctx context.Context, r *job.Job, wait time.Duration) (*client.Broker, error) {
-	c, err := f.Open(r.Process, time.Second)
+	c, err := f.Open(r.Process, time.Second, time.Now)
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func (f *onceFlags) takeKey(ctx context.Context, p *cli.Process, key string) (*c
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, f.patience())
 	defer cancel()
-	broker, err := f.Connect(ctx, p, f.patience())
+	broker, err := f.Connect(ctx, p, f.patience(), time.Now)
 	if err != nil {
 		return nil, nil, err
 	}

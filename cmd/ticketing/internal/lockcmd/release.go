@@ -64,7 +64,7 @@ working until its lease ends.`,
 		case *owner == 0 || *token == 0:
 			return cli.UsageError("want --owner and --token as acquire printed them, or --force")
 		}
-		broker, err := f.Connect(ctx, p, releaseTime)
+		broker, err := f.Connect(ctx, p, releaseTime, time.Now)
 		if err != nil {
 			return err
 		}

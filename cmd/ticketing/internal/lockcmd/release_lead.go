@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 
 	"ticketing.internal/client"
 	"ticketing.internal/cmd/internal/cli"
@@ -24,7 +25,7 @@ func releaseLead(
 	if err != nil {
 		return err
 	}
-	broker, err := f.Connect(ctx, p, releaseTime)
+	broker, err := f.Connect(ctx, p, releaseTime, time.Now)
 	if err != nil {
 		return err
 	}
