@@ -153,3 +153,16 @@ func TestAStepEndsWithTheLockAfterTimeoutHasEndedItsSu(t *testing.T) {
 		})
 	}
 }
+
+// The script that starts a daemon can get SIGPIPE, as in `setsid --fork ./start | grep -q ready`.
+func TestADaemonOutlastsTheLockAfterASignalThatSuDoesNotSend(t *testing.T) {
+	t.Parallel()
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	j.start(underLock, `setsid --fork sh -c 'sleep 200 & echo $! >daemon.pid; echo $$ >starter.pid; wait'; `+
+		`until [ -s starter.pid ]; do sleep 0.01; done; `+
+		`while kill -PIPE "$(cat starter.pid)"; do sleep 0.01; done`)
+	j.expectExit(exitOK)
+	if gone(j.pidOf("daemon")) {
+		t.Error("the daemon has ended")
+	}
+}

@@ -21,7 +21,7 @@ import (
 // The sessions that su and runuser begin for their commands count too. Such a session can be told from that of a daemon
 // while its su lives, so each search notes these sessions, and a search must come before a signal that ends su. If
 // somebody else signals su, as timeout(1) does, su kills the leader of the session and exits without reaping it. So a
-// session also counts once the keeper finds that a signal has ended its leader. A daemon does not begin that way.
+// session also counts once the keeper finds that SIGTERM or SIGKILL has ended its leader.
 //
 // The command leads a process group of its own, so that `kill 0` in it does not hit the script that has called
 // ticketing. The exception is a command below a keeper on a terminal. A terminal serves one process group at a time, so

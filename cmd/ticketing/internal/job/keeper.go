@@ -53,7 +53,7 @@ func runKeeper(p *cli.Process, args []string) error {
 
 // reapFamily waits for the command and for the orphans that the keeper adopts, until no child is left.
 func reapFamily(command int, sharesGroup bool, parent *parentPipe, seen *witness) {
-	var killed []int // A signal has ended these orphans. They are collected, because each report searches /proc.
+	var killed []int // su may have killed these orphans. They are collected, because each report searches /proc.
 	for {
 		options := syscall.WUNTRACED
 		if len(killed) > 0 {
@@ -69,7 +69,7 @@ func reapFamily(command int, sharesGroup bool, parent *parentPipe, seen *witness
 			reportSuSessions(parent, killed)
 			killed = nil
 		case pid != command:
-			if status.Signaled() {
+			if suMayHaveKilled(status) {
 				killed = append(killed, pid)
 			}
 		case status.Stopped():
@@ -91,6 +91,11 @@ func reapFamily(command int, sharesGroup bool, parent *parentPipe, seen *witness
 	}
 }
 
+// suMayHaveKilled reports whether a process has ended by one of the two signals that su sends to its shell.
+func suMayHaveKilled(status syscall.WaitStatus) bool {
+	return status.Signal() == syscall.SIGTERM || status.Signal() == syscall.SIGKILL
+}
+
 // reportSuSessions reports the sessions that were led by the killed orphans, and still have a process.
 func reportSuSessions(parent *parentPipe, killed []int) {
 	for session := range liveSessions(killed) {
@@ -98,8 +103,8 @@ func reportSuSessions(parent *parentPipe, killed []int) {
 	}
 }
 
-// reapEnded reaps the children that have ended, of those that wait4(2) selects by which. It returns those that a
-// signal has ended, and whether others remain.
+// reapEnded reaps the children that have ended, of those that wait4(2) selects by which. It returns those that su
+// may have killed, and whether others remain.
 func reapEnded(which int) (killed []int, othersRemain bool) {
 	for {
 		var status syscall.WaitStatus
@@ -107,7 +112,7 @@ func reapEnded(which int) (killed []int, othersRemain bool) {
 		if pid <= 0 {
 			return killed, err != syscall.ECHILD
 		}
-		if status.Signaled() {
+		if suMayHaveKilled(status) {
 			killed = append(killed, pid)
 		}
 	}
