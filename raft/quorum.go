@@ -67,7 +67,7 @@ func (n *Node) FailuresTolerated() int {
 	spare := func(half []Member) int {
 		up := 0
 		for _, m := range half {
-			if p := n.peer(m); m == n.self || p != nil && p.heard && p.state == stateReplicate && n.now-p.ackedAt < n.electionTicks {
+			if p := n.peer(m); m == n.self || p != nil && p.heard && n.keepsUp(p) && n.now-p.ackedAt < n.electionTicks {
 				up++
 			}
 		}
@@ -75,6 +75,16 @@ func (n *Node) FailuresTolerated() int {
 	}
 	conf := n.confs.current().conf
 	return min(spare(conf.Voters), spare(conf.Target()))
+}
+
+// lagTimeouts is for how many election timeouts a member may fail to catch up before it counts as behind.
+const lagTimeouts = 4
+
+// keepsUp reports whether a member could stand in for another at once. MayStop notices a member on a thin link by its
+// late answers. Its caller asks again, but a monitor does not, so here only a lag that lasts counts.
+func (n *Node) keepsUp(p *progress) bool {
+	lags := p.match < n.commit && n.now-max(p.caughtUpAt, p.addedAt) >= lagTimeouts*n.electionTicks
+	return p.state == stateReplicate && !p.snapshots.retain && !lags
 }
 
 // counted lists the members of c for which it is so, for the trace.

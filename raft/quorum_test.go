@@ -107,3 +107,28 @@ func TestFailuresTolerated(t *testing.T) {
 		}
 	}
 }
+
+// A voter that has installed a snapshot may still be far from the end of the log.
+func TestFailuresToleratedAgreesWithMayStopAfterASnapshot(t *testing.T) {
+	c, l := serving(t, 3)
+	c.tick(100)
+	l.reign.peers[0].snapshots = snapshotAttempts{count: 1, retain: true}
+	if err := l.MayStop(1, StopQuestion); err == nil || l.FailuresTolerated() != 0 {
+		t.Errorf("%d failures are tolerated, and a stop is answered %v", l.FailuresTolerated(), err)
+	}
+}
+
+// A voter on a thin link answers all the time, but falls further and further behind.
+func TestFailuresToleratedLeavesOutAVoterWhoseLagLasts(t *testing.T) {
+	c, l := serving(t, 3)
+	c.tick(int(2 * lagTimeouts * l.electionTicks))
+	p := l.reign.peers[0]
+	p.match--
+	if l.FailuresTolerated() != 1 {
+		t.Error("a voter that caught up a moment ago does not count")
+	}
+	p.caughtUpAt -= lagTimeouts * l.electionTicks
+	if l.FailuresTolerated() != 0 {
+		t.Error("a voter that has long been behind counts")
+	}
+}

@@ -282,7 +282,21 @@ type trouble struct{ slog.Handler }
 
 // Handle implements slog.Handler.
 func (t trouble) Handle(ctx context.Context, r slog.Record) error {
+	if isHangUp(r.Message) {
+		return nil
+	}
 	line := slog.NewRecord(r.Time, slog.LevelWarn, "a connection to the admin endpoint failed", 0)
 	line.Add("why", strings.TrimPrefix(r.Message, "http: "))
 	return t.Handler.Handle(ctx, line)
+}
+
+// isHangUp reports whether the other side has left during the TLS handshake, as a port check does. net/http gives only
+// the text of the error.
+func isHangUp(message string) bool {
+	for _, end := range []string{"EOF", "connection reset by peer", "broken pipe"} {
+		if strings.HasSuffix(message, end) {
+			return strings.HasPrefix(message, "http: TLS handshake error")
+		}
+	}
+	return false
 }

@@ -21,6 +21,10 @@ func (m *Node) Describe(s *engine.Status) {
 		s.DiskFailure = m.writes.Failure.Error()
 	}
 	s.AllMayStopUntil = m.allMayStopUntil(m.engine.Clock.Now())
+	waitsToStop := m.stop.own.since != 0 && m.engine.StopStep != engine.StopDraining
+	if now := m.engine.Clock.Now(); waitsToStop && m.asksToStop(now) {
+		s.StopsInMillis = new(m.stopsIn(now).Milliseconds())
+	}
 	m.describeRefound(s)
 	m.describeLinks(s, m.engine.Clock.Mono())
 	s.SecretsDifferFrom = m.secrets.differingSeats(false)

@@ -255,7 +255,15 @@ func (m *Node) waitsToStop(now lock.Time, whom raft.Member, why string) {
 	if now.Mono-p.since >= int64(m.cfg.StopPatience/2) { // A shorter wait is usual while another machine reboots.
 		text += ": a second signal ends this wait; to end a cluster on purpose, run `ticketing cluster can-stop --all`"
 	}
-	m.engine.Log.Info(text, "why", why)
+	m.engine.Log.Warn(text, "why", why, "stops_anyway_in", m.stopsIn(now).Round(time.Second))
+}
+
+// stopsIn returns how much longer a node that was told to stop waits for its turn.
+func (m *Node) stopsIn(now lock.Time) time.Duration {
+	if m.stop.own.gaveUp {
+		return 0
+	}
+	return max(m.cfg.StopPatience-time.Duration(now.Mono-m.stop.own.since), 0)
 }
 
 // letEverybodyStop has this node stop without asking for a while, or ask again.

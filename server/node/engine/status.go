@@ -42,6 +42,8 @@ type Status struct {
 	Replacement  *StatusReplacement `json:"replacement"`
 	// AllMayStopUntil is until when this node stops without waiting for its turn, after `ticketing cluster can-stop --all`.
 	AllMayStopUntil *time.Time `json:"all_may_stop_until"`
+	// StopsInMillis is how much longer a node that was told to stop waits for its turn. Then it stops anyway.
+	StopsInMillis *int64 `json:"stops_in_ms,omitempty"`
 	// CompatFingerprint names the cluster to clients of wire 3, in hex. Only a node with a second port, or with
 	// TICKETING_COMPAT_FINGERPRINT, has it.
 	CompatFingerprint string `json:"compat_fingerprint,omitempty"`

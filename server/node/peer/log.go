@@ -42,6 +42,9 @@ func (t *Transport) logRefusal(message string, in *Introduction, why *Refusal) {
 func (c *conn) logFailure(err error) {
 	log, message := c.t.log.Warn, "a handshake between nodes failed: trying again"
 	if c.intro().Dialled == "" {
+		if errors.Is(err, ports.ErrHungUp) { // Port checks and load balancers do that all day.
+			return
+		}
 		message = "a connection to the peer port failed in its handshake"
 	}
 	if errors.Is(err, ports.ErrHungUp) {

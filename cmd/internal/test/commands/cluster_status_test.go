@@ -3,6 +3,7 @@
 package commands
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,4 +67,21 @@ func TestClusterStatusFollowsAClusterThroughItsFaults(t *testing.T) {
 	c.Kill(third)
 	awaitDiagnosis(c, first, exitNegative, "degraded stopped[3]")
 	c.Control("status").Said(t, "without --healthy", exitOK, "DEGRADED", third.Peer)
+}
+
+func TestClusterStatusFailsWhileClientsAreRefused(t *testing.T) {
+	t.Parallel()
+	c := rig.NewWaitingCluster(t, 3)
+	first, third := c.Nodes[0], c.Nodes[2]
+	third.Env = append(third.Env, "TICKETING_MAX_CONNECTIONS=1")
+	c.StartEach(c.Nodes...)
+	c.Run("cluster", "bootstrap", "--no-pause").Expect(t, exitOK)
+	awaitDiagnosis(c, first, exitOK, "healthy")
+
+	conn, err := net.Dial("tcp", third.Client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	awaitDiagnosis(c, first, exitNegative, "degraded client_limit[3]")
 }

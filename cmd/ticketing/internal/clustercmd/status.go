@@ -16,9 +16,12 @@ import (
 	"ticketing.internal/server/control"
 )
 
-const statusDetails = `Asks all nodes at once, with the cluster secret, and dials their client ports. It prints a
+const statusDetails = `Asks all nodes at once, with the cluster secret, and logs in as a client. It prints a
 verdict, the nodes as the cluster leader sees them, and a paragraph for each node that has a fault: what was seen, by
 whom, and what to do. It waits about 3 s for a node that is silent, and up to --timeout for a cluster leader.
+
+The login at each client port takes no lock. It uses TICKETING_TOKEN, TICKETING_TLS_CA and the other settings of a
+client. If this machine lacks them, a note says that clients were not tested, which is no failure.
 
 In scripts and monitors, use --healthy. To ask only the admin ports, use ticketing status.`
 
@@ -59,7 +62,7 @@ func surveyCluster(
 	ctx context.Context, env auth.Environment, client *control.Client, flagged cli.ListFlag,
 ) *diagnosis.Survey {
 	peers, _ := peerAddresses(env, flagged) // The client was made from them.
-	s := &surveyor{client: client}
+	s := &surveyor{client: client, probe: inspect.NewProbe(env)}
 	s.UsesNodes = auth.CleanValue(env[nodes.Variable]) != ""
 	s.UsesTLS = auth.CleanPath(env["TICKETING_PEER_TLS_CERT"]) != ""
 	s.SecretVariable = "TICKETING_CLUSTER_SECRET"

@@ -13,6 +13,7 @@ import (
 
 	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/cmd/ticketing/internal/diagnosis"
+	"ticketing.internal/cmd/ticketing/internal/inspect"
 	"ticketing.internal/server/control"
 	"ticketing.internal/server/network"
 	"ticketing.internal/server/node/engine"
@@ -30,10 +31,12 @@ const (
 type surveyor struct {
 	diagnosis.Survey
 	client *control.Client
+	probe  *inspect.Probe
 	limit  time.Duration
 	notes  chan func()
 	// clientPorts has what was seen at each client address, or "" while the first dial is under way.
 	clientPorts map[string]engine.LinkCode
+	logins      map[string]diagnosis.Login
 }
 
 // run observes the peers, and the nodes that they name, until the survey is complete or the deadline of ctx has come.
@@ -41,6 +44,7 @@ func (s *surveyor) run(ctx context.Context, peers []string) {
 	deadline, _ := ctx.Deadline()
 	s.limit = min(silenceLimit, time.Until(deadline)*3/4) // A short --timeout still shows how each port fails.
 	s.notes, s.clientPorts = make(chan func()), map[string]engine.LinkCode{}
+	s.logins = map[string]diagnosis.Login{}
 	attempts, stop := context.WithCancel(context.WithoutCancel(ctx)) // An attempt that is cut short shows nothing.
 	defer stop()
 	for _, addr := range peers {
@@ -55,6 +59,7 @@ func (s *surveyor) run(ctx context.Context, peers []string) {
 	}
 	for i, r := range s.Reports {
 		s.Reports[i].Code, s.Reports[i].ClientCode = cmp.Or(r.Code, engine.LinkNoAnswer), s.clientPorts[r.ClientAddr]
+		s.Reports[i].Login = s.logins[r.ClientAddr]
 	}
 }
 
@@ -85,7 +90,7 @@ func (s *surveyor) add(ctx context.Context, addr, clientAddr string) {
 	s.Reports[i].ClientAddr = clientAddr
 	if _, begun := s.clientPorts[clientAddr]; !begun && clientAddr != "" {
 		s.clientPorts[clientAddr] = ""
-		go s.dial(ctx, clientAddr)
+		go s.logIn(ctx, clientAddr)
 	}
 }
 
@@ -100,8 +105,7 @@ func (s *surveyor) ask(ctx context.Context, i int, addr string) {
 		return func() {
 			r := &s.Reports[i]
 			r.Local, r.Status, r.Code, r.Error = notLocal == nil, status, code, ""
-			r.BadCertificate = errors.As(err, new(x509.CertificateInvalidError)) ||
-				errors.As(err, new(x509.HostnameError))
+			r.BadCertificate = isBadCertificate(err)
 			if err != nil {
 				r.Error = err.Error()
 				return
@@ -121,15 +125,37 @@ func (s *surveyor) ask(ctx context.Context, i int, addr string) {
 	})
 }
 
-// dial keeps noting whether a client port accepts a connection.
-func (s *surveyor) dial(ctx context.Context, addr string) {
+// isBadCertificate reports whether everybody would refuse a node's certificate. If one is not valid yet, it is more
+// likely that this machine's clock is behind.
+func isBadCertificate(err error) bool {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
+		return invalid.Reason != x509.Expired || time.Now().After(invalid.Cert.NotBefore)
+	}
+	return errors.As(err, new(x509.HostnameError))
+}
+
+// logIn tries to log in at a client port until the node has given an answer. From then on, it only notes whether the
+// port is still open, because a node logs and counts each login that it refuses.
+func (s *surveyor) logIn(ctx context.Context, addr string) {
+	var latest diagnosis.Login
 	s.repeat(ctx, func(attempt context.Context) func() {
-		conn, err := new(net.Dialer).DialContext(attempt, "tcp", addr)
-		if err == nil {
-			conn.Close()
+		var err error
+		if latest.Code == "" || latest.Code == diagnosis.LoginClosed {
+			latest, err = s.probe.LogIn(attempt, addr)
+		} else {
+			err = checkPort(attempt, addr)
 		}
-		return func() { s.clientPorts[addr] = network.LinkCodeOf(err, false) }
+		login := latest
+		return func() { s.clientPorts[addr], s.logins[addr] = network.LinkCodeOf(err, false), login }
 	})
+}
+
+func checkPort(ctx context.Context, addr string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err == nil {
+		conn.Close()
+	}
+	return err
 }
 
 // repeat makes attempts until ctx ends, and hands their results to run.

@@ -5,6 +5,7 @@
 //	cluster.go    sorts the reports into seats
 //	links.go      the findings about connections, and who is to blame for a broken one
 //	state.go      the findings about what nodes report of themselves
+//	clients.go    the findings about clients that are turned away, and the note if they were not tested
 //	words.go      wording, also for `ticketing status`
 package diagnosis
 
@@ -42,6 +43,7 @@ type Report struct {
 	// ClientAddr is the node's client port, or "" if that is unknown. ClientCode is what a dial has seen there.
 	ClientAddr string
 	ClientCode engine.LinkCode
+	Login      Login
 }
 
 // Diagnosis is the result. Its texts are safe to print on a terminal.
@@ -50,6 +52,8 @@ type Diagnosis struct {
 	Verdict  string    `json:"verdict"`
 	Summary  string    `json:"summary"`
 	Findings []Finding `json:"findings"`
+	// Notes are lines that the operator should read, but that never change the verdict.
+	Notes []string `json:"notes"`
 }
 
 // Finding is a fault that was observed, and what to do about it.
@@ -77,12 +81,20 @@ func Diagnose(s *Survey) Diagnosis {
 		c.findUnready(n)
 	}
 	c.findLeaderless()
+	c.findBehind()
+	// These come last, because the rules above take any earlier finding for the reason why a node takes no part.
+	for _, n := range c.nodes {
+		c.findStopping(n)
+		c.findClientCertificate(n)
+		c.findLimits(n)
+	}
+	c.findClocks()
 	slices.SortStableFunc(c.findings, func(a, b Finding) int { return slices.Compare(a.Seats, b.Seats) })
 	verdict, summary := c.verdict()
-	return Diagnosis{Verdict: verdict, Summary: summary, Findings: c.findings}
+	return Diagnosis{Verdict: verdict, Summary: summary, Findings: c.findings, Notes: c.untested()}
 }
 
-// Text returns the verdict, a table, which may be empty, and the findings, each node's in one paragraph.
+// Text returns the verdict, a table, which may be empty, the findings, each node's in one paragraph, and the notes.
 func (d *Diagnosis) Text(table string) string {
 	text := strings.ToUpper(d.Verdict) + ": " + d.Summary + "\n" + table
 	for i, f := range d.Findings {
@@ -90,6 +102,9 @@ func (d *Diagnosis) Text(table string) string {
 			text += "\n"
 		}
 		text += f.Text + "\n"
+	}
+	for _, note := range d.Notes {
+		text += "\n" + note + "\n"
 	}
 	return text
 }
@@ -117,6 +132,12 @@ func (c *cluster) verdict() (verdict, summary string) {
 		return "unknown", cannotTell
 	case !c.serves():
 		return "waiting", "the cluster has a leader, but grants no locks yet: " + reasonIn(c.leader) + "."
+	case slices.ContainsFunc(c.nodes, (*node).failsClients):
+		summary = "the cluster has a leader, but clients fail at " + seatsText(c.where((*node).failsClients)) + "."
+		if c.spare() == 0 {
+			summary += " One more failure would end the cluster. Stop no node."
+		}
+		return "degraded", summary
 	case c.spare() == 0:
 		return "degraded", "the cluster grants locks, but one more failure would end that. Stop no node."
 	case len(c.findings) > 0 || c.spare() < c.size()/2:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ticketing.internal/server/node/engine"
 )
@@ -39,7 +40,7 @@ type testCase struct {
 }
 
 func cases() []testCase {
-	return []testCase{
+	return append(clientCases(), []testCase{
 		{name: "healthy", spoil: func(*scene) {}, want: "healthy", says: []string{"survives 1 more failure."}},
 		{name: "five nodes", size: 5, spoil: func(*scene) {}, want: "healthy", says: []string{"2 more failures"}},
 		{name: "mixed releases", spoil: func(s *scene) { s.downgrade(1, 3) }, want: "healthy"},
@@ -51,6 +52,23 @@ func cases() []testCase {
 			name: "a node lags", want: "degraded",
 			spoil: func(s *scene) { *s.statuses[1].FailuresTolerated = 0 },
 		},
+		{
+			name: "a node is far behind", want: "degraded behind[3]", says: []string{"50000 entries behind"},
+			spoil: func(s *scene) {
+				*s.statuses[1].FailuresTolerated = 0
+				s.statuses[1].Members[1].Lag, s.statuses[1].Members[2].Lag = new(uint64(9)), new(uint64(50_000))
+			},
+		},
+		{
+			name: "a node that is needed was told to stop", want: "degraded stopping[2] stopped[3]",
+			says: []string{"In 240 s it stops anyway", "Bring the missing nodes back"},
+			spoil: func(s *scene) {
+				s.end(refused, 3)
+				s.statuses[2].StopsInMillis = new(int64(240_000))
+			},
+		},
+		{name: "a wrong clock", spoil: func(s *scene) { s.setClocks(0, time.Minute, 0) }, want: "degraded clock[2]"},
+		{name: "close clocks, and none", spoil: func(s *scene) { s.setClocks(0, 50*time.Second) }, want: "healthy"},
 
 		// One node fails.
 		{
@@ -68,7 +86,7 @@ func cases() []testCase {
 		},
 		{
 			name: "a stopped node", spoil: func(s *scene) { s.end(refused, 3) }, want: "degraded stopped[3]",
-			says: []string{"its log", "`ticketing server --check`"},
+			says: []string{"If a secret was changed", "its log", "`ticketing server --check`"},
 		},
 		{
 			name: "a stopped node whose client port is hidden", want: "degraded stopped[3]",
@@ -128,7 +146,7 @@ func cases() []testCase {
 		},
 		{
 			name: "a frozen process", spoil: func(s *scene) { s.fail(3, stalls) }, want: "degraded stalls[3]",
-			says: []string{"frozen", "MTU"}, never: []string{"kill"},
+			says: []string{"node's log", "file descriptors", "frozen", "MTU"}, never: []string{"kill", "lower"},
 		},
 		{
 			name: "a name does not resolve", want: "down no_name[3]", says: []string{"DNS", "container"},
@@ -152,7 +170,7 @@ func cases() []testCase {
 		// Credentials differ.
 		{
 			name: "another cluster secret", spoil: func(s *scene) { s.fail(3, secret) }, want: "degraded secret[3]",
-			says: []string{"TICKETING_CLUSTER_SECRET_FILE"}, never: []string{"tart it", "answer"},
+			says: []string{"another cluster: see", "TICKETING_CLUSTER_SECRET_FILE"}, never: []string{"tart it", "answer"},
 		},
 		{
 			name: "another cluster secret, seen from there", want: "unknown secret[3]",
@@ -177,10 +195,10 @@ func cases() []testCase {
 		},
 		{
 			name: "one node has TLS", spoil: func(s *scene) { s.fail(3, noTLS) }, want: "degraded tls[3]",
-			says: []string{"Only that node uses TLS"},
+			says: []string{"If only that node uses TLS"},
 		},
 		{
-			name: "one node lacks TLS", want: "degraded tls[3]", says: []string{"Only that node lacks TLS"},
+			name: "one node lacks TLS", want: "degraded tls[3]", says: []string{"proxy", "If only that node lacks TLS"},
 			spoil: func(s *scene) {
 				s.UsesTLS = true
 				s.fail(3, noTLS)
@@ -195,7 +213,7 @@ func cases() []testCase {
 		},
 		{
 			name: "all certificates have expired", want: "unknown certificate[1] certificate[2] certificate[3]",
-			says: []string{"cluster renew", "reload"}, never: []string{"restart"},
+			says: []string{"Check the clock", "cluster renew", "reload"}, never: []string{"restart"},
 			spoil: func(s *scene) {
 				s.hide(certificate, 1, 2, 3)
 				for seat := 1; seat <= 3; seat++ {
@@ -244,7 +262,7 @@ func cases() []testCase {
 		},
 		{
 			name: "a node that was not started and another secret", want: "down secret[1 3] stopped[2]",
-			says: []string{"The two differ"}, never: []string{"Give"},
+			says: []string{"The two differ"}, never: []string{"give"},
 			spoil: func(s *scene) {
 				s.on(1)
 				s.end(refused, 2)
@@ -281,14 +299,14 @@ func cases() []testCase {
 		// The operator's machine is to blame.
 		{
 			name: "its secret", want: "unknown secret[]",
-			says: []string{"Give this machine the cluster secret", "TICKETING_CLUSTER_SECRET."},
+			says: []string{"give this machine the cluster secret", "TICKETING_CLUSTER_SECRET."},
 			spoil: func(s *scene) {
 				s.SecretVariable = "TICKETING_CLUSTER_SECRET"
 				s.hide(secret, 1, 2, 3)
 			},
 		},
 		{
-			name: "only it uses TLS", want: "unknown tls[]", says: []string{"Only this machine uses TLS"},
+			name: "only it uses TLS", want: "unknown tls[]", says: []string{"If only this machine uses TLS"},
 			spoil: func(s *scene) {
 				s.UsesTLS = true
 				s.hide(noTLS, 1, 2, 3)
@@ -300,7 +318,7 @@ func cases() []testCase {
 		},
 		{
 			name: "it lacks TLS", spoil: func(s *scene) { s.hide(noTLS, 1, 2, 3) }, want: "unknown tls[]",
-			says: []string{"Only this machine lacks TLS"},
+			says: []string{"If only this machine lacks TLS"},
 		},
 		{
 			name: "all nodes reject it", spoil: func(s *scene) { s.end(refused, 1, 2, 3) },
@@ -556,7 +574,7 @@ func cases() []testCase {
 				}
 			},
 		},
-	}
+	}...)
 }
 
 func (c *testCase) scene() *scene {
@@ -606,6 +624,7 @@ func TestTextOfOtherNodesStaysText(t *testing.T) {
 		for i := range s.Reports {
 			r := &s.Reports[i]
 			r.Addr, r.Error, r.ClientAddr = escape+r.Addr, escape, r.ClientAddr+escape
+			r.Login.Error = escape
 		}
 		spoiled := func(addrs []string) (list []string) {
 			for _, addr := range addrs {

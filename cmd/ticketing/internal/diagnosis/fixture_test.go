@@ -32,7 +32,7 @@ func newScene(size int) *scene {
 		status := &engine.Status{
 			Mode: "cluster", Role: "follower", Ready: true, Domain: "d1", Seat: new(seat), UptimeSeconds: 100,
 			Incarnation: new(fmt.Sprint("process", seat)), Leader: &engine.StatusLeader{Seat: 1}, Peers: s.List,
-			RosterGeneration: new(uint64(1)),
+			RosterGeneration: new(uint64(1)), Limits: engine.StatusLimits{Connections: 10, Keys: 10, Waiters: 10},
 		}
 		for other := 1; other <= size; other++ {
 			status.Members = append(status.Members, engine.StatusMember{
@@ -49,7 +49,7 @@ func newScene(size int) *scene {
 		s.statuses[seat] = status
 		s.Reports = append(s.Reports, Report{
 			Addr: addrOf(seat), Status: status, Code: engine.LinkOK,
-			ClientAddr: fmt.Sprintf("10.0.0.%d:5225", seat), ClientCode: engine.LinkOK,
+			ClientAddr: fmt.Sprintf("10.0.0.%d:5225", seat), ClientCode: engine.LinkOK, Login: Login{Code: LoginOK},
 		})
 	}
 	s.statuses[1].Role, s.statuses[1].FailuresTolerated = "leader", new(size/2)

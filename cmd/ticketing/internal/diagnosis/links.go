@@ -13,6 +13,9 @@ import (
 
 const majorityIsGone = `see "A majority is gone" in the manual (docs/operation/cluster.md).`
 
+// missedSecret goes with any advice to start a node, which would bring a retired secret back.
+const missedSecret = "If a secret was changed meanwhile, a node must get the new files before it rejoins.\n"
+
 // sighting is what a witness sees at the peer port of a node. If the witness is this machine, from is nil.
 type sighting struct {
 	from, to *node
@@ -126,8 +129,12 @@ func (c *cluster) findOutgoing(witness *node) {
 	} else if witness != nil {
 		subject, culprit = witness.name(), "that node"
 	}
+	readLog := ""
+	if witness != nil {
+		readLog = "Read " + culprit + "'s log.\n"
+	}
 	text := subject + " has " + describe(seen, "the peer port of "+seatsText(targets)) + "\n" +
-		c.remedy(seen[0], culprit, true)
+		readLog + c.remedy(seen[0], culprit, true)
 	if len(seen) == 1 {
 		text += "\nNo other node was heard, so the fault may also be at the other end."
 	}
@@ -139,7 +146,7 @@ func (c *cluster) findSilentMajority() {
 	if silent := c.where((*node).isSilent); c.leader == nil && c.isMajority(silent) {
 		c.add("silent_majority", "This machine has had no answer from "+namesOf(silent)+".\n"+
 			"Those machines may be down, or a firewall or the network may cut this machine off from them.\n"+
-			"Look from another machine, and start those that are down.\n"+
+			missedSecret+"Look from another machine, and start those that are down.\n"+
 			"If they are gone for good, "+majorityIsGone, silent...)
 	}
 }
@@ -156,12 +163,13 @@ func (c *cluster) findIncoming(n *node) {
 	case n.life == "" && c.isBeingReplaced(n), code == engine.LinkOtherNode && c.hasOtherList(n),
 		n.isSilent() && c.leader == nil && c.isMajority(c.where((*node).isSilent)): // Other findings have these.
 	case n.hasStopped():
-		c.add("stopped", n.name()+" has stopped, or could not start.\n"+sightings+"\n"+
+		c.add("stopped", n.name()+" has stopped, or could not start.\n"+sightings+"\n"+missedSecret+
 			"Start it. If it exits, its log and `ticketing server --check` on that machine say why.\n"+
 			"If it does run, a firewall rejects connections to it: open its ports.", n)
 	case n.isSilent():
 		c.add("silent", n.name()+" is silent: none of its ports answers, and no node hears it.\n"+sightings+"\n"+
-			"Start that machine, or repair its network or firewall.\nIf it is gone for good, "+c.ifGone(n), n)
+			"The machine may be down, or its network or a firewall may cut it off. Look at its console.\n"+
+			missedSecret+"If it is gone for good, "+c.ifGone(n), n)
 	case n.life != "" && (code == engine.LinkNoAnswer || code == engine.LinkRefused):
 		text := n.name() + " runs, because " + n.life + ".\n" + sightings + " Open that port in its firewall."
 		if len(seen) == 1 {
@@ -171,9 +179,11 @@ func (c *cluster) findIncoming(n *node) {
 	case isOfCredentials(code) && !n.BadCertificate && c.leader == nil && len(c.where((*node).answers)) < 2:
 		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\n"+
 			"The two differ, and no third node shows which one is right. Compare "+c.settingOf(code)+"\n"+
-			"on both with the other machines, and correct the one that differs.", first.from, n)
+			"on both with the other machines, and correct the one that differs, unless it is in another cluster.",
+			first.from, n)
 	default:
-		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\n"+c.remedy(first, "that node", false), n)
+		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\nRead that node's log.\n"+
+			c.remedy(first, "that node", false), n)
 	}
 }
 
@@ -208,36 +218,44 @@ func (c *cluster) ifGone(n *node) string {
 	return fmt.Sprintf("run `ticketing cluster replace --seat %d --peer-addr HOST:PORT`.", n.seat)
 }
 
-// remedy says how to repair a connection. The culprit is the end to blame, in words, and dials says which end that is.
+// remedy gives the likely causes of a broken connection, each with its repair. The culprit is the end to blame, in
+// words, and dials says which end that is.
 func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 	restart, reload := ", and restart the node.", ", and reload it (SIGHUP)."
+	ifOurs := "The address may now belong to a node of another cluster: see its TICKETING_NODES, and leave such a\n" +
+		"node alone. If it belongs to this cluster,\n"
 	if dials && s.from == nil {
 		restart, reload = ".", "."
+		ifOurs = "If these are the addresses of the right cluster,\n"
 	}
 	switch s.Code {
 	case engine.LinkSecret:
 		if !strings.HasSuffix(c.SecretVariable, "_FILE") { // A reload reads only files.
 			reload = restart
 		}
-		return "Give " + culprit + " the cluster secret of the others, in " + c.SecretVariable + reload
+		return ifOurs + "give " + culprit + " the cluster secret of the others, in " + c.SecretVariable + reload
 	case engine.LinkTLS:
+		const variables = "TICKETING_PEER_TLS_* and TICKETING_TLS_*"
+		const proxy = "A stopped node behind a TCP proxy can look the same, and so can another program on that port.\n"
 		if dials == c.UsesTLS { // Whoever answers this command has TLS if the command has.
-			return "Only " + culprit + " uses TLS. Remove its TICKETING_PEER_TLS_* and TICKETING_TLS_*" + restart
+			return proxy + "If only " + culprit + " uses TLS, remove its " + variables + restart
 		}
-		return "Only " + culprit + " lacks TLS. Give it the others' TICKETING_PEER_TLS_* and TICKETING_TLS_*" + restart
+		return proxy + "If only " + culprit + " lacks TLS, give it the others' " + variables + restart
 	case engine.LinkCertificate:
-		return "Copy the cluster's current certificates, their keys and its CAs' certificates to " + culprit + reload +
-			"\nIf those have expired, and the clocks are right, `ticketing cluster renew` makes new ones."
+		return "Check the clock of " + culprit + ": a wrong one makes good certificates fail.\n" + ifOurs +
+			"copy the current certificates, their keys and the CAs' certificates to " + culprit + reload +
+			"\nIf those have expired, and all clocks are right, `ticketing cluster renew` makes new ones."
 	case engine.LinkOtherNode:
 		if inOtherClusters(s.from, s.to) {
 			return "If the cluster was refounded a moment ago, wait: the node rejoins by itself.\n" +
-				"Otherwise, if that is the right machine, restart its node with an empty state directory."
+				ifOurs + "restart its node with an empty state directory."
 		}
-		return "Correct the name in DNS or /etc/hosts, where it leads to the wrong machine.\n" +
-			"If it leads to the right one, run this command there."
+		return "Another program may have that port: `ss -ltnp` on that machine shows which.\n" +
+			"Or the address leads to the wrong machine, as by a wrong name in DNS or /etc/hosts."
 	case engine.LinkStalls:
-		return "If the process that does not answer is frozen (state T or D in ps), continue it with SIGCONT.\n" +
-			"Otherwise the network drops large packets: lower the MTU of the machines, or raise that of the path."
+		return "The process may have run out of file descriptors, or be frozen (state T or D in ps; SIGCONT ends T).\n" +
+			"The port may belong to another program, or to a TCP proxy whose node has stopped.\n" +
+			"If it is none of these, test whether the network is overloaded, or drops large packets (MTU)."
 	case engine.LinkNoName:
 		return "If it is a container, start it.\n" +
 			"Otherwise add the name to DNS, or to /etc/hosts on each machine that does not resolve it."

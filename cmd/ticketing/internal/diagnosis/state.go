@@ -1,10 +1,13 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/server/node/engine"
 )
 
@@ -131,6 +134,54 @@ func (c *cluster) findUnready(n *node) {
 		c.add("not_ready", n.name()+" is not ready: "+reasonIn(s)+".\n"+
 			"That usually ends by itself, so wait. If it lasts for a minute, read the node's log.", n)
 	}
+}
+
+// findBehind names the node that is furthest behind, if nothing else explains why the cluster leader counts on fewer
+// nodes than it has.
+func (c *cluster) findBehind() {
+	behind := c.where(func(n *node) bool { return n.member.Lag != nil && *n.member.Lag > 0 })
+	if !c.serves() || c.spare() >= c.size()/2 || len(c.findings) > 0 || len(behind) == 0 {
+		return
+	}
+	n := slices.MaxFunc(behind, func(a, b *node) int { return cmp.Compare(*a.member.Lag, *b.member.Lag) })
+	c.add("behind", fmt.Sprintf("%s is %d entries behind the cluster leader.\n"+
+		"If that lasts for a minute, read that node's log. Its network or its processor may be too slow for the load.",
+		n.name(), *n.member.Lag), n)
+}
+
+func (c *cluster) findStopping(n *node) {
+	if n.Status == nil || n.Status.StopsInMillis == nil {
+		return
+	}
+	left := cli.Roughly(time.Duration(*n.Status.StopsInMillis) * time.Millisecond)
+	advice := "Start it again when it has stopped."
+	if c.spare() == 0 {
+		advice = "If that leaves no majority, no locks are granted. Bring the missing nodes back before then.\n" +
+			"Send it no second signal, which would stop it at once. " + advice
+	}
+	c.add("stopping", n.name()+" was told to stop, and waits for its turn. In "+left+" it stops anyway.\n"+advice, n)
+}
+
+// clockLimit is how far clocks may differ before the recovery after a power cut leaves a node out.
+const clockLimit = 50 * time.Second
+
+// findClocks compares the nodes' clocks with each other, and blames those that differ from the most others.
+func (c *cluster) findClocks() {
+	known := c.where(func(n *node) bool { return n.answers() && !n.Status.Now.IsZero() })
+	differing := func(n *node) int {
+		return len(filter(known, func(o *node) bool { return n.Status.Now.Sub(o.Status.Now).Abs() > clockLimit }))
+	}
+	most, readings := 0, ""
+	for _, n := range known {
+		most = max(most, differing(n))
+		readings += "  " + n.Status.Now.UTC().Format(time.RFC3339) + "  " + n.name() + "\n"
+	}
+	if most == 0 {
+		return
+	}
+	blamed := filter(known, func(n *node) bool { return differing(n) == most })
+	c.add("clock", "The nodes' clocks are more than "+cli.Roughly(clockLimit)+" apart.\n"+readings+
+		"Correct the wrong clock, as with NTP. Certificates and the recovery after a power cut need it.", blamed...)
 }
 
 func checkPort(n *node) string {

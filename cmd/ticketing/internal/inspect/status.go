@@ -291,6 +291,10 @@ func notices(s admin.Status) (list []notice) {
 	if len(s.Refusing) > 0 {
 		list = append(list, notice{"refusing", "clients are refused at the limit of " + cli.PlainText(strings.Join(s.Refusing, ", "))})
 	}
+	if s.StopsInMillis != nil {
+		left := cli.Roughly(time.Duration(*s.StopsInMillis) * time.Millisecond)
+		list = append(list, notice{"stopping", "the node was told to stop, and waits for its turn for at most " + left})
+	}
 	if s.AllMayStopUntil != nil {
 		list = append(list, notice{"stopping", fmt.Sprintf("all nodes may stop at once until %s, which ends the cluster (ticketing cluster can-stop --all --cancel)", s.AllMayStopUntil.UTC().Format(time.RFC3339))})
 	}

@@ -45,12 +45,12 @@ destroy() {
   for n; do rm -r ~/"${n:?}" "/run/${n:?}"; done
 }
 
-# on N COMMAND runs a command line on a machine, in sh and without the operator's variables.
+# on N COMMAND [SHELL] runs a command line on a machine, by default in sh, and without the operator's variables.
 on() {
   # shellcheck disable=SC2016 # The inner shell expands them.
   ip netns exec "$1" env -i "machine=$1" "PATH=/run/$1/bin:/run/bin:/usr/sbin:/usr/bin:/sbin:/bin" "HOME=$HOME" \
     TICKETING_ALLOW_VOLATILE_STATE_DIR=yes \
-    sh -c 'cd ~/$machine && mount --bind lib /var/lib && mount --bind etc /etc && exec sh -c "$0"' "$2"
+    sh -c 'cd ~/$machine && mount --bind lib /var/lib && mount --bind etc /etc && exec "$1" -c "$0"' "$2" "${3:-sh}"
 }
 
 runs() { [ -e "/run/$1/pid" ] && kill -0 "$(<"/run/$1/pid")" 2>/dev/null; }
@@ -82,7 +82,7 @@ stand_in_ssh() {
   fi
   : >"/run/${BASH_REMATCH[2]}/journal"
   echo "$*" >>/run/command-lines
-  on "${BASH_REMATCH[2]}" "${*:2}"
+  on "${BASH_REMATCH[2]}" "${*:2}" "$(command -v zsh || echo sh)" # Root's shell need not follow POSIX.
 }
 
 stand_in_scp() {

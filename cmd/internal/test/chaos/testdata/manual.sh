@@ -374,6 +374,12 @@ story_script_refuses() {
   local before
   create_with_folder
   before=$(files && processes)
+  mv ~/cluster ~/moved
+  folder=~/moved expect 1 'operator.env cannot be used*was moved' roll restart --force
+  folder=~/moved expect 1 'operator.env cannot be used*was moved' roll restart
+  [[ $said != *--force* ]]
+  mv ~/moved ~/cluster
+
   cp -r ~/cluster/node ~/good
   ticketing gen-token >>~/cluster/node/token
   echo nonsense | tee ~/cluster/node/server.key >~/cluster/node/new-file
@@ -401,7 +407,7 @@ story_script_refuses() {
 
   cp ~/good/* ~/cluster/node
   echo GOMEMLIMIT=900MiB >>~/cluster/node/ticketing.env
-  expect 0 '10.0.0.3: reloaded, but a changed setting needs a restart' roll reload
+  expect 0 '10.0.0.3: replaced ticketing.env*10.0.0.3: reloaded, but a changed setting needs a restart' roll reload
   echo TICKETING_MAX_KEYS=50000 >>~/cluster/node/ticketing.env
   roll reload
   expect 0 'TICKETING_MAX_KEYS*needs a restart' roll reload

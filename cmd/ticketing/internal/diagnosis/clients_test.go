@@ -1,0 +1,81 @@
+package diagnosis
+
+import "time"
+
+// setClocks sets the clock of each seat to that much after one moment, which it returns.
+func (s *scene) setClocks(offsets ...time.Duration) time.Time {
+	moment := time.Date(2030, time.January, 1, 0, 0, 0, 0, time.UTC)
+	for i, offset := range offsets {
+		s.statuses[i+1].Now = moment.Add(offset)
+	}
+	return moment
+}
+
+// clientCases are those in which the nodes reach each other, but clients may fail.
+func clientCases() []testCase {
+	return []testCase{
+		{name: "all logins work", spoil: func(*scene) {}, want: "healthy", never: []string{"Note"}},
+		{
+			name: "this machine cannot log in", want: "healthy",
+			says: []string{"not tested at seats 1 and 2: refused. Nor at seat 3: no CA.\n"},
+			spoil: func(s *scene) {
+				s.report(1).Login = Login{Code: LoginSecret, Error: "refused"}
+				s.report(2).Login = s.report(1).Login
+				s.report(3).Login = Login{Code: LoginUntested, Error: "no CA"}
+			},
+		},
+		{
+			name: "no client port answers", want: "healthy", says: []string{"not tested at seats 1, 2 and 3"},
+			spoil: func(s *scene) {
+				for seat := 1; seat <= 3; seat++ {
+					s.report(seat).Login, s.report(seat).ClientCode = Login{}, noAnswer
+				}
+			},
+		},
+		{
+			name: "a client port has another CA", want: "degraded client_certificate[2]",
+			says: []string{"clients fail at seat 2.", "unknown authority"}, never: []string{"grants locks", "Note"},
+			spoil: func(s *scene) { s.report(2).Login = Login{Code: LoginCertificate, Error: "unknown authority"} },
+		},
+		{
+			name: "only the nodes' clocks judge a certificate", want: "degraded client_certificate[1]",
+			says: []string{"cluster renew", "not tested at seat 2"},
+			spoil: func(s *scene) {
+				now := s.setClocks(0, 0, 0)
+				s.report(1).Login = Login{Code: LoginCertificate, NotAfter: now.Add(-time.Hour)}
+				s.report(2).Login = Login{Code: LoginCertificate, NotAfter: now.Add(time.Hour)}
+			},
+		},
+		{
+			name: "full servers, and a port that hangs up", want: "degraded client_limit[1] client_limit[2]",
+			says: []string{"too_many_connections", "`roll-out restart` needs --force", "not tested at seat 3"},
+			spoil: func(s *scene) {
+				s.report(1).Login.Code = LoginFull
+				s.report(2).Login.Code, s.statuses[2].Connections = LoginClosed, 10
+				s.report(3).Login.Code = LoginClosed
+			},
+		},
+		{
+			name: "the login has taken the last place", want: "healthy",
+			spoil: func(s *scene) { s.statuses[1].Connections = 10 },
+		},
+		{
+			name: "all keys are taken", want: "degraded client_limit[1]", says: []string{"TICKETING_MAX_KEYS"},
+			spoil: func(s *scene) { s.statuses[1].HeldKeys, s.statuses[2].HeldKeys = 10, 10 },
+		},
+		{
+			name: "too many waiters, and a stopped node", want: "degraded client_limit[1] stopped[3]",
+			says: []string{"Stop no node.", "Repair the other faults first"},
+			spoil: func(s *scene) {
+				s.end(refused, 3)
+				s.statuses[1].Refusing = []string{"waiters"}
+			},
+		},
+		{
+			name: "other limits", want: "healthy",
+			spoil: func(s *scene) {
+				s.statuses[1].Refusing = []string{"in_flight", "waiters_per_key", "handshakes", "proposals"}
+			},
+		},
+	}
+}
