@@ -170,7 +170,8 @@ func cases() []testCase {
 		// Credentials differ.
 		{
 			name: "another cluster secret", spoil: func(s *scene) { s.fail(3, secret) }, want: "degraded secret[3]",
-			says: []string{"another cluster: see", "TICKETING_CLUSTER_SECRET_FILE"}, never: []string{"tart it", "answer"},
+			says:  []string{"another cluster: see", "TICKETING_CLUSTER_SECRET_FILE"},
+			never: []string{"tart it", "answer"},
 		},
 		{
 			name: "another cluster secret, seen from there", want: "unknown secret[3]",

@@ -253,7 +253,7 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 		return "Another program may have that port: `ss -ltnp` on that machine shows which.\n" +
 			"Or the address leads to the wrong machine, as by a wrong name in DNS or /etc/hosts."
 	case engine.LinkStalls:
-		return "The process may have run out of file descriptors, or be frozen (state T or D in ps; SIGCONT ends T).\n" +
+		return "The process may be out of file descriptors, or be frozen (state T or D in ps; SIGCONT ends T).\n" +
 			"The port may belong to another program, or to a TCP proxy whose node has stopped.\n" +
 			"If it is none of these, test whether the network is overloaded, or drops large packets (MTU)."
 	case engine.LinkNoName:
