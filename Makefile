@@ -21,12 +21,6 @@ TAGS      := nethttpomithttp2
 # named default.pgo in every build.
 PROFILE   := cmd/ticketing/release.pgo
 PGO       := off
-# A loaded server spends next to no time in these packages; the ciphers of TLS are in others. `make optimized` compiles
-# them without inlining, which takes a third of a megabyte off the file, and most of that off the RSS. List none of our
-# own: the linker may take such a package's copy of a generic method of the lock table, and that copy allocates.
-COLD      := crypto/tls crypto/x509 encoding/asn1 encoding/json flag fmt log/... math/big mime/... net/... os reflect \
-             text/...
-GCFLAGS    = $(if $(filter-out off,$(PGO)),$(COLD:%=-gcflags=%=-l))
 
 # All targets compile as `make build` does, so they share Go's build cache. With -trimpath, other clones share it too.
 export CGO_ENABLED ?= $(if $(filter -race,$(TESTFLAGS)),1,0)
@@ -57,7 +51,7 @@ test-clusters: ## the other tests of real clusters, which have the build tag "cl
 		$(addprefix ./,$(sort $(dir $(CLUSTER_FILES))))
 
 build: ## bin/ticketing, static and stamped with version and commit. PROGRAM=ticketing-server: the server alone
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' $(GCFLAGS) -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
+	CGO_ENABLED=0 $(GO) build -buildvcs=false -trimpath -pgo='$(PGO)' -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o '$(OUT)' ./cmd/$(PROGRAM)
 
 optimized: ## like build, but guided by the profile, as in releases: a faster server that takes longer to compile
 	$(MAKE) build PGO=$(PROFILE)

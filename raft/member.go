@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
-	"sort"
 	"strconv"
 )
 
@@ -122,7 +121,6 @@ func ValidSize(n int) bool { return n == 3 || n == 5 }
 func replaced(voters []Member, old, newcomer Member) []Member {
 	next := slices.DeleteFunc(slices.Clone(voters), func(m Member) bool { return m == old })
 	next = append(next, newcomer)
-	// slices.SortFunc would add a whole sort for this type to the program, about 13 kB.
-	sort.SliceStable(next, func(i, j int) bool { return next[i].Compare(next[j]) < 0 })
+	slices.SortFunc(next, Member.Compare)
 	return next
 }

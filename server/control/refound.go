@@ -80,7 +80,6 @@ func problemsOf(survey *succession.Survey) (problems []error) {
 // lossNodes describes the answers of a survey, by seat. Other names of the roster's nodes are left out.
 func lossNodes(survey *succession.Survey) (nodes []LossNode) {
 	seats, seated := survey.Roster.Seats, survey.Seats()
-	var found []*LossNode // Sorting pointers needs no copy of the generic sort for this type.
 	for _, a := range survey.Answers {
 		seat := 1 + slices.IndexFunc(seats, func(s raft.RosterSeat) bool { return s.PeerAddr == a.Addr })
 		node := LossNode{Seat: seat, PeerAddr: a.Addr, State: stateOf(&a)}
@@ -97,14 +96,11 @@ func lossNodes(survey *succession.Survey) (nodes []LossNode) {
 			node.Domain = hex.EncodeToString(r.Domain[:])
 			node.RosterGeneration = r.Roster.Generation
 		}
-		found = append(found, &node)
+		nodes = append(nodes, node)
 	}
-	slices.SortFunc(found, func(a, b *LossNode) int {
+	slices.SortFunc(nodes, func(a, b LossNode) int {
 		return cmp.Or(a.Seat-b.Seat, strings.Compare(a.PeerAddr, b.PeerAddr))
 	})
-	for _, node := range found {
-		nodes = append(nodes, *node)
-	}
 	return nodes
 }
 

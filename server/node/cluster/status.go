@@ -36,7 +36,6 @@ func (m *Node) Describe(s *engine.Status) {
 	if info := registry.Member(st.State.Leader); info != nil {
 		s.Leader = &engine.StatusLeader{NodeID: uint32(info.Member.NodeID), Seat: int(info.Seat), ClientAddr: info.ClientAddr}
 	}
-	var members []*engine.StatusMember // Sorting pointers needs no copy of the generic sort for this type.
 	for i := range registry.Members {
 		member := m.memberStatus(&registry.Members[i], &st)
 		if registry.Members[i].Member == m.Self {
@@ -45,15 +44,14 @@ func (m *Node) Describe(s *engine.Status) {
 		if roundTrip, ok := m.Transport.RoundTrip(registry.Members[i].Member); ok {
 			member.RoundTripMs = new(float64(roundTrip.Microseconds()) / 1000)
 		}
-		members = append(members, &member)
+		s.Members = append(s.Members, member)
 	}
 	if m.leads() {
 		s.FailuresTolerated = new(m.replica.raft.FailuresTolerated())
 	}
-	slices.SortFunc(members, func(a, b *engine.StatusMember) int { return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID)) })
-	for _, member := range members {
-		s.Members = append(s.Members, *member)
-	}
+	slices.SortFunc(s.Members, func(a, b engine.StatusMember) int {
+		return cmp.Or(a.Seat-b.Seat, int(a.NodeID)-int(b.NodeID))
+	})
 	if r := registry.Replacement; r != nil {
 		s.Replacement = &engine.StatusReplacement{Seat: int(r.Seat), NodeID: uint32(r.Newcomer.NodeID), Phase: phaseName(r)}
 		s.Replacement.Restart = registry.IsRestart()

@@ -102,15 +102,15 @@ func (s *share) room(size, most int) *block {
 // read returns the events that q selects.
 func (j *journal) read(q EventsQuery) EventsPage {
 	page := EventsPage{Events: []Event{}}
-	var entries []*entry // Sorting pointers needs no copy of the generic sort for this type.
+	var entries []entry
 	for kind, b := range j.copyOut(&q, &page) {
 		for len(b) > 0 {
-			e := &entry{kind: EventKind(kind)}
+			e := entry{kind: EventKind(kind)}
 			b = e.decode(b)
 			entries = append(entries, e)
 		}
 	}
-	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(b.id, a.id) })
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(b.id, a.id) })
 	page.More = len(entries) > q.Limit
 	for i := range min(len(entries), q.Limit) {
 		page.Events = append(page.Events, entries[i].event(q.Grants))

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"time"
 
 	"ticketing.internal/lock"
@@ -169,8 +168,8 @@ func (l *legacySession) answer(e *Engine, c *Conn, r *lock.Reply) {
 		l.count(1, 0)
 		l.maybeSweep(e.Now.Mono)
 	case r.Op == wire.OpBusy && call.release: // nothing happened: the grant is still there for the next attempt
-		at := sort.Search(len(k.grants), func(i int) bool { return k.grants[i].token > call.grant.token })
-		k.grants = slices.Insert(k.grants, at, call.grant)
+		k.grants = append(k.grants, call.grant)
+		slices.SortFunc(k.grants, func(a, b legacyGrant) int { return cmp.Compare(a.token, b.token) })
 		l.count(1, 0)
 	case r.Op == wire.OpBusy:
 		outcome = wire.OpTimeout
