@@ -37,7 +37,7 @@ const MaxWaiting = 2000
 
 const (
 	maxKeys = 1000
-	maxScan = 65536 // places of the table that one call looks at
+	maxScan = 4096 // places of the table that one call looks at
 )
 
 // Keys appends to dst the held keys that q selects, in no order. next is where to go on, 0 at the end; a page may be short,

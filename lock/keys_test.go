@@ -61,7 +61,7 @@ func TestKeysInPages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second: go test without -short runs it")
 	}
-	const n = maxScan + 5000
+	const n = 70_536 // many times maxScan
 	f := newFixture(t, Limits{Keys: n + 1, Waiters: 1, WaitersPerKey: 1, InFlight: 1})
 	s := f.open("10.0.0.1:1")
 	for i := range n {

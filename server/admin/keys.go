@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
+	"runtime"
 	"slices"
 	"strconv"
 	"time"
@@ -45,8 +47,8 @@ const (
 	defaultKeys = 100
 	mostKeys    = 1000
 	mostWaiters = 100 // that are named of one key
-	// mostLooks is how often one request looks at the engine; a page that is not full by then ends early, with a cursor.
-	mostLooks = 64
+	// longestScan is how long one request searches the table; a page that is not full by then ends with a cursor.
+	longestScan = patience / 2
 )
 
 func (e *Endpoint) serveKeys(w http.ResponseWriter, r *http.Request) {
@@ -57,17 +59,20 @@ func (e *Endpoint) serveKeys(w http.ResponseWriter, r *http.Request) {
 	}
 	buffers := e.keyBuffers.Get().(*keyBuffer)
 	page := engine.KeysPage{Query: q, Keys: buffers.keys}
+	scan, cancel := context.WithTimeout(r.Context(), longestScan)
+	defer cancel()
 	if !e.askEngine(r, func() {
-		for range mostLooks {
+		for {
 			e.source.Keys(&page)
 			page.Query.After, page.Query.Limit = page.Next, q.Limit-len(page.Keys)
 			named := 0
 			for i := range page.Keys {
 				named += len(page.Keys[i].Waiting)
 			}
-			if page.Next == 0 || page.Query.Limit <= 0 || named >= lock.MaxWaiting {
+			if page.Next == 0 || page.Query.Limit <= 0 || named >= lock.MaxWaiting || scan.Err() != nil {
 				return
 			}
+			runtime.Gosched() // A loop that waits for the engine goes first.
 		}
 	}) {
 		e.answerBusy(w) // The engine may still fill the buffers, so they do not go back.

@@ -6,9 +6,11 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ticketing.internal/lock"
+	"ticketing.internal/server/node/engine"
 )
 
 func heldKeys(n int) []lock.KeyInfo {
@@ -90,11 +92,10 @@ func TestKeysPaging(t *testing.T) {
 		scan, limit int
 		pages       int
 	}{
-		"whole pages":                      {0, 100, 10},
-		"a page of the rest":               {0, 999, 2},
-		"all at once":                      {0, 1000, 1},
-		"many looks fill a page":           {10, 100, 10},
-		"a page that takes too many looks": {1, 100, 16},
+		"whole pages":            {0, 100, 10},
+		"a page of the rest":     {0, 999, 2},
+		"all at once":            {0, 1000, 1},
+		"many looks fill a page": {10, 100, 10},
 	} {
 		source := &quietSource{held: heldKeys(1000), scan: test.scan}
 		a := newTestAdmin(t, source, nil)
@@ -122,12 +123,23 @@ func TestKeysPaging(t *testing.T) {
 	}
 }
 
-func TestKeysLooksAreBounded(t *testing.T) {
+// slowSource takes 300 ms for each look at the keys.
+type slowSource struct{ *quietSource }
+
+func (s slowSource) Keys(p *engine.KeysPage) {
+	<-time.After(300 * time.Millisecond)
+	s.quietSource.Keys(p)
+}
+
+func TestASlowSearchForKeysEndsWithACursor(t *testing.T) {
 	source := &quietSource{held: heldKeys(1000), scan: 1}
-	page, _ := askKeys(t, newTestAdmin(t, source, nil), "prefix=nobody")
-	if n := source.looks.Load(); n != mostLooks || page.Next == nil || len(page.Keys) != 0 {
-		t.Errorf("%d looks, next %v, %d keys", n, page.Next, len(page.Keys))
-	}
+	a := newTestAdmin(t, slowSource{source}, nil)
+	synctest.Test(t, func(t *testing.T) {
+		page, _ := askKeys(t, a, "prefix=nobody")
+		if n := source.looks.Load(); n != 7 || page.Next == nil || len(page.Keys) != 0 {
+			t.Errorf("%d looks, next %v, %d keys", n, page.Next, len(page.Keys))
+		}
+	})
 }
 
 func TestParseKeysQuery(t *testing.T) {
