@@ -17,9 +17,10 @@ type replica struct {
 	node   *Node // whose part it is
 	engine *engine.Engine
 
-	raft   *raft.Node // nil until this process takes part, and after its end
-	state  raft.State // as of the last workOff
-	tickAt int64      // mono ns of the next tick
+	raft      *raft.Node // nil until this process takes part, and after its end
+	state     raft.State // as of the last workOff
+	tickAt    int64      // mono ns of the next tick
+	ticksHeld bool       // the next tick is overdue, and waits for the end of a stall
 
 	pauseEnd         int64  // mono ns until which leases of a lost domain may run; 0: no pause
 	leaderlessAt     int64  // since when no leader is known, in mono ns; 0: one is
@@ -38,19 +39,18 @@ type replica struct {
 	restored *restore       // a snapshot that is whole, until the Ready that tells of it
 }
 
-const (
-	// RaftTick is what one tick of Raft stands for.
-	raftTick = 10 * time.Millisecond
-	// indeterminateAfter is how long after a step-down proposals may stay undecided until their clients are told so.
-	indeterminateAfter = int64(10 * time.Second)
-)
+// indeterminateAfter is how long after a step-down proposals may stay undecided until their clients are told so.
+const indeterminateAfter = int64(10 * time.Second)
 
 // Propose implements engine.Authority. What gives a key back or hands it on passes a queue that is full of acquires. A token that is not known
 // here gives nothing back, and anybody can make one up.
-func (m *Node) Propose(_ lock.Time, c *lock.Command) (lock.Verdict, wire.Busy) {
+func (m *Node) Propose(now lock.Time, c *lock.Command) (lock.Verdict, wire.Busy) {
 	r, err := &m.replica, error(nil)
 	if r.raft == nil {
 		return lock.Refused, wire.BusyNoLeader
+	}
+	if m.engine.Manager.ShouldShed(now, c) {
+		return lock.Refused, wire.BusyOverloaded
 	}
 	r.scratch = lock.AppendCommand(r.scratch[:0], c)
 	if c.Paced || c.Kind == lock.KindRelease && c.Token <= m.engine.Manager.LastToken() {
@@ -85,13 +85,7 @@ func (r *replica) decide(now lock.Time) {
 	if r.raft == nil {
 		return
 	}
-	switch {
-	case now.Mono < r.tickAt:
-	case r.engine.MayJudge(now):
-		r.tick(now)
-	default:
-		r.raft.ReportStall()
-	}
+	r.tick(now)
 	r.workOff(now)
 	if now.Mono >= r.giveUpAt {
 		r.giveUp(now)
@@ -103,17 +97,6 @@ func (m *Node) withdraw() {
 	m.running, m.replica.raft = false, nil
 	m.replica.tickAt, m.replica.giveUpAt = engine.Never, engine.Never
 	m.handle(entry.Stopped{})
-}
-
-// tick makes Raft catch up with the time. After a stall it does not: what had arrived has been stepped, and time starts anew.
-func (r *replica) tick(now lock.Time) {
-	if now.Mono-r.tickAt > engine.StallGap {
-		r.tickAt = now.Mono
-	}
-	for ; r.tickAt <= now.Mono; r.tickAt += int64(raftTick) {
-		r.raft.Tick(now.Wall)
-	}
-	r.refuse(now)
 }
 
 // workOff handles Raft's output until there is none.

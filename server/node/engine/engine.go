@@ -76,6 +76,9 @@ type Engine struct {
 	journal journal
 	left    atomic.Int64             // mono ns of the last time that the engine was left
 	unready atomic.Pointer[NotReady] // why acquires are refused
+
+	// BeginBatch, if the authority has set it, is called first in each batch. It is guarded by mu.
+	BeginBatch func(now lock.Time)
 }
 
 // Config is what an operator chooses for an engine.
@@ -158,6 +161,9 @@ func (e *Engine) Look(f func()) {
 func (e *Engine) enter(l *Loop, now lock.Time) {
 	e.mu.Lock()
 	e.current, e.Now = l, now
+	if e.BeginBatch != nil {
+		e.BeginBatch(now)
+	}
 }
 
 // leave ends the batch: leases granted in it start now, and loops that got mail are woken.

@@ -42,6 +42,7 @@ type simWire struct {
 	stuck   int64 // since when nothing gets through; 0: it does
 	heard   int64 // when the other machine was heard last
 	breath  int64 // until when it takes nothing
+	sentAt  int64 // when the last byte has left, over a link of limited speed
 }
 
 type simSegment struct {
@@ -125,13 +126,23 @@ func (s *simWire) write(b []byte) (int, error) {
 		s.p.w.after(ms, func() { s.wake() })
 	}
 	s.unread += n
-	s.send(append([]byte(nil), b[:n]...), false)
+	packetSize := n
+	if s.p.w.opt.linkSpeed > 0 {
+		packetSize = 1500
+	}
+	for packet := range slices.Chunk(slices.Clone(b[:n]), packetSize) {
+		s.send(packet, false)
+	}
 	return n, nil
 }
 
 // send puts b on its way, behind what is on it already.
 func (s *simWire) send(b []byte, eof bool) {
-	at := s.p.w.now + s.p.w.delay()
+	s.sentAt = max(s.sentAt, s.p.w.now)
+	if speed := s.p.w.opt.linkSpeed; speed > 0 {
+		s.sentAt += int64(len(b)) * sec / speed
+	}
+	at := s.sentAt + s.p.w.delay()
 	if n := len(s.flying); n > 0 {
 		at = max(at, s.flying[n-1].at)
 	}

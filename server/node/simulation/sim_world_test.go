@@ -74,8 +74,9 @@ type simOptions struct {
 	clients, keys   int
 	every           int64 // ns between two actions of a client
 	logMemory       int64
-	room            int // bytes that a client's kernel takes
-	tcpWindow       int // bytes between nodes that are sent and not read; 0: simWindow
+	room            int   // bytes that a client's kernel takes
+	tcpWindow       int   // bytes between nodes that are sent and not read; 0: simWindow
+	linkSpeed       int64 // bytes a second, in each direction of a connection between nodes; 0: no limit
 	pipeline        int
 	faultEvery      int64
 	chaos           int64 // ns
