@@ -27,8 +27,9 @@ type parking struct {
 	file *os.File // file owns outer.
 	raw  syscall.RawConn
 
-	watching bool  // watching says that outer reports the events of inner.
-	timerAt  int64 // The timer expires at this time, in monotonic ns. It is 0 if the timer is not set.
+	watching   bool  // watching says that outer reports the events of inner.
+	timerAt    int64 // The timer expires at this time, in monotonic ns. It is 0 if the timer is not set.
+	timerSetAt int64 // when the timer was last set, on the same clock
 }
 
 // open prepares to wait for the epoll instance inner. close must follow, also after an error.
@@ -72,13 +73,18 @@ func (p *parking) leave() {
 	control(p.outer, unix.EPOLL_CTL_MOD, p.inner, 0)
 }
 
+// oldTimer is the age in ns from which a timer may be postponed, so that happens at most 50 times a second.
+const oldTimer = 20_000_000
+
 // wakeWithin has the timer expire at most span ns after now. A timer that expires earlier is left as it is: one turn
-// too many costs less than setting the timer for each request.
+// too many costs less than setting the timer for each request. But an old timer that is about to expire is set anew, or
+// it would wake an idle follower between any two heartbeats.
 func (p *parking) wakeWithin(now, span int64) {
-	if p.timerAt != 0 && p.timerAt <= now+span {
+	outdated := now-p.timerSetAt >= oldTimer && p.timerAt < now+span/2
+	if p.timerAt != 0 && p.timerAt <= now+span && !outdated {
 		return
 	}
-	p.timerAt = now + span
+	p.timerAt, p.timerSetAt = now+span, now
 	setting := unix.ItimerSpec{Value: unix.NsecToTimespec(span)}
 	syscall.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(p.timer), 0, uintptr(unsafe.Pointer(&setting)), 0, 0, 0)
 }
