@@ -47,9 +47,14 @@ var floors = map[string]bound{
 	"_own_mb":  {relation: atMost, value: 1.15},
 }
 
+// pageCacheMB is how much the state of the page cache moves the RSS of one and the same program. The floor of a peak
+// RSS allows for it on top of its share.
+const pageCacheMB = 0.7
+
 // limits hold in every release. Like a floor, a limit fails the run.
 var limits = []bound{
-	{"memory memory", "alone_peak_mb", under, 10},
+	// The kernel cannot drop own memory. deploy/package/test-installed runs the server under a real limit.
+	{"memory memory", "whole_own_mb", under, 3},
 	{"speed contended", "server_slowest_share", atLeast, 0.9},
 	{"speed tails", "dead_p99_ms/healthy_p99_ms", atMost, 1.1},
 	{"speed tails", "stopped_p99_ms/healthy_p99_ms", atMost, 1.1},
@@ -135,6 +140,9 @@ func (all results) floors() (bounds []bound) {
 				for ending, floor := range floors {
 					if ofBase && strings.HasSuffix(theirs, ending) {
 						floor.cell, floor.figure = part+" "+c.label(), ours+"/"+theirs
+						if ending == "_peak_mb" {
+							floor.value += pageCacheMB / median(c.samples(theirs))
+						}
 						bounds = append(bounds, floor)
 					}
 				}
@@ -165,7 +173,7 @@ func (all results) judge(out io.Writer) error {
 					broken = append(broken, b.cell+" "+b.figure)
 				}
 			}
-			fmt.Fprintf(table, "%s\t%s\t%s\t(%s to %s)\t%s %s %g\t%s\n", b.cell, b.figure, number(median(values), 3),
+			fmt.Fprintf(table, "%s\t%s\t%s\t(%s to %s)\t%s %s %.4g\t%s\n", b.cell, b.figure, number(median(values), 3),
 				number(slices.Min(values), 3), number(slices.Max(values), 3), kind.name, b.relation, b.value, verdict)
 		}
 	}

@@ -152,8 +152,10 @@ func TestOnlyAFloorOrALimitFailsTheRun(t *testing.T) {
 		{"speed", resultOf("deep", 0, figures{"server_per_s": 90, "base_server_per_s": 100, "echo_per_s": 900}), false,
 			"goal at least 0.38 MISSED"},
 		{"memory", resultOf("held", 0, figures{"whole_peak_mb": 106, "base_whole_peak_mb": 100}), true,
-			"floor at most 1.05 MISSED"},
-		{"memory", resultOf("memory", 0, figures{"alone_peak_mb": 10}), true, "limit under 10 MISSED"},
+			"floor at most 1.057 MISSED"},
+		{"memory", resultOf("memory", 0, figures{"alone_peak_mb": 10.7, "base_alone_peak_mb": 10}), false,
+			"floor at most 1.12 met"},
+		{"memory", resultOf("memory", 0, figures{"whole_own_mb": 3}), true, "limit under 3 MISSED"},
 		{"clients", resultOf("go", 64, figures{"client": 96, "base_client": 100}), true, "floor at least 0.97 MISSED"},
 		// Each run has its own ratio, and the fastest Redlock counts.
 		{"go", resultOf("goroutines", 512,

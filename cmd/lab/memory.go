@@ -33,7 +33,7 @@ func memoryRows() []row {
 func (l *lab) playMemory() { l.playRow(memoryRows()) }
 
 // dropFromPageCache has the next start read the file from the disk, as after a boot. The kernel caches a file in pieces
-// of various sizes, and maps each piece whole. Those of a file that the linker has just written add up to 0.6 MB to the
+// of various sizes, and maps each piece whole. Those of a file that the linker has just written add up to 0.7 MB to the
 // RSS, and only to the side that was built last.
 func dropFromPageCache(path string) error {
 	file, err := os.Open(path)
