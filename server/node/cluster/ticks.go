@@ -10,9 +10,10 @@ import (
 const (
 	// raftTick is what one tick of Raft stands for.
 	raftTick = 10 * time.Millisecond
-	// mostSleptTicks lets a follower sleep from one default heartbeat to the next. It also bounds how much of a stall
-	// passes for sleep, and how late a timer without a deadline is judged, such as those of a node that waits to stop.
-	mostSleptTicks = 4
+	// mostSleptTicks spans two default heartbeats, so a follower need not set its timer for each. It also bounds how
+	// late a timer without a deadline is judged, and how much of a stall passes for sleep. Together with
+	// engine.StallGap, it must stay well below the default election timeout.
+	mostSleptTicks = 8
 )
 
 // wakeAt returns the mono ns of the next tick that the loop must not sleep through.

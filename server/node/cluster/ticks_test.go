@@ -21,3 +21,15 @@ func TestSleepDelaysNoChangeOfRole(t *testing.T) {
 		}
 	}
 }
+
+// Every batch asks for the deadline, so it is on the request path.
+func TestPlanningTheSleepAllocatesNothing(t *testing.T) {
+	n := newLeader(t, 0, false)
+	n.acknowledge()
+	if n.replica.wakeAt() == n.replica.tickAt {
+		t.Fatal("the leader is not idle")
+	}
+	if allocations := testing.AllocsPerRun(100, func() { n.replica.wakeAt() }); allocations != 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+}

@@ -53,7 +53,7 @@ func TestScheduleStallIsNoSleep(t *testing.T) {
 		s.opens()
 		follower := s.others(s.leading())[0]
 		p := follower.running
-		for _, stall := range []int64{160 * ms, 2 * sec} {
+		for _, stall := range []int64{200 * ms, 2 * sec} {
 			s.pass(sec)
 			before := p.Member.Raft().Ticks()
 			follower.pauses(stall)
@@ -63,7 +63,30 @@ func TestScheduleStallIsNoSleep(t *testing.T) {
 				p.Batch(func(lock.Time) {})
 			}
 			counted := p.Member.Raft().Ticks() - before
-			s.check(counted <= 4, "%d ticks of a stall of %d ms have counted", counted, stall/ms)
+			s.check(counted <= 8, "%d ticks of a stall of %d ms have counted", counted, stall/ms)
+		}
+	})
+}
+
+// Nodes on one host stall together. Whether they notice it or not, a follower still has two heartbeats' time of the
+// election timeout of 25 ticks left afterwards.
+func TestScheduleSharedStallKeepsTheLeader(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		leader := s.leading()
+		follower := s.others(leader)[0].running.Member.Raft()
+		term := follower.Status().State.Term
+		for stall := 100 * ms; stall <= 400*ms; stall += 7 * ms {
+			before := follower.Ticks()
+			for _, h := range s.others() {
+				h.pauses(stall)
+			}
+			s.pass(stall + ms)
+			counted := follower.Ticks() - before
+			s.check(counted <= 19, "%d ticks of a stall of %d ms have counted", counted, stall/ms)
+			s.pass(300 * ms)
+			s.check(follower.Status().State.Term == term, "a stall of %d ms has caused an election", stall/ms)
 		}
 	})
 }
