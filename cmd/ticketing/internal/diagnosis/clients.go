@@ -123,6 +123,12 @@ func (c *cluster) untested() []string {
 			clauses = append(clauses, seatsText(alike)+": "+why)
 		}
 	}
+	// Clients may come through a load balancer or by another name, which can fail while each node's own address works.
+	isListed := func(n *node) bool { return slices.Contains(c.ClientAddrs, n.ClientAddr) }
+	if c.serves() && len(c.ClientAddrs) > 0 && !slices.ContainsFunc(c.nodes, isListed) {
+		clauses = append(clauses, "this machine's TICKETING_ADDRS: it has none of the addresses that the nodes "+
+			"advertise, and only those were tried")
+	}
 	if len(clauses) == 0 {
 		return []string{}
 	}

@@ -33,6 +33,15 @@ func clientCases() []testCase {
 			},
 		},
 		{
+			name: "clients use another address", want: "healthy",
+			says:  []string{"not tested at this machine's TICKETING_ADDRS"},
+			spoil: func(s *scene) { s.ClientAddrs = []string{"locks.example:5225"} },
+		},
+		{
+			name: "clients know one of the nodes", want: "healthy", never: []string{"Note"},
+			spoil: func(s *scene) { s.ClientAddrs = []string{"locks.example:5225", "10.0.0.2:5225"} },
+		},
+		{
 			name: "a client port has another CA", want: "degraded client_certificate[2]",
 			says: []string{"clients fail at seat 2.", "unknown authority"}, never: []string{"grants locks", "Note"},
 			spoil: func(s *scene) { s.report(2).Login = Login{Code: LoginCertificate, Error: "unknown authority"} },
