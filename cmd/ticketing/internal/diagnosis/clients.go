@@ -103,8 +103,12 @@ func (c *cluster) findLimits(n *node) {
 }
 
 // whyUntested says why it is unknown whether clients can log in at n. It is "" if that is known, or if n is not ready.
-func (n *node) whyUntested() string {
+func (c *cluster) whyUntested(n *node) string {
+	sharesAddr := func(o *node) bool { return o != n && o.isReady() && o.ClientAddr == n.ClientAddr }
 	switch {
+	case n.isReady() && n.Login.Code == LoginOK && slices.ContainsFunc(c.nodes, sharesAddr):
+		return "they all advertise " + plain(n.ClientAddr) + ", so the login has reached only one of them " +
+			"(give each node its own TICKETING_ADVERTISE)"
 	case !n.isReady() || n.Login.Code == LoginOK || n.hasBadCertificate() || n.isFull():
 		return ""
 	case n.Login.Code == LoginCertificate:
@@ -117,8 +121,8 @@ func (n *node) whyUntested() string {
 func (c *cluster) untested() []string {
 	var clauses []string
 	for _, n := range c.nodes {
-		why := n.whyUntested()
-		alike := c.where(func(o *node) bool { return o.whyUntested() == why })
+		why := c.whyUntested(n)
+		alike := c.where(func(o *node) bool { return c.whyUntested(o) == why })
 		if why != "" && alike[0] == n {
 			clauses = append(clauses, seatsText(alike)+": "+why)
 		}

@@ -42,6 +42,19 @@ func clientCases() []testCase {
 			spoil: func(s *scene) { s.ClientAddrs = []string{"locks.example:5225", "10.0.0.2:5225"} },
 		},
 		{
+			name: "two nodes advertise one address", want: "healthy",
+			says:  []string{"not tested at seats 1 and 2", "TICKETING_ADVERTISE"},
+			spoil: func(s *scene) { s.report(1).ClientAddr = s.report(2).ClientAddr },
+		},
+		{
+			name: "nothing listens at the advertised address", want: "degraded client_port[1]",
+			says: []string{"TICKETING_ADVERTISE", "TICKETING_LISTEN"},
+			spoil: func(s *scene) {
+				s.on(1)
+				s.report(1).Login, s.report(1).ClientCode = Login{}, refused
+			},
+		},
+		{
 			name: "a client port has another CA", want: "degraded client_certificate[2]",
 			says: []string{"clients fail at seat 2.", "unknown authority"}, never: []string{"grants locks", "Note"},
 			spoil: func(s *scene) { s.report(2).Login = Login{Code: LoginCertificate, Error: "unknown authority"} },

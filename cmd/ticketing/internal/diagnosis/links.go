@@ -253,7 +253,8 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 		return "Another program may have that port: `ss -ltnp` on that machine shows which.\n" +
 			"Or the address leads to the wrong machine, as by a wrong name in DNS or /etc/hosts."
 	case engine.LinkStalls:
-		return "The process may be out of file descriptors, or be frozen (state T or D in ps; SIGCONT ends T).\n" +
+		return "The process that does not answer may be out of file descriptors, or be frozen\n" +
+			"(state T or D in ps; SIGCONT ends T).\n" +
 			"The port may belong to another program, or to a TCP proxy whose node has stopped.\n" +
 			"If it is none of these, test whether the network is overloaded, or drops large packets (MTU)."
 	case engine.LinkNoName:
@@ -273,7 +274,9 @@ func (c *cluster) findClientPort(n *node) {
 	case !n.isReady() || n.ClientCode == "" || n.ClientCode == engine.LinkOK:
 	case n.Local && n.ClientCode == engine.LinkRefused:
 		c.add("client_port", fmt.Sprintf("%s runs on this machine, but its client port, %s, is closed.\n"+
-			"Remove or correct its TICKETING_LISTEN, and %s", n.name(), plain(n.ClientAddr), c.restartAdvice(n)), n)
+			"If your clients use another address, remove or correct its TICKETING_ADVERTISE.\n"+
+			"Otherwise remove or correct its TICKETING_LISTEN. Then %s",
+			n.name(), plain(n.ClientAddr), c.restartAdvice(n)), n)
 	case slices.ContainsFunc(c.nodes, isOpen):
 		c.add("client_port", fmt.Sprintf("%s runs, but this machine has %s its client port, %s.\n"+
 			"Clients here get no lock while that node leads. Open port %s in its firewall.",
