@@ -25,11 +25,15 @@ func (p *play) startServers(words []string) {
 			options = append(options, servertest.Nodes(3), timers)
 		case "tls":
 			options = append(options, servertest.TLS())
+		case "allow-plaintext":
+			options = append(options, servertest.Env("TICKETING_ALLOW_PLAINTEXT=yes"))
+		case "no-ca":
+			defer delete(p.reach, "TICKETING_TLS_CA") // useServers sets it below.
 		case "max-lease":
 			p.longest = value
 			options = append(options, p.withLongestLease(value)...)
 		default:
-			p.fail("want single, cluster, tls or max-lease=TIME")
+			p.fail("want single, cluster, tls, allow-plaintext, no-ca or max-lease=TIME")
 		}
 	}
 	p.useServers(servertest.Start(p, options...))

@@ -39,6 +39,9 @@ type Reloader struct {
 	// and the changed files. After an error the files in use stay, and the next look asks again. It may be nil, and
 	// must not call the Reloader itself.
 	Check func(inUse, changed *Reloader) error
+	// AllowPlaintext tells the ports and dialers that use these files that the other side may have no TLS. It changes
+	// none of the configurations that the Reloader returns.
+	AllowPlaintext bool
 
 	files   ServerFiles
 	frozen  bool // It is a copy for Check, and reads no file.

@@ -42,9 +42,12 @@ func TestAlertsWithPromtool(t *testing.T) {
 	}
 	promtool := needPromtool(t)
 	readFile(t, rulesFile) // for the cache of go test, which does not see what promtool reads
-	cases := readFile(t, "testdata/alerts.yaml")
-	if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", "testdata/alerts.yaml").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	cases := ""
+	for _, path := range []string{"testdata/alerts.yaml", "testdata/alerts-of-weeks.yaml"} {
+		cases += readFile(t, path)
+		if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", path).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
 	}
 	for _, alert := range regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readFile(t, rulesFile), -1) {
 		if !regexp.MustCompile(`alertname: ` + alert[1] + `\n +eval_time: .*\n +exp_alerts:`).MatchString(cases) {

@@ -44,6 +44,8 @@ type Endpoint struct {
 	server  *http.Server
 	serving sync.WaitGroup
 
+	allowPlaintext bool // A port with TLS serves plaintext too.
+
 	run     string     // tells the cursors of /events from those of another process
 	reading sync.Mutex // of events: the engine waits behind one reader at most
 
@@ -91,6 +93,7 @@ func New(c *config.Config, certificates *tls.Config, source Source, log *slog.Lo
 	e := &Endpoint{source: source, log: log, places: &places{Listener: l}, asking: make(chan struct{}, mostAsking), access: access{name: name}}
 	e.run = rand.Text()[:8]
 	e.reused = newReused()
+	e.allowPlaintext = c.AllowPlaintext
 	e.SetToken(c.AdminToken)
 	e.server = &http.Server{
 		Handler:        e,
@@ -114,6 +117,9 @@ func (e *Endpoint) Run() {
 		e.places.handshakes = turns.NewQueue(1)
 		e.server.ConnState = finishHandshake
 		l = tls.NewListener(l, e.server.TLSConfig)
+		if e.allowPlaintext {
+			l = mixedListener{Listener: e.places, endpoint: e}
+		}
 	}
 	e.serving.Go(func() { e.server.Serve(l) }) // returns when it is closed
 }

@@ -167,6 +167,19 @@ var serverMetrics = []metric{
 		x.put(float64(s.SessionsWire3), "wire3")
 		x.put(float64(s.SessionsOwnerProtocol), "owner")
 	}},
+	{"ticketing_plaintext_connections", "", "gauge",
+		"client connections that have logged in without TLS; only with TICKETING_ALLOW_PLAINTEXT",
+		func(x *exposition, s *scrape) {
+			if s.Plaintext != nil {
+				x.put(float64(s.Plaintext.Open))
+			}
+		}},
+	{"ticketing_plaintext_logins_total", "", "counter", "logins without TLS; only with TICKETING_ALLOW_PLAINTEXT",
+		func(x *exposition, s *scrape) {
+			if s.Plaintext != nil {
+				x.count(s.Plaintext.Logins)
+			}
+		}},
 	{"ticketing_handshakes", "", "gauge", "client connections that have not proved a secret yet", func(x *exposition, s *scrape) { x.put(float64(s.Handshakes)) }},
 	{"ticketing_sessions", "secret", "gauge", "client connections by the place in TICKETING_TOKEN of the secret that they have proved: 1 is the newest; revoked: it is not there any more", func(x *exposition, s *scrape) {
 		for place, sessions := range s.SessionsOf {

@@ -33,6 +33,7 @@ func busySource() *quietSource {
 		Role: "leader", Leads: true, StopTurn: 2, FailuresTolerated: 1, Peers: []engine.PeerMetrics{{Seat: 2, Lag: 5}, {Seat: 3, Silent: second / 2}},
 	}
 	m.Raft.SecretsDifferFrom = []int{3}
+	m.Plaintext = &engine.StatusPlaintext{Open: 2, Logins: 5}
 	return s
 }
 
@@ -54,6 +55,8 @@ func TestMetricsText(t *testing.T) {
 		"ticketing_replies_total{op=\"granted\"} 0\n",
 		"ticketing_replies_total{op=\"busy\",code=\"not_leader\"} 7\n",
 		"ticketing_grants_total 1000000\n",
+		"ticketing_plaintext_connections 2\n",
+		"ticketing_plaintext_logins_total 5\n",
 		"ticketing_recovery_remaining_seconds 0.25\n",
 		"ticketing_wait_seconds_bucket{le=\"5e-05\"} 0\nticketing_wait_seconds_bucket{le=\"0.0001\"} 1\n",
 		"ticketing_wait_seconds_bucket{le=\"26.2144\"} 1\nticketing_wait_seconds_bucket{le=\"60\"} 1\n",

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"crypto/tls"
 	"net"
 	"net/http"
 	"slices"
@@ -62,7 +61,7 @@ func (p *places) evict() {
 // is closed, so no handler holds a turn.
 func finishHandshake(c net.Conn, state http.ConnState) {
 	if state == http.StateActive {
-		c.(*tls.Conn).NetConn().(*place).Conn.(*turns.Conn).Finish()
+		c.(interface{ NetConn() net.Conn }).NetConn().(*place).Conn.(*turns.Conn).Finish()
 	}
 }
 

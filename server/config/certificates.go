@@ -91,6 +91,7 @@ func (c *Config) Certificates(now func() time.Time, log *slog.Logger, note func(
 			log.Warn(line)
 		}
 		r.Now = now
+		r.AllowPlaintext = c.AllowPlaintext
 		r.OnError = func(err error) {
 			note(engine.EventReloadRefused, slog.LevelError, "a certificate was not replaced: the one before stays in use", "certificate", p.name, "why", err)
 		}

@@ -48,6 +48,10 @@ func (c *Config) check(problems *Error) {
 	if c.TLSExporterOnly && c.TLS.Cert == "" {
 		problems.add("TICKETING_TLS_BINDING=exporter: allowed with TICKETING_TLS_CERT and TICKETING_TLS_KEY only")
 	}
+	if c.AllowPlaintext && c.TLS.Cert == "" && c.Cluster.TLS.Cert == "" {
+		problems.add("TICKETING_ALLOW_PLAINTEXT=yes: allowed only with TICKETING_TLS_CERT or " +
+			"TICKETING_PEER_TLS_CERT; a server without certificates needs no such variable, so remove it")
+	}
 	if k := &c.Cluster; k.Heartbeat > k.ElectionTimeout/3 {
 		problems.add("TICKETING_HEARTBEAT=%q and TICKETING_ELECTION_TIMEOUT=%q: use a heartbeat of at most a third of the timeout",
 			k.Heartbeat, k.ElectionTimeout)
@@ -168,6 +172,10 @@ func (c *Config) Warnings() (lines []string) {
 		if !p.secured && exposed(p.address) {
 			warn("%s=%s is plaintext, and other machines can reach it: the traffic can be read and altered; set %s", p.name, p.address, p.secure)
 		}
+	}
+	if c.AllowPlaintext {
+		warn("TICKETING_ALLOW_PLAINTEXT is set, so TLS does not protect this server yet: " +
+			"remove the variable when all nodes and clients use TLS")
 	}
 	if exposed(c.Listen) && c.Legacy {
 		warn("other machines can use v0, the line protocol: its clients cannot tell this server from another, and even " +

@@ -27,6 +27,8 @@ type Config struct {
 	// TLSExporterOnly is TICKETING_TLS_BINDING=exporter: proofs that are bound to the certificate are refused.
 	TLSExporterOnly bool
 	Legacy          bool // TICKETING_LEGACY: the v0 line protocol is served
+	// AllowPlaintext is TICKETING_ALLOW_PLAINTEXT: the ports that have TLS also accept connections without it.
+	AllowPlaintext bool
 
 	AdminListen string // TICKETING_ADMIN_LISTEN: host:port; empty: off
 	AdminToken  Secret // TICKETING_ADMIN_TOKEN; empty: none is asked for, and no token is shown

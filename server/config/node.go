@@ -29,6 +29,7 @@ func (c *Config) NodeConfig(places int) node.Config {
 			Seed:   maphash.MakeSeed(),
 
 			CompatAddr: c.compatAddr(), CompatFingerprint: c.Compat.fingerprint(),
+			AllowPlaintext: c.AllowPlaintext,
 		},
 		Member: cluster.Config{
 			Heartbeat: k.Heartbeat, ElectionTimeout: k.ElectionTimeout, LogBytes: int(k.LogMemory), RetainBytes: c.MostLogBytes(), StopPatience: k.StopPatience,

@@ -93,12 +93,22 @@ type session struct {
 
 // connect makes a connection over which both sides have proved the cluster secret.
 func (c *Client) connect(ctx context.Context, host string, at netip.AddrPort) (*session, error) {
+	config := c.certificate.PeerClient(host)
+	s, err := c.connectWith(ctx, at, config)
+	if config != nil && c.certificate.AllowPlaintext && errors.Is(err, ports.ErrPlaintext) {
+		return c.connectWith(ctx, at, nil)
+	}
+	return s, err
+}
+
+// connectWith is one attempt of connect. config is nil for plaintext.
+func (c *Client) connectWith(ctx context.Context, at netip.AddrPort, config *tls.Config) (*session, error) {
 	nc, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
 	if err != nil {
 		return nil, err
 	}
 	var binding []byte
-	if config := c.certificate.PeerClient(host); config != nil {
+	if config != nil {
 		over := tls.Client(nc, config)
 		if nc, err = over, over.HandshakeContext(ctx); err == nil {
 			binding, err = tlsconf.Binding(over.ConnectionState())

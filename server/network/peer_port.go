@@ -71,7 +71,7 @@ func (p *PeerPort) place(tcp *net.TCPConn, from netip.AddrPort) {
 	p.Go(func() {
 		defer cancel()
 		var config *tls.Config
-		if p.secured != nil {
+		if p.usesTLS(ctx, tcp, peer.HandshakeLimit) {
 			config = p.secured.Present() // It may wait for the disk, so it comes before the first turn.
 		}
 		boundKernel(tcp, PeerUnackedMillis, unsentBytes)
@@ -95,23 +95,34 @@ func (p *PeerPort) Dial(where netip.AddrPort, host string, opened peer.Opened) (
 	ctx, cancel := context.WithCancel(p.ctx)
 	p.Go(func() {
 		defer cancel()
-		nc, err := (&net.Dialer{Timeout: PeerDialLimit}).DialContext(ctx, "tcp", where.String())
-		if errors.Is(err, syscall.ECONNREFUSED) {
-			err = fmt.Errorf("%w: %w", peer.ErrPortClosed, err)
+		s, binding, err := p.connect(ctx, where, host, p.secured)
+		// A plaintext node hangs up on TLS. A refused certificate causes no fallback, because the operator must see it.
+		if p.allowsBoth() && s != nil && errors.Is(err, ports.ErrHungUp) {
+			kernel{}.End(s, false)
+			s, binding, err = p.connect(ctx, where, host, nil)
 		}
-		if err != nil {
-			p.batch(func(now lock.Time) { opened(now, nil, nil, err) })
-			return
-		}
-		tcp := nc.(*net.TCPConn)
-		boundKernel(tcp, PeerUnackedMillis, unsentBytes)
-		if p.secured != nil {
-			p.batch(func(lock.Time) { p.transport.NoteConnected(where) })
-		}
-		s, binding, err := openSocket(ctx, tcp, tls.Client, p.secured.PeerClient(host))
 		p.handOver(s, binding, err, opened)
 	})
 	return cancel
+}
+
+// connect makes one connection, which uses TLS unless secured is nil. Its results are those of openSocket.
+func (p *PeerPort) connect(
+	ctx context.Context, where netip.AddrPort, host string, secured *tlsconf.Reloader,
+) (*ports.Socket, []byte, error) {
+	nc, err := (&net.Dialer{Timeout: PeerDialLimit}).DialContext(ctx, "tcp", where.String())
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		err = fmt.Errorf("%w: %w", peer.ErrPortClosed, err)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	tcp := nc.(*net.TCPConn)
+	boundKernel(tcp, PeerUnackedMillis, unsentBytes)
+	if secured != nil {
+		p.batch(func(lock.Time) { p.transport.NoteConnected(where) })
+	}
+	return openSocket(ctx, tcp, tls.Client, secured.PeerClient(host))
 }
 
 // handOver gives the transport a connection that can carry bytes, or the reason why it cannot.

@@ -183,3 +183,14 @@ groups:
             ends in {{ $value | humanizeDuration }}
           description: 'Renew the certificate, or change the CA. If it has already expired, restart no node.'
           runbook: docs/operation/runbook.md#a-certificate-ends
+
+      # The metric exists only with the variable. The range keeps a restart from beginning the 14 days again.
+      - alert: TicketingPlaintextAllowed
+        expr: count by (job) (count_over_time(ticketing_plaintext_connections[15m]))
+        for: 14d
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} has allowed plaintext beside TLS for 14 days'
+          description: 'Switch the remaining clients to TLS, and remove TICKETING_ALLOW_PLAINTEXT.'
+          runbook: docs/operation/runbook.md#plaintext-is-still-allowed

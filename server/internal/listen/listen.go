@@ -8,6 +8,9 @@ import (
 	"syscall"
 )
 
+// FirstByteOfTLS begins every TLS connection, and no plaintext connection to any of the ports.
+const FirstByteOfTLS = 0x16
+
 // TCP listens on address, which is the value of the named variable.
 func TCP(variable, address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)

@@ -13,6 +13,9 @@ const shownBytes = 16
 // logStranger logs a connection whose first bytes belong to no version of the protocol.
 func (e *Engine) logStranger(c *Conn, data []byte) {
 	switch {
+	case isTLS(data) && e.cfg.AllowPlaintext:
+		e.Log.Warn("a TLS client was greeted in plaintext, and must dial again: its first byte came too late for "+
+			"TICKETING_ALLOW_PLAINTEXT, or this server has no TICKETING_TLS_CERT", "from", c.Remote)
 	case isTLS(data):
 		e.Log.Warn("a client speaks TLS to this port, which is plaintext: set TICKETING_TLS_CERT and TICKETING_TLS_KEY here, or turn TLS off in the client", "from", c.Remote)
 	case isHTTP(data):

@@ -56,6 +56,7 @@ type Engine struct {
 	stop       stopWaits
 	readySince int64 // unix ms at which acquires last began or ceased to be served
 	counters   Counters
+	plaintext  StatusPlaintext
 	proofs     []proof // with open sessions
 	admission
 
@@ -93,6 +94,8 @@ type Config struct {
 	Limits        lock.Limits
 	Seed          maphash.Seed // of the lock manager's indices
 	DrainFor      time.Duration
+	// AllowPlaintext says that the ports accept plaintext beside TLS, so that logins without TLS are reported.
+	AllowPlaintext bool
 	// MayDrain and MayEnd are called once each, inside a batch, after the server was told to stop.
 	MayDrain, MayEnd func()
 	// StateFree, if set, says at once how many bytes are free where the state lies; -1: unknown.
@@ -257,6 +260,7 @@ func (e *Engine) open(c *Conn, token []byte, name string) {
 	}
 	e.sessions[c.session] = c
 	e.count(c, 1)
+	e.notePlaintextLogin(c, name)
 	e.handshakes.Leave(c)
 	if e.compat != nil {
 		e.compat.NoteSession(c.session, second)
@@ -302,6 +306,9 @@ func (e *Engine) closeSession(now lock.Time, c *Conn) {
 		c.legacy.count(-c.legacy.grants, -c.legacy.late)
 	}
 	e.count(c, -1)
+	if e.countsAsPlaintext(c) {
+		e.plaintext.Open--
+	}
 	e.sessions[c.session] = nil
 	if c.hungUp {
 		e.Manager.HangUp(now, c.session)

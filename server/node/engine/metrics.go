@@ -26,6 +26,8 @@ type Metrics struct {
 	Recovery      int64 // until leases from before the start have ended
 	WriteFailures uint64
 
+	Plaintext *StatusPlaintext // nil without TICKETING_ALLOW_PLAINTEXT
+
 	Raft *RaftMetrics // nil in a standalone server
 }
 
@@ -110,6 +112,7 @@ func (e *Engine) Metrics() (m Metrics) {
 		m.Locks, m.Counters = *e.Manager.Stats(), e.counters
 		m.Handshakes, m.HandshakePlaces = e.handshakes.Taken(), e.handshakes.InAll
 		m.Unsent = e.unsentBytes
+		m.Plaintext = e.describePlaintext()
 		m.SessionsV1 = -m.SessionsV0 - m.SessionsWire3 - m.SessionsOwnerProtocol
 		m.SessionsOf = make([]int, 1+e.tokens.Len())
 		for _, p := range e.proofs {

@@ -60,6 +60,8 @@ type Status struct {
 	// Peers is this node's own list of peer addresses. Links has one entry for each other seat.
 	Peers []string     `json:"peers,omitempty"`
 	Links []StatusLink `json:"links,omitempty"`
+	// Plaintext is nil unless the server has TICKETING_ALLOW_PLAINTEXT.
+	Plaintext *StatusPlaintext `json:"plaintext,omitempty"`
 
 	HeldKeys      int          `json:"held_keys"`
 	Waiters       int          `json:"waiters"`
@@ -178,6 +180,7 @@ func (e *Engine) Describe() Status {
 			s.StateFreeBytes = &free
 		}
 	}
+	s.Plaintext = e.describePlaintext()
 	e.Authority.Describe(&s)
 	return s
 }

@@ -183,7 +183,7 @@ func (c *conn) handshakeFailed(now lock.Time, err error) {
 	if call := c.call; call != nil {
 		c.call = nil
 		if errors.Is(err, ports.ErrHungUp) {
-			err = fmt.Errorf("%w in the handshake: look at its log, and %s", err, TLSAdvice)
+			err = fmt.Errorf("%w in the handshake: look at its log, and %s", err, mixedAdvice)
 		}
 		call.failed(now, c, err)
 	} else if err != nil {

@@ -22,9 +22,9 @@ var (
 	// errSelf says that this process has reached itself.
 	errSelf = errors.New("this node has reached itself at the address of another seat")
 	// errTLS says that the other side has begun a handshake of TLS.
-	errTLS = errors.New("TLS on the peer port, which is plaintext: " + TLSAdvice)
+	errTLS = errors.New("TLS on the peer port, which is plaintext: " + mixedAdvice)
 	// errPlaintext says that the other side does not speak TLS.
-	errPlaintext = fmt.Errorf("%w: %s", ports.ErrPlaintext, TLSAdvice)
+	errPlaintext = fmt.Errorf("%w: %s", ports.ErrPlaintext, mixedAdvice)
 	// errVersion says that there is no version in common.
 	errVersion = errors.New("no protocol version in common")
 )

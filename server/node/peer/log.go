@@ -23,6 +23,9 @@ func peerAttrs(in *Introduction, more ...any) []any {
 // TLSAdvice is what to do where one side of a connection between nodes uses TLS and the other does not.
 const TLSAdvice = "set TICKETING_PEER_TLS_* on all nodes or on none"
 
+// mixedAdvice also says how a cluster gets from none to all.
+const mixedAdvice = TLSAdvice + "; while you change that, the nodes with TLS need TICKETING_ALLOW_PLAINTEXT=yes"
+
 // logRefusal logs that one side of a connection refuses the other. Between a restart of a node and its admission others look for its
 // predecessor at its address: that is in order.
 func (t *Transport) logRefusal(message string, in *Introduction, why *Refusal) {

@@ -223,3 +223,26 @@ func TestChaosFloodOfHandshakesKeepsNobodyOut(t *testing.T) {
 		t.Error("the flood was over before the node had rejoined")
 	}
 }
+
+// The server greets all silent connections 100 ms after they have come. This test does not run beside others either.
+func TestChaosSilentBurstCausesNoElectionWhilePlaintextIsAllowed(t *testing.T) {
+	if !long() {
+		t.Skip("takes long: LONG=1 runs it")
+	}
+	c := startTLSCluster(t, rig.Failover, "TICKETING_ALLOW_PLAINTEXT=yes")
+	leader, before := c.awaitWhole()
+	for _, addr := range []string{leader.Client, c.compat[leader], leader.Peer, leader.Admin} {
+		var burst sync.WaitGroup
+		for range 1000 {
+			conn, err := dialFrom(t.Context(), 2, addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			burst.Go(func() { isAnswered(conn) }) // The server greets the connection, or closes it.
+		}
+		burst.Wait()
+		if _, term := c.awaitWhole(); term != before {
+			t.Fatalf("the burst at %s has raised the term from %d to %d", addr, before, term)
+		}
+	}
+}

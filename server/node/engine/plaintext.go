@@ -1,0 +1,36 @@
+package engine
+
+import "time"
+
+// StatusPlaintext shows the clients that still log in without TLS, while TICKETING_ALLOW_PLAINTEXT is set. A connection
+// counts only when it has proved the secret, so port checks do not.
+type StatusPlaintext struct {
+	// Open is the number of such connections now, and Logins is their number since the start.
+	Open   int    `json:"open"`
+	Logins uint64 `json:"logins"`
+	// Last is the address from which the latest login came, and LastAt is its time. Both are zero before the first.
+	Last   string    `json:"last,omitempty"`
+	LastAt time.Time `json:"last_at,omitzero"`
+}
+
+func (e *Engine) countsAsPlaintext(c *Conn) bool { return e.cfg.AllowPlaintext && c.socket.Tls == nil }
+
+// notePlaintextLogin counts and logs the login of c, if it has no TLS.
+func (e *Engine) notePlaintextLogin(c *Conn, name string) {
+	if !e.countsAsPlaintext(c) {
+		return
+	}
+	e.plaintext.Open++
+	e.plaintext.Logins++
+	e.plaintext.Last = c.Remote.String()
+	e.plaintext.LastAt = time.UnixMilli(e.Now.Wall).UTC()
+	e.Log.Warn("a client still uses plaintext", "from", c.Remote, "name", name)
+}
+
+// describePlaintext returns a copy of the counts, or nil if none are kept.
+func (e *Engine) describePlaintext() *StatusPlaintext {
+	if !e.cfg.AllowPlaintext {
+		return nil
+	}
+	return new(e.plaintext)
+}
