@@ -22,7 +22,7 @@ import (
 func TestChaosRollOut(t *testing.T) {
 	t.Parallel()
 	playStories(t, "script_with_an_awkward_folder", "script_refuses", "script_misses",
-		"script_stops_at_an_unhealthy_cluster", "saved_functions")
+		"script_stops_at_an_unhealthy_cluster", "saved_functions", "tls_is_turned_on")
 }
 
 func TestChaosTheTasksOfTheClusterPage(t *testing.T) {

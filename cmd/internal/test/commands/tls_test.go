@@ -37,3 +37,26 @@ func TestCommandsOverTLS(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyTheOperatorsCommandsFallBackToPlaintext(t *testing.T) {
+	t.Parallel()
+	cert, key := rig.Certificate(t)
+	stranger, _ := rig.Certificate(t)
+	const allow = "TICKETING_ALLOW_PLAINTEXT="
+	plain := startTestServer(t)
+	both := startTestServer(t, "TICKETING_TLS_CERT="+cert, "TICKETING_TLS_KEY="+key, allow+"yes")
+	status := func(environ []string, url, ca, allowed string) rig.Outcome {
+		url = strings.Replace(url, "http://", "https://", 1)
+		return rig.Run(t, append(environ, allow+allowed), "status", "--tls-ca", ca, "--admin", url)
+	}
+	status(plain.ClientEnv, plain.AdminURL, cert, "yes").Expect(t, exitOK)
+	status(plain.ClientEnv, plain.AdminURL, cert, "").Expect(t, exitUnreachable)
+	status(plain.ClientEnv, plain.AdminURL, cert, "perhaps").Expect(t, exitConfig)
+	status(both.ClientEnv, both.AdminURL, cert, "").Expect(t, exitOK)
+	status(both.ClientEnv, both.AdminURL, stranger, "yes").Expect(t, exitAuth)
+
+	o := rig.Run(t, append(plain.ClientEnv, allow+"yes"), "acquire", "--tls-ca", cert, "--wait", "100ms", "k")
+	if o.Expect(t, exitUnreachable); strings.Contains(o.Stderr, "ALLOW_PLAINTEXT") {
+		t.Errorf("the variable of operator.env causes a warning: %s", o.Stderr)
+	}
+}

@@ -39,6 +39,7 @@ func clusterEnviron(peers string) []string {
 		clusterSecretHelp,
 		"TICKETING_PEER_TLS_CERT this command's certificate, if the nodes use TLS; " +
 			"also set TICKETING_PEER_TLS_KEY and TICKETING_PEER_TLS_CA",
+		"TICKETING_ALLOW_PLAINTEXT yes: use plaintext with a node that has no TLS yet",
 	}
 }
 
@@ -87,6 +88,11 @@ func clusterClient(p *cli.Process, flagged cli.ListFlag) (*control.Client, error
 	})
 	if err != nil {
 		return nil, cli.WithExit(cli.ExitConfig, err)
+	}
+	if certificate != nil {
+		if certificate.AllowPlaintext, err = nodes.AllowsPlaintext(env); err != nil {
+			return nil, cli.WithExit(cli.ExitConfig, err)
+		}
 	}
 	return control.NewClient(peers, secrets, certificate), nil
 }

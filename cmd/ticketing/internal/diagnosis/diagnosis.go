@@ -6,6 +6,7 @@
 //	links.go      the findings about connections, and who is to blame for a broken one
 //	state.go      the findings about what nodes report of themselves
 //	clients.go    the findings about clients that are turned away, and the note if they were not tested
+//	plaintext.go  the note while nodes have TICKETING_ALLOW_PLAINTEXT
 //	words.go      wording, also for `ticketing status`
 package diagnosis
 
@@ -93,7 +94,8 @@ func Diagnose(s *Survey) Diagnosis {
 	c.findClocks()
 	slices.SortStableFunc(c.findings, func(a, b Finding) int { return slices.Compare(a.Seats, b.Seats) })
 	verdict, summary := c.verdict()
-	return Diagnosis{Verdict: verdict, Summary: summary, Findings: c.findings, Notes: c.untested()}
+	notes := append(c.untested(), c.plaintextNote()...)
+	return Diagnosis{Verdict: verdict, Summary: summary, Findings: c.findings, Notes: notes}
 }
 
 // Text returns the verdict, a table, which may be empty, the findings, each node's in one paragraph, and the notes.

@@ -237,10 +237,12 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 	case engine.LinkTLS:
 		const variables = "TICKETING_PEER_TLS_* and TICKETING_TLS_*"
 		const proxy = "A stopped node behind a TCP proxy can look the same, and so can another program on that port.\n"
+		const change = "\nWhile you turn TLS on or off, each node and command with certificates needs " +
+			"TICKETING_ALLOW_PLAINTEXT=yes."
 		if dials == c.UsesTLS { // Whoever answers this command has TLS if the command has.
-			return proxy + "If only " + culprit + " uses TLS, remove its " + variables + restart
+			return proxy + "If only " + culprit + " uses TLS, remove its " + variables + restart + change
 		}
-		return proxy + "If only " + culprit + " lacks TLS, give it the others' " + variables + restart
+		return proxy + "If only " + culprit + " lacks TLS, give it the others' " + variables + restart + change
 	case engine.LinkCertificate:
 		return "Check the clock of " + culprit + ": a wrong one makes good certificates fail.\n" + ifOurs +
 			"copy the current certificates, their keys and the CAs' certificates to " + culprit + reload +

@@ -241,6 +241,9 @@ func (s *clusterSetup) operatorFolder(home string, seats []nodes.Node, now time.
 		// The lists above follow from this one. They are there for programs that do not know it, and to replace the
 		// values that a shell has loaded earlier.
 		f.set(nodes.Variable, s.hosts)
+		if value := s.settings[nodes.PlaintextVariable]; value != "" {
+			f.set(nodes.PlaintextVariable, value)
+		}
 		for _, secret := range secretFiles() {
 			f.set(secret.variable+"_FILE", path.Join(path.Dir(f.home), "node", secret.file))
 		}

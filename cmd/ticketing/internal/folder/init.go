@@ -28,6 +28,8 @@ type Init struct {
 	// Only WithHosts sets these.
 	settings    map[string]string // Every seat gets these variables, whatever the environment says.
 	changeSteps string            // These are the next steps if the files are for a running cluster.
+
+	allowPlaintext bool // Only WithNodes sets it, from TICKETING_ALLOW_PLAINTEXT.
 }
 
 // writtenFolders is what --json prints with --out.

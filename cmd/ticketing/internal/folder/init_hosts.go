@@ -50,6 +50,9 @@ func (f *Init) WithHosts(p *cli.Process, hosts []string, now time.Time) error {
 		f.Domain.Seats[i+1] = peer
 	}
 	env := maps.Clone(p.Env())
+	if loaded != nil {
+		addSettingsOfFolder(env)
+	}
 	delete(env, whenEmpty)
 	delete(env, afterLossName)
 	f.settings = map[string]string{whenEmpty: "wait", afterLossName: byMajority}
@@ -87,13 +90,16 @@ func (f *Init) checkChange(env auth.Environment, loaded, peers []string) error {
 				"that seat and that spelling: give it as host %[2]d. %[4]s", addr, i+1, list, orUnload)
 		}
 	}
-	hasTLS := firstSet(env, "TICKETING_PEER_TLS_CA", "TICKETING_PEER_TLS_CERT") != ""
+	if f.turnsTLSOn(env, loaded) {
+		return checkTurningTLSOn(env, loaded, peers)
+	}
+	hasTLS := hasPeerTLS(env)
 	if loaded == nil || hasTLS == !f.NoTLS {
 		return nil
 	}
-	problem := "has no TLS, and a running cluster cannot turn it on: add --no-tls"
+	problem := "has no TLS: add --no-tls. " + howToTurnTLSOn
 	if hasTLS {
-		problem = "uses TLS, and a running cluster cannot turn it off: leave out --no-tls"
+		problem = "uses TLS, and this command cannot turn it off: leave out --no-tls"
 	}
 	return cli.UsageError("the cluster of %s %s. %s", list, problem, orUnload)
 }

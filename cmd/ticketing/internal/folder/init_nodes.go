@@ -41,6 +41,9 @@ func (f *Init) WithNodes(p *cli.Process, hosts string, now time.Time) error {
 	if dir == "" {
 		return cli.UsageError("the name of the folder is empty. Use: %s", NodesUsage)
 	}
+	if f.allowPlaintext, err = nodes.AllowsPlaintext(p.Env()); err != nil {
+		return cli.WithExit(cli.ExitConfig, err)
+	}
 	if err := moveIntoPlace(dir); err != nil {
 		return cli.WithExit(cli.ExitNegative, err)
 	}
@@ -69,7 +72,8 @@ func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.
 		return "", err
 	}
 	peers := nodes.Peers(list)
-	if err := f.checkChange(p.Env(), loadedCluster(p.Env(), peers), peers); err != nil {
+	loaded := loadedCluster(p.Env(), peers)
+	if err := f.checkChange(p.Env(), loaded, peers); err != nil {
 		return "", err
 	}
 	home, err := filepath.Abs(filepath.Join(dir, "operator"))
@@ -77,11 +81,22 @@ func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.
 		return "", err
 	}
 	env := maps.Clone(p.Env())
+	if loaded != nil {
+		addSettingsOfFolder(env)
+	}
+	turnsTLSOn := f.turnsTLSOn(env, loaded)
 	delete(env, whenEmpty)
-	delete(env, afterLossName)
+	if !turnsTLSOn {
+		delete(env, afterLossName)
+	} else if firstSet(env, afterLossName, nodes.Variable) == "" {
+		env[afterLossName] = "wait" // The new list of nodes would change this default, and that cannot be undone.
+	}
 	s, err := newSetup(env, !f.NoTLS, now, p.Stderr)
 	if err != nil {
 		return "", err
+	}
+	if loaded == nil {
+		s.addFingerprint()
 	}
 	s.clientCertificates, s.hosts, s.peers = f.ClientCertificates, hosts, peers
 	for i, peer := range s.peers {
@@ -106,6 +121,13 @@ func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.
 		return "", err
 	}
 	s.tellOrigins(p.Stderr, env, false, now)
+	steps := bootstrapSteps(filepath.Join(dir, "operator", operatorVariables))
+	if turnsTLSOn {
+		s.warnOfDifferences(p.Stderr, env, node)
+		steps = tlsSteps(dir)
+	} else if f.allowPlaintext && loaded == nil {
+		fmt.Fprintf(p.Stderr, "warning: these files are for a new cluster, and allow plaintext. %s\n", howToTurnTLSOn)
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: copy its files to %s on every node\n", filepath.Join(dir, "node"), config.Folder)
 	for i, at := range list { // A host's port is easily mistaken for that of the clients.
@@ -113,7 +135,7 @@ func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.
 	}
 	text.WriteString(sharedMachineNote(list))
 	text.WriteString(whereTheRestGoes(dir))
-	return text.String() + bootstrapSteps(filepath.Join(dir, "operator", operatorVariables)), nil
+	return text.String() + steps, nil
 }
 
 // sharedMachineNote says what nodes need beside their files if they cannot tell their seats from their machines.

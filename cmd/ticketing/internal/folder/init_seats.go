@@ -22,6 +22,9 @@ func (f *Init) WithSeats(p *cli.Process, env auth.Environment, now time.Time) er
 	if err != nil {
 		return err
 	}
+	if f.changeSteps == "" {
+		s.addFingerprint()
+	}
 	s.keepDefaultsOfNodes(env, p.Stderr)
 	s.clientCertificates = f.ClientCertificates
 	maps.Copy(s.settings, f.settings)

@@ -118,11 +118,6 @@ func newSetup(env auth.Environment, withTLS bool, now time.Time, warnings io.Wri
 			s.made = append(s.made, secret.variable)
 		}
 	}
-	if s.settings["TICKETING_COMPAT_FINGERPRINT"] == "" {
-		var fingerprint [32]byte
-		rand.Read(fingerprint[:]) // Read never returns an error.
-		s.settings["TICKETING_COMPAT_FINGERPRINT"] = hex.EncodeToString(fingerprint[:])
-	}
 	if !withTLS {
 		return s, nil
 	}
@@ -136,6 +131,16 @@ func newSetup(env auth.Environment, withTLS bool, now time.Time, warnings io.Wri
 		s.made = append(s.made, "TICKETING_TLS_CA")
 	}
 	return s, err
+}
+
+// addFingerprint gives a new cluster a fingerprint, unless it has one. A running cluster must get none, because the
+// clients of its second port know it by the fingerprint that follows from its domain.
+func (s *clusterSetup) addFingerprint() {
+	if s.settings["TICKETING_COMPAT_FINGERPRINT"] == "" {
+		var fingerprint [32]byte
+		rand.Read(fingerprint[:]) // Read never returns an error.
+		s.settings["TICKETING_COMPAT_FINGERPRINT"] = hex.EncodeToString(fingerprint[:])
+	}
 }
 
 // existingSetup returns the setup of the cluster whose operator has env.

@@ -145,7 +145,10 @@ func checkFlagsAgainst(settings *variablesFile, options *Init) error {
 	case options.NoTLS && hasTLS:
 		return cli.UsageError("the folder's cluster uses TLS, and cannot turn it off: leave out --no-tls")
 	case options.TLS && !hasTLS:
-		return cli.UsageError("the folder's cluster has no TLS, and cannot turn it on: leave out --tls")
+		return cli.UsageError("the folder's cluster has no TLS: leave out --tls. %s", howToTurnTLSOn)
+	case options.allowPlaintext && !hasTLS:
+		return cli.UsageError("the folder's cluster has no TLS, and an update keeps that: unset %s. %s",
+			nodes.PlaintextVariable, howToTurnTLSOn)
 	case options.ClientCertificates && settings.value("TICKETING_TLS_CLIENT_CA") == "":
 		return cli.UsageError("the folder's cluster does not require client certificates, and an update keeps " +
 			"that: leave out --client-certificates")

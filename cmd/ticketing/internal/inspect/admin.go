@@ -34,6 +34,7 @@ func AdminEnviron() []string {
 	return []string{
 		"TICKETING_ADMIN_ADDRS comma-separated URLs of admin endpoints (default http://127.0.0.1:5425)",
 		"TICKETING_ADMIN_TOKEN the secret of the admin endpoints (or TICKETING_ADMIN_TOKEN_FILE)",
+		"TICKETING_ALLOW_PLAINTEXT yes: use plaintext with a node that has no TLS yet",
 	}
 }
 
@@ -85,6 +86,8 @@ type AdminEndpoint struct {
 	limit  time.Duration // of one request
 	addrs  []string      // that may answer; the first is asked
 	spoke  bool          // it has answered in HTTP, so the port is the right one
+
+	allowPlaintext bool // An https URL is asked again with http if its port answers in plaintext.
 }
 
 // dial connects to that address, in place of the URL's name.
@@ -147,6 +150,11 @@ func (e *AdminEndpoint) getFrom(ctx context.Context, path string, limit time.Dur
 	}
 	secret := e.Token()
 	response, err := e.send(request, secret)
+	if e.allowPlaintext && errors.Is(err, http.ErrSchemeMismatch) {
+		request = request.Clone(ctx)
+		request.URL.Scheme = "http"
+		response, err = e.send(request, secret)
+	}
 	if err != nil {
 		return nil, e.explain(err, limit)
 	}

@@ -53,6 +53,10 @@ func (f *AdminFlags) Endpoints(p *cli.Process) (list []*AdminEndpoint, err error
 	if err != nil {
 		return nil, err
 	}
+	allowPlaintext, err := nodes.AllowsPlaintext(env)
+	if err != nil {
+		return nil, cli.WithExit(cli.ExitConfig, err)
+	}
 	scheme := "http"
 	if tls.RootCAs != nil || tls.InsecureSkipVerify {
 		scheme = "https"
@@ -64,7 +68,7 @@ func (f *AdminFlags) Endpoints(p *cli.Process) (list []*AdminEndpoint, err error
 		}
 		e := &AdminEndpoint{
 			URL: strings.TrimSuffix(u.String(), "/"), where: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)),
-			secret: secret, limit: adminTimeout,
+			secret: secret, limit: adminTimeout, allowPlaintext: allowPlaintext,
 		}
 		e.http.Transport = &http.Transport{TLSClientConfig: tls, DialContext: e.dial}
 		e.http.CheckRedirect = func(*http.Request, []*http.Request) error {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ticketing.internal/auth"
+	"ticketing.internal/cmd/internal/nodes"
 	"ticketing.internal/cmd/ticketing/internal/diagnosis"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
@@ -40,6 +41,8 @@ type Probe struct {
 	secret auth.SecretText
 	// tls is nil for plaintext.
 	tls *tls.Config
+	// allowPlaintext says that a port which answers TLS in plaintext gets a second login, without TLS.
+	allowPlaintext bool
 	// addrs are those of TICKETING_ADDRS.
 	addrs []string
 	// secretErr and tlsErr say why a setting cannot be used. A login goes as far as it can without that setting.
@@ -56,6 +59,7 @@ func NewProbe(env auth.Environment) *Probe {
 		p.tls, err = tlsconf.NewClient(options)
 	}
 	p.tlsErr = err
+	p.allowPlaintext, _ = nodes.AllowsPlaintext(env) // A wrong value allows nothing.
 	return p
 }
 
@@ -86,7 +90,14 @@ func (p *Probe) logInWith(ctx context.Context, addr, secret string) (diagnosis.L
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	return p.describe(addr, p.shakeHands(ctx, conn, addr, secret)), nil
+	err = p.shakeHands(ctx, conn, addr, secret)
+	if p.allowPlaintext && errors.As(err, new(tls.RecordHeaderError)) {
+		conn.Close()
+		plaintext := *p
+		plaintext.tls = nil
+		return plaintext.logInWith(ctx, addr, secret)
+	}
+	return p.describe(addr, err), nil
 }
 
 func (p *Probe) shakeHands(ctx context.Context, conn net.Conn, addr, secret string) error {

@@ -24,7 +24,7 @@ func checkClientSecret(ctx context.Context, env auth.Environment, best nodeRepor
 	}
 	ctx, cancel := context.WithTimeout(ctx, stragglerLimit)
 	defer cancel()
-	probe := &Probe{secret: secret, tls: best.from.clientTLS()}
+	probe := &Probe{secret: secret, tls: best.from.clientTLS(), allowPlaintext: best.from.allowPlaintext}
 	refusals := make([]error, len(best.status.Members))
 	var trying sync.WaitGroup
 	for i, m := range best.status.Members {

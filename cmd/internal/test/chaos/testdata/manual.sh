@@ -227,19 +227,6 @@ story_readme_starts_over() {
   at 1 "$(<~/blocks/cluster/a-majority-is-gone/1) --max-lease 12s"
   expect_larger_token
   eventually check
-
-  # TLS is added later, with the files of a new folder.
-  env -i ~/bin/ticketing cluster init ~/cluster --nodes 10.0.0.1,10.0.0.9,10.0.0.3
-  follow_at 1 cluster/stop-a-cluster-for-good/1
-  end_node TERM 1 9 3
-  for n in 1 9 3; do
-    cp ~/cluster/node/* ~/$n/etc/ticketing/
-    sed -n 's/^TICKETING/export &/p' ~/cluster/node/ticketing.env >~/$n/etc/variables
-    start_node $n
-  done
-  load_operator
-  expect_larger_token
-  eventually check
 }
 
 # install_in_turn PROGRAM gives each node that program, and checks that all then run it.
@@ -328,6 +315,51 @@ story_folder() {
   eventually is_healthy
   roll restart
   expect_larger_token
+}
+
+# The first node gets a certificate of another CA, which the roll-out must notice.
+first_restart_with_tls() {
+  load_operator
+  cp -r ~/cluster/node ~/good
+  env -i ~/bin/ticketing cluster init ~/foreign --nodes "$TICKETING_NODES"
+  cp ~/foreign/node/node.{crt,key} ~/cluster/node
+  expect 1 'stopped after 10.0.0.1' hastily roll restart
+  expect 1 '10.0.0.1 (seat 1)*certificate' is_healthy
+  cp ~/good/* ~/cluster/node
+  roll reload
+  eventually is_healthy
+
+  # Only the first node has TLS now, and a command needs the variable to talk to the others.
+  expect 0 'is set at seat 1,' is_healthy
+  [[ $said != *'not tested'* ]]
+  ticketing status
+  TICKETING_ALLOW_PLAINTEXT='' expect 69 '' ticketing cluster can-stop --ask --peer 10.0.0.2 --timeout 2s
+
+  follow secrets/turn-tls-on/2
+  eventually expect 0 'connected there: [1-9]' follow secrets/turn-tls-on/3
+}
+
+story_tls_is_turned_on() {
+  local held
+  power_on 1 2 3
+  ticketing cluster init ~/plain --no-tls --nodes 10.0.0.1,10.0.0.2,10.0.0.3
+  folder=~/plain load_operator
+  folder=~/plain roll set-up dist/*.deb 10.0.0.1 10.0.0.2 10.0.0.3
+  ticketing cluster bootstrap --no-pause --max-lease 250s
+  ticketing acquire --wait 1m --lease 250s held
+  held=$(ticketing keys --json | grep '"token"')
+  eventually is_healthy
+
+  follow secrets/turn-tls-on/1
+  under_a_lead first_restart_with_tls
+  eventually expect 0 'connected there: 0' follow secrets/turn-tls-on/3
+  under_a_lead follow secrets/turn-tls-on/4
+  follow secrets/turn-tls-on/5
+  expect 0 "$held" ticketing keys --json
+  expect 0 '' is_healthy
+  [[ $said != *PLAINTEXT* ]]
+  TICKETING_TLS_CA='' expect 69 '' ticketing lock --wait 1s key -- true
+  TICKETING_ADMIN_TOKEN_FILE=~/plain/node/admin-token expect 77 '' ticketing keys
 }
 
 processes() { cat /run/[0-9]/pid; }

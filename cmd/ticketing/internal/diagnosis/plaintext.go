@@ -1,0 +1,53 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ticketing.internal/cmd/internal/cli"
+)
+
+// plaintextNote returns a note with the plaintext clients that are left and the next step, or none. It is no finding,
+// because the restart that removes the variable needs a healthy cluster.
+func (c *cluster) plaintextNote() []string {
+	allowing := c.where(func(n *node) bool { return n.answers() && n.Status.Plaintext != nil })
+	if len(allowing) == 0 {
+		return nil
+	}
+	open := 0
+	for _, n := range allowing {
+		open += n.Status.Plaintext.Open
+	}
+	next := "If your cron jobs, Prometheus and probes use TLS too, remove the variable, and restart the nodes in turn."
+	switch {
+	case slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.answers() }):
+		next = "The clients of a node that does not answer are not counted, so repair that first."
+	case len(allowing) < len(c.nodes): // The others may have no TLS yet, or require it already.
+		next = "The other seats lack the variable, so finish the restart in turn."
+	case open > 0:
+		next = "Switch these clients to TLS. The nodes log them as \"still uses plaintext\"."
+	}
+	return []string{fmt.Sprintf("Note: TICKETING_ALLOW_PLAINTEXT is set at %s, so TLS does not protect the cluster. "+
+		"Plaintext clients connected there: %d. %s %s", seatsText(allowing), open, lastPlaintextLogin(allowing), next)}
+}
+
+// lastPlaintextLogin returns a sentence about the latest login without TLS. A node knows only those since its start.
+func lastPlaintextLogin(allowing []*node) string {
+	age := func(n *node) time.Duration {
+		if n.Status.Plaintext.Logins == 0 {
+			return time.Duration(n.Status.UptimeSeconds) * time.Second
+		}
+		return max(n.Status.Now.Sub(n.Status.Plaintext.LastAt), 0)
+	}
+	byAge := func(a, b *node) int { return cmp.Compare(age(a), age(b)) }
+	used := filter(allowing, func(n *node) bool { return n.Status.Plaintext.Logins > 0 })
+	if len(used) == 0 {
+		youngest := slices.MinFunc(allowing, byAge)
+		return "None has logged in since the last restart, " + cli.Roughly(age(youngest)) + " ago."
+	}
+	latest := slices.MinFunc(used, byAge)
+	return fmt.Sprintf("The last such login came from %s, %s ago.",
+		plain(latest.Status.Plaintext.Last), cli.Roughly(age(latest)))
+}

@@ -1,0 +1,35 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.internal/server/node/engine"
+)
+
+func TestPlaintextIsANoteWithTheNextStep(t *testing.T) {
+	s := newScene(3)
+	now := s.setClocks(0, 0, 0)
+	expect := func(verdict string, words ...string) {
+		t.Helper()
+		d := Diagnose(&s.Survey)
+		for _, want := range words {
+			if d.Verdict != verdict || len(d.Notes) != 1 || !strings.Contains(d.Notes[0], want) {
+				t.Errorf("want %s and a note with %q, got %s", verdict, want, d.Text(""))
+			}
+		}
+	}
+	s.statuses[1].Plaintext = new(engine.StatusPlaintext)
+	expect("healthy", "at seat 1,", "None has logged in since the last restart", "finish the restart")
+
+	s.statuses[2].Plaintext = &engine.StatusPlaintext{Open: 2, Logins: 2, Last: "a:1", LastAt: now.Add(-time.Minute)}
+	s.statuses[3].Plaintext = &engine.StatusPlaintext{Open: 1, Logins: 9, Last: "b:2", LastAt: now.Add(-time.Second)}
+	expect("healthy", "connected there: 3.", "came from b:2,", "Switch these clients")
+
+	s.statuses[2].Plaintext.Open, s.statuses[3].Plaintext.Open = 0, 0
+	expect("healthy", "connected there: 0.", "remove the variable")
+
+	s.end(refused, 3)
+	expect("degraded", "repair that first")
+}

@@ -1,0 +1,73 @@
+//go:build linux
+
+package folder_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ticketing.internal/cmd/internal/cli"
+	"ticketing.internal/cmd/internal/test/foldertest"
+)
+
+const allowPlaintext = "TICKETING_ALLOW_PLAINTEXT=yes"
+
+// plaintextCluster returns the variables with which an operator turns TLS on. Those in more override the others.
+func plaintextCluster(more ...string) []string {
+	return append([]string{
+		"TICKETING_TOKEN=the-secret-of-the-clients", "TICKETING_CLUSTER_SECRET=the-secret-of-the-nodes",
+		"TICKETING_NODES=a,b,c", allowPlaintext,
+	}, more...)
+}
+
+func TestInitTurnsTLSOnAndKeepsTheRest(t *testing.T) {
+	t.Parallel()
+	const waits = "TICKETING_AFTER_LOSS=wait"
+	dir, said := initHosts(t, plaintextCluster(waits, "TICKETING_STATE_DIR=/data"), "--nodes", "a,b,c")
+	said.Said(t, "the steps", cli.ExitOK,
+		"a new admin secret", "lack TICKETING_STATE_DIR=/data", "shows no plaintext client", "Change the admin secret")
+	node := filepath.Join(dir, "node", seatVariables)
+	foldertest.ExpectSettings(t, node, allowPlaintext, waits, "TICKETING_TLS_CERT=/etc/ticketing/server.crt")
+	foldertest.ExpectSettings(t, filepath.Join(dir, "operator", "operator.env"), allowPlaintext)
+	foldertest.ExpectSettings(t, filepath.Join(dir, "node", "token"), "the-secret-of-the-clients")
+	if strings.Contains(foldertest.Read(t, node), "FINGERPRINT") {
+		t.Error("the running cluster has got a new fingerprint")
+	}
+}
+
+func TestInitTurnsTLSOnWithTheSettingsOfAFolder(t *testing.T) {
+	t.Parallel()
+	old, _ := initHosts(t, []string{"TICKETING_MAX_KEYS=77"}, "--no-tls", "--nodes", "a,b,c")
+	operator := append(foldertest.OperatorOf(t, old), allowPlaintext)
+	run(t, operator, "cluster", "init", old, "--nodes", "a,b,c").Said(t, "the same folder", cli.ExitUsage, "new folder")
+
+	dir, said := initHosts(t, operator, "--nodes", "a,b,c")
+	said.Expect(t, cli.ExitOK)
+	before := foldertest.Read(t, filepath.Join(old, "node", seatVariables))
+	fingerprint := regexp.MustCompile(`TICKETING_COMPAT_FINGERPRINT=\w+`).FindAllString(before, 1)[0]
+	foldertest.ExpectSettings(t, filepath.Join(dir, "node", seatVariables), fingerprint, "TICKETING_MAX_KEYS=77")
+}
+
+func TestInitRefusesToTurnTLSOnWithAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		variable string
+		code     int
+		says     string
+	}{
+		{"TICKETING_NODES=a,b,d", cli.ExitUsage, "change the list afterwards"},
+		{"TICKETING_TOKEN=", cli.ExitConfig, "a new secret would shut the clients out"},
+		{"TICKETING_TLS_CERT=/server.crt", cli.ExitConfig, "a new CA would shut them out"},
+		{"TICKETING_ALLOW_PLAINTEXT=perhaps", cli.ExitConfig, "use yes or no"},
+		{"TICKETING_ALLOW_PLAINTEXT=no", cli.ExitUsage, allowPlaintext},
+	} {
+		dir, said := initHosts(t, plaintextCluster(test.variable), "--nodes", "a,b,c")
+		said.Said(t, test.variable, test.code, test.says)
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s: the folder was written", test.variable)
+		}
+	}
+}
