@@ -30,7 +30,7 @@ func (c *cluster) plaintextNote() []string {
 		next = "Switch these clients to TLS. The nodes log them as \"still uses plaintext\"."
 	}
 	return []string{fmt.Sprintf("Note: TICKETING_ALLOW_PLAINTEXT is set at %s, so TLS does not protect the cluster. "+
-		"Plaintext clients connected there: %d. %s %s", seatsText(allowing), open, lastPlaintextLogin(allowing), next)}
+		"Connections of plaintext clients: %d. %s %s", seatsText(allowing), open, lastPlaintextLogin(allowing), next)}
 }
 
 // lastPlaintextLogin returns a sentence about the latest login without TLS. A node knows only those since its start.

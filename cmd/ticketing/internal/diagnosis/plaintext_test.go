@@ -25,10 +25,10 @@ func TestPlaintextIsANoteWithTheNextStep(t *testing.T) {
 
 	s.statuses[2].Plaintext = &engine.StatusPlaintext{Open: 2, Logins: 2, Last: "a:1", LastAt: now.Add(-time.Minute)}
 	s.statuses[3].Plaintext = &engine.StatusPlaintext{Open: 1, Logins: 9, Last: "b:2", LastAt: now.Add(-time.Second)}
-	expect("healthy", "connected there: 3.", "came from b:2,", "Switch these clients")
+	expect("healthy", "plaintext clients: 3.", "came from b:2,", "Switch these clients")
 
 	s.statuses[2].Plaintext.Open, s.statuses[3].Plaintext.Open = 0, 0
-	expect("healthy", "connected there: 0.", "remove the variable")
+	expect("healthy", "plaintext clients: 0.", "remove the variable")
 
 	s.end(refused, 3)
 	expect("degraded", "repair that first")

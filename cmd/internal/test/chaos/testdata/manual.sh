@@ -336,7 +336,7 @@ first_restart_with_tls() {
   TICKETING_ALLOW_PLAINTEXT='' expect 69 '' ticketing cluster can-stop --ask --peer 10.0.0.2 --timeout 2s
 
   follow secrets/turn-tls-on/2
-  eventually expect 0 'connected there: [1-9]' follow secrets/turn-tls-on/3
+  eventually expect 0 'plaintext clients: [1-9]' follow secrets/turn-tls-on/3
 }
 
 story_tls_is_turned_on() {
@@ -352,7 +352,7 @@ story_tls_is_turned_on() {
 
   follow secrets/turn-tls-on/1
   under_a_lead first_restart_with_tls
-  eventually expect 0 'connected there: 0' follow secrets/turn-tls-on/3
+  eventually expect 0 'plaintext clients: 0' follow secrets/turn-tls-on/3
   under_a_lead follow secrets/turn-tls-on/4
   follow secrets/turn-tls-on/5
   expect 0 "$held" ticketing keys --json
