@@ -3,6 +3,7 @@ package folder
 // With TICKETING_ALLOW_PLAINTEXT, `cluster init --nodes` writes the files that turn TLS on in a running cluster.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,9 +19,9 @@ import (
 const howToTurnTLSOn = "To turn TLS on in a running cluster, load its variables, and run `" +
 	nodes.PlaintextVariable + "=yes " + NodesUsage + "` with a new folder"
 
-// machineSettings are the variables that say where a node listens and keeps its state. A new folder takes none of them.
-const machineSettings = `TICKETING_STATE_DIR TICKETING_SEAT TICKETING_LISTEN TICKETING_ADVERTISE TICKETING_ADMIN_LISTEN
-	TICKETING_PEER_LISTEN TICKETING_PEER_ADVERTISE TICKETING_COMPAT_ADVERTISE`
+// droppedSettings are the variables of a running node that a new folder does not take over.
+const droppedSettings = `TICKETING_STATE_DIR TICKETING_SEAT TICKETING_LISTEN TICKETING_ADVERTISE TICKETING_ADMIN_LISTEN
+	TICKETING_PEER_LISTEN TICKETING_PEER_ADVERTISE TICKETING_COMPAT_ADVERTISE TICKETING_TLS_CLIENT_CA`
 
 func hasPeerTLS(env auth.Environment) bool {
 	return firstSet(env, "TICKETING_PEER_TLS_CA", "TICKETING_PEER_TLS_CERT") != ""
@@ -47,17 +48,21 @@ func checkTurningTLSOn(env auth.Environment, loaded, peers []string) error {
 	return nil
 }
 
-// addSettingsOfFolder adds the nodes' settings to env, if env comes from the operator.env of a cluster folder. That
-// file names the nodes' secrets, but lacks their settings, such as the fingerprint.
-func addSettingsOfFolder(env auth.Environment) {
+// settingsOfFolder returns the nodes' settings if env comes from the operator.env of a cluster folder, and otherwise
+// none. operator.env names the nodes' secrets, but lacks their settings, such as the fingerprint.
+func settingsOfFolder(env auth.Environment) *variablesFile {
 	dir := filepath.Dir(auth.CleanPath(env["TICKETING_CLUSTER_SECRET_FILE"]))
-	if filepath.Base(dir) != "node" {
-		return
+	if filepath.Base(dir) == "node" {
+		if settings, err := readVariables(filepath.Join(dir, seatVariables)); err == nil {
+			return settings
+		}
 	}
-	settings, err := readVariables(filepath.Join(dir, seatVariables))
-	if err != nil {
-		return // It is no cluster folder.
-	}
+	return new(variablesFile)
+}
+
+// addSettingsOfFolder adds the folder's shared settings that env lacks.
+func addSettingsOfFolder(env auth.Environment) {
+	settings := settingsOfFolder(env)
 	for _, name := range sharedSettings() {
 		if firstSet(env, name) == "" {
 			env[name] = settings.value(name)
@@ -71,8 +76,9 @@ func (s *clusterSetup) warnOfDifferences(w io.Writer, env auth.Environment, node
 		fmt.Fprintln(w, "warning: TICKETING_ADMIN_TOKEN is not set, so node/admin-token has a new admin secret. "+
 			"Give it to Prometheus and other scrapers before you restart the nodes")
 	}
-	for name := range strings.FieldsSeq(machineSettings) {
-		value := auth.CleanValue(env[name])
+	settings := settingsOfFolder(env)
+	for name := range strings.FieldsSeq(droppedSettings) {
+		value := cmp.Or(settings.value(name), auth.CleanValue(env[name]))
 		if value != "" && !slices.Contains(node.variables, name+"="+value) {
 			fmt.Fprintf(w, "warning: the new files lack %s=%s. Keep that setting on the nodes that have it\n",
 				name, value)

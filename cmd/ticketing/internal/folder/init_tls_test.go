@@ -44,9 +44,14 @@ func TestInitTurnsTLSOnWithTheSettingsOfAFolder(t *testing.T) {
 	operator := append(foldertest.OperatorOf(t, old), allowPlaintext)
 	run(t, operator, "cluster", "init", old, "--nodes", "a,b,c").Said(t, "the same folder", cli.ExitUsage, "new folder")
 
+	file := filepath.Join(old, "node", seatVariables)
+	before := foldertest.Read(t, file)
+	edits := []string{"TICKETING_STATE_DIR=/data", "TICKETING_ADMIN_LISTEN=off", "TICKETING_TLS_CLIENT_CA=/ca.crt"}
+	if err := os.WriteFile(file, []byte(before+strings.Join(edits, "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	dir, said := initHosts(t, operator, "--nodes", "a,b,c")
-	said.Expect(t, cli.ExitOK)
-	before := foldertest.Read(t, filepath.Join(old, "node", seatVariables))
+	said.Said(t, "the settings that are not taken over", cli.ExitOK, edits...)
 	fingerprint := regexp.MustCompile(`TICKETING_COMPAT_FINGERPRINT=\w+`).FindAllString(before, 1)[0]
 	foldertest.ExpectSettings(t, filepath.Join(dir, "node", seatVariables), fingerprint, "TICKETING_MAX_KEYS=77")
 }
