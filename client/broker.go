@@ -67,7 +67,8 @@ func (b *Broker) WaitReady(ctx context.Context) error {
 
 // LongestLease returns the longest lease that the servers grant: 250 s on a single server, and 60 s on a cluster that
 // was not given another limit. A longer lease is refused with ErrInvalid. It waits until a serving node has told it,
-// and has the errors of WaitReady.
+// and has the errors of WaitReady. An operator can raise a cluster's limit, so it asks again if the last answer is
+// older than a second. If the new answer takes more than 250 ms, it returns the last one.
 func (b *Broker) LongestLease(ctx context.Context) (time.Duration, error) {
 	return b.core.LongestLease(ctx)
 }

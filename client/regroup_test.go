@@ -205,6 +205,29 @@ func TestLongestLease(t *testing.T) {
 	}
 }
 
+func TestLongestLeaseFollowsARaise(t *testing.T) {
+	inWorld(t, func(w *world) {
+		leader, _ := w.leaderAndHeir(wire.FeatureAge.WithLongestLease(60_000))
+		expect := func(want time.Duration, meanwhile func()) {
+			var got time.Duration
+			call := w.start(func() (_ *Ticket, err error) {
+				got, err = w.broker.LongestLease(w.Context())
+				return nil, err
+			})
+			meanwhile()
+			call.succeeds()
+			if got != want {
+				w.Errorf("the longest lease is %v, want %v", got, want)
+			}
+		}
+		expect(time.Minute, func() {})
+		w.pass(time.Second)
+		expect(2*time.Minute, func() { leader.tells(wire.FeatureAge.WithLongestLease(120_000)) })
+		w.pass(time.Second)
+		expect(2*time.Minute, func() { w.pass(250 * time.Millisecond) }) // The node is silent.
+	})
+}
+
 func TestRefusedLeaseNamesTheLimit(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, r := w.one()

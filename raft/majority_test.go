@@ -115,3 +115,28 @@ func TestLaterLeaderCommitsTheBootstrapEntry(t *testing.T) {
 	c.drop = nil
 	c.until(500, "service", func() bool { return c.leader() != nil && c.leader().serving() })
 }
+
+func TestLongestLeaseOnlyRises(t *testing.T) {
+	r := withRoster()
+	raise := func(millis uint32) Reason {
+		c := &Control{Kind: ControlMaxLease, WallMillis: testWall, Leases: Leases{MaxMillis: millis}}
+		entry, err := DecodeControl(AppendControl(nil, c))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.apply(20, entry).Reason
+	}
+	if raise(40_000) == 0 {
+		t.Error("the limit of a roster without the mark is raised")
+	}
+	r.Roster = r.Roster.marked()
+	want, roster := r.Leases, r.Roster
+	want.MaxMillis = 40_000
+	if raise(40_000) != 0 || raise(39_999) == 0 || raise(0) == 0 || r.Leases != want || !r.Roster.Equal(roster) {
+		t.Errorf("the registry has %+v and %+v", r.Leases, r.Roster)
+	}
+	r.apply(21, prepareSeat2())
+	if reason := raise(50_000); reason != ReasonUnderWay {
+		t.Errorf("during a replacement, a raise gets %v", reason)
+	}
+}

@@ -54,7 +54,7 @@ func (r Roster) marked() Roster {
 	return Roster{Generation: r.Generation + 1, Marked: true, Seats: r.Seats}
 }
 
-// Leases is what a domain records about leases together with its first roster. Raft only carries it.
+// Leases is what a domain records about leases together with its first roster. ControlMaxLease raises MaxMillis.
 type Leases struct {
 	MaxMillis   uint32 // MaxMillis is the longest lease of this domain.
 	PriorMillis uint32 // PriorMillis is the longest lease of the earlier domains.

@@ -16,6 +16,7 @@ func TestEveryRequestHasItsVersion(t *testing.T) {
 		3: 10,
 		4: 12,
 		5: 15,
+		6: 17,
 	}
 	for number := range 256 {
 		kind := ControlKind(number)

@@ -96,15 +96,29 @@ func bootstrapped(r *succession.Bootstrap) *Bootstrapped {
 		}
 	}
 	if has, wanted := member.KnownMaxLease(), r.MaxLeaseMillis; has != 0 && wanted != 0 && has != wanted {
-		r.Progress(fmt.Sprintf("warning: the cluster's longest lease is %gs, not %gs. To change it, which loses the "+
-			"held locks, run `ticketing cluster bootstrap --start-over --max-lease %[2]gs`",
-			float64(has)/1000, float64(wanted)/1000))
+		r.Progress(otherLimitWarning(has, wanted, member.Roster.Marked))
 	}
 	if has, wanted := len(member.Roster.Seats), len(r.Peers); has != 0 && has != wanted {
 		r.Progress(fmt.Sprintf("warning: the cluster has %d seats, not %d. To change the number, which loses the held "+
 			"locks, run `ticketing cluster bootstrap --start-over`", has, wanted))
 	}
 	return &Bootstrapped{Domain: domain}
+}
+
+// otherLimitWarning says what to do if a running cluster has another longest lease than the command was given.
+func otherLimitWarning(hasMillis, wantedMillis uint32, canRaise bool) string {
+	text := "warning: the cluster's longest lease is %[1]gs, not %[2]gs. "
+	switch {
+	case hasMillis > wantedMillis:
+		text += "Give this command --max-lease %[1]gs wherever it is written, because a new cluster on empty disks " +
+			"pauses only for that value"
+	case canRaise:
+		text += "To raise it, run `ticketing cluster max-lease --to %[2]gs`"
+	default:
+		text += "To change it, which loses the held locks, run " +
+			"`ticketing cluster bootstrap --start-over --max-lease %[2]gs`"
+	}
+	return fmt.Sprintf(text, float64(hasMillis)/1000, float64(wantedMillis)/1000)
 }
 
 // warnOfTokenFloor warns unless the fencing tokens of a cluster that runs are known to be above floor.

@@ -43,3 +43,15 @@ func TestBootstrapSaysHowTheRunningClusterDiffers(t *testing.T) {
 		}
 	}
 }
+
+func TestBootstrapAdvisesNoStartOverWhereALimitCanRise(t *testing.T) {
+	for given, want := range map[uint32]string{
+		60_000:  "Give this command --max-lease 120s",
+		200_000: "`ticketing cluster max-lease --to 200s`",
+	} {
+		said := otherLimitWarning(120_000, given, true)
+		if !strings.Contains(said, want) || strings.Contains(said, "--start-over") || strings.Contains(said, "%") {
+			t.Errorf("want %q in %q", want, said)
+		}
+	}
+}

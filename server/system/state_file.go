@@ -133,8 +133,8 @@ func (f *StateFile) Recover() (kept cluster.Kept, last restart.Record, warning s
 		return kept, alone.AfterDamage(last), warning, nil
 	}
 	kept.Marker.NoteToken(kept.Marker.TokenMark) // the lost write may have moved the mark
-	// It may also have named a longer lease, but only of another cluster. A node with a marked roster writes both slots
-	// before it enters one.
+	// It may also have named a longer lease. A node with a marked roster writes both slots before it enters another
+	// cluster, and before it agrees to a higher limit.
 	if !kept.Marker.Roster.Marked {
 		kept.Marker.LongestLeaseMillis = 0
 	}

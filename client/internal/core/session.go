@@ -21,7 +21,7 @@ func (s *session) HandleReply(r *wire.Reply, now time.Duration) error {
 	case r.Op == wire.OpMoved:
 		s.handleMoved(string(r.Text), r.Token, now)
 	case r.Op == wire.OpPong && r.Owner == wire.FeaturesOwner:
-		s.TakeFeatures(wire.Features(r.Token), s.link.Serves())
+		s.TakeFeatures(wire.Features(r.Token), s.link.Serves(), now)
 		s.core.announce()
 	default:
 		return s.Session.HandleReply(r, now)

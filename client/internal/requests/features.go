@@ -6,12 +6,16 @@ import (
 	"ticketing.internal/wire"
 )
 
+// limitLifetime is how long the longest lease that a node has told counts as current.
+const limitLifetime = time.Second
+
 // features is what a Session knows of what its node can do.
 type features struct {
 	bits         wire.Features
 	known        bool
 	asked        bool          // The question is under way.
 	longestLease time.Duration // longestLease is what the node has said while it served, or 0 if it has not.
+	toldAt       time.Duration
 }
 
 // AskFeatures asks the node what it can do, unless that question is under way.
@@ -23,9 +27,9 @@ func (s *Session) AskFeatures() {
 }
 
 // TakeFeatures takes the answer to AskFeatures. serves is the present role of the node.
-func (s *Session) TakeFeatures(bits wire.Features, serves bool) {
+func (s *Session) TakeFeatures(bits wire.Features, serves bool, now time.Duration) {
 	s.features.bits, s.features.known = bits, true
-	s.features.asked = false
+	s.features.asked, s.features.toldAt = false, now
 	if serves { // A node that is still joining may not know the longest lease.
 		s.features.longestLease = time.Duration(bits.LongestLease()) * time.Millisecond
 	}
@@ -36,6 +40,17 @@ func (s *Session) TakeFeatures(bits wire.Features, serves bool) {
 
 // LongestLease returns the longest lease that the node grants, or 0 if it has not told that yet.
 func (s *Session) LongestLease() time.Duration { return s.features.longestLease }
+
+// RefreshLongestLease asks again if the limit that the node has told may have been raised. It reports whether it asks.
+func (s *Session) RefreshLongestLease(now time.Duration) bool {
+	f := &s.features
+	canRise := f.longestLease != 0 && f.longestLease < wire.MaxLeaseMillis*time.Millisecond
+	if !canRise || f.asked || now-f.toldAt < limitLifetime {
+		return false
+	}
+	s.AskFeatures()
+	return true
+}
 
 // awaitsFeatures reports whether a queued acquire has an age to tell, and must wait to learn whether the node reads it.
 // The time that this connection took to open is not worth that round trip.

@@ -22,7 +22,7 @@ clusterDomain: ""
 replicas: 3
 
 # The longest lease (TTL) that a client may ask for, from 3s to 250s. A new cluster pauses for this long before it
-# grants its first lock. An upgrade cannot change the limit. A single server always allows 250s.
+# grants its first lock. To raise it later, see docs/operation/kubernetes.md. A single server always allows 250s.
 maxLease: 60s
 
 # How a lost cluster comes back. With refound-majority, a majority of the pods and their volumes is enough. With

@@ -15,6 +15,8 @@ func entryVersion(kind raft.ControlKind) uint16 {
 		return wire.PeerVersionLowest
 	case raft.ControlRoster: // Raft appends this entry by itself, after it has asked rosterKeeper.
 		return wire.PeerVersionRoster
+	case raft.ControlMaxLease:
+		return wire.PeerVersionMaxLease
 	}
 	return 0
 }

@@ -33,6 +33,7 @@ func TestEveryControlEntryHasItsVersion(t *testing.T) {
 		3: 10,
 		4: 10,
 		5: 10,
+		6: 11,
 	}
 	for number := range 256 {
 		kind := raft.ControlKind(number)

@@ -56,7 +56,8 @@ func TestShorterLongestLease(t *testing.T) {
 	if got := string(old.took()); got != "Einvalid_lease\nTv0\n" {
 		t.Errorf("31 s on v0 get %q", got)
 	}
-	if lines := h.logged(); len(lines) != 1 || !strings.Contains(lines[0], "--max-lease 30s") {
+	const advice = "--max-lease 30s, which `ticketing cluster max-lease` can raise"
+	if lines := h.logged(); len(lines) != 1 || !strings.Contains(lines[0], advice) {
 		t.Errorf("the log says %q", lines)
 	}
 	old.sends([]byte("A\x00\x01\x00\x1ev0\n"))

@@ -47,7 +47,7 @@ type Status struct {
 	// CompatFingerprint names the cluster to clients of wire 3, in hex. Only a node with a second port, or with
 	// TICKETING_COMPAT_FINGERPRINT, has it.
 	CompatFingerprint string `json:"compat_fingerprint,omitempty"`
-	// LongestLeaseMillis is the longest lease that is granted: 250,000, or what `ticketing cluster init` has fixed.
+	// LongestLeaseMillis is the longest lease that is granted: 250,000, or the limit of the cluster.
 	LongestLeaseMillis uint32 `json:"longest_lease_ms"`
 	// RosterGeneration is null while the node's marker has no roster. Without one a cluster cannot be refounded.
 	RosterGeneration *uint64 `json:"roster_generation"`

@@ -11,6 +11,7 @@
 //   - A client gets its hint before it is told that the node does not lead.
 //   - A turn of a loop writes to, or closes, at most 320 clients that it has not read.
 //   - A node promises nothing before its marker is on disk.
+//   - A successor's pause covers every running lease, whichever majority of the disks founds it.
 //   - No node exits for good without a reason, or stops without permission.
 //   - No node calls for a new cluster, without an "if", while this one can serve.
 //   - With refound-majority, no message names TICKETING_BOOTSTRAP unless a node has it.

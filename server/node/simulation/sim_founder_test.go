@@ -174,13 +174,17 @@ func (p *simProcess) speakOlderVersion() {
 		h.older = false
 	}
 	h.lacksMajority = h.lacksMajority && h.disk.format() < 4
-	p.older, p.lacksMajority = h.older, h.lacksMajority
-	if !p.older && !p.lacksMajority {
-		return
-	}
-	driver := olderDriver{p.Member, wire.PeerVersionMajority - 1}
-	if p.older {
+	p.older, p.lacksMajority, p.lacksRaise = h.older, h.lacksMajority, h.lacksRaise
+	driver := olderDriver{Node: p.Member}
+	switch {
+	case p.older:
 		driver.version = wire.PeerVersionRoster - 1
+	case p.lacksMajority:
+		driver.version = wire.PeerVersionMajority - 1
+	case p.lacksRaise:
+		driver.version = wire.PeerVersionMaxLease - 1
+	default:
+		return
 	}
 	p.Member.Transport = peer.New(driver, w.secrets, p.Engine.Log, rand.New(rand.NewPCG(w.rng.Uint64(), 1)))
 }

@@ -15,10 +15,11 @@ import (
 
 // simLosses is a run in which majorities are killed.
 type simLosses struct {
-	w         *world
-	maxLease  uint32 // maxLease is in ms.
-	automatic bool
-	aims      []simAim // These outages wait for a step.
+	w          *world
+	maxLease   uint32 // maxLease is in ms.
+	firstLimit uint32 // firstLimit is what maxLease was before any raise. It is 0 in a story without raises.
+	automatic  bool
+	aims       []simAim // These outages wait for a step.
 }
 
 // simLossSteps are the steps at which an outage may strike: those of a replacement, and those of a founding.
@@ -35,7 +36,7 @@ func TestSimLosses(t *testing.T) {
 		"a retired machine comes back", "two operators refound at once", "a founder is killed", "a founder asks nobody",
 		"the nodes refound by themselves", "a node is upgraded", "a node goes back to the older version",
 		"a lost cluster cannot be refounded", cannotBeReached, cannotDialOut, copyRuns, returnBesideBlocked,
-		returnBesideCopy,
+		returnBesideCopy, raiseFinishes, raiseIsUsed, "an outage at the step " + limitRaised,
 	}
 	for _, step := range simLossSteps {
 		must = append(must, "an outage at the step "+step)
@@ -98,6 +99,11 @@ func (l *simLosses) live() {
 		w.cover["the nodes refound by themselves"]++
 		w.refoundAutomatically()
 	}
+	if l.automatic && !mixed && w.seed%2 == 0 { // Only a marked roster lets the longest lease rise.
+		for _, h := range w.hosts {
+			h.sets = setRefoundMajority
+		}
+	}
 	w.switchOn()
 	w.await("the domain opens", 20*sec, w.whole)
 	w.watchReturns()
@@ -134,6 +140,7 @@ func (l *simLosses) plan(end int64, mixed bool) {
 		w.often("upgrade", 1, 0, 3*sec, end, func() { l.changeVersion(anyHost()) })
 	}
 	l.aimOutages(simLossSteps)
+	l.planRaises(end)
 }
 
 // aimOutages draws outages that wait for some of these steps.
@@ -205,11 +212,9 @@ func (l *simLosses) cutPower(h *simHost) {
 func (l *simLosses) takeLongLease() {
 	w := l.w
 	if c := simPick(w.rng, w.clients[:w.opt.clients]...); !c.quiet && c.conn != nil && c.conn.open && !c.conn.moving {
-		lease := l.maxLease
-		if w.waiting != nil { // Each bootstrap may choose another limit.
-			lease = c.conn.sock.p.Engine.Manager.LongestLease()
-		}
-		c.asks(fmt.Sprint(simOwnKey, "-long-", w.check.owners), 0, lease)
+		lease := c.conn.sock.p.Engine.Manager.LongestLease()
+		ask := c.asks(fmt.Sprint(simOwnKey, "-long-", w.check.owners), 0, lease)
+		l.countRaisedLease(ask, lease)
 	}
 }
 

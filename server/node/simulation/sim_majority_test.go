@@ -39,6 +39,7 @@ func TestSimMajority(t *testing.T) {
 		cameBack, cameBackAgain, latecomerJoins, latecomerEmpty, floorAboveClock, majorityFounder, switched,
 		exceptNote, exceptClocks, "a majority notes a replacement", "a node has had no leader for 30 s",
 		"a retired machine comes back", "an outage at the step noted", slotIsDamaged, copyRuns, slowDisks,
+		raiseFinishes, raiseIsUsed, "an outage at the step " + limitRaised,
 	}
 	for _, fault := range simLastingFaults {
 		must = append(must, fault.name)
@@ -68,6 +69,7 @@ func (m *simMajority) live() {
 	end := w.now + w.opt.chaos/2
 	m.plan(end)
 	w.often("lease", 1, 0, 4*sec, end+600*sec, m.takeLongLease)
+	m.planRaises(end + 600*sec)
 	w.run(end)
 	w.heal()
 	for i := range 1 + w.rng.IntN(2) {

@@ -56,6 +56,7 @@ func (c *simRules) lookAtMark(p *simProcess, registry *raft.Registry) {
 	if !registry.Roster.Marked {
 		return
 	}
+	c.lookAtLimit(p, registry)
 	if p.lacksMajority {
 		c.w.fail("versions", "%v speaks peer protocol 4, and has applied a marked roster", p)
 	}

@@ -53,6 +53,7 @@ type world struct {
 	parts     []string // that have taken place
 
 	operatorSkew int64 // ms by which the clock of commands is ahead
+	wantedLease  int64 // the highest limit that `cluster max-lease` has asked for, in ns
 
 	startsOver []raft.Incarnation // the processes that an operator has told to end although their cluster runs
 }

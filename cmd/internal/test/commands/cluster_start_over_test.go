@@ -137,7 +137,7 @@ func TestStartOverChangesTheLongestLease(t *testing.T) {
 	t.Parallel()
 	c, _ := startServing(t, byMajority)
 	o := c.Run("cluster", "bootstrap", "--json", "--max-lease", "120s")
-	o.Said(t, "another limit", exitOK, "60s", "`ticketing cluster bootstrap --start-over --max-lease 120s`")
+	o.Said(t, "another limit", exitOK, "60s", "120s")
 	if printed[bootstrapped](t, o).Started {
 		t.Error("another limit has started a new cluster without --start-over")
 	}

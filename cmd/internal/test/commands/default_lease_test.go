@@ -48,7 +48,7 @@ func TestDefaultLeasesAreCut(t *testing.T) {
 		p.expect(fmt.Sprint(id, " released"))
 	}
 	p.say("acquire 3 30 60 n")
-	p.expect("3 invalid .*--max-lease 20s")
+	p.expect("3 invalid .*--max-lease 20s.*")
 
 	broker, job := brokerFor(t, c.ClientEnv()), func(context.Context, *client.Run) error { return nil }
 	options := client.OnceOptions{Round: time.Hour, NoOverlap: true}

@@ -24,7 +24,8 @@ earlier cluster. If the cluster already runs, the command changes nothing, so it
 The new cluster grants no locks at first, because the disks of an earlier cluster may have been wiped while a client
 still holds a lock. This pause lasts for --max-lease, or for a longer limit that a node remembers.
 
-Use --start-over to change the longest lease or the number of nodes. It ends the running cluster, and starts a new one
+Use --start-over to lower the longest lease or to change the number of nodes.
+It ends the running cluster, and starts a new one
 on the hosts of TICKETING_NODES, so the held locks are lost. Each of these nodes must have the same list, and together
 they must include a majority of the old nodes (all of them, without TICKETING_AFTER_LOSS=refound-majority). The command
 checks that before it ends anything. Never put this flag into a script that may run again.
@@ -56,7 +57,7 @@ func BootstrapCommand() *cli.Command {
 	var peers cli.ListFlag
 	c.Flags.Var(&peers, "peer", "the `HOST[:PORT]` of a node; repeat it for all seats, in their order")
 	c.Flags.DurationVar(&o.MaxLease, "max-lease", time.Minute,
-		"the longest lease, 1s to 250s; only --start-over changes it later")
+		"the longest lease, 1s to 250s; cluster max-lease raises it later")
 	c.Flags.DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for all nodes to answer")
 	c.Flags.Uint64Var(&o.TokenFloor, "token-floor", 0, "all fencing tokens are above this `number`")
 	c.Flags.BoolVar(&o.NoPause, "no-pause", false, "grant locks at once; safe only if there was no earlier cluster")
