@@ -232,7 +232,9 @@ func TestScheduleRaiseOnOneDiskAndThreeRefoundings(t *testing.T) {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			raised, middle, stale := s.hosts[order[0]], s.hosts[order[1]], s.hosts[order[2]]
 			s.refoundsOn(s.forksLimit(raised, middle, stale), middle, stale)
-			s.check(stale.count(simTakesCredential) == 2, "an attempt has failed")
+			for _, h := range s.seated() {
+				s.check(!h.says("knows of a higher longest lease"), "machine %d has offered a low limit", h.index+1)
+			}
 			raised.start()
 			s.raises(highLimit)
 		})

@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"testing"
 
-	"ticketing.internal/cmd/internal/cli"
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
@@ -36,7 +35,7 @@ func TestMaxLeaseRaisesTheLimitAndKeepsTheLocks(t *testing.T) {
 	acquireFor(c, "long", "250s").Expect(t, exitUsage)
 	holdAcross(t, c, "60s", func() { raiseTo(c, "250s", "30s").Expect(t, exitOK) })
 	acquireFor(c, "long", "250s").Expect(t, exitOK)
-	for limit, code := range map[string]int{"250s": exitOK, "60s": cli.ExitNegative, "0s": exitUsage, "5m": exitUsage} {
+	for limit, code := range map[string]int{"250s": exitOK, "60s": exitNegative, "0s": exitUsage, "5m": exitUsage} {
 		raiseTo(c, limit, "30s").Expect(t, code)
 	}
 }
@@ -51,7 +50,7 @@ func TestMaxLeaseNamesTheSeatThatItWaitsFor(t *testing.T) {
 	command := rig.Start(t, c.Env, "cluster", "max-lease", "--to", "120s", "--timeout", "20s", "--peer", leader.Peer)
 	command.AwaitLog(fmt.Sprint("seat ", frozen.Seat))
 	command.Signal(syscall.SIGINT)
-	command.Await().Said(t, "interrupted", cli.ExitIndeterminate, "Run this command again")
+	command.Await().Said(t, "interrupted", exitIndeterminate, "Run this command again")
 	frozen.Process.Signal(syscall.SIGCONT)
 	raiseTo(c, "120s", "30s").Expect(t, exitOK)
 }
@@ -86,7 +85,7 @@ func TestMaxLeaseWithAnUpgradeAndARollback(t *testing.T) {
 	holdAcross(t, c, "200s", func() {
 		leader := c.Leader()
 		restartWith(thisBuild, c.Others(leader)...)
-		raiseTo(c, "220s", "5s").Said(t, "an older leader", cli.ExitIndeterminate, fmt.Sprint("seat ", leader.Seat))
+		raiseTo(c, "220s", "5s").Said(t, "an older leader", exitIndeterminate, fmt.Sprint("seat ", leader.Seat))
 		restartWith(thisBuild, leader)
 		raiseTo(c, "220s", "30s").Expect(t, exitOK)
 	})

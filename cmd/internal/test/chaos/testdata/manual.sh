@@ -211,7 +211,7 @@ story_readme_starts_over() {
   expect_longest_lease 10
   expect_voters 3
 
-  follow_at 1 cluster/raise-the-longest-lease/1
+  under_a_lead follow_at 1 cluster/raise-the-longest-lease/1
   expect_longest_lease 12
   eventually check
   end_node KILL 1 9 3
