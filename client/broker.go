@@ -67,8 +67,8 @@ func (b *Broker) WaitReady(ctx context.Context) error {
 
 // LongestLease returns the longest lease that the servers grant: 250 s on a single server, and 60 s on a cluster that
 // was not given another limit. A longer lease is refused with ErrInvalid. It waits until a serving node has told it,
-// and has the errors of WaitReady. An operator can raise a cluster's limit, so it asks again if the last answer is
-// older than a second. If the new answer takes more than 250 ms, it returns the last one.
+// and has the errors of WaitReady. After that, it returns the last answer at once. An operator can raise a cluster's
+// limit, so if that answer is older than a second, it also asks again, and a later call returns the new limit.
 func (b *Broker) LongestLease(ctx context.Context) (time.Duration, error) {
 	return b.core.LongestLease(ctx)
 }

@@ -205,26 +205,21 @@ func TestLongestLease(t *testing.T) {
 	}
 }
 
-func TestLongestLeaseFollowsARaise(t *testing.T) {
+func TestLongestLeaseFollowsARaiseWithoutWaiting(t *testing.T) {
 	inWorld(t, func(w *world) {
 		leader, _ := w.leaderAndHeir(wire.FeatureAge.WithLongestLease(60_000))
-		expect := func(want time.Duration, meanwhile func()) {
-			var got time.Duration
-			call := w.start(func() (_ *Ticket, err error) {
-				got, err = w.broker.LongestLease(w.Context())
-				return nil, err
-			})
-			meanwhile()
-			call.succeeds()
-			if got != want {
-				w.Errorf("the longest lease is %v, want %v", got, want)
+		expect := func(want time.Duration) {
+			began := time.Now()
+			got, err := w.broker.LongestLease(w.Context())
+			if took := time.Since(began); got != want || err != nil || took != 0 {
+				w.Errorf("the longest lease is %v, %v after %v, want %v at once", got, err, took, want)
 			}
 		}
-		expect(time.Minute, func() {})
+		expect(time.Minute)
 		w.pass(time.Second)
-		expect(2*time.Minute, func() { leader.tells(wire.FeatureAge.WithLongestLease(120_000)) })
-		w.pass(time.Second)
-		expect(2*time.Minute, func() { w.pass(250 * time.Millisecond) }) // The node is silent.
+		expect(time.Minute) // This call asks again.
+		leader.tells(wire.FeatureAge.WithLongestLease(120_000))
+		expect(2 * time.Minute)
 	})
 }
 

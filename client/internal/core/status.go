@@ -65,21 +65,9 @@ func (c *Core) WaitReady(ctx context.Context) error {
 	}
 }
 
-// refreshPatience is how long LongestLease waits for a newer limit. After that, it returns the known one.
-const refreshPatience = 250 * time.Millisecond
-
 // LongestLease waits until a serving node has told the longest lease that it grants.
 func (c *Core) LongestLease(ctx context.Context) (time.Duration, error) {
 	began := c.config.Clock.Now()
-	if known, answered := c.refreshLongestLease(began); answered != nil {
-		asking, cancel := context.WithTimeout(ctx, refreshPatience)
-		defer cancel()
-		select {
-		case <-answered:
-		case <-asking.Done():
-			return known, nil
-		}
-	}
 	for {
 		longest, changed := c.askLongestLease()
 		if longest != 0 {
@@ -114,19 +102,6 @@ func (c *Core) Outage(domain route.Domain) (otherDomain bool, obstacles error) {
 	return c.router.Domain() != domain || c.router.SeesStranger(), obstacles
 }
 
-// refreshLongestLease asks again for a limit that may be outdated. If it does, it returns that limit, and a channel
-// that is closed when it is worth looking again.
-func (c *Core) refreshLongestLease(now time.Duration) (time.Duration, <-chan struct{}) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, link := range c.router.Routes() {
-		if s := requests.SessionOf(link); s.RefreshLongestLease(now) {
-			return s.LongestLease(), c.changed
-		}
-	}
-	return 0, nil
-}
-
 // askLongestLease returns the longest lease if a serving node has told it. Otherwise it asks, and returns a channel
 // that is closed when it is worth looking again.
 func (c *Core) askLongestLease() (time.Duration, <-chan struct{}) {
@@ -135,6 +110,7 @@ func (c *Core) askLongestLease() (time.Duration, <-chan struct{}) {
 	for _, link := range c.router.Routes() {
 		s := requests.SessionOf(link)
 		if longest := s.LongestLease(); longest != 0 {
+			s.RefreshLongestLease(c.config.Clock.Now()) // Once has no time to wait for the answer.
 			return longest, nil
 		}
 		s.AskFeatures()

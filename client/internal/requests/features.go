@@ -41,15 +41,13 @@ func (s *Session) TakeFeatures(bits wire.Features, serves bool, now time.Duratio
 // LongestLease returns the longest lease that the node grants, or 0 if it has not told that yet.
 func (s *Session) LongestLease() time.Duration { return s.features.longestLease }
 
-// RefreshLongestLease asks again if the limit that the node has told may have been raised. It reports whether it asks.
-func (s *Session) RefreshLongestLease(now time.Duration) bool {
+// RefreshLongestLease asks again if the limit that the node has told may have been raised.
+func (s *Session) RefreshLongestLease(now time.Duration) {
 	f := &s.features
-	canRise := f.longestLease != 0 && f.longestLease < wire.MaxLeaseMillis*time.Millisecond
-	if !canRise || f.asked || now-f.toldAt < limitLifetime {
-		return false
+	canRise := f.longestLease < wire.MaxLeaseMillis*time.Millisecond
+	if canRise && now-f.toldAt >= limitLifetime {
+		s.AskFeatures()
 	}
-	s.AskFeatures()
-	return true
 }
 
 // awaitsFeatures reports whether a queued acquire has an age to tell, and must wait to learn whether the node reads it.
