@@ -30,7 +30,7 @@ func TestChaosTheTasksOfTheClusterPage(t *testing.T) {
 		t.Skip("takes long: LONG=1 runs it")
 	}
 	t.Parallel()
-	playStories(t, "readme_keeps_locks", "readme_starts_over", "folder", "tls_is_turned_on")
+	playStories(t, "numbered_steps", "readme_keeps_locks", "readme_starts_over", "folder", "tls_is_turned_on")
 }
 
 func TestChaosTheClusterPageWithAnOlderRelease(t *testing.T) {

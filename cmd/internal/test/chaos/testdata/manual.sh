@@ -32,12 +32,15 @@ expect() {
   [[ $status == "$1" && $said == *$2* ]]
 }
 
+# without_numbers removes digits and cluster IDs from its input.
+without_numbers() { sed -E 's/[0-9a-f]{32}|[0-9]//g'; }
+
 # shows BLOCK COMMAND... checks that the command prints each line of a block, but for its numbers.
 shows() {
   local output
   output=$("${@:2}" 2>&1) || true
   echo "$output"
-  if grep -vxF ... ~/blocks/"$1" | tr -d 0-9 | grep -vxFf <(tr -d 0-9 <<<"$output"); then return 1; fi
+  if grep -vxF ... ~/blocks/"$1" | without_numbers | grep -vxFf <(without_numbers <<<"$output"); then return 1; fi
 }
 
 # expect_larger_token takes a lock, whose fencing token must be larger than the one before.
@@ -144,7 +147,7 @@ change_secret() {
 replace_machine() {
   destroy 2
   expect_larger_token
-  eventually shows cluster/check-the-cluster/2 check
+  eventually shows cluster/check-the-cluster/3 check
   add_machines 2
   eventually check
 }
@@ -188,14 +191,14 @@ tasks_that_keep_locks() {
 expect_voters() { eventually check && [[ $(check | grep -cw voter) == "$1" ]]; }
 
 story_readme_keeps_locks() {
-  create_readmes_cluster "$(<~/blocks/cluster/create-a-cluster/1)"
+  create_readmes_cluster "$(<~/blocks/cluster/5.-bootstrap-the-cluster/2)"
   under_a_lead tasks_that_keep_locks
   expect 0 'voter*10.0.0.9' check
 }
 
 story_readme_starts_over() {
   local n
-  create_readmes_cluster "$(<~/blocks/cluster/create-a-cluster/1) --no-pause"
+  create_readmes_cluster "$(<~/blocks/cluster/5.-bootstrap-the-cluster/2) --no-pause"
   move_seat
   cp ~/variables ~/three
   take_list cluster/go-from-three-nodes-to-five/1
@@ -240,9 +243,25 @@ install_in_turn() {
 }
 
 story_readme_upgrades() {
-  program=$OLD_BINARY create_readmes_cluster "$(<~/blocks/cluster/create-a-cluster/1) --no-pause"
+  program=$OLD_BINARY create_readmes_cluster "$(<~/blocks/cluster/5.-bootstrap-the-cluster/2) --no-pause"
   under_a_lead install_in_turn ~/bin/ticketing
   under_a_lead install_in_turn "$OLD_BINARY"
+}
+
+# The numbered steps of cluster.md use the package, but no folder.
+
+# as_root_on_first BLOCK runs a block on machine 1, in a shell that has loaded the variables as the page says.
+as_root_on_first() { on 1 "$(cat ~/blocks/cluster/5.-bootstrap-the-cluster/1 ~/blocks/"$1")"; }
+
+story_numbered_steps() {
+  power_on 1 2 3
+  follow cluster/2.-install-the-package/1
+  follow cluster/3.-write-the-secrets-and-the-configuration/1
+  follow cluster/3.-write-the-secrets-and-the-configuration/2
+  follow cluster/4.-start-the-nodes/1
+  shows cluster/5.-bootstrap-the-cluster/3 as_root_on_first cluster/5.-bootstrap-the-cluster/2
+  shows cluster/6.-take-a-lock/2 follow cluster/6.-take-a-lock/1
+  eventually shows cluster/check-the-cluster/2 as_root_on_first cluster/check-the-cluster/1
 }
 
 # The other stories have a folder, the package and roll-out.
@@ -259,21 +278,21 @@ load_operator() {
 
 create_with_folder() {
   power_on 1 2 3
-  sed -i 's/cluster bootstrap/& --no-pause/' ~/blocks/cluster/a-folder-and-ssh/1
-  follow cluster/a-folder-and-ssh/1
+  sed -i 's/cluster bootstrap/& --no-pause/' ~/blocks/cluster/set-up-with-tls/1
+  follow cluster/set-up-with-tls/1
   expect_larger_token
   eventually is_healthy
 }
 
 folder_tasks_that_keep_locks() {
-  follow cluster/a-folder-and-ssh/2
+  follow cluster/set-up-with-tls/2
   follow secrets/renew-the-certificates/1
   follow secrets/change-the-cas/1
   follow secrets/change-the-cas/2
   follow secrets/change-the-cas/3
   destroy 2
   power_on 9
-  follow cluster/a-folder-and-ssh/4
+  follow cluster/set-up-with-tls/4
   eventually is_healthy
 }
 
@@ -434,7 +453,7 @@ story_script_refuses() {
   cp ~/good/* ~/cluster/node
   echo TICKETING_MAX_KEYS=many >>~/cluster/node/ticketing.env
   expect 78 'TICKETING_MAX_KEYS*stopped at 10.0.0.1' roll restart --force
-  shows cluster/a-folder-and-ssh/3 echo "$said"
+  shows cluster/set-up-with-tls/3 echo "$said"
   [[ $(files && processes) == "$before" ]]
 
   cp ~/good/* ~/cluster/node
