@@ -15,30 +15,58 @@ import (
 	"ticketing.internal/server/servertest"
 )
 
-// sellSeat is the first example of the README.
-func sellSeat(ctx context.Context, broker *client.Broker, db *sql.DB) error {
+// The first example of the README begins here.
+
+const createTables = `
+	CREATE TABLE seats (free int NOT NULL); -- It has one row.
+	CREATE TABLE sales (order_id text PRIMARY KEY)`
+
+var errSoldOut = errors.New("sold out")
+
+// sellSeat returns nil if the order has its seat, and errSoldOut if no seat is left.
+// After any other error, call it again with the same orderID.
+func sellSeat(ctx context.Context, broker *client.Broker, db *sql.DB, orderID string) error {
 	const wait, lease = 5 * time.Second, 30 * time.Second
-	return broker.Do(ctx, "seats", wait, lease, func(ctx context.Context, t *client.Ticket) error {
-		tx, err := db.BeginTx(ctx, nil)
-		if err != nil {
-			return err
-		}
-		defer tx.Rollback()
-		if err := fence.Check(ctx, tx, t.Key(), t.Token()); err != nil {
-			return err // fence.ErrStale: a later holder has written
-		}
-		var free int
-		if err := tx.QueryRowContext(ctx, "SELECT free FROM seats").Scan(&free); err != nil {
-			return err
-		}
-		if free == 0 {
-			return errors.New("sold out")
-		}
-		if _, err := tx.ExecContext(ctx, "UPDATE seats SET free = $1", free-1); err != nil {
-			return err
-		}
-		return tx.Commit()
+	sold := false
+	err := broker.Do(ctx, "seats", wait, lease, func(ctx context.Context, t *client.Ticket) error {
+		err := recordSale(ctx, db, t, orderID)
+		sold = err == nil
+		return err
 	})
+	if sold {
+		return nil // The sale stands, whatever has happened to the lock since.
+	}
+	return err
+}
+
+func recordSale(ctx context.Context, db *sql.DB, t *client.Ticket, orderID string) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := fence.Check(ctx, tx, t.Key(), t.Token()); err != nil {
+		return err // fence.ErrStale: a later holder has written
+	}
+	var free int
+	var soldBefore bool
+	const query = "SELECT free, EXISTS (SELECT FROM sales WHERE order_id = $1) FROM seats"
+	if err := tx.QueryRowContext(ctx, query, orderID).Scan(&free, &soldBefore); err != nil {
+		return err
+	}
+	if soldBefore {
+		return nil
+	}
+	if free == 0 {
+		return errSoldOut
+	}
+	if _, err := tx.ExecContext(ctx, "UPDATE seats SET free = $1", free-1); err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ($1)", orderID); err != nil {
+		return err
+	}
+	return tx.Commit()
 }
 
 func TestTheReadmeShowsSellSeat(t *testing.T) {
@@ -56,7 +84,7 @@ func TestTheReadmeShowsSellSeat(t *testing.T) {
 // lastSeat has one seat left. The first buyer reads that, and is held up before its write until its lease has ended
 // and the second buyer is at work.
 func lastSeat(t *testing.T, db *sql.DB) {
-	must(t, db, "CREATE TABLE seats (free int); INSERT INTO seats VALUES (1)")
+	must(t, db, createTables+"; INSERT INTO seats VALUES (1)")
 	holdUp, err := db.Begin()
 	if err != nil {
 		t.Fatal(err)
@@ -68,17 +96,31 @@ func lastSeat(t *testing.T, db *sql.DB) {
 	server := servertest.Start(t)
 	broker := server.Broker()
 	first, second := make(chan error, 1), make(chan error, 1)
-	go func() { first <- sellSeat(t.Context(), broker, db) }()
+	go func() { first <- sellSeat(t.Context(), broker, db, "first") }()
 	awaitWaiter(t, db, postgresWaiters)
 	server.EndLease("seats")
-	go func() { second <- sellSeat(t.Context(), broker, db) }()
+	go func() { second <- sellSeat(t.Context(), broker, db, "second") }()
 	awaitWaiter(t, db, "SELECT count(*) / 2 FROM pg_locks WHERE NOT granted")
 	holdUp.Rollback()
 
-	if err := <-first; !errors.Is(err, client.ErrNotHeld) {
-		t.Errorf("the first buyer gets %v, want to hear that its lease had ended", err)
+	if err := <-first; err != nil {
+		t.Errorf("the first buyer gets %v, although its sale is committed", err)
 	}
-	if err := <-second; err == nil || err.Error() != "sold out" {
+	if err := <-second; !errors.Is(err, errSoldOut) {
 		t.Errorf("the second buyer gets %v, want \"sold out\"", err)
+	}
+
+	// A retry confirms the sale and takes no seat, whether or not seats are left.
+	for _, want := range []int{0, 5} {
+		if _, err := db.Exec("UPDATE seats SET free = $1", want); err != nil {
+			t.Fatal(err)
+		}
+		if err := sellSeat(t.Context(), broker, db, "first"); err != nil {
+			t.Errorf("with %d free seats, the retry gets %v", want, err)
+		}
+		var free int
+		if err := db.QueryRow("SELECT free FROM seats").Scan(&free); err != nil || free != want {
+			t.Errorf("the retry leaves %d of %d seats: %v", free, want, err)
+		}
 	}
 }

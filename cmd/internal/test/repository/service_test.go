@@ -52,15 +52,23 @@ func TestServiceOfTheGuide(t *testing.T) {
 	}
 }
 
-func buildService(t *testing.T) string {
+// buildService compiles the guide's service. Each edit is a piece of its source, and the text that replaces it.
+func buildService(t *testing.T, edits ...[2]string) string {
 	t.Helper()
 	blocks := blocksOf(readPage(t, "docs/guides/client.md"))
 	index := slices.IndexFunc(blocks, isService)
 	if index < 0 {
 		t.Fatal("the guide has no service")
 	}
+	source := blocks[index].text
+	for _, edit := range edits {
+		if strings.Count(source, edit[0]) != 1 {
+			t.Fatalf("the service does not have %q exactly once", edit[0])
+		}
+		source = strings.Replace(source, edit[0], edit[1], 1)
+	}
 	program := filepath.Join(t.TempDir(), "service")
-	if err := os.WriteFile(program+".go", []byte(blocks[index].text), 0o600); err != nil {
+	if err := os.WriteFile(program+".go", []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("go", "build", "-o", program, program+".go").CombinedOutput(); err != nil {
@@ -244,6 +252,7 @@ func (s *service) post(ctx context.Context, account string) int {
 		s.T.Error(err)
 		return 0
 	}
+	request.Header.Set("Idempotency-Key", fmt.Sprint(rand.Uint64()))
 	transport := &http.Transport{DisableKeepAlives: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
