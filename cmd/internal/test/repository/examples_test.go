@@ -236,6 +236,9 @@ func TestExamplesOfReadme(t *testing.T) {
 func expectLines(t *testing.T, wrote []string, want string) {
 	t.Helper()
 	for line := range strings.Lines(want) {
+		if line == "\n" { // paste drops empty lines.
+			continue
+		}
 		if !slices.ContainsFunc(wrote, func(l string) bool { return alike(l) == alike(line) }) {
 			t.Errorf("no %q in what the example prints:\n%s", line, strings.Join(wrote, "\n"))
 		}
