@@ -18,13 +18,14 @@ import (
 // The first example of the README begins here.
 
 const createTables = `
-	CREATE TABLE seats (free int NOT NULL); -- It has one row.
+	CREATE TABLE seats (free int NOT NULL);
+	INSERT INTO seats VALUES (100);
 	CREATE TABLE sales (order_id text PRIMARY KEY)`
 
 var errSoldOut = errors.New("sold out")
 
-// sellSeat returns nil if the order has its seat, and errSoldOut if no seat is left.
-// After any other error, call it again with the same orderID.
+// sellSeat returns nil if the order has its seat. If errors.Is(err, errSoldOut), no seat is left.
+// After any other error, retry a few times with the same orderID.
 func sellSeat(ctx context.Context, broker *client.Broker, db *sql.DB, orderID string) error {
 	const wait, lease = 5 * time.Second, 30 * time.Second
 	sold := false
@@ -84,7 +85,7 @@ func TestTheReadmeShowsSellSeat(t *testing.T) {
 // lastSeat has one seat left. The first buyer reads that, and is held up before its write until its lease has ended
 // and the second buyer is at work.
 func lastSeat(t *testing.T, db *sql.DB) {
-	must(t, db, createTables+"; INSERT INTO seats VALUES (1)")
+	must(t, db, createTables+"; UPDATE seats SET free = 1")
 	holdUp, err := db.Begin()
 	if err != nil {
 		t.Fatal(err)

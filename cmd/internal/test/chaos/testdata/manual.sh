@@ -262,6 +262,11 @@ story_numbered_steps() {
   shows cluster/5.-bootstrap-the-cluster/3 as_root_on_first cluster/5.-bootstrap-the-cluster/2
   shows cluster/6.-take-a-lock/2 follow cluster/6.-take-a-lock/1
   eventually shows cluster/check-the-cluster/2 as_root_on_first cluster/check-the-cluster/1
+
+  # This cluster has no folder, and can begin to turn TLS on all the same.
+  follow secrets/turn-tls-on/1
+  follow secrets/turn-tls-on/2
+  under_a_lead follow secrets/turn-tls-on/3
 }
 
 # The other stories have a folder, the package and roll-out.
@@ -354,8 +359,8 @@ first_restart_with_tls() {
   ticketing status
   TICKETING_ALLOW_PLAINTEXT='' expect 69 '' ticketing cluster can-stop --ask --peer 10.0.0.2 --timeout 2s
 
-  follow secrets/turn-tls-on/2
-  eventually expect 0 'plaintext clients: [1-9]' follow secrets/turn-tls-on/3
+  follow secrets/turn-tls-on/3
+  eventually expect 0 'plaintext clients: [1-9]' follow secrets/turn-tls-on/4
 }
 
 story_tls_is_turned_on() {
@@ -369,11 +374,11 @@ story_tls_is_turned_on() {
   held=$(ticketing keys --json | grep '"token"')
   eventually is_healthy
 
-  follow secrets/turn-tls-on/1
+  follow secrets/turn-tls-on/2
   under_a_lead first_restart_with_tls
-  eventually expect 0 'plaintext clients: 0' follow secrets/turn-tls-on/3
-  under_a_lead follow secrets/turn-tls-on/4
-  follow secrets/turn-tls-on/5
+  eventually expect 0 'plaintext clients: 0' follow secrets/turn-tls-on/4
+  under_a_lead follow secrets/turn-tls-on/5
+  follow secrets/turn-tls-on/6
   expect 0 "$held" ticketing keys --json
   expect 0 '' is_healthy
   [[ $said != *PLAINTEXT* ]]
