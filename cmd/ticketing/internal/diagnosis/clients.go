@@ -108,7 +108,7 @@ func (c *cluster) whyUntested(n *node) string {
 	switch {
 	case n.isReady() && n.Login.Code == LoginOK && slices.ContainsFunc(c.nodes, sharesAddr):
 		return "they all advertise " + plain(n.ClientAddr) + ", so the login has reached only one of them " +
-			"(give each node its own TICKETING_ADVERTISE)"
+			"(remove TICKETING_ADVERTISE, or give each node its own)"
 	case !n.isReady() || n.Login.Code == LoginOK || n.hasBadCertificate() || n.isFull():
 		return ""
 	case n.Login.Code == LoginCertificate:

@@ -361,7 +361,7 @@ func cases() []testCase {
 		// Client ports and client secrets.
 		{
 			name: "the leader's client port", want: "degraded client_port[1]",
-			says:  []string{"Open port 7000", "no lock"},
+			says:  []string{"open port 7000", "TICKETING_ADVERTISE", "no lock"},
 			spoil: func(s *scene) { s.report(1).ClientAddr, s.report(1).ClientCode = "10.0.0.1:7000", noAnswer },
 		},
 		{

@@ -281,7 +281,8 @@ func (c *cluster) findClientPort(n *node) {
 			n.name(), plain(n.ClientAddr), c.restartAdvice(n)), n)
 	case slices.ContainsFunc(c.nodes, isOpen):
 		c.add("client_port", fmt.Sprintf("%s runs, but this machine has %s its client port, %s.\n"+
-			"Clients here get no lock while that node leads. Open port %s in its firewall.",
+			"Clients here get no lock while that node leads. If that address is wrong, remove or correct the\n"+
+			"node's TICKETING_ADVERTISE. Otherwise check its TICKETING_LISTEN, and open port %s in its firewall.",
 			n.name(), seenAt(n.ClientCode), plain(n.ClientAddr), portOf(n.ClientAddr)), n)
 	}
 }

@@ -95,7 +95,12 @@ func (p *Probe) logInWith(ctx context.Context, addr, secret string) (diagnosis.L
 		conn.Close()
 		plaintext := *p
 		plaintext.tls = nil
-		return plaintext.logInWith(ctx, addr, secret)
+		login, err := plaintext.logInWith(ctx, addr, secret)
+		if login.Code == diagnosis.LoginOK { // A client with this machine's settings would not have fallen back.
+			login.Code = diagnosis.LoginUntested
+			login.Error = "a login works in plaintext, but clients that use TLS cannot connect there"
+		}
+		return login, err
 	}
 	return p.describe(addr, err), nil
 }

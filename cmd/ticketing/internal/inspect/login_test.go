@@ -49,7 +49,9 @@ func TestLoginWithTheSettingsOfAllKindsOfMachines(t *testing.T) {
 	expectLogin(t, s, diagnosis.LoginCertificate, "unknown authority", "TICKETING_TLS_CA="+foreign.CA)
 	expectLogin(t, s, untested, "no TICKETING_TLS_CA", "TICKETING_TLS_CA=",
 		"TICKETING_TLS_CLIENT_CERT="+foreign.Cert, "TICKETING_TLS_CLIENT_KEY="+foreign.Key)
-	expectLogin(t, servertest.Start(t), untested, "in plaintext", "TICKETING_TLS_CA="+foreign.CA)
+	plain, ca := servertest.Start(t), "TICKETING_TLS_CA="+foreign.CA
+	expectLogin(t, plain, untested, "answers in plaintext", ca)
+	expectLogin(t, plain, untested, "works in plaintext", ca, "TICKETING_ALLOW_PLAINTEXT=yes")
 }
 
 func TestLoginBlamesANameOnlyIfClientsUseIt(t *testing.T) {
