@@ -31,11 +31,15 @@ func TestExamplesOfHelpForACluster(t *testing.T) {
 	})
 	c := openTerminal(t, t.TempDir(), commandPath(t), "FOLDER="+folder)
 	c.paste(`. "$FOLDER/env"`)
+	refusals := map[string]string{
+		"cluster refound":   "not lost",          // This cluster serves.
+		"cluster max-lease": "can only raise it", // It has the highest limit. TestClusterOfReadme raises a lower one.
+	}
 	for _, command := range commandNames(t) {
 		switch {
-		case command == "cluster refound": // The command refuses a cluster that serves.
+		case refusals[command] != "":
 			wrote, _ := c.paste(strings.TrimSpace(helpExample(t, command)) + "; test $? = 1")
-			if !strings.Contains(strings.Join(wrote, "\n"), "not lost") {
+			if !strings.Contains(strings.Join(wrote, "\n"), refusals[command]) {
 				t.Errorf("the example of %s says %q", command, wrote)
 			}
 		case strings.HasPrefix(command, "cluster "):
@@ -89,6 +93,9 @@ func TestClusterOfReadme(t *testing.T) {
 	}
 	if os.Getenv("LONG") != "" {
 		wrote, _ = client.paste("ticketing lock --wait 2m account-7 -- echo granted")
+		expectLines(t, wrote, "granted")
+		operator.paste(helpExample(t, "cluster max-lease"))
+		wrote, _ = client.paste("ticketing lock --lease 120s account-7 -- echo granted")
 		expectLines(t, wrote, "granted")
 	}
 }
