@@ -51,7 +51,7 @@ func (f *Init) WithHosts(p *cli.Process, hosts []string, now time.Time) error {
 	}
 	env := maps.Clone(p.Env())
 	if loaded != nil {
-		addSettingsOfFolder(env)
+		keepFingerprint(env, p.Stderr)
 	}
 	delete(env, whenEmpty)
 	delete(env, afterLossName)

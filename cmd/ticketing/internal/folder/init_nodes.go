@@ -71,20 +71,26 @@ func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.
 	if err := checkNewFolder(dir, NodesUsage); err != nil {
 		return "", err
 	}
-	peers := nodes.Peers(list)
-	loaded := loadedCluster(p.Env(), peers)
-	if err := f.checkChange(p.Env(), loaded, peers); err != nil {
-		return "", err
-	}
 	home, err := filepath.Abs(filepath.Join(dir, "operator"))
 	if err != nil {
 		return "", err
 	}
-	env := maps.Clone(p.Env())
-	if loaded != nil {
-		addSettingsOfFolder(env)
-	}
+	env, peers := maps.Clone(p.Env()), nodes.Peers(list)
+	loaded := loadedCluster(env, peers)
 	turnsTLSOn := f.turnsTLSOn(env, loaded)
+	var settings *variablesFile
+	if turnsTLSOn {
+		if settings, err = settingsOfFolder(env); err != nil {
+			return "", cli.WithExit(cli.ExitConfig, err)
+		}
+		settings.addTo(env, sharedSettings()...)
+		settings.addTo(env, "TICKETING_TLS_CERT") // It shows that the clients use TLS already.
+	} else if loaded != nil {
+		keepFingerprint(env, p.Stderr)
+	}
+	if err := f.checkChange(env, loaded, peers); err != nil {
+		return "", err
+	}
 	delete(env, whenEmpty)
 	if !turnsTLSOn {
 		delete(env, afterLossName)
@@ -123,7 +129,7 @@ func (f *Init) create(p *cli.Process, hosts string, list []nodes.Node, now time.
 	s.tellOrigins(p.Stderr, env, false, now)
 	steps := bootstrapSteps(filepath.Join(dir, "operator", operatorVariables))
 	if turnsTLSOn {
-		s.warnOfDifferences(p.Stderr, env, node)
+		s.warnOfDifferences(p.Stderr, env, settings, node)
 		steps = tlsSteps(dir)
 	} else if f.allowPlaintext && loaded == nil {
 		fmt.Fprintf(p.Stderr, "warning: these files are for a new cluster, and allow plaintext. %s\n", howToTurnTLSOn)

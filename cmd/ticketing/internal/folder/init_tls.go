@@ -50,33 +50,41 @@ func checkTurningTLSOn(env auth.Environment, loaded, peers []string) error {
 
 // settingsOfFolder returns the nodes' settings if env comes from the operator.env of a cluster folder, and otherwise
 // none. operator.env names the nodes' secrets, but lacks their settings, such as the fingerprint.
-func settingsOfFolder(env auth.Environment) *variablesFile {
+func settingsOfFolder(env auth.Environment) (*variablesFile, error) {
 	dir := filepath.Dir(auth.CleanPath(env["TICKETING_CLUSTER_SECRET_FILE"]))
-	if filepath.Base(dir) == "node" {
-		if settings, err := readVariables(filepath.Join(dir, seatVariables)); err == nil {
-			return settings
-		}
+	path := filepath.Join(dir, seatVariables)
+	if filepath.Base(dir) != "node" || !exists(path) {
+		return new(variablesFile), nil
 	}
-	return new(variablesFile)
+	return readVariables(path)
 }
 
-// addSettingsOfFolder adds the folder's shared settings that env lacks.
-func addSettingsOfFolder(env auth.Environment) {
-	settings := settingsOfFolder(env)
-	for _, name := range sharedSettings() {
-		if firstSet(env, name) == "" {
-			env[name] = settings.value(name)
+// addTo gives env the file's values of these variables, where env has none.
+func (f *variablesFile) addTo(env auth.Environment, names ...string) {
+	for _, name := range names {
+		if value := f.value(name); value != "" && firstSet(env, name) == "" {
+			env[name] = value
 		}
 	}
+}
+
+// keepFingerprint adds the folder's fingerprint to env. Only the second port needs it, so a failure is a warning.
+func keepFingerprint(env auth.Environment, warnings io.Writer) {
+	const name = "TICKETING_COMPAT_FINGERPRINT"
+	settings, err := settingsOfFolder(env)
+	if err != nil {
+		fmt.Fprintf(warnings, "warning: %s is not taken from the cluster's folder: %v\n", name, err)
+		return
+	}
+	settings.addTo(env, name)
 }
 
 // warnOfDifferences says what the nodes' new folder changes besides TLS.
-func (s *clusterSetup) warnOfDifferences(w io.Writer, env auth.Environment, node *folder) {
+func (s *clusterSetup) warnOfDifferences(w io.Writer, env auth.Environment, settings *variablesFile, node *folder) {
 	if slices.Contains(s.made, "TICKETING_ADMIN_TOKEN") {
 		fmt.Fprintln(w, "warning: TICKETING_ADMIN_TOKEN is not set, so node/admin-token has a new admin secret. "+
 			"Give it to Prometheus and other scrapers before you restart the nodes")
 	}
-	settings := settingsOfFolder(env)
 	for name := range strings.FieldsSeq(droppedSettings) {
 		value := cmp.Or(settings.value(name), auth.CleanValue(env[name]))
 		if value != "" && !slices.Contains(node.variables, name+"="+value) {

@@ -56,6 +56,33 @@ func TestInitTurnsTLSOnWithTheSettingsOfAFolder(t *testing.T) {
 	foldertest.ExpectSettings(t, filepath.Join(dir, "node", seatVariables), fingerprint, "TICKETING_MAX_KEYS=77")
 }
 
+func TestInitWithAFolderWhoseSettingsCannotBeKept(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ line, refusal, withoutTLS string }{
+		{`TICKETING_MAX_KEYS="77`, "close its quotes", "FINGERPRINT is not taken"},
+		{"TICKETING_TLS_CERT=/server.crt", "a new CA would shut them out", "TICKETING_COMPAT_FINGERPRINT"},
+		{"TICKETING_COMPAT_LISTEN=127.0.0.1:5226", "without a host", "TICKETING_COMPAT_FINGERPRINT"},
+	} {
+		old, _ := initHosts(t, nil, "--no-tls", "--nodes", "a,b,c")
+		file := filepath.Join(old, "node", seatVariables)
+		if err := os.WriteFile(file, []byte(foldertest.Read(t, file)+test.line), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		operator := foldertest.OperatorOf(t, old)
+		dir, said := initHosts(t, append(operator, allowPlaintext), "--nodes", "a,b,c")
+		said.Said(t, test.line, cli.ExitConfig, test.refusal)
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s: the folder was written", test.line)
+		}
+
+		// These two forms are released, so nothing in that file may make them fail.
+		for _, hosts := range [][]string{{"--nodes", "a,b,c"}, {"a", "b", "c"}} {
+			_, said = initHosts(t, operator, append(hosts, "--no-tls")...)
+			said.Said(t, test.line, cli.ExitOK, test.withoutTLS)
+		}
+	}
+}
+
 func TestInitRefusesToTurnTLSOnWithAnOutage(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
