@@ -63,7 +63,7 @@ func surveyCluster(
 ) *diagnosis.Survey {
 	peers, _ := peerAddresses(env, flagged) // The client was made from them.
 	s := &surveyor{client: client, probe: inspect.NewProbe(env)}
-	s.ClientAddrs, _ = auth.ParseAddresses(auth.CleanValue(env["TICKETING_ADDRS"]), "5225") // Only a note needs it.
+	s.ClientAddrs = auth.CleanValue(env["TICKETING_ADDRS"])
 	s.UsesNodes = auth.CleanValue(env[nodes.Variable]) != ""
 	s.UsesTLS = auth.CleanPath(env["TICKETING_PEER_TLS_CERT"]) != ""
 	s.SecretVariable = "TICKETING_CLUSTER_SECRET"
