@@ -63,7 +63,10 @@ func surveyCluster(
 ) *diagnosis.Survey {
 	peers, _ := peerAddresses(env, flagged) // The client was made from them.
 	s := &surveyor{client: client, probe: inspect.NewProbe(env)}
-	s.ClientAddrs = auth.CleanValue(env["TICKETING_ADDRS"])
+	if list := auth.CleanValue(env["TICKETING_ADDRS"]); list != "" {
+		addrs, err := auth.ParseAddresses(list, "5225")
+		s.ClientAddrs, s.MalformedAddrs = addrs, err != nil
+	}
 	s.UsesNodes = auth.CleanValue(env[nodes.Variable]) != ""
 	s.UsesTLS = auth.CleanPath(env["TICKETING_PEER_TLS_CERT"]) != ""
 	s.SecretVariable = "TICKETING_CLUSTER_SECRET"

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"ticketing.internal/auth"
 )
 
 // Login is what a login has seen at a client port. It is the zero value if no connection was made.
@@ -130,14 +128,14 @@ func (c *cluster) untested() []string {
 		}
 	}
 	// Clients may come through a load balancer or by another name, which can fail while each node's own address works.
-	addrs, err := auth.ParseAddresses(c.ClientAddrs, "5225")
-	isListed := func(n *node) bool { return slices.Contains(addrs, n.ClientAddr) }
-	if c.serves() && c.ClientAddrs != "" && !slices.ContainsFunc(c.nodes, isListed) {
-		why := "it has none of the addresses that the nodes advertise, and only those were tried"
-		if err != nil {
-			why = "it is no valid list (use host:port, with commas between several)"
-		}
-		clauses = append(clauses, "this machine's TICKETING_ADDRS: "+why)
+	isListed := func(n *node) bool { return slices.Contains(c.ClientAddrs, n.ClientAddr) }
+	if c.serves() && len(c.ClientAddrs) > 0 && !slices.ContainsFunc(c.nodes, isListed) {
+		clauses = append(clauses, "this machine's TICKETING_ADDRS: it has none of the addresses that the nodes "+
+			"advertise, and only those were tried")
+	}
+	if c.MalformedAddrs {
+		clauses = append(clauses, "this machine's TICKETING_ADDRS: it is malformed (use host:port, with commas "+
+			"between several)")
 	}
 	if len(clauses) == 0 {
 		return []string{}

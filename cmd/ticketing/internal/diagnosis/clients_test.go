@@ -35,16 +35,16 @@ func clientCases() []testCase {
 		{
 			name: "clients use another address", want: "healthy",
 			says:  []string{"not tested at this machine's TICKETING_ADDRS"},
-			spoil: func(s *scene) { s.ClientAddrs = "locks.example:5225" },
+			spoil: func(s *scene) { s.ClientAddrs = []string{"locks.example:5225"} },
 		},
 		{
 			name: "the clients' list is malformed", want: "healthy",
-			says:  []string{"not tested at this machine's TICKETING_ADDRS", "no valid list"},
-			spoil: func(s *scene) { s.ClientAddrs = "10.0.0.1,10.0.0.2:port" },
+			says:  []string{"not tested at this machine's TICKETING_ADDRS", "malformed"},
+			spoil: func(s *scene) { s.MalformedAddrs = true },
 		},
 		{
 			name: "clients know one of the nodes", want: "healthy", never: []string{"Note"},
-			spoil: func(s *scene) { s.ClientAddrs = "locks.example:5225,10.0.0.2" },
+			spoil: func(s *scene) { s.ClientAddrs = []string{"locks.example:5225", "10.0.0.2:5225"} },
 		},
 		{
 			name: "two nodes advertise one address", want: "healthy",

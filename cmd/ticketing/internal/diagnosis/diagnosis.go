@@ -24,8 +24,10 @@ type Survey struct {
 	Reports []Report
 	// List has the peer addresses of this machine's TICKETING_NODES. It is nil if other addresses were asked.
 	List []string
-	// ClientAddrs is the value of this machine's TICKETING_ADDRS.
-	ClientAddrs string
+	// ClientAddrs has the addresses of this machine's TICKETING_ADDRS, if that is set.
+	ClientAddrs []string
+	// MalformedAddrs says that clients would refuse the value of that variable.
+	MalformedAddrs bool
 	// UsesNodes and UsesTLS say whether the command has TICKETING_NODES, and a certificate for the peer ports.
 	UsesNodes, UsesTLS bool
 	// SecretVariable is the variable from which the command has the cluster secret.

@@ -53,7 +53,7 @@ func checkTurningTLSOn(env auth.Environment, loaded, peers []string) error {
 func settingsOfFolder(env auth.Environment) (*variablesFile, error) {
 	dir := filepath.Dir(auth.CleanPath(env["TICKETING_CLUSTER_SECRET_FILE"]))
 	path := filepath.Join(dir, seatVariables)
-	if filepath.Base(dir) != "node" || !exists(path) {
+	if filepath.Base(dir) != "node" || !exists(path) { // Any other directory may have that name too.
 		return new(variablesFile), nil
 	}
 	return readVariables(path)

@@ -75,7 +75,7 @@ func TestInitWithAFolderWhoseSettingsCannotBeKept(t *testing.T) {
 			t.Errorf("%s: the folder was written", test.line)
 		}
 
-		// These two forms are released, so nothing in that file may make them fail.
+		// These two forms are released, so such a line must not make them fail.
 		for _, hosts := range [][]string{{"--nodes", "a,b,c"}, {"a", "b", "c"}} {
 			_, said = initHosts(t, operator, append(hosts, "--no-tls")...)
 			said.Said(t, test.line, cli.ExitOK, test.withoutTLS)
