@@ -5,7 +5,7 @@ import time
 
 from .release import LONGEST_LEASE_SECONDS, Release
 from .support import require
-from .witness import await_successor, hold_lease, install, require_undisturbed
+from .witness import Witness, await_successor, hold_lease, install, require_undisturbed
 
 STALL_SECONDS = 130
 ZONE = "topology.kubernetes.io/zone"
@@ -32,12 +32,21 @@ def lose_machine(release: Release) -> None:
     """The machine of the cluster leader loses power, and is then declared out of service, as the manual says."""
     release.prepare()
     release.reserve_machines(4)
-    witnesses = install(release)
+    notes = release.helm("install", "--wait")
     release.kubectl("delete", "jobs", "--all", "--cascade=foreground")
-    old_pod = release.pod(f"ticketing-{release.status()['leader']['seat']}")
+    leader = release.status()["leader"]["seat"]
+    advised = next(line for line in notes.splitlines() if "TICKETING_ADDRS" in line).split()[-1]
+    witnesses = [
+        Witness(release, "advised", advised),
+        Witness(release, "one-follower", f"ticketing-{leader % 3 + 1}.{release.namespace}.svc"),
+    ]
+    # The common Service may send both connections of this client to the leader. Then it has to wait for a timeout.
+    balanced = Witness(release, "one-address", f"ticketing.{release.namespace}.svc")
+    old_pod = release.pod(f"ticketing-{leader}")
     release.kubelet.switch_off(old_pod.machine)
     time.sleep(20)  # longer than a lease of the witnesses
     require_undisturbed(witnesses)
+    balanced.await_grant()
     release.kubectl("taint", "node", old_pod.machine, "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
     release.await_whole(replaced=[old_pod])
     require_undisturbed(witnesses)

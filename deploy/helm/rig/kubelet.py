@@ -55,7 +55,7 @@ class Kubelet:
     def switch_off(self, machine: str) -> None:
         """The pods of the machine fall silent. The rig has no heartbeats, so it marks the machine as not ready."""
         for pod in list(self.pods.values()):
-            if pod.machine == machine:
+            if pod.machine == machine and not pod.has_ended:
                 pod.lose_power()
         condition = {"type": "Ready", "status": "Unknown", "lastHeartbeatTime": _timestamp(time.time())}
         self._api.call("PATCH", f"/api/v1/nodes/{machine}/status", {"status": {"conditions": [condition]}})
@@ -106,6 +106,7 @@ class Pod:
         self.log = Path(f"logs/{self._namespace}.{self.name}.{time.strftime('%H%M%S')}")
         self.machine = description["spec"]["nodeName"]
         self.restarts = 0
+        self.has_ended = False
         self._has_power = True
         self._reported: tuple[Json, bool, str] | None = None
         self._created_at = time.time()
@@ -119,6 +120,7 @@ class Pod:
         else:
             self.container = Container(self._api, self._description, self._network, self.log)
             code = self._run_with_restarts()
+        self.has_ended = True
         if not self._has_power:
             return
         self._network.remove()
