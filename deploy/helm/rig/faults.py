@@ -8,6 +8,7 @@ from .support import require
 from .witness import Witness, await_successor, hold_lease, install, require_undisturbed
 
 STALL_SECONDS = 130
+LONGEST_GAP_SECONDS = 25  # A client ends a silent connection after 15 s, and a dial to the dead pod takes 5 s more.
 ZONE = "topology.kubernetes.io/zone"
 
 
@@ -42,14 +43,15 @@ def lose_machine(release: Release) -> None:
     ]
     # The common Service may send both connections of this client to the leader. Then it has to wait for a timeout.
     balanced = Witness(release, "one-address", f"ticketing.{release.namespace}.svc")
+    require(release.status()["leader"]["seat"] == leader, "another node was elected without a reason")
     old_pod = release.pod(f"ticketing-{leader}")
     release.kubelet.switch_off(old_pod.machine)
     time.sleep(20)  # longer than a lease of the witnesses
     require_undisturbed(witnesses)
-    balanced.await_grant()
     release.kubectl("taint", "node", old_pod.machine, "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
     release.await_whole(replaced=[old_pod])
     require_undisturbed(witnesses)
+    balanced.require_recovered(LONGEST_GAP_SECONDS)
 
 
 def lose_zone(release: Release) -> None:

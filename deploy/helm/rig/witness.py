@@ -62,6 +62,13 @@ class Witness:
         self.await_grant()
         return first
 
+    def require_recovered(self, seconds: float) -> None:
+        """Checks that the witness holds a lead, and that it has never gone without a grant for longer than that."""
+        self.await_grant()
+        gap = max(later["at"] - earlier["at"] for earlier, later in itertools.pairwise(self.events("granted")))
+        require(gap <= seconds, f"{self._name} got no grant for {gap:.0f} s")
+        wait_for(f"{self._name} to lead again", lambda: self.events("leads", "lead ended")[-1]["msg"] == "leads")
+
     def require_undisturbed(self) -> None:
         """Checks that no acquire or release has ever failed, and that the first lead is still held."""
         self.await_grant()

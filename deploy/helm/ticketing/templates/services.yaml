@@ -1,6 +1,6 @@
 {{- $name := include "ticketing.name" . }}
 {{- $adminProtocol := empty .Values.tls.secretName | ternary "http" "https" }}
-# Clients connect to any ready pod, which sends them on to the Service of the cluster leader's pod.
+# This Service picks any ready pod, which sends a client on to the Service of the cluster leader's pod.
 apiVersion: v1
 kind: Service
 metadata:
