@@ -69,10 +69,7 @@ func (g *answerGate) answers(client, server net.Conn) {
 // killed after it has committed the grant and before it has answered. LONG=1 tries that 100 times.
 func TestChaosOnce(t *testing.T) {
 	t.Parallel()
-	rounds := 2
-	if long() {
-		rounds = 100
-	}
+	rounds := repetitions(2, 100)
 	const perCluster = 2 // killed nodes start again, but not often in a short time
 	results := map[string]int{}
 	for first := 0; first < rounds; first += perCluster {

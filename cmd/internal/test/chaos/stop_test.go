@@ -17,12 +17,7 @@ import (
 )
 
 // restartRounds is how often each test of planned stops restarts all nodes.
-func restartRounds() int {
-	if long() {
-		return 20
-	}
-	return 1
-}
+func restartRounds() int { return repetitions(1, 20) }
 
 // restarted is what a supervisor does with nodes that end after SIGTERM: it starts them again. Those that were killed are back a few seconds
 // later, as after a reboot. It returns once each has ended and is back.
