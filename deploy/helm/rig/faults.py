@@ -48,6 +48,7 @@ def lose_machine(release: Release) -> None:
     release.kubelet.switch_off(old_pod.machine)
     time.sleep(20)  # longer than a lease of the witnesses
     require_undisturbed(witnesses)
+    balanced.await_grant()
     release.kubectl("taint", "node", old_pod.machine, "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
     release.await_whole(replaced=[old_pod])
     require_undisturbed(witnesses)
