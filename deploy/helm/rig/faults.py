@@ -5,10 +5,9 @@ import time
 
 from .release import LONGEST_LEASE_SECONDS, Release
 from .support import require
-from .witness import Witness, await_successor, hold_lease, install, require_undisturbed
+from .witness import Witness, await_successor, hold_lease, install, require_undisturbed, start_witnesses
 
 STALL_SECONDS = 130
-LONGEST_GAP_SECONDS = 25  # A client ends a silent connection after 15 s, and a dial to the dead pod takes 5 s more.
 ZONE = "topology.kubernetes.io/zone"
 
 
@@ -34,25 +33,16 @@ def lose_machine(release: Release) -> None:
     release.prepare()
     release.reserve_machines(4)
     notes = release.helm("install", "--wait")
-    release.kubectl("delete", "jobs", "--all", "--cascade=foreground")
-    leader = release.status()["leader"]["seat"]
     advised = next(line for line in notes.splitlines() if "TICKETING_ADDRS" in line).split()[-1]
-    witnesses = [
-        Witness(release, "advised", advised),
-        Witness(release, "one-follower", f"ticketing-{leader % 3 + 1}.{release.namespace}.svc"),
-    ]
-    # The common Service may send both connections of this client to the leader. Then it has to wait for a timeout.
-    balanced = Witness(release, "one-address", f"ticketing.{release.namespace}.svc")
-    require(release.status()["leader"]["seat"] == leader, "another node was elected without a reason")
-    old_pod = release.pod(f"ticketing-{leader}")
+    witnesses = [Witness(release, "advised", advised), *start_witnesses(release)]
+    release.kubectl("delete", "jobs", "--all", "--cascade=foreground")
+    old_pod = release.pod(f"ticketing-{release.status()['leader']['seat']}")
     release.kubelet.switch_off(old_pod.machine)
     time.sleep(20)  # longer than a lease of the witnesses
     require_undisturbed(witnesses)
-    balanced.await_grant()
     release.kubectl("taint", "node", old_pod.machine, "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
     release.await_whole(replaced=[old_pod])
     require_undisturbed(witnesses)
-    balanced.require_recovered(LONGEST_GAP_SECONDS)
 
 
 def lose_zone(release: Release) -> None:

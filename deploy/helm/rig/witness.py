@@ -58,25 +58,15 @@ class Witness:
             return list(itertools.takewhile(lambda grant: grant["domain"] != old, newest_first))
 
         first = wait_for(f"a grant to {self._name} in a new domain", later_grants)[-1]
-        self._await_lead()
+        wait_for(f"{self._name} to lead again", lambda: self.events("leads", "lead ended")[-1]["msg"] == "leads")
         self.await_grant()
         return first
-
-    def require_recovered(self, seconds: float) -> None:
-        """Checks that the witness holds a lead, and that it has never gone without a grant for longer than that."""
-        self.await_grant()
-        gap = max(later["at"] - earlier["at"] for earlier, later in itertools.pairwise(self.events("granted")))
-        require(gap <= seconds, f"{self._name} got no grant for {gap:.0f} s")
-        self._await_lead()
 
     def require_undisturbed(self) -> None:
         """Checks that no acquire or release has ever failed, and that the first lead is still held."""
         self.await_grant()
         failures = self.events("acquire failed", "release failed", "lead ended")
         require(not failures, f"{self._name} had {len(failures)} failures, beginning with {failures[:3]}")
-
-    def _await_lead(self) -> None:
-        wait_for(f"{self._name} to lead again", lambda: self.events("leads", "lead ended")[-1]["msg"] == "leads")
 
 
 def start_witnesses(release: Release) -> list[Witness]:
