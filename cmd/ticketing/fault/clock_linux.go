@@ -70,9 +70,8 @@ func Build(t testing.TB, root string) string {
 	overlay, err := json.Marshal(map[string]any{"Replace": replaced})
 	must(t, err)
 	binary := filepath.Join(dir, "ticketing")
-	build := exec.Command("go", "build", "-C", root, "-buildvcs=false", "-trimpath",
+	build := exec.Command("go", "build", "-C", root, "-buildvcs=false",
 		"-overlay", write("overlay.json", string(overlay)), "-o", binary, "./cmd/ticketing")
-	build.Env = append(build.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building the binary: %v\n%s", err, out)
 	}
