@@ -11,7 +11,7 @@ func TestStatusWatchOnATerminal(t *testing.T) {
 	c.Enter("./ticketing status --watch; printf '\\nended %d\\n' $?")
 	c.Await("\x1b[Keach second")
 	s.acquire("since-the-start")
-	s.acquire("brief", "--lease", "1s")
+	s.abandon("brief")
 	c.Await("\x1b[K\"since-the-start\"")
 	c.Await("\x1b[KAGO")
 	c.Press(3)

@@ -49,8 +49,13 @@ func (s scriptedDials) WaitReady(ctx context.Context) error {
 			return errors.Join(ctx.Err(), noAnswer{})
 		}
 	}
+	if s.Stats().Serving > 1 {
+		return errSeparateServers
+	}
 	return nil
 }
+
+var errSeparateServers = errors.New("two separate servers")
 
 type noAnswer struct{}
 
@@ -96,6 +101,23 @@ func TestHowLongACommandWaitsForItsServers(t *testing.T) {
 			text := "gave up after " + tt.want.String() + ": no answer"
 			if err != nil && (ExitCode(err) != cli.ExitUnreachable || !strings.HasSuffix(err.Error(), text)) {
 				t.Errorf("%s: the exit code is %d, and the error is %q", name, ExitCode(err), err)
+			}
+		})
+	}
+}
+
+func TestSeparateServersAreRefusedIfTheSecondAnswersInTime(t *testing.T) {
+	for delay, want := range map[time.Duration]error{
+		30 * time.Millisecond:  errSeparateServers,
+		249 * time.Millisecond: errSeparateServers,
+		251 * time.Millisecond: nil,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dials := []dial{{connects: true, serves: true}, {takes: delay, connects: true, serves: true}}
+			c := &Client{state: scriptedDials{time.Now(), dials}, now: time.Now, addresses: 2}
+			err := c.AwaitServer(t.Context(), 0)
+			if !errors.Is(err, want) || err != nil && ExitCode(err) != cli.ExitUnreachable {
+				t.Errorf("with a second answer after %v: %v, want %v", delay, err, want)
 			}
 		})
 	}
