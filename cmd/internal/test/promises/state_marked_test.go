@@ -24,6 +24,9 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		home070  = "home f6b1dba75af4da5bab3f4491b1b10402 generation 1 changing 0 leases 1000 1000 "
 		seats070 = `successor "" age 0 bdd63c483966770590fe9ea4e39fa39e=127.0.0.1:15321 ` +
 			"f6b1dba75af4da5bab3f4491b1b10402=127.0.0.1:15322 7fdd6e094c13c66d939bc662439ed8cc=127.0.0.1:15323 marked"
+		home080  = "home a57757ca34dda33a925493f0e6fd3647 generation 1 changing 0 leases 1000 1000 "
+		seats080 = `successor "" age 0 b88fccfd1ba9117a87f9f4b5c7d3a3b9=127.0.0.1:15321 ` +
+			"a57757ca34dda33a925493f0e6fd3647=127.0.0.1:15322 be28af25d5cb5fcdf4b40d6f0c6a3092=127.0.0.1:15323 marked"
 	)
 	for fixture, want := range map[string]struct{ marker, roster string }{
 		"lost/seat-2": {
@@ -75,6 +78,16 @@ func TestFormat4IsReadWhole(t *testing.T) {
 			"domain 1c686f37f8e924fd02ce55c236d5b2f4 seat 2 opened true mark 2305843009280802816 end 1798639098919 " +
 				addresses + "voter 431aa072fef214099da69052163ad5b0 2=431aa072fef214099da69052163ad5b0",
 			home070 + "earlier [99f269d055a653011e66ccb2ab84d47b] " + seats070,
+		},
+		"0.8.0-lost/seat-2": {
+			"domain 8c3b450d6543f13f8b977c9265a2be84 seat 2 opened true mark 2305843009247248384 end 1798697464971 " +
+				addresses + "voter a57757ca34dda33a925493f0e6fd3647 2=a57757ca34dda33a925493f0e6fd3647",
+			home080 + "earlier [] " + seats080,
+		},
+		"0.8.0-successor": {
+			"domain da9916da5ac61d0ad7f2c06528360d0b seat 2 opened true mark 2305843009280802816 end 1798697576060 " +
+				addresses + "voter 26d91ef6ef3e3bbcbb3e874ce288c4f8 2=26d91ef6ef3e3bbcbb3e874ce288c4f8",
+			home080 + "earlier [8c3b450d6543f13f8b977c9265a2be84] " + seats080,
 		},
 	} {
 		dir := copyOf(t, "format-4/"+fixture)
