@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -363,5 +364,19 @@ func TestQueueIsALock(t *testing.T) {
 		call.granted()
 		w.start(b.Queue(w.Context(), "k", 5*time.Second, 0)).fails(ErrInvalid, wire.InvalidLease)
 		r.silent()
+	})
+}
+
+func TestALeaseOutOfRangeIsShownAsADuration(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, _ := w.one()
+		for lease, advice := range map[time.Duration]string{30: "30*time.Second", 5 * time.Minute: "TakeLead"} {
+			_, err := b.Lock(w.Context(), "k", 0, lease)
+			text := fmt.Sprint(err)
+			explained := strings.Contains(text, "a lease of "+lease.String()) && strings.Contains(text, advice)
+			if !errors.Is(err, ErrInvalid) || !errors.Is(err, wire.InvalidLease) || !explained {
+				w.Errorf("a lease of %v: %v", lease, err)
+			}
+		}
 	})
 }

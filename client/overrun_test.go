@@ -51,3 +51,32 @@ func TestTheLoggerWarnsOfWorkThatOutlastsItsLease(t *testing.T) {
 		})
 	}
 }
+
+func TestTheLoggerWarnsOnceOfALateRelease(t *testing.T) {
+	for held, warnings := range map[time.Duration]int{0: 0, 3 * time.Second: 1} {
+		inWorld(t, func(w *world) {
+			var log strings.Builder
+			h := w.host("a:1")
+			logger := slog.New(slog.NewTextHandler(&log, nil))
+			b := w.openWith(Config{Addrs: []string{"a:1", "down:1"}, Logger: logger}, nil)
+			r := w.next(h)
+			call := w.start(func() (*Ticket, error) {
+				ticket, err := b.Lock(w.Context(), "k", 0, 2*time.Second)
+				if err != nil {
+					return nil, err
+				}
+				<-time.After(held)
+				_ = ticket.Release(w.Context())
+				<-time.After(3 * time.Second)
+				return nil, ticket.Release(w.Context())
+			})
+			r.grant(r.acquire("k"), 1)
+			r.released(r.release("k", 1))
+			call.result()
+			b.Close()
+			if strings.Count(log.String(), "the lease ended before the work did") != warnings {
+				w.Errorf("want %d warnings in:\n%s", warnings, &log)
+			}
+		})
+	}
+}
