@@ -34,7 +34,7 @@ func TestParseFlags(t *testing.T) {
 		{name: "unknown", args: "k --forse", err: `unknown flag "--forse" (did you mean --force?)`},
 		{name: "unknown and far", args: "--zzzzzz", err: `unknown flag "--zzzzzz": --help lists them`},
 		{name: "no value", args: "--wait", err: "--wait needs a value"},
-		{name: "bad value", args: "--wait soon", err: `--wait "soon": want a duration with its unit, such as`},
+		{name: "bad value", args: "--wait soon", err: `--wait "soon": want a duration in the units ms, s, m or h, such as`},
 		{name: "bad bool", args: "--force=perhaps", err: `--force "perhaps"`},
 		{name: "empty list", args: "--addr ,", err: "--addr"},
 	}

@@ -32,7 +32,7 @@ To hold a lock for the duration of one command, ticketing lock is simpler.`,
 		f.leaseGiven = c.Given("lease")
 		exit := p.WatchControlC("acquire")
 		ctx := cli.Interruptible(syscall.SIGHUP)
-		ticket, err := f.acquire(ctx, p, key)
+		ticket, err := f.acquire(ctx, p, c.Name, key)
 		if err != nil {
 			return exit(err)
 		}

@@ -1,5 +1,3 @@
-//go:build unix
-
 package lockcmd
 
 import (
@@ -40,7 +38,7 @@ func TestAStandbyReportsAnOutageOnce(t *testing.T) {
 				return nil
 			}
 			var said []string
-			stop := reportOutages(waitReady, func(text string) { said = append(said, text) })
+			stop := reportOutages(waitReady, quietOutage, func(text string) { said = append(said, text) })
 			<-time.After(tt.stopAfter)
 			stop()
 			if !slices.Equal(said, tt.want) {
