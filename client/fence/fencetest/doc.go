@@ -3,7 +3,7 @@
 //
 //	fence_test.go      paused and competing holders, on each database and at each isolation level
 //	example_test.go    the README's first example, with a real lock server
-//	example_*_test.go  the examples to which docs/guides/recipes.md points, for users to copy
+//	example_*_test.go  the examples of docs/guides/recipes.md that fence. client/examples has the others
 //	recipes_*_test.go  the tests of those examples, and of the Go on that page
 //	schema_test.go     processes that make the table at once
 //	tables_test.go     sessions of PostgreSQL that see different tables of marks

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ticketing.internal/client/internal/recipetest"
 )
 
 // startRedis starts a Redis server, and returns a function that sends it a command and returns the answer.
@@ -16,7 +18,7 @@ func startRedis(t *testing.T) func(command ...string) string {
 	}
 	s := newServer(t, "redis")
 	redis := s.command(program, "--port", "0", "--unixsocket", "redis.sock", "--save", "")
-	expectError(t, redis.Start(), nil)
+	recipetest.ExpectError(t, redis.Start(), nil)
 	t.Cleanup(func() {
 		redis.Process.Kill()
 		redis.Wait()

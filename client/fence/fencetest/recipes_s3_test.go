@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ticketing.internal/client/fence"
+	"ticketing.internal/client/internal/recipetest"
 )
 
 // fakeS3 stores one object, and follows S3's rules for conditional writes.
@@ -62,13 +63,13 @@ func TestRecipeOfS3RejectsEarlierHolders(t *testing.T) {
 	}
 	nothing := func() {}
 	writes := func(token uint64) func() {
-		return func() { expectError(t, add(token, nothing), nil) }
+		return func() { recipetest.ExpectError(t, add(token, nothing), nil) }
 	}
 
-	expectError(t, add(1, writes(2)), fence.ErrStale) // A later holder creates the object first.
-	expectError(t, add(3, writes(4)), fence.ErrStale) // A later holder changes the object first.
-	expectError(t, add(6, writes(5)), nil)            // The write of an earlier holder arrives late, and is kept.
-	expectError(t, add(6, func() { store.fail(http.StatusConflict) }), nil)
+	recipetest.ExpectError(t, add(1, writes(2)), fence.ErrStale) // A later holder creates the object first.
+	recipetest.ExpectError(t, add(3, writes(4)), fence.ErrStale) // A later holder changes the object first.
+	recipetest.ExpectError(t, add(6, writes(5)), nil)            // The write of an earlier holder arrives late, and is kept.
+	recipetest.ExpectError(t, add(6, func() { store.fail(http.StatusConflict) }), nil)
 	if add(7, func() { store.fail(http.StatusForbidden) }) == nil {
 		t.Error("a refused write is not reported")
 	}

@@ -1,4 +1,4 @@
-package fencetest
+package examples
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"ticketing.internal/client"
+	"ticketing.internal/client/internal/recipetest"
 	"ticketing.internal/server/servertest"
 )
 
@@ -34,7 +35,7 @@ var installSDK = sync.OnceValues(func() (*tracetest.SpanRecorder, *sdkmetric.Man
 func collect(t *testing.T, reader sdkmetric.Reader) (series []string, seconds map[string]float64) {
 	t.Helper()
 	var collected metricdata.ResourceMetrics
-	expectError(t, reader.Collect(t.Context(), &collected), nil)
+	recipetest.ExpectError(t, reader.Collect(t.Context(), &collected), nil)
 	add := func(name string, labels attribute.Set, count any) {
 		series = append(series, fmt.Sprintf("%s{%s} %d", name, labels.Encoded(attribute.DefaultEncoder()), count))
 	}
@@ -64,7 +65,7 @@ func TestRecipeOfMeasuringALock(t *testing.T) {
 	server := servertest.Start(t)
 	broker := server.Broker()
 	_, err := broker.Lock(t.Context(), "taken", time.Minute, time.Minute)
-	expectError(t, err, nil)
+	recipetest.ExpectError(t, err, nil)
 	const wait = 50 * time.Millisecond
 	for _, tt := range []struct {
 		key, outcome string
@@ -93,7 +94,7 @@ func TestRecipeOfMeasuringALock(t *testing.T) {
 			if !tt.granted {
 				patience = wait
 			}
-			expectError(t, doMeasured(ctx, broker, "account", tt.key, patience, time.Minute, work), tt.want)
+			recipetest.ExpectError(t, doMeasured(ctx, broker, "account", tt.key, patience, time.Minute, work), tt.want)
 
 			wantSpans := []string{"lock.wait"}
 			wantSeries := []string{

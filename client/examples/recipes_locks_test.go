@@ -1,4 +1,4 @@
-package fencetest
+package examples
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ticketing.internal/client"
+	"ticketing.internal/client/internal/recipetest"
 	"ticketing.internal/server/servertest"
 )
 
@@ -50,7 +51,7 @@ func TestRecipeOfSlotsAdmitsThree(t *testing.T) {
 			return sum
 		}
 		for goal := refusals() + 6*outside; refusals() < goal; <-time.After(10 * time.Millisecond) {
-			expectError(t, ctx.Err(), nil)
+			recipetest.ExpectError(t, ctx.Err(), nil)
 		}
 		if len(entered) > 0 {
 			t.Fatal("a caller works although all slots are held")
@@ -62,7 +63,7 @@ func TestRecipeOfSlotsAdmitsThree(t *testing.T) {
 	admit()
 	expectFull(3)
 	leave <- true
-	expectError(t, <-results, nil)
+	recipetest.ExpectError(t, <-results, nil)
 	admit()
 	expectFull(2)
 	server.EndLease("export-slot-0") // Its holder is paused, and is no longer counted.
@@ -73,7 +74,7 @@ func TestRecipeOfSlotsAdmitsThree(t *testing.T) {
 	failed := 0
 	for range callers - 1 {
 		if err := <-results; err != nil {
-			expectError(t, err, client.ErrNotHeld)
+			recipetest.ExpectError(t, err, client.ErrNotHeld)
 			failed++
 		}
 	}
@@ -89,9 +90,9 @@ func TestRecipeOfSlotsEnds(t *testing.T) {
 
 	// The work may time out on a lock of its own. That must not look like a slot that is held.
 	runs := 0
-	expectError(t, withSlot(t.Context(), broker, func(context.Context) error {
+	recipetest.ExpectError(t, withSlot(t.Context(), broker, func(context.Context) error {
 		if runs++; runs > 1 {
-			return errOnPurpose
+			return recipetest.ErrOnPurpose
 		}
 		return client.ErrTimeout
 	}), client.ErrTimeout)
@@ -114,7 +115,7 @@ func TestRecipeOfSlotsEnds(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	expectError(t, withSlot(ctx, broker, func(context.Context) error { return nil }), context.DeadlineExceeded)
+	recipetest.ExpectError(t, withSlot(ctx, broker, func(context.Context) error { return nil }), context.DeadlineExceeded)
 }
 
 func TestRecipeWithAMargin(t *testing.T) {
@@ -124,25 +125,25 @@ func TestRecipeWithAMargin(t *testing.T) {
 
 	// The call must stop 40 s before the server frees the key. A second caller waits until the call has succeeded.
 	second := make(chan error, 1)
-	expectError(t, withMargin(t.Context(), broker, "api", func(ctx context.Context) error {
-		left := expectHeld(t, rival, "api")
+	recipetest.ExpectError(t, withMargin(t.Context(), broker, "api", func(ctx context.Context) error {
+		left := recipetest.ExpectHeld(t, rival, "api")
 		deadline, limited := ctx.Deadline()
 		if margin := left - time.Until(deadline); !limited || margin < 40*time.Second {
 			t.Errorf("the call may go on until %v before the end of the lease", margin)
 		}
 		go func() {
-			second <- withMargin(t.Context(), rival, "api", func(context.Context) error { return errOnPurpose })
+			second <- withMargin(t.Context(), rival, "api", func(context.Context) error { return recipetest.ErrOnPurpose })
 		}()
 		server.AwaitWaiters(1)
 		return nil
 	}), nil)
 
 	// The request of the second caller has failed, and may still arrive.
-	expectError(t, <-second, errOnPurpose)
-	expectHeld(t, broker, "api")
+	recipetest.ExpectError(t, <-second, recipetest.ErrOnPurpose)
+	recipetest.ExpectHeld(t, broker, "api")
 
 	// A call that has succeeded is not reported as failed, because its caller would repeat it.
-	expectError(t, withMargin(t.Context(), broker, "mail", func(context.Context) error {
+	recipetest.ExpectError(t, withMargin(t.Context(), broker, "mail", func(context.Context) error {
 		server.EndLease("mail")
 		return nil
 	}), nil)
@@ -152,21 +153,21 @@ func TestRecipeOfSeveralKeys(t *testing.T) {
 	t.Parallel()
 	broker := servertest.Start(t).Broker()
 	keys := []string{"account-2", "account-1", "account-2"}
-	expectError(t, withKeys(t.Context(), broker, keys, func(_ context.Context, tickets []*client.Ticket) error {
+	recipetest.ExpectError(t, withKeys(t.Context(), broker, keys, func(_ context.Context, tickets []*client.Ticket) error {
 		if len(tickets) != 2 || tickets[0].Key() != "account-1" || tickets[1].Key() != "account-2" {
 			t.Errorf("the job gets the tickets %v", tickets)
 		}
-		expectHeld(t, broker, "account-1")
-		expectHeld(t, broker, "account-2")
+		recipetest.ExpectHeld(t, broker, "account-1")
+		recipetest.ExpectHeld(t, broker, "account-2")
 		return nil
 	}), nil)
-	expectFree(t, broker, "account-1")
-	expectFree(t, broker, "account-2")
+	recipetest.ExpectFree(t, broker, "account-1")
+	recipetest.ExpectFree(t, broker, "account-2")
 }
 
 func TestRecipeOfSeveralKeysReturnsTheResultOfTheJobInAnOutage(t *testing.T) {
 	t.Parallel()
-	for _, result := range []error{nil, errOnPurpose} {
+	for _, result := range []error{nil, recipetest.ErrOnPurpose} {
 		t.Run(fmt.Sprint(result), func(t *testing.T) {
 			t.Parallel()
 			server := servertest.Start(t)
@@ -174,7 +175,7 @@ func TestRecipeOfSeveralKeysReturnsTheResultOfTheJobInAnOutage(t *testing.T) {
 				server.Nodes[0].Kill()
 				return result
 			}
-			expectError(t, withKeys(t.Context(), server.Broker(), []string{"a", "b", "c"}, job), result)
+			recipetest.ExpectError(t, withKeys(t.Context(), server.Broker(), []string{"a", "b", "c"}, job), result)
 		})
 	}
 }
@@ -184,8 +185,8 @@ func TestRecipeOfTheLogTellsWhoHeldAKey(t *testing.T) {
 	broker := servertest.Start(t).Broker()
 	var log strings.Builder
 	logger := slog.New(slog.NewTextHandler(&log, nil))
-	for _, result := range []error{errOnPurpose, nil} {
-		expectError(t, withLog(t.Context(), broker, logger, "report", func(context.Context) error {
+	for _, result := range []error{recipetest.ErrOnPurpose, nil} {
+		recipetest.ExpectError(t, withLog(t.Context(), broker, logger, "report", func(context.Context) error {
 			logger.Info("working")
 			return result
 		}), result)
@@ -209,11 +210,11 @@ func TestRecipeOfSeveralClustersKeepsEachKeyOnOne(t *testing.T) {
 	for n := range 30 {
 		key := fmt.Sprint("order-", n)
 		_, err := brokerFor(key, mine).Lock(t.Context(), key, patience, 4*time.Minute)
-		expectError(t, err, nil)
+		recipetest.ExpectError(t, err, nil)
 		used[brokerFor(key, mine)] = true
-		expectError(t, brokerFor(key, theirs).WaitReady(t.Context()), nil)
+		recipetest.ExpectError(t, brokerFor(key, theirs).WaitReady(t.Context()), nil)
 		_, err = brokerFor(key, theirs).Lock(t.Context(), key, 0, time.Minute)
-		expectError(t, err, client.ErrTimeout)
+		recipetest.ExpectError(t, err, client.ErrTimeout)
 	}
 	if len(used) != len(mine) {
 		t.Errorf("the keys are on %d of %d servers", len(used), len(mine))
