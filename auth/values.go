@@ -73,7 +73,7 @@ func dropSpacesAtUnits(text string) string {
 func ParseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(dropSpacesAtUnits(strings.ToLower(CleanValue(text))))
 	if err != nil {
-		return 0, errors.New("want a duration in the units ms, s, m or h, such as 30s, 5m or 24h")
+		return 0, errors.New("want a duration in the units ms, s, m or h, such as 30s")
 	}
 	return d, nil
 }

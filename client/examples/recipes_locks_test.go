@@ -115,7 +115,8 @@ func TestRecipeOfSlotsEnds(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	recipetest.ExpectError(t, withSlot(ctx, broker, func(context.Context) error { return nil }), context.DeadlineExceeded)
+	recipetest.ExpectError(t, withSlot(ctx, broker, func(context.Context) error { return nil }),
+		context.DeadlineExceeded)
 }
 
 func TestRecipeWithAMargin(t *testing.T) {
@@ -132,7 +133,9 @@ func TestRecipeWithAMargin(t *testing.T) {
 			t.Errorf("the call may go on until %v before the end of the lease", margin)
 		}
 		go func() {
-			second <- withMargin(t.Context(), rival, "api", func(context.Context) error { return recipetest.ErrOnPurpose })
+			second <- withMargin(t.Context(), rival, "api", func(context.Context) error {
+				return recipetest.ErrOnPurpose
+			})
 		}()
 		server.AwaitWaiters(1)
 		return nil
@@ -153,14 +156,15 @@ func TestRecipeOfSeveralKeys(t *testing.T) {
 	t.Parallel()
 	broker := servertest.Start(t).Broker()
 	keys := []string{"account-2", "account-1", "account-2"}
-	recipetest.ExpectError(t, withKeys(t.Context(), broker, keys, func(_ context.Context, tickets []*client.Ticket) error {
-		if len(tickets) != 2 || tickets[0].Key() != "account-1" || tickets[1].Key() != "account-2" {
-			t.Errorf("the job gets the tickets %v", tickets)
-		}
-		recipetest.ExpectHeld(t, broker, "account-1")
-		recipetest.ExpectHeld(t, broker, "account-2")
-		return nil
-	}), nil)
+	recipetest.ExpectError(t,
+		withKeys(t.Context(), broker, keys, func(_ context.Context, tickets []*client.Ticket) error {
+			if len(tickets) != 2 || tickets[0].Key() != "account-1" || tickets[1].Key() != "account-2" {
+				t.Errorf("the job gets the tickets %v", tickets)
+			}
+			recipetest.ExpectHeld(t, broker, "account-1")
+			recipetest.ExpectHeld(t, broker, "account-2")
+			return nil
+		}), nil)
 	recipetest.ExpectFree(t, broker, "account-1")
 	recipetest.ExpectFree(t, broker, "account-2")
 }

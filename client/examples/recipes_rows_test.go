@@ -3,25 +3,11 @@ package examples
 import (
 	"database/sql"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"testing"
 
 	"ticketing.internal/client/internal/recipetest"
 )
-
-// atOnce makes eight concurrent calls, all of which must succeed.
-func atOnce(t *testing.T, call func() error) {
-	var callers sync.WaitGroup
-	for range 8 {
-		callers.Go(func() {
-			if err := call(); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	callers.Wait()
-}
 
 func TestRecipesWithADatabase(t *testing.T) {
 	t.Parallel()
@@ -40,10 +26,17 @@ func TestRecipesWithADatabase(t *testing.T) {
 }
 
 func jobWithManyCallers(l recipetest.Ledger) {
-	recipetest.ExpectError(l.T, unlessDone(l.Context(), l.DB, "billing", "monday", recipetest.RecordAndFail("failed")), recipetest.ErrOnPurpose)
-	atOnce(l.T, func() error { return unlessDone(l.Context(), l.DB, "billing", "monday", recipetest.Record("monday")) })
-	atOnce(l.T, func() error { return unlessDone(l.Context(), l.DB, "billing", "tuesday", recipetest.Record("tuesday")) })
-	atOnce(l.T, func() error { return unlessDone(l.Context(), l.DB, "report", "monday", recipetest.Record("report")) })
+	recipetest.ExpectError(l.T, unlessDone(l.Context(), l.DB, "billing", "monday", recipetest.RecordAndFail("failed")),
+		recipetest.ErrOnPurpose)
+	recipetest.AtOnce(l.T, func() error {
+		return unlessDone(l.Context(), l.DB, "billing", "monday", recipetest.Record("monday"))
+	})
+	recipetest.AtOnce(l.T, func() error {
+		return unlessDone(l.Context(), l.DB, "billing", "tuesday", recipetest.Record("tuesday"))
+	})
+	recipetest.AtOnce(l.T, func() error {
+		return unlessDone(l.Context(), l.DB, "report", "monday", recipetest.Record("report"))
+	})
 	l.Expect("monday tuesday report")
 }
 
@@ -86,7 +79,8 @@ func eventDeliveredAgain(l recipetest.Ledger) {
 	if handleEvent(l.Context(), l.DB, "", recipetest.Record("no-id"), tooEarly) == nil {
 		l.Error("an event without an ID is accepted")
 	}
-	recipetest.ExpectError(l.T, handleEvent(l.Context(), l.DB, "7", recipetest.RecordAndFail("failed"), tooEarly), recipetest.ErrOnPurpose)
+	recipetest.ExpectError(l.T, handleEvent(l.Context(), l.DB, "7", recipetest.RecordAndFail("failed"), tooEarly),
+		recipetest.ErrOnPurpose)
 	crashBeforeCommit := func(tx *sql.Tx) error {
 		defer crash(tx)
 		return recipetest.Record("crashed")(tx)
@@ -97,7 +91,7 @@ func eventDeliveredAgain(l recipetest.Ledger) {
 
 	// Eight deliveries arrive at once. Each is acknowledged, whether it was the first or a duplicate.
 	var acknowledged atomic.Int32
-	atOnce(l.T, func() error {
+	recipetest.AtOnce(l.T, func() error {
 		return handleEvent(l.Context(), l.DB, "7", recipetest.Record("seven"), func() error {
 			acknowledged.Add(1)
 			return nil
@@ -108,15 +102,18 @@ func eventDeliveredAgain(l recipetest.Ledger) {
 	}
 
 	lost := func() error { return recipetest.ErrOnPurpose }
-	recipetest.ExpectError(l.T, handleEvent(l.Context(), l.DB, "8", recipetest.Record("eight"), lost), recipetest.ErrOnPurpose)
-	recipetest.ExpectError(l.T, handleEvent(l.Context(), l.DB, "8", recipetest.Record("again"), func() error { return nil }), nil)
+	recipetest.ExpectError(l.T, handleEvent(l.Context(), l.DB, "8", recipetest.Record("eight"), lost),
+		recipetest.ErrOnPurpose)
+	recipetest.ExpectError(l.T,
+		handleEvent(l.Context(), l.DB, "8", recipetest.Record("again"), func() error { return nil }), nil)
 	l.Expect("seven eight")
 }
 
 func eventAfterADay(l recipetest.Ledger) {
 	deliverAll := func() {
 		for _, id := range []string{"old", "young"} {
-			recipetest.ExpectError(l.T, handleEvent(l.Context(), l.DB, id, recipetest.Record(id), func() error { return nil }), nil)
+			recipetest.ExpectError(l.T,
+				handleEvent(l.Context(), l.DB, id, recipetest.Record(id), func() error { return nil }), nil)
 		}
 		recipetest.ExpectError(l.T, unlessDone(l.Context(), l.DB, "billing", "old", recipetest.Record("job")), nil)
 	}

@@ -51,7 +51,8 @@ func TestRecipesWithADatabase(t *testing.T) {
 }
 
 func fencedWrite(l recipetest.Ledger) {
-	recipetest.ExpectError(l.T, fenced(l.Context(), l.DB, "account", 43, recipetest.RecordAndFail("43")), recipetest.ErrOnPurpose)
+	recipetest.ExpectError(l.T, fenced(l.Context(), l.DB, "account", 43, recipetest.RecordAndFail("43")),
+		recipetest.ErrOnPurpose)
 	recipetest.ExpectError(l.T, fenced(l.Context(), l.DB, "account", 42, recipetest.Record("42")), nil)
 	recipetest.ExpectError(l.T, fenced(l.Context(), l.DB, "account", 41, recipetest.Record("41")), fence.ErrStale)
 	l.Expect("42")
@@ -76,15 +77,16 @@ func submitAsJSON(t *testing.T, server *servertest.Server, id string, enqueueRes
 	return held
 }
 
-// recipetest.ExpectHeld fails unless the key is held, and returns how much of the lease is left.
 func workerReleases(l recipetest.Ledger) {
 	server := servertest.Start(l.T)
 	worker := server.Broker()
-	held := submitAsJSON(l.T, server, "first", recipetest.ErrOnPurpose) // The message was sent, but the queue's answer was lost.
+	held := submitAsJSON(l.T, server, "first",
+		recipetest.ErrOnPurpose) // The message was sent, but the queue's answer was lost.
 	recipetest.ExpectHeld(l.T, worker, "video")
-	recipetest.ExpectError(l.T, finish(l.Context(), worker, l.DB, held, recipetest.RecordAndFail("failed")), recipetest.ErrOnPurpose)
+	recipetest.ExpectError(l.T, finish(l.Context(), worker, l.DB, held, recipetest.RecordAndFail("failed")),
+		recipetest.ErrOnPurpose)
 	recipetest.ExpectHeld(l.T, worker, "video")
-	atOnce(l.T, func() error {
+	recipetest.AtOnce(l.T, func() error {
 		// One Broker refuses a release that it is sending already. The example says to retry after such an error.
 		for deadline := time.Now().Add(patience); ; {
 			err := finish(l.Context(), worker, l.DB, held, recipetest.Record("first"))

@@ -4,6 +4,7 @@ package recipetest
 import (
 	"database/sql"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -73,4 +74,17 @@ func NewLedger(t *testing.T, db *sql.DB) Ledger {
 	_, err := db.Exec("DROP TABLE IF EXISTS ledger; CREATE TABLE ledger (number serial, label text)")
 	ExpectError(t, err, nil)
 	return Ledger{t, db}
+}
+
+// AtOnce makes eight concurrent calls, all of which must succeed.
+func AtOnce(t *testing.T, call func() error) {
+	var callers sync.WaitGroup
+	for range 8 {
+		callers.Go(func() {
+			if err := call(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	callers.Wait()
 }
