@@ -124,3 +124,30 @@ func TestDashboardQueriesWithPromtool(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+// A tile over a range keeps its last value when all nodes are dead. A timeline that is coloured by thresholds shows
+// their ranges in place of its mapped values.
+func TestDashboardShowsThePresentState(t *testing.T) {
+	var dashboard struct {
+		Panels []struct {
+			Title, Type string
+			Targets     []struct{ Instant, Range bool }
+			FieldConfig struct {
+				Defaults struct{ Color struct{ Mode string } }
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(readFile(t, dashboardFile)), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	for _, panel := range dashboard.Panels {
+		if panel.Type == "state-timeline" && panel.FieldConfig.Defaults.Color.Mode != "fixed" {
+			t.Errorf("%s needs a fixed colour", panel.Title)
+		}
+		for _, target := range panel.Targets {
+			if (panel.Type == "stat" || panel.Type == "bargauge") && (!target.Instant || target.Range) {
+				t.Errorf("%s needs instant queries", panel.Title)
+			}
+		}
+	}
+}
