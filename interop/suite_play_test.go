@@ -34,6 +34,8 @@ type play struct {
 	longest   string // The servers grant a lease of this length.
 	isCold    bool   // The client has not taken a lock before its first step.
 
+	adminSecret string // The servers show their metrics with it.
+
 	process       *driverProcess
 	client, rival *drivenClient // Each is nil until its first step.
 	owners        map[string]*drivenClient
@@ -54,6 +56,7 @@ var actions = map[string]func(*play, []string){
 	"servers": (*play).startServers,
 	"kill":    (*play).kill,
 	"restart": (*play).restart,
+	"counts":  (*play).expectCount,
 	"force":   func(p *play, words []string) { p.servers.EndLease(words[0]) },
 	"process": (*play).actOnProcess,
 	"child":   (*play).actAsChild,

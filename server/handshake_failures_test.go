@@ -2,13 +2,17 @@ package server
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"ticketing.internal/client"
 	"ticketing.internal/server/config"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/tlsconf"
 	"ticketing.internal/tlsconf/tlstest"
 )
 
@@ -75,4 +79,24 @@ func TestRefusedCertificatesAreCountedAndProbesAreNot(t *testing.T) {
 	shakeHands(showing(foreign))
 	shakeHands(&tls.Config{RootCAs: foreign.Pool(t), ServerName: "127.0.0.1"})
 	ts.expectHandshakeFailures(t, showing(ours), 6, "2")
+}
+
+func TestGoClientWithACertificateOfAnOldCAIsCounted(t *testing.T) {
+	t.Parallel()
+	ours, old := tlstest.New(t), tlstest.NewAuthority(t, "old").Issue(tlsconf.Subject{})
+	ts, trust := startTLS(t, func(c *config.Config) { c.TLS.ClientCA = ours.CA })
+	trust.Certificates = []tls.Certificate{old.Certificate(t)}
+	broker, err := client.New(client.Config{Addrs: []string{ts.Addr().String()}, TLS: trust})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	err = broker.WaitReady(t.Context())
+	if !errors.Is(err, client.ErrAuth) || !strings.Contains(err.Error(), "unknown certificate authority") {
+		t.Errorf("the client says: %v", err)
+	}
+	trust.Certificates = []tls.Certificate{ours.Certificate(t)}
+	await(t, "a counted failure", func() bool {
+		return regexp.MustCompile(`\nticketing_handshake_failures_total [1-9]`).MatchString(ts.scrapeWith(trust))
+	})
 }

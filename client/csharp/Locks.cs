@@ -484,6 +484,9 @@ namespace Ticketing
 
             internal abstract void Release();
 
+            /// <summary>Tells the server that the program has released the lock only after its deadline.</summary>
+            internal virtual void ReleaseLate() { }
+
             internal abstract void Leave();
         }
 
@@ -651,6 +654,7 @@ namespace Ticketing
                     if (!held) late = UntilEnd <= TimeSpan.Zero;
                     else if (detached) OnEnded(Ending.Unconfirmed);
                     else Claim.Release();
+                    if (late) Claim.ReleaseLate();
                 }
             }
 

@@ -91,6 +91,16 @@ INTERNAL ssize_t link_receive(struct link *link, bool waits) {
     return size < 0 ? -errno : size;
 }
 
+static bool decrypt_bytes(struct connection *connection, struct span bytes, struct failure *failure) {
+    struct link *link = connection->link;
+    if (tls_decrypt(&link->tls, bytes, &connection->input, &link->unsent, failure)) return true;
+    if (!link->tls.is_established) { /* The alert of TLS tells the server that its certificate was refused. */
+        struct span alert = buffer_span(&link->unsent);
+        (void)send(link->socket, alert.bytes, alert.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
+    return false;
+}
+
 static bool take_bytes(struct connection *connection, ssize_t size, struct failure *failure) {
     struct link *link = connection->link;
     if (size < 0) return fail_with_error(connection, (int)-size, failure);
@@ -101,7 +111,7 @@ static bool take_bytes(struct connection *connection, ssize_t size, struct failu
                            link->has_tls ? "It may want a client certificate" : "For TLS, set TICKETING_TLS_CA");
 
     struct span bytes = make_span(link->received, (size_t)size);
-    if (link->has_tls) return tls_decrypt(&link->tls, bytes, &connection->input, &link->unsent, failure);
+    if (link->has_tls) return decrypt_bytes(connection, bytes, failure);
     buffer_append(&connection->input, bytes);
     return !connection->input.failed || set_failure(failure, false, "no memory");
 }

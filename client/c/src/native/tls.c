@@ -53,14 +53,13 @@ static bool read_records(struct tls_session *session, struct buffer *plaintext) 
 /* Collects what is to be sent, explains a failure, and leaves OpenSSL. */
 static bool finish_tls_call(struct tls_session *session, bool succeeded, struct buffer *unsent,
                             struct failure *failure) {
-    if (succeeded) {
-        BIO *outgoing = SSL_get_wbio(session->ssl);
-        char *bytes;
-        long size = BIO_get_mem_data(outgoing, &bytes);
-        if (size > 0) buffer_append(unsent, make_span(bytes, (size_t)size));
-        if (size > 0) (void)BIO_reset(outgoing);
-    } else {
-        explain_tls_error(session, failure);
+    if (!succeeded) explain_tls_error(session, failure);
+    BIO *outgoing = session->ssl ? SSL_get_wbio(session->ssl) : NULL; /* After a failure, it has the alert. */
+    char *bytes = NULL;
+    long size = outgoing ? BIO_get_mem_data(outgoing, &bytes) : 0;
+    if (size > 0) {
+        buffer_append(unsent, make_span(bytes, (size_t)size));
+        (void)BIO_reset(outgoing);
     }
     leave_openssl();
     return succeeded;

@@ -50,6 +50,14 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
         transport.Flush(now);
     }
 
+    /// <summary>Sends the release of an expired grant once. Nobody waits for the answer.</summary>
+    protected void SendLate(Grant grant)
+    {
+        if (isEnding) return;
+        Broker.Routing.Route?.Out.Release(grant.Owner, grant.Key, grant.Token);
+        transport.Flush(Clock.Now());
+    }
+
     internal override void Leave()
     {
         if (IsNoted)
@@ -110,6 +118,11 @@ internal sealed class LockClaim : NativeClaim, ICaller
     }
 
     void ICaller.Refused(LockException error, double now) => Refused(error);
+
+    internal override void ReleaseLate()
+    {
+        if (call.Grant is { IsLeft: false } grant) SendLate(grant);
+    }
 
     protected override void End(double now)
     {

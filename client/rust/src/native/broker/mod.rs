@@ -174,6 +174,8 @@ impl Broker {
     pub fn give_back(&mut self, id: u64, now: Millis) {
         if let Some(lock) = self.locks.remove(&id) {
             self.start_release(lock.grant, Releaser::Lock(id), now);
+        } else if let Some(grant) = self.releases.overruns.remove(&id) {
+            self.send_late(&grant);
         } else if self.leads.contains_key(&id) {
             self.with_lead(id, |lead, broker| lead.end(broker, now));
         } else {
@@ -285,6 +287,10 @@ impl Broker {
                 self.schedule.sweep_by(lock.grant.deadline.max(now + EXPIRY_GRAIN));
             } else {
                 self.output.events.push((*id, Event::Ended(Outcome::NotHeld)));
+                if !lock.is_left {
+                    let grant = Grant { key: lock.grant.key.clone(), attempts: None, ..lock.grant };
+                    self.releases.overruns.insert(*id, grant);
+                }
             }
             is_held
         });

@@ -53,6 +53,8 @@ pub struct Releases {
     running: Table<Release>,
     /// The owners of the releases that have no session. Some of those may have ended.
     unsent: Vec<u64>,
+    /// The locks that have expired and that the program has not yet dropped, by the IDs of their claims.
+    pub overruns: Table<Grant>,
 }
 
 impl Releases {
@@ -65,6 +67,13 @@ impl Broker {
     /// Gives back a grant for its holder.
     pub(super) fn start_release(&mut self, grant: Grant, releaser: Releaser, now: Millis) {
         self.enlist(grant, releaser, now + RELEASE_PATIENCE);
+    }
+
+    /// Sends the release of an expired grant once, so that the server can report it. Nobody waits for the answer.
+    pub(super) fn send_late(&mut self, grant: &Grant) {
+        if let Some(session) = self.routing.route.and_then(|route| self.routing.session_mut(route)) {
+            append_release(&mut session.out, grant.owner, &grant.key, grant.token);
+        }
     }
 
     /// Gives back a grant that has reached no caller, or recalls an acquire, until the lease would have ended.
@@ -83,7 +92,7 @@ impl Broker {
 
     /// Encodes the releases that are due.
     pub(super) fn dispatch_releases(&mut self, route: SessionId, now: Millis) {
-        let Releases { running, unsent } = &mut self.releases;
+        let Releases { running, unsent, .. } = &mut self.releases;
         let Some(session) = self.routing.session_mut(route) else { return };
         unsent.retain(|owner| {
             let release = running.get_mut(owner).filter(|release| release.session.is_none() && !release.is_gone());

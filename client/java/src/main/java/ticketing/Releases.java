@@ -66,6 +66,14 @@ final class Releases {
         add(new Release(grant, listener, true, now + PATIENCE), now);
     }
 
+    /** Sends the release of an expired grant once, so that the server can report it. Nobody waits for the answer. */
+    void sendLate(Grant grant, long now) {
+        Session session = router.releaseRoute(grant.owner(), null);
+        if (session != null) {
+            Wire.putRelease(session.nextFrame(now), grant.key(), grant.owner(), grant.token());
+        }
+    }
+
     /**
      * Gives back a grant that no caller has got, or recalls an acquire. It goes on until the grant would have ended.
      * It replaces an earlier recall of that owner, which may have overtaken its acquire.
