@@ -10,10 +10,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"ticketing.internal/server/internal/statepath"
 	"ticketing.internal/server/node/restart"
 )
 
@@ -96,12 +96,9 @@ func openRoot(dir string) (*stateDir, error) {
 	return &stateDir{path: dir, root: root, self: self}, nil
 }
 
-// checkNewPath refuses a directory that does not exist, if its path seems to end in a comment. systemd and Docker keep
-// a comment as a part of the value, and a server in a second, empty directory would grant keys that are still held.
+// checkNewPath refuses a directory that does not exist, if its path seems to end in a comment.
 func checkNewPath(dir string) error {
-	// After a closing quote, systemd drops the space before the sign. Config.Warnings has the same rule.
-	hasComment := strings.Contains(dir, " #") || strings.Contains(dir, "\t#") || strings.Contains(dir, "# ")
-	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) && hasComment {
+	if _, refuse := statepath.Check(dir); refuse {
 		return errStateComment
 	}
 	return nil

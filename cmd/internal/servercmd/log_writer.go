@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ticketing.internal/cmd/internal/cli"
-	"ticketing.internal/server/config"
+	"ticketing.internal/server/system"
 )
 
 const (
@@ -68,10 +68,14 @@ func (w *logWriter) Write(text []byte) (int, error) {
 
 // report prints the error with which the server ends, and returns only its exit code. Package cli would print the error
 // straight to the file, and could wait for ever.
-func (w *logWriter) report(err error) error {
-	if err == nil || err.Error() == "" {
+func (w *logWriter) report(err error, asJSON bool) error {
+	switch {
+	case err == nil || err.Error() == "":
 		return err
+	case asJSON:
+		system.NewLogger(w, "error", "json").Error("the server exits", "why", err.Error())
+	default:
+		cli.WriteError(w, "server", err.Error())
 	}
-	cli.WriteError(w, "server", err.Error())
-	return cli.ExitWith(config.ExitCode(err))
+	return cli.ExitWith(cli.ExitCodeOr(err, cli.ExitNegative))
 }

@@ -158,8 +158,11 @@ func (w *workingCopies) withOriginalPaths(err error) error {
 	return errors.New(strings.NewReplacer(w.live(), w.folder, w.next(), w.folder).Replace(err.Error()))
 }
 
-// answer takes all files of the call or none, and tells the caller and the log. reload has the server read them.
-func (w *workingCopies) answer(call reloadCall, cfg *config.Config, reload func() error, log *slog.Logger) {
+// answer takes all files of the call or none, and tells the caller and the log. reload has the server read them, and
+// refused reports a failure.
+func (w *workingCopies) answer(
+	call reloadCall, cfg *config.Config, reload func() error, refused func(why string), log *slog.Logger,
+) {
 	var answer reloadAnswer
 	warnings, err := w.replace(call.request, cfg)
 	if err != nil {
@@ -171,7 +174,7 @@ func (w *workingCopies) answer(call reloadCall, cfg *config.Config, reload func(
 		answer.Warnings = slices.Concat(warnings, w.restartWarnings(call.request, cfg))
 	}
 	if answer.Error != "" {
-		log.Error("a reload has failed", "why", answer.Error)
+		refused(answer.Error)
 	}
 	for _, warning := range answer.Warnings {
 		log.Warn(warning)

@@ -145,8 +145,11 @@ stand_in_systemctl() {
   stop | disable) end_node TERM "$machine" ;;
   restart) end_node TERM "$machine" && start_service ;;
   reload)
+    logged=$(wc -l <"/run/$machine/log")
     load_unit "/run/$machine/unit"
     MAINPID=$(<"/run/$machine/pid") ticketing server --reload 2>>"/run/$machine/journal"
+    sleep 0.2 # The server writes its log in the background.
+    tail -n "+$((logged + 1))" "/run/$machine/log" >>"/run/$machine/journal"
     ;;
   *) return 1 ;;
   esac
