@@ -25,7 +25,7 @@ func TestLateReleasesAreEvents(t *testing.T) {
 		t.Errorf("%s (%v) does not end with %s", encoded, err, want)
 	}
 	log := strings.Join(h.logged(), "\n")
-	if !strings.Contains(log, `INFO msg="a lock was released late" key=stopped`) ||
+	if !strings.Contains(log, `WARN msg="a lock was released late" key=stopped`) ||
 		!strings.Contains(log, "lease=3m20s released_by=10.0.0.1:1") || strings.Contains(log, "owner") {
 		t.Errorf("the log says %q", log)
 	}
