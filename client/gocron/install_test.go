@@ -104,14 +104,16 @@ func blocksOf(t *testing.T, path, language string) (blocks []string) {
 
 func TestInstallFromAGitServer(t *testing.T) {
 	blocks := blocksOf(t, guidePage, "sh")
-	if len(blocks) != 4 {
-		t.Fatalf("the guide has %d shell blocks, but this test and deploy/package/test-clients run 2 each", len(blocks))
+	if len(blocks) != 6 {
+		t.Fatalf("the guide has %d shell blocks, but this test runs 4, and deploy/package/test-clients 2",
+			len(blocks))
 	}
-	clientLines := blocks[0]
+	tm := newTeam(t)
+	ours := filepath.Join(tm.server, "ticketing")
+	clientLines := fmt.Sprintf("release=$(git -C '%s' rev-parse HEAD)\n", ours) + blocks[0]
 	settings, _, _ := strings.Cut(clientLines, "go mod edit")
 	gocronLines := settings + blocks[1]
 	scheduler := blocksOf(t, "README.md", "go")[0]
-	tm := newTeam(t)
 
 	t.Run("the client", func(t *testing.T) {
 		project := tm.newProject(t, blocksOf(t, "../../README.md", "go")[0])
@@ -125,7 +127,7 @@ func TestInstallFromAGitServer(t *testing.T) {
 		project := tm.newProject(t, scheduler)
 		tm.run(t, project, gocronLines+"go build")
 
-		commit := tm.run(t, filepath.Join(tm.server, "ticketing"),
+		commit := tm.run(t, ours,
 			"git commit --quiet --allow-empty --message=second; git rev-parse --short=12 HEAD")
 		modules := tm.run(t, project, gocronLines+"go list -m ticketing.internal ticketing.internal/client/gocron")
 		if strings.Count(modules, commit) != 2 {
@@ -133,13 +135,28 @@ func TestInstallFromAGitServer(t *testing.T) {
 		}
 	})
 
-	t.Run("the adapter of a renamed copy, with go get alone", func(t *testing.T) {
-		tm.run(t, tm.server, `
-			git clone --quiet ticketing renamed
-			cd renamed
-			make rename TO=`+renamedModule+`
-			git commit --quiet --all --message=rename`)
+	t.Run("a renamed copy, and its next release", func(t *testing.T) {
+		settings := settings + "repo=" + renamedModule + "\n"
+		tm.run(t, tm.server, "git init --bare --initial-branch=main renamed.git; git clone ticketing copy")
 		project := tm.newProject(t, strings.ReplaceAll(scheduler, "ticketing.internal", renamedModule))
-		tm.run(t, project, settings+"go get "+renamedModule+"/client/gocron; go build")
+		publishAndGet := func() (version string) {
+			tm.run(t, filepath.Join(tm.server, "copy"), settings+blocks[2])
+			return tm.run(t, project, settings+blocks[3]+"./ticketing version", "GOBIN="+project)
+		}
+		publishAndGet()
+		tm.run(t, project, settings+"go get $repo/client/gocron; go build")
+
+		// This release has a new import to rename, and drops a file.
+		tm.run(t, ours, `
+			git reset --hard
+			make version TO=99.0.0-dev
+			printf 'package client\nimport "ticketing.internal/wire"\nconst Next = wire.MaxKey\n' >client/next.go
+			git mv client/claim.go client/moved.go
+			git add --all
+			git commit --message=next`)
+		if version := publishAndGet(); !strings.Contains(version, "99.0.0") {
+			t.Errorf("the command is not that of the next release: %s", version)
+		}
+		tm.run(t, project, settings+"go build; go doc $repo/client.Next; ! grep replace go.mod")
 	})
 }

@@ -33,7 +33,7 @@ HEADINGS = {
     "Upgrade",
     "A volume is lost",
     "A majority of the volumes is lost",
-    "Change what is fixed",
+    "Change an immutable value",
     "Uninstall",
     "TLS",
     "Argo CD and `helm template`",
@@ -76,7 +76,7 @@ def operate(release: Release) -> None:
     lose_cluster_and_volume(release)
     page.follow("A majority of the volumes is lost")
     release.await_whole()
-    page.follow("Change what is fixed")
+    page.follow("Change an immutable value")
     release.await_whole()
     release.ticketing("lock", "--lease=120s", "key", "--", "/ticketing", "version")
     page.follow("Uninstall")

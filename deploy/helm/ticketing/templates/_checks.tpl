@@ -57,7 +57,7 @@ ticketing/maxLease: {{ .Values.maxLease | quote }}
   {{- $installed := include "ticketing.recorded" (list $ $key) | default $wanted }}
   {{- if ne $installed $wanted }}
     {{- fail (print "An upgrade cannot change " (base $key) " from " $installed " to " $wanted ". Keep the value, "
-        "or follow docs/operation/kubernetes.md#change-what-is-fixed") }}
+        "or follow docs/operation/kubernetes.md#change-an-immutable-value") }}
   {{- end }}
 {{- end }}
 
