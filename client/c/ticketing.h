@@ -168,7 +168,7 @@ int ticketing_is_never_unloaded(void *variable);
 
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {
-    double round;           /* required: the job runs at most once in so many whole seconds (1 s to 366 days) */
+    double round;           /* required: calls in so many whole seconds are the same run (1 s to 366 days) */
     double window;          /* how long the round stays taken if this program dies (1 to 250); 0 stands for 50 */
     int no_overlap;         /* 1: skip the round if an earlier run has not finished */
     int release_on_failure; /* 1: if the job fails, the next call in this round runs it again */

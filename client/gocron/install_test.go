@@ -110,7 +110,7 @@ func TestInstallFromAGitServer(t *testing.T) {
 	}
 	tm := newTeam(t)
 	ours := filepath.Join(tm.server, "ticketing")
-	clientLines := fmt.Sprintf("release=$(git -C '%s' rev-parse HEAD)\n", ours) + blocks[0]
+	clientLines := strings.Replace(blocks[0], "COMMIT", fmt.Sprintf("$(git -C '%s' rev-parse HEAD)", ours), 1)
 	settings, _, _ := strings.Cut(clientLines, "go mod edit")
 	gocronLines := settings + blocks[1]
 	scheduler := blocksOf(t, "README.md", "go")[0]

@@ -2,7 +2,7 @@
 namespace Ticketing;
 
 /// <summary>The options of <see cref="Locks.OnceAsync"/>.</summary>
-/// <param name="Round">The interval in which the job runs at most once: whole seconds, from 1 s to 366 days.</param>
+/// <param name="Round">The interval whose calls count as the same run: whole seconds, from 1 s to 366 days.</param>
 public sealed record OnceOptions(TimeSpan Round)
 {
     /// <summary>

@@ -80,8 +80,8 @@ func submitAsJSON(t *testing.T, server *servertest.Server, id string, enqueueRes
 func workerReleases(l recipetest.Ledger) {
 	server := servertest.Start(l.T)
 	worker := server.Broker()
-	held := submitAsJSON(l.T, server, "first",
-		recipetest.ErrOnPurpose) // The message was sent, but the queue's answer was lost.
+	// The message was sent, but the queue's answer was lost.
+	held := submitAsJSON(l.T, server, "first", recipetest.ErrOnPurpose)
 	recipetest.ExpectHeld(l.T, worker, "video")
 	recipetest.ExpectError(l.T, finish(l.Context(), worker, l.DB, held, recipetest.RecordAndFail("failed")),
 		recipetest.ErrOnPurpose)

@@ -68,8 +68,8 @@ func TestRecipeOfS3RejectsEarlierHolders(t *testing.T) {
 
 	recipetest.ExpectError(t, add(1, writes(2)), fence.ErrStale) // A later holder creates the object first.
 	recipetest.ExpectError(t, add(3, writes(4)), fence.ErrStale) // A later holder changes the object first.
-	recipetest.ExpectError(t, add(6, writes(5)),
-		nil) // The write of an earlier holder arrives late, and is kept.
+	// The write of an earlier holder arrives late, and is kept.
+	recipetest.ExpectError(t, add(6, writes(5)), nil)
 	recipetest.ExpectError(t, add(6, func() { store.fail(http.StatusConflict) }), nil)
 	if add(7, func() { store.fail(http.StatusForbidden) }) == nil {
 		t.Error("a refused write is not reported")

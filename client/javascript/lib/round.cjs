@@ -57,7 +57,7 @@ function limitUntil(end, wallTime) {
 function checkOnceOptions(options) {
   checkOptions(options ?? {}, OTHER_WORDS, '{ round: 60 }')
   if (options?.round === undefined) {
-    throw new TypeError('once needs the option round: the seconds in which the job runs at most once, such as 60')
+    throw new TypeError('once needs the option round: the seconds whose calls count as the same run, such as 60')
   }
   const { round, window, scheduled } = options
   checkType('round', round, 'number')

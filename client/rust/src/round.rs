@@ -20,7 +20,7 @@ pub struct OnceOptions {
 }
 
 impl OnceOptions {
-    /// The job runs at most once in each `round`: whole seconds, from 1 s to 366 days. Rounds count from the start of
+    /// Calls in one `round` are the same run: whole seconds, from 1 s to 366 days. Rounds count from the start of
     /// 1970 in UTC, so a round of 15 minutes is a quarter of an hour on the clock.
     pub fn new(round: Duration) -> OnceOptions {
         OnceOptions { round, scheduled: None, window: None, no_overlap: false, release_on_failure: false }

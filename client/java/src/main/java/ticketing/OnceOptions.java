@@ -28,7 +28,7 @@ public final class OnceOptions {
     /**
      * Takes the defaults for all other options.
      *
-     * @param round the interval in which the job runs at most once: whole seconds, from 1 s to 366 days
+     * @param round the interval whose calls count as the same run: whole seconds, from 1 s to 366 days
      */
     public OnceOptions(Duration round) {
         this(Objects.requireNonNull(round, "round"), null, false, false, null);
