@@ -47,16 +47,11 @@ func startPostgres(t *testing.T) *sql.DB {
 	return db
 }
 
-func must(t *testing.T, db *sql.DB, statement string) {
-	t.Helper()
-	_, err := db.Exec(statement)
-	recipetest.ExpectError(t, err, nil)
-}
-
 // awaitPostgresLock returns when a row of pg_locks meets the condition.
 func awaitPostgresLock(t *testing.T, db *sql.DB, condition string) {
 	t.Helper()
-	must(t, db, `DO $$ BEGIN
-		WHILE NOT EXISTS (SELECT FROM pg_locks WHERE `+condition+`) LOOP PERFORM pg_sleep(0.01); END LOOP;
+	_, err := db.Exec(`DO $$ BEGIN
+		WHILE NOT EXISTS (SELECT FROM pg_locks WHERE ` + condition + `) LOOP PERFORM pg_sleep(0.01); END LOOP;
 	END $$`)
+	recipetest.ExpectError(t, err, nil)
 }
