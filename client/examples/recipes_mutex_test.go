@@ -67,12 +67,16 @@ func TestRecipeOfAMutexKeepsGoroutinesApartAfterALoss(t *testing.T) {
 	recipetest.ExpectError(t, m.Lock(t.Context(), nil), nil)
 	var unlocking atomic.Bool
 	var others sync.WaitGroup
-	turns := 0
+	turns, last := 0, m.Token()
 	for range 8 {
 		others.Go(func() {
 			if err := m.Lock(t.Context(), nil); err != nil || !unlocking.Load() {
 				t.Errorf("Lock has failed, or has returned before the first Unlock: %v", err)
 			}
+			if m.Token() <= last {
+				t.Errorf("the fencing token %d follows %d", m.Token(), last)
+			}
+			last = m.Token()
 			turns++
 			if err := m.Unlock(t.Context(), nil); err != nil {
 				t.Error(err)

@@ -73,7 +73,10 @@ story_move_on_the_same_machine_and_back() {
   for n in 1 2 3; do on $n 'systemctl disable --now ticketing'; done
   sleep 10
   on 1 'rm /var/lib/ticketing/ticketing.state'
-  start_single 1 "TICKETING_TOKEN_FLOOR=$floor"
+  sed -i -E '/^TICKETING_(NODES|CLUSTER_SECRET|PEER_)/d' ~/1/etc/ticketing/ticketing.env
+  printf 'TICKETING_%s\n' LISTEN=:5225 ADMIN_LISTEN=:5425 LEGACY=off "TOKEN_FLOOR=$floor" \
+    >>~/1/etc/ticketing/ticketing.env
+  on 1 'systemctl enable --now ticketing'
   stand_by 10.0.0.1
   expect_leader 3
 }
