@@ -46,7 +46,8 @@ func newTeam(t *testing.T) *team {
 	home := t.TempDir()
 	tm := &team{server: t.TempDir(), environ: []string{
 		"GIT_CONFIG_GLOBAL=" + filepath.Join(home, "gitconfig"), "GIT_CONFIG_NOSYSTEM=1",
-		"GOENV=off", "GOWORK=off", "GOFLAGS=-modcacherw", "GOMODCACHE=" + filepath.Join(home, "modules"),
+		"GOENV=off", "GOWORK=off", "GOMODCACHE=" + filepath.Join(home, "modules"),
+		"GOFLAGS=-modcacherw " + os.Getenv("GOFLAGS"), // With the same flags, the builds share Go's cache.
 		"GOPROXY=file://" + cache + "/cache/download", "GOSUMDB=off", "GOPRIVATE=", "GONOPROXY=",
 		// Go itself asks the host about the shorter prefixes of a path. This proxy refuses that on loopback.
 		"HTTPS_PROXY=http://127.0.0.1:1", "https_proxy=", "NO_PROXY=", "no_proxy=",

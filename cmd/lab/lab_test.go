@@ -115,8 +115,8 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 	for name, r := range (results{
 		"ticketing": rate(80_000), "valkey": rate(100_400), "ticketing-3": rate(40_000), "etcd-3": etcd,
 		"go": resultOf("goroutines", 512,
-			figures{"do": 9, "do-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
-			figures{"do": 250_000, "rueidis": 70_000, "go-redis": 5}, figures{"do": 900_000}),
+			figures{"watched": 9, "do-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
+			figures{"watched": 250_000, "rueidis": 70_000, "go-redis": 5}, figures{"watched": 900_000}),
 	}) {
 		all, err := readResults(root)
 		all[name] = r
