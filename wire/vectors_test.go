@@ -49,22 +49,29 @@ type requestVector struct {
 }
 
 func (v *requestVector) op() Op {
-	return map[string]Op{"acquire": OpAcquire, "release": OpRelease, "ping": OpPing, "keepalive": OpKeepAlive}[v.Op]
+	return map[string]Op{
+		"acquire": OpAcquire, "release": OpRelease, "ping": OpPing, "nodes": OpNodes, "keepalive": OpKeepAlive,
+	}[v.Op]
+}
+
+type replyVector struct {
+	Name     string `json:"name"`
+	Op       string `json:"op"`
+	Code     uint16 `json:"code"`
+	CodeName string `json:"code_name"`
+	Millis   uint32 `json:"ms"`
+	Owner    uint64 `json:"owner,string"`
+	Token    uint64 `json:"token,string"`
+	Text     string `json:"text"`
+	Hex      unhex  `json:"hex"`
 }
 
 type v1Vectors struct {
-	Requests []requestVector `json:"requests"`
-	Replies  []struct {
-		Name     string `json:"name"`
-		Op       string `json:"op"`
-		Code     uint16 `json:"code"`
-		CodeName string `json:"code_name"`
-		Millis   uint32 `json:"ms"`
-		Owner    uint64 `json:"owner,string"`
-		Token    uint64 `json:"token,string"`
-		Text     string `json:"text"`
-		Hex      unhex  `json:"hex"`
-	} `json:"replies"`
+	Requests      []requestVector `json:"requests"`
+	Replies       []replyVector   `json:"replies"`
+	NodesRequests []requestVector `json:"nodes_requests"`
+	NodesReplies  []replyVector   `json:"nodes_replies"`
+
 	Malformed []struct {
 		Name string  `json:"name"`
 		Hex  unhex   `json:"hex"`
@@ -86,9 +93,12 @@ func readV1(tb testing.TB) *v1Vectors {
 	var v v1Vectors
 	readVectors(tb, "testdata/client-v1-frames.json", &v)
 	if len(v.Requests) == 0 || len(v.Replies) == 0 || len(v.Malformed) == 0 || len(v.Rejected) == 0 ||
-		len(v.RequestStreams) == 0 || len(v.ReplyStreams) == 0 {
+		len(v.RequestStreams) == 0 || len(v.ReplyStreams) == 0 ||
+		len(v.NodesRequests) == 0 || len(v.NodesReplies) == 0 {
 		tb.Fatal("a list of the vectors is empty")
 	}
+	v.Requests = append(v.Requests, v.NodesRequests...)
+	v.Replies = append(v.Replies, v.NodesReplies...)
 	return &v
 }
 

@@ -58,6 +58,10 @@ def ping(owner: int) -> bytes:
     return struct.pack(">BBHIQQ", 0x50, 0, 0, 0, owner, 0)
 
 
+def nodes(owner: int) -> bytes:
+    return struct.pack(">BBHIQQ", 0x4C, 0, 0, 0, owner, 0)
+
+
 def reply(op: str, code: int = 0, ms: int = 0, owner: int = 0, token: int = 0, text: bytes = b"") -> bytes:
     return struct.pack(">cBHIQQ", op.encode(), len(text), code, ms, owner, token) + text
 
@@ -123,6 +127,21 @@ KEYS = [
     ("byte-order-mark", "\ufeffk".encode()),
     ("punctuation", b"!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"),
 ]
+
+
+def nodes_frames() -> Vector:
+    """Returns the frames of L. They have lists of their own, because a client need not know them."""
+    return {
+        "nodes_requests": [
+            {"name": f"nodes-owner-{owner}", "op": "nodes", "owner": str(owner), "hex": nodes(owner).hex()}
+            for owner in (0, U64)
+        ],
+        "nodes_replies": [
+            rep("node-ipv4", "L", code=1, token=5, text=b"10.0.0.1:5225"),
+            rep("node-ipv6", "L", code=2, owner=7, token=0x0102030405060708, text=b"[2001:db8::2]:5225"),
+            rep("node-longest", "L", code=5, owner=U64, token=U64, text=b"h" * 249 + b":65535"),
+        ],
+    }
 
 
 def v1_frames() -> Vector:
@@ -232,6 +251,9 @@ def v1_frames() -> Vector:
         bad(f"ping-reserved-byte-{off}", patch(p, off, 1))
     for off in range(16, 24):
         bad(f"ping-reserved-byte-{off}", patch(p, off, 1))
+    bad("nodes-key-length-1", patch(nodes(7), 1, 1) + b"k")
+    for off in (*range(2, 8), *range(16, 24)):
+        bad(f"nodes-reserved-byte-{off}", patch(nodes(7), off, 1))
 
     rejected: list[Vector] = []
 
@@ -316,6 +338,7 @@ def v1_frames() -> Vector:
         "protocol": "client v1 frames",
         "requests": requests,
         "replies": replies,
+        **nodes_frames(),
         "malformed": malformed,
         "rejected": rejected,
         "request_streams": streams,
