@@ -67,24 +67,26 @@ func TestNativeClient(t *testing.T) {
 	if flag.NArg() == 0 {
 		t.Skip("needs a command: interop/judge COMMAND runs it")
 	}
-	if !reportFaults(t, flag.Args()...) {
-		t.Log(noLead)
-	}
+	reportFaults(t, t.Log, flag.Args()...)
 }
 
 // judgeOurs judges a client of this project, which may leave out no case.
 func judgeOurs(t *testing.T, command ...string) {
-	if !reportFaults(t, command...) {
-		t.Error(noLead)
-	}
+	reportFaults(t, t.Error, command...)
 }
 
-// reportFaults judges a client, and reports whether it knows `lead`.
-func reportFaults(t *testing.T, command ...string) (leads bool) {
+// reportFaults judges a client, and tells leftOut of the optional cases that the client cannot play.
+func reportFaults(t *testing.T, leftOut func(...any), command ...string) {
 	faults := judgeAll(t, command...)
-	_, refuses := faults[noLead]
+	if _, refuses := faults[noLead]; refuses {
+		leftOut(noLead)
+	}
 	delete(faults, noLead)
 	for _, c := range slices.Sorted(maps.Keys(faults)) {
+		if slices.Equal(faults[c], []string{noLearning}) {
+			leftOut(fmt.Sprintf("left out: %s: %s", c, noLearning))
+			continue
+		}
 		if len(faults[c]) == 0 {
 			t.Logf("right: %s", c)
 		}
@@ -92,7 +94,6 @@ func reportFaults(t *testing.T, command ...string) (leads bool) {
 			t.Errorf("%s: %s", c, f)
 		}
 	}
-	return !refuses
 }
 
 func clientFolder(language string) string { return filepath.Join("..", "client", language) }
