@@ -35,6 +35,7 @@ def lose_machine(release: Release) -> None:
     notes = release.helm("install", "--wait")
     advised = next(line for line in notes.splitlines() if "TICKETING_ADDRS" in line).split()[-1]
     witnesses = [Witness(release, "advised", advised), *start_witnesses(release)]
+    time.sleep(3)  # A client with one address learns the other nodes after 2 s.
     release.kubectl("delete", "jobs", "--all", "--cascade=foreground")
     old_pod = release.pod(f"ticketing-{release.status()['leader']['seat']}")
     release.kubelet.switch_off(old_pod.machine)
