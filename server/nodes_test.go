@@ -4,6 +4,7 @@ package server
 
 import (
 	"crypto/tls"
+	"net/netip"
 	"testing"
 
 	"ticketing.internal/server/config"
@@ -13,15 +14,22 @@ import (
 
 func TestNodesAreToldIfTheCertificateHasTheAdvertisedHost(t *testing.T) {
 	t.Parallel()
-	for name, wantOffer := range map[string]bool{"127.0.0.1": true, "balancer.test": false} {
+	for name, wantOffer := range map[string]bool{"all hosts": true, "only the balancer": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			files := tlstest.New(t, name)
 			cluster := newCluster(t, 3)
+			hosts := []string{"balancer.test"}
+			if wantOffer {
+				for _, addr := range cluster.clients {
+					hosts = append(hosts, netip.MustParseAddrPort(addr).Addr().String())
+				}
+			}
+			files := tlstest.New(t, hosts...)
 			for i := range cluster.nodes {
 				cluster.start(i, func(c *config.Config) { c.TLS.Cert, c.TLS.Key = files.Cert, files.Key })
 			}
-			c := cluster.leader().dialTLS(t, &tls.Config{RootCAs: files.Pool(t), ServerName: name}).login("", "test")
+			trust := &tls.Config{RootCAs: files.Pool(t), ServerName: hosts[0]}
+			c := cluster.leader().dialTLS(t, trust).login("", "test")
 			question := wire.AppendRequest(nil, &wire.Request{Op: wire.OpNodes, Owner: 7})
 			c.send(join(ping(wire.FeaturesOwner), question, ping(8)))
 
