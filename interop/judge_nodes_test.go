@@ -23,6 +23,7 @@ func learningCases() []trialCase {
 		{"the full list", fullList},
 		{"a follower that restarts", restartedFollower},
 		{"a stranger at a learned address", learnedStranger},
+		{"a stranger that is named before it is learned", hintedStranger},
 		{"learned addresses of an earlier domain", forgottenNodes},
 	}
 }
@@ -162,6 +163,28 @@ func learnedStranger(tr *trial) {
 	lockAtHome("4")
 }
 
+// hintedStranger has an unrelated server at the leader's advertised address. The client meets it through the welcome of
+// a follower, and only later learns that address. Until then the leader does not answer the question for the nodes.
+func hintedStranger(tr *trial) {
+	own, other := tr.host(), tr.stranger()
+	own.tells()
+	tr.start(own, tr.notLeading(other.addr))
+	tr.lock("1", "k")
+	own.awaitLearning()
+	tr.release(own, "1")
+	other.comeBack()
+	other.awaitWelcomes(1)
+	own.tells(seatAt(1, other.addr))
+	tr.pause(time.Second) // The client has judged the welcome by then.
+	tr.acquire("2", 18, 30, "k")
+	if tr.expect("2", testTime, "granted") == "" {
+		tr.fault("a learned address of another domain keeps the client from its own")
+	}
+	if own.count(&own.welcomes) > 1 {
+		tr.fault("the client ends a connection on which the question for the nodes has no answer")
+	}
+}
+
 // movedSeat has a seat that gets a new address, among frames that must teach nothing.
 func movedSeat(tr *trial) {
 	h := tr.host(isDown)
@@ -202,7 +225,7 @@ func movedSeat(tr *trial) {
 func forgottenNodes(tr *trial) {
 	h := tr.host()
 	follower := tr.notLeading(h.addr)
-	h.tells(seatAt(2, follower.addr))
+	h.tells(seatAt(1, h.addr), seatAt(2, follower.addr))
 	tr.start(h)
 	tr.lock("1", "k")
 	tr.release(h, "1")
