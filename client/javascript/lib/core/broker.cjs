@@ -182,9 +182,12 @@ class Broker {
         return
       case Op.MOVED:
         return this.routing.moved(session, reply.text, reply.token, now)
+      case Op.NODE:
+        return this.routing.learn(session, reply.code, reply.text, reply.token, now)
       case Op.PONG:
-        if (reply.high === FEATURES_OWNER.high && reply.low === FEATURES_OWNER.low) session.takeFeatures(reply.token)
-        return
+        if (reply.high !== FEATURES_OWNER.high || reply.low !== FEATURES_OWNER.low) return
+        session.takeFeatures(reply.token)
+        return this.sweepBy(now)
       default:
         if (reply.high === 0 && reply.low === 0) throw new Error(`the server says ${reply.reason}`)
         if (!this.acquires.answer(session, reply, now)) this.releases.answer(session, reply, now)

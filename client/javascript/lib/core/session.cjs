@@ -15,6 +15,9 @@ class Session {
   inFlight = 0
   readsAge = false
   readsReleaseAtClose = false
+  offersNodes = false
+  /** The term that the node has told with the addresses of the nodes. */
+  term = 0n
   longestLeaseMs = MAX_LEASE_MS
   /** Pings for features without an answer. No acquire is sent while there are any. */
   featurePings = 0
@@ -49,6 +52,7 @@ class Session {
     this.featurePings = Math.max(0, this.featurePings - 1)
     this.readsAge = (features & 1n) === 1n
     this.readsReleaseAtClose = (features & 2n) === 2n
+    this.offersNodes = (features & 4n) === 4n
     this.longestLeaseMs = Number(features >> 32n) || MAX_LEASE_MS
   }
 

@@ -21,9 +21,9 @@ const FEATURES_OWNER = { high: -1, low: -1 }
 const NO_OWNER = { high: 0, low: 0 }
 
 const Op = Object.freeze({
-  ACQUIRE: 0x41, RELEASE: 0x52, RELEASE_AT_CLOSE: 0x43, PING: 0x50,
+  ACQUIRE: 0x41, RELEASE: 0x52, RELEASE_AT_CLOSE: 0x43, PING: 0x50, NODES: 0x4c,
   GRANTED: 0x41, TIMEOUT: 0x54, RELEASED: 0x52, NOT_HELD: 0x4e, BUSY: 0x42, ERROR: 0x45, MOVED: 0x4d, PONG: 0x50,
-  NOTED: 0x43
+  NOTED: 0x43, NODE: 0x4c
 })
 
 /** The names of the codes of B and E. */
@@ -99,6 +99,11 @@ class Encoder {
   /** @param {Owner} owner */
   ping(owner) {
     const at = this.#begin(Op.PING, owner, '', 0)
+    this.#view.setBigUint64(at + 16, 0n)
+  }
+
+  nodes() {
+    const at = this.#begin(Op.NODES, NO_OWNER, '', 0)
     this.#view.setBigUint64(at + 16, 0n)
   }
 
@@ -205,7 +210,7 @@ function isWellFormed(op, textBytes, code) {
     case Op.MOVED:
       return code === 0
   }
-  return op === Op.ERROR
+  return op === Op.ERROR || op === Op.NODE
 }
 
 module.exports = {
