@@ -206,6 +206,9 @@ module Ticketing
         when Wire::NOTED then @releases.noted(reply)
         when Wire::TIMEOUT, Wire::BUSY, Wire::ERROR then handle_refusal(connection, reply, now)
         when Wire::PONG then handle_pong(connection, reply, now)
+        when Wire::NODE
+          router.learn(connection, reply.code, reply.text, reply.token)
+          wake_by(now)
         when Wire::MOVED
           router.moved(connection, reply.text, reply.token, now)
           wake_by(now)

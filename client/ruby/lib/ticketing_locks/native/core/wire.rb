@@ -4,8 +4,8 @@ module Ticketing
   module Native
     # The frames of the client protocol, version 1. docs/internals/protocol.md has their layout.
     module Wire
-      ACQUIRE, RELEASE, RELEASE_AT_CLOSE, PING = "ARCP".bytes
-      GRANTED, TIMEOUT, RELEASED, NOT_HELD, NOTED, BUSY, ERROR, MOVED, PONG = "ATRNCBEMP".bytes
+      ACQUIRE, RELEASE, RELEASE_AT_CLOSE, PING, NODES = "ARCPL".bytes
+      GRANTED, TIMEOUT, RELEASED, NOT_HELD, NOTED, BUSY, ERROR, MOVED, PONG, NODE = "ATRNCBEMPL".bytes
 
       HEADER_BYTES = 24
       WITHDRAWAL_TOKEN = 0
@@ -13,6 +13,7 @@ module Ticketing
       FEATURES_OWNER = (2**64) - 1
       FEATURE_AGE = 1
       FEATURE_RELEASE_AT_CLOSE = 2
+      FEATURE_NODES = 4
       MAX_AGE_MILLIS = 3_600_000
       MAX_LEASE_MILLIS = 250_000
 
@@ -32,7 +33,7 @@ module Ticketing
         8 => "overloaded: too many requests wait to be recorded"
       }.freeze
 
-      # One reply of a server. Only MOVED and ERROR have a text.
+      # One reply of a server. Only MOVED, NODE and ERROR have a text.
       Reply = Struct.new(:op, :code, :millis, :owner, :token, :text)
 
       def self.acquire(key, owner, wait_millis, lease_millis, age_millis)
@@ -45,6 +46,10 @@ module Ticketing
 
       def self.ping(owner)
         [PING, owner].pack("Cx7Q>x8")
+      end
+
+      def self.nodes
+        [NODES].pack("Cx23")
       end
 
       # Yields each whole reply at the start of +data+, and returns the bytes behind the last one.
@@ -65,7 +70,7 @@ module Ticketing
       end
 
       def self.text_of(operation, bytes)
-        return bytes.force_encoding(Encoding::UTF_8).scrub if [MOVED, ERROR].include?(operation)
+        return bytes.force_encoding(Encoding::UTF_8).scrub if [MOVED, NODE, ERROR].include?(operation)
 
         raise ConnectError, "the server sends a malformed reply: operation #{operation} has a text"
       end
