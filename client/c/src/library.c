@@ -23,6 +23,7 @@
 #include "native/pem.c"
 #include "native/releases.c"
 #include "native/router.c"
+#include "native/seats.c"
 #include "native/secret.c"
 #include "native/settings.c"
 #include "native/tls.c"

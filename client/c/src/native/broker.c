@@ -6,6 +6,7 @@ static const double stall = 1;
 static void take_features(struct connection *connection, uint64_t features) {
     connection->reads_age = (features & FEATURE_AGE) != 0;
     connection->takes_notes = (features & FEATURE_RELEASE_AT_CLOSE) != 0;
+    connection->offers_nodes = (features & FEATURE_NODES) != 0;
     if (!connection->serves) return; /* A node that is still joining may not know the longest lease. */
     uint32_t longest = (uint32_t)(features >> 32);
     connection->longest_lease_millis = longest ? longest : MAX_LEASE * 1000;
@@ -20,6 +21,9 @@ static bool handle_reply(struct broker *broker, struct connection *connection, c
         broker_wake_by(broker, now);
     } else if (operation == OP_MOVED) {
         router_moved(&broker->router, connection, reply->text, reply->token, now);
+        broker_wake_by(broker, now);
+    } else if (operation == OP_NODE) {
+        router_learn(&broker->router, connection, reply->code, reply->text, reply->token);
         broker_wake_by(broker, now);
     } else if (operation == OP_RELEASED || operation == OP_NOT_HELD || operation == OP_NOTED) {
         release_answered(broker, connection, reply, now);

@@ -5,6 +5,7 @@ enum { MAX_NAMED_PEERS = 16 }; /* A message has no room for more. */
 
 INTERNAL bool router_refused_everywhere(const struct router *router) {
     EACH (struct peer, peer, &router->peers, node) {
+        if (is_optional(router, peer)) continue;
         if (peer->connection || !peer->failure.refused) return false;
     }
     return true;
@@ -13,6 +14,7 @@ INTERNAL bool router_refused_everywhere(const struct router *router) {
 INTERNAL bool router_refused_where_answered(const struct router *router) {
     bool refused = false;
     EACH (struct peer, peer, &router->peers, node) {
+        if (is_optional(router, peer)) continue;
         if (peer->connection) return false;
         refused = refused || peer->failure.refused;
     }
@@ -21,6 +23,7 @@ INTERNAL bool router_refused_where_answered(const struct router *router) {
 
 INTERNAL bool router_is_connecting(const struct router *router) {
     EACH (struct peer, peer, &router->peers, node) {
+        if (is_optional(router, peer)) continue;
         const struct connection *connection = peer->connection;
         if (connection && connection->is_route) return connection->longest_lease_millis == 0;
         if (router->routes == 0 && !connection && !peer->unreachable) return true;
@@ -49,7 +52,7 @@ INTERNAL void router_append_obstacles(const struct router *router, char message[
     bool is_connected = false;
     EACH (struct peer, peer, &router->peers, node) {
         is_connected = is_connected || peer->connection;
-        if (count == MAX_NAMED_PEERS) continue;
+        if (count == MAX_NAMED_PEERS || is_optional(router, peer)) continue;
         addresses[count] = peer->address.text;
         obstacles[count++] = obstacle_of(peer);
     }

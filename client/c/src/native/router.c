@@ -10,6 +10,9 @@ static const double deposed_patience = 0.25; /* for a leader to say that its ter
 static const double leaderless_patience = 5; /* for a node that knows no leader, if its name has other addresses */
 static const double domain_quiet = 250; /* without a serving node, before another domain may replace a connected one */
 
+/* The pause after a refusal at an optional address, because its server counts each one for an alert. */
+static const double refused_pause = 3600;
+
 enum { MAX_HINTED = 8 }; /* addresses outside the settings */
 
 /* Stands for a leader whose address is refused. It is never dialled, but sought among the client's own addresses. */
@@ -99,7 +102,11 @@ static void reroute(struct router *router, double now) {
 }
 
 static void back_off(struct router *router, struct peer *peer, const struct failure *failure, double now) {
-    double pause = min_of(min_backoff * (double)(1U << (peer->failures < 9 ? peer->failures : 9)), max_backoff);
+    double pause = min_backoff * (double)(1U << (peer->failures < 9 ? peer->failures : 9));
+    if (!is_optional(router, peer))
+        pause = min_of(pause, max_backoff);
+    else if (failure->refused)
+        pause = refused_pause;
     peer->dial_at = now + pause * (0.5 + random_fraction(router) / 2);
     peer->failures++;
     peer->failure = *failure;
@@ -117,9 +124,9 @@ static void end_connection(struct router *router, struct connection *connection,
     reroute(router, now);
 }
 
-/* Makes sure that a named leader is dialled, and soon. */
-static void seek(struct router *router, const char *leader) {
-    struct peer *known = find_peer(router, leader);
+/* Makes sure that an address which a node has named is dialled, and soon. */
+static void seek(struct router *router, const char *named) {
+    struct peer *known = find_peer(router, named);
     if (known) {
         known->dial_at = 0;
         return;
@@ -127,7 +134,7 @@ static void seek(struct router *router, const char *leader) {
     size_t hinted = 0;
     EACH (struct peer, peer, &router->peers, node) hinted += peer->hinted;
     struct address address;
-    if (hinted < MAX_HINTED && !parse_address(span_of(leader), &address)) router_add_peer(router, &address, true);
+    if (hinted < MAX_HINTED && !parse_address(span_of(named), &address)) router_add_peer(router, &address, true);
 }
 
 INTERNAL void router_looked_up(struct router *router, const char *address, const struct targets *targets,
@@ -168,6 +175,17 @@ INTERNAL void router_moved(struct router *router, struct connection *connection,
     reroute(router, now);
 }
 
+INTERNAL void router_learn(struct router *router, struct connection *connection, unsigned seat, struct span text,
+                           uint64_t term) {
+    struct address address;
+    if (seat < 1 || seat > MAX_SEATS || parse_address(text, &address)) return;
+    connection->term = term;
+    snprintf(router->seats[seat - 1], ADDRESS_BYTES, "%s", address.text);
+    if (!find_peer(router, address.text)) seek(router, address.text);
+    struct peer *peer = find_peer(router, address.text);
+    if (peer) peer->learned = peer->hinted;
+}
+
 /* Reports whether the domain of a welcome may take the place of ours. */
 static bool gives_way(const struct router *router, const struct welcome *welcome, double now) {
     if (now < router->holds_until) return false;
@@ -191,6 +209,7 @@ static void enter_domain(struct router *router, const char domain[DOMAIN_BYTES],
     router->served_at = now;
     *router->leader = '\0';
     router->term = 0;
+    memset(router->seats, 0, sizeof router->seats);
 }
 
 /* Opens a connection whose node has proved itself, unless its domain is refused. */
@@ -198,6 +217,11 @@ static bool admit(struct router *router, struct connection *connection, struct f
     struct peer *peer = connection->peer;
     const struct welcome *welcome = &connection->welcome;
     if (!router->has_domain || memcmp(welcome->domain, router->domain, DOMAIN_BYTES) != 0) {
+        if (peer->learned) {
+            close_connection(router, connection);
+            return set_failure(failure, false,
+                               "a node advertises this address, but from here it leads to another server");
+        }
         if (!gives_way(router, welcome, now)) {
             peer->other_domain = welcome->serves;
             close_connection(router, connection);
@@ -213,6 +237,7 @@ static bool admit(struct router *router, struct connection *connection, struct f
     append_ping(&connection->output, FEATURES_OWNER);
     peer->connection = connection;
     peer->failure = (struct failure){0};
+    peer->warned = (struct failure){0};
     log_event(router, "connected to %s", peer->address.text);
 
     if (*welcome->leader && router->term == 0) { /* A welcome names no term, so any hint with one is worth more. */
@@ -229,8 +254,11 @@ static void conclude_dial(struct router *router, struct peer *peer, double now) 
     peer->unreachable = !peer->dial.found || !admit(router, peer->dial.found, &failure, now);
     peer->dial.found = NULL;
     if (peer->unreachable) {
-        if (strcmp(failure.text, peer->failure.text) != 0) /* A node that stays down is logged once. */
+        /* A node that stays down is logged once. */
+        if (strcmp(failure.text, peer->warned.text) != 0 && !is_optional(router, peer)) {
             log_event(router, "cannot connect to %s: %s", peer->address.text, failure.text);
+            peer->warned = failure;
+        }
         back_off(router, peer, &failure, now);
     }
     reroute(router, now);
@@ -239,7 +267,8 @@ static void conclude_dial(struct router *router, struct peer *peer, double now) 
 static double advance_peer(struct router *router, struct peer *peer, double now) {
     if (peer->connection) return NEVER;
     if (!peer->dial.active) {
-        if (peer->hinted && *peer->failure.text && strcmp(peer->address.text, router->leader) != 0) {
+        bool is_outdated = peer->hinted && strcmp(peer->address.text, router->leader) != 0 && !has_seat(router, peer);
+        if (is_outdated && *peer->failure.text) {
             list_remove(&router->peers, &peer->node);
             free(peer);
             reroute(router, now);
@@ -268,7 +297,7 @@ static double watch_connection(struct router *router, struct connection *connect
     double end_at = connection->read_at + dead_after;
     const char *reason = "nothing was heard from the server for 15 s";
     bool passed_over = connection->serves && !connection->is_route;
-    if (passed_over && router->term > 0 && connection->opened_at < router->hinted_at) {
+    if (passed_over && connection->term < router->term && connection->opened_at < router->hinted_at) {
         end_at = router->hinted_at + deposed_patience;
         reason = "another node leads in a later term";
     }
@@ -295,7 +324,7 @@ static double look_for_leader(struct router *router, struct connection *connecti
 }
 
 INTERNAL double router_advance(struct router *router, double now) {
-    double due = NEVER;
+    double due = ask_nodes(router, now);
     EACH (struct peer, peer, &router->peers, node) {
         if (peer->connection) due = min_of(due, watch_connection(router, peer->connection, now));
     }

@@ -10,7 +10,7 @@
 
 #define NEVER TICKETING_FOREVER
 
-enum { REASON_BYTES = 384, MAX_TARGETS = 16, TARGET_BYTES = 72 };
+enum { REASON_BYTES = 384, MAX_TARGETS = 16, TARGET_BYTES = 72, MAX_SEATS = 5 };
 
 /* Why a connection has failed or ended. */
 struct failure {
@@ -50,7 +50,8 @@ struct dial {
 struct peer {
     struct node node;
     struct address address;
-    bool hinted;            /* A node has named it as the leader. It is not in the settings. */
+    bool hinted;            /* A node has named it. It is not in the settings. */
+    bool learned;           /* It is hinted, and a node has told it as the address of a seat. */
     struct targets targets; /* the newest result of a lookup */
     bool looking_up;
     bool wants_lookup; /* for the engine, which resets it and later calls router_looked_up() */
@@ -59,6 +60,7 @@ struct peer {
     double dial_at;
     unsigned failures;      /* in a row */
     struct failure failure; /* of the last dial or connection */
+    struct failure warned;  /* the last one that was logged since there was a connection */
     bool unreachable;       /* The last dial has failed. */
     bool other_domain;      /* The last dial has met a serving node of another domain. */
 };
@@ -82,9 +84,11 @@ struct connection {
     bool serves;   /* as the node has said last */
     bool is_route; /* It leads to the leader, or no leader is known and the node says that it serves. */
     bool reads_age;
+    bool offers_nodes;
     bool takes_notes; /* Its node knows the release at close. */
     bool has_notes;   /* Its end releases locks, so its socket must stay open until the process has ended. */
     uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Acquires wait for that. */
+    uint64_t term;                 /* as the node has told it with the addresses of the nodes */
     size_t in_flight;              /* acquires without an answer */
     bool discards_unsent;          /* It was closed with acquires in flight. */
     struct failure failure;        /* why it was closed */
@@ -114,6 +118,8 @@ struct router {
     char leader[ADDRESS_BYTES];
     uint64_t term;
     double hinted_at;
+    char seats[MAX_SEATS][ADDRESS_BYTES];
+    double learn_at;       /* when to ask for the addresses of the seats; 0 until a node has offered them */
     double holds_until;    /* The broker sets it before router_advance(): the latest deadline of a held lock. */
     double reprieve_until; /* Before it no connection is judged dead, because this process stood still. */
 };
@@ -135,11 +141,25 @@ INTERNAL void router_failed(struct router *, struct connection *, const struct f
 /* Takes a node's idea of the leader. */
 INTERNAL void router_moved(struct router *, struct connection *, struct span leader, uint64_t term, double now);
 
+/* Takes the address of a seat from a node that is in that term. */
+INTERNAL void router_learn(struct router *, struct connection *, unsigned seat, struct span text, uint64_t term);
+
 /* Returns the connection with this ID if it is open. */
 INTERNAL struct connection *router_find_open(const struct router *, uint64_t id);
 
 /* Returns a number from 0 up to 1. */
 INTERNAL double random_fraction(const struct router *);
+
+/* seats.c */
+
+INTERNAL bool has_seat(const struct router *, const struct peer *);
+
+/* Reports whether a peer has no connection, and is dialled only to hear of the next leader. The failures of such a peer
+ * are not reported. */
+INTERNAL bool is_optional(const struct router *, const struct peer *);
+
+/* Asks on each connection to a serving node if that is due, and returns when to call it again. */
+INTERNAL double ask_nodes(struct router *, double now);
 
 /* dial.c */
 

@@ -38,6 +38,8 @@ INTERNAL void append_release_at_close(struct buffer *out, const char *key, uint6
 
 INTERNAL void append_ping(struct buffer *out, uint64_t owner) { append_request(out, 'P', span_of(""), 0, owner, 0); }
 
+INTERNAL void append_nodes(struct buffer *out) { append_request(out, 'L', span_of(""), 0, 0, 0); }
+
 INTERNAL enum decoded decode_reply(struct span *rest, struct reply *reply) {
     if (rest->size < HEADER_BYTES) return INCOMPLETE;
     const char *header = rest->bytes;
@@ -48,8 +50,8 @@ INTERNAL enum decoded decode_reply(struct span *rest, struct reply *reply) {
     reply->owner = read_big_endian(header + 8, 8);
     reply->token = read_big_endian(header + 16, 8);
 
-    bool may_have_text = reply->operation == OP_MOVED || reply->operation == OP_ERROR;
-    if (reply->operation == 0 || !strchr("ATRNCBEMP", header[0])) return MALFORMED;
+    bool may_have_text = reply->operation == OP_MOVED || reply->operation == OP_NODE || reply->operation == OP_ERROR;
+    if (reply->operation == 0 || !strchr("ATRNCBEMPL", header[0])) return MALFORMED;
     if (reply->text.size > 0 && !may_have_text) return MALFORMED;
     if (reply->operation == OP_GRANTED && reply->token == 0) return MALFORMED;
     if (rest->size < HEADER_BYTES + reply->text.size) return INCOMPLETE;

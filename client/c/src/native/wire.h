@@ -16,6 +16,7 @@ enum operation {
     OP_ERROR = 'E',
     OP_MOVED = 'M',
     OP_PONG = 'P',
+    OP_NODE = 'L',
 };
 
 enum error_code {
@@ -31,6 +32,7 @@ enum error_code {
 #define FEATURES_OWNER UINT64_MAX
 #define FEATURE_AGE UINT64_C(1)
 #define FEATURE_RELEASE_AT_CLOSE UINT64_C(2)
+#define FEATURE_NODES UINT64_C(4)
 
 struct reply {
     unsigned operation, code;
@@ -46,6 +48,7 @@ INTERNAL void append_acquire(struct buffer *, const char *key, uint64_t owner, u
 INTERNAL void append_release(struct buffer *, const char *key, uint64_t owner, uint64_t token);
 INTERNAL void append_release_at_close(struct buffer *, const char *key, uint64_t owner, uint64_t token);
 INTERNAL void append_ping(struct buffer *, uint64_t owner);
+INTERNAL void append_nodes(struct buffer *);
 
 /* Removes the first reply from `rest`, if it is whole. The text of the reply points into the same bytes. */
 INTERNAL enum decoded decode_reply(struct span *rest, struct reply *);

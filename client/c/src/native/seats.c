@@ -1,0 +1,41 @@
+/* The addresses of the cluster's nodes. A client with few addresses learns them, to hear of the next cluster leader. */
+#include "router.h"
+
+enum { ENOUGH_ADDRESSES = 3 }; /* That many nodes include one of every majority, so no others are learned. */
+
+static const double learn_after = 2; /* from the first offer, so that a short program never asks */
+static const double learn_every = 5;
+
+INTERNAL bool has_seat(const struct router *router, const struct peer *peer) {
+    for (size_t i = 0; i < MAX_SEATS; i++) {
+        if (strcmp(router->seats[i], peer->address.text) == 0) return true;
+    }
+    return false;
+}
+
+INTERNAL bool is_optional(const struct router *router, const struct peer *peer) {
+    return peer->learned && !peer->connection && strcmp(peer->address.text, router->leader) != 0;
+}
+
+static bool can_tell_nodes(const struct peer *peer) {
+    return peer->connection && peer->connection->serves && peer->connection->offers_nodes;
+}
+
+INTERNAL double ask_nodes(struct router *router, double now) {
+    size_t configured = 0;
+    bool is_offered = false;
+    EACH (struct peer, peer, &router->peers, node) {
+        configured += !peer->hinted;
+        is_offered = is_offered || can_tell_nodes(peer);
+    }
+    if (configured >= ENOUGH_ADDRESSES || !is_offered) return NEVER;
+
+    if (router->learn_at == 0) router->learn_at = now + learn_after;
+    if (now >= router->learn_at) {
+        EACH (struct peer, peer, &router->peers, node) {
+            if (can_tell_nodes(peer)) append_nodes(&peer->connection->output);
+        }
+        router->learn_at = now + learn_every;
+    }
+    return router->learn_at;
+}
