@@ -13,7 +13,10 @@ import java.util.random.RandomGenerator;
 /** Decides which addresses are dialled and when, which domain is ours, and which session gets the requests. */
 final class Router {
     private static final long MIN_BACKOFF = 100 * Clock.MILLISECOND;
-    private static final int MAX_DOUBLINGS = 5;
+    private static final long MAX_BACKOFF = 3200 * Clock.MILLISECOND;
+    private static final int MAX_DOUBLINGS = 9;
+    /** The pause after a refusal at an optional address, because its server counts each one for an alert. */
+    private static final long REFUSED_PAUSE = 3600 * Clock.SECOND;
     /** A session that lived for less counts as a failure to connect. */
     private static final long SHORT_LIVED = Clock.SECOND;
     /** A short wait must not fail only because the first connection takes its time. */
@@ -35,6 +38,7 @@ final class Router {
     private final RandomGenerator random;
     private final Consumer<String> log;
     private final long created;
+    private final Seats seats;
     private final Map<String, Peer> peers = new LinkedHashMap<>();
     private final List<Session> sessions = new ArrayList<>(); // the oldest first
     private final List<Session> routes = new ArrayList<>(); // those that get requests
@@ -57,14 +61,18 @@ final class Router {
     /** An address that is dialled again and again. */
     private static final class Peer {
         final String address;
-        /** A node named it. It is given up when another leads. */
+        /** A node named it. It is not in the settings. */
         final boolean hinted;
+        /** It is hinted, and a node has told it as the address of a seat. */
+        boolean learned;
         Session session;
         /** NEVER while it is being dialled, or connected. */
         long dialAt;
         int failures;
         /** How the last dial or session ended; null before the first. */
         String problem;
+        /** The last problem that was logged since there was a session, or null. */
+        String warned;
         /** The error behind the problem, or null. */
         Exception error;
         /** One side has refused the other's secret or certificate. */
@@ -84,6 +92,7 @@ final class Router {
         this.random = random;
         created = now;
         addresses.forEach(address -> peers.put(address, new Peer(address, false)));
+        seats = new Seats(peers.size());
         alarm.ringBy(now);
     }
 
@@ -135,6 +144,11 @@ final class Router {
     Session connected(String address, Handshake.Welcome welcome, boolean hasSiblings, boolean holding, long now) {
         Peer peer = peers.get(address);
         if (!welcome.domain().equals(domain)) {
+            if (peer.learned) {
+                String reason = "a node advertises this address, but from here it leads to another server";
+                dialFailed(address, new IOException(reason), now);
+                return null;
+            }
             if (holding || !givesWayTo(welcome, now)) {
                 dialFailed(address, new IOException("its domain is " + welcome.domain() + ", and this client still "
                         + "has a connection or a lock in " + domain), now);
@@ -148,6 +162,7 @@ final class Router {
         peer.rejected = false;
         peer.stranger = false;
         peer.error = null;
+        peer.warned = null;
         sessions.add(peer.session);
         log.accept("connected to " + address);
         String named = parseHint(welcome.leader());
@@ -165,7 +180,8 @@ final class Router {
     void dialFailed(String address, Exception error, long now) {
         Peer peer = peers.get(address);
         String problem = "connect to " + address + ": " + Dialer.describe(error);
-        if (!problem.equals(peer.problem)) { // An address that stays down is logged once.
+        if (!problem.equals(peer.warned) && !isOptional(peer)) { // An address that stays down is logged once.
+            peer.warned = problem;
             log.accept("cannot " + problem);
         }
         peer.error = error;
@@ -205,7 +221,27 @@ final class Router {
         reroute(now);
     }
 
+    /** Takes an L: the address of a seat, from a node that is in that term. */
+    void learn(Session session, int seat, String text, long toldTerm, long now) {
+        String address = parseHint(text);
+        if (address.isEmpty() || !seats.learn(seat, address)) {
+            return;
+        }
+        session.term = toldTerm;
+        if (!peers.containsKey(address)) {
+            seek(address);
+        }
+        Peer peer = peers.get(address);
+        if (peer != null) {
+            peer.learned = peer.hinted;
+        }
+        alarm.ringBy(now);
+    }
+
     void sweep(long now) {
+        alarm.ringBy(seats.askNodes(sessions, now));
+        // An address may lose its seat during a long pause.
+        peers.values().removeIf(peer -> peer.learned && peer.dialAt != Clock.NEVER && isOutdated(peer));
         for (Peer peer : peers.values()) {
             if (alarm.isDue(peer.dialAt, now)) {
                 peer.dialAt = Clock.NEVER;
@@ -220,7 +256,7 @@ final class Router {
 
     /** Reports whether some address has refused our secret or certificate. */
     boolean rejectedSomewhere() {
-        return peers.values().stream().anyMatch(peer -> peer.rejected);
+        return needed().stream().anyMatch(peer -> peer.rejected);
     }
 
     /**
@@ -228,7 +264,7 @@ final class Router {
      * was served before waits: the secret is probably being rotated, and its own file may follow in a moment.
      */
     boolean isLockedOut() {
-        return !everServed && peers.values().stream().allMatch(peer -> peer.rejected);
+        return !everServed && needed().stream().allMatch(peer -> peer.rejected);
     }
 
     /** Returns the error that best explains why no node serves, or null if one does. A rejection tells most. */
@@ -237,7 +273,7 @@ final class Router {
             return null;
         }
         Exception cause = null;
-        for (Peer peer : peers.values()) {
+        for (Peer peer : needed()) {
             if (cause == null || peer.rejected) {
                 cause = peer.error;
             }
@@ -247,7 +283,7 @@ final class Router {
 
     /** Reports whether a new client is still making its first connections. */
     boolean isStarting(long now) {
-        return !alarm.isDue(created + FIRST_DIAL_PATIENCE, now) && peers.values().stream().anyMatch(peer ->
+        return !alarm.isDue(created + FIRST_DIAL_PATIENCE, now) && needed().stream().anyMatch(peer ->
                 peer.session == null ? peer.problem == null : peer.session.serves() && !peer.session.takesAcquires());
     }
 
@@ -257,7 +293,7 @@ final class Router {
         if (twoDomains) {
             obstacles.add("two domains serve at once: some addresses lead to another server or cluster; correct them");
         }
-        for (Peer peer : peers.values()) {
+        for (Peer peer : needed()) {
             if (peer.session == null) {
                 obstacles.add(peer.problem != null ? peer.problem : "connect to " + peer.address + ": no answer yet "
                         + "(is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)");
@@ -285,11 +321,27 @@ final class Router {
         return String.join("; ", texts);
     }
 
+    /** Reports whether a peer has no session, and is dialled only to hear of the next leader. */
+    private boolean isOptional(Peer peer) {
+        return peer.learned && peer.session == null && !peer.address.equals(leader);
+    }
+
+    /** Returns the peers whose failures are reported. */
+    private List<Peer> needed() {
+        return peers.values().stream().filter(peer -> !isOptional(peer)).toList();
+    }
+
+    /** Reports whether a peer is not configured, not the leader and not the address of a seat. */
+    private boolean isOutdated(Peer peer) {
+        return peer.hinted && !peer.address.equals(leader) && !seats.has(peer.address);
+    }
+
     /** Ends a session whose role is in doubt. The next welcome tells the role. */
     private void sweepRole(Session session, long now) {
         boolean predatesHint = session.opened < hintedAt;
         if (!routes.isEmpty()) {
-            boolean deposed = session.serves() && term != 0 && predatesHint && !routes.contains(session);
+            boolean behind = Long.compareUnsigned(session.term, term) < 0;
+            boolean deposed = session.serves() && behind && predatesHint && !routes.contains(session);
             if (deposed && alarm.isDue(hintedAt + DEPOSED_PATIENCE, now)) {
                 session.end(leader + " leads in a later term, and nothing was heard of this node since");
             }
@@ -321,6 +373,7 @@ final class Router {
         sessions.forEach(session -> session.end("another domain has taken the place of its own"));
         peers.values().forEach(peer -> peer.stranger = false);
         domain = next;
+        seats.clear();
         domainHasServed = false;
         lastServed = now;
         leader = "";
@@ -341,10 +394,15 @@ final class Router {
     /** The pause is between half and all of the backoff, so that clients do not come back together. */
     private void backOff(Peer peer, String problem, long now) {
         long backoff = MIN_BACKOFF << peer.failures;
+        if (!isOptional(peer)) {
+            backoff = Math.min(backoff, MAX_BACKOFF);
+        } else if (peer.rejected) {
+            backoff = REFUSED_PAUSE;
+        }
         peer.failures = Math.min(peer.failures + 1, MAX_DOUBLINGS);
         peer.dialAt = now + backoff - random.nextLong(backoff / 2);
         peer.problem = problem;
-        if (peer.hinted && !peer.address.equals(leader)) {
+        if (isOutdated(peer)) {
             peers.remove(peer.address);
         }
         reroute(now);

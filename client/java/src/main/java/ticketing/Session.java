@@ -17,6 +17,8 @@ final class Session {
     final Map<Long, Acquires.Attempt> attempts = new HashMap<>();
     /** A release at close was sent here, so the end of the connection releases a lock. */
     boolean releasesLocks;
+    /** The term that the node has told with the addresses of the nodes. */
+    long term;
 
     private final long maxInFlight;
     private ByteBuffer out = ByteBuffer.allocate(4096);
@@ -64,6 +66,10 @@ final class Session {
 
     boolean readsReleaseAtClose() {
         return (features & 2) != 0;
+    }
+
+    boolean offersNodes() {
+        return (features & 4) != 0;
     }
 
     long longestLeaseMillis() {

@@ -65,6 +65,10 @@ final class Wire {
         putHeader(out, 'P', 0, 0, owner).putLong(0);
     }
 
+    static void putNodes(ByteBuffer out) {
+        putHeader(out, 'L', 0, 0, 0).putLong(0);
+    }
+
     /** Consumes one reply. Returns null, and consumes nothing, if it is not whole yet. */
     static Reply takeReply(ByteBuffer in) throws ProtocolException {
         if (in.remaining() < HEADER_BYTES) {
@@ -73,7 +77,7 @@ final class Wire {
         int at = in.position();
         char op = (char) (in.get(at) & 0xff);
         int textBytes = in.get(at + 1) & 0xff;
-        if ("ATRNCBEMP".indexOf(op) < 0 || textBytes > 0 && op != 'M' && op != 'E') {
+        if ("ATRNCBEMPL".indexOf(op) < 0 || textBytes > 0 && op != 'M' && op != 'L' && op != 'E') {
             throw new ProtocolException(String.format("a malformed reply begins with %08x", in.getInt(at)));
         }
         if (in.remaining() < HEADER_BYTES + textBytes) {
