@@ -6,6 +6,7 @@
 //! | `wire`, `handshake` | what the bytes mean |
 //! | `session` | when to ping one connection |
 //! | `route` | which addresses to dial, which domain to stay in, and which node gets the requests |
+//! | `seats` | when to ask for the addresses of the nodes, and which of them to keep |
 //! | `call`, `acquire` | when to send, repeat, withdraw and recall an acquire |
 //! | `release`, `release_attempts` | when to repeat a release, and what its answers mean |
 //! | `lead` | how a leader holds two keys hand over hand |
@@ -17,6 +18,7 @@ mod lead;
 mod release;
 mod release_attempts;
 mod route;
+mod seats;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -320,6 +322,7 @@ impl Broker {
                 Op::Granted | Op::Timeout => drop(self.answer_attempt(id, &reply, now)),
                 Op::Released | Op::NotHeld => self.answer_release(id, &reply, now),
                 Op::Moved => self.moved(id, &String::from_utf8_lossy(reply.text), reply.token, now),
+                Op::Node => self.learn(id, reply.code.into(), &String::from_utf8_lossy(reply.text), reply.token, now),
                 Op::Pong if reply.owner == FEATURES_OWNER => {
                     self.routing.session_mut(id).into_iter().for_each(|session| session.take_features(reply.token));
                     self.schedule.sweep_by(now);

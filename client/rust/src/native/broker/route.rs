@@ -1,6 +1,7 @@
 //! Which addresses to dial, which domain to stay in, and where requests go.
 
 use super::handshake::Welcome;
+use super::seats::Seats;
 use super::session::{Session, SessionId};
 use super::{Broker, Failure, LONG_AGO, NEVER};
 use crate::clock::Millis;
@@ -9,11 +10,14 @@ use crate::native::config::parse_address;
 
 const MIN_BACKOFF: Millis = 100.0;
 const MAX_BACKOFF: Millis = 3200.0;
+const MAX_OPTIONAL_BACKOFF: Millis = 51_200.0;
+/// The pause after a refusal at an optional address, because its server counts each one for an alert.
+const REFUSED_PAUSE: Millis = 3_600_000.0;
 /// A session that lived for less than this counts as a failure to connect.
 const SHORT_LIVED: Millis = 1000.0;
 /// Stands for a leader whose address is refused. It is never dialled, but sought among the client's own addresses.
 const UNUSABLE_LEADER: &str = "a node with an unusable address";
-/// The most addresses that are dialled only because a node named them as the leader.
+/// The most addresses that are dialled only because a node named them.
 const MAX_HINTED_PEERS: usize = 8;
 /// How long a connected node that others name as the leader may take to say so itself.
 const HINT_PATIENCE: Millis = 1000.0;
@@ -29,8 +33,12 @@ struct Peer {
     address: String,
     /// A node named it, and the settings do not.
     is_hinted: bool,
+    /// It is hinted, and a node has told it as the address of a seat.
+    is_learned: bool,
     /// Why the last dial or session ended. It is None during a session, and during the first dial.
     failure: Option<Failure>,
+    /// The failure in the last warning since a session was opened.
+    warned: Option<Failure>,
     /// It is NEVER during a dial or a session.
     dial_at: Millis,
     backoff: Millis,
@@ -40,8 +48,26 @@ struct Peer {
 
 impl Peer {
     fn new(address: &str, is_hinted: bool) -> Peer {
-        let address = address.into();
-        Peer { address, is_hinted, failure: None, dial_at: LONG_AGO, backoff: MIN_BACKOFF, is_stranger: false }
+        Peer {
+            address: address.into(),
+            is_hinted,
+            is_learned: false,
+            failure: None,
+            warned: None,
+            dial_at: LONG_AGO,
+            backoff: MIN_BACKOFF,
+            is_stranger: false,
+        }
+    }
+
+    /// Returns whether it is dialled only to hear of the next leader.
+    fn is_optional(&self, leader: &str) -> bool {
+        self.is_learned && self.address != leader
+    }
+
+    /// Returns whether it is not configured, not the leader and not the address of a seat.
+    fn is_outdated(&self, leader: &str, seats: &Seats) -> bool {
+        self.is_hinted && self.address != leader && !seats.has(&self.address)
     }
 
     fn is_refused(&self) -> bool {
@@ -51,6 +77,7 @@ impl Peer {
 
 pub struct Routing {
     peers: Vec<Peer>,
+    seats: Seats,
     /// Oldest first, and all of one domain.
     pub sessions: Vec<Session>,
     last_session: SessionId,
@@ -71,6 +98,7 @@ impl Routing {
     pub fn new(addresses: &[String]) -> Routing {
         Routing {
             peers: addresses.iter().map(|address| Peer::new(address, false)).collect(),
+            seats: Seats::new(addresses.len()),
             sessions: Vec::new(),
             last_session: 0,
             route: None,
@@ -108,19 +136,19 @@ impl Routing {
     }
 
     pub fn is_refused_everywhere(&self) -> bool {
-        self.peers.iter().all(Peer::is_refused)
+        self.needed().all(Peer::is_refused)
     }
 
     /// Returns whether no node has let this client in, and one has refused its secret or certificate.
     pub fn is_refused_where_answered(&self) -> bool {
-        self.sessions.is_empty() && self.peers.iter().any(Peer::is_refused)
+        self.sessions.is_empty() && self.needed().any(Peer::is_refused)
     }
 
     /// Returns whether the first dial of some address, or the first exchange with a serving node, is under way.
     pub fn is_starting(&self) -> bool {
         match self.route_session() {
             Some(route) => route.feature_pings > 0,
-            None => self.peers.iter().any(|peer| peer.failure.is_none() && !self.is_connected(peer)),
+            None => self.needed().any(|peer| peer.failure.is_none() && !self.is_connected(peer)),
         }
     }
 
@@ -134,7 +162,7 @@ impl Routing {
         }
         // Addresses with the same problem share one sentence.
         let mut problems: Vec<(String, Vec<&str>)> = Vec::new();
-        for peer in &self.peers {
+        for peer in self.needed() {
             let problem = match &peer.failure {
                 Some(failure) => failure.to_string(),
                 None if self.is_connected(peer) => "connected, but it is not the cluster leader".into(),
@@ -153,6 +181,11 @@ impl Routing {
         Some(sentences.join("; "))
     }
 
+    /// Returns the peers whose failures are reported.
+    fn needed(&self) -> impl Iterator<Item = &Peer> {
+        self.peers.iter().filter(|peer| !peer.is_optional(&self.leader) || self.is_connected(peer))
+    }
+
     fn route_session(&self) -> Option<&Session> {
         self.session(self.route?)
     }
@@ -165,7 +198,7 @@ impl Routing {
         self.peers.iter_mut().find(|peer| peer.address == address)
     }
 
-    /// Has a named leader dialled soon.
+    /// Has an address that a node has named dialled soon.
     fn seek(&mut self, address: &str, now: Millis) {
         if let Some(peer) = self.peer_mut(address) {
             if peer.dial_at < NEVER {
@@ -181,7 +214,8 @@ impl Routing {
         let predates_hint = session.opened_at < self.hinted_at;
         let quiet_since = self.hinted_at.max(self.served_at);
         let is_deposed = |route: &Session| {
-            route.address == self.leader && session.serves && session.id != route.id && self.term > 0 && predates_hint
+            let is_passed_over = route.address == self.leader && session.serves && session.id != route.id;
+            is_passed_over && session.term < self.term && predates_hint
         };
         let early_end = match self.route_session() {
             Some(route) if is_deposed(route) => {
@@ -219,6 +253,11 @@ impl Broker {
         now: Millis,
     ) -> Option<SessionId> {
         if self.routing.domain != Some(welcome.domain) {
+            if self.routing.peer_mut(address)?.is_learned {
+                let reason = "a node advertises this address, but from here it leads to another server";
+                self.dial_failed(address, Failure::Other(reason.into()), now);
+                return None;
+            }
             if !self.gives_way(welcome, now) {
                 let (theirs, ours) = (welcome.domain, self.routing.domain.unwrap_or_default());
                 let reason =
@@ -232,6 +271,7 @@ impl Broker {
         let routing = &mut self.routing;
         let peer = routing.peer_mut(address)?;
         peer.failure = None;
+        peer.warned = None;
         peer.is_stranger = false;
         routing.last_session += 1;
         let id = routing.last_session;
@@ -256,8 +296,14 @@ impl Broker {
     /// Takes the end of a dial, or of a session that was opened at the given time, and plans the next dial.
     pub(super) fn peer_failed(&mut self, address: &str, opened_at: Option<Millis>, failure: Failure, now: Millis) {
         let jitter = self.jitter();
-        let Some(peer) = self.routing.peer_mut(address) else { return };
-        let level = if peer.failure.as_ref() == Some(&failure) { Level::Debug } else { Level::Warn };
+        let Routing { peers, leader, seats, .. } = &mut self.routing;
+        let Some(peer) = peers.iter_mut().find(|peer| peer.address == address) else { return };
+        let is_reported = opened_at.is_some() || !peer.is_optional(leader);
+        let mut level = Level::Debug;
+        if is_reported && peer.warned.as_ref() != Some(&failure) {
+            level = Level::Warn;
+            peer.warned = Some(failure.clone());
+        }
         let message = match opened_at {
             Some(_) => format!("the connection to {address} has ended: {failure}"),
             None => format!("cannot connect to {address}: {failure}"),
@@ -265,12 +311,19 @@ impl Broker {
         if opened_at.is_some_and(|opened_at| now - opened_at >= SHORT_LIVED) {
             peer.backoff = MIN_BACKOFF;
         }
-        peer.dial_at = now + peer.backoff * (1.0 - jitter / 2.0);
-        peer.backoff = MAX_BACKOFF.min(2.0 * peer.backoff);
+        let pause = if !peer.is_optional(leader) {
+            peer.backoff.min(MAX_BACKOFF)
+        } else if failure.is_authentication() {
+            REFUSED_PAUSE
+        } else {
+            peer.backoff
+        };
+        peer.dial_at = now + pause * (1.0 - jitter / 2.0);
+        peer.backoff = MAX_OPTIONAL_BACKOFF.min(2.0 * peer.backoff);
         peer.failure = Some(failure);
         peer.is_stranger = false;
-        if peer.is_hinted && address != self.routing.leader {
-            self.routing.peers.retain(|peer| peer.address != address);
+        if peer.is_outdated(leader, seats) {
+            peers.retain(|peer| peer.address != address);
         }
         self.note(level, message);
         self.reroute(now);
@@ -299,6 +352,24 @@ impl Broker {
         self.reroute(now);
     }
 
+    /// Takes an L: the address of a seat, from a node that is in that term.
+    pub(super) fn learn(&mut self, id: SessionId, seat: usize, text: &str, term: u64, now: Millis) {
+        let routing = &mut self.routing;
+        let Ok(address) = parse_address(text) else { return };
+        let Some(session) = routing.sessions.iter_mut().find(|session| session.id == id) else { return };
+        if !routing.seats.learn(seat, &address) {
+            return;
+        }
+        session.term = term;
+        if routing.peer_mut(&address).is_none() {
+            routing.seek(&address, now);
+        }
+        if let Some(peer) = routing.peer_mut(&address) {
+            peer.is_learned = peer.is_hinted;
+        }
+        self.schedule.sweep_by(now);
+    }
+
     /// Dials, pings, and ends the sessions that are of no more use.
     pub(super) fn sweep_routes(&mut self, now: Millis, may_judge: bool) {
         for id in self.session_ids() {
@@ -311,7 +382,11 @@ impl Broker {
                 self.schedule.sweep_by(session.maybe_ping(now));
             }
         }
-        for peer in &mut self.routing.peers {
+        let Routing { peers, leader, seats, sessions, .. } = &mut self.routing;
+        self.schedule.sweep_by(seats.ask_nodes(sessions, now));
+        // An address may lose its seat during a long pause.
+        peers.retain(|peer| !(peer.is_learned && peer.dial_at < NEVER && peer.is_outdated(leader, seats)));
+        for peer in peers {
             if self.schedule.is_due(peer.dial_at, now) {
                 peer.dial_at = NEVER;
                 self.output.dials.push(peer.address.clone());
@@ -339,6 +414,7 @@ impl Broker {
         let routing = &mut self.routing;
         routing.peers.iter_mut().for_each(|peer| peer.is_stranger = false);
         routing.domain = Some(domain);
+        routing.seats.clear();
         routing.has_domain_served = false;
         routing.served_at = now;
         // The terms of another domain mean nothing in this one.

@@ -27,6 +27,9 @@ pub struct Session {
     /// The pings for features without an answer. No acquire is sent while there are any.
     pub feature_pings: u32,
     pub reads_age: bool,
+    pub offers_nodes: bool,
+    /// The term that the node has told with the addresses of the nodes.
+    pub term: u64,
     pub longest_lease: Millis,
     pub opened_at: Millis,
     pub wrote_at: Millis,
@@ -47,6 +50,8 @@ impl Session {
             max_in_flight: welcome.max_in_flight,
             feature_pings: 0,
             reads_age: false,
+            offers_nodes: false,
+            term: 0,
             longest_lease: millis(MAX_LEASE),
             opened_at: now,
             wrote_at: now,
@@ -69,6 +74,7 @@ impl Session {
     pub fn take_features(&mut self, features: u64) {
         self.feature_pings = self.feature_pings.saturating_sub(1);
         self.reads_age = features & 1 == 1;
+        self.offers_nodes = features & 4 == 4;
         self.longest_lease = match features >> 32 {
             0 => millis(MAX_LEASE),
             longest => longest as Millis,

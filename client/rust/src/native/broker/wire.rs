@@ -26,6 +26,10 @@ pub fn append_ping(out: &mut Vec<u8>, owner: u64) {
     append(out, b'P', owner, "", 0, 0);
 }
 
+pub fn append_nodes(out: &mut Vec<u8>) {
+    append(out, b'L', 0, "", 0, 0);
+}
+
 /// The key has at most 128 bytes.
 fn append(out: &mut Vec<u8>, op: u8, owner: u64, key: &str, wait_ms: u32, last_word: u64) {
     out.extend([op, key.len() as u8, 0, 0]);
@@ -50,6 +54,7 @@ pub enum Op {
     Error,
     Moved,
     Pong,
+    Node,
 }
 
 #[derive(Debug)]
@@ -75,6 +80,7 @@ impl Reply<'_> {
             (b'P', 0, 0) => Op::Pong,
             (b'B', 0, _) => Op::Busy,
             (b'M', _, 0) => Op::Moved,
+            (b'L', _, _) => Op::Node,
             (b'E', _, _) => Op::Error,
             _ => return Err(format!("the server sent a malformed reply: {:08x}", read_number(&header[..4]))),
         };
