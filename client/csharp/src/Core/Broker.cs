@@ -171,7 +171,7 @@ internal sealed class Broker
     /// <exception cref="IOException">The stream cannot be trusted any more.</exception>
     private void Handle(Session session, in Reply reply, double now)
     {
-        if (reply.Op != Op.Moved) session.Unanswered--;
+        if (reply.Op is not (Op.Moved or Op.Node)) session.Unanswered--;
         switch (reply.Op)
         {
             case Op.Granted or Op.Timeout:
@@ -185,8 +185,13 @@ internal sealed class Broker
             case Op.Moved:
                 Routing.Moved(session, reply.Text, term: reply.Token, now);
                 break;
+            case Op.Node:
+                Routing.Learn(session, seat: reply.Code, reply.Text, term: reply.Token, now);
+                break;
             case Op.Pong:
-                if (reply.Owner == Wire.FeaturesOwner) session.TakeFeatures(reply.Token);
+                if (reply.Owner != Wire.FeaturesOwner) break;
+                session.TakeFeatures(reply.Token);
+                SweepBy(now);
                 break;
             default:
                 if (reply.Owner == 0) throw new IOException($"the server says {reply.Reason}");

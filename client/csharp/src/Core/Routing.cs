@@ -10,6 +10,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     private const double MinBackoffMs = 100;
     private const double MaxBackoffMs = 3200;
 
+    /// <summary>Follows a refusal at an optional address, because its server counts each one for an alert.</summary>
+    private const double RefusedPauseMs = 3_600_000;
+
     /// <summary>A session that lived for less counts as a failure to connect.</summary>
     private const double ShortLivedMs = 1000;
 
@@ -30,6 +33,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     private const double DomainQuietMs = 250_000;
 
     private readonly List<Peer> peers = addresses.Select(address => new Peer(address, isHinted: false)).ToList();
+    private readonly Seats seats = new(addresses.Count());
 
     // The address and the term of the newest hint, and when it came.
     private string leader = "";
@@ -53,20 +57,23 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     /// <summary>Nodes of two domains serve, so it cannot be known which to ask.</summary>
     public bool HasTwoDomains => Route is not null && peers.Exists(peer => peer.IsStranger);
 
-    public bool IsRefusedEverywhere => peers.TrueForAll(peer => peer.Error is AuthException);
+    public bool IsRefusedEverywhere => Needed.TrueForAll(peer => peer.Error is AuthException);
 
     /// <summary>No node has let this client in, and one has refused its secret or certificate.</summary>
-    public bool IsRefusedWhereAnswered => Sessions.Count == 0 && peers.Exists(peer => peer.Error is AuthException);
+    public bool IsRefusedWhereAnswered => Sessions.Count == 0 && Needed.Exists(peer => peer.Error is AuthException);
 
     /// <summary>
     /// While the first dial of some address, or the first exchange with a serving node, is under way: the time since
     /// which the client has only waited for the servers. Otherwise it is null.
     /// </summary>
     public double? StartingSince =>
-        (Route is not null ? Route.FeaturePings > 0 : peers.Exists(peer => peer.IsUntried)) ? workedAt : null;
+        (Route is not null ? Route.FeaturePings > 0 : Needed.Exists(peer => peer.IsUntried)) ? workedAt : null;
 
     /// <summary>While no node serves, the error that best says why.</summary>
-    public Exception? LastError => Route is not null ? null : BestOf(peers.Select(peer => peer.Error));
+    public Exception? LastError => Route is not null ? null : BestOf(Needed.Select(peer => peer.Error));
+
+    /// <summary>The peers whose failures are reported.</summary>
+    private List<Peer> Needed => peers.FindAll(peer => !IsOptional(peer));
 
     /// <summary>A refused secret or certificate says more than any other error.</summary>
     public static Exception? BestOf(IEnumerable<Exception?> errors) =>
@@ -77,7 +84,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     {
         if (HasTwoDomains) return "two domains serve at once: some addresses lead to another server or cluster";
         if (Route is not null) return Route.FeaturePings > 0 ? $"{Route.Peer.Address}: a ping has no answer" : null;
-        var groups = peers.GroupBy(ObstacleAt, peer => peer.Address);
+        var groups = Needed.GroupBy(ObstacleAt, peer => peer.Address);
         return string.Join("; ", groups.Select(group => $"{string.Join(", ", group)}: {group.Key}"));
     }
 
@@ -94,6 +101,12 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     public Session? Connected(Peer peer, Welcome welcome, bool hasAlternatives, double now)
     {
         Worked(peer, now);
+        if (welcome.Domain != Domain && peer.IsLearned)
+        {
+            const string Reason = "a node advertises this address, but from here it leads to another server";
+            Failed(peer, new IOException(Reason), now);
+            return null;
+        }
         if (welcome.Domain != Domain && !MaybeEnterDomain(welcome, now))
         {
             var reason = $"its domain is {welcome.Domain}, and this client has a connection or a lock in {Domain}";
@@ -104,6 +117,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         var session = new Session(peer, welcome, hasAlternatives, now);
         peer.Session = session;
         peer.Error = null;
+        peer.Warned = null;
         peer.IsStranger = false;
         Sessions.Add(session);
         broker.Log(TraceLevel.Info, $"connected to {peer.Address}");
@@ -123,7 +137,8 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     /// <summary>Takes the end of a dial or a session, and plans the next dial.</summary>
     public void Failed(Peer peer, Exception error, double now)
     {
-        var level = error.Message == peer.Error?.Message ? TraceLevel.Verbose : TraceLevel.Warning;
+        var level = error.Message == peer.Warned || IsOptional(peer) ? TraceLevel.Verbose : TraceLevel.Warning;
+        if (level == TraceLevel.Warning) peer.Warned = error.Message;
         if (peer.Session is { } session)
         {
             broker.Log(level, $"the connection to {peer.Address} has ended: {error.Message}");
@@ -134,12 +149,12 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         {
             broker.Log(level, $"cannot connect to {peer.Address}: {error.Message}");
         }
-        var backoff = Math.Min(MinBackoffMs * Math.Pow(2, peer.Failures++), MaxBackoffMs);
-        peer.DialAt = now + (backoff * (1 - (broker.Random.NextFraction() / 2)));
         peer.Session = null;
         peer.Error = error;
         peer.IsStranger = false;
-        if (peer.IsHinted && peer.Address != leader) peers.Remove(peer);
+        peer.DialAt = now + (Backoff(peer) * (1 - (broker.Random.NextFraction() / 2)));
+        peer.Failures++;
+        if (IsOutdated(peer)) peers.Remove(peer);
         Reroute(now);
     }
 
@@ -160,6 +175,16 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         Reroute(now);
     }
 
+    /// <summary>Takes an L: the address of a seat, from a node that is in that term.</summary>
+    public void Learn(Session session, int seat, string text, ulong term, double now)
+    {
+        if (Addresses.TryParse(text) is not { } address || !seats.Learn(seat, address)) return;
+        session.Term = term;
+        if (!peers.Exists(peer => peer.Address == address)) Seek(address, now);
+        if (peers.Find(peer => peer.Address == address) is { } known) known.IsLearned = known.IsHinted;
+        broker.SweepBy(now);
+    }
+
     /// <summary>Dials, pings, and ends the sessions that are of no more use.</summary>
     public void Sweep(double now, bool mayJudge)
     {
@@ -170,6 +195,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
             if (mayJudge && broker.IsDue(at, now)) broker.EndSession(session, new IOException(reason), now);
             else broker.SweepBy(session.MaybePing(now));
         }
+        broker.SweepBy(seats.AskNodes(Sessions, now));
+        // An address may lose its seat during a long pause.
+        peers.RemoveAll(peer => peer.IsLearned && peer.DialAt < Broker.Never && IsOutdated(peer));
         foreach (var peer in peers.Where(peer => broker.IsDue(peer.DialAt, now)))
         {
             peer.DialAt = Broker.Never;
@@ -184,6 +212,20 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
             ?? "no answer yet (is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)";
     }
 
+    /// <summary>Reports whether a peer has no session, and is dialled only to hear of the next leader.</summary>
+    private bool IsOptional(Peer peer) => peer.IsLearned && peer.Session is null && peer.Address != leader;
+
+    /// <summary>Reports whether a peer is not configured, not the leader and not the address of a seat.</summary>
+    private bool IsOutdated(Peer peer) => peer.IsHinted && peer.Address != leader && !seats.Has(peer.Address);
+
+    /// <summary>Returns the longest pause before the next dial of a peer that has just failed.</summary>
+    private double Backoff(Peer peer)
+    {
+        var delay = MinBackoffMs * Math.Pow(2, Math.Min(peer.Failures, 9));
+        if (!IsOptional(peer)) return Math.Min(delay, MaxBackoffMs);
+        return peer.Error is AuthException ? RefusedPauseMs : delay;
+    }
+
     /// <summary>Says when and why a living session is to be ended if nothing changes.</summary>
     private (double At, string Reason) EndOf(Session session)
     {
@@ -191,7 +233,8 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         var quietSince = Math.Max(hintedAt, servedAt);
         if (Route is not null)
         {
-            if (Route.Peer.Address == leader && session.Serves && session != Route && term > 0 && predatesHint)
+            var isPassedOver = Route.Peer.Address == leader && session.Serves && session != Route;
+            if (isPassedOver && session.Term < term && predatesHint)
                 return (hintedAt + DeposedPatienceMs, $"{leader} leads in a later term");
         }
         else if (leader != "")
@@ -224,6 +267,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
             broker.EndSession(session, new IOException("another domain has taken the place of its own"), now);
         foreach (var peer in peers) peer.IsStranger = false;
         Domain = welcome.Domain;
+        seats.Clear();
         hasDomainServed = false;
         servedAt = now;
         // The terms of another domain mean nothing in this one.
@@ -233,7 +277,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         return true;
     }
 
-    /// <summary>Has the address of the cluster leader dialled soon.</summary>
+    /// <summary>Has an address that a node has named dialled soon.</summary>
     private void Seek(string address, double now)
     {
         if (peers.Find(peer => peer.Address == address) is { } known)

@@ -6,8 +6,14 @@ internal sealed class Peer(string address, bool isHinted)
 {
     public string Address => address;
 
-    /// <summary>A node named this address as the cluster leader's, and the settings do not have it.</summary>
+    /// <summary>A node named this address, and the settings do not have it.</summary>
     public bool IsHinted => isHinted;
+
+    /// <summary>It is hinted, and a node has told it as the address of a seat.</summary>
+    public bool IsLearned { get; set; }
+
+    /// <summary>The error in the last warning since a session was opened.</summary>
+    public string? Warned { get; set; }
 
     public Session? Session { get; set; }
 
@@ -75,6 +81,11 @@ internal sealed class Session
 
     public bool ReleasesAtClose { get; private set; }
 
+    public bool OffersNodes { get; private set; }
+
+    /// <summary>The term that the node has told with the addresses of the nodes.</summary>
+    public ulong Term { get; set; }
+
     /// <summary>A release at close was encoded, so the end of the connection would release a lock.</summary>
     public bool HasNotes { get; set; }
 
@@ -95,6 +106,7 @@ internal sealed class Session
         FeaturePings = Math.Max(0, FeaturePings - 1);
         ReadsAge = (features & 1) == 1;
         ReleasesAtClose = (features & 2) == 2;
+        OffersNodes = (features & 4) == 4;
         var longest = (uint)(features >> 32);
         LongestLeaseMs = longest == 0 ? Wire.MaxLeaseMs : longest;
     }

@@ -29,6 +29,7 @@ internal enum Op : byte
     Error = (byte)'E',
     Moved = (byte)'M',
     Pong = (byte)'P',
+    Node = (byte)'L',
 }
 
 /// <summary>Collects requests for one write.</summary>
@@ -36,6 +37,7 @@ internal sealed class Requests
 {
     private readonly ArrayBufferWriter<byte> buffer = new();
 
+    /// <summary>Counts the requests that get exactly one answer, which are all but those for the nodes.</summary>
     public int Count { get; private set; }
 
     public ReadOnlySpan<byte> Bytes => buffer.WrittenSpan;
@@ -48,6 +50,8 @@ internal sealed class Requests
     public void ReleaseAtClose(ulong owner, string key, ulong token) => Append('C', owner, key, 0, token);
 
     public void Ping(ulong owner) => Append('P', owner, "", 0, 0);
+
+    public void Nodes() => Append('L', 0, "", 0, 0);
 
     public void Clear()
     {
@@ -66,7 +70,7 @@ internal sealed class Requests
         BinaryPrimitives.WriteUInt64BigEndian(frame[8..], owner);
         BinaryPrimitives.WriteUInt64BigEndian(frame[16..], lastWord);
         buffer.Advance(Wire.HeaderBytes + keyBytes);
-        Count++;
+        if (op != 'L') Count++;
     }
 }
 
@@ -112,7 +116,7 @@ internal readonly record struct Reply(Op Op, ushort Code, uint Ms, ulong Owner, 
             Op.Granted or Op.Released or Op.Timeout or Op.NotHeld or Op.Noted or Op.Pong => textBytes == 0 && code == 0,
             Op.Busy => textBytes == 0,
             Op.Moved => code == 0,
-            _ => op == Op.Error,
+            _ => op is Op.Error or Op.Node,
         };
         if (!isWellFormed)
             throw new IOException($"the server sent a malformed reply: {Convert.ToHexString(bytes[..4])}");

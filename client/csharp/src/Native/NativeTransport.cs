@@ -146,7 +146,7 @@ internal sealed class NativeTransport : Locks.Transport
     {
         foreach (var session in Broker.Routing.Sessions)
         {
-            if (session.Out.Count == 0 || !links.TryGetValue(session, out var link)) continue;
+            if (session.Out.Bytes.IsEmpty || !links.TryGetValue(session, out var link)) continue;
             if (session.HasNotes && !link.Connection.IsKept)
             {
                 link.Connection.IsKept = true;
