@@ -219,3 +219,14 @@ test('a standby gives up only if every node refuses it', () => {
     assert.equal(refusal !== undefined, givesUp)
   }
 })
+
+test('a learned address whose dial fails slowly brings no warning, and leaves the program time to exit', () => {
+  const world = new World()
+  const { routing, output } = world.broker
+  routing.learn(world.a, 3, 'c:1', 1n, world.now)
+  world.pass(5000)
+  routing.failed(output.dials.pop(), new Error('the name cannot be looked up'), world.now)
+  world.pass(9000)
+  assert.deepEqual(output.dials, [])
+  assert.deepEqual(output.notes.filter(note => note.level === 'warn'), [])
+})

@@ -1,7 +1,7 @@
 // The addresses of the cluster's nodes. A client with few addresses learns them, to hear of the next cluster leader.
 'use strict'
 
-/** That many nodes include one of every majority, so no others are learned. */
+/** With so many, at least one node hears of each new cluster leader. */
 const ENOUGH_ADDRESSES = 3
 const MAX_SEATS = 5
 /** The time from the first offer to the first question, so that a short program never asks. */
