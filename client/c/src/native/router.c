@@ -10,7 +10,7 @@ static const double deposed_patience = 0.25; /* for a leader to say that its ter
 static const double leaderless_patience = 5; /* for a node that knows no leader, if its name has other addresses */
 static const double domain_quiet = 250; /* without a serving node, before another domain may replace a connected one */
 
-/* The pause after a refusal at an optional address, because its server counts each one for an alert. */
+/* The pause after a refused login at an optional address, which its server counts for an alert. */
 static const double refused_pause = 3600;
 
 enum { MAX_HINTED = 8 }; /* addresses outside the settings */

@@ -51,7 +51,7 @@ struct peer {
     struct node node;
     struct address address;
     bool hinted;            /* A node has named it. It is not in the settings. */
-    bool learned;           /* It is hinted, and a node has told it as the address of a seat. */
+    bool learned;           /* A node has listed it for a seat, and the settings do not have it. */
     struct targets targets; /* the newest result of a lookup */
     bool looking_up;
     bool wants_lookup; /* for the engine, which resets it and later calls router_looked_up() */

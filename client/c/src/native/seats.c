@@ -1,7 +1,7 @@
 /* The addresses of the cluster's nodes. A client with few addresses learns them, to hear of the next cluster leader. */
 #include "router.h"
 
-enum { ENOUGH_ADDRESSES = 3 }; /* That many nodes include one of every majority, so no others are learned. */
+enum { ENOUGH_ADDRESSES = 3 }; /* With so many, at least one node hears of each new cluster leader. */
 
 static const double learn_after = 2; /* from the first offer, so that a short program never asks */
 static const double learn_every = 5;

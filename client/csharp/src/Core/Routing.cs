@@ -10,7 +10,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     private const double MinBackoffMs = 100;
     private const double MaxBackoffMs = 3200;
 
-    /// <summary>Follows a refusal at an optional address, because its server counts each one for an alert.</summary>
+    /// <summary>Follows a refused login at an optional address, which its server counts for an alert.</summary>
     private const double RefusedPauseMs = 3_600_000;
 
     /// <summary>A session that lived for less counts as a failure to connect.</summary>

@@ -6,7 +6,7 @@ namespace Ticketing.Core;
 /// </summary>
 internal sealed class Seats(int configured)
 {
-    /// <summary>That many nodes include one of every majority, so no others are learned.</summary>
+    /// <summary>With so many, at least one node hears of each new cluster leader.</summary>
     private const int EnoughAddresses = 3;
     private const int MaxSeats = 5;
 

@@ -9,7 +9,7 @@ internal sealed class Peer(string address, bool isHinted)
     /// <summary>A node named this address, and the settings do not have it.</summary>
     public bool IsHinted => isHinted;
 
-    /// <summary>It is hinted, and a node has told it as the address of a seat.</summary>
+    /// <summary>A node has listed it for a seat, and the settings do not have it.</summary>
     public bool IsLearned { get; set; }
 
     /// <summary>The error in the last warning since a session was opened.</summary>

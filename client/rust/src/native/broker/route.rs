@@ -11,7 +11,7 @@ use crate::native::config::parse_address;
 const MIN_BACKOFF: Millis = 100.0;
 const MAX_BACKOFF: Millis = 3200.0;
 const MAX_OPTIONAL_BACKOFF: Millis = 51_200.0;
-/// The pause after a refusal at an optional address, because its server counts each one for an alert.
+/// The pause after a refused login at an optional address, which its server counts for an alert.
 const REFUSED_PAUSE: Millis = 3_600_000.0;
 /// A session that lived for less than this counts as a failure to connect.
 const SHORT_LIVED: Millis = 1000.0;
@@ -33,7 +33,7 @@ struct Peer {
     address: String,
     /// A node named it, and the settings do not.
     is_hinted: bool,
-    /// It is hinted, and a node has told it as the address of a seat.
+    /// A node has listed it for a seat, and the settings do not have it.
     is_learned: bool,
     /// Why the last dial or session ended. It is None during a session, and during the first dial.
     failure: Option<Failure>,

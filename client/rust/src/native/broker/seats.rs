@@ -5,7 +5,7 @@ use super::wire::append_nodes;
 use super::NEVER;
 use crate::clock::Millis;
 
-/// That many nodes include one of every majority, so no others are learned.
+/// With so many, at least one node hears of each new cluster leader.
 const ENOUGH_ADDRESSES: usize = 3;
 const MAX_SEATS: usize = 5;
 /// The time from the first offer to the first question, so that a short program never asks.

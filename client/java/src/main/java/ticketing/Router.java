@@ -15,7 +15,7 @@ final class Router {
     private static final long MIN_BACKOFF = 100 * Clock.MILLISECOND;
     private static final long MAX_BACKOFF = 3200 * Clock.MILLISECOND;
     private static final int MAX_DOUBLINGS = 9;
-    /** The pause after a refusal at an optional address, because its server counts each one for an alert. */
+    /** The pause after a refused login at an optional address, which its server counts for an alert. */
     private static final long REFUSED_PAUSE = 3600 * Clock.SECOND;
     /** A session that lived for less counts as a failure to connect. */
     private static final long SHORT_LIVED = Clock.SECOND;
@@ -63,7 +63,7 @@ final class Router {
         final String address;
         /** A node named it. It is not in the settings. */
         final boolean hinted;
-        /** It is hinted, and a node has told it as the address of a seat. */
+        /** A node has listed it for a seat, and the settings do not have it. */
         boolean learned;
         Session session;
         /** NEVER while it is being dialled, or connected. */

@@ -6,7 +6,7 @@ import java.util.Map;
 
 /** The addresses of the cluster's nodes. A client with few addresses learns them, to hear of the next leader. */
 final class Seats {
-    /** That many nodes include one of every majority, so no others are learned. */
+    /** With so many, at least one node hears of each new cluster leader. */
     private static final int ENOUGH_ADDRESSES = 3;
     private static final int MAX_SEATS = 5;
     /** The time from the first offer to the first question, so that a short program never asks. */

@@ -4,7 +4,7 @@ module Ticketing
   module Native
     # The addresses of the cluster's nodes. A client with few addresses learns them, to hear of the next cluster leader.
     class Seats
-      ENOUGH_ADDRESSES = 3 # That many nodes include one of every majority, so no others are learned.
+      ENOUGH_ADDRESSES = 3 # With so many, at least one node hears of each new cluster leader.
       MAX_SEATS = 5
       LEARN_AFTER = 2.0 # from the first offer, so that a short program never asks
       LEARN_EVERY = 5.0
