@@ -86,8 +86,7 @@ story_move_to_a_shared_cluster_and_back() {
   take_steps_1_to_3
   follow cluster/4.-start-the-nodes/1
   as_root_on_first cluster/5.-bootstrap-the-cluster/2
-  sleep 10 # The single server starts later, so the clock gives it higher fencing tokens.
-  start_single 9
+  start_single 9 TICKETING_TOKEN_FLOOR=2000000000000000000 # Its tokens are ahead, as if it had started much later.
   stand_by 10.0.0.9
   expect_leader 1
   stop_single 9
