@@ -85,10 +85,12 @@ static class ServerTests
     {
         var (server, address) = Rig.StartServer([]);
         var locks = Native(new() { Addresses = address });
-        var held = locks.Acquire("k", Wait, Lease);
+        // The server may still answer just after kill has returned. The key is held, so that it grants no waiter then.
+        var key = new string('k', 128);
+        var held = locks.Acquire(key, Wait, Lease);
         Rig.Run("sh", "-c", $"kill -STOP {server.Id}");
         // The requests have 10 MB, which is more than the sockets take.
-        var waiters = Enumerable.Range(0, 65_537).Select(_ => locks.AcquireAsync(new('k', 128), Lease, Lease)).ToList();
+        var waiters = Enumerable.Range(0, 65_537).Select(_ => locks.AcquireAsync(key, Lease, Lease)).ToList();
         Contains("already waits for 65536", (await Fails(Outcome.Busy, () => waiters[^1])).Message);
         var release = held.ReleaseAsync();
         await locks.DisposeAsync();
