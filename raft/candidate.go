@@ -54,6 +54,11 @@ func (n *Node) handlePreVote(m *Message) {
 		return
 	}
 	n.send(Message{Kind: MsgPreVoteReply, To: m.From, Term: m.Term})
+	// Two nodes whose requests have crossed would both win the pre-vote, and then split the vote. So the one of the
+	// later rank withdraws its pre-vote for itself. It asks again at its next timeout, if the other has not won.
+	if n.role == RolePreCandidate && m.From.Compare(n.self) < 0 {
+		n.votes[n.self] = false
+	}
 }
 
 // handleRequestVote gives at most one vote in a term, by term and log alone. A learner votes like anybody: whoever asks
@@ -84,7 +89,7 @@ func (n *Node) handleVoteReply(m *Message) {
 	n.votes[m.From] = !m.Reject
 	conf := n.confs.current().conf
 	switch {
-	case majority(conf, n.granted):
+	case majority(conf, n.granted) && n.granted(n.self):
 		if n.role == RolePreCandidate {
 			n.campaign(0)
 			return

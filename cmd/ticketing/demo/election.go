@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ticketing.internal/raft"
@@ -47,6 +48,9 @@ func (c *cluster) playSplitVote() {
 	c.nodes[1] = nil
 	c.until(1030 * time.Millisecond)
 	c.nodes[1], c.timeouts[1] = stalled, 800
+	c.until(1510 * time.Millisecond)
+	c.say(name(3), "would give way to node 2, but misses its question")
+	c.arriving[1] = slices.DeleteFunc(c.arriving[1], func(m raft.Message) bool { return m.To.NodeID == 3 })
 	c.until(2 * time.Second)
 	c.explain("A split vote: %d for node 2, %d for node 3. A leader needs 3 of 5.\nEach draws a new random timeout, so one of them asks first.\n", c.votes[1], c.votes[2])
 	c.until(3 * time.Second)
