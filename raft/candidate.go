@@ -55,7 +55,7 @@ func (n *Node) handlePreVote(m *Message) {
 	}
 	n.send(Message{Kind: MsgPreVoteReply, To: m.From, Term: m.Term})
 	// Two nodes whose requests have crossed would both win the pre-vote, and then split the vote. So the one of the
-	// later rank withdraws its pre-vote for itself. It asks again at its next timeout, if the other has not won.
+	// later rank withdraws from this round. It asks again at its next timeout, if the other has not won.
 	if n.role == RolePreCandidate && m.From.Compare(n.self) < 0 {
 		n.votes[n.self] = false
 	}
@@ -89,7 +89,7 @@ func (n *Node) handleVoteReply(m *Message) {
 	n.votes[m.From] = !m.Reject
 	conf := n.confs.current().conf
 	switch {
-	case majority(conf, n.granted) && n.granted(n.self):
+	case majority(conf, n.granted) && n.granted(n.self): // A pre-candidate may have withdrawn.
 		if n.role == RolePreCandidate {
 			n.campaign(0)
 			return

@@ -49,7 +49,7 @@ func (c *cluster) playSplitVote() {
 	c.until(1030 * time.Millisecond)
 	c.nodes[1], c.timeouts[1] = stalled, 800
 	c.until(1510 * time.Millisecond)
-	c.say(name(3), "would give way to node 2, but misses its question")
+	c.say(name(3), "would give way to node 2, but node 2's question is lost")
 	c.arriving[1] = slices.DeleteFunc(c.arriving[1], func(m raft.Message) bool { return m.To.NodeID == 3 })
 	c.until(2 * time.Second)
 	c.explain("A split vote: %d for node 2, %d for node 3. A leader needs 3 of 5.\nEach draws a new random timeout, so one of them asks first.\n", c.votes[1], c.votes[2])
