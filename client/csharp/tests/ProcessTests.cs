@@ -27,7 +27,8 @@ static class ProcessTests
 
     public static void Signals(Rig rig)
     {
-        var program = Start(rig, "signal");
+        // Under nohup the program would inherit an ignored SIGHUP, and .NET calls no handler for an ignored signal.
+        var program = Start(rig, "signal", "env", "--default-signal=HUP");
         Equal("ready", program.StandardOutput.ReadLine());
         Rig.Run("sh", "-c", $"kill -HUP {program.Id}");
         Equal("the handler has released", program.StandardOutput.ReadLine());
