@@ -82,6 +82,28 @@ func TestScheduleMajorityComesBackAndTheOthersFollow(t *testing.T) {
 	}
 }
 
+// Seat 1 waits for the answer of a founder that has lost its power, and only then tries again. That costs 20 s at most.
+func TestSchedulePowerCutInterruptsAHandOver(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.refoundByMajority()
+		s.opensByCommand(3000)
+		hold := s.gets(s.client(s.leading()), "job", 3000)
+		s.pass(sec)
+		founder := s.hosts[1]
+		s.hosts[2].vanishes()
+		s.losesPower(s.hosts[0], founder)
+		s.pass(3 * sec)
+		founder.disk.hangs = true
+		s.until("the founder is offered the credential", func() bool { return founder.says(simTakesCredential) })
+		s.pass(500 * ms)
+		founder.disk.hangs = false
+		s.losesPower(founder)
+		s.grantsWithin(3*sec+simComebackLimit+simFailedAttempt, hold)
+		s.check(s.hosts[0].count(simAttemptFailed) == 1, "%d attempts have failed", s.hosts[0].count(simAttemptFailed))
+	})
+}
+
 func TestScheduleSurvivorThatWasCutOffFollows(t *testing.T) {
 	t.Parallel()
 	play(t, 3, func(s *schedule) {
