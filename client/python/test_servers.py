@@ -236,14 +236,29 @@ class WebServersTest(unittest.TestCase):
 
 
 @unittest.skipUnless(os.environ.get("TICKETING_ADDRS"), "no server: run client/test python")
-@needs("celery")
+@needs("celery", "redis")
+@unittest.skipUnless(shutil.which("redis-server"), "no redis-server")
 class CeleryTest(unittest.TestCase):
-    """Each runs the tasks of testdata/celery_app.py. The broker and the results are files."""
+    """Each runs the tasks of testdata/celery_app.py. The broker and the results are in Redis."""
+
+    def start_redis(self, folder):
+        """Starts a Redis server, and returns its URL."""
+        path = os.path.join(folder, "redis.sock")
+        command = ["redis-server", "--port", "0", "--unixsocket", path, "--save", ""]
+        server = subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        deadline = time.monotonic() + PATIENCE
+        while not os.path.exists(path):
+            self.assertLess(time.monotonic(), deadline, "Redis has not started")
+            time.sleep(0.05)
+        return f"redis+socket://{path}"
 
     def works(self, pool, *checks):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
-        place = {"cwd": os.path.join(HERE, "testdata"), "env": environment(FOLDER=folder.name, C_FORCE_ROOT="yes")}
+        variables = environment(REDIS_URL=self.start_redis(folder.name), C_FORCE_ROOT="yes")
+        place = {"cwd": os.path.join(HERE, "testdata"), "env": variables}
         flags = ["--pool", pool, "--concurrency", "3", "--without-mingle", "--without-gossip", "--without-heartbeat"]
         with open(os.path.join(folder.name, "log"), "w+") as log:
             command = [sys.executable, "-m", "celery", "--app", "celery_app", "worker", *flags]

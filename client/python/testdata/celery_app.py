@@ -1,4 +1,4 @@
-"""The tasks of test_servers.py, and the checks that call them. FOLDER has the messages and the results."""
+"""The tasks of test_servers.py, and the checks that call them. Redis has the messages and the results."""
 
 import importlib
 import os
@@ -9,14 +9,11 @@ import ticketing_locks
 celery = importlib.import_module("celery")  # The type checker does not have it.
 
 KEY = os.environ["KEY"]
-FOLDER = os.environ["FOLDER"]
+REDIS_URL = os.environ["REDIS_URL"]
 PATIENCE = 60
 
-app = celery.Celery(broker="filesystem://", backend=f"file://{FOLDER}")
-app.conf.broker_transport_options = {
-    **dict.fromkeys(["data_folder_in", "data_folder_out", "control_folder"], FOLDER),
-    "polling_interval": 0.05,
-}
+# With Celery's broker in files, a worker can read a message before it has been written, and then it exits.
+app = celery.Celery(broker=REDIS_URL, backend=REDIS_URL)
 app.conf.worker_prefetch_multiplier = 10
 locks = ticketing_locks.Locks()
 
@@ -42,7 +39,7 @@ decorated_task = app.task(decorated)
 
 def check_turns() -> None:
     results = [visit_task.delay() for _ in range(12)]
-    visits = sorted(result.get(PATIENCE, interval=0.05) for result in results)
+    visits = sorted(result.get(PATIENCE) for result in results)
     times = [at for _, *span in visits for at in span]
     assert times == sorted(times), visits
 
@@ -50,7 +47,7 @@ def check_turns() -> None:
 def check_time_limit() -> None:
     """Checks that a task which is interrupted in the queue leaves it, and that its process can still lock."""
     with locks.lock(KEY, lease=250):
-        error = decorated_task.apply_async(soft_time_limit=1).get(PATIENCE, interval=0.05, propagate=False)
+        error = decorated_task.apply_async(soft_time_limit=1).get(PATIENCE, propagate=False)
         assert type(error).__name__ == "SoftTimeLimitExceeded", error
     for _ in range(6):
-        assert decorated_task.delay().get(PATIENCE, interval=0.05) == "done"
+        assert decorated_task.delay().get(PATIENCE) == "done"
