@@ -104,4 +104,28 @@ module Exit
       count_in_file(start_tls_server.last)
     end
   end
+
+  # What only the pipe does.
+  class Pipe
+    # The exit comes just as the client's thread has taken the answer from the pipe.
+    def test_answer_that_is_being_read_is_not_lost
+      assert_prints "ok\n", <<~RUBY
+        module SlowReader
+          def gets(...)
+            line = super
+            return line unless line&.include?(" released")
+
+            $answer_read.close
+            sleep 0.01 while Thread.main.alive?
+            line
+          end
+        end
+        IO.prepend(SlowReader)
+        $answer_read = Queue.new
+        lock = locks.lock(key, lease: 200)
+        Thread.new { Thread.handle_interrupt(Object => :never) { puts outcome { lock.release } } }
+        $answer_read.pop
+      RUBY
+    end
+  end
 end
