@@ -4,7 +4,7 @@
 //
 // It prints a line for each package and the output of what failed. At the end it counts the tests that passed, and
 // names those that could not run, with their reasons. A test that belongs to another command is not named: its reason
-// ends in "runs it", as in "takes long: LONG=1 runs it".
+// ends in "runs it", as in "takes long: LONG=1 runs it". The tests that need a quiet machine are counted in one line.
 //
 // On Linux it fails if the tests leave a process behind, and kills that process.
 package main

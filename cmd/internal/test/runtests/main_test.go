@@ -22,6 +22,11 @@ const events = `
 {"Action":"pass","Package":"m/a","Elapsed":1.5}
 `
 
+const racing = `
+{"Action":"output","Package":"m/a","Test":"TestRace","Output":"    a_test.go:5: races: QUIET_MACHINE=1 runs it\n"}
+{"Action":"skip","Package":"m/a","Test":"TestRace"}
+`
+
 const failure = `
 {"Action":"output","Package":"m/b","Test":"TestBad","Output":"    b_test.go:3: got 1, want 2\n"}
 {"Action":"fail","Package":"m/b","Test":"TestBad"}
@@ -42,6 +47,7 @@ func TestReport(t *testing.T) {
 		want           []string
 	}{
 		{events, "", []string{"1.5 s  a\n", "1 tests passed", "needs a tool\n    a: TestRare\n", "result: <nil>"}},
+		{events + racing, "", []string{"1 tests were skipped, because they race a timer. QUIET_MACHINE=1 runs them."}},
 		{failure, "exit 1", []string{"got 1, want 2", "NOT ENDED: TestStuck\npanic", "result: go test: TestBad, b"}},
 		{"", "echo go: no such package >&2; exit 1", []string{"go: no such package", "it has ended early"}},
 		{"", "", []string{"result: no test has run"}},

@@ -29,6 +29,7 @@ type report struct {
 	skipped map[string]map[string][]string // skipped has the names of tests by reason, then by folder.
 	failed  []string
 	passed  int
+	racing  int // racing counts the tests that rig.NeedsQuietMachine has skipped.
 }
 
 func newReport(out io.Writer) *report {
@@ -108,6 +109,9 @@ func (r *report) noteSkip(t test) {
 			reason = m[1]
 		}
 	}
+	if strings.Contains(reason, "QUIET_MACHINE=1") {
+		r.racing++
+	}
 	if strings.HasSuffix(reason, " runs it") {
 		return
 	}
@@ -118,6 +122,9 @@ func (r *report) noteSkip(t test) {
 }
 
 func (r *report) summarize() {
+	if r.racing > 0 {
+		fmt.Fprintf(r.out, "\n%d tests were skipped, because they race a timer. QUIET_MACHINE=1 runs them.\n", r.racing)
+	}
 	if len(r.skipped) == 0 {
 		fmt.Fprintf(r.out, "\n%d tests passed.\n", r.passed)
 		return
