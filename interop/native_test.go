@@ -39,7 +39,7 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 	judge(t, func(tr *trial) { cases = append(cases, featureCases(askFeatures(tr))...) }, command...)
 	var all sync.WaitGroup
 	for _, c := range cases {
-		if !isChosen(t, c.name) {
+		if !isChosen(t, c.name) || isLeftOut(c.isLong()) {
 			continue
 		}
 		all.Go(func() {
@@ -60,6 +60,15 @@ func isChosen(t *testing.T, name string) bool {
 		t.Fatalf("CASES: %v", err)
 	}
 	return matches
+}
+
+// isLeftOut reports whether LONG_WAITS leaves out a case or a scenario. "skip" leaves out those that wait for minutes,
+// and "only" all others. With both, .ci/all waits once for all clients.
+func isLeftOut(isLong bool) bool {
+	if isLong {
+		return os.Getenv("LONG_WAITS") == "skip"
+	}
+	return os.Getenv("LONG_WAITS") == "only"
 }
 
 // TestNativeClient judges the command that stands behind the flags. interop/judge gives it.

@@ -93,6 +93,9 @@ func (s *suite) playAll(t *testing.T, driver string) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i, scenario := range readTable(t) {
+		if isLeftOut(scenario.isLong) {
+			continue
+		}
 		for _, transport := range scenario.transports {
 			all.Go(func() {
 				t.Run(scenario.name+"/"+transport, func(t *testing.T) {
