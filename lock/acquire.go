@@ -31,9 +31,13 @@ func (m *Manager) acquire(now Time, s Session, r *wire.Request, hash uint32) {
 		m.busy(s, wire.BusyTooManyInFlight, r.Owner, r.Key)
 		return
 	}
-	if id == 0 || m.records.at(id).free() {
+	isFree := id == 0 || m.records.at(id).free()
+	switch {
+	case isFree && isCandidate(r.Key, r.Lease) && r.Wait > 0 && m.takenKey1(r.Key) != 0:
+		m.acquireParked(now, s, ss, r, id, hash)
+	case isFree || m.records.at(id).isParked() && m.extendsLead(s, m.records.at(id), r.Lease):
 		m.acquireFree(now, s, ss, r, id, hash)
-	} else {
+	default:
 		m.acquireHeld(now, s, ss, r, id)
 	}
 }
@@ -113,33 +117,39 @@ func (m *Manager) acquireHeld(now Time, s Session, ss *session, r *wire.Request,
 		m.busy(s, wire.BusyTooManyWaiters, r.Owner, r.Key)
 		return
 	}
-	m.enqueue(now, m.addWaiter(now, s, ss, id, r), false)
+	w := m.addWaiter(now, s, ss, id, r)
+	m.restorePlace(now, m.waiters.at(w))
+	m.enqueue(now, w, false)
 	if k.flags&endProposed != 0 {
 		m.handOff(now, id)
 	}
 }
 
 // handOff proposes the Grant of the first waiter of a key, if there is one and no Grant is undecided already. If the Log refuses
-// it, it is offered again: when the end of the present grant is decided, or by retry once the key is free.
+// it, it is offered again: when the end of the present grant is decided, or by retry once the key is free. A candidate
+// is parked instead while the other key of its lead is taken.
 func (m *Manager) handOff(now Time, id uint32) {
 	k := m.records.at(id)
+	k.flags &^= parked
 	if k.flags&grantProposed != 0 || k.queue == 0 {
+		return
+	}
+	w := m.firstOf(k)
+	p, key := m.waiters.at(w), m.keyOf(k)
+	if isCandidate(key, p.lease) && m.maybePark(id) {
 		return
 	}
 	if !m.mayOffer(now) {
 		m.makeDue(now, id)
 		return
 	}
-	w := m.firstOf(k)
-	p := m.waiters.at(w)
-	verdict, _ := m.propose(now, KindGrant, true, m.keyOf(k), p.owner, 0, p.lease)
+	verdict, _ := m.propose(now, KindGrant, true, key, p.owner, 0, p.lease)
 	switch verdict {
 	case ApplyNow:
 		m.dequeue(w)
-		p.waitedMicros = waited(p.readAt, now)
 		m.grant(id, p.owner, p.lease, now.Wall)
 		m.stats.Grants++
-		m.completeGrant(now, w, k)
+		m.completeGrant(now, w, k, now.Mono)
 	case Pending:
 		m.dequeue(w)
 		m.leases.clear(id)
@@ -152,7 +162,6 @@ func (m *Manager) handOff(now Time, id uint32) {
 // pendGrant notes that the Grant of a waiter, which is in no queue, is undecided.
 func (m *Manager) pendGrant(now Time, w uint32) {
 	p := m.waiters.at(w)
-	p.waitedMicros = waited(p.readAt, now)
 	p.proposed = true
 	m.setGrantProposed(m.records.at(p.record))
 	m.pend(now, proposal{
@@ -160,13 +169,13 @@ func (m *Manager) pendGrant(now Time, w uint32) {
 	})
 }
 
-// waited returns the whole us from readAt to now.
-func waited(readAt int64, now Time) uint32 {
-	return uint32(min(max(now.Mono-readAt, 0)/nanosPerMicro, math.MaxUint32))
+// waited returns the whole us from readAt to proposedAt.
+func waited(readAt, proposedAt int64) uint32 {
+	return uint32(min(max(proposedAt-readAt, 0)/nanosPerMicro, math.MaxUint32))
 }
 
-// completeGrant gives a waiter, which is in no queue, the grant that its record holds now.
-func (m *Manager) completeGrant(now Time, w uint32, k *record) {
+// completeGrant gives a waiter, which is in no queue, the grant that its record holds now. proposedAt is in mono ns.
+func (m *Manager) completeGrant(now Time, w uint32, k *record, proposedAt int64) {
 	p := *m.waiters.at(w)
 	if p.queued {
 		m.stats.Handoffs++
@@ -177,7 +186,7 @@ func (m *Manager) completeGrant(now Time, w uint32, k *record) {
 		m.TakeBack(now, p.record, k.token)
 		return
 	}
-	m.granted(p.session, p.record, k, m.keyOf(k), p.waitedMicros)
+	m.granted(p.session, p.record, k, m.keyOf(k), waited(p.readAt, proposedAt))
 	m.answerWithdrawal(&p, false)
 }
 

@@ -20,12 +20,13 @@ import (
 //     that this node has not heard of. It takes no slot: nothing waits for it, and no Grant is
 //     proposed behind it. So is a recall of what its owner does not hold: it is judged anew once it
 //     is decided, and everything before it with it.
-//  5. A queue is never left alone with a free key: its Grant is undecided, or Tick will propose it.
+//  5. A queue is never left alone with a free key: its Grant is undecided, or Tick will propose it,
+//     or it is parked until the other key of its lead is free. A leader is never parked.
 //  6. A lock is never held for ever: its timer is set, or its end is undecided.
 //  7. A waiter is either in the queue of its key with its timer set, or proposed without. Each
 //     acquire gets one reply.
 //  8. Queues are first in, first out. Only a waiter whose Grant was rejected comes back, to the
-//     front. Returned waiters stand before all others, by the time at which they began to wait.
+//     front. Returned waiters stand by the time at which they began to wait.
 //  9. No timer fires before its tick has come, and Tick is due no later than the first of them: see
 //     NextDeadline.
 //  10. What is counted (keys, waiters, in flight, held by session, hash of the state) equals what
@@ -118,12 +119,28 @@ func (c *checker) checkFlags(id uint32, r *record, listed bool) {
 		c.want(!m.leases.linked(id), "record %d: timer set while the end is undecided or the lease not started", id)
 	case isHeld:
 		c.want(m.leases.linked(id), "record %d: held for ever", id)
+	case r.isParked():
+		c.checkParked(id, r)
 	case r.queue != 0:
 		c.want(m.leading, "record %d: a queue where nobody leads", id)
 		c.want(m.leases.linked(id) == (r.flags&(grantProposed|endProposed) == 0), "record %d: free with a queue, flags=%b", id, r.flags)
 	default:
 		c.want(!m.leases.linked(id), "record %d: timer set for a free key without a queue", id)
 	}
+}
+
+// checkParked checks that unpark will come for a queue that nothing else would serve, and that no leader waits in it.
+func (c *checker) checkParked(id uint32, r *record) {
+	m := c.m
+	wakes := false
+	if key := m.keyOf(r); endsIn(key, leadSuffix0) && m.otherKey(key) != 0 {
+		key1 := m.records.at(m.otherKey(key))
+		wakes = key1.flags&parks != 0 && key1.taken()
+	}
+	c.want(m.leading && wakes, "record %d: free with a queue that is never woken", id)
+	c.want(!m.leases.linked(id), "record %d: parked with a timer", id)
+	first := m.waiters.at(m.firstOf(r))
+	c.want(!m.extendsLead(first.session, r, first.lease), "record %d: a leader is parked", id)
 }
 
 // checkProposals checks that proposals, records and waiters say the same of what is undecided.

@@ -11,7 +11,7 @@ type KeyInfo struct {
 	Client    Client // if Here
 	GrantedAt int64  // unix ms
 	LeaseEnd  int64  // ns of Time.Mono; at most the lease after the time of the call
-	Waiters   int    // acquires in the queue; 0 where nobody leads
+	Waiters   int    // acquires in the queue, and candidates that are parked behind the key; 0 where nobody leads
 
 	Waiting []WaiterInfo // the first of them, as many as were asked for; nil if none were
 }
@@ -19,7 +19,7 @@ type KeyInfo struct {
 // WaiterInfo is an acquire in a queue.
 type WaiterInfo struct {
 	Client
-	Since int64 // ns of Time.Mono; of a waiter that has returned after a change of leader, when it first asked
+	Since int64 // ns of Time.Mono; of a waiter that has asked again and kept its place, when it first asked
 }
 
 // KeysQuery selects held keys.
@@ -61,6 +61,9 @@ func (m *Manager) Keys(now Time, dst []KeyInfo, q *KeysQuery) (keys []KeyInfo, n
 		k := m.keyInfo(id, r, now)
 		if q.Waiters > 0 {
 			k.Waiting = m.waiting(r, q.Waiters)
+			if key0 := m.parkedBehind(r); key0 != nil {
+				k.Waiting = append(k.Waiting, m.waiting(key0, q.Waiters-len(k.Waiting))...)
+			}
 		}
 		dst = append(dst, k)
 		named += len(k.Waiting)
@@ -89,16 +92,20 @@ func (m *Manager) waiting(r *record, most int) []WaiterInfo {
 		return list
 	}
 	q := m.line.queues.at(r.queue)
-	var waiters []uint32
+	var inHeap []returned
 	if q.returned != 0 {
-		waiters = m.heaps.at(q.returned).earliest(len(list))
+		inHeap = m.heaps.at(q.returned).earliest(len(list))
 	}
-	for w := q.first; len(waiters) < len(list); w = m.waiters.at(w).next {
-		waiters = append(waiters, w)
-	}
-	for i, w := range waiters {
-		p := m.waiters.at(w)
-		list[i] = WaiterInfo{m.sessions.at(uint32(p.session)).client, p.since()}
+	inList := q.first
+	for i := range list {
+		var p *waiter
+		if len(inHeap) > 0 && m.standsBefore(&inHeap[0], inList) {
+			p, inHeap = m.waiters.at(inHeap[0].waiter), inHeap[1:]
+		} else {
+			p = m.waiters.at(inList)
+			inList = p.next
+		}
+		list[i] = WaiterInfo{m.sessions.at(uint32(p.session)).client, p.since}
 	}
 	return list
 }
@@ -115,8 +122,11 @@ func (t *table) leaseEnd(id uint32, r *record, now Time) int64 {
 // nobody holds it yet, or the next holder is chosen already.
 //
 // It is never more than the whole lease, although the timer may be due a tick later. Clients tell a leader's key from a
-// candidate's by this number.
+// candidate's by this number. Where candidates are parked, it is that of the key for which they really wait.
 func (t *table) leaseLeft(id uint32, now Time) uint32 {
+	if key1 := t.parkedBy(t.records.at(id)); key1 != 0 {
+		id = key1
+	}
 	r := t.records.at(id)
 	if r.flags&(held|grantProposed) != held {
 		return 0
@@ -143,7 +153,7 @@ func (t *table) shownEnd(id uint32, r *record, now Time) int64 {
 func (m *Manager) keyInfo(id uint32, r *record, now Time) KeyInfo {
 	k := KeyInfo{
 		Key: string(m.keyOf(r)), Owner: r.owner, Token: r.token, GrantedAt: r.grantedAt,
-		LeaseEnd: m.shownEnd(id, r, now), Waiters: m.queueLen(r),
+		LeaseEnd: m.shownEnd(id, r, now), Waiters: m.shownWaiters(r),
 	}
 	if r.session != 0 {
 		k.Here, k.Client = true, m.sessions.at(uint32(r.session)).client

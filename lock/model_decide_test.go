@@ -79,7 +79,7 @@ func (m *model) decideGrant(now Time, p *modelProposal, k *modelKey, f fate, cod
 		m.forget(w)
 		left := int64(0)
 		if op == wire.OpTimeout && !w.withdrawn && !w.recalled {
-			left = k.left(now)
+			left = m.left(now, w.key)
 		}
 		m.reply(w.session, op, code, w.owner, 0, left)
 		m.answerWithdrawal(w, op == wire.OpTimeout)
@@ -170,7 +170,7 @@ func (m *model) tick(now Time) {
 	for {
 		wait, waits := m.next()
 		until := min(wait, tickBefore(now.Mono))
-		keys := m.due(until)
+		keys := m.withoutParking(now, m.due(until))
 		// When a free key was to be handed off is open: before a wait ends, or after it.
 		open := len(m.commands) == 0 || !slices.Contains(keys, string(m.commands[0].Key))
 		onlyFree := !slices.ContainsFunc(keys, func(key string) bool { return m.keys[key].holder != nil })
@@ -181,7 +181,8 @@ func (m *model) tick(now Time) {
 			return
 		default:
 			m.forget(waits[0])
-			m.reply(waits[0].session, wire.OpTimeout, 0, waits[0].owner, 0, m.keys[waits[0].key].left(now))
+			m.keepPlace(now, waits[0])
+			m.reply(waits[0].session, wire.OpTimeout, 0, waits[0].owner, 0, m.left(now, waits[0].key))
 			m.settleQueue(now, waits[0].key)
 		}
 	}
@@ -209,11 +210,11 @@ func (m *model) describe() (lines []string) {
 	for key, k := range m.keys {
 		if h := k.holder; h != nil {
 			var since []int64
-			for _, w := range k.queue {
-				since = append(since, min(w.since, w.readAt))
+			for _, w := range m.shownQueue(key) {
+				since = append(since, w.began())
 			}
 			lines = append(lines, fmt.Sprintf("%s owner=%d token=%d at=%d session=%d due=%d waiters=%d since=%d",
-				key, h.owner, h.token, h.at, h.session, h.due, len(k.queue), since))
+				key, h.owner, h.token, h.at, h.session, h.due, len(since), since))
 		}
 	}
 	slices.Sort(lines)

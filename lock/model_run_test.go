@@ -47,6 +47,7 @@ type chosenLog struct {
 
 func (l *chosenLog) Propose(now Time, c *Command) (Verdict, wire.Busy) {
 	l.verdict = l.run.verdict()
+	l.run.noteParked()
 	m := l.run.m
 	id := m.table.find(m.table.hash(c.Key), c.Key)
 	if l.verdict == ApplyNow && id != 0 && m.records.at(id).pins > 0 && c.Token != wire.RecallToken {
@@ -71,6 +72,7 @@ type modelRun struct {
 	replica *Manager
 	now     Time
 	grants  []Reply // told lately
+	leads   bool    // Most acquires are those of candidates and leaders.
 
 	scatters bool // now and then new ids come from new chunks, which then move to hosts
 	moved    bool // there have been guests among the records
@@ -121,7 +123,12 @@ func (r *modelRun) session() Session {
 		}
 	}
 	if len(open) == 0 || len(open) < 4 && r.c.pick(20) == 0 {
-		s := r.m.OpenSession(Client{Addr: fmt.Sprintf("10.0.0.%d:1", r.c.pick(2))})
+		name := []string{"", "worker", "worker", wire.ForcePrefix + "operator"}[r.c.pick(4)]
+		s := r.m.OpenSession(Client{Name: name, Addr: fmt.Sprintf("10.0.0.%d:1", r.c.pick(2))})
+		r.model.names[s], r.model.v0[s] = name, r.c.pick(6) == 5
+		if r.model.v0[s] {
+			r.m.KeepOrder(s)
+		}
 		for _, k := range r.model.keys {
 			if k.holder != nil && k.holder.session == s {
 				r.t.Fatalf("session %d is used again, and holds a key", s)
@@ -167,7 +174,7 @@ func (r *modelRun) request() *wire.Request {
 
 // step does one thing to both and compares.
 func (r *modelRun) step() {
-	r.log.commands, r.log.answers = nil, nil
+	r.log.commands, r.log.answers, r.model.parkedKeys = nil, nil, nil
 	r.sink.lines, r.sink.replies = nil, nil
 	ordered := true
 	var play func() // on the model
@@ -179,6 +186,9 @@ func (r *modelRun) step() {
 	switch n := r.c.pick(40); {
 	case n < 12:
 		s, q := r.session(), r.request()
+		if r.leads && r.c.pick(10) > 0 {
+			q = r.leadRequest()
+		}
 		r.note("acquire %d %d %s wait %d lease %d age %d", s, q.Owner, q.Key, q.Wait, q.Lease, q.Age)
 		r.m.Acquire(now, s, q)
 		play = func() { r.model.acquire(now, s, q) }
@@ -206,6 +216,9 @@ func (r *modelRun) step() {
 		play = func() { r.model.release(now, s, q) }
 	case n < 26:
 		millis := []int{0, 1, 5, 100, 1500, 300_000}[r.c.pick(6)]
+		if r.leads && r.c.pick(10) > 0 {
+			millis = min(millis, 600) // Queues must outlast some ticks, and places too.
+		}
 		r.now.Mono += int64(millis)*1_000_000 + int64(r.c.pick(250))*10_000
 		r.now.Wall += int64(millis)
 		now = r.now
@@ -243,6 +256,7 @@ func (r *modelRun) step() {
 		r.gather()
 	}
 	r.m.EndBatch(now)
+	r.noteParked()
 	r.model.commands, r.model.answers = r.log.commands, r.log.answers
 	r.model.replies = nil
 	play()
@@ -293,6 +307,9 @@ func (r *modelRun) decide(now Time) (play func()) {
 
 func (r *modelRun) changeMode(now Time) (play func()) {
 	n := r.c.pick(8)
+	if r.leads && r.c.pick(3) > 0 {
+		n = 5 + r.c.pick(3) // Queues need time to grow, so it mostly serves.
+	}
 	switch {
 	case n == 0 && r.odds[1] > 0 && r.model.leading:
 		r.note("step down")
@@ -434,15 +451,17 @@ func (r *modelRun) run(each int) {
 	}
 }
 
+var modelOdds = map[string][3]int{
+	"applied at once": {0, 0, 1}, "decided later": {0, 1, 0}, "decided later or refused": {1, 4, 0}, "mixed": {1, 4, 4},
+}
+
 // TestManagerAgainstNaiveModel runs random operations through both. A failing seed prints itself, and fails again.
 func TestManagerAgainstNaiveModel(t *testing.T) {
 	seeds := []uint64{0, 1, 2, 3, 4, 5, 6, 7}
 	if testing.Short() {
 		seeds = []uint64{0}
 	}
-	for name, odds := range map[string][3]int{
-		"applied at once": {0, 0, 1}, "decided later": {0, 1, 0}, "decided later or refused": {1, 4, 0}, "mixed": {1, 4, 4},
-	} {
+	for name, odds := range modelOdds {
 		t.Run(name, func(t *testing.T) {
 			for _, seed := range seeds {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -468,6 +487,7 @@ func FuzzOperations(f *testing.F) {
 		}
 		f.Add(byte(seed), b)
 		f.Add(byte(seed+4), b)
+		f.Add(byte(seed+8), b)
 	}
 	f.Fuzz(func(t *testing.T, mode byte, b []byte) {
 		if len(b) > 2000 {
@@ -476,6 +496,7 @@ func FuzzOperations(f *testing.F) {
 		odds := [][3]int{{0, 0, 1}, {0, 1, 0}, {1, 4, 0}, {1, 4, 4}}[mode%4]
 		r := newModelRun(t, (*script)(&b), odds)
 		r.scatters = mode&4 != 0
+		r.leads = mode&8 != 0
 		r.run(20)
 	})
 }

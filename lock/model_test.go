@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,11 +27,17 @@ type model struct {
 	began    int64            // to serve; 0: never said
 	recalled map[string]int64 // by owner and key: how long ago, without stalls
 	batchAt  int64
+	names    map[Session]string
+	v0       map[Session]bool
+	places   []modelPlace
+	seen     map[string]int // How often each rule of leads has had an effect.
 
 	commands []Command // of the manager in this step, to be matched
 	answers  []Verdict
-	code     wire.Busy // of refusals
-	replies  []string
+	// parkedKeys has the keys that the manager had parked before each of those commands, and at the end of the step.
+	parkedKeys [][]string
+	code       wire.Busy // of refusals
+	replies    []string
 }
 
 type modelKey struct {
@@ -41,6 +46,7 @@ type modelKey struct {
 	grant     bool // a Grant is undecided
 	end       bool // a Release or an Expire of the holder is undecided
 	postponed bool // free, and to be handed off as soon as something may be proposed
+	parked    bool // The last hand-off has found a candidate, and the other key of the lead taken.
 }
 
 type modelHolder struct {
@@ -66,6 +72,7 @@ type modelWaiter struct {
 	millis    int64
 	withdrawn bool
 	recalled  bool
+	v0        bool
 }
 
 type modelProposal struct {
@@ -80,7 +87,7 @@ type modelProposal struct {
 func newModel(t testing.TB, limits Limits) *model {
 	return &model{
 		t: t, limits: limits, keys: map[string]*modelKey{}, sessions: map[Session]bool{}, counter: tokenBase, leading: true,
-		recalled: map[string]int64{},
+		recalled: map[string]int64{}, names: map[Session]string{}, v0: map[Session]bool{}, seen: map[string]int{},
 	}
 }
 
@@ -97,15 +104,10 @@ func (m *model) reply(s Session, op wire.Op, code uint16, owner, token uint64, m
 	}
 }
 
-// leads reports whether w waits for a key of a lead with the lease of a leader.
-func (w *modelWaiter) leads() bool {
-	return w.lease >= 3000 && (strings.HasSuffix(w.key, "#lead.0") || strings.HasSuffix(w.key, "#lead.1"))
-}
-
-// sortQueue puts the leaders first. Among them, and among the others, it puts the waiters that have returned first.
+// sortQueue puts the leaders first, those that have returned before the others. The rest stand by when they began.
 func (k *modelKey) sortQueue() {
-	slices.SortStableFunc(k.queue, func(a, b *modelWaiter) int { return cmp.Compare(a.since, b.since) })
 	var leaders, others []*modelWaiter
+	slices.SortStableFunc(k.queue, func(a, b *modelWaiter) int { return cmp.Compare(a.since, b.since) })
 	for _, w := range k.queue {
 		if w.leads() {
 			leaders = append(leaders, w)
@@ -113,11 +115,19 @@ func (k *modelKey) sortQueue() {
 			others = append(others, w)
 		}
 	}
+	slices.SortStableFunc(others, func(a, b *modelWaiter) int { return cmp.Compare(a.began(), b.began()) })
 	k.queue = append(leaders, others...)
 }
 
+func (w *modelWaiter) began() int64 { return min(w.since, w.readAt) }
+
 // left is the ms that the holder's lease may still run.
-func (k *modelKey) left(now Time) int64 {
+func (m *model) left(now Time, key string) int64 {
+	k := m.key(key)
+	if !k.taken() && m.waitsForKey1(key) {
+		m.seen["a refusal shows key 1"]++
+		k = m.key(otherLeadKey(key))
+	}
 	h := k.holder
 	switch {
 	case h == nil || k.grant:
@@ -214,8 +224,15 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 	if m.began == 0 || w.since >= m.began || now.Mono-m.began >= int64(30*time.Second) {
 		w.since = Never
 	}
+	w.v0 = m.v0[s]
 	k := m.key(w.key)
-	if k.holder == nil && !k.grant && len(k.queue) == 0 {
+	isFree := k.holder == nil && !k.grant
+	parks := isFree && len(k.queue) == 0 && r.Wait > 0 && m.parks(w)
+	passes := isFree && len(k.queue) > 0 && k.parked && !k.end && w.leads()
+	if passes {
+		m.seen["a leader passes a parked queue"]++
+	}
+	if isFree && len(k.queue) == 0 && !parks || passes {
 		occupied, queued := 0, 0
 		for _, o := range m.keys {
 			if o.holder != nil || o.grant {
@@ -241,7 +258,7 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 		return
 	}
 	if r.Wait == 0 {
-		m.reply(s, wire.OpTimeout, 0, r.Owner, 0, k.left(now))
+		m.reply(s, wire.OpTimeout, 0, r.Owner, 0, m.left(now, w.key))
 		return
 	}
 	queued := 0
@@ -253,6 +270,8 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 		m.busy(s, wire.BusyTooManyWaiters, r.Owner)
 		return
 	}
+	m.restorePlace(now, w)
+	k.parked = k.parked || parks
 	m.waiters = append(m.waiters, w)
 	k.queue = append(k.queue, w)
 	k.sortQueue()
@@ -278,14 +297,20 @@ func (m *model) pendGrant(now Time, k *modelKey, w *modelWaiter, c Command) {
 
 func (m *model) handOff(now Time, key string) {
 	k := m.keys[key]
+	k.parked = false
 	if k.grant || len(k.queue) == 0 {
+		return
+	}
+	w := k.queue[0]
+	if k.parked = m.parks(w); k.parked {
+		m.seen["a hand-off parks"]++
+		k.postponed = false
 		return
 	}
 	if !m.mayOffer(now) {
 		m.postpone(k)
 		return
 	}
-	w := k.queue[0]
 	c := Command{Kind: KindGrant, Key: []byte(key), Owner: w.owner, LeaseMillis: w.lease, GrantedAt: now.Wall, Paced: true}
 	switch m.propose(c) {
 	case ApplyNow:
@@ -455,6 +480,7 @@ func (m *model) pendEnd(now Time, key string, p *modelProposal) {
 	k.end, k.postponed, k.holder.unarmed = true, false, true
 	m.pending = append(m.pending, p)
 	m.handOff(now, key)
+	m.wake(now, key)
 }
 
 func (m *model) end(k *modelKey) { k.holder, k.postponed = nil, false }
@@ -466,13 +492,15 @@ func (m *model) settle(now Time, key string) {
 		if h.unarmed && !k.end && !h.fresh {
 			h.due, h.unarmed = max(h.due, tickBefore(now.Mono)), false
 		}
+		m.wake(now, key)
 		return
 	}
 	if m.leading {
 		m.handOff(now, key)
+		m.wake(now, key)
 	}
 	if k.holder == nil && len(k.queue) == 0 {
-		k.postponed = false
+		k.postponed, k.parked = false, false
 	}
 }
 

@@ -7,6 +7,7 @@ import "ticketing.internal/wire"
 type waiter struct {
 	owner  uint64
 	readAt int64 // mono ns
+	since  int64 // It began to wait at this time, in mono ns, which may be negative. It is readAt unless it has returned.
 
 	record  uint32
 	session Session // 0: the connection has ended
@@ -15,18 +16,16 @@ type waiter struct {
 	next, prev               uint32 // in the list of the key; of a returned waiter, see returnedHeap
 	sessionNext, sessionPrev uint32 // in the list of the session
 
-	ageMillis    uint32 // how long it had waited before readAt; 0 unless it has returned
-	waitedMicros uint32 // from the reading to the proposing
-	withdrawn    bool   // a release with token 0 waits for the decision
-	recalled     bool   // a recall came for it: it does not go back to a queue
-	proposed     bool   // its Grant is undecided; it is in no queue and has no timer
-	queued       bool   // it is, or was, in a queue
+	withdrawn bool // a release with token 0 waits for the decision
+	recalled  bool // a recall came for it: it does not go back to a queue
+	proposed  bool // its Grant is undecided; it is in no queue and has no timer
+	queued    bool // it is, or was, in a queue
 }
 
 // queue is who waits for a key: somebody.
 type queue struct {
 	first, last uint32 // of the list of waiters
-	returned    uint32 // in heaps: the waiters that stand before the list; 0: none
+	returned    uint32 // in heaps: the waiters that do not simply join the end of the list; 0: none
 	length      uint32 // of both
 }
 
@@ -68,7 +67,7 @@ type line struct {
 	queues   pool[queue]
 	heaps    pool[returnedHeap]
 	arrivals uint64     // waiters that have entered a heap so far
-	spare    []returned // the room of a heap that had one entry, for the next heap
+	spare    []returned // the room of a small heap that is gone, for the next heap
 }
 
 func (l *line) init(secret uint64) {
@@ -102,7 +101,7 @@ func (m *Manager) addWaiter(now Time, s Session, ss *session, record uint32, r *
 	w := l.waiters.at(id)
 	*w = waiter{}
 	w.owner, w.readAt, w.record, w.session, w.lease, w.sessionNext = r.Owner, now.Mono, record, s, r.Lease, ss.waiters
-	w.ageMillis = m.honouredAge(now, r)
+	w.since = now.Mono - int64(m.honouredAge(now, r))*nanosPerMilli
 	if grown {
 		addLinks(&l.owners, &l.waits, id)
 	}
@@ -210,8 +209,11 @@ func (m *Manager) dequeue(w uint32) {
 // firstOf returns the waiter whose turn is next, of a key that has a queue.
 func (l *line) firstOf(r *record) uint32 {
 	q := l.queues.at(r.queue)
-	if q.returned != 0 {
-		return l.heaps.at(q.returned).entries[0].waiter
+	if q.returned == 0 {
+		return q.first
+	}
+	if top := &l.heaps.at(q.returned).entries[0]; l.standsBefore(top, q.first) {
+		return top.waiter
 	}
 	return q.first
 }
@@ -233,7 +235,7 @@ func (m *Manager) Unhindered(s Session, owner uint64) bool {
 	}
 	p := m.line.waiters.at(w)
 	k := m.records.at(p.record)
-	return p.proposed ||
+	return p.proposed || m.parkedBy(k) == 0 &&
 		m.firstOf(k) == w && k.flags&grantProposed == 0 && (k.flags&(held|endProposed) != held || k.session == s)
 }
 

@@ -8,9 +8,9 @@ import (
 )
 
 // Queues are not replicated. After a change of leader each waiter asks again, and says how long it has waited: its age.
-// A waiter that began before this manager served has returned. Returned waiters stand before all others, in a heap
-// beside the list, for they come in any order. The same heap holds the waiters that extend a lead, with or without an
-// age, and they come first in it.
+// A waiter that began before this manager served has returned, and so has a candidate that got its place back.
+// Returned waiters come in any order, so they stand in a heap beside the list, before all that began later. The same
+// heap holds the waiters that extend a lead, with or without an age, and they come first of all.
 
 // returnPeriod is for how long after it began to serve a manager honours ages, in ns.
 const returnPeriod = 30_000 * nanosPerMilli
@@ -31,20 +31,24 @@ func (m *Manager) honouredAge(now Time, r *wire.Request) uint32 {
 	return age
 }
 
-// since returns when the waiter began to wait, in mono ns. It may be negative.
-func (p *waiter) since() int64 { return p.readAt - int64(p.ageMillis)*nanosPerMilli }
+func (p *waiter) hasReturned() bool { return p.since != p.readAt }
 
 // seniority returns what orders a waiter in a heap: its since, or Never if it has not returned.
 func (p *waiter) seniority() int64 {
-	if p.ageMillis == 0 {
+	if !p.hasReturned() {
 		return Never
 	}
-	return p.since()
+	return p.since
 }
 
-// belongsInHeap reports whether a waiter for k stands before the list. That does not change while it waits.
+// belongsInHeap reports whether a waiter for k stands in the heap, and not in the list. That does not change while it waits.
 func (m *Manager) belongsInHeap(p *waiter, k *record) bool {
-	return p.ageMillis != 0 || m.extendsLead(p.session, k, p.lease)
+	return p.hasReturned() || m.extendsLead(p.session, k, p.lease)
+}
+
+// standsBefore reports whether an entry of a heap stands before w, which is in the list of the same queue, or 0.
+func (l *line) standsBefore(entry *returned, w uint32) bool {
+	return w == 0 || entry.leads || entry.since <= l.waiters.at(w).since
 }
 
 // returned is a waiter in a returnedHeap.
@@ -86,8 +90,8 @@ func (h *returnedHeap) Pop() any {
 }
 
 // earliest returns the first waiters in order, at most so many. It looks only at them and their children.
-func (h *returnedHeap) earliest(most int) []uint32 {
-	var waiters []uint32
+func (h *returnedHeap) earliest(most int) []returned {
+	var waiters []returned
 	for candidates := []int{0}; len(candidates) > 0 && len(waiters) < most; {
 		best := 0
 		for c, i := range candidates {
@@ -96,7 +100,7 @@ func (h *returnedHeap) earliest(most int) []uint32 {
 			}
 		}
 		i := candidates[best]
-		waiters = append(waiters, h.entries[i].waiter)
+		waiters = append(waiters, h.entries[i])
 		candidates = slices.Delete(candidates, best, best+1)
 		for child := 2*i + 1; child <= 2*i+2 && child < h.Len(); child++ {
 			candidates = append(candidates, child)
@@ -125,12 +129,16 @@ func (l *line) addReturned(q *queue, w uint32, leads, inFront bool) {
 	heap.Fix(h, last)
 }
 
+// maxSpare is the number of entries up to which the room of a heap is kept. Standbys that ask again together empty
+// their heap every 2 minutes.
+const maxSpare = 1024
+
 // removeReturned takes a waiter out of the heap of q.
 func (l *line) removeReturned(q *queue, p *waiter) {
 	h := l.heaps.at(q.returned)
 	heap.Remove(h, int(p.prev))
 	if h.Len() == 0 {
-		if cap(h.entries) == 1 {
+		if room := cap(h.entries); room > cap(l.spare) && room <= maxSpare {
 			l.spare = h.entries
 		}
 		*h = returnedHeap{}

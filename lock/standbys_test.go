@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"fmt"
 	"hash/maphash"
 	"testing"
 	"time"
@@ -16,6 +17,8 @@ type crowd struct {
 	due       map[int64][]func()
 	answers   map[uint64]func(Reply)
 	lastOwner uint64
+	work      int64     // A leader ends its work after this time, and campaigns again. With 0 it leads for ever.
+	leaders   []*worker // leaders has the worker of each tenure.
 }
 
 // worker is a candidate or a leader on a machine of its own.
@@ -25,6 +28,7 @@ type worker struct {
 	delay    int64 // A message takes this many ms in either direction.
 	vanished bool  // It sends nothing more, and its connection stays open.
 	deadline int64 // The tenure ends at this time, in ms. It is 0 until the worker leads.
+	workEnd  int64 // The work of this tenure ends at this time, in ms.
 }
 
 // heldKey is a grant as its worker sees it.
@@ -71,7 +75,7 @@ func (c *crowd) pass(span time.Duration) {
 }
 
 func (c *crowd) addWorker(delay int64) *worker {
-	w := &worker{crowd: c, session: c.m.OpenSession(Client{}), delay: delay}
+	w := &worker{crowd: c, session: c.m.OpenSession(Client{Name: fmt.Sprint(c.now)}), delay: delay}
 	w.campaign(0)
 	return w
 }
@@ -105,11 +109,16 @@ func (w *worker) release(key *heldKey) {
 
 // campaign waits for one key, and then tries the other.
 func (w *worker) campaign(index int) {
-	w.acquire(index, wire.MaxWaitMillis, wire.CandidateLeaseMillis, func(first *heldKey, _ uint32) {
+	w.acquire(index, 120_000, wire.CandidateLeaseMillis, func(first *heldKey, _ uint32) {
+		if first == nil {
+			w.campaign(index)
+			return
+		}
 		w.acquire(1-index, 0, w.lease, func(second *heldKey, left uint32) {
 			w.release(first)
 			switch {
 			case second != nil && w.now < first.deadline:
+				w.leaders, w.workEnd = append(w.leaders, w), w.now+w.work
 				w.lead(second)
 			case second == nil && left > wire.CandidateLeaseMillis:
 				w.campaign(1 - index)
@@ -124,7 +133,15 @@ func (w *worker) campaign(index int) {
 // lead changes keys whenever a third of the lease has passed, until the next key comes too late.
 func (w *worker) lead(key *heldKey) {
 	w.deadline = key.deadline
-	w.after(key.deadline-int64(w.lease)*2/3-w.now, func() {
+	changeAt := key.deadline - int64(w.lease)*2/3
+	if w.work > 0 && w.workEnd <= changeAt {
+		w.after(w.workEnd-w.now, func() {
+			w.release(key)
+			w.campaign(0)
+		})
+		return
+	}
+	w.after(changeAt-w.now, func() {
 		w.acquire(1-key.index, uint32(key.deadline-w.now), w.lease, func(next *heldKey, _ uint32) {
 			if next != nil && w.now < key.deadline {
 				w.release(key)
@@ -161,6 +178,33 @@ func TestAThousandStandbysDoNotEndALead(t *testing.T) {
 			if leader.deadline <= c.now {
 				t.Errorf("%s: a lead of %v has ended %d ms ago", name, lease, c.now-leader.deadline)
 			}
+		}
+	}
+}
+
+// The first worker leads until all others have arrived. Long work makes a leader change keys, and the others ask again.
+func TestWorkersLeadInTheOrderOfTheirArrival(t *testing.T) {
+	for _, work := range []time.Duration{0, 700 * time.Millisecond, 7 * time.Second} {
+		c := newCrowd(3000)
+		var workers []*worker
+		for i := range 32 {
+			workers = append(workers, c.addWorker(int64(1+i%5)))
+			c.pass(60 * time.Millisecond)
+		}
+		c.work = max(work.Milliseconds(), 1)
+		acquires := c.m.Stats().Acquires
+		for end := c.now + 600_000; len(c.leaders) < 70 && c.now < end; {
+			c.pass(100 * time.Millisecond)
+		}
+		for i := range 70 {
+			if i >= len(c.leaders) || c.leaders[i] != workers[i%len(workers)] {
+				t.Fatalf("work of %v: turn %d is not that of worker %d", work, i, i%len(workers))
+			}
+		}
+		// A turn takes two acquires, one more for each third of the lease, and one for each 2 minutes of waiting.
+		want := 2 + work.Seconds() + 32*work.Seconds()/120
+		if got := float64(c.m.Stats().Acquires-acquires) / float64(len(c.leaders)); got > want+0.5 {
+			t.Errorf("work of %v: a turn takes %.1f acquires, want %.1f", work, got, want)
 		}
 	}
 }

@@ -1,0 +1,95 @@
+package lock
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+)
+
+// A candidate waits for at most 2 minutes in one acquire, and then asks again, perhaps on another connection. Only its
+// client name links the two acquires. So a wait that ends leaves a place, which the next candidate with that name and
+// key takes. Like parking, this only changes the order of grants.
+const (
+	// placeKeptFor is for how long a place is kept, in ns. A shorter wait than that leaves no place.
+	placeKeptFor = 1000 * nanosPerMilli
+	// maxPlaces bounds the places, to 384 KiB. Beyond it, a candidate that asks again goes to the end of its queue.
+	maxPlaces = 1 << 14
+)
+
+// place is what is left of a candidate whose wait has ended. Its times are in monotonic ns.
+type place struct {
+	name  uint64 // name is a hash of the client name and the key. A collision could only change the order.
+	since int64  // The candidate began to wait at this time.
+	until int64  // The place is forgotten at this time.
+}
+
+func comparePlaces(a, b place) int {
+	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.since, b.since))
+}
+
+// places holds the places of all leads. Most are taken within a round trip, so there are usually few.
+type places struct {
+	sorted   []place // sorted is in the order of comparePlaces.
+	forgetAt int64   // No place is to be forgotten before this time, in monotonic ns.
+}
+
+// keep adds a place, if there is room.
+func (p *places) keep(now Time, name uint64, since int64) {
+	p.forgetOld(now)
+	if len(p.sorted) == maxPlaces {
+		return
+	}
+	kept := place{name: name, since: since, until: now.Mono + placeKeptFor}
+	at, _ := slices.BinarySearchFunc(p.sorted, kept, comparePlaces)
+	p.sorted = slices.Insert(p.sorted, at, kept)
+	p.forgetAt = min(p.forgetAt, kept.until)
+}
+
+// take removes the best place of a name, and returns its since. It returns Never if there is no such place.
+//
+// Callers that share a name can have several places. If they got those in the order of their timeouts, a caller that
+// has waited for minutes would inherit the place of one that has just given up after a second.
+func (p *places) take(now Time, name uint64) (since int64) {
+	p.forgetOld(now)
+	at, _ := slices.BinarySearchFunc(p.sorted, place{name: name, since: -Never}, comparePlaces)
+	if at == len(p.sorted) || p.sorted[at].name != name {
+		return Never
+	}
+	since = p.sorted[at].since
+	p.sorted = slices.Delete(p.sorted, at, at+1)
+	return since
+}
+
+func (p *places) forgetOld(now Time) {
+	if now.Mono < p.forgetAt {
+		return
+	}
+	p.sorted = slices.DeleteFunc(p.sorted, func(kept place) bool { return kept.until <= now.Mono })
+	p.forgetAt = Never
+	for _, kept := range p.sorted {
+		p.forgetAt = min(p.forgetAt, kept.until)
+	}
+}
+
+// placeName returns the name of a waiter's place. ok is false unless it is a candidate whose acquires may be reordered.
+func (m *Manager) placeName(p *waiter) (name uint64, ok bool) {
+	key, ss := m.keyOf(m.records.at(p.record)), m.sessions.at(uint32(p.session))
+	if !isCandidate(key, p.lease) || ss.keepsOrder {
+		return 0, false
+	}
+	return fold(maphash.String(m.seed, ss.client.Name), mixA) ^ maphash.Bytes(m.seed, key), true
+}
+
+// keepPlace notes the place of a waiter whose wait has ended, if it is a candidate.
+func (m *Manager) keepPlace(now Time, p *waiter) {
+	if name, ok := m.placeName(p); ok && now.Mono-p.readAt >= placeKeptFor {
+		m.places.keep(now, name, p.since)
+	}
+}
+
+// restorePlace gives a new waiter, which is in no queue yet, the place that is kept for it, if there is one.
+func (m *Manager) restorePlace(now Time, p *waiter) {
+	if name, ok := m.placeName(p); ok {
+		p.since = min(p.since, m.places.take(now, name))
+	}
+}

@@ -1,0 +1,101 @@
+package lock
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// These are the model's rules for the two keys of a lead, as docs/internals/protocol-lead.md states them.
+
+// modelPlace is left by a candidate whose wait has ended. Its times are in monotonic ns.
+type modelPlace struct {
+	client, key   string
+	since, leftAt int64
+}
+
+// leads reports whether w waits for a key of a lead with the lease of a leader, and may go first.
+func (w *modelWaiter) leads() bool {
+	return w.lease >= 3000 && !w.v0 && (strings.HasSuffix(w.key, "#lead.0") || strings.HasSuffix(w.key, "#lead.1"))
+}
+
+func (w *modelWaiter) isCandidate() bool {
+	return w.lease < 3000 && strings.HasSuffix(w.key, "#lead.0")
+}
+
+func otherLeadKey(key string) string {
+	if name, ok := strings.CutSuffix(key, "0"); ok {
+		return name + "1"
+	}
+	return strings.TrimSuffix(key, "1") + "0"
+}
+
+// taken reports whether the key is held and its end is not proposed, or whether it is being granted.
+func (k *modelKey) taken() bool { return k.holder != nil && !k.end || k.grant }
+
+func (m *model) waitsForKey1(key string) bool {
+	return strings.HasSuffix(key, "#lead.0") && m.key(otherLeadKey(key)).taken()
+}
+
+// parks reports whether w stays in its queue although its key is free.
+func (m *model) parks(w *modelWaiter) bool { return w.isCandidate() && m.waitsForKey1(w.key) }
+
+// wake moves the queue that is parked behind key, if that is key 1 of a lead and is no longer taken.
+func (m *model) wake(now Time, key string) {
+	if !strings.HasSuffix(key, "#lead.1") || m.key(key).taken() {
+		return
+	}
+	key0 := otherLeadKey(key)
+	if k := m.key(key0); k.parked && !k.taken() && len(k.queue) > 0 {
+		m.seen["a parked queue is woken"]++
+		m.handOff(now, key0)
+	}
+}
+
+// withoutParking takes the keys out of due whose hand-off would propose nothing, because it would park their queue.
+// When that happens within a Tick is open, so it follows the manager.
+func (m *model) withoutParking(now Time, due []string) []string {
+	parkedByNow := m.parkedKeys[len(m.parkedKeys)-1-len(m.commands)]
+	return slices.DeleteFunc(due, func(key string) bool {
+		k := m.keys[key]
+		if !k.postponed || !m.parks(k.queue[0]) {
+			return false
+		}
+		if m.mayOffer(now) && slices.Contains(parkedByNow, key) {
+			m.handOff(now, key)
+		}
+		return true
+	})
+}
+
+func (m *model) keepPlace(now Time, w *modelWaiter) {
+	if w.isCandidate() && !w.v0 && now.Mono-w.readAt >= int64(time.Second) {
+		m.places = append(m.places, modelPlace{m.names[w.session], w.key, w.began(), now.Mono})
+	}
+}
+
+// restorePlace gives a candidate the best place that its client has left at its key within the last second.
+func (m *model) restorePlace(now Time, w *modelWaiter) {
+	best := -1
+	for i, p := range m.places {
+		fits := p.client == m.names[w.session] && p.key == w.key && now.Mono-p.leftAt < int64(time.Second)
+		if fits && (best < 0 || p.since < m.places[best].since) {
+			best = i
+		}
+	}
+	if best < 0 || !w.isCandidate() || w.v0 {
+		return
+	}
+	m.seen["a place is restored"]++
+	w.since = min(w.since, m.places[best].since)
+	m.places = slices.Delete(m.places, best, best+1)
+}
+
+// shownQueue returns the waiters that a list shows with a held key.
+func (m *model) shownQueue(key string) []*modelWaiter {
+	queue := m.keys[key].queue
+	if key0 := m.keys[otherLeadKey(key)]; strings.HasSuffix(key, "#lead.1") && key0 != nil && key0.holder == nil {
+		return slices.Concat(queue, key0.queue)
+	}
+	return queue
+}
