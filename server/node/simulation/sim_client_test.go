@@ -85,6 +85,7 @@ type simConn struct {
 	deaf     bool                  // what the server sends is never taken
 	legacy   map[string]*simLegacy // of a client of v0, by key
 	calls    int                   // its unanswered requests
+	hasPlace bool                  // The wait of a candidate has ended, so the next one may get its place.
 }
 
 func newSimClient(w *world, target int) *simClient {
@@ -213,6 +214,9 @@ const simOwnKey = "own"
 func (w *world) key() string { return w.keyOf(w.rng.IntN(w.opt.keys)) }
 
 func (w *world) keyOf(i int) string {
+	if w.opt.leads {
+		return wire.LeadKey(simLead, i)
+	}
 	return strings.Repeat("k", w.opt.longKeys) + fmt.Sprint("key", i)
 }
 
@@ -371,8 +375,12 @@ func (k *simConn) read() {
 					k.helloLegacy(nonce)
 					break
 				}
-				proof := auth.ClientProof([]byte{}, nonce, k.nonce[:], nil, nil)
-				k.hello(wire.AppendHello(nil, &wire.Hello{Nonce: k.nonce, Proof: proof}))
+				var name []byte
+				if w := k.c.w; w.opt.leads {
+					name = fmt.Append(nil, "client-", k.c.index, "-at-", w.now)
+				}
+				proof := auth.ClientProof([]byte{}, nonce, k.nonce[:], nil, name)
+				k.hello(wire.AppendHello(nil, &wire.Hello{Nonce: k.nonce, Proof: proof, Name: name}))
 			}
 		case !k.open && !k.c.legacy && k.in[0] == byte(wire.OpError):
 			var refusal wire.Reply
@@ -514,6 +522,9 @@ func (k *simConn) take(r *wire.Reply) {
 		if !a.repeated { // the other of the two may have been granted
 			w.check.done[a.owner] = r.Op.String()
 		}
+		if r.Op == wire.OpTimeout && a.isCandidate() && w.now-a.sentAt >= w.atLeast(1000) {
+			k.hasPlace = true
+		}
 		if r.Op == wire.OpTimeout && !a.repeated && a.withdrawn == 0 {
 			w.check.timedOut(a)
 		}
@@ -578,7 +589,7 @@ func (c *simClient) granted(a *simAsk, r *wire.Reply) {
 	}
 	c.holds = append(c.holds, h)
 	w.check.holds(c, h)
-	w.check.order.granted(h.by, a, r)
+	w.check.order.granted(c.conn, a, r)
 	if c.probes > 0 {
 		c.probes--
 	}

@@ -30,6 +30,8 @@ type simTurn struct {
 	sentAt, readBy  int64 // The server read the acquire between these times.
 	proposedAtLeast int64
 	placeKnown      bool // The age is 0, or was read in time to count.
+	isLeader        bool // It goes before the candidates of a lead.
+	mayHavePlace    bool // It is a candidate that may have got the place of an earlier one.
 }
 
 // drawAge returns the age of an acquire, in ms. A third have waited since before any node served.
@@ -49,7 +51,8 @@ func (o *simOrder) serves(p *simProcess) {
 }
 
 // granted compares a grant with the last ones of its key.
-func (o *simOrder) granted(p *simProcess, a *simAsk, r *wire.Reply) {
+func (o *simOrder) granted(k *simConn, a *simAsk, r *wire.Reply) {
+	p := k.sock.p
 	w, service := p.w, simService{p, p.term()}
 	if a.repeated || a.service != service {
 		return
@@ -59,6 +62,10 @@ func (o *simOrder) granted(p *simProcess, a *simAsk, r *wire.Reply) {
 		sentAt: a.sentAt, readBy: w.now - w.atLeast(r.Millis), proposedAtLeast: a.sentAt + w.atLeast(r.Millis),
 	}
 	turn.placeKnown = a.age == 0 || turn.readBy < o.began[service]+29*sec
+	turn.isLeader, turn.mayHavePlace = a.isLeader(), a.isCandidate() && k.hasPlace
+	if turn.mayHavePlace {
+		w.cover[candidateAsksAgain]++
+	}
 	for _, other := range o.grants[a.key] {
 		first, second := other, turn
 		if first.token > second.token {
@@ -68,6 +75,9 @@ func (o *simOrder) granted(p *simProcess, a *simAsk, r *wire.Reply) {
 			continue // The second may not have been waiting when the first was chosen.
 		}
 		w.cover["the order of two waiters is checked"]++
+		if first.isLeader && !second.isLeader {
+			w.cover[leaderGoesFirst]++
+		}
 		if second.standsBefore(&first) {
 			w.fail("order", "%v grants %q to %+v, and only then to %+v", p, a.key, first, second)
 		}
@@ -81,6 +91,12 @@ func (o *simOrder) granted(p *simProcess, a *simAsk, r *wire.Reply) {
 
 // standsBefore reports whether t surely stands before other in a queue.
 func (t *simTurn) standsBefore(other *simTurn) bool {
+	if t.isLeader != other.isLeader {
+		return t.isLeader
+	}
+	if other.mayHavePlace {
+		return false
+	}
 	if t.age == 0 {
 		return other.age == 0 && t.readBy < other.sentAt
 	}

@@ -27,6 +27,9 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		home080  = "home a57757ca34dda33a925493f0e6fd3647 generation 1 changing 0 leases 1000 1000 "
 		seats080 = `successor "" age 0 b88fccfd1ba9117a87f9f4b5c7d3a3b9=127.0.0.1:15321 ` +
 			"a57757ca34dda33a925493f0e6fd3647=127.0.0.1:15322 be28af25d5cb5fcdf4b40d6f0c6a3092=127.0.0.1:15323 marked"
+		home090  = "home 8ea0b40fb5aae36bb15b546b86c2626d generation 1 changing 0 leases 1000 1000 "
+		seats090 = `successor "" age 0 79d1ec3039515ed2e7cb0d579471acc5=127.0.0.1:15321 ` +
+			"8ea0b40fb5aae36bb15b546b86c2626d=127.0.0.1:15322 8bce8f246fcea633d6b4a01dbc0856b6=127.0.0.1:15323 marked"
 	)
 	for fixture, want := range map[string]struct{ marker, roster string }{
 		"lost/seat-2": {
@@ -88,6 +91,16 @@ func TestFormat4IsReadWhole(t *testing.T) {
 			"domain da9916da5ac61d0ad7f2c06528360d0b seat 2 opened true mark 2305843009280802816 end 1798697576060 " +
 				addresses + "voter 26d91ef6ef3e3bbcbb3e874ce288c4f8 2=26d91ef6ef3e3bbcbb3e874ce288c4f8",
 			home080 + "earlier [8c3b450d6543f13f8b977c9265a2be84] " + seats080,
+		},
+		"0.9.0-lost/seat-2": {
+			"domain 372052848924ce61d751e5b69840f7ae seat 2 opened true mark 2305843009247248384 end 1798785631474 " +
+				addresses + "voter 8ea0b40fb5aae36bb15b546b86c2626d 2=8ea0b40fb5aae36bb15b546b86c2626d",
+			home090 + "earlier [] " + seats090,
+		},
+		"0.9.0-successor": {
+			"domain b7d3c7816f1ef12385977409dd34607a seat 2 opened true mark 2305843009280802816 end 1798785744775 " +
+				addresses + "voter 451f1db4c29b8a9945791160236dc13c 2=451f1db4c29b8a9945791160236dc13c",
+			home090 + "earlier [372052848924ce61d751e5b69840f7ae] " + seats090,
 		},
 	} {
 		dir := copyOf(t, "format-4/"+fixture)
