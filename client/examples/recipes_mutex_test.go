@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,7 +26,9 @@ func TestRecipeOfAMutexPassesTheTestsOfGoose(t *testing.T) {
 	db := startPostgres(t)
 	cluster := servertest.Start(t, servertest.Nodes(3))
 	newLocker := func(t *testing.T) lock.Locker {
-		return newMutex(cluster.Broker(), "schema", 6*time.Second, func(cause error) { t.Error(cause) })
+		m := newMutex(cluster.Broker(), "schema", 6*time.Second, func(cause error) { t.Error(cause) })
+		m.wait = client.Forever
+		return m
 	}
 	locktesting.TestConcurrentLocking(t, db, newLocker, 2*time.Second)
 
@@ -64,6 +67,7 @@ func TestRecipeOfAMutexKeepsGoroutinesApartAfterALoss(t *testing.T) {
 	server := servertest.Start(t)
 	lost := make(chan error, 1)
 	m := newMutex(server.Broker(), "m", 6*time.Second, func(cause error) { lost <- cause })
+	m.wait = client.Forever
 	recipetest.ExpectError(t, m.Lock(t.Context(), nil), nil)
 	var unlocking atomic.Bool
 	var others sync.WaitGroup
@@ -91,4 +95,24 @@ func TestRecipeOfAMutexKeepsGoroutinesApartAfterALoss(t *testing.T) {
 	if err := m.Unlock(t.Context(), nil); err == nil || turns != 8 {
 		t.Errorf("after %d turns, another Unlock returns %v", turns, err)
 	}
+}
+
+// golang-migrate calls Lock without a context, and abandons the call after a while.
+func TestRecipeOfAMutexGivesUpAfterItsWait(t *testing.T) {
+	t.Parallel()
+	server := servertest.Start(t)
+	newLocker := func() *mutex {
+		return newMutex(server.Broker(), "m", time.Minute, func(cause error) { t.Error(cause) })
+	}
+	holder, other := newLocker(), newLocker()
+	recipetest.ExpectError(t, holder.Lock(t.Context(), nil), nil)
+	for _, m := range []*mutex{holder, other} { // The first waits for another goroutine, the second for the server.
+		m.wait = 200 * time.Millisecond
+		recipetest.ExpectError(t, m.Lock(t.Context(), nil), context.DeadlineExceeded)
+	}
+	recipetest.ExpectError(t, holder.Unlock(t.Context(), nil), nil)
+
+	next := newLocker()
+	recipetest.ExpectError(t, next.Lock(t.Context(), nil), nil)
+	recipetest.ExpectError(t, next.Unlock(t.Context(), nil), nil)
 }
