@@ -18,6 +18,9 @@
 // A follower has a manager too: it is told of committed commands by Apply, follows the leases on
 // its own clock, and proposes nothing until Lead.
 //
+// The two keys of a lead are the only ones whose queues depend on each other: see lead.go,
+// lead_queue.go and lead_place.go.
+//
 // Start with manager.go, which draws this way. check.go lists the invariants. slab.go says what a
 // lock costs in memory; steady traffic allocates nothing. trim.go gives back what a peak leaves.
 //

@@ -3,7 +3,7 @@ package wire
 import "strconv"
 
 // The leases of a lead, in milliseconds. Clients build a lead from two keys, by the rule in
-// docs/internals/protocol-lead.md. A server only lets the waiter with a leader's lease go before the candidates.
+// docs/internals/protocol-lead.md. A server tells a leader from the candidates by its lease, and only orders them.
 const (
 	// CandidateLeaseMillis is the lease that a candidate asks for. Only a leader holds a key for longer.
 	CandidateLeaseMillis = 1000

@@ -97,8 +97,10 @@ function leadView(status, { now, keys }, events) {
     table('Leader', lead?.hasLeader ? [lead] : [], 'It has no leader.', [
       column('Leader', clientCell), numbers('Lease left', key => between(now, key.lease_end)),
     ]),
-    el('h3', 'Candidates, in no order'),
-    table('Candidates', candidates, grants(status) ? 'None.' : onlyLeader, [column('Candidate', clientCell)]),
+    el('h3', 'Candidates, in order'),
+    table('Candidates', candidates, grants(status) ? 'None.' : onlyLeader, [
+      numbers('Place', (_, i) => `${i + 1}.`), column('Candidate', clientCell),
+    ]),
     note(more > 0 ? `And ${count(more)} more.` : ''),
     el('h3', 'Its last events'),
     ...eventsView(status, events),

@@ -20,9 +20,10 @@ func testLead(l *lab) {
 	p := l.open(s.admin)
 	p.shows("holders", `scheduler lead anna – [\d.]+ s$`)
 	stand("ben")
+	p.shows("queues", `scheduler lead 1 anna`)
 	stand("cleo")
 	p.shows("queues", `scheduler lead 2 anna 127\S+ – [\d.]+ s$`)
 	p.value(`document.querySelector('#queues a').click()`)
 	p.shows("key-title", `^Lead “scheduler”$`)
-	p.shows("key", `anna 127\S+ [\d.]+ s Candidates, in no order Candidate (ben|cleo) \S+ (ben|cleo) \S+ Its last`)
+	p.shows("key", `anna 127\S+ [\d.]+ s Candidates, in order Place Candidate 1. ben \S+ 2. cleo \S+ Its last`)
 }
