@@ -63,7 +63,7 @@ func isChosen(t *testing.T, name string) bool {
 }
 
 // isLeftOut reports whether LONG_WAITS leaves out a case or a scenario. "skip" leaves out those that wait for minutes,
-// and "only" all others. With both, .ci/all waits once for all clients.
+// and "only" all others. .ci/all uses "skip" in the step of each client, and "only" in one step for all clients.
 func isLeftOut(isLong bool) bool {
 	if isLong {
 		return os.Getenv("LONG_WAITS") == "skip"

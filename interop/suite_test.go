@@ -33,8 +33,11 @@ func TestClient(t *testing.T) {
 	if len(names) == 0 {
 		t.Skip("needs a client: client/test LANGUAGE runs it")
 	}
+	if os.Getenv("CLIENTS") == "all" {
+		names = drivers
+	}
 	if !allIn(names, drivers) {
-		t.Fatalf("CLIENTS=%s: choose from %s", names, drivers)
+		t.Fatalf("CLIENTS=%s: say all, or choose from %s", names, drivers)
 	}
 	programs := buildGoPrograms(t)
 	var all sync.WaitGroup
