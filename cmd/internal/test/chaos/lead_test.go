@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -30,6 +31,7 @@ func parallelLongChaos(t *testing.T) {
 
 // tenure is one call of a leader's work.
 type tenure struct {
+	candidate    int
 	token        uint64
 	began, ended time.Time
 	deadline     time.Time // deadline is what the lease's deadline was when the tenure ended.
@@ -50,8 +52,8 @@ func (c *chaosCluster) startElection(candidates int, lease, longest time.Duratio
 	ctx, stop := context.WithCancel(c.T.Context())
 	e := &election{c: c, stop: stop}
 	c.T.Cleanup(e.running.Wait)
-	work := func(ctx context.Context, l *client.Leadership) error {
-		t := tenure{token: l.Token(), began: time.Now()}
+	lead := func(ctx context.Context, candidate int, l *client.Leadership) error {
+		t := tenure{candidate: candidate, token: l.Token(), began: time.Now()}
 		select {
 		case <-time.After(rand.N(longest)):
 		case <-ctx.Done():
@@ -62,7 +64,8 @@ func (c *chaosCluster) startElection(candidates int, lease, longest time.Duratio
 		e.tenures = append(e.tenures, t)
 		return nil
 	}
-	for range candidates {
+	for candidate := range candidates {
+		work := func(ctx context.Context, l *client.Leadership) error { return lead(ctx, candidate, l) }
 		broker, err := client.New(client.Config{Addrs: c.ClientAddrs(), Dialer: c.Place.Dial})
 		if err != nil {
 			c.T.Fatal(err)
@@ -90,6 +93,23 @@ func (e *election) awaitTenures(n int) {
 	for seen, want := count(), count()+n; seen < want; seen = count() {
 		rig.Eventually(e.c.T, "a successor", func() bool { return count() > seen })
 	}
+}
+
+// awaitRound waits until so many different candidates have led from now on.
+func (e *election) awaitRound(candidates int) {
+	e.c.T.Helper()
+	since := time.Now()
+	rig.Eventually(e.c.T, "a turn of each candidate", func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		led := map[int]bool{}
+		for _, t := range e.tenures {
+			if t.began.After(since) {
+				led[t.candidate] = true
+			}
+		}
+		return len(led) == candidates
+	})
 }
 
 // finish ends the election, and checks its tenures. It returns how many of them were not handed over, but began only
@@ -134,6 +154,31 @@ func TestChaosLeadThroughTwentyKilledLeaders(t *testing.T) {
 	}
 	if late := e.finish(); late > len(e.tenures)/2 {
 		t.Errorf("%d of %d successors have waited for the end of a lease", late, len(e.tenures))
+	}
+}
+
+// The older node has the candidates move between both queues, and the others must take them from there.
+func TestChaosLeadBesideAnOlderRelease(t *testing.T) {
+	old := os.Getenv("OLD_BINARY")
+	if old == "" {
+		t.Skip("needs release 0.9.0 in OLD_BINARY: .ci/older runs it")
+	}
+	t.Parallel()
+	const candidates = 6
+	c := newChaosCluster(t, 3)
+	c.Nodes[0].Binary = old
+	c.startAll()
+	e := c.startElection(candidates, 6*time.Second, 3*time.Second)
+	for range 4 {
+		c.Control("transfer", "--to", "1").Expect(t, exitOK)
+		e.awaitTenures(2)
+		fault.Pause(rand.N(2 * time.Second))
+		c.Control("transfer", "--to", "2").Expect(t, exitOK)
+		e.awaitRound(candidates)
+		fault.Pause(rand.N(2 * time.Second))
+	}
+	if late := e.finish(); late > 0 {
+		t.Errorf("%d successors have waited for the end of a lease", late)
 	}
 }
 
@@ -210,7 +255,7 @@ func TestChaosLeadOutlastsDeadCandidates(t *testing.T) {
 	lockFile := filepath.Join(t.TempDir(), "lock")
 	leader := c.leadCommand(nil, lockFile, "12s", "15")
 	expectAlone(leader)
-	// A stopped candidate is granted the leader's last key, and never gives it back.
+	// A stopped candidate gets its turn, and never gives its key back.
 	var dead []*rig.Running
 	for range 5 {
 		dead = append(dead, c.leadCommand(nil, lockFile, "12s", "1000"))
