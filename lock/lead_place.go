@@ -89,6 +89,9 @@ func (m *Manager) keepPlace(now Time, p *waiter) {
 
 // restorePlace gives a new waiter, which is in no queue yet, the place that is kept for it, if there is one.
 func (m *Manager) restorePlace(now Time, p *waiter) {
+	if len(m.places.sorted) == 0 { // Every waiter comes here, and there is seldom a place.
+		return
+	}
 	if name, ok := m.placeName(p); ok {
 		p.since = min(p.since, m.places.take(now, name))
 	}
