@@ -7,7 +7,7 @@ import "ticketing.internal/wire"
 type waiter struct {
 	owner  uint64
 	readAt int64 // mono ns
-	since  int64 // It began to wait at this time, in mono ns, which may be negative. It is readAt unless it has returned.
+	since  int64 // since is when it began to wait: readAt, unless it has returned. It may be negative.
 
 	record  uint32
 	session Session // 0: the connection has ended

@@ -41,7 +41,7 @@ func (p *waiter) seniority() int64 {
 	return p.since
 }
 
-// belongsInHeap reports whether a waiter for k stands in the heap, and not in the list. That does not change while it waits.
+// belongsInHeap reports whether a waiter for k stands in the heap. That does not change while it waits.
 func (m *Manager) belongsInHeap(p *waiter, k *record) bool {
 	return p.hasReturned() || m.extendsLead(p.session, k, p.lease)
 }

@@ -36,7 +36,7 @@ const (
 	grantProposed       // a Grant is undecided
 	endProposed         // a Release or an Expire is undecided; not one of a token that was unknown here when it was proposed
 	takenBack           // the present grant could not be delivered, and is to be released
-	parked              // key 0 of a lead: its queue waits for key 1. This means nothing while key 0 is taken
+	parked              // key 0 of a lead: its queue waits for key 1. It means nothing while key 0 is taken
 	parks               // key 1 of a lead: key 0 may be parked. This spares all other keys a look at a second record
 )
 
