@@ -23,8 +23,9 @@ type place struct {
 	until int64  // The place is forgotten at this time.
 }
 
+// comparePlaces puts the best place of a name first. Of equally good ones, it puts first what is forgotten first.
 func comparePlaces(a, b place) int {
-	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.since, b.since))
+	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.since, b.since), cmp.Compare(a.until, b.until))
 }
 
 // places holds the places of all leads. Most are taken within a round trip, so there are usually few.

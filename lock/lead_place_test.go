@@ -72,6 +72,20 @@ func TestACallerThatGivesUpDoesNotCostAnotherOfItsNameThePlace(t *testing.T) {
 	}
 }
 
+func TestOfEqualPlacesTheOneThatEndsFirstIsTaken(t *testing.T) {
+	f := newLongLead(t, roomy)
+	f.asks("a", "first", 2*time.Second)
+	f.asks("a", "second", 2500*time.Millisecond)
+	f.pass(time.Millisecond)
+	f.asks("b", "third", time.Hour)
+	f.pass(2100 * time.Millisecond)
+	f.pass(500 * time.Millisecond)
+	f.asks("a", "first", time.Hour)
+	f.pass(700 * time.Millisecond)
+	f.asks("a", "second", time.Hour)
+	f.wantStandbys("first", "second", "third")
+}
+
 func TestCallersOfOneNameKeepTheirOrderForMonths(t *testing.T) {
 	f := newFixture(t, roomy)
 	s := f.open("10.0.0.1:1")

@@ -18,6 +18,7 @@ func (m *model) decide(now Time, f fate, code wire.Busy) {
 		} else {
 			m.busy(p.session, code, p.c.Owner)
 		}
+		m.settle(now, string(p.c.Key))
 	}
 }
 

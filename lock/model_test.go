@@ -328,7 +328,7 @@ func (m *model) handOff(now Time, key string) {
 }
 
 func (m *model) postpone(k *modelKey) {
-	k.postponed = k.holder == nil
+	k.postponed = k.holder == nil && !k.end
 }
 
 func (m *model) complete(now Time, w *modelWaiter) {
