@@ -157,7 +157,7 @@ func TestChaosLeadThroughTwentyKilledLeaders(t *testing.T) {
 	}
 }
 
-// The older node has the candidates move between both queues, and the others must take them from there.
+// Under 0.9.0 the candidates wait in both queues. A newer cluster leader must still give each of them a turn.
 func TestChaosLeadBesideAnOlderRelease(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" {
