@@ -251,11 +251,11 @@ func TestNamedLeaderThatNeverServesIsDialledAgain(t *testing.T) {
 	})
 }
 
-// Over a long time without a leader nothing is closed, nor dialled in a hurry.
+// Over a long time without its configured leader nothing is closed, nor dialled in a hurry.
 func TestNoLeaderIsQuiet(t *testing.T) {
 	inWorld(t, func(w *world) {
 		ha := w.host("a:1", follower("gone:1"))
-		w.open("a:1")
+		w.open("a:1", "gone:1")
 		r := w.next(ha)
 		w.calls.Go(r.pongs)
 		w.pass(time.Hour)

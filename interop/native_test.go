@@ -84,7 +84,7 @@ func judgeOurs(t *testing.T, command ...string) {
 	reportFaults(t, t.Error, command...)
 }
 
-// reportFaults judges a client, and tells leftOut of the optional cases that the client cannot play.
+// reportFaults judges a client, and tells leftOut of the optional cases that the client does not pass.
 func reportFaults(t *testing.T, leftOut func(...any), command ...string) {
 	faults := judgeAll(t, command...)
 	if _, refuses := faults[noLead]; refuses {
@@ -99,8 +99,13 @@ func reportFaults(t *testing.T, leftOut func(...any), command ...string) {
 		if len(faults[c]) == 0 {
 			t.Logf("right: %s", c)
 		}
+		isOptional := slices.ContainsFunc(balancerCases(), func(other trialCase) bool { return other.name == c })
 		for _, f := range faults[c] {
-			t.Errorf("%s: %s", c, f)
+			if isOptional {
+				leftOut(fmt.Sprintf("optional for other clients: %s: %s", c, f))
+			} else {
+				t.Errorf("%s: %s", c, f)
+			}
 		}
 	}
 }
