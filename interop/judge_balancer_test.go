@@ -18,6 +18,7 @@ func balancerCases() []trialCase {
 		{"a follower at the leader's address", tunnel},
 		{"a configured leader that is down", listedLeader},
 		{"a stranger that is named as the leader", namedStranger},
+		{"a stranger during a redial", strangerDuringRedial},
 		{"a follower of another domain", strangeFollower},
 		{"a refounding at learned addresses", refoundedElsewhere},
 		{"a configured address that is told for a seat", configuredSeat},
@@ -68,7 +69,11 @@ func balancer(tr *trial) {
 	if time.Since(began) < 8*time.Second {
 		tr.fault("the client leaves a follower too soon; keep each connection for 1 s")
 	}
-	if leader.count(&leader.dials)-before > 2+int(time.Since(began)/(1600*time.Millisecond)) {
+	dials := leader.count(&leader.dials) - before
+	if dials == 0 {
+		tr.fault("the client stops dialling the leader that the welcomes name")
+	}
+	if dials > 2+int(time.Since(began)/(1600*time.Millisecond)) {
 		tr.fault("each welcome cuts short the pause between the dials of the same leader, which may be full")
 	}
 	if reason := tr.expectObstacle("2", leader.addr); strings.Contains(reason, "no node knows") {
@@ -132,7 +137,7 @@ func tunnel(tr *trial) {
 			c.send(h.names(0), busy(wire.BusyNotLeader, 0, r.Owner))
 		}
 	})
-	tr.start(h, tr.host(isDown))
+	tr.start(tr.notLeading(h.addr), tr.host(isDown)) // It reaches a node at an address that is not configured.
 	tr.acquire("1", 10, 30, "k")
 	if tr.expect("1", testTime, "granted") == "" {
 		tr.fault("the client stays at a node that names the dialled address, and does not serve")
@@ -157,13 +162,41 @@ func listedLeader(tr *trial) {
 func namedStranger(tr *trial) {
 	own, other := tr.host(isDown), tr.stranger()
 	other.comeBack()
-	tr.start(tr.notLeading(other.addr), own)
+	follower := tr.notLeading(other.addr)
+	tr.start(follower, own)
 	tr.acquire("1", 60, 30, "k")
-	other.until(func() bool { return other.count(&other.welcomes) > 1 }, "the client follows a hint to a stranger")
+	refusesStranger := func() { // A client dials again only after it has refused the welcome before.
+		want := other.count(&other.welcomes) + 2
+		tr.until(func() bool { return other.count(&other.welcomes) >= want }, "the client follows a hint to a stranger")
+	}
+	refusesStranger()
+	follower.goDown()
+	refusesStranger()
 	own.comeBack()
 	if tr.expect("1", testTime, "granted") == "" {
 		tr.fault("a stranger at an address that is not configured keeps the client from its own domain")
 	}
+}
+
+// strangerDuringRedial has a stale address of another cluster, which answers while the client has closed its only
+// connection to look for the leader.
+func strangerDuringRedial(tr *trial) {
+	own, other, hidden := tr.host(), tr.stranger(), tr.host(isDown)
+	tr.start(own, other)
+	tr.lock("1", "k")
+	tr.release(own, "1")
+	own.follow(hidden)
+	own.change(func() {
+		own.beforeGreeting = func(*visitor) bool {
+			tr.pause(2 * time.Second)
+			return true
+		}
+	})
+	own.broadcast(hidden.names(3))
+	other.comeBack()
+	tr.pause(500 * time.Millisecond) // The client has taken the M by then.
+	tr.acquire("2", 10, 30, "k")
+	tr.require("2", "busy")
 }
 
 // strangeFollower has a configured address that leads to a node of another cluster, as a moved balancer does. That

@@ -78,7 +78,7 @@ func (r *Router) askAgain(now time.Duration) (next time.Duration) {
 			next = min(next, due)
 			continue
 		}
-		r.searching = true
+		r.searching, l.Peer.redials = true, true
 		l.Conn.End(fmt.Errorf("asking for its role again: %s is said to lead and nobody serves", leader))
 	}
 	return next
