@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ticketing.internal/wire"
 )
 
 // These cases need a name server of their own. So each runs in a second process of the judge, in new namespaces of
@@ -25,12 +27,24 @@ const (
 	namedCaseVariable = "JUDGE_NAMED_CASE"
 	faultPrefix       = "fault: "
 	nodesName         = "nodes.test"
+	searchDomain      = "search.test"
 )
 
-var namedCases = []trialCase{
+var namedCases = append([]trialCase{
 	{"a slow name server", slowLookup},
 	{"a name server that fails later", failingLookup},
 	{"a name with a node that knows no leader", leaderlessName},
+}, learnedNameCases...)
+
+// learnedNameCases have a search domain. They are optional for the clients that others write.
+var learnedNameCases = []trialCase{
+	{"learned names", learnedNames},
+	{"a learned name without a name server", learnedLocalName},
+	{"a name server that is silent for learned names", silentLearnedNames},
+}
+
+func hasCase(cases []trialCase, name string) bool {
+	return slices.ContainsFunc(cases, func(c trialCase) bool { return c.name == name })
 }
 
 // inNamespaces returns a command that runs in new namespaces, with the given file as its /etc/resolv.conf.
@@ -62,9 +76,13 @@ func nameCases() (cases []trialCase) {
 
 func (tr *trial) playInNamespaces(name string) {
 	resolverFile := filepath.Join(tr.TempDir(), "resolv.conf")
+	settings := "nameserver 127.0.0.1\noptions timeout:20 attempts:1\n"
+	if hasCase(learnedNameCases, name) {
+		settings += "search " + searchDomain + "\n"
+	}
 	self, err := os.Executable()
 	if err == nil {
-		err = os.WriteFile(resolverFile, []byte("nameserver 127.0.0.1\noptions timeout:20 attempts:1\n"), 0o600)
+		err = os.WriteFile(resolverFile, []byte(settings), 0o600)
 	}
 	if err != nil {
 		tr.fatal("%v", err)
@@ -97,7 +115,7 @@ func TestNamedCase(t *testing.T) {
 }
 
 // serveNames answers each query for IPv4 addresses with what lookUp returns. No address means that the server fails.
-func (tr *trial) serveNames(lookUp func() []net.IP) {
+func (tr *trial) serveNames(lookUp func(name string) []net.IP) {
 	socket, err := net.ListenPacket("udp", "127.0.0.1:53")
 	if err != nil {
 		tr.fatal("%v", err)
@@ -116,14 +134,18 @@ func (tr *trial) serveNames(lookUp func() []net.IP) {
 }
 
 // answerQuery makes the answer to a query with one question, as RFC 1035 lays it out.
-func answerQuery(query []byte, lookUp func() []net.IP) []byte {
+func answerQuery(query []byte, lookUp func(name string) []net.IP) []byte {
 	const headerSize, typeA, serverFailure = 12, 1, 2
 	nameEnd := headerSize + bytes.IndexByte(query[headerSize:], 0) + 1
 	answer := slices.Concat(query[:2], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, query[headerSize:nameEnd+4])
 	if binary.BigEndian.Uint16(query[nameEnd:]) != typeA {
 		return answer
 	}
-	addresses := lookUp()
+	var labels []string
+	for rest := query[headerSize:]; rest[0] != 0; rest = rest[1+rest[0]:] {
+		labels = append(labels, string(rest[1:1+rest[0]]))
+	}
+	addresses := lookUp(strings.ToLower(strings.Join(labels, ".")))
 	if len(addresses) == 0 {
 		answer[3] |= serverFailure
 	}
@@ -137,12 +159,15 @@ func answerQuery(query []byte, lookUp func() []net.IP) []byte {
 
 var loopback = []net.IP{net.IPv4(127, 0, 0, 1)}
 
+// addrWith returns the address of the host with a name in it.
+func (h *host) addrWith(name string) string { return strings.Replace(h.addr, "127.0.0.1", name, 1) }
+
 // byName returns the address of a host with nodesName in it, for start.
-func byName(h *host) *host { return &host{addr: strings.Replace(h.addr, "127.0.0.1", nodesName, 1)} }
+func byName(h *host) *host { return &host{addr: h.addrWith(nodesName)} }
 
 // slowLookup has a name server that needs longer for each answer than a handshake may take.
 func slowLookup(tr *trial) {
-	tr.serveNames(func() []net.IP {
+	tr.serveNames(func(string) []net.IP {
 		tr.pause(6 * time.Second)
 		return loopback
 	})
@@ -157,7 +182,7 @@ func slowLookup(tr *trial) {
 func failingLookup(tr *trial) {
 	var state atomic.Value
 	state.Store("answers")
-	tr.serveNames(func() []net.IP {
+	tr.serveNames(func(string) []net.IP {
 		switch state.Load() {
 		case "answers":
 			return loopback
@@ -182,7 +207,7 @@ func failingLookup(tr *trial) {
 
 // leaderlessName has a name with two nodes. The one that answers first is cut off, and knows no leader.
 func leaderlessName(tr *trial) {
-	tr.serveNames(func() []net.IP { return append(loopback, net.IPv4(127, 0, 0, 2)) })
+	tr.serveNames(func(string) []net.IP { return append(loopback, net.IPv4(127, 0, 0, 2)) })
 	cutOff, leader := tr.notLeading(""), tr.host(isDown)
 	leader.listen(strings.Replace(cutOff.addr, "127.0.0.1", "127.0.0.2", 1))
 	tr.start(byName(cutOff))
@@ -193,4 +218,61 @@ func leaderlessName(tr *trial) {
 	if tr.expect("1", testTime, "granted") == "" {
 		tr.fault("the client stays with a node that knows no leader, although its name has another address")
 	}
+}
+
+// learnedNames has a node with a full name, one with a name in the search domain, and one in /etc/hosts.
+func learnedNames(tr *trial) {
+	tr.serveNames(func(name string) []net.IP {
+		if name == nodesName || name == "short."+searchDomain {
+			return loopback
+		}
+		return nil
+	})
+	h, followers := tr.startWithFollowers(nodesName, "short", "localhost")
+	h.awaitLearning(followers...)
+}
+
+// learnedLocalName has a node in /etc/hosts, and nothing listens at the address of the name server.
+func learnedLocalName(tr *trial) {
+	h, followers := tr.startWithFollowers("localhost")
+	h.awaitLearning(followers...)
+}
+
+// silentLearnedNames ends a program while its client looks up names that it can do without. The system's resolver
+// waits for 20 s, and cannot be interrupted.
+func silentLearnedNames(tr *trial) {
+	var isAsked atomic.Bool
+	tr.serveNames(func(name string) []net.IP {
+		if name != "short" { // An answer for this name says nothing about the search domain.
+			isAsked.Store(true)
+			<-tr.over.Done()
+		}
+		return nil
+	})
+	h, _ := tr.startWithFollowers(nodesName, "short")
+	h.awaitLearning()
+	tr.until(isAsked.Load, "the client does not look up a learned name")
+	tr.pause(200 * time.Millisecond) // Both lookups have begun by then.
+	began := time.Now()
+	tr.stdin.Close()
+	tr.awaitExit()
+	if took := time.Since(began); took > 4*time.Second { // The limit allows for a busy machine.
+		tr.fault("the lookup of a learned name holds up the exit for %.1f s", took.Seconds())
+	}
+}
+
+// startWithFollowers starts a client with the address of a leader, which tells of a follower under each name.
+func (tr *trial) startWithFollowers(names ...string) (leader *host, followers []*host) {
+	leader = tr.host()
+	seats := []wire.Reply{seatAt(1, leader.addr)}
+	for _, name := range names {
+		follower := tr.notLeading(leader.addr)
+		followers = append(followers, follower)
+		seats = append(seats, seatAt(uint16(len(seats)+1), follower.addrWith(name)))
+	}
+	leader.tells(seats...)
+	tr.start(leader)
+	tr.lock("1", "k")
+	tr.release(leader, "1")
+	return leader, followers
 }

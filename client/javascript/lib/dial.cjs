@@ -4,6 +4,7 @@
 const { dns, net } = require('./builtins.cjs')
 const { Connection } = require('./connection.cjs')
 const { AuthError, SecretRefused } = require('./core/handshake.cjs')
+const { probeName } = require('./name-probe.cjs')
 const { adviceOnRefusal } = require('./settings/secrets.cjs')
 const { splitAddress } = require('./settings/values.cjs')
 const timers = require('./timers.cjs')
@@ -47,9 +48,12 @@ class Dialer {
     this.#isNeeded = isNeeded
   }
 
-  /** @returns {Promise<Greeted & { hasAlternatives: boolean }>} */
-  async dial() {
-    const ips = net.isIP(this.#host) ? [this.#host] : await this.#resolve()
+  /**
+   * @param {boolean} isOptional the client can do without this address, so the dial must not hold up the program
+   * @returns {Promise<Greeted & { hasAlternatives: boolean }>}
+   */
+  async dial(isOptional) {
+    const ips = net.isIP(this.#host) ? [this.#host] : await this.#resolve(isOptional)
     return { ...await this.#race(ips), hasAlternatives: ips.length > 1 }
   }
 
@@ -60,9 +64,13 @@ class Dialer {
     for (const connection of this.#connections) connection.close()
   }
 
-  /** Returns the addresses in random order. If the lookup is slow or fails the last ones serve, and it runs on. */
-  async #resolve() {
-    this.#lookup ??= dns.promises.lookup(this.#host, { all: true })
+  /**
+   * Returns the addresses in random order. If the lookup is slow or fails the last ones serve, and it runs on.
+   * @param {boolean} isOptional
+   */
+  async #resolve(isOptional) {
+    const lookUp = () => dns.promises.lookup(this.#host, { all: true })
+    this.#lookup ??= (isOptional ? probeName(this.#host).then(lookUp) : lookUp())
       .then(found => { this.#known = [...new Set(found.map(entry => entry.address))] })
       .finally(() => { this.#lookup = undefined })
     const lookup = this.#lookup

@@ -230,3 +230,16 @@ test('a learned address whose dial fails slowly brings no warning, and leaves th
   assert.deepEqual(output.dials, [])
   assert.deepEqual(output.notes.filter(note => note.level === 'warn'), [])
 })
+
+test('silent learned addresses are dialled again together, so that their dials leave a gap for the exit', () => {
+  const world = new World()
+  const { routing, output } = world.broker
+  routing.learn(world.a, 3, 'c:1', 1n, world.now)
+  routing.learn(world.a, 4, 'd:1', 1n, world.now)
+  world.pass(500)
+  const [c, d] = output.dials.splice(-2)
+  routing.failed(c, new Error('no answer'), world.now)
+  world.pass(200)
+  routing.failed(d, new Error('no answer'), world.now)
+  assert.equal(c.dialAt, d.dialAt)
+})

@@ -3,6 +3,7 @@
 require "io/wait"
 require "ipaddr"
 require "openssl"
+require "resolv"
 require "socket"
 
 module Ticketing

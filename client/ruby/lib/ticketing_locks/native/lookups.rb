@@ -4,6 +4,8 @@ module Ticketing
   module Native
     # Looks up the names of peers. Each lookup has a thread of its own, because the system's resolver blocks.
     class Lookups
+      OPTIONAL_PATIENCE = 1.0 # for each answer of a name server about an optional peer
+
       # The block gets a peer, and its addresses or a ConnectError. It is called in the thread of the lookup.
       def initialize(&deliver)
         @deliver = deliver
@@ -12,9 +14,11 @@ module Ticketing
 
       def start(peer)
         @threads.select! { |_, thread| thread.alive? }
-        @threads[peer] = Ticketing.background("lookup") { @deliver.call(peer, look_up(peer.address)) }
+        @threads[peer] = Ticketing.background("lookup") do
+          @deliver.call(peer, peer.optional ? look_up_optional(peer.address) : look_up(peer.address))
+        end
       rescue ThreadError # The program is exiting, or has too many threads.
-        @deliver.call(peer, look_up(peer.address))
+        @deliver.call(peer, peer.optional ? ConnectError.new("no thread can look up the name") : look_up(peer.address))
       end
 
       # Starts the unanswered lookups again in a daemon, which has none of the threads.
@@ -28,6 +32,23 @@ module Ticketing
       end
 
       private
+
+      # An exit or a fork may have to wait for the system's resolver, but neither waits for Resolv. The system may have
+      # other sources of names, so it is asked if Resolv finds nothing and no name server was silent.
+      def look_up_optional(address)
+        host, port = Address.split(address)
+        silent_at = Ticketing.now + OPTIONAL_PATIENCE
+        found = Resolv::DNS.open do |dns|
+          dns.timeouts = OPTIONAL_PATIENCE
+          Resolv.new([Resolv::Hosts.new, dns]).getaddresses(host)
+        end
+        return found.map { |ip| Address.join(ip, port) }.uniq if found.any?
+        return look_up(address) if Ticketing.now < silent_at
+
+        ConnectError.new("the lookup of the name has no answer (is a name server down?)")
+      rescue StandardError => e
+        ConnectError.caused_by(e, "cannot look up the name: #{e.message}")
+      end
 
       def look_up(address)
         host, port = Address.split(address)
