@@ -2,7 +2,6 @@ package interop
 
 import (
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"ticketing.internal/wire"
@@ -120,21 +119,19 @@ func (h *host) expectPatienceWithout(leader *host) {
 	}
 }
 
-// tunnel has the leader's address lead to a follower, which names that address. New connections reach the leader.
+// tunnel has the leader's address lead to a follower, which names that address. The second connection does too, and is
+// younger than the newest hint. The third reaches the leader.
 func tunnel(tr *trial) {
 	h := tr.host()
 	h.follow(h)
-	var atFollower atomic.Pointer[visitor]
 	h.change(func() {
 		h.behindWelcome = []wire.Reply{h.names(3)}
-		h.answer = func(c *visitor, r *wire.Request) {
-			atFollower.CompareAndSwap(nil, c)
-			if c != atFollower.Load() {
-				c.grant(r)
-				return
+		h.answer = func(c *visitor, r *wire.Request) { c.send(h.names(0), busy(wire.BusyNotLeader, 0, r.Owner)) }
+		h.beforeGreeting = func(*visitor) bool {
+			if h.count(&h.welcomes) == 2 {
+				h.takeOver()
 			}
-			h.change(func() { h.welcome.Role, h.welcome.Leader = wire.RoleServing, nil })
-			c.send(h.names(0), busy(wire.BusyNotLeader, 0, r.Owner))
+			return true
 		}
 	})
 	tr.start(tr.notLeading(h.addr), tr.host(isDown)) // It reaches a node at an address that is not configured.

@@ -187,6 +187,21 @@ class RoutingTest(Script):
         self.reply(first, "M", 0, 2, text=TWO)
         self.assertEqual(self.broker.router.events[-1][1], f"the cluster leader is {TWO}")
 
+    def test_search_behind_a_balancer_is_logged_once(self):
+        self.begin(ONE)
+        welcomes = 0
+        for _ in range(200):
+            for connection in self.dialled():
+                if connection.target == TWO:
+                    self.drop(connection)
+                else:
+                    self.broker.router.welcomed(connection, Welcome(False, 100, b"1", TWO))
+                    self.changed()
+                    welcomes += 1
+            self.wait(0.1)
+        self.assertGreater(welcomes, 15)
+        self.assertEqual([TWO in line for _, line in self.broker.router.events], [False, True, True])
+
     def test_cluster_without_a_leader_is_explained_once(self):
         self.begin(ONE, TWO)
         for connection in self.dialled():
