@@ -58,7 +58,8 @@ func (a *access) proved(r *http.Request) bool {
 // the admin token, which a page of another site lacks. A wrong token and a browser are asked for the right one.
 func (a *access) misdirected(r *http.Request) bool {
 	canProve := r.Header.Get("Authorization") != "" || strings.Contains(r.Header.Get("Accept"), "text/html")
-	if r.URL.Path == "/livez" || r.URL.Path == "/readyz" || canProve && a.token.Load() != nil {
+	isProbe := r.URL.Path == "/livez" || r.URL.Path == "/readyz" || r.URL.Path == "/leaderz"
+	if isProbe || canProve && a.token.Load() != nil {
 		return false
 	}
 	return !a.hostAllowed(r.Host)

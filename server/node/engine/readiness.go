@@ -69,6 +69,7 @@ const MajorityAdvice = "wait, if the other processes still run (they start, elec
 // NoteReadiness publishes whether acquires are served, for readers that do not take the engine's lock. It logs when that changes, and
 // when an election has become the lack of a leader.
 func (e *Engine) NoteReadiness(now int64) {
+	e.serving.Store(e.Leadership.Serving)
 	why := e.Authority.Unready(now)
 	if e.Draining() {
 		why = NotReady{Code: NotReadyStopping, Why: "shutting down"}
