@@ -89,6 +89,20 @@ func TestStatusKnowsTheOtherMembers(t *testing.T) {
 	})
 }
 
+func TestLeaderzSucceedsOnASingleServerAndOnTheClusterLeader(t *testing.T) {
+	t.Parallel()
+	single, c := startServer(t, nil), newCluster(t, 3).startAll()
+	for _, ts := range append([]*testServer{single}, c.nodes...) {
+		await(t, "the answer that fits the role", func() bool {
+			code, _ := ts.fetch(t, "/leaderz")
+			if ts == single || ts == c.leader() {
+				return code == http.StatusOK
+			}
+			return code == http.StatusServiceUnavailable && ts.ready()
+		})
+	}
+}
+
 func TestStuckEngineIsTold(t *testing.T) {
 	t.Parallel()
 	ts := startServer(t, nil)

@@ -320,7 +320,7 @@ func (s *surface) addDocuments(t *testing.T, path, text string) {
 
 func (s *surface) addAdminEndpoint(t *testing.T, role, url string) {
 	for _, route := range []string{
-		"/", "/livez", "/readyz", "/metrics", "/status", "/top", "/top?prefix=h", "/keys",
+		"/", "/livez", "/readyz", "/leaderz", "/metrics", "/status", "/top", "/top?prefix=h", "/keys",
 		"/keys?key=held&waiters=1", "/keys?prefix=h&limit=1&held_longer_ms=0", "/keys?limit=many",
 		"/events", "/events?since=10m&kind=lease_expired&key=late&limit=1", "/events?since=then", "/no-such-route",
 	} {
