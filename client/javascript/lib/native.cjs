@@ -239,7 +239,7 @@ class Native {
       new Dialer(peer.address, this.#config, () => broker.needsConnection || peer.isHinted && !broker.acquires.isIdle)
     this.#dialers.set(peer, dialer)
     this.#dialing.add(dialer)
-    dialer.dial(broker.routing.isOptional(peer)).then(({ connection, welcome, hasAlternatives }) => {
+    dialer.dial(broker.routing.canDoWithout(peer)).then(({ connection, welcome, hasAlternatives }) => {
       const session = this.#isClosed ? undefined : broker.routing.connected(peer, welcome, hasAlternatives, clock.now())
       if (session) this.#serve(session, connection)
       else connection.close()

@@ -243,3 +243,26 @@ test('silent learned addresses are dialled again together, so that their dials l
   routing.failed(d, new Error('no answer'), world.now)
   assert.equal(c.dialAt, d.dialAt)
 })
+
+test('a search behind a balancer is logged once, and needs the address of the leader only until a node serves', () => {
+  const { routing, output } = new Broker(['balancer:1'], { int32: () => 1, fraction: () => 0 }, 0)
+  const welcome = { serves: false, maxInFlight: 100, domain: 'd', leader: 'leader:1' }
+  const peers = new Map()
+  for (let now = 0; output.closes.length < 10; now += 100) {
+    assert(now < 20_000, 'the client stays at a follower')
+    routing.sweep(now, true)
+    for (const peer of output.dials.splice(0)) {
+      peers.set(peer.address, peer)
+      if (peer.isHinted) routing.failed(peer, new Error('no answer'), now)
+      else routing.connected(peer, welcome, false, now)
+    }
+  }
+  assert.deepEqual(output.notes.filter(note => note.level !== 'debug').map(note => note.message), [
+    'connected to balancer:1',
+    'cannot connect to leader:1: no answer',
+    'the connection to balancer:1 has ended: leader:1 is said to lead, and no node serves'
+  ])
+  assert(!routing.canDoWithout(peers.get('leader:1')))
+  routing.connected(peers.get('balancer:1'), { ...welcome, serves: true, leader: '' }, false, 20_000)
+  assert(routing.canDoWithout(peers.get('leader:1')))
+})

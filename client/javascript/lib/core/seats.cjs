@@ -11,12 +11,11 @@ const LEARN_EVERY_MS = 5000
 class Seats {
   /** @type {string[]} */
   #addresses = []
-  #learns
   /** @type {number | undefined} It is undefined until a node has offered the addresses. */
   #learnAt
 
   /** @param {number} configured how many addresses the client was given */
-  constructor(configured) { this.#learns = configured < ENOUGH_ADDRESSES }
+  constructor(configured) { this.learns = configured < ENOUGH_ADDRESSES }
 
   /** @param {string} address */
   has(address) { return this.#addresses.includes(address) }
@@ -41,7 +40,7 @@ class Seats {
    */
   askNodes(sessions, now) {
     const offering = sessions.filter(session => session.serves && session.offersNodes)
-    if (!this.#learns || offering.length === 0) return Infinity
+    if (!this.learns || offering.length === 0) return Infinity
     this.#learnAt ??= now + LEARN_AFTER_MS
     if (now >= this.#learnAt) {
       for (const session of offering) session.out.nodes()

@@ -21,6 +21,10 @@ class Session {
   longestLeaseMs = MAX_LEASE_MS
   /** Pings for features without an answer. No acquire is sent while there are any. */
   featurePings = 0
+  /** The leader that the node has last named, or '' for none. */
+  names = ''
+  /** It was opened in a search for the leader that still goes on, so it is logged only for debugging. */
+  searches = false
 
   /**
    * @param {import('./routing.cjs').Peer} peer

@@ -14,6 +14,8 @@ module Ticketing
         @learns = configured < ENOUGH_ADDRESSES
       end
 
+      def learns? = @learns
+
       def include?(address) = @addresses.value?(address)
 
       # Replaces the address of a seat. Returns nil if there is no such seat.
