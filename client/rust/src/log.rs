@@ -12,7 +12,7 @@ const MAX_QUEUED: usize = 1024;
 /// How important a message for [`Builder::logger`](crate::Builder::logger) is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// A failure to connect that was reported before.
+    /// A failure to connect that was reported before, or a connection that only searches for the cluster leader.
     Debug,
     /// A new connection, or a new cluster leader.
     Info,

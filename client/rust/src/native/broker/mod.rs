@@ -215,7 +215,7 @@ impl Broker {
         let Some(session) = self.routing.remove_session(id) else { return };
         self.output.closes.push((id, session.in_flight > 0));
         let reason = format!("the connection to {} ended: {failure}", session.address);
-        self.peer_failed(&session.address, Some(session.opened_at), failure, now);
+        self.peer_failed(&session.address, Some(&session), failure, now);
         self.requeue_releases(|other| other == id);
         self.lose_attempts(id, &reason, &session.address, now);
     }

@@ -21,6 +21,8 @@ const UNUSABLE_LEADER: &str = "a node with an unusable address";
 const MAX_HINTED_PEERS: usize = 8;
 /// How long a connected node that others name as the leader may take to say so itself.
 const HINT_PATIENCE: Millis = 1000.0;
+/// Replaces HINT_PATIENCE if the leader may only be busy or full. New connections would slow it further.
+const NAMED_PATIENCE: Millis = 15_000.0;
 /// How long a leader may take to say that its term is over, once a later one serves.
 const DEPOSED_PATIENCE: Millis = 250.0;
 /// How long a node may know no leader before another IP address of its name is tried.
@@ -42,8 +44,10 @@ struct Peer {
     /// It is NEVER during a dial or a session.
     dial_at: Millis,
     backoff: Millis,
-    /// The last dial met a serving node of another domain.
+    /// The last dial met a node of another domain that serves or names a leader.
     is_stranger: bool,
+    /// Its session was ended to find the leader, and the next dial has no outcome yet.
+    redials: bool,
 }
 
 impl Peer {
@@ -57,17 +61,23 @@ impl Peer {
             dial_at: LONG_AGO,
             backoff: MIN_BACKOFF,
             is_stranger: false,
+            redials: false,
         }
     }
 
+    /// Returns whether its address is said to be that of the leader.
+    fn is_named(&self, leader: &str, sought: &str) -> bool {
+        self.address == leader || self.address == sought
+    }
+
     /// Returns whether it is dialled only to hear of the next leader.
-    fn is_optional(&self, leader: &str) -> bool {
-        self.is_learned && self.address != leader
+    fn is_optional(&self, leader: &str, sought: &str) -> bool {
+        self.is_learned && !self.is_named(leader, sought)
     }
 
     /// Returns whether it is not configured, not the leader and not the address of a seat.
-    fn is_outdated(&self, leader: &str, seats: &Seats) -> bool {
-        self.is_hinted && self.address != leader && !seats.has(&self.address)
+    fn is_outdated(&self, leader: &str, sought: &str, seats: &Seats) -> bool {
+        self.is_hinted && !self.is_named(leader, sought) && !seats.has(&self.address)
     }
 
     fn is_refused(&self) -> bool {
@@ -92,6 +102,12 @@ pub struct Routing {
     /// A serving node has been met: at some time, and since this domain was entered.
     has_served: bool,
     has_domain_served: bool,
+    /// The leader that the last welcome has named, until a node serves or a newer hint comes.
+    sought: String,
+    /// A session was ended to find the leader, and no node has served since.
+    is_searching: bool,
+    /// A node has once been reached at an address that is not configured.
+    is_direct: bool,
 }
 
 impl Routing {
@@ -109,6 +125,9 @@ impl Routing {
             served_at: LONG_AGO,
             has_served: false,
             has_domain_served: false,
+            sought: String::new(),
+            is_searching: false,
+            is_direct: false,
         }
     }
 
@@ -127,7 +146,7 @@ impl Routing {
 
     /// Returns whether nodes of two domains serve, so that it cannot be known which to ask.
     pub fn has_two_domains(&self) -> bool {
-        self.route.is_some() && self.peers.iter().any(|peer| peer.is_stranger)
+        self.route.is_some() && self.peers.iter().any(|peer| peer.is_stranger && !peer.is_hinted)
     }
 
     /// Returns whether every address refuses a client that has never met a serving node.
@@ -162,7 +181,9 @@ impl Routing {
         }
         // Addresses with the same problem share one sentence.
         let mut problems: Vec<(String, Vec<&str>)> = Vec::new();
-        for peer in self.needed() {
+        // Even at an optional address, a stranger may be the only sign of a refounding.
+        let is_reported = |peer: &&Peer| self.is_needed(peer) || (peer.is_stranger && self.sessions.is_empty());
+        for peer in self.peers.iter().filter(is_reported) {
             let problem = match &peer.failure {
                 Some(failure) => failure.to_string(),
                 None if self.is_connected(peer) => "connected, but it is not the cluster leader".into(),
@@ -175,7 +196,7 @@ impl Routing {
         }
         let sentences = problems.iter().map(|(problem, addresses)| format!("{}: {problem}", addresses.join(", ")));
         let mut sentences: Vec<_> = sentences.collect();
-        if !self.sessions.is_empty() && self.leader.is_empty() {
+        if !self.sessions.is_empty() && self.leader.is_empty() && self.sought.is_empty() {
             sentences.push("no node knows a cluster leader: run `ticketing status` on a node to see why".into());
         }
         Some(sentences.join("; "))
@@ -183,7 +204,15 @@ impl Routing {
 
     /// Returns the peers whose failures are reported.
     fn needed(&self) -> impl Iterator<Item = &Peer> {
-        self.peers.iter().filter(|peer| !peer.is_optional(&self.leader) || self.is_connected(peer))
+        self.peers.iter().filter(|peer| self.is_needed(peer))
+    }
+
+    fn is_needed(&self, peer: &Peer) -> bool {
+        !peer.is_optional(&self.leader, &self.sought) || self.is_connected(peer)
+    }
+
+    fn is_configured(&self, address: &str) -> bool {
+        self.peers.iter().any(|peer| peer.address == address && !peer.is_hinted)
     }
 
     fn route_session(&self) -> Option<&Session> {
@@ -209,6 +238,39 @@ impl Routing {
         }
     }
 
+    /// Says why this client does not follow an address into another domain.
+    fn refusal(&self, address: &str, theirs: u128) -> String {
+        if !self.is_configured(address) {
+            let reason = "a node advertises this address, but from here it leads to another server";
+            return format!("{reason} (if the cluster was refounded, list all its nodes)");
+        }
+        let ours = self.domain.unwrap_or_default();
+        format!("its domain is {theirs:032x}; this client has a connection or a lock in {ours:032x}")
+    }
+
+    /// Says which leader another dial of a session's address may reach, and when to try that.
+    fn redial_at<'a>(&'a self, session: &'a Session) -> (&'a str, Millis) {
+        let since = session.opened_at.max(self.hinted_at).max(self.served_at);
+        let soon = since + HINT_PATIENCE;
+        // It may be the leader, under another address than it advertises. Its next welcome tells its role.
+        if !self.leader.is_empty() && session.opened_at < self.hinted_at {
+            return (&self.leader, soon);
+        }
+        let may_be_balancer = self.is_configured(&session.address) && !self.is_configured(&session.names);
+        let due = if session.names == session.address {
+            soon // The leader's address has led to another node, as through a tunnel.
+        } else if session.names.is_empty() || !may_be_balancer {
+            NEVER
+        } else if self.is_direct {
+            since + NAMED_PATIENCE
+        } else if self.has_domain_served && !self.seats.learns {
+            soon.max(self.served_at + NAMED_PATIENCE) // All nodes are probably listed, under other addresses.
+        } else {
+            soon
+        };
+        (&session.names, due)
+    }
+
     /// Says when and why a session is to be ended if nothing changes.
     fn end_of(&self, session: &Session) -> (Millis, &'static str) {
         let predates_hint = session.opened_at < self.hinted_at;
@@ -220,10 +282,6 @@ impl Routing {
         let early_end = match self.route_session() {
             Some(route) if is_deposed(route) => {
                 (self.hinted_at + DEPOSED_PATIENCE, "another node leads in a later term")
-            }
-            // It may be the leader, under another address than it advertises. Its next welcome tells its role.
-            None if !self.leader.is_empty() && predates_hint => {
-                (quiet_since + HINT_PATIENCE, "a node is said to lead, and none serves")
             }
             None if self.leader.is_empty() && session.has_alternatives && session.in_flight == 0 => {
                 let at = quiet_since.max(session.opened_at) + LEADERLESS_PATIENCE;
@@ -253,38 +311,44 @@ impl Broker {
         now: Millis,
     ) -> Option<SessionId> {
         if self.routing.domain != Some(welcome.domain) {
-            if self.routing.peer_mut(address)?.is_learned {
-                let reason = "a node advertises this address, but from here it leads to another server";
-                self.dial_failed(address, Failure::Other(reason.into()), now);
-                return None;
-            }
-            if !self.gives_way(welcome, now) {
-                let (theirs, ours) = (welcome.domain, self.routing.domain.unwrap_or_default());
-                let reason =
-                    format!("its domain is {theirs:032x}; this client has a connection or a lock in {ours:032x}");
+            if self.routing.peer_mut(address)?.is_hinted || !self.gives_way(address, welcome, now) {
+                let reason = self.routing.refusal(address, welcome.domain);
                 self.dial_failed(address, Failure::Other(reason), now);
-                self.routing.peer_mut(address)?.is_stranger = welcome.serves;
+                // A load balancer may lead only to a follower of the other cluster.
+                self.routing.peer_mut(address)?.is_stranger = welcome.leads_to_service();
                 return None;
             }
             self.enter_domain(welcome.domain, now);
         }
         let routing = &mut self.routing;
+        let searches = routing.is_searching && !welcome.serves;
         let peer = routing.peer_mut(address)?;
         peer.failure = None;
-        peer.warned = None;
+        if !searches {
+            peer.warned = None;
+        }
         peer.is_stranger = false;
+        peer.redials = false;
+        routing.is_direct |= peer.is_hinted;
         routing.last_session += 1;
         let id = routing.last_session;
-        routing.sessions.push(Session::new(id, address, welcome, has_alternatives, now));
-        if let Ok(leader) = parse_address(&welcome.leader) {
+        let leader = parse_address(&welcome.leader).unwrap_or_default();
+        let mut session = Session::new(id, address, welcome, has_alternatives, now);
+        session.names.clone_from(&leader);
+        session.searches = searches;
+        routing.sessions.push(session);
+        // A repeat must not hurry the dials of a leader that is full.
+        if !leader.is_empty() && leader != routing.sought {
             routing.seek(&leader, now);
             // A welcome names no term, so any hint with one is worth more.
             if routing.term == 0 {
-                routing.leader = leader;
+                routing.leader.clone_from(&leader);
                 routing.hinted_at = now;
             }
         }
-        self.note(Level::Info, format!("connected to {address}"));
+        routing.sought = leader;
+        let level = if searches { Level::Debug } else { Level::Info };
+        self.note(level, format!("connected to {address}"));
         self.reroute(now);
         Some(id)
     }
@@ -293,25 +357,28 @@ impl Broker {
         self.peer_failed(address, None, failure, now);
     }
 
-    /// Takes the end of a dial, or of a session that was opened at the given time, and plans the next dial.
-    pub(super) fn peer_failed(&mut self, address: &str, opened_at: Option<Millis>, failure: Failure, now: Millis) {
+    /// Takes the end of a dial or of a session, and plans the next dial.
+    pub(super) fn peer_failed(&mut self, address: &str, session: Option<&Session>, failure: Failure, now: Millis) {
         let jitter = self.jitter();
-        let Routing { peers, leader, seats, .. } = &mut self.routing;
+        let Routing { peers, leader, sought, seats, is_searching, .. } = &mut self.routing;
         let Some(peer) = peers.iter_mut().find(|peer| peer.address == address) else { return };
-        let is_reported = opened_at.is_some() || !peer.is_optional(leader);
+        let is_reported = match session {
+            Some(session) => !(session.searches && *is_searching),
+            None => !peer.is_optional(leader, sought),
+        };
         let mut level = Level::Debug;
         if is_reported && peer.warned.as_ref() != Some(&failure) {
             level = Level::Warn;
             peer.warned = Some(failure.clone());
         }
-        let message = match opened_at {
+        let message = match session {
             Some(_) => format!("the connection to {address} has ended: {failure}"),
             None => format!("cannot connect to {address}: {failure}"),
         };
-        if opened_at.is_some_and(|opened_at| now - opened_at >= SHORT_LIVED) {
+        if session.is_some_and(|session| now - session.opened_at >= SHORT_LIVED) {
             peer.backoff = MIN_BACKOFF;
         }
-        let pause = if !peer.is_optional(leader) {
+        let pause = if !peer.is_optional(leader, sought) {
             peer.backoff.min(MAX_BACKOFF)
         } else if failure.is_authentication() {
             REFUSED_PAUSE
@@ -322,7 +389,10 @@ impl Broker {
         peer.backoff = MAX_OPTIONAL_BACKOFF.min(2.0 * peer.backoff);
         peer.failure = Some(failure);
         peer.is_stranger = false;
-        if peer.is_outdated(leader, seats) {
+        if session.is_none() {
+            peer.redials = false;
+        }
+        if peer.is_outdated(leader, sought, seats) {
             peers.retain(|peer| peer.address != address);
         }
         self.note(level, message);
@@ -336,6 +406,7 @@ impl Broker {
         let leader = usable.as_deref().unwrap_or(if text.is_empty() { "" } else { UNUSABLE_LEADER });
         let is_current = term >= routing.term;
         let Some(session) = routing.session_mut(id) else { return };
+        session.names = leader.into();
         let served = session.serves;
         session.serves = is_current && leader == session.address;
         if session.serves && !served {
@@ -345,6 +416,7 @@ impl Broker {
             routing.leader = leader.into();
             routing.term = term;
             routing.hinted_at = now;
+            routing.sought.clear();
             if let Some(address) = &usable {
                 routing.seek(address, now);
             }
@@ -372,6 +444,9 @@ impl Broker {
 
     /// Dials, pings, and ends the sessions that are of no more use.
     pub(super) fn sweep_routes(&mut self, now: Millis, may_judge: bool) {
+        if may_judge && self.routing.route.is_none() {
+            self.ask_again(now);
+        }
         for id in self.session_ids() {
             let Some((at, reason)) = self.routing.session(id).map(|session| self.routing.end_of(session)) else {
                 continue;
@@ -382,10 +457,10 @@ impl Broker {
                 self.schedule.sweep_by(session.maybe_ping(now));
             }
         }
-        let Routing { peers, leader, seats, sessions, .. } = &mut self.routing;
+        let Routing { peers, leader, sought, seats, sessions, .. } = &mut self.routing;
         self.schedule.sweep_by(seats.ask_nodes(sessions, now));
         // An address may lose its seat during a long pause.
-        peers.retain(|peer| !(peer.is_learned && peer.dial_at < NEVER && peer.is_outdated(leader, seats)));
+        peers.retain(|peer| !(peer.is_learned && peer.dial_at < NEVER && peer.is_outdated(leader, sought, seats)));
         for peer in peers {
             if self.schedule.is_due(peer.dial_at, now) {
                 peer.dial_at = NEVER;
@@ -394,17 +469,38 @@ impl Broker {
         }
     }
 
+    /// Ends the sessions whose next welcome may be that of the leader.
+    fn ask_again(&mut self, now: Millis) {
+        for id in self.session_ids() {
+            let Some(session) = self.routing.session(id) else { continue };
+            let (leader, due) = self.routing.redial_at(session);
+            if !self.schedule.is_due(due, now) {
+                continue;
+            }
+            let reason = format!("{leader} is said to lead, and no node serves");
+            let address = session.address.clone();
+            if let Some(peer) = self.routing.peer_mut(&address) {
+                peer.redials = true;
+            }
+            self.routing.is_searching = true;
+            self.end_session(id, Failure::Other(reason), now);
+        }
+    }
+
     fn session_ids(&self) -> Vec<SessionId> {
         self.routing.sessions.iter().map(|session| session.id).collect()
     }
 
     /// Returns whether the domain of a welcome may take the place of ours.
-    fn gives_way(&self, welcome: &Welcome, now: Millis) -> bool {
+    fn gives_way(&self, address: &str, welcome: &Welcome, now: Millis) -> bool {
         let routing = &self.routing;
         // Our domain was only the first to answer. It may be a leftover node of an earlier cluster.
         let is_leftover = !routing.has_domain_served && welcome.leads_to_service();
         let is_dead = routing.route.is_none() && now - routing.served_at >= DOMAIN_QUIET;
-        !self.holds_any(now) && (routing.sessions.is_empty() || is_leftover || is_dead)
+        // A session that this client has ended itself is no sign that our domain is gone.
+        let awaits_redial = routing.peers.iter().any(|peer| peer.address != address && peer.redials);
+        let is_gone = routing.sessions.is_empty() && !awaits_redial;
+        !self.holds_any(now) && (is_gone || is_leftover || is_dead)
     }
 
     fn enter_domain(&mut self, domain: u128, now: Millis) {
@@ -419,6 +515,7 @@ impl Broker {
         routing.served_at = now;
         // The terms of another domain mean nothing in this one.
         routing.leader.clear();
+        routing.sought.clear();
         routing.term = 0;
         routing.hinted_at = LONG_AGO;
     }
@@ -428,6 +525,10 @@ impl Broker {
         let routing = &mut self.routing;
         let serving = || routing.sessions.iter().filter(|session| session.serves);
         let best = serving().find(|session| session.address == routing.leader).or_else(|| serving().next());
+        if best.is_some() {
+            routing.sought.clear();
+            routing.is_searching = false;
+        }
         if best.map(|session| session.id) == routing.route {
             return;
         }

@@ -14,7 +14,7 @@ const LEARN_EVERY: Millis = 5000.0;
 
 pub struct Seats {
     addresses: [Option<String>; MAX_SEATS],
-    learns: bool,
+    pub learns: bool,
     /// It is None until a node has offered the addresses.
     learn_at: Option<Millis>,
 }

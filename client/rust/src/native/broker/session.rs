@@ -15,6 +15,10 @@ pub struct Session {
     pub id: SessionId,
     pub address: String,
     pub serves: bool,
+    /// The leader that the node has named last. It is empty for none.
+    pub names: String,
+    /// The client was still searching for the leader after the welcome.
+    pub searches: bool,
     /// The name that was dialled has other IP addresses too.
     pub has_alternatives: bool,
     /// The requests that wait for the next write.
@@ -43,6 +47,8 @@ impl Session {
             id,
             address: address.into(),
             serves: welcome.serves,
+            names: String::new(),
+            searches: false,
             has_alternatives,
             out: Vec::new(),
             partial: Vec::new(),

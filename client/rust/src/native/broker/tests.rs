@@ -74,6 +74,21 @@ fn only_a_default_lease_is_cut() {
 }
 
 #[test]
+fn a_search_for_the_leader_logs_only_its_first_connection() {
+    let mut broker = Broker::new(&["a:1".into()], Box::new(|| 1));
+    let welcome = Welcome { serves: false, max_in_flight: 10, domain: 1, leader: "hidden:1".into() };
+    for now in [0.0, 2000.0, 4000.0] {
+        broker.sweep(now, 0.0);
+        broker.connected("a:1", &welcome, false, now).unwrap();
+        broker.sweep(now + 1000.0, 0.0);
+    }
+    assert_eq!(broker.output.closes.len(), 3);
+    broker.output.notes.retain(|(level, _)| *level > Level::Debug);
+    let ended = "the connection to a:1 has ended: hidden:1 is said to lead, and no node serves";
+    assert_eq!(broker.output.notes, [(Level::Info, "connected to a:1".into()), (Level::Warn, ended.into())]);
+}
+
+#[test]
 fn the_deadline_counts_from_before_the_request() {
     let mut rig = Rig::new(10, 0);
     rig.broker.start(1, &Terms::lock("a", MINUTE, MINUTE), 100.0);
