@@ -180,6 +180,25 @@ static void each_key_of_an_exiting_lead_is_released_at_close(void) {
     finish(&told);
 }
 
+static void keep_line(void *lines, const char *line) { append_part(lines, MESSAGE_BYTES, "\n", line); }
+
+static void a_search_for_the_leader_logs_only_its_first_connection(void) {
+    static char lines[MESSAGE_BYTES];
+    struct told told = {0};
+    start_broker("127.0.0.1:1");
+    broker.router.surroundings = (struct surroundings){lines, count_up, keep_line};
+    for (int i = 0; i < 5; i++) {
+        struct connection *connection = connection_in(CONNECTION_NEW);
+        CHECK(connection);
+        dial_welcomed(&broker.router, connection, &(struct welcome){.domain = {1}, .leader = "127.0.0.1:1"});
+        step();
+        pass(1.2);
+    }
+    CHECK(strcmp(lines, "connected to 127.0.0.1:1\n"
+                        "the connection to 127.0.0.1:1 ended: 127.0.0.1:1 is said to lead, and no node serves") == 0);
+    finish(&told);
+}
+
 int main(void) {
     alarm(60);
     the_deadline_counts_from_the_request();
@@ -193,5 +212,6 @@ int main(void) {
     an_older_server_gets_no_release_at_close();
     a_release_overtakes_a_release_at_close();
     each_key_of_an_exiting_lead_is_released_at_close();
-    puts("11 passed, 0 failed");
+    a_search_for_the_leader_logs_only_its_first_connection();
+    puts("12 passed, 0 failed");
 }

@@ -50,9 +50,11 @@ INTERNAL void router_append_obstacles(const struct router *router, char message[
     struct failure obstacles[MAX_NAMED_PEERS];
     size_t count = 0;
     bool is_connected = false;
+    EACH (struct peer, peer, &router->peers, node) is_connected = is_connected || peer->connection;
     EACH (struct peer, peer, &router->peers, node) {
-        is_connected = is_connected || peer->connection;
-        if (count == MAX_NAMED_PEERS || is_optional(router, peer)) continue;
+        /* Even at an optional address, another domain may be the only sign of a refounding. */
+        bool is_reported = !is_optional(router, peer) || (peer->other_domain && !is_connected);
+        if (count == MAX_NAMED_PEERS || !is_reported) continue;
         addresses[count] = peer->address.text;
         obstacles[count++] = obstacle_of(peer);
     }
@@ -68,7 +70,7 @@ INTERNAL void router_append_obstacles(const struct router *router, char message[
         }
         append_part(message, MESSAGE_BYTES, ": ", obstacles[first].text);
     }
-    if (is_connected && router->routes == 0 && !*router->leader)
+    if (is_connected && router->routes == 0 && !*router->leader && !*router->sought)
         append_part(message, MESSAGE_BYTES, "; ",
                     "no node knows a cluster leader: run `ticketing status` on a node to see why");
 }

@@ -10,6 +10,9 @@ static const double deposed_patience = 0.25; /* for a leader to say that its ter
 static const double leaderless_patience = 5; /* for a node that knows no leader, if its name has other addresses */
 static const double domain_quiet = 250; /* without a serving node, before another domain may replace a connected one */
 
+/* Replaces hint_patience if the leader may only be busy or full. New connections would slow it further. */
+static const double named_patience = 15;
+
 /* The pause after a refused login at an optional address, which its server counts for an alert. */
 static const double refused_pause = 3600;
 
@@ -94,10 +97,14 @@ static void reroute(struct router *router, double now) {
 
     if (router->routes > 0 && routes == 0) router->served_at = now;
     router->routes = routes;
-    router->has_served = router->has_served || routes > 0;
+    if (routes > 0) {
+        router->has_served = true;
+        *router->sought = '\0';
+        router->searching = false;
+    }
     router->two_domains = false;
     EACH (struct peer, peer, &router->peers, node) {
-        if (routes > 0 && peer->other_domain) router->two_domains = true;
+        if (routes > 0 && peer->other_domain && !peer->hinted) router->two_domains = true;
     }
 }
 
@@ -117,7 +124,8 @@ static void end_connection(struct router *router, struct connection *connection,
     connection->discards_unsent = connection->in_flight > 0;
     close_connection(router, connection);
     set_failure(&connection->failure, false, "the connection ended: %s", reason);
-    log_event(router, "the connection to %s ended: %s", peer->address.text, reason);
+    if (!(connection->searches && router->searching))
+        log_event(router, "the connection to %s ended: %s", peer->address.text, reason);
     peer->connection = NULL;
     if (now >= connection->opened_at + short_lived) peer->failures = 0;
     back_off(router, peer, &connection->failure, now);
@@ -162,6 +170,7 @@ INTERNAL void router_moved(struct router *router, struct connection *connection,
     const char *leader = "";
     if (text.size > 0) leader = parse_address(text, &address) ? unusable_leader : address.text;
 
+    snprintf(connection->names, sizeof connection->names, "%s", leader);
     bool served = connection->serves;
     connection->serves = strcmp(leader, connection->peer->address.text) == 0 && term >= router->term;
     if (connection->serves && !served && connection->longest_lease_millis == 0)
@@ -170,6 +179,7 @@ INTERNAL void router_moved(struct router *router, struct connection *connection,
         snprintf(router->leader, sizeof router->leader, "%s", leader);
         router->term = term;
         router->hinted_at = now;
+        *router->sought = '\0';
         seek(router, leader);
     }
     reroute(router, now);
@@ -190,7 +200,8 @@ INTERNAL void router_learn(struct router *router, struct connection *connection,
 static bool gives_way(const struct router *router, const struct welcome *welcome, double now) {
     if (now < router->holds_until) return false;
     bool is_connected = false;
-    EACH (struct peer, peer, &router->peers, node) is_connected = is_connected || peer->connection;
+    /* A connection that this client has ended itself is no sign that our domain is gone. */
+    EACH (struct peer, peer, &router->peers, node) is_connected = is_connected || peer->connection || peer->redials;
     if (!is_connected) return true;
     /* Ours was only the first to answer. It may be a leftover node of an earlier cluster. */
     if (!router->has_served && (welcome->serves || *welcome->leader)) return true;
@@ -208,8 +219,18 @@ static void enter_domain(struct router *router, const char domain[DOMAIN_BYTES],
     router->has_served = false;
     router->served_at = now;
     *router->leader = '\0';
+    *router->sought = '\0';
     router->term = 0;
     memset(router->seats, 0, sizeof router->seats);
+}
+
+/* Says why this client does not follow a peer into another domain. */
+static const char *domain_refusal(const struct peer *peer) {
+    if (peer->hinted)
+        return "a node advertises this address, but from here it leads to another server "
+               "(if the cluster was refounded, list all its nodes)";
+    return "it has another domain than the one in which this client still has a connection or a lock: "
+           "the server has restarted, or it is another one";
 }
 
 /* Opens a connection whose node has proved itself, unless its domain is refused. */
@@ -217,17 +238,10 @@ static bool admit(struct router *router, struct connection *connection, struct f
     struct peer *peer = connection->peer;
     const struct welcome *welcome = &connection->welcome;
     if (!router->has_domain || memcmp(welcome->domain, router->domain, DOMAIN_BYTES) != 0) {
-        if (peer->learned) {
+        if (peer->hinted || !gives_way(router, welcome, now)) {
+            peer->other_domain = welcome->serves || *welcome->leader; /* A load balancer may lead only to followers. */
             close_connection(router, connection);
-            return set_failure(failure, false,
-                               "a node advertises this address, but from here it leads to another server");
-        }
-        if (!gives_way(router, welcome, now)) {
-            peer->other_domain = welcome->serves;
-            close_connection(router, connection);
-            return set_failure(failure, false,
-                               "it has another domain than the one in which this client still has a connection or a "
-                               "lock: the server has restarted, or it is another one");
+            return set_failure(failure, false, "%s", domain_refusal(peer));
         }
         enter_domain(router, welcome->domain, now);
     }
@@ -237,9 +251,17 @@ static bool admit(struct router *router, struct connection *connection, struct f
     append_ping(&connection->output, FEATURES_OWNER);
     peer->connection = connection;
     peer->failure = (struct failure){0};
-    peer->warned = (struct failure){0};
-    log_event(router, "connected to %s", peer->address.text);
+    router->direct = router->direct || peer->hinted;
+    connection->searches = router->searching && !welcome->serves;
+    if (!connection->searches) {
+        peer->warned = (struct failure){0};
+        log_event(router, "connected to %s", peer->address.text);
+    }
 
+    memcpy(connection->names, welcome->leader, ADDRESS_BYTES);
+    /* A repeat must not hurry the dials of a leader that is full. */
+    if (strcmp(welcome->leader, router->sought) == 0) return true;
+    memcpy(router->sought, welcome->leader, ADDRESS_BYTES);
     if (*welcome->leader && router->term == 0) { /* A welcome names no term, so any hint with one is worth more. */
         memcpy(router->leader, welcome->leader, ADDRESS_BYTES);
         router->hinted_at = now;
@@ -251,6 +273,7 @@ static bool admit(struct router *router, struct connection *connection, struct f
 static void conclude_dial(struct router *router, struct peer *peer, double now) {
     struct failure failure = dial_failure(peer);
     peer->other_domain = false;
+    peer->redials = false; /* This comes first, because gives_way() waits only for the redials of other peers. */
     peer->unreachable = !peer->dial.found || !admit(router, peer->dial.found, &failure, now);
     peer->dial.found = NULL;
     if (peer->unreachable) {
@@ -267,7 +290,7 @@ static void conclude_dial(struct router *router, struct peer *peer, double now) 
 static double advance_peer(struct router *router, struct peer *peer, double now) {
     if (peer->connection) return NEVER;
     if (!peer->dial.active) {
-        bool is_outdated = peer->hinted && strcmp(peer->address.text, router->leader) != 0 && !has_seat(router, peer);
+        bool is_outdated = peer->hinted && !is_named(router, peer) && !has_seat(router, peer);
         if (is_outdated && *peer->failure.text) {
             list_remove(&router->peers, &peer->node);
             free(peer);
@@ -307,19 +330,41 @@ static double watch_connection(struct router *router, struct connection *connect
     return now;
 }
 
+/* Returns when another dial of a connection's address may reach a leader, and sets `leader` to that leader. */
+static double redial_at(const struct router *router, const struct connection *connection, const char **leader) {
+    double since = max_of(connection->opened_at, max_of(router->hinted_at, router->served_at));
+    double due = since + hint_patience;
+    if (*router->leader && connection->opened_at < router->hinted_at) {
+        *leader = router->leader;
+        return due; /* It may lead under another address than the one that was dialled. */
+    }
+    *leader = connection->names;
+    const struct peer *named = find_peer(router, connection->names);
+    if (named == connection->peer) return due; /* The leader's address has led to another node, as through a tunnel. */
+    bool may_be_balancer = !connection->peer->hinted && (!named || named->hinted);
+    if (!*connection->names || !may_be_balancer) return NEVER;
+    if (router->direct) return since + named_patience;
+    /* With so many addresses, it is more likely that all nodes are listed, under other addresses. */
+    if (router->has_served && !learns(router)) return max_of(due, router->served_at + named_patience);
+    return due;
+}
+
 /* Ends a connection while no node serves, if a new welcome could tell more. Returns when to look again. */
 static double look_for_leader(struct router *router, struct connection *connection, double now) {
-    double since = max_of(router->hinted_at, router->served_at);
-    double end_at = NEVER;
-    const char *reason = "";
-    if (*router->leader && connection->opened_at < router->hinted_at) {
-        end_at = since + hint_patience; /* It may lead under another address than the one that was dialled. */
-        reason = "a cluster leader is named, and no node serves";
+    const char *leader;
+    double end_at = redial_at(router, connection, &leader);
+    if (now >= end_at) {
+        char reason[REASON_BYTES];
+        snprintf(reason, sizeof reason, "%s is said to lead, and no node serves", leader);
+        router->searching = true;
+        connection->peer->redials = true;
+        end_connection(router, connection, reason, now);
     } else if (!*router->leader && connection->peer->targets.count > 1 && connection->in_flight == 0) {
-        end_at = max_of(since, connection->opened_at) + leaderless_patience;
-        reason = "it knows no leader, and its name has other addresses";
+        double since = max_of(connection->opened_at, max_of(router->hinted_at, router->served_at));
+        end_at = min_of(end_at, since + leaderless_patience);
+        if (now >= end_at)
+            end_connection(router, connection, "it knows no leader, and its name has other addresses", now);
     }
-    if (now >= end_at) end_connection(router, connection, reason, now);
     return end_at;
 }
 

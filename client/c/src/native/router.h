@@ -62,7 +62,8 @@ struct peer {
     struct failure failure; /* of the last dial or connection */
     struct failure warned;  /* the last one that was logged since there was a connection */
     bool unreachable;       /* The last dial has failed. */
-    bool other_domain;      /* The last dial has met a serving node of another domain. */
+    bool other_domain;      /* The last dial has met a node of another domain that serves or names a leader. */
+    bool redials;           /* Its connection was ended to find the leader, and the next dial has no outcome yet. */
 };
 
 enum connection_state {
@@ -81,6 +82,9 @@ struct connection {
     char target[TARGET_BYTES];
     bool written_secret; /* It proves the secret as it was written, and not trimmed. */
     struct welcome welcome;
+    /* The leader that the node has named last. It is empty for none. */
+    char names[ADDRESS_BYTES];
+    bool searches; /* The router was still searching for the leader after the welcome. */
     bool serves;   /* as the node has said last */
     bool is_route; /* It leads to the leader, or no leader is known and the node says that it serves. */
     bool reads_age;
@@ -118,6 +122,10 @@ struct router {
     char leader[ADDRESS_BYTES];
     uint64_t term;
     double hinted_at;
+    /* The leader that the last welcome has named, until a node serves or a newer hint comes. */
+    char sought[ADDRESS_BYTES];
+    bool searching; /* A connection was ended to find the leader, and no node has served since. */
+    bool direct;    /* A node has once been reached at an address that is not configured. */
     char seats[MAX_SEATS][ADDRESS_BYTES];
     double learn_at;       /* when to ask for the addresses of the seats; 0 until a node has offered them */
     double holds_until;    /* The broker sets it before router_advance(): the latest deadline of a held lock. */
@@ -153,6 +161,12 @@ INTERNAL double random_fraction(const struct router *);
 /* seats.c */
 
 INTERNAL bool has_seat(const struct router *, const struct peer *);
+
+/* Reports whether so few addresses are configured that the client asks for those of the nodes. */
+INTERNAL bool learns(const struct router *);
+
+/* Reports whether the address of a peer is said to be that of the leader. */
+INTERNAL bool is_named(const struct router *, const struct peer *);
 
 /* Reports whether a peer has no connection, and is dialled only to hear of the next leader. The failures of such a peer
  * are not reported. */

@@ -13,8 +13,18 @@ INTERNAL bool has_seat(const struct router *router, const struct peer *peer) {
     return false;
 }
 
+INTERNAL bool learns(const struct router *router) {
+    size_t configured = 0;
+    EACH (struct peer, peer, &router->peers, node) configured += !peer->hinted;
+    return configured < ENOUGH_ADDRESSES;
+}
+
+INTERNAL bool is_named(const struct router *router, const struct peer *peer) {
+    return strcmp(peer->address.text, router->leader) == 0 || strcmp(peer->address.text, router->sought) == 0;
+}
+
 INTERNAL bool is_optional(const struct router *router, const struct peer *peer) {
-    return peer->learned && !peer->connection && strcmp(peer->address.text, router->leader) != 0;
+    return peer->learned && !peer->connection && !is_named(router, peer);
 }
 
 static bool can_tell_nodes(const struct peer *peer) {
@@ -22,13 +32,9 @@ static bool can_tell_nodes(const struct peer *peer) {
 }
 
 INTERNAL double ask_nodes(struct router *router, double now) {
-    size_t configured = 0;
     bool is_offered = false;
-    EACH (struct peer, peer, &router->peers, node) {
-        configured += !peer->hinted;
-        is_offered = is_offered || can_tell_nodes(peer);
-    }
-    if (configured >= ENOUGH_ADDRESSES || !is_offered) return NEVER;
+    EACH (struct peer, peer, &router->peers, node) is_offered = is_offered || can_tell_nodes(peer);
+    if (!learns(router) || !is_offered) return NEVER;
 
     if (router->learn_at == 0) router->learn_at = now + learn_after;
     if (now >= router->learn_at) {
