@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using Ticketing.Core;
@@ -36,6 +37,22 @@ static class BrokerTests
         var sessions = broker.Dials.Select(peer => broker.Routing.Connected(peer, new(true, 100, "d", ""), false, 0));
         broker.EndSession(sessions.ToList()[0], new IOException("killed"), 1);
         True(log.Contains("the cluster leader is b:1"));
+    }
+
+    public static void ASearchForTheLeaderLogsOnlyItsFirstConnection()
+    {
+        var log = new List<(TraceLevel Level, string Text)>();
+        var broker = new Broker(["a:1"], new SecureRandom(), (level, text) => log.Add((level, text)));
+        for (var now = 0.0; now < 5000; now = Math.Max(now, broker.SweepAt))
+        {
+            broker.Sweep(now, lateMs: 0);
+            if (broker.Dials.TryDequeue(out var peer) && peer.Address == "a:1")
+                broker.Routing.Connected(peer, new(false, 100, "d", "hidden:1"), false, now);
+        }
+        Equal(5, log.Count(line => line.Text == "connected to a:1"));
+        log.RemoveAll(line => line.Level == TraceLevel.Verbose);
+        Equal(2, log.Count);
+        Contains("hidden:1 is said to lead", log[1].Text);
     }
 
     public static void TheWorkOfAFirstDialDoesNotFailACall()

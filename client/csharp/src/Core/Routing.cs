@@ -23,6 +23,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     /// <summary>How long a connected node that others name as the cluster leader may take to say so itself.</summary>
     private const double HintPatienceMs = 1000;
 
+    /// <summary>The wait for a cluster leader that may only be busy. New connections would slow it further.</summary>
+    private const double NamedPatienceMs = 15_000;
+
     /// <summary>How long a cluster leader may take to say that its term is over, once a later one serves.</summary>
     private const double DeposedPatienceMs = 250;
 
@@ -42,6 +45,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     private double servedAt = Broker.LongAgo;
     private double workedAt = Broker.LongAgo;
     private bool hasDomainServed; // A serving node has been met since this domain was entered.
+    private string sought = ""; // The leader that the last welcome has named, until a node serves or a new hint comes.
+    private bool isSearching; // A session was ended to find the leader, and no node has served since.
+    private bool isDirect; // A node has once been reached at an address that is not configured.
 
     /// <summary>The oldest session is the first. All are of one domain.</summary>
     public List<Session> Sessions { get; } = [];
@@ -55,7 +61,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     public bool HasServed { get; private set; }
 
     /// <summary>Nodes of two domains serve, so it cannot be known which to ask.</summary>
-    public bool HasTwoDomains => Route is not null && peers.Exists(peer => peer.IsStranger);
+    public bool HasTwoDomains => Route is not null && peers.Exists(peer => peer.IsStranger && !peer.IsHinted);
 
     public bool IsRefusedEverywhere => Needed.TrueForAll(peer => peer.Error is AuthException);
 
@@ -84,7 +90,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     {
         if (HasTwoDomains) return "two domains serve at once: some addresses lead to another server or cluster";
         if (Route is not null) return Route.FeaturePings > 0 ? $"{Route.Peer.Address}: a ping has no answer" : null;
-        var groups = Needed.GroupBy(ObstacleAt, peer => peer.Address);
+        // Even at an optional address, a stranger may be the only sign of a refounding.
+        var reported = peers.Where(peer => !IsOptional(peer) || (peer.IsStranger && Sessions.Count == 0));
+        var groups = reported.GroupBy(ObstacleAt, peer => peer.Address);
         return string.Join("; ", groups.Select(group => $"{string.Join(", ", group)}: {group.Key}"));
     }
 
@@ -101,27 +109,24 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     public Session? Connected(Peer peer, Welcome welcome, bool hasAlternatives, double now)
     {
         Worked(peer, now);
-        if (welcome.Domain != Domain && peer.IsLearned)
+        if (welcome.Domain != Domain && !MaybeEnterDomain(peer, welcome, now))
         {
-            const string Reason = "a node advertises this address, but from here it leads to another server";
-            Failed(peer, new IOException(Reason), now);
+            Failed(peer, new IOException(Refusal(peer, welcome.Domain)), now);
+            peer.IsStranger = welcome.Serves || welcome.Leader != ""; // A load balancer may lead only to followers.
             return null;
         }
-        if (welcome.Domain != Domain && !MaybeEnterDomain(welcome, now))
-        {
-            var reason = $"its domain is {welcome.Domain}, and this client has a connection or a lock in {Domain}";
-            Failed(peer, new IOException(reason), now);
-            peer.IsStranger = welcome.Serves;
-            return null;
-        }
-        var session = new Session(peer, welcome, hasAlternatives, now);
+        var named = Addresses.TryParse(welcome.Leader) ?? "";
+        var searches = isSearching && !welcome.Serves;
+        var session = new Session(peer, welcome, hasAlternatives, now) { Names = named, Searches = searches };
         peer.Session = session;
         peer.Error = null;
-        peer.Warned = null;
+        if (!searches) peer.Warned = null;
         peer.IsStranger = false;
+        peer.Redials = false;
+        isDirect |= peer.IsHinted;
         Sessions.Add(session);
-        broker.Log(TraceLevel.Info, $"connected to {peer.Address}");
-        if (Addresses.TryParse(welcome.Leader) is { } named)
+        broker.Log(searches ? TraceLevel.Verbose : TraceLevel.Info, $"connected to {peer.Address}");
+        if (named != "" && named != sought) // A repeat must not hurry the dials of a cluster leader that is full.
         {
             if (term == 0) // A welcome names no term, so any hint with a term is worth more.
             {
@@ -130,6 +135,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
             }
             Seek(named, now);
         }
+        sought = named;
         Reroute(now);
         return session;
     }
@@ -138,6 +144,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     public void Failed(Peer peer, Exception error, double now)
     {
         var level = error.Message == peer.Warned || IsOptional(peer) ? TraceLevel.Verbose : TraceLevel.Warning;
+        if (isSearching && peer.Session is { Searches: true }) level = TraceLevel.Verbose;
         if (level == TraceLevel.Warning) peer.Warned = error.Message;
         if (peer.Session is { } session)
         {
@@ -148,6 +155,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         else
         {
             broker.Log(level, $"cannot connect to {peer.Address}: {error.Message}");
+            peer.Redials = false;
         }
         peer.Session = null;
         peer.Error = error;
@@ -162,6 +170,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     public void Moved(Session session, string text, ulong term, double now)
     {
         var named = text == "" ? "" : Addresses.TryParse(text) ?? UnusableLeader;
+        session.Names = named;
         var served = session.Serves;
         session.Serves = named == session.Peer.Address && term >= this.term;
         if (session.Serves && !served) session.AskFeatures(); // A joining node did not know the longest lease.
@@ -170,6 +179,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
             leader = named;
             this.term = term;
             hintedAt = now;
+            sought = "";
             if (named is not ("" or UnusableLeader)) Seek(named, now);
         }
         Reroute(now);
@@ -188,6 +198,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     /// <summary>Dials, pings, and ends the sessions that are of no more use.</summary>
     public void Sweep(double now, bool mayJudge)
     {
+        if (mayJudge && Route is null) AskAgain(now);
         foreach (var session in Sessions.ToArray())
         {
             var (at, reason) = EndOf(session);
@@ -205,18 +216,22 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         }
     }
 
-    private static string ObstacleAt(Peer peer)
+    private string ObstacleAt(Peer peer)
     {
+        if (peer.Session is not null && (leader != "" || sought != "")) return "connected, and does not serve";
         if (peer.Session is not null) return "connected, but there is no cluster leader (see `ticketing status`)";
         return peer.Error?.Message
             ?? "no answer yet (is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)";
     }
 
     /// <summary>Reports whether a peer has no session, and is dialled only to hear of the next leader.</summary>
-    private bool IsOptional(Peer peer) => peer.IsLearned && peer.Session is null && peer.Address != leader;
+    private bool IsOptional(Peer peer) => peer.IsLearned && peer.Session is null && !IsNamed(peer);
 
     /// <summary>Reports whether a peer is not configured, not the leader and not the address of a seat.</summary>
-    private bool IsOutdated(Peer peer) => peer.IsHinted && peer.Address != leader && !seats.Has(peer.Address);
+    private bool IsOutdated(Peer peer) => peer.IsHinted && !IsNamed(peer) && !seats.Has(peer.Address);
+
+    /// <summary>Reports whether the address of a peer is said to be that of the cluster leader.</summary>
+    private bool IsNamed(Peer peer) => peer.Address == leader || peer.Address == sought;
 
     /// <summary>Returns the longest pause before the next dial of a peer that has just failed.</summary>
     private double Backoff(Peer peer)
@@ -237,12 +252,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
             if (isPassedOver && session.Term < term && predatesHint)
                 return (hintedAt + DeposedPatienceMs, $"{leader} leads in a later term");
         }
-        else if (leader != "")
-        {
-            // The node may be the cluster leader under another address than it advertises. Its next welcome tells.
-            if (predatesHint) return (quietSince + HintPatienceMs, $"{leader} is said to lead, and no node serves");
-        }
-        else if (session.HasAlternatives && session.InFlight == 0)
+        else if (leader == "" && session.HasAlternatives && session.InFlight == 0)
         {
             var at = Math.Max(quietSince, session.OpenedAt) + LeaderlessPatienceMs;
             return (at, "it knows no cluster leader, and its name has other addresses");
@@ -250,19 +260,60 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         return (Broker.Never, "");
     }
 
+    /// <summary>Ends the sessions whose next welcome may be that of the cluster leader.</summary>
+    private void AskAgain(double now)
+    {
+        foreach (var session in Sessions.ToArray())
+        {
+            var (named, due) = RedialAt(session);
+            if (!broker.IsDue(due, now)) continue;
+            isSearching = true;
+            session.Peer.Redials = true;
+            broker.EndSession(session, new IOException($"{named} is said to lead, and no node serves"), now);
+        }
+    }
+
+    /// <summary>Says which leader another dial of a session's address may reach, and when to try that.</summary>
+    private (string Leader, double Due) RedialAt(Session session)
+    {
+        var since = Math.Max(session.OpenedAt, Math.Max(hintedAt, servedAt));
+        var due = since + HintPatienceMs;
+        // The node may be the cluster leader under another address than it advertises. Its next welcome tells.
+        if (leader != "" && session.OpenedAt < hintedAt) return (leader, due);
+        var named = session.Names;
+        // The cluster leader's address has led to another node, as through a tunnel.
+        if (named == session.Peer.Address) return (named, due);
+        var mayBeBalancer = !session.Peer.IsHinted && !peers.Exists(peer => peer.Address == named && !peer.IsHinted);
+        if (named == "" || !mayBeBalancer) return (named, Broker.Never);
+        if (isDirect) return (named, since + NamedPatienceMs);
+        // With so many addresses, it is more likely that all nodes are listed, under other addresses.
+        if (hasDomainServed && !seats.Learns) return (named, Math.Max(due, servedAt + NamedPatienceMs));
+        return (named, due);
+    }
+
+    /// <summary>Says why this client does not follow a peer into another domain.</summary>
+    private string Refusal(Peer peer, string other)
+    {
+        if (!peer.IsHinted) return $"its domain is {other}, and this client has a connection or a lock in {Domain}";
+        return "a node advertises this address, but from here it leads to another server "
+            + "(if the cluster was refounded, list all its nodes)";
+    }
+
     /// <summary>Reports whether the domain of a welcome may take the place of ours.</summary>
-    private bool GivesWay(Welcome welcome, double now)
+    private bool GivesWay(Peer dialled, Welcome welcome, double now)
     {
         if (broker.Releases.HoldsAny(now)) return false;
-        if (Sessions.Count == 0) return true;
+        // A session that this client has ended itself is no sign that our domain is gone.
+        var awaitsRedial = peers.Exists(peer => peer != dialled && peer.Redials);
+        if (Sessions.Count == 0 && !awaitsRedial) return true;
         // Our domain was only the first to answer. It may be a leftover node of an earlier cluster.
         if (!hasDomainServed && (welcome.Serves || welcome.Leader != "")) return true;
         return Route is null && now - servedAt >= DomainQuietMs;
     }
 
-    private bool MaybeEnterDomain(Welcome welcome, double now)
+    private bool MaybeEnterDomain(Peer dialled, Welcome welcome, double now)
     {
-        if (!GivesWay(welcome, now)) return false;
+        if (dialled.IsHinted || !GivesWay(dialled, welcome, now)) return false;
         foreach (var session in Sessions.ToArray())
             broker.EndSession(session, new IOException("another domain has taken the place of its own"), now);
         foreach (var peer in peers) peer.IsStranger = false;
@@ -274,6 +325,7 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         leader = "";
         term = 0;
         hintedAt = Broker.LongAgo;
+        sought = "";
         return true;
     }
 
@@ -296,6 +348,11 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         var before = Route;
         Route = Sessions.Find(session => session.Serves && session.Peer.Address == leader)
             ?? Sessions.Find(session => session.Serves);
+        if (Route is not null)
+        {
+            sought = "";
+            isSearching = false;
+        }
         if (Route == before) return;
         if (Route is null)
         {

@@ -17,6 +17,8 @@ internal sealed class Seats(int configured)
     private readonly string?[] addresses = new string?[MaxSeats];
     private double? learnAt; // It is null until a node has offered the addresses.
 
+    public bool Learns => configured < EnoughAddresses;
+
     public bool Has(string address) => addresses.Contains(address);
 
     /// <summary>Replaces the address of a seat. Returns false if there is no such seat.</summary>
@@ -33,7 +35,7 @@ internal sealed class Seats(int configured)
     public double AskNodes(List<Session> sessions, double now)
     {
         var offering = sessions.FindAll(session => session.Serves && session.OffersNodes);
-        if (configured >= EnoughAddresses || offering.Count == 0) return Broker.Never;
+        if (!Learns || offering.Count == 0) return Broker.Never;
         learnAt ??= now + LearnAfterMs;
         if (now >= learnAt)
         {

@@ -28,8 +28,11 @@ internal sealed class Peer(string address, bool isHinted)
 
     public int Failures { get; set; }
 
-    /// <summary>The last dial met a serving node of another domain.</summary>
+    /// <summary>The last dial met a node of another domain that serves or names a cluster leader.</summary>
     public bool IsStranger { get; set; }
+
+    /// <summary>Its session was ended to find the cluster leader, and the next dial has no outcome yet.</summary>
+    public bool Redials { get; set; }
 }
 
 /// <summary>What is known of one connection to a node that has proved itself.</summary>
@@ -60,6 +63,12 @@ internal sealed class Session
     public double OpenedAt { get; }
 
     public bool Serves { get; set; }
+
+    /// <summary>The cluster leader that the node has named last, or "" for none.</summary>
+    public string Names { get; set; } = "";
+
+    /// <summary>The client was still searching for the cluster leader after the welcome.</summary>
+    public bool Searches { get; init; }
 
     public double WroteAt { get; set; }
 
