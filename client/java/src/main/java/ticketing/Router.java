@@ -27,6 +27,8 @@ final class Router {
     private static final String UNUSABLE_LEADER = "a node with an unusable address";
     /** How long a connected node that others name as the leader may take to say so itself. */
     private static final long HINT_PATIENCE = Clock.SECOND;
+    /** Replaces HINT_PATIENCE if the leader may only be busy or full. New connections would slow it further. */
+    private static final long NAMED_PATIENCE = 15 * Clock.SECOND;
     /** How long a leader may take to say that its term is over, once a later leader serves. */
     private static final long DEPOSED_PATIENCE = 250 * Clock.MILLISECOND;
     /** How long a node may know no leader before another address of its name is tried. */
@@ -57,6 +59,12 @@ final class Router {
     private String leader = "";
     private long term;
     private long hintedAt;
+    /** The leader that the last welcome has named, until a node serves or a newer hint comes. */
+    private String sought = "";
+    /** A session was ended to find the leader, and no node has served since. Further sessions are not logged. */
+    private boolean searching;
+    /** This client has once reached a node at an address that is not configured. */
+    private boolean direct;
 
     /** An address that is dialled again and again. */
     private static final class Peer {
@@ -77,14 +85,19 @@ final class Router {
         Exception error;
         /** One side has refused the other's secret or certificate. */
         boolean rejected;
-        /** The last dial met a serving node of another domain. */
+        /** The last dial met a node of another domain that serves or names a leader. */
         boolean stranger;
+        /** Its session was ended to find the leader, and the next dial has no outcome yet. */
+        boolean redials;
 
         Peer(String address, boolean hinted) {
             this.address = address;
             this.hinted = hinted;
         }
     }
+
+    /** The leader that another dial of a session's address may reach, and when to try that. */
+    private record Redial(String leader, long due) {}
 
     Router(List<String> addresses, Alarm alarm, RandomGenerator random, Consumer<String> log, long now) {
         this.log = log;
@@ -144,15 +157,10 @@ final class Router {
     Session connected(String address, Handshake.Welcome welcome, boolean hasSiblings, boolean holding, long now) {
         Peer peer = peers.get(address);
         if (!welcome.domain().equals(domain)) {
-            if (peer.learned) {
-                String reason = "a node advertises this address, but from here it leads to another server";
-                dialFailed(address, new IOException(reason), now);
-                return null;
-            }
-            if (holding || !givesWayTo(welcome, now)) {
-                dialFailed(address, new IOException("its domain is " + welcome.domain() + ", and this client still "
-                        + "has a connection or a lock in " + domain), now);
-                peer.stranger = welcome.serves();
+            if (peer.hinted || holding || !givesWayTo(peer, welcome, now)) {
+                dialFailed(address, new IOException(refusal(peer, welcome.domain())), now);
+                // A load balancer may lead only to a follower of the other cluster.
+                peer.stranger = welcome.serves() || !welcome.leader().isEmpty();
                 reroute(now);
                 return null;
             }
@@ -162,17 +170,24 @@ final class Router {
         peer.rejected = false;
         peer.stranger = false;
         peer.error = null;
-        peer.warned = null;
+        peer.redials = false;
+        direct |= peer.hinted;
         sessions.add(peer.session);
-        log.accept("connected to " + address);
+        peer.session.searches = searching && !welcome.serves();
+        if (!peer.session.searches) {
+            peer.warned = null;
+            log.accept("connected to " + address);
+        }
         String named = parseHint(welcome.leader());
-        if (!named.isEmpty()) {
+        peer.session.names = named;
+        if (!named.isEmpty() && !named.equals(sought)) { // A repeat must not hurry the dials of a leader that is full.
             if (term == 0) { // A welcome names no term, so any hint with one is worth more.
                 leader = named;
                 hintedAt = now;
             }
             seek(named);
         }
+        sought = named;
         reroute(now);
         return peer.session;
     }
@@ -187,6 +202,7 @@ final class Router {
         peer.error = error;
         peer.rejected = error instanceof Handshake.Rejected;
         peer.stranger = false;
+        peer.redials = false;
         backOff(peer, problem, now);
     }
 
@@ -199,7 +215,9 @@ final class Router {
             peer.failures = 0;
         }
         String problem = "the connection to " + session.address + " ended: " + session.endReason();
-        log.accept(problem);
+        if (!(session.searches && searching)) {
+            log.accept(problem);
+        }
         peer.error = session.endCause();
         backOff(peer, problem, now);
     }
@@ -209,11 +227,13 @@ final class Router {
         String address = parseHint(text);
         String named = address.isEmpty() && !text.isEmpty() ? UNUSABLE_LEADER : address;
         boolean current = Long.compareUnsigned(hintTerm, term) >= 0;
+        session.names = named;
         session.setServes(current && named.equals(session.address), now);
         if (current && (hintTerm != term || !named.equals(leader))) {
             leader = named;
             term = hintTerm;
             hintedAt = now;
+            sought = "";
             if (!address.isEmpty()) {
                 seek(address);
             }
@@ -293,7 +313,11 @@ final class Router {
         if (twoDomains) {
             obstacles.add("two domains serve at once: some addresses lead to another server or cluster; correct them");
         }
-        for (Peer peer : needed()) {
+        for (Peer peer : peers.values()) {
+            // Even at an optional address, a stranger may be the only sign of a refounding.
+            if (isOptional(peer) && !(peer.stranger && sessions.isEmpty())) {
+                continue;
+            }
             if (peer.session == null) {
                 obstacles.add(peer.problem != null ? peer.problem : "connect to " + peer.address + ": no answer yet "
                         + "(is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)");
@@ -302,7 +326,7 @@ final class Router {
                 obstacles.add(peer.address + ": connected, and does not " + missing);
             }
         }
-        if (routes.isEmpty() && leader.isEmpty() && peers.values().stream().anyMatch(peer -> peer.session != null)) {
+        if (routes.isEmpty() && leader.isEmpty() && sought.isEmpty() && !sessions.isEmpty()) {
             obstacles.add("no node knows a cluster leader: run `ticketing status` on a node to see why");
         }
         return joinByReason(obstacles);
@@ -323,7 +347,12 @@ final class Router {
 
     /** Reports whether a peer has no session, and is dialled only to hear of the next leader. */
     private boolean isOptional(Peer peer) {
-        return peer.learned && peer.session == null && !peer.address.equals(leader);
+        return peer.learned && peer.session == null && !isNamed(peer);
+    }
+
+    /** Reports whether the address of a peer is said to be that of the leader. */
+    private boolean isNamed(Peer peer) {
+        return peer.address.equals(leader) || peer.address.equals(sought);
     }
 
     /** Returns the peers whose failures are reported. */
@@ -333,7 +362,7 @@ final class Router {
 
     /** Reports whether a peer is not configured, not the leader and not the address of a seat. */
     private boolean isOutdated(Peer peer) {
-        return peer.hinted && !peer.address.equals(leader) && !seats.has(peer.address);
+        return peer.hinted && !isNamed(peer) && !seats.has(peer.address);
     }
 
     /** Ends a session whose role is in doubt. The next welcome tells the role. */
@@ -345,21 +374,58 @@ final class Router {
             if (deposed && alarm.isDue(hintedAt + DEPOSED_PATIENCE, now)) {
                 session.end(leader + " leads in a later term, and nothing was heard of this node since");
             }
-        } else if (!leader.isEmpty()) {
-            // This finds a leader whose advertised address differs from the one that is dialled.
-            if (predatesHint && alarm.isDue(Math.max(hintedAt, lastServed) + HINT_PATIENCE, now)) {
-                session.end(leader + " is said to lead, and no node serves");
-            }
-        } else if (session.hasSiblings && session.attempts.isEmpty()) {
+            return;
+        }
+        Redial redial = redialAt(session);
+        if (alarm.isDue(redial.due(), now)) {
+            searching = true;
+            peers.get(session.address).redials = true;
+            session.end(redial.leader() + " is said to lead, and no node serves");
+        } else if (leader.isEmpty() && session.hasSiblings && session.attempts.isEmpty()) {
             if (alarm.isDue(Math.max(session.opened, Math.max(hintedAt, lastServed)) + LEADERLESS_PATIENCE, now)) {
                 session.end("it knows no leader, and its name has other addresses");
             }
         }
     }
 
+    private Redial redialAt(Session session) {
+        long since = Math.max(session.opened, Math.max(hintedAt, lastServed));
+        long due = since + HINT_PATIENCE;
+        if (!leader.isEmpty() && session.opened < hintedAt) {
+            return new Redial(leader, due); // Its node may lead under another address than the one that was dialled.
+        }
+        if (session.names.equals(session.address)) {
+            return new Redial(session.names, due); // The leader's address has led to another node, as through a tunnel.
+        }
+        boolean mayBeBalancer = isConfigured(session.address) && !isConfigured(session.names);
+        if (session.names.isEmpty() || !mayBeBalancer) {
+            due = Clock.NEVER;
+        } else if (direct) {
+            due = since + NAMED_PATIENCE;
+        } else if (domainHasServed && !seats.learns()) { // All nodes are probably listed, under other addresses.
+            due = Math.max(due, lastServed + NAMED_PATIENCE);
+        }
+        return new Redial(session.names, due);
+    }
+
+    private boolean isConfigured(String address) {
+        return peers.containsKey(address) && !peers.get(address).hinted;
+    }
+
+    /** Says why this client does not follow a peer into another domain. */
+    private String refusal(Peer peer, String other) {
+        if (peer.hinted) {
+            return "a node advertises this address, but from here it leads to another server "
+                    + "(if the cluster was refounded, list all its nodes)";
+        }
+        return "its domain is " + other + ", and this client still has a connection or a lock in " + domain;
+    }
+
     /** Reports whether the domain of this node may take the place of ours, in which no lock is held. */
-    private boolean givesWayTo(Handshake.Welcome other, long now) {
-        if (sessions.isEmpty()) {
+    private boolean givesWayTo(Peer dialled, Handshake.Welcome other, long now) {
+        // A session that this client has ended itself is no sign that our domain is gone.
+        boolean awaitsRedial = peers.values().stream().anyMatch(peer -> peer != dialled && peer.redials);
+        if (sessions.isEmpty() && !awaitsRedial) {
             return true;
         }
         if (!domainHasServed && (other.serves() || !other.leader().isEmpty())) {
@@ -379,6 +445,7 @@ final class Router {
         leader = "";
         term = 0;
         hintedAt = 0;
+        sought = "";
     }
 
     private void seek(String address) {
@@ -418,8 +485,12 @@ final class Router {
         if (routes.stream().anyMatch(session -> session.address.equals(leader))) {
             routes.removeIf(session -> !session.address.equals(leader));
         }
-        twoDomains = !routes.isEmpty() && peers.values().stream().anyMatch(peer -> peer.stranger);
-        domainHasServed |= !routes.isEmpty();
+        twoDomains = !routes.isEmpty() && peers.values().stream().anyMatch(peer -> peer.stranger && !peer.hinted);
+        if (!routes.isEmpty()) {
+            domainHasServed = true;
+            sought = "";
+            searching = false;
+        }
         everServed |= domainHasServed;
         logRoute();
         alarm.ringBy(now);

@@ -22,6 +22,10 @@ final class Seats {
         learns = configured < ENOUGH_ADDRESSES;
     }
 
+    boolean learns() {
+        return learns;
+    }
+
     boolean has(String address) {
         return addresses.containsValue(address);
     }

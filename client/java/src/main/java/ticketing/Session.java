@@ -19,6 +19,10 @@ final class Session {
     boolean releasesLocks;
     /** The term that the node has told with the addresses of the nodes. */
     long term;
+    /** The leader that the node has named last, or "" for none. */
+    String names = "";
+    /** The router was still searching for the leader after the welcome. */
+    boolean searches;
 
     private final long maxInFlight;
     private ByteBuffer out = ByteBuffer.allocate(4096);

@@ -269,6 +269,20 @@ class CoreTest {
     }
 
     @Test
+    void aSearchForTheLeaderLogsOnlyItsFirstConnection() {
+        pass(0);
+        for (int i = 0; i < 5; i++) {
+            assertTrue(core.takeDials().contains("a:1"));
+            core.connected("a:1", new Handshake.Welcome(false, 100, "one", "hidden:1"), false, now);
+            pass(1200);
+        }
+        connect("a:1");
+        assertEquals(List.of("connected to a:1",
+                "the connection to a:1 ended: hidden:1 is said to lead, and no node serves",
+                "connected to a:1", "the cluster leader is a:1"), log);
+    }
+
+    @Test
     void aCandidateThatWasServedOutwaitsARefusedSecret() {
         core.disconnected(connect("a:1"), new IOException("restarted"), now);
         core.dialFailed("a:1", new Handshake.WrongSecret(""), now);
