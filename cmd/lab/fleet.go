@@ -18,6 +18,7 @@ import (
 
 const (
 	clientsInProcess = 2500             // Each has a connection to every node, and open files are limited.
+	clientsApart     = 10               // The first process has only so many, so they hardly wait for each other.
 	fleetLease       = 15 * time.Second // fleet/main.go has the same lease.
 )
 
@@ -41,7 +42,7 @@ type fleetReport struct {
 	Connections      int
 	Leads, LostLeads int // Leads counts the leads that have begun, and LostLeads those that have ended.
 	FailedReleases   int
-	Served           []time.Time
+	Served           []time.Time // Served is in the order of the processes.
 }
 
 func (l *lab) playFleet() {
@@ -95,8 +96,11 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 	output(exec.Command("go", "build", "-C", tree, "-o", program, source), nil)
 	addrs := l.join(",", func(n node) string { return n.client })
 	f := &fleet{cluster: l, clients: clients}
-	for left := clients; left > 0; left -= clientsInProcess {
-		n := min(left, clientsInProcess)
+	room := clientsApart
+	for left := clients; left > 0; {
+		n := min(left, room)
+		left -= n
+		room = clientsInProcess
 		leads := n * leadPercent / 100
 		cmd := exec.Command(program, fmt.Sprint("-clients=", n), fmt.Sprint("-leads=", leads))
 		cmd.Env = rig.CompilerEnviron("TICKETING_ADDRS=" + addrs)
@@ -113,24 +117,45 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 func (f *fleet) worstFailover(staysDown bool) figures {
 	c, worst := f.cluster, figures{}
 	for _, asking := range slices.Repeat([]bool{false, true}, times(3)) {
-		term, begin := f.settle(), time.Now()
-		c.kill(c.leader)
+		term := f.settle()
+		killed := c.leader
+		cpuBefore := c.cpuMicrosByPid()
+		begin := time.Now()
+		c.kill(killed)
 		if !staysDown {
-			must(c.launchMember(c.leader))
+			must(c.launchMember(killed))
 		}
 		if asking {
-			served := f.ask("lock").Served
-			slices.SortFunc(served, time.Time.Compare)
-			worst["p99_s"] = max(worst["p99_s"], served[(len(served)*99-1)/100].Sub(begin).Seconds())
-			worst["all_s"] = max(worst["all_s"], served[len(served)-1].Sub(begin).Seconds())
+			measured := f.serveAll(begin)
+			cpuAfter := c.cpuMicrosByPid()
+			must(c.await(c.findLeader))
+			leader := c.pids[c.leader]
+			measured["leader_cpu_us"] = (cpuAfter[leader] - cpuBefore[leader]) / float64(f.clients)
+			for figure, value := range measured {
+				worst[figure] = max(worst[figure], value)
+			}
 		}
 		if staysDown {
-			must(c.launchMember(c.leader))
+			must(c.launchMember(killed))
 		}
 		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
 	}
+	for range times(3) { // The control has no failover.
+		worst["control_s"] = max(worst["control_s"], f.serveAll(time.Now())["all_s"])
+	}
 	worst["failed_releases"] = float64(f.ask("").FailedReleases)
 	return worst
+}
+
+// serveAll lets every client take and release a lock, and returns how long after begin they got their locks.
+func (f *fleet) serveAll(begin time.Time) figures {
+	var seconds []float64
+	for _, served := range f.ask("lock").Served {
+		seconds = append(seconds, served.Sub(begin).Seconds())
+	}
+	apart := slices.Max(seconds[:min(clientsApart, len(seconds))])
+	slices.Sort(seconds)
+	return figures{"apart_s": apart, "p99_s": seconds[(len(seconds)*99-1)/100], "all_s": slices.Max(seconds)}
 }
 
 // rollingRestart restarts each node once, as soon as all are ready. It takes the cluster leader whenever it can,

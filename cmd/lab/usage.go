@@ -45,6 +45,15 @@ func (p processes) cpuMicros() float64 { return p.sum("task/*/schedstat", "") / 
 // wakeUps counts how often a thread has gone to sleep, and so had to be woken.
 func (p processes) wakeUps() float64 { return p.sum("task/*/status", "\nvoluntary_ctxt_switches:") }
 
+// cpuMicrosByPid returns the processor time that each member has used since its start.
+func (l *lab) cpuMicrosByPid() map[int]float64 {
+	used := map[int]float64{}
+	for _, pid := range l.pids {
+		used[pid] = processes{fmt.Sprint("/proc/", pid)}.cpuMicros()
+	}
+	return used
+}
+
 func freeMemory() float64 { return behind(readFile("/proc/meminfo"), "MemAvailable:") }
 
 // memory returns the peak RSS of the server or the cluster leader, and the part of its RSS that no file backs.
