@@ -99,32 +99,37 @@ func goals() []bound {
 		{"speed cluster-contended", "long_per_s/short_per_s", atLeast, 0.9},
 		{"fleet killed 10000", "p99_s", atMost, 5},
 		{"fleet dead 10000", "p99_s", atMost, 5},
+		{"fleet killed 10000", "apart_s", atMost, 1},
 		{"memory memory", "whole_scraped_own_mb", under, 4},
 		{"memory cluster-memory", "whole_peak_mb", under, 25},
 		{"memory cluster-memory", "whole_scraped_own_mb", under, 6},
 		{"memory idle", "whole_peak_mb", under, 20},
 		{"memory held", "whole_peak_mb", under, 140},
 
-		{"go goroutines 1", "do/" + fasterValkey, atLeast, 1.1},
-		{"go goroutines 64", "do/" + fasterValkey, atLeast, 4},
-		{"go goroutines 512", "do/" + fasterValkey, atLeast, 4},
-		{"go goroutines 1", "do-3/" + fastestRedlock, atLeast, 1.6},
-		{"go goroutines 64", "do-3/" + fastestRedlock, atLeast, 8},
-		{"go goroutines 512", "do-3/" + fastestRedlock, atLeast, 9},
-		{"go goroutines 1", "tls-do/" + fasterValkeyTLS, atLeast, 1.1},
 		{"go goroutines 512", "acquire/frames", atLeast, 0.3},
-		{"go goroutines 512", "do-3/do", atLeast, 0.55},
+		{"go goroutines 512", "watched-3/watched", atLeast, 0.55},
+		{"lead free", "ticketing_per_s/etcd_per_s", atLeast, 1},
+		{"lead contended", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
+		{"lead contended", "ticketing_max_ms/etcd_max_ms", atMost, 1},
 		{"quiet paced 40", "ticketing_wakeups", atMost, 12},
 		{"quiet paced 40", "ticketing_cpu_us/valkey_cpu_us", atMost, 1.5},
 		{"quiet idle", "ticketing-3_wakeups", atMost, 500},
 		{"delay delayed", "ticketing_p50_ms/limit_p50_ms", atMost, 1.15},
 		{"delay delayed", "limit_per_s/ticketing-waiters_handed_per_s", atMost, 1.15},
 	}
+	// A client should at least tie with its fastest rival, on equal work.
+	for _, scenario := range goScenarios() {
+		all = append(all,
+			bound{"go " + scenario, "watched/" + fastest("leased-"), atLeast, 1},
+			bound{"go " + scenario, "tls-watched/" + fastest("tls-leased-"), atLeast, 1},
+			bound{"go " + scenario, "acquire/" + fastest(""), atLeast, 1},
+			bound{"go " + scenario, "watched-3/" + fastest("redlock-"), atLeast, 1})
+	}
 	for _, lib := range libraries {
 		if lib.HasPeer {
 			all = append(all,
-				bound{"languages " + lib.Name + " 1", "ticketing/peer", atLeast, 1.1},
-				bound{"languages " + lib.Name + " 64", "ticketing/peer", atLeast, 1.5})
+				bound{"languages " + lib.Name + " 1", "ticketing/" + lib.Peers(), atLeast, 1},
+				bound{"languages " + lib.Name + " 64", "ticketing/" + lib.Peers(), atLeast, 1})
 		}
 	}
 	return all
@@ -161,6 +166,7 @@ func (all results) judge(out io.Writer) error {
 		bounds []bound
 	}{{"goal", goals()}, {"limit", limits}, {"floor", all.floors()}} {
 		for _, b := range kind.bounds {
+			b.figure = all.find(b.cell).resolve(b.figure)
 			values := all.find(b.cell).samples(b.figure)
 			if len(values) == 0 {
 				continue

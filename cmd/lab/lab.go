@@ -182,7 +182,7 @@ func (l *lab) visit(addr string) (locker, error) {
 func (l *lab) visitOverTLS() error {
 	connect := withDo
 	if l.server() == "valkey" {
-		connect = withRueidis
+		connect = goLibraries()["rueidis"]
 	}
 	c, err := connect(l)
 	if err != nil {

@@ -114,8 +114,8 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 	etcd.add(cell{Name: "held", N: 5500, Stopped: "time", Figures: figures{"mb": 70}.asRuns()})
 	for name, r := range (results{
 		"ticketing": rate(80_000), "valkey": rate(100_400), "ticketing-3": rate(40_000), "etcd-3": etcd,
-		"go": resultOf("goroutines", 512,
-			figures{"watched": 9, "do-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
+		"go": resultOf("goroutines", 64,
+			figures{"watched": 9, "watched-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
 			figures{"watched": 250_000, "rueidis": 70_000, "go-redis": 5}, figures{"watched": 900_000}),
 	}) {
 		all, err := readResults(root)
@@ -128,7 +128,7 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		"README.md": {"above\n", "| 250,000 | Valkey: 70,000 |", "| 800 | Redlock: 200 |", "below\n"},
 		"docs/reference/comparison.md": {
 			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "70 at 5,500: out of time", "| failed |",
-			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 100 | 200 | not run | 4 (too few runs) |",
+			"etcd-3, failover: no grant", "stores no holder", "| 64 | 800 | 200 | 4 (too few runs) | not run |",
 		},
 		"docs/reference/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
 	} {
@@ -162,10 +162,10 @@ func TestOnlyAFloorOrALimitFailsTheRun(t *testing.T) {
 		{"clients", resultOf("go", 64, figures{"client": 96, "base_client": 100}), true, "floor at least 0.97 MISSED"},
 		// Each run has its own ratio, and the fastest Redlock counts.
 		{"go", resultOf("goroutines", 512,
-			figures{"do-3": 90, "redlock-rueidis": 10, "redlock-batched": 1},
-			figures{"do-3": 100, "redlock-rueidis": 5, "redlock-batched": 1},
-			figures{"do-3": 200, "redlock-rueidis": 40, "redlock-batched": 1}),
-			false, "9 (5 to 20) goal at least 9 met"},
+			figures{"watched-3": 90, "redlock-rueidis": 10, "redlock-go-redis": 1},
+			figures{"watched-3": 100, "redlock-rueidis": 5, "redlock-go-redis": 1},
+			figures{"watched-3": 200, "redlock-rueidis": 40, "redlock-go-redis": 1}),
+			false, "watched-3/redlock-rueidis 9 (5 to 20) goal at least 1 met"},
 	} {
 		var out strings.Builder
 		err := results{c.part: c.r}.judge(&out)

@@ -5,17 +5,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
-	redsyncgoredis "github.com/go-redsync/redsync/v4/redis/goredis/v9"
-	redsyncrueidis "github.com/go-redsync/redsync/v4/redis/rueidis"
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
-	"github.com/redis/rueidis/rueidiscompat"
 )
 
 // redlockServers are three Valkey servers that know nothing of each other. None leads, so any of them will do as the
@@ -23,9 +19,6 @@ import (
 var redlockServers = system{
 	"valkey-3", "Redlock, 3 servers", 3, startValkey, func(node) bool { return true }, dialValkey,
 }
-
-// redlockPoolSize is how many connections go-redis keeps to each server. Its default is ten for each processor.
-const redlockPoolSize = 64
 
 // redlockRetryDelay is the longest pause of a client that has found its key taken. It gives about the most
 // hand-offs: with shorter pauses the clients keep splitting the servers among them, so that none gets a majority, and
@@ -38,38 +31,16 @@ type redlock struct {
 	closers []func()
 }
 
-// A redlockDriver connects to one server.
-type redlockDriver func(addr string) (pool redsyncredis.Pool, hangUp func(), err error)
-
-func goRedisDriver(addr string) (redsyncredis.Pool, func(), error) {
-	valkey := redis.NewClient(&redis.Options{Addr: addr, PoolSize: redlockPoolSize})
-	return redsyncgoredis.NewPool(valkey), func() { valkey.Close() }, nil
-}
-
-// rueidisDriver pipelines the commands of all goroutines over one connection, which makes the largest batches. With a
-// flushDelay it waits that long for more commands before it writes.
-func rueidisDriver(flushDelay time.Duration) redlockDriver {
-	return func(addr string) (redsyncredis.Pool, func(), error) {
-		valkey, err := rueidis.NewClient(rueidis.ClientOption{
-			InitAddress: []string{addr}, PipelineMultiplex: -1, MaxFlushDelay: flushDelay, DisableCache: true,
-		})
-		if err != nil {
-			return nil, nil, err
-		}
-		return redsyncrueidis.NewPool(rueidiscompat.NewAdapter(valkey)), valkey.Close, nil
-	}
-}
-
-func newRedlock(l *lab, driver redlockDriver) (*redlock, error) {
+func newRedlock(l *lab, driver valkeyDriver) (*redlock, error) {
 	r := &redlock{}
 	var pools []redsyncredis.Pool
 	for _, n := range l.members {
-		pool, hangUp, err := driver(n.client)
+		valkey, err := driver(n.client, l.certificates.client())
 		if err != nil {
 			r.close()
 			return nil, err
 		}
-		pools, r.closers = append(pools, pool), append(r.closers, hangUp)
+		pools, r.closers = append(pools, valkey.pool), append(r.closers, valkey.close)
 	}
 	r.Redsync = redsync.New(pools...)
 	return r, nil
@@ -94,7 +65,7 @@ func (r *redlock) acquire(ctx context.Context, key string, options ...redsync.Op
 }
 
 // withRedlock is for keys that nobody else wants, so a second try would hide a failure.
-func withRedlock(driver redlockDriver) func(*lab) (sharedClient, error) {
+func withRedlock(driver valkeyDriver) goLibrary {
 	return func(l *lab) (sharedClient, error) {
 		r, err := newRedlock(l, driver)
 		if err != nil {
@@ -106,7 +77,7 @@ func withRedlock(driver redlockDriver) func(*lab) (sharedClient, error) {
 			if err != nil {
 				return err
 			}
-			return release()
+			return errors.Join(watch(ctx), release())
 		}
 		return sharedClient{cycle, r.close}, nil
 	}
@@ -114,7 +85,7 @@ func withRedlock(driver redlockDriver) func(*lab) (sharedClient, error) {
 
 // dialRedlock returns a client of all the servers that tries until it gets its key.
 func (l *lab) dialRedlock(string) (locker, error) {
-	r, err := newRedlock(l, goRedisDriver)
+	r, err := newRedlock(l, pooledGoRedis)
 	if err != nil {
 		return nil, err
 	}

@@ -36,17 +36,16 @@ func (all results) write(root string) error {
 // parse returns the templates. They add their plots to the files.
 func (all results) parse(files map[string]string) *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"table":           all.table,
-		"figures":         all.figures,
-		"verdict":         all.verdict,
-		"measured":        all.measured,
-		"goroutines":      func() []int { return goroutines },
-		"libraries":       func() []library { return libraries },
-		"serverSystems":   serverSystems,
-		"quietSystems":    func() []system { return quietSystems },
-		"fasterValkey":    func() string { return fasterValkey },
-		"fasterValkeyTLS": func() string { return fasterValkeyTLS },
-		"fastestRedlock":  func() string { return fastestRedlock },
+		"table":          all.table,
+		"figures":        all.figures,
+		"verdict":        all.verdict,
+		"measured":       all.measured,
+		"goroutines":     func() []int { return goroutines },
+		"libraries":      func() []library { return libraries },
+		"serverSystems":  serverSystems,
+		"quietSystems":   func() []system { return quietSystems },
+		"valkeySettings": func() []valkeySetting { return valkeySettings },
+		"fastest":        fastest,
 		"plot": func(name, figure, title, xLabel string) string {
 			file := "comparison/" + name + "-" + figure + ".svg"
 			files["docs/reference/"+file] = all.plot(name, figure, title, xLabel)
@@ -229,8 +228,8 @@ func (all results) printAgreement(out io.Writer, earlier results) error {
 				agreement = "overlap"
 				overlapping++
 			}
-			fmt.Fprintf(table, "%s\t%s\t%s\tpublished: %s\t%s\n",
-				address, figure, all.column(address, figure), earlier.column(address, figure), agreement)
+			fmt.Fprintf(table, "%s\t%s\t%s\tpublished: %s\t%s\n", address, all.find(address).resolve(figure),
+				all.column(address, figure), earlier.column(address, figure), agreement)
 		}
 		return ""
 	}

@@ -106,14 +106,14 @@ func (all results) find(address string) cell {
 	return cell{}
 }
 
-// runs returns the values of a figure. Of several figures with commas between them, it takes the largest.
-func (c cell) runs(names string) (best []float64) {
-	for name := range strings.SplitSeq(names, ",") {
-		if best == nil || median(c.Figures[name]) > median(best) {
-			best = c.Figures[name]
-		}
+// resolve replaces each list in FIGURE or FIGURE/FIGURE by its largest figure. A list has commas between the names.
+func (c cell) resolve(figure string) string {
+	byMedian := func(a, b string) int { return cmp.Compare(median(c.Figures[a]), median(c.Figures[b])) }
+	var sides []string
+	for list := range strings.SplitSeq(figure, "/") {
+		sides = append(sides, slices.MaxFunc(strings.Split(list, ","), byMedian))
 	}
-	return best
+	return strings.Join(sides, "/")
 }
 
 func (c cell) label() string {

@@ -12,10 +12,10 @@ import (
 // samples returns the independent values of FIGURE, or of the ratio FIGURE/FIGURE in each round. The slices of one set
 // of processes share its luck, such as the place of its memory. So each set counts only once, with its median.
 func (c cell) samples(figure string) (samples []float64) {
-	above, below, isRatio := strings.Cut(figure, "/")
-	values := c.runs(above)
+	above, below, isRatio := strings.Cut(c.resolve(figure), "/")
+	values := c.Figures[above]
 	if isRatio {
-		ours, theirs := values, c.runs(below)
+		ours, theirs := values, c.Figures[below]
 		values = nil
 		for i := range min(len(ours), len(theirs)) {
 			values = append(values, ours[i]/theirs[i])

@@ -1,0 +1,65 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"time"
+
+	"ticketing.internal/client"
+)
+
+// candidates are the clients that want to lead one name.
+const candidates = 32
+
+// playLead measures one set of clusters. A round of all candidates takes etcd 100 ms or more, so their slices are long.
+func (l *lab) playLead() {
+	ours := l.openBeside(threeNodes, setup{})
+	again := l.openBeside(threeNodes, setup{})
+	ours.dial, again.dial = ours.dialLead, again.dialLead
+	clusters := map[string]*lab{"ticketing": ours, "control": again, "etcd": l.openBeside(threeEtcd, setup{})}
+	var participants []participant
+	for name, cluster := range clusters {
+		takePart := func(ld load, d time.Duration, wanted ...string) {
+			clients := cluster.gather(ld)
+			clients.mustMeasure(span(100 * time.Millisecond)) // This warms up the clients and the servers.
+			participants = append(participants, participant{cell{Name: ld.name}, func() figures {
+				return clients.mustMeasure(d).of(name, wanted...)
+			}})
+		}
+		takePart(load{name: "free", clients: 1, keys: 1}, 100*time.Millisecond, "per_s")
+		takePart(load{name: "contended", clients: candidates}, 500*time.Millisecond, "handed_per_s", "max_ms")
+	}
+	takeTurns(3, participants)
+}
+
+// dialLead returns our Go client as a locker whose locks are leads. Lead returns only after its work, so it runs in a
+// goroutine, and the work lasts until the release.
+func (l *lab) dialLead(string) (locker, error) {
+	broker, err := newBroker(l)
+	acquire := func(name string) (func() error, error) {
+		begun, finish := make(chan struct{}), make(chan struct{})
+		work := func(ctx context.Context, _ *client.Leadership) error {
+			close(begun)
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-finish:
+				return nil
+			}
+		}
+		ended := make(chan error, 1)
+		go func() { ended <- broker.Lead(context.Background(), name, goWait, lease, work) }()
+		release := func() error {
+			close(finish)
+			return <-ended
+		}
+		select {
+		case <-begun:
+			return release, nil
+		case err := <-ended:
+			return nil, err
+		}
+	}
+	return &multiplexed{acquire: acquire, hangUp: func() { broker.Close() }}, err
+}
