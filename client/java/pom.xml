@@ -32,13 +32,6 @@
       <scope>test</scope>
     </dependency>
     <dependency>
-      <!-- The linter needs it for tools/Bench.java. -->
-      <groupId>redis.clients</groupId>
-      <artifactId>jedis</artifactId>
-      <version>5.2.0</version>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
       <!-- The JDBC drivers are for the tests of Fence. Example.java uses this one. -->
       <groupId>org.xerial</groupId>
       <artifactId>sqlite-jdbc</artifactId>

@@ -16,25 +16,34 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
-// A library is one of our native clients, beside the usual client for Redis in that language.
+// A library is one of our native clients with one kind of caller, beside the clients for Valkey in that language.
 type library struct {
-	Name, Title string // These and HasPeer are exported for the template.
+	Name, Title string // The exported fields are for the template.
+	PeerTitle   string
+	HasPeer     bool
+	peers       string // peers are SYSTEM arguments of tools/bench, with commas between them.
 	folder      string // folder is relative to client/.
 	suffix      string // suffix ends the SYSTEM argument of tools/bench.
-	HasPeer     bool   // tools/bench can also use a client for Redis.
 	stepMillis  int    // stepMillis is one step of the warm-up. It is longer in a language that compiles as it runs.
 }
 
 var libraries = []library{
-	{"python", "Python, threads; redis-py", "python", "", true, 150},
-	{"asyncio", "Python, asyncio; redis-py", "python", "-asyncio", true, 150},
-	{"javascript", "JavaScript; ioredis", "javascript", "", true, 500},
-	{"java", "Java; Jedis", "java", "", true, 1000},
-	{"rust", "Rust; redis-rs", "rust", "", true, 150},
-	{"ruby", "Ruby; redis-rb", "ruby", "", true, 150},
-	{"c", "C; hiredis", "c", "", true, 150},
-	{"csharp", "C#", "csharp", "", false, 500},
+	{"python", "Python, threads", "redis-py, valkey-glide", true, "redis-py,glide", "python", "", 150},
+	{"asyncio", "Python, asyncio", "redis-py, valkey-glide", true, "redis-py,glide", "python", "-asyncio", 150},
+	{"javascript", "JavaScript", "ioredis, node-redis", true, "ioredis,node-redis", "javascript", "", 500},
+	{"java", "Java", "Jedis, Lettuce", true, "jedis,lettuce", "java", "", 1000},
+	{"rust", "Rust, threads", "redis-rs, blocking and multiplexed", true, "redis-rs,multiplexed-1", "rust", "", 150},
+	{"tokio", "Rust, Tokio", "redis-rs, multiplexed", true, "multiplexed,multiplexed-1", "rust", "-tokio", 150},
+	{"ruby", "Ruby", "redis-rb, which does not pipeline", true, "redis-rb", "ruby", "", 150},
+	{"c", "C", "blocking hiredis, which does not pipeline", true, "hiredis", "c", "", 150},
+	{"csharp", "C#", "", false, "", "csharp", "", 500},
 }
+
+// slowerPeers are left out of these scenarios. They clearly lose there, and each JVM prolongs the warm-up.
+var slowerPeers = map[string]string{"java 1": "lettuce", "java 64": "jedis"}
+
+// Peers returns the figures of the clients for Valkey as a list, of which the largest counts.
+func (lib library) Peers() string { return lib.peers }
 
 func libraryCalled(name string) library {
 	return libraries[slices.IndexFunc(libraries, func(lib library) bool { return lib.Name == name })]
@@ -51,14 +60,19 @@ func libraryScenarios() (names []string) {
 // clientScenarios add Go to the libraries.
 func clientScenarios() []string { return append(libraryScenarios(), "go 1", "go 64", "go 512") }
 
-// playLibrary measures one set of our client and its peer.
+// playLibrary measures one set of our client, a second copy of it as a control, and its peers.
 func (l *lab) playLibrary() {
 	c := l.cell()
 	lib := libraryCalled(c.Name)
 	environ := append(l.openForClients(places{}), "REDIS_ADDR="+l.openBeside(oneValkey, setup{}).addr())
-	callers := map[string]*caller{"ticketing": lib.start(".", "ticketing", c.N, environ)}
-	if lib.HasPeer {
-		callers["peer"] = lib.start(".", "redis", c.N, environ)
+	callers := map[string]*caller{
+		"ticketing": lib.start(".", "ticketing", c.N, environ),
+		"control":   lib.start(".", "ticketing", c.N, environ),
+	}
+	for peer := range strings.SplitSeq(lib.peers, ",") {
+		if lib.HasPeer && peer != slowerPeers[c.label()] {
+			callers[peer] = lib.start(".", peer, c.N, environ)
+		}
 	}
 	lib.compare(c, callers)
 }

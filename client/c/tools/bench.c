@@ -1,8 +1,8 @@
 /* Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a
  * thread with its own key, and checks each reply.
  *
- * Redis gets a connection for each caller without a pool between, no time limit, commands that need no format string,
- * and a script that was loaded before. */
+ * hiredis gets a connection for each caller without a pool between, no time limit, and commands that need no format
+ * string. Threads cannot share its connections, so it does not pipeline. */
 #define _GNU_SOURCE /* clock_gettime */
 #include "../ticketing.h"
 
@@ -58,27 +58,22 @@ static redisContext *connect_to_redis(void) {
 static redisReply *run_command(redisContext *redis, int count, const char **words, int type) {
     redisReply *reply = redisCommandArgv(redis, count, words, NULL);
     if (!reply) fail(redis->errstr);
-    if (reply->type != type || (type == REDIS_REPLY_INTEGER && reply->integer != 1)) fail("Redis refuses a command");
+    if (reply->type != type || (type == REDIS_REPLY_INTEGER && reply->integer != 1)) fail("Valkey refuses a command");
     return reply;
 }
 
 static void *call_redis(void *argument) {
     struct caller *caller = argument;
     redisContext *redis = connect_to_redis();
-    const char *load[] = {
-        "SCRIPT", "LOAD",
-        "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"};
-    redisReply *script = run_command(redis, 3, load, REDIS_REPLY_STRING);
     char owner[24];
     const char *acquire[] = {"SET", caller->key, owner, "NX", "PX", "30000"};
-    const char *release[] = {"EVALSHA", script->str, "1", caller->key, owner};
+    const char *release[] = {"DELIFEQ", caller->key, owner};
     while (running) {
         snprintf(owner, sizeof owner, "%016lx", (unsigned long)caller->count);
         freeReplyObject(run_command(redis, 6, acquire, REDIS_REPLY_STATUS));
-        freeReplyObject(run_command(redis, 5, release, REDIS_REPLY_INTEGER));
+        freeReplyObject(run_command(redis, 3, release, REDIS_REPLY_INTEGER));
         caller->count++;
     }
-    freeReplyObject(script);
     redisFree(redis);
     return NULL;
 }
@@ -96,9 +91,9 @@ static long count_locks(void) {
 }
 
 int main(int count, char **arguments) {
-    const char *usage = "usage: bench ticketing|redis CALLERS, with 1 to 1024 callers";
+    const char *usage = "usage: bench ticketing|hiredis CALLERS, with 1 to 1024 callers";
     if (count != 3) fail(usage);
-    bool on_redis = strcmp(arguments[1], "redis") == 0;
+    bool on_redis = strcmp(arguments[1], "hiredis") == 0;
     long caller_count = strtol(arguments[2], NULL, 10);
     if (!on_redis && strcmp(arguments[1], "ticketing") != 0) fail(usage);
     if (caller_count < 1 || caller_count > MAX_CALLERS) fail(usage);

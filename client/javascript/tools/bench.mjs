@@ -7,9 +7,7 @@ import { Locks } from '../index.js'
 
 /** @typedef {(key: string) => Promise<void>} Cycle */
 
-const COMPARE_AND_DELETE = `
-  if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end
-  return 0`
+const load = createRequire(import.meta.url)
 
 /** @returns {Cycle} */
 function ticketing() {
@@ -20,22 +18,45 @@ function ticketing() {
   }
 }
 
+/** @returns {string} */
+function valkeyUrl() {
+  if (!process.env.REDIS_ADDR) throw new Error('set REDIS_ADDR to host:port')
+  return `redis://${process.env.REDIS_ADDR}`
+}
+
 /**
- * All callers share one connection. Automatic pipelining helps many callers, and only delays a single one.
- * @param {number} callers
+ * All callers share one connection. Automatic pipelining is off: it delays one caller, and with many callers
+ * node-redis is faster still.
  * @returns {Cycle}
  */
-function redis(callers) {
-  const Redis = createRequire(import.meta.url)('ioredis')
-  if (!process.env.REDIS_ADDR) throw new Error('set REDIS_ADDR to host:port')
-  const client = new Redis(`redis://${process.env.REDIS_ADDR}`, { enableAutoPipelining: callers > 1 })
-  client.defineCommand('unlock', { numberOfKeys: 1, lua: COMPARE_AND_DELETE })
+function ioredis() {
+  const Redis = load('ioredis')
+  const client = new Redis(valkeyUrl())
+  client.addBuiltinCommand('delifeq')
   return async key => {
     const owner = randomUUID()
     if (await client.set(key, owner, 'PX', 30_000, 'NX') !== 'OK') throw new Error(`${key} was not granted`)
-    if (await client.unlock(key, owner) !== 1) throw new Error(`${key} was not released`)
+    if (await client.delifeq(key, owner) !== 1) throw new Error(`${key} was not released`)
   }
 }
+
+/**
+ * All callers share one connection, which pipelines their commands. A time limit would cost a timer for each command.
+ * @returns {Promise<Cycle>}
+ */
+async function nodeRedis() {
+  const client = load('@redis/client').createClient({ url: valkeyUrl(), commandOptions: { timeout: 0 } })
+  await client.connect()
+  return async key => {
+    const owner = randomUUID()
+    const granted = await client.sendCommand(['SET', key, owner, 'NX', 'PX', '30000'])
+    if (granted !== 'OK') throw new Error(`${key} was not granted`)
+    if (await client.sendCommand(['DELIFEQ', key, owner]) !== 1) throw new Error(`${key} was not released`)
+  }
+}
+
+/** @type {Record<string, () => Cycle | Promise<Cycle>>} */
+const SYSTEMS = { ticketing, ioredis, 'node-redis': nodeRedis }
 
 let count = 0
 
@@ -53,11 +74,11 @@ async function repeat(cycle, key) {
 
 const system = process.argv[2]
 const callers = Number(process.argv[3])
-if (!['ticketing', 'redis'].includes(system) || !(callers >= 1)) {
-  console.error('usage: bench ticketing|redis CALLERS')
+if (!Object.hasOwn(SYSTEMS, system) || !(callers >= 1)) {
+  console.error(`usage: bench ${Object.keys(SYSTEMS).join('|')} CALLERS`)
   process.exit(64)
 }
-const cycle = system === 'redis' ? redis(callers) : ticketing()
+const cycle = await SYSTEMS[system]()
 for (let caller = 0; caller < callers; caller++) void repeat(cycle, `bench-${process.pid}-${caller}`)
 createInterface({ input: process.stdin })
   .on('line', () => console.log(`${count} ${performance.now() / 1000}`))

@@ -1,7 +1,7 @@
 """Takes locks until its input ends, and answers each line with the locks and the seconds so far.
 
-Each caller has its own key, and checks every reply. Redis gets hiredis, a connection for each caller without a pool
-between, and a script that was loaded before.
+Each caller has its own key, and checks every reply. redis-py gets hiredis, and a connection for each caller without a
+pool between. The callers of valkey-glide share one connection, which pipelines their commands.
 """
 
 from __future__ import annotations
@@ -18,27 +18,42 @@ from typing import Any
 import ticketing_locks
 
 LEASE = 30
-COMPARE_AND_DELETE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
+LEASE_MILLIS = str(LEASE * 1000)
+
+
+def valkey_address() -> tuple[str, int]:
+    host, _, port = os.environ["REDIS_ADDR"].rpartition(":")
+    return host, int(port)
 
 
 def redis_client(module: str) -> Any:
-    host, _, port = os.environ["REDIS_ADDR"].rpartition(":")
-    options = {"single_connection_client": True, "socket_timeout": None}  # A time limit costs Redis a poll.
-    return importlib.import_module(module).Redis(host=host, port=int(port), **options)
+    if not importlib.import_module("redis.utils").HIREDIS_AVAILABLE:
+        raise RuntimeError("redis-py does not find hiredis")
+    host, port = valkey_address()
+    options = {"single_connection_client": True, "socket_timeout": None}  # A time limit costs redis-py a poll.
+    return importlib.import_module(module).Redis(host=host, port=port, **options)
+
+
+def glide_client(module: str) -> Any:
+    glide = importlib.import_module(module)
+    # The default time limit would expire while the process is stopped between its turns.
+    settings = glide.GlideClientConfiguration([glide.NodeAddress(*valkey_address())], request_timeout=LEASE * 1000)
+    return glide.GlideClient.create(settings)
 
 
 def check(reply: object) -> None:
     if not reply:
-        raise RuntimeError(f"Redis answers {reply!r}")
+        raise RuntimeError(f"Valkey answers {reply!r}")
 
 
 class Bench:
-    def __init__(self, on_redis: bool, callers: int) -> None:
-        self._on_redis = on_redis
+    def __init__(self, library: str, callers: int) -> None:
+        self._library = library
         self._locks = ticketing_locks.Locks({"TICKETING_TRANSPORT": "native"})
         self._keys = [f"bench-python-{os.getpid()}-{caller}" for caller in range(callers)]
         self._counts = dict.fromkeys(self._keys, 0)
         self._clients: list[Any] = []  # of redis.asyncio
+        self._glide: Any = None
         self._running = True
 
     def in_threads(self) -> None:
@@ -47,6 +62,8 @@ class Bench:
                 once()
                 self._counts[key] += 1
 
+        if self._library == "glide":
+            self._glide = glide_client("glide_sync")
         threading.excepthook = lambda failure: fail(failure.exc_value)
         threads = [threading.Thread(target=call, args=(key, self._blocking(key))) for key in self._keys]
         for thread in threads:
@@ -61,10 +78,14 @@ class Bench:
                 await once()
                 self._counts[key] += 1
 
-        calls = [call(key, await self._awaitable(key)) for key in self._keys]
+        if self._library == "glide":
+            self._glide = await glide_client("glide")
+        calls = [call(key, self._awaitable(key)) for key in self._keys]
         await asyncio.gather(asyncio.to_thread(self._answer), *calls)
         for client in self._clients:
             await client.aclose()
+        if self._glide:
+            await self._glide.close()
 
     def _blocking(self, key: str) -> Callable[[], None]:
         def ticketing() -> None:
@@ -72,30 +93,42 @@ class Bench:
 
         def redis() -> None:
             owner = os.urandom(16)
-            check(client.set(key, owner, nx=True, px=LEASE * 1000))
-            check(client.evalsha(script, 1, key, owner))
+            check(client.execute_command("SET", key, owner, "NX", "PX", LEASE_MILLIS))
+            check(client.execute_command("DELIFEQ", key, owner))
 
-        if not self._on_redis:
+        def glide() -> None:
+            owner = os.urandom(16)
+            check(self._glide.custom_command(["SET", key, owner, "NX", "PX", LEASE_MILLIS]))
+            check(self._glide.custom_command(["DELIFEQ", key, owner]))
+
+        if self._library == "ticketing":
             return ticketing
+        if self._library == "glide":
+            return glide
         client = redis_client("redis")
-        script = client.script_load(COMPARE_AND_DELETE)
         return redis
 
-    async def _awaitable(self, key: str) -> Callable[[], Awaitable[None]]:
+    def _awaitable(self, key: str) -> Callable[[], Awaitable[None]]:
         async def ticketing() -> None:
             lock = await self._locks.lock(key, lease=LEASE).acquire_async()
             await lock.release_async()
 
         async def redis() -> None:
             owner = os.urandom(16)
-            check(await client.set(key, owner, nx=True, px=LEASE * 1000))
-            check(await client.evalsha(script, 1, key, owner))
+            check(await client.execute_command("SET", key, owner, "NX", "PX", LEASE_MILLIS))
+            check(await client.execute_command("DELIFEQ", key, owner))
 
-        if not self._on_redis:
+        async def glide() -> None:
+            owner = os.urandom(16)
+            check(await self._glide.custom_command(["SET", key, owner, "NX", "PX", LEASE_MILLIS]))
+            check(await self._glide.custom_command(["DELIFEQ", key, owner]))
+
+        if self._library == "ticketing":
             return ticketing
+        if self._library == "glide":
+            return glide
         client = redis_client("redis.asyncio")
         self._clients.append(client)
-        script = await client.script_load(COMPARE_AND_DELETE)
         return redis
 
     def _answer(self) -> None:
@@ -111,11 +144,11 @@ def fail(error: BaseException | None) -> None:
 
 
 def main() -> None:
-    systems = ("ticketing", "ticketing-asyncio", "redis", "redis-asyncio")
+    systems = ("ticketing", "ticketing-asyncio", "redis-py", "redis-py-asyncio", "glide", "glide-asyncio")
     if len(sys.argv) != 3 or sys.argv[1] not in systems:
         sys.exit(f"usage: bench {'|'.join(systems)} CALLERS")
     system, callers = sys.argv[1], int(sys.argv[2])
-    bench = Bench(system.startswith("redis"), callers)
+    bench = Bench(system.removesuffix("-asyncio"), callers)
     try:
         if system.endswith("asyncio"):
             asyncio.run(bench.in_tasks())

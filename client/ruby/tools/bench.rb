@@ -7,11 +7,10 @@ require "ticketing_locks"
 # Runs the callers, and counts their locks.
 class Bench
   LEASE = 30
-  COMPARE_AND_DELETE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
 
   def initialize(system, callers)
     keys = Array.new(callers) { |index| "bench-ruby-#{Process.pid}-#{index}" }
-    @calls = keys.map { |key| system == "redis" ? redis_call(key) : ticketing_call(key) }
+    @calls = keys.map { |key| system == "redis-rb" ? redis_call(key) : ticketing_call(key) }
     @counts = Array.new(callers, 0)
     @running = true
   end
@@ -42,21 +41,21 @@ class Bench
     -> { locks.lock(key, lease: LEASE).release }
   end
 
-  # Redis gets a connection for each caller without a pool between, and a script that was loaded before.
+  # redis-rb gets its driver in C, and a connection for each caller without a pool between. It does not pipeline the
+  # commands of several threads.
   def redis_call(key)
     require "redis"
     host, _, port = ENV.fetch("REDIS_ADDR").rpartition(":")
-    redis = Redis.new(host: host, port: Integer(port))
-    script = redis.script(:load, COMPARE_AND_DELETE)
+    redis = Redis.new(host: host, port: Integer(port), driver: :hiredis)
     lambda do
       owner = Random.urandom(16)
-      raise "Redis has refused the lock" unless redis.set(key, owner, nx: true, px: LEASE * 1000)
-      raise "Redis has refused the release" unless redis.evalsha(script, [key], [owner]) == 1
+      raise "Valkey has refused the lock" unless redis.set(key, owner, nx: true, px: LEASE * 1000)
+      raise "Valkey has refused the release" unless redis.call("DELIFEQ", key, owner) == 1
     end
   end
 end
 
-abort "usage: bench ticketing|redis CALLERS" unless ARGV.size == 2 && %w[ticketing redis].include?(ARGV[0])
+abort "usage: bench ticketing|redis-rb CALLERS" unless ARGV.size == 2 && %w[ticketing redis-rb].include?(ARGV[0])
 $stdout.sync = true
 Thread.abort_on_exception = true
 Bench.new(ARGV[0], Integer(ARGV[1])).run

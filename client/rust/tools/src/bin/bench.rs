@@ -1,48 +1,81 @@
 //! Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a
-//! thread with its own key, and checks every reply.
+//! thread, or a task of Tokio, with its own key, and checks every reply.
 //!
-//! Redis gets a connection for each caller without a pool between, and a script that was loaded before.
+//! `redis-rs` gets a blocking connection for each caller without a pool between. The callers of `multiplexed` share one
+//! connection of that library, which pipelines their commands. `multiplexed-1` gives Tokio only one worker thread,
+//! which saves switches between threads.
 
+use redis::aio::MultiplexedConnection;
 use std::error::Error;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use std::{env, io, process, thread};
 use ticketing_locks::{Locks, Transport};
+use tokio::runtime;
 
 const WAIT: Duration = Duration::from_secs(5);
 const LEASE: Duration = Duration::from_secs(30);
-const COMPARE_AND_DELETE: &str =
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0";
+const USAGE: &str = "usage: bench redis-rs|ticketing[-tokio]|multiplexed[-1][-tokio] CALLERS";
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-static IS_RUNNING: AtomicBool = AtomicBool::new(true);
 static COUNT: AtomicU64 = AtomicU64::new(0);
 
 fn call_ticketing(locks: &Locks, key: &str) -> Outcome<()> {
-    while IS_RUNNING.load(Relaxed) {
+    loop {
         locks.acquire(key, WAIT, LEASE)?.release()?;
         COUNT.fetch_add(1, Relaxed);
     }
+}
+
+async fn call_ticketing_async(locks: &Locks, key: &str) -> Outcome<()> {
+    loop {
+        let lock = locks.request(key, WAIT, LEASE).await?;
+        lock.release_async().await?;
+        COUNT.fetch_add(1, Relaxed);
+    }
+}
+
+fn valkey() -> Outcome<redis::Client> {
+    Ok(redis::Client::open(format!("redis://{}", env::var("REDIS_ADDR")?))?)
+}
+
+/// Returns the commands that take and release one lock.
+fn commands(key: &str) -> (redis::Cmd, redis::Cmd) {
+    let owner = RandomState::new().hash_one(0).to_be_bytes();
+    let mut acquire = redis::Cmd::with_capacity(6, 64);
+    acquire.arg("SET").arg(key).arg(&owner[..]).arg("NX").arg("PX").arg(LEASE.as_secs() * 1000);
+    let mut release = redis::Cmd::with_capacity(3, 64);
+    release.arg("DELIFEQ").arg(key).arg(&owner[..]);
+    (acquire, release)
+}
+
+fn check_and_count(is_set: bool, deleted: u32) -> Outcome<()> {
+    if !is_set || deleted != 1 {
+        return Err("Valkey has not set the key, or has not deleted it".into());
+    }
+    COUNT.fetch_add(1, Relaxed);
     Ok(())
 }
 
 fn call_redis(key: &str) -> Outcome<()> {
-    let mut connection = redis::Client::open(format!("redis://{}", env::var("REDIS_ADDR")?))?.get_connection()?;
-    let script: String = redis::cmd("SCRIPT").arg("LOAD").arg(COMPARE_AND_DELETE).query(&mut connection)?;
-    let (random, lease_ms) = (RandomState::new(), LEASE.as_secs() * 1000);
-    while IS_RUNNING.load(Relaxed) {
-        let owner = random.hash_one(COUNT.load(Relaxed)).to_be_bytes();
-        let is_set: bool =
-            redis::cmd("SET").arg(key).arg(&owner[..]).arg("NX").arg("PX").arg(lease_ms).query(&mut connection)?;
-        let deleted: u32 = redis::cmd("EVALSHA").arg(&script).arg(1).arg(key).arg(&owner[..]).query(&mut connection)?;
-        if !is_set || deleted != 1 {
-            return Err("Redis has not set the key, or has not deleted it".into());
-        }
-        COUNT.fetch_add(1, Relaxed);
+    let mut connection = valkey()?.get_connection()?;
+    loop {
+        let (acquire, release) = commands(key);
+        let is_set = acquire.query(&mut connection)?;
+        let deleted = release.query(&mut connection)?;
+        check_and_count(is_set, deleted)?;
     }
-    Ok(())
+}
+
+async fn call_multiplexed(mut connection: MultiplexedConnection, key: &str) -> Outcome<()> {
+    loop {
+        let (acquire, release) = commands(key);
+        let is_set = acquire.query_async(&mut connection).await?;
+        let deleted = release.query_async(&mut connection).await?;
+        check_and_count(is_set, deleted)?;
+    }
 }
 
 fn or_exit<T>(outcome: Outcome<T>) -> T {
@@ -52,28 +85,63 @@ fn or_exit<T>(outcome: Outcome<T>) -> T {
     })
 }
 
+fn start_callers(system: &str, callers: usize, runtime: &runtime::Handle) -> Outcome<()> {
+    let keys = (0..callers).map(|caller| format!("bench-rust-{}-{caller}", process::id()));
+    let in_tasks = system.ends_with("-tokio");
+    match system.trim_end_matches("-tokio") {
+        "ticketing" => {
+            let locks = Locks::builder().transport(Transport::Native).build()?;
+            for key in keys {
+                let locks = locks.clone();
+                if in_tasks {
+                    runtime.spawn(async move { or_exit(call_ticketing_async(&locks, &key).await) });
+                } else {
+                    thread::spawn(move || or_exit(call_ticketing(&locks, &key)));
+                }
+            }
+        }
+        "multiplexed" | "multiplexed-1" => {
+            // No command needs a timer, and the queue has room for all callers.
+            let config =
+                redis::AsyncConnectionConfig::new().set_response_timeout(None).set_pipeline_buffer_size(callers);
+            let connection = runtime.block_on(valkey()?.get_multiplexed_async_connection_with_config(&config))?;
+            for key in keys {
+                let connection = connection.clone();
+                let calls = async move { or_exit(call_multiplexed(connection, &key).await) };
+                if in_tasks {
+                    runtime.spawn(calls);
+                } else {
+                    let runtime = runtime.clone();
+                    thread::spawn(move || runtime.block_on(calls));
+                }
+            }
+        }
+        "redis-rs" if !in_tasks => {
+            for key in keys {
+                thread::spawn(move || or_exit(call_redis(&key)));
+            }
+        }
+        _ => return Err(USAGE.into()),
+    }
+    Ok(())
+}
+
 fn run() -> Outcome<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let (locks, callers) = match &arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["ticketing", callers] => (Some(Locks::builder().transport(Transport::Native).build()?), *callers),
-        ["redis", callers] => (None, *callers),
-        _ => return Err("usage: bench ticketing|redis CALLERS".into()),
+    let [system, callers] = &arguments[..] else {
+        return Err(USAGE.into());
     };
-    let callers: u32 = callers.parse()?;
-    thread::scope(|scope| {
-        for caller in 0..callers {
-            let (locks, key) = (&locks, format!("bench-rust-{}-{caller}", process::id()));
-            scope.spawn(move || {
-                or_exit(locks.as_ref().map_or_else(|| call_redis(&key), |locks| call_ticketing(locks, &key)))
-            });
-        }
-        let began = Instant::now();
-        for _ in io::stdin().lines().map_while(Result::ok) {
-            println!("{} {}", COUNT.load(Relaxed), began.elapsed().as_secs_f64());
-        }
-        IS_RUNNING.store(false, Relaxed);
-    });
-    Ok(())
+    let mut builder = runtime::Builder::new_multi_thread();
+    if system.starts_with("multiplexed-1") {
+        builder.worker_threads(1);
+    }
+    let runtime = builder.enable_all().build()?;
+    start_callers(system, callers.parse()?, runtime.handle())?;
+    let began = Instant::now();
+    for _ in io::stdin().lines().map_while(Result::ok) {
+        println!("{} {}", COUNT.load(Relaxed), began.elapsed().as_secs_f64());
+    }
+    process::exit(0) // Dropping the runtime would make the callers fail.
 }
 
 fn main() {
