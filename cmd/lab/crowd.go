@@ -15,6 +15,8 @@ import (
 type load struct {
 	name          string
 	clients, keys int // keys is the number for each client. With 0, all clients want the same key.
+
+	work time.Duration // Each holder of the common key sleeps for this long.
 }
 
 // A crowd is the clients of a load. They stay connected between its runs, and keep their keys.
@@ -58,7 +60,7 @@ func (c *crowd) mustMeasure(d time.Duration) figures {
 // those that must ask again would leave the key unused during their pauses.
 func (c *crowd) measure(d time.Duration) (figures, error) {
 	contended := c.load.keys == 0
-	r := race{contended: contended, waits: make([][]time.Duration, c.clients)}
+	r := race{contended: contended, work: c.work, waits: make([][]time.Duration, c.clients)}
 	r.warm.Store(!contended)
 	cpu, begin, before := c.servers.cpuMicros(), time.Now(), int64(0)
 	done := make(chan error, 1)
@@ -99,6 +101,7 @@ func (c *crowd) measure(d time.Duration) (figures, error) {
 // A race is one run of a load.
 type race struct {
 	contended  bool // All clients want the same key.
+	work       time.Duration
 	waits      [][]time.Duration
 	warm, over atomic.Bool
 	// pairs counts the released locks, and handed those that went to another client than before.
@@ -119,6 +122,7 @@ func (r *race) run(i int, c locker, keys []string) error {
 			if r.holder.Swap(int64(i)) != int64(i) {
 				r.handed.Add(1)
 			}
+			time.Sleep(r.work)
 			if runtime.Gosched(); r.holder.Load() != int64(i) {
 				return errTwoHolders
 			}

@@ -131,9 +131,7 @@ func (f *fleet) worstFailover(staysDown bool) figures {
 			must(c.await(c.findLeader))
 			leader := c.pids[c.leader]
 			measured["leader_cpu_us"] = (cpuAfter[leader] - cpuBefore[leader]) / float64(f.clients)
-			for figure, value := range measured {
-				worst[figure] = max(worst[figure], value)
-			}
+			worst.widen(measured)
 		}
 		if staysDown {
 			must(c.launchMember(killed))
@@ -141,10 +139,20 @@ func (f *fleet) worstFailover(staysDown bool) figures {
 		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
 	}
 	for range times(3) { // The control has no failover.
-		worst["control_s"] = max(worst["control_s"], f.serveAll(time.Now())["all_s"])
+		worst.widen(figures{"control_s": f.serveAll(time.Now())["all_s"]})
 	}
 	worst["failed_releases"] = float64(f.ask("").FailedReleases)
 	return worst
+}
+
+// widen keeps the highest value of each figure under its name, and the lowest as best_NAME.
+func (f figures) widen(measured figures) {
+	for figure, value := range measured {
+		f[figure] = max(f[figure], value)
+		if best, known := f["best_"+figure]; !known || value < best {
+			f["best_"+figure] = value
+		}
+	}
 }
 
 // serveAll lets every client take and release a lock, and returns how long after begin they got their locks.

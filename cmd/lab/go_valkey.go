@@ -42,6 +42,8 @@ var valkeySettings = []valkeySetting{
 	{"go-redis-duplex", "go-redis, `AutoPipeline`, `FullDuplex`", forAny,
 		pipelinedGoRedis(&redis.AutoPipelineOptions{FullDuplex: true})},
 	{"rueidis", "rueidis, its default pipelining", forAny, rueidisDriver(rueidis.ClientOption{})},
+	{"rueidis-delayed", "rueidis, `MaxFlushDelay` of 20 µs", forMany,
+		rueidisDriver(rueidis.ClientOption{MaxFlushDelay: 20 * time.Microsecond})},
 	{"rueidis-pooled", "rueidis, a pool", forOne, rueidisDriver(rueidis.ClientOption{DisableAutoPipelining: true})},
 	{"rueidis-single", "rueidis, one connection", forAny, rueidisDriver(rueidis.ClientOption{PipelineMultiplex: -1})},
 	{"rueidis-nagle", "rueidis, one connection, `DisableTCPNoDelay`", forMany,

@@ -111,6 +111,7 @@ func goals() []bound {
 		{"lead free", "ticketing_per_s/etcd_per_s", atLeast, 1},
 		{"lead contended", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
 		{"lead contended", "ticketing_max_ms/etcd_max_ms", atMost, 1},
+		{"lead working", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
 		{"quiet paced 40", "ticketing_wakeups", atMost, 12},
 		{"quiet paced 40", "ticketing_cpu_us/valkey_cpu_us", atMost, 1.5},
 		{"quiet idle", "ticketing-3_wakeups", atMost, 500},

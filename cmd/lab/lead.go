@@ -5,8 +5,6 @@ package main
 import (
 	"context"
 	"time"
-
-	"ticketing.internal/client"
 )
 
 // candidates are the clients that want to lead one name.
@@ -29,37 +27,22 @@ func (l *lab) playLead() {
 		}
 		takePart(load{name: "free", clients: 1, keys: 1}, 100*time.Millisecond, "per_s")
 		takePart(load{name: "contended", clients: candidates}, 500*time.Millisecond, "handed_per_s", "max_ms")
+		working := load{name: "working", clients: candidates, work: 5 * time.Millisecond}
+		takePart(working, 500*time.Millisecond, "handed_per_s", "max_ms")
 	}
-	takeTurns(3, participants)
+	takeTurns(2, participants)
 }
 
-// dialLead returns our Go client as a locker whose locks are leads. Lead returns only after its work, so it runs in a
-// goroutine, and the work lasts until the release.
+// dialLead returns our Go client as a locker whose locks are leads.
 func (l *lab) dialLead(string) (locker, error) {
 	broker, err := newBroker(l)
 	acquire := func(name string) (func() error, error) {
-		begun, finish := make(chan struct{}), make(chan struct{})
-		work := func(ctx context.Context, _ *client.Leadership) error {
-			close(begun)
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-finish:
-				return nil
-			}
-		}
-		ended := make(chan error, 1)
-		go func() { ended <- broker.Lead(context.Background(), name, goWait, lease, work) }()
-		release := func() error {
-			close(finish)
-			return <-ended
-		}
-		select {
-		case <-begun:
-			return release, nil
-		case err := <-ended:
+		leadership, err := broker.TakeLead(context.Background(), name, goWait, lease)
+		if err != nil {
 			return nil, err
 		}
+		release := func() error { return leadership.Release(context.Background()) }
+		return release, watch(leadership.Context())
 	}
 	return &multiplexed{acquire: acquire, hangUp: func() { broker.Close() }}, err
 }

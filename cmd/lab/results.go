@@ -106,14 +106,22 @@ func (all results) find(address string) cell {
 	return cell{}
 }
 
-// resolve replaces each list in FIGURE or FIGURE/FIGURE by its largest figure. A list has commas between the names.
+// resolve replaces a list of rates, which has commas between the names, by the fastest. In FIGURE/LIST, that is the
+// one that gives the lowest ratio.
 func (c cell) resolve(figure string) string {
-	byMedian := func(a, b string) int { return cmp.Compare(median(c.Figures[a]), median(c.Figures[b])) }
-	var sides []string
-	for list := range strings.SplitSeq(figure, "/") {
-		sides = append(sides, slices.MaxFunc(strings.Split(list, ","), byMedian))
+	if !strings.Contains(figure, ",") {
+		return figure
 	}
-	return strings.Join(sides, "/")
+	slash := strings.Index(figure, "/")
+	above, list := figure[:slash+1], strings.Split(figure[slash+1:], ",")
+	speed := func(name string) float64 {
+		value := median(c.samples(above + name))
+		if above == "" || value == 0 { // A figure that was not measured is 0.
+			return value
+		}
+		return 1 / value
+	}
+	return above + slices.MaxFunc(list, func(a, b string) int { return cmp.Compare(speed(a), speed(b)) })
 }
 
 func (c cell) label() string {

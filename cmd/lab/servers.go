@@ -10,7 +10,11 @@ import (
 // serverSystems are the rows of the tables of servers under load.
 func serverSystems() []system { return slices.Insert(slices.Clone(systems), 1, control) }
 
-var serverLoads = []load{{"clients", 1, 1}, {"clients", 64, 1}, {"pipelined", 4, depth}}
+var serverLoads = []load{
+	{name: "clients", clients: 1, keys: 1},
+	{name: "clients", clients: 64, keys: 1},
+	{name: "pipelined", clients: 4, keys: depth},
+}
 
 // playServers measures all servers with clients that do not wait for each other. ZooKeeper serves in every set,
 // because its compiler needs longer to settle than all the sets take.

@@ -127,3 +127,13 @@ func TestOverlapsWithThePublishedRunAreCounted(t *testing.T) {
 		t.Errorf("got error %v and\n%s", err, &out)
 	}
 }
+
+// The rival b has the highest median, but a is ahead of us in two of the three rounds.
+func TestARatioIsAgainstTheRivalThatGivesTheLowest(t *testing.T) {
+	c := cell{Figures: map[string][]float64{"ours": {10, 20, 40}, "a": {12, 19, 48}, "b": {9, 22, 36}}}
+	for figure, want := range map[string]string{"ours/missing,b,a": "ours/a", "missing,a,b": "b"} {
+		if got := c.resolve(figure); got != want {
+			t.Errorf("%s is resolved to %s, want %s", figure, got, want)
+		}
+	}
+}
