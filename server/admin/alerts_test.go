@@ -151,3 +151,34 @@ func TestDashboardShowsThePresentState(t *testing.T) {
 		}
 	}
 }
+
+// Grafana gives a tile without data the colour of its lowest threshold, unless a mapping says otherwise. Only "Serving"
+// may be red then, because without any target nobody is known to serve.
+func TestATileWithoutDataHasNoColour(t *testing.T) {
+	type mapping struct {
+		Type    string
+		Options struct {
+			Match  string
+			Result struct{ Color string }
+		}
+	}
+	var dashboard struct {
+		Panels []struct {
+			Title       string
+			Options     struct{ ColorMode string }
+			FieldConfig struct{ Defaults struct{ Mappings []mapping } }
+		}
+	}
+	if err := json.Unmarshal([]byte(readFile(t, dashboardFile)), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	clearsNull := func(m mapping) bool {
+		return m.Type == "special" && m.Options.Match == "null" && m.Options.Result.Color == "transparent"
+	}
+	for _, panel := range dashboard.Panels {
+		isColoured := panel.Options.ColorMode == "background" && panel.Title != "Serving"
+		if isColoured && !slices.ContainsFunc(panel.FieldConfig.Defaults.Mappings, clearsNull) {
+			t.Errorf("%s needs a mapping from null to a transparent colour", panel.Title)
+		}
+	}
+}
