@@ -98,3 +98,60 @@ func TestRefusedCertificateDoesNotHoldBackASecret(t *testing.T) {
 	client.send(acquire(1, "k", 0, 60_000))
 	client.expect(wire.OpGranted, 0, 1)
 }
+
+func TestTheStatusShowsARefusalWhileAFileIsBad(t *testing.T) {
+	t.Parallel()
+	cert, key, _ := writeCertificate(t)
+	goodKey, err := os.ReadFile(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(path, content string) {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	token := filepath.Join(t.TempDir(), "token")
+	write(token, "first")
+	ts := startServer(t, func(cfg *config.Config) {
+		read, err := config.FromEnv([]string{"TICKETING_TOKEN_FILE=" + token})
+		if err != nil {
+			t.Fatal(err)
+		}
+		read.Listen, read.AdminListen = cfg.Listen, cfg.AdminListen
+		read.TLS.Cert, read.TLS.Key = cert, key
+		*cfg = read
+	})
+	expect := func(want bool, when string) {
+		t.Helper()
+		await(t, fmt.Sprint("reload_refused to be ", want, " ", when), func() bool {
+			return ts.node.Status().ReloadRefused == want
+		})
+	}
+	changeSecret := func(secret string) {
+		reloads := func() int { return strings.Count(ts.log.String(), "reloaded a secret file") }
+		before := reloads()
+		write(token, secret)
+		await(t, "the reload of the secret", func() bool { return reloads() > before })
+	}
+
+	write(token, "")
+	expect(true, "with a bad secret")
+	write(token, "first")
+	expect(false, "with the old secret")
+
+	write(key, "")
+	expect(true, "with a bad key")
+	changeSecret("second")
+	expect(true, "with a bad key and a new secret")
+	write(key, string(goodKey))
+	expect(false, "with the old key")
+
+	ts.NoteRefusedReload("a file elsewhere is bad")
+	changeSecret("third")
+	expect(true, "after NoteRefusedReload and a new secret")
+	if err := ts.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	expect(false, "after a reload")
+}

@@ -46,6 +46,7 @@ type Reloader struct {
 	files   ServerFiles
 	frozen  bool // It is a copy for Check, and reads no file.
 	current atomic.Pointer[serverConfig]
+	refuses atomic.Bool // The last reading of the files has failed.
 
 	mu sync.Mutex // held while the files are read
 	// Guarded by mu.
@@ -124,6 +125,9 @@ func (r *Reloader) Reload() error {
 	return err
 }
 
+// Refuses reports whether the files could not be used when they were last read. It reads no file.
+func (r *Reloader) Refuses() bool { return r.refuses.Load() }
+
 // look reads the files if it is time to. It does not wait for another handshake that does.
 func (r *Reloader) look() {
 	if !r.mu.TryLock() {
@@ -151,12 +155,12 @@ func (r *Reloader) look() {
 
 // load puts what the files say into force. Contents are compared and not modification times: these are coarse, and
 // survive the swap of a symbolic link.
-func (r *Reloader) load() error {
+func (r *Reloader) load() (err error) {
 	if r.frozen {
 		return nil
 	}
+	defer func() { r.refuses.Store(err != nil) }()
 	var c serverConfig
-	var err error
 	if c.cert, err = readFile("TLS certificate", r.files.Cert); err != nil {
 		return err
 	}
