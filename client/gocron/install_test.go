@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	guidePage = "../../docs/guides/client.md"
+	guidePage = "../../docs/guides/install-clients.md"
 	// renamedModule is the path that a team gives to `make rename`.
 	renamedModule = "git.example.com/team/renamed.git"
 )
@@ -104,10 +105,10 @@ func blocksOf(t *testing.T, path, language string) (blocks []string) {
 }
 
 func TestInstallFromAGitServer(t *testing.T) {
-	blocks := blocksOf(t, guidePage, "sh")
-	if len(blocks) != 6 {
-		t.Fatalf("the guide has %d shell blocks, but this test runs 4, and deploy/package/test-clients 2",
-			len(blocks))
+	needsNoGitServer := func(block string) bool { return !strings.Contains(block, "$repo") }
+	blocks := slices.DeleteFunc(blocksOf(t, guidePage, "sh"), needsNoGitServer)
+	if len(blocks) != 4 {
+		t.Fatalf("the guide has %d blocks for a git server, but this test runs 4", len(blocks))
 	}
 	tm := newTeam(t)
 	ours := filepath.Join(tm.server, "ticketing")

@@ -48,7 +48,7 @@ func TestStrictVerifiersAcceptTheCertificates(t *testing.T) {
 		cmd.Dir = dir
 		rig.RunCommand(t, cmd).Said(t, filepath.Join(dir, certificate), 0, "OK")
 	}
-	byHand := shell(t, nil, manualBlocks(t, "operations.md", "TLS for clients")[0])
+	byHand := shell(t, nil, manualBlocks(t, "secrets.md", "A single server with TLS")[0])
 	byHand.Dir = t.TempDir()
 	rig.RunCommand(t, byHand).Expect(t, 0)
 	verify(byHand.Dir, "ca.crt", "server.crt", "sslserver")

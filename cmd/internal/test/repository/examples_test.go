@@ -267,7 +267,7 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return true
 	case "docs/reference/older.md sh", "docs/operation/credentials.md sh": // cmd/internal/test/chaos/manual_linux_test.go
 		return true
-	case "docs/guides/client.md sh": // client/gocron/install_test.go, deploy/package/test-clients
+	case "docs/guides/client.md sh": // deploy/package/test-clients
 		return true
 	case "docs/guides/client.md go": // if it is the service, or a test that runs
 		return isService(b) || strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)

@@ -51,7 +51,7 @@ With --after-loss and --out, the new cluster keeps the security settings of the 
 certificates, or else the command refuses. Do not give a shorter --max-lease than the lost cluster had: the nodes may
 not know the old limit, and then pause only for the new one.
 
-For all steps, see docs/operation/cluster.md.`
+For all steps, see docs/operation/secrets.md.`
 
 // InitCommand returns the command `ticketing cluster init`.
 func InitCommand() *cli.Command {

@@ -55,14 +55,15 @@ story_haproxy() {
 }
 
 story_haproxy_with_tls() {
-  create_with_folder
+  story_move_with_tls
+  kill %+ # Its worker would keep the lead.
   follow secrets/tls-behind-a-load-balancer/1
   start_haproxy check-ssl ca-file ~/cluster/client/ca.crt
   expect_locks_through_haproxy
 }
 
 story_haproxy_with_client_certificates() {
-  sed -i 's/cluster init/& --client-certificates/' ~/blocks/cluster/set-up-with-tls/1
+  sed -i 's/cluster init/& --client-certificates/' ~/blocks/secrets/a-new-cluster-with-tls/1
   create_with_folder
   follow secrets/tls-behind-a-load-balancer/1
   cat ~/cluster/client/client.{crt,key} >~/client.pem

@@ -32,7 +32,7 @@ expect_leader() {
   sort --check --numeric-sort --unique ~/tokens
 }
 
-stop_single() { on "$1" "$(<~/blocks/cluster/move-from-a-single-server/1)"; }
+stop_single() { on "$1" "$(<~/blocks/cluster/move-from-a-single-server/2)"; }
 
 with_node_variables() { on 1 "$(<~/blocks/cluster/5.-bootstrap-the-cluster/1); $1"; }
 
@@ -52,6 +52,34 @@ story_move_to_new_machines() {
   stand_by $all_nodes
   bootstrap_last
   expect_leader 2
+}
+
+use_old_files() { export TICKETING_TOKEN_FILE=~/old-files/token TICKETING_TLS_CA=~/old-files/ca.crt; }
+
+story_move_with_tls() {
+  mkdir -p ~/old-files ~/1/etc/ticketing
+  ln -s old-files ~/node-files
+  (cd ~/old-files && follow secrets/a-single-server-with-tls/1)
+  ticketing gen-token >~/old-files/token
+  ticketing gen-token >~/old-files/admin-token
+  cp ~/old-files/server.* ~/1/etc/ticketing/
+  start_single 1 TICKETING_TLS_CERT=/etc/ticketing/server.crt TICKETING_TLS_KEY=/etc/ticketing/server.key
+  use_old_files
+  stand_by 10.0.0.1
+  expect_leader 1
+  unset "${!TICKETING_@}"
+
+  power_on 2 3
+  follow cluster/move-from-a-single-server/1
+  follow secrets/a-new-cluster-with-tls/1
+  stop_single 1
+  on 1 'rm /var/lib/ticketing/ticketing.state'
+  follow secrets/a-new-cluster-with-tls/2
+  follow secrets/a-new-cluster-with-tls/3
+  use_old_files
+  stand_by $all_nodes
+  expect_leader 2
+  TICKETING_ADMIN_TOKEN_FILE=~/old-files/admin-token ticketing keys
 }
 
 story_move_on_the_same_machine_and_back() {
