@@ -56,7 +56,8 @@ story_haproxy() {
 
 story_haproxy_with_tls() {
   story_move_with_tls
-  kill %+ # Its worker would keep the lead.
+  # shellcheck disable=SC2154 # That story has started it.
+  kill "$worker" # It would keep the lead.
   follow secrets/tls-behind-a-load-balancer/1
   start_haproxy check-ssl ca-file ~/cluster/client/ca.crt
   expect_locks_through_haproxy
