@@ -114,7 +114,7 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 	etcd.add(cell{Name: "held", N: 5500, Stopped: "time", Figures: figures{"mb": 70}.asRuns()})
 	for name, r := range (results{
 		"ticketing": rate(80_000), "valkey": rate(100_400), "ticketing-3": rate(40_000), "etcd-3": etcd,
-		"go": resultOf("goroutines", 64,
+		"go": resultOf("goroutines", 512,
 			figures{"watched": 9, "watched-3": 800, "redlock-go-redis": 100, "redlock-rueidis": 200},
 			figures{"watched": 250_000, "rueidis": 70_000, "go-redis": 5}, figures{"watched": 900_000}),
 	}) {
@@ -128,7 +128,7 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		"README.md": {"above\n", "| 250,000 | Valkey: 70,000 |", "| 800 | Redlock: 200 |", "below\n"},
 		"docs/reference/comparison.md": {
 			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "70 at 5,500: out of time", "| failed |",
-			"etcd-3, failover: no grant", "stores no holder", "| 64 | 800 | 200 | 4 (too few runs) | not run |",
+			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 200 | 4 (too few runs) | not run |",
 		},
 		"docs/reference/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
 	} {
