@@ -13,7 +13,8 @@ func TestARepeatedHintHasNoTerm(t *testing.T) {
 	for _, want := range []uint64{7, 0, 0} {
 		c.sends(askNodes(1))
 		var r wire.Reply
-		if _, err := wire.DecodeReply(c.took(), &r); r.Op != wire.OpMoved || string(r.Text) != "a:1" || r.Token != want {
+		_, err := wire.DecodeReply(c.took(), &r)
+		if r.Op != wire.OpMoved || string(r.Text) != "a:1" || r.Token != want {
 			t.Errorf("got %+v, %v; want an M with the term %d", r, err, want)
 		}
 	}
