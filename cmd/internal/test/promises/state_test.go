@@ -33,18 +33,11 @@ import (
 //	0.3.0-bootstrapped  seat 2 of three waiting nodes, killed after their first `cluster bootstrap`
 //	0.3.0-lost          three waiting nodes, killed after `cluster bootstrap --after-loss` had replaced 0.2.0-lost
 //	0.3.0-joining       their successors, killed when a wiped seat 2 had written its first marker, which has format 2
-//	0.4.0-lost          like "lost"
-//	0.4.0-successor     like "successor"
-//	0.5.0-lost          like "lost"
-//	0.5.0-successor     like "successor"
-//	0.6.0-lost          like "lost"
-//	0.6.0-successor     like "successor"
-//	0.7.0-lost          like "lost"
-//	0.7.0-successor     like "successor"
-//	0.8.0-lost          like "lost"
-//	0.8.0-successor     like "successor"
-//	0.9.0-lost          like "lost"
-//	0.9.0-successor     like "successor"
+//
+// Each release from 0.4.0 on has four: NUMBER-single-stopped, NUMBER-single-killed, NUMBER-lost and NUMBER-successor.
+// To write them, give a single server TICKETING_TOKEN_FLOOR=2305843009213693952, and take one lock. Give the nodes
+// rig.ClusterSecret, the peer addresses 127.0.0.1:15321 to 15323, TICKETING_WHEN_EMPTY=wait and
+// TICKETING_AFTER_LOSS=refound-majority. Bootstrap them with that --token-floor, and take one lock in each cluster.
 
 const (
 	fixtureBoot     = "725e9919701d4ded8afac3b54a17d436"
