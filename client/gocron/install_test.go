@@ -146,6 +146,7 @@ func TestInstallFromAGitServer(t *testing.T) {
 			return tm.run(t, project, settings+blocks[3]+"./ticketing version", "GOBIN="+project)
 		}
 		publishAndGet()
+		publishAndGet() // A team runs the lines again if its push has failed.
 		tm.run(t, project, settings+"go get $repo/client/gocron; go build")
 
 		// This release has a new import to rename, and drops a file.
