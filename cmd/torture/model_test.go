@@ -25,6 +25,7 @@ func TestPorcupineRejectsWhatNoLockDoes(t *testing.T) {
 		"a lease ends":            {[]*history.Op{did(1000, history.Granted, 3)}, false},
 		"two holders":             {[]*history.Op{did(40, history.Granted, 3)}, true},
 		"tokens fall":             {[]*history.Op{did(2000, history.Granted, 1)}, true},
+		"a token is repeated":     {[]*history.Op{did(2000, history.Granted, 2)}, true},
 		"a refused release frees": {[]*history.Op{did(20, history.Refused, 2), did(40, history.Granted, 3)}, true},
 		"a lock is forgotten":     {[]*history.Op{did(20, history.NotHeld, 2)}, true},
 		"released twice":          {[]*history.Op{did(20, history.Released, 2), did(20, history.Released, 2)}, true},
@@ -35,5 +36,22 @@ func TestPorcupineRejectsWhatNoLockDoes(t *testing.T) {
 		if len(found) > 0 != c.wrong {
 			t.Errorf("%s: found %q", name, found)
 		}
+	}
+}
+
+// In a failover, many clients wait for longer than a lease, so each of their grants may follow any other.
+func TestPorcupineOrdersManyGrantsThatOverlap(t *testing.T) {
+	const clients = 64
+	h := &history.History{}
+	for i := range clients {
+		sent := time.Duration(i) * time.Millisecond
+		h.Ops = append(h.Ops, &history.Op{
+			Kind: history.Acquire, Sent: sent, Ended: time.Minute, Deadline: sent + time.Second,
+			Answer: history.Granted, Token: uint64(i + 2),
+		})
+	}
+	h.Ops[clients-1].Token = 1 // The client that asked last was served first.
+	if found := problems(h)["porcupine"]; len(found) > 0 {
+		t.Errorf("found %q", found)
 	}
 }
