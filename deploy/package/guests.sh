@@ -185,7 +185,7 @@ become_operator() {
 run_in_namespaces() {
   GUEST_IMAGE=$(deploy/package/guest-image)
   GUESTS=$(mktemp -d -p "$repository/.scratch/guests" run-XXXXXX)
-  CONSOLES=$repository/.scratch/guests/consoles/${script##*/}-$1
+  CONSOLES=$repository/.scratch/guests/consoles/${script##*/}$(printf -- '-%s' "$@")
   export GUEST_IMAGE GUESTS CONSOLES
   trap 'jobs -p | xargs -r kill -KILL 2>/dev/null || true; rm -rf "$GUESTS"' EXIT
   trap 'exit 130' INT TERM HUP
