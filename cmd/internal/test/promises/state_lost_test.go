@@ -77,6 +77,7 @@ func TestAMajorityOfALostClusterOfFormat4IsRefounded(t *testing.T) {
 	for writer, prefix := range map[string]string{
 		"first": "format-4/", "0.4.0": "format-4/0.4.0-", "0.5.0": "format-4/0.5.0-", "0.6.0": "format-4/0.6.0-",
 		"0.7.0": "format-4/0.7.0-", "0.8.0": "format-4/0.8.0-", "0.9.0": "format-4/0.9.0-",
+		"0.10.0": "format-4/0.10.0-",
 	} {
 		t.Run(writer, func(t *testing.T) {
 			t.Parallel()

@@ -30,6 +30,9 @@ func TestFormat4IsReadWhole(t *testing.T) {
 		home090  = "home 8ea0b40fb5aae36bb15b546b86c2626d generation 1 changing 0 leases 1000 1000 "
 		seats090 = `successor "" age 0 79d1ec3039515ed2e7cb0d579471acc5=127.0.0.1:15321 ` +
 			"8ea0b40fb5aae36bb15b546b86c2626d=127.0.0.1:15322 8bce8f246fcea633d6b4a01dbc0856b6=127.0.0.1:15323 marked"
+		home0100  = "home 0096ae5132bfe8ba558b18a646cdb3d6 generation 1 changing 0 leases 1000 1000 "
+		seats0100 = `successor "" age 0 d559b5696f1dc15b62cdcfdc0d03b7f4=127.0.0.1:15321 ` +
+			"0096ae5132bfe8ba558b18a646cdb3d6=127.0.0.1:15322 9e238eba7b1f17f9651424a2e888ba82=127.0.0.1:15323 marked"
 	)
 	for fixture, want := range map[string]struct{ marker, roster string }{
 		"lost/seat-2": {
@@ -101,6 +104,16 @@ func TestFormat4IsReadWhole(t *testing.T) {
 			"domain b7d3c7816f1ef12385977409dd34607a seat 2 opened true mark 2305843009280802816 end 1798785744775 " +
 				addresses + "voter 451f1db4c29b8a9945791160236dc13c 2=451f1db4c29b8a9945791160236dc13c",
 			home090 + "earlier [372052848924ce61d751e5b69840f7ae] " + seats090,
+		},
+		"0.10.0-lost/seat-2": {
+			"domain 3961a53375413e8f5af0ca31387d6028 seat 2 opened true mark 2305843009247248384 end 1798863423829 " +
+				addresses + "voter 0096ae5132bfe8ba558b18a646cdb3d6 2=0096ae5132bfe8ba558b18a646cdb3d6",
+			home0100 + "earlier [] " + seats0100,
+		},
+		"0.10.0-successor": {
+			"domain 4becdced86627ad97bd903287ae3e8d4 seat 2 opened true mark 2305843009280802816 end 1798863541199 " +
+				addresses + "voter eabffde50eaf1ccee5348e1ab98cd291 2=eabffde50eaf1ccee5348e1ab98cd291",
+			home0100 + "earlier [3961a53375413e8f5af0ca31387d6028] " + seats0100,
 		},
 	} {
 		dir := copyOf(t, "format-4/"+fixture)

@@ -126,6 +126,10 @@ func TestStateDirectoriesAreReadWhole(t *testing.T) {
 			"reserved 2305843009230471168 longest 0 clean true",
 		"format-2/0.9.0-single-killed": "boot c8ec62f9e84b479c9c5d08b4d06d11db horizon 394690639928 " +
 			"reserved 2305843009230471168 longest 200000 clean false",
+		"format-2/0.10.0-single-stopped": "boot ec936b4ada2c4abba40981dc6daeea38 horizon 0 " +
+			"reserved 2305843009230471168 longest 0 clean true",
+		"format-2/0.10.0-single-killed": "boot ec936b4ada2c4abba40981dc6daeea38 horizon 19267526199354 " +
+			"reserved 2305843009230471168 longest 200000 clean false",
 		"format-3/0.3.0-joining/seat-2": "domain 78fe67899f55527e583cb7fb6410972c seat 2 opened false mark 0 " +
 			"end 1798300472186 at 127.0.0.1:15322 peers [127.0.0.1:15321 127.0.0.1:15323] " +
 			"voter 00000000000000000000000000000000 0=319bf26660a860b03f479b019e8e66d6",
@@ -144,7 +148,7 @@ func TestASingleServerGoesOnFromAnEarlierFormat(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{
 		"format-1/", "format-2/", "format-2/0.2.0-", "format-2/0.3.0-", "format-2/0.4.0-", "format-2/0.5.0-",
-		"format-2/0.6.0-", "format-2/0.7.0-", "format-2/0.8.0-", "format-2/0.9.0-",
+		"format-2/0.6.0-", "format-2/0.7.0-", "format-2/0.8.0-", "format-2/0.9.0-", "format-2/0.10.0-",
 	} {
 		dir := copyOf(t, format+"single-stopped")
 		floor := uint64(fixtureReserved)
