@@ -91,15 +91,21 @@ func (c *Core) Holds(key string) bool {
 	return c.leases.Holds(key, c.config.Clock.Now())
 }
 
-// Outage says what may keep the client from a grant in domain: that it has met another domain, or else the obstacles if
-// no node serves.
-func (c *Core) Outage(domain route.Domain) (otherDomain bool, obstacles error) {
+// Obstacles says why no node serves. It returns nil if one does.
+func (c *Core) Obstacles() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.router.Routes()) == 0 {
-		obstacles = c.router.Obstacles()
+	if len(c.router.Routes()) > 0 && !c.router.TwoDomains() {
+		return nil
 	}
-	return c.router.Domain() != domain || c.router.SeesStranger(), obstacles
+	return c.router.Obstacles()
+}
+
+// HasMetOtherDomain reports whether the client has moved on from domain, or sees a node of another one.
+func (c *Core) HasMetOtherDomain(domain route.Domain) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.router.Domain() != domain || c.router.SeesStranger()
 }
 
 // askLongestLease returns the longest lease if a serving node has told it. Otherwise it asks, and returns a channel

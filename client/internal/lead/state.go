@@ -181,6 +181,8 @@ func (s *state) refused(now time.Duration, err error, permanent bool) {
 	case s.gaveUp && refusal != nil && refusal.Kind == failure.ErrIndeterminate:
 		refusal.Cause, refusal.GaveUp, refusal.Cancelled = s.failure, nil, true // The caller learns that it was sent.
 		s.failure = refusal
+	case s.gaveUp && refusal != nil && refusal.Refuser != "":
+		s.failure = fmt.Errorf("%w: the server's last refusal was %v", s.failure, refusal.Code)
 	case !s.wantsKeys():
 	case permanent:
 		s.abort(now, err)

@@ -1,0 +1,183 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"ticketing.internal/client/internal/failure"
+	"ticketing.internal/client/internal/lead"
+)
+
+// Mutex is a lead with Lock and Unlock. It excludes the mutexes and leads of its name in every process and language,
+// but it does not exclude [Broker.Lock] or [Broker.Do]. It is for libraries that take a lock through an interface, such
+// as goose and golang-migrate. If your work needs a context for each hold, use [Broker.Lead] instead.
+//
+// Make a Mutex with [Broker.NewMutex]. It stays locked until Unlock, however long the work takes, unless it is lost. It
+// is safe for concurrent use, and is not reentrant.
+//
+// A holder that is paused can still write after the next holder has begun. To prevent that, pass the name and
+// [Mutex.Token] to package client/fence.
+type Mutex struct {
+	// Immutable after NewMutex.
+	broker *Broker
+	name   string
+	lease  time.Duration
+	onLost func(cause error)
+
+	// turn has a value from Lock until both Unlock and onLost have returned. It keeps the other goroutines out even
+	// after a loss, so that neither of the two can affect a later hold.
+	turn chan struct{}
+
+	// Guarded by mu.
+	mu           sync.Mutex
+	held         *Leadership // held is nil while the Mutex is not locked.
+	cancelOnLost func() bool // cancelOnLost returns false if onLost has been started for this hold.
+	unfinished   int         // unfinished counts which of Unlock and onLost the turn still waits for.
+}
+
+// NewMutex returns a Mutex that is not locked. The name is a key of at most 121 bytes. The lease is 3 s to
+// [Broker.LongestLease]. It does not limit the work, but says how long the mutex outlives a holder that has died. Take
+// 30 s, with which a holder survives an outage of about 15 s. If an argument is out of range, or onLost is nil, Lock
+// and TryLock return ErrInvalid.
+//
+// onLost is called if the mutex is lost before Unlock, as in a longer outage, at a restart of a single server, or at
+// [Broker.Close]. Another process may then have the mutex, so onLost must stop the work. Pass the function that
+// [context.WithCancelCause] returns for the work's context, or end the process if the work takes no context. The cause
+// matches ErrLeadLost and says why. After Close, it also matches ErrClosed.
+//
+// onLost runs in its own goroutine, at most once for each hold. The next Lock waits until it has returned, so that it
+// cannot stop later work. It must not call Lock or Unlock: the holder still calls Unlock, and that second call could
+// free the hold of the next goroutine.
+func (b *Broker) NewMutex(name string, lease time.Duration, onLost func(cause error)) *Mutex {
+	return &Mutex{broker: b, name: strings.Clone(name), lease: lease, onLost: onLost, turn: make(chan struct{}, 1)}
+}
+
+// Lock waits for the mutex until ctx ends, also while no server can be reached. Once Lock has returned, the end of ctx
+// has no effect.
+//
+// If a library abandons a slow Lock, as golang-migrate does after 15 s, give ctx a shorter timeout, such as 10 s.
+// Otherwise the abandoned call would get the mutex later, and nobody would unlock it.
+//
+// If ctx ends first, the error wraps ctx.Err(), and says so if no server was serving. The other errors are ErrInvalid,
+// ErrAuth and ErrClosed, or ErrBusy if the mutex was lost again before Lock could return.
+func (m *Mutex) Lock(ctx context.Context) error {
+	if err := m.check(); err != nil {
+		return err
+	}
+	core := m.broker.core
+	began := core.Clock().Now()
+	var err error
+	select {
+	case m.turn <- struct{}{}:
+		err = m.takeLead(ctx, Forever)
+	case <-core.Running().Done():
+		err = m.named(ErrClosed)
+	case <-ctx.Done():
+		err = m.named(failure.OfContext(ctx, core.Clock().Now()-began))
+	}
+	if err != nil && errors.Is(err, ctx.Err()) {
+		if obstacles := core.Obstacles(); obstacles != nil {
+			return fmt.Errorf("%w: no server is serving: %w", err, obstacles)
+		}
+	}
+	return err
+}
+
+// TryLock is Lock that does not queue. It returns ErrTimeout if another process has the mutex, or if another goroutine
+// has or awaits this Mutex. Its other errors are those of [Broker.Lock] with a wait of 0, such as ErrBusy in an outage.
+func (m *Mutex) TryLock(ctx context.Context) error {
+	if err := m.check(); err != nil {
+		return err
+	}
+	select {
+	case m.turn <- struct{}{}:
+		return m.takeLead(ctx, 0)
+	default:
+		return m.named(&TimeoutError{Key: m.name, ownKey: true})
+	}
+}
+
+// Unlock frees the mutex. Call it after a loss too, once the work has stopped. It waits about 5 s at most for the
+// server's answer, even if ctx has ended, and does not wait for onLost.
+//
+// It returns ErrLeadLost if the mutex was not held to the end. If only Unlock discovers the loss, onLost is not called.
+// If no server answers, Unlock returns nil, because the work was done in time, and the mutex is free when its lease
+// ends. To unlock a Mutex that is not locked is an error.
+func (m *Mutex) Unlock(ctx context.Context) error {
+	m.mu.Lock()
+	held := m.held
+	m.held = nil
+	if held != nil && m.cancelOnLost() {
+		m.unfinished--
+	}
+	m.mu.Unlock()
+	if held == nil {
+		return m.named(errors.New("unlock of a mutex that is not locked"))
+	}
+	defer m.finish()
+
+	// Only the answer tells whether an operator has released the lead by force.
+	err := held.Release(context.WithoutCancel(ctx))
+	if errors.Is(err, ErrUnconfirmed) {
+		return nil
+	}
+	return err
+}
+
+// Token returns the fencing token of the present hold, or 0 while the Mutex is not locked. After a loss, it stays the
+// same until Unlock. Each later holder has a larger one.
+func (m *Mutex) Token() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.held == nil {
+		return 0
+	}
+	return m.held.Token()
+}
+
+// check returns the errors that do not depend on whose turn it is.
+func (m *Mutex) check() error {
+	if m.onLost == nil {
+		return m.named(fmt.Errorf("%w: onLost is nil: give NewMutex a function that stops the work", ErrInvalid))
+	}
+	if err := (lead.Terms{Name: m.name, Lease: m.lease}).Check(); err != nil {
+		return m.named(fmt.Errorf("%w: %w", ErrInvalid, err))
+	}
+	if m.broker.core.Running().Err() != nil {
+		return m.named(ErrClosed)
+	}
+	return nil
+}
+
+// takeLead begins a hold for the goroutine that has the turn. If that fails, it passes the turn on.
+func (m *Mutex) takeLead(ctx context.Context, wait time.Duration) error {
+	held, err := m.broker.TakeLead(ctx, m.name, wait, m.lease)
+	if err != nil {
+		<-m.turn
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.held, m.unfinished = held, 2
+	m.cancelOnLost = context.AfterFunc(held.Context(), func() {
+		defer m.finish()
+		m.onLost(held.lead.AwaitEnd())
+	})
+	return nil
+}
+
+// finish notes that Unlock or onLost has returned. The later of the two passes the turn on.
+func (m *Mutex) finish() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unfinished--
+	if m.unfinished == 0 {
+		<-m.turn
+	}
+}
+
+func (m *Mutex) named(err error) error { return fmt.Errorf("mutex %q: %w", m.name, err) }

@@ -1,0 +1,191 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ticketing.internal/wire"
+)
+
+// These tests run in a bubble of synctest, which fails if a goroutine is left at its end.
+
+func newMutexThatIsNotLost(w *world) *Mutex {
+	return w.broker.NewMutex("n", 9*time.Second, func(cause error) { w.Errorf("onLost is called with %v", cause) })
+}
+
+// callFor starts a method of a Mutex with a timeout.
+func (w *world) callFor(timeout time.Duration, method func(context.Context) error) *running {
+	return w.start(func() (*Ticket, error) {
+		ctx, cancel := context.WithTimeout(w.Context(), timeout)
+		defer cancel()
+		return nil, method(ctx)
+	})
+}
+
+// grantMutex lets a call win. The client then holds n#lead.1 with token.
+func grantMutex(r *remote, call *running, token uint64) {
+	r.grant(r.acquire("n#lead.0"), token-1)
+	r.grant(r.acquire("n#lead.1"), token)
+	r.released(r.release("n#lead.0", token-1))
+	call.succeeds()
+	synctest.Wait()
+}
+
+// loseMutex says at the next extension that the key with token 2 was released by force. The client then holds n#lead.0
+// with token 3.
+func loseMutex(r *remote) {
+	r.grant(r.acquire("n#lead.0"), 3)
+	r.notHeld(r.release("n#lead.1", 2))
+	synctest.Wait()
+}
+
+func expectToken(w *world, m *Mutex, want uint64) {
+	w.Helper()
+	if got := m.Token(); got != want {
+		w.Errorf("the fencing token is %d, want %d", got, want)
+	}
+}
+
+func expectText(w *world, err error, want string) {
+	w.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		w.Errorf("the error %v does not say %q", err, want)
+	}
+}
+
+func TestAMutexPassesFromOneGoroutineToTheNext(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		m := newMutexThatIsNotLost(w)
+		expectText(w, m.Unlock(w.Context()), "not locked")
+		first := w.callFor(time.Hour, m.Lock)
+		synctest.Wait()
+		expectToken(w, m, 0)
+		w.callFor(time.Hour, m.TryLock).fails(ErrTimeout)
+		grantMutex(r, first, 2)
+		expectToken(w, m, 2)
+
+		w.callFor(time.Hour, m.TryLock).fails(ErrTimeout)
+		w.callFor(time.Second, m.Lock).fails(context.DeadlineExceeded)
+		second := w.callFor(time.Hour, m.Lock)
+		unlock := w.callFor(0, m.Unlock)
+		r.released(r.release("n#lead.1", 2))
+		unlock.succeeds()
+		expectToken(w, m, 0)
+		grantMutex(r, second, 4)
+		expectToken(w, m, 4)
+		w.callFor(time.Hour, m.Unlock).succeeds() // The server does not answer this release.
+	})
+}
+
+func TestTryLockDoesNotQueue(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		m := newMutexThatIsNotLost(w)
+		for range 2 { // A failed attempt passes the turn on.
+			call := w.callFor(time.Hour, m.TryLock)
+			acquire := r.acquire("n#lead.0")
+			if acquire.Wait != 0 {
+				w.Errorf("TryLock waits for %d ms", acquire.Wait)
+			}
+			r.send(wire.Reply{Op: wire.OpTimeout, Owner: acquire.Owner})
+			call.fails(ErrTimeout)
+		}
+	})
+}
+
+func TestAfterALossTheNextLockWaitsForUnlockAndForOnLost(t *testing.T) {
+	for _, unlockFirst := range []bool{true, false} {
+		inWorld(t, func(w *world) {
+			b, r := w.one()
+			causes := make(chan error)
+			m := b.NewMutex("n", 9*time.Second, func(cause error) { causes <- cause })
+			grantMutex(r, w.callFor(time.Hour, m.Lock), 2)
+			next := w.callFor(time.Hour, m.Lock)
+			loseMutex(r)
+			expectToken(w, m, 2)
+
+			first := func() { expectText(w, <-causes, "released by force") }
+			second := func() {
+				unlock := w.callFor(time.Hour, m.Unlock)
+				r.released(r.release("n#lead.0", 3))
+				unlock.fails(ErrLeadLost, ErrNotHeld)
+			}
+			if unlockFirst {
+				first, second = second, first
+			}
+			first()
+			r.silent()
+			second()
+			grantMutex(r, next, 5)
+			w.callFor(time.Hour, m.Unlock).succeeds()
+		})
+	}
+}
+
+func TestALossThatUnlockDiscoversIsOnlyItsError(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		m := newMutexThatIsNotLost(w)
+		grantMutex(r, w.callFor(time.Hour, m.Lock), 2)
+		unlock := w.callFor(0, m.Unlock)
+		r.notHeld(r.release("n#lead.1", 2))
+		unlock.fails(ErrLeadLost, ErrNotHeld)
+	})
+}
+
+func TestCloseLosesAMutexAndEndsItsWaiters(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		causes := make(chan error)
+		m := b.NewMutex("n", 9*time.Second, func(cause error) { causes <- cause })
+		grantMutex(r, w.callFor(time.Hour, m.Lock), 2)
+		forTheTurn, forTheServer := w.callFor(time.Hour, m.Lock), w.callFor(time.Hour, newMutexThatIsNotLost(w).Lock)
+		r.acquire("n#lead.0")
+		b.Close()
+		forTheTurn.fails(ErrClosed)
+		forTheServer.fails(ErrClosed)
+		w.callFor(time.Hour, m.TryLock).fails(ErrClosed)
+		if cause := <-causes; !errors.Is(cause, ErrLeadLost) || !errors.Is(cause, ErrClosed) {
+			w.Errorf("onLost gets %v", cause)
+		}
+	})
+}
+
+func TestAMutexSaysThatNoServerHasServed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.open("nobody:1")
+		m := newMutexThatIsNotLost(w)
+		forTheServer := w.callFor(2*time.Second, m.Lock)
+		synctest.Wait()
+		forTheTurn := w.callFor(time.Second, m.Lock)
+		for _, call := range []*running{forTheTurn, forTheServer} {
+			expectText(w, call.fails(context.DeadlineExceeded).err, "no server is serving: connect to nobody:1")
+		}
+	})
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		call := w.callFor(time.Second, newMutexThatIsNotLost(w).Lock)
+		r.busy(r.acquire("n#lead.0"), wire.BusyRecovering, 30_000)
+		expectText(w, call.fails(context.DeadlineExceeded).err, wire.BusyRecovering.Error())
+	})
+}
+
+func TestAMutexWithAWrongArgumentIsInvalid(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		for _, m := range []*Mutex{
+			b.NewMutex("two words", time.Minute, func(error) {}),
+			b.NewMutex("n", time.Second, func(error) {}),
+			b.NewMutex("n", time.Minute, nil),
+		} {
+			w.callFor(time.Hour, m.Lock).fails(ErrInvalid)
+			w.callFor(time.Hour, m.TryLock).fails(ErrInvalid)
+		}
+		r.silent()
+	})
+}
