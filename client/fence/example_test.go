@@ -17,6 +17,11 @@ func ExampleCheck() {
 			return err
 		}
 		defer tx.Rollback()
+		// If this process freezes or its machine vanishes, the database lets the next holder go on.
+		const limitIdleTime = "SET LOCAL idle_in_transaction_session_timeout = '3s'"
+		if _, err := tx.ExecContext(ctx, limitIdleTime); err != nil {
+			return err
+		}
 		if err := fence.Check(ctx, tx, key, token); err != nil {
 			return err
 		}

@@ -5,29 +5,45 @@
 //   node example.js       uses a stand-in for that database, and needs nothing
 import { Locks, fence } from 'ticketing-locks'
 
-// Returns whether a seat was sold. `pool` is a Pool of pg.
-export function buy(locks, pool) {
-  return locks.request('seats', { wait: 10, lease: 30 }, async lock => {
-    const client = await pool.connect()
-    let connectionError
-    const onError = error => { connectionError ??= error }
-    client.on('error', onError) // Without a listener, a lost connection crashes the process.
-    try {
-      await client.query('BEGIN')
-      await fence.check(client, lock.key, lock.token) // First: anything read before it may be out of date.
-      const { rows: [{ free }] } = await client.query('SELECT free FROM stock')
-      if (free > 0) await client.query('UPDATE stock SET free = $1', [free - 1])
-      await client.query('COMMIT')
-      return free > 0
-    } catch (error) {
-      if (connectionError) throw connectionError
-      await client.query('ROLLBACK').catch(onError)
-      throw error
-    } finally {
-      client.off('error', onError)
-      client.release(connectionError) // With an error, the pool discards the client.
-    }
-  })
+// Returns whether a seat was sold. `pool` is a Pool of pg. After a Timeout, the buyer may try again. To retry after an
+// error of the database too, record an order ID in the transaction, because the answer to a commit can be lost.
+export async function buy(locks, pool) {
+  let isCommitted = false
+  let isSold = false
+  try {
+    // The lease is short, because a crashed holder stops the sale for that long. Only fenced work may outlast it.
+    await locks.request('seats', { wait: 2, lease: 3 }, async lock => {
+      isSold = await recordSale(pool, lock)
+      isCommitted = true
+    })
+  } catch (error) {
+    if (!isCommitted) throw error // A committed sale stands, even if the lease has ended or the release has failed.
+  }
+  return isSold
+}
+
+async function recordSale(pool, lock) {
+  const client = await pool.connect()
+  let connectionError
+  const onError = error => { connectionError ??= error }
+  client.on('error', onError) // Without a listener, a lost connection crashes the process.
+  try {
+    await client.query('BEGIN')
+    // If this process freezes or its machine vanishes, the database lets the next holder go on.
+    await client.query("SET LOCAL idle_in_transaction_session_timeout = '3s'")
+    await fence.check(client, lock.key, lock.token) // Anything read before the check may be out of date.
+    const { rows: [{ free }] } = await client.query('SELECT free FROM stock')
+    if (free > 0) await client.query('UPDATE stock SET free = $1', [free - 1])
+    await client.query('COMMIT')
+    return free > 0
+  } catch (error) {
+    if (connectionError) throw connectionError
+    await client.query('ROLLBACK').catch(onError)
+    throw error
+  } finally {
+    client.off('error', onError)
+    client.release(connectionError) // With an error, the pool discards the client.
+  }
 }
 
 export async function createStock(pool, seats) {

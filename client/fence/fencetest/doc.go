@@ -5,6 +5,7 @@
 //	example_test.go    the README's first example, with a real lock server
 //	example_*_test.go  the examples of docs/guides/recipes.md that fence. client/examples has the others
 //	recipes_*_test.go  the tests of those examples, and of the Go on that page
+//	frozen_test.go     holders that stop inside their transactions, and must not block the next holder
 //	schema_test.go     processes that make the table at once
 //	tables_test.go     sessions of PostgreSQL that see different tables of marks
 //	driver_test.go     one kind of transaction for database/sql, pgx and the statements of the README

@@ -27,17 +27,21 @@ var errSoldOut = errors.New("sold out")
 // sellSeat returns nil if the order has its seat. If errors.Is(err, errSoldOut), no seat is left.
 // After any other error, retry a few times with the same orderID.
 func sellSeat(ctx context.Context, broker *client.Broker, db *sql.DB, orderID string) error {
-	const wait, lease = 5 * time.Second, 30 * time.Second
-	sold := false
-	err := broker.Do(ctx, "seats", wait, lease, func(ctx context.Context, t *client.Ticket) error {
-		err := recordSale(ctx, db, t, orderID)
-		sold = err == nil
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // in case the database hangs
+	defer cancel()
+
+	// Queue for at most half of the buyer's time, so that the rest is left for the sale.
+	const longestWait, lease = 2 * time.Second, 3 * time.Second
+	deadline, _ := ctx.Deadline()
+	timeLeft := max(time.Until(deadline), 0)
+	wait := min(timeLeft/2, longestWait)
+
+	ticket, err := broker.Lock(ctx, "seats", wait, lease)
+	if err != nil {
 		return err
-	})
-	if sold {
-		return nil // The sale stands, whatever has happened to the lock since.
 	}
-	return err
+	defer ticket.Release(ctx) // A committed sale stands, even if the release fails.
+	return recordSale(ctx, db, ticket, orderID)
 }
 
 func recordSale(ctx context.Context, db *sql.DB, t *client.Ticket, orderID string) error {
@@ -46,6 +50,11 @@ func recordSale(ctx context.Context, db *sql.DB, t *client.Ticket, orderID strin
 		return err
 	}
 	defer tx.Rollback()
+	// If this process freezes or its machine vanishes, the database lets the next holder go on.
+	const limitIdleTime = "SET LOCAL idle_in_transaction_session_timeout = '3s'"
+	if _, err := tx.ExecContext(ctx, limitIdleTime); err != nil {
+		return err
+	}
 	if err := fence.Check(ctx, tx, t.Key(), t.Token()); err != nil {
 		return err // fence.ErrStale: a later holder has written
 	}

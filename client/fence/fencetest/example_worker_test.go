@@ -37,7 +37,8 @@ func submit(ctx context.Context, b *client.Broker, id, key string,
 }
 
 // finish does the work, and releases the lock. work must read and write the protected data only through tx, which is
-// fenced. What the web request has read may be outdated by then. The result says what to do with the message:
+// fenced. What the web request has read may be outdated by then. Raise the timeout below if work needs over 3 s
+// between two statements. The result says what to do with the message:
 //
 //   - After nil, acknowledge the message.
 //   - After fence.ErrStale, the work was not done. Submit it again with the same ID, and then acknowledge the message.
@@ -45,6 +46,11 @@ func submit(ctx context.Context, b *client.Broker, id, key string,
 func finish(ctx context.Context, b *client.Broker, db *sql.DB, held heldLock,
 	work func(*sql.Tx) error) error {
 	err := unlessDone(ctx, db, "held-locks", held.ID, func(tx *sql.Tx) error {
+		// If this process freezes or its machine vanishes, the database lets the next holder go on.
+		const limitIdleTime = "SET LOCAL idle_in_transaction_session_timeout = '3s'"
+		if _, err := tx.ExecContext(ctx, limitIdleTime); err != nil {
+			return err
+		}
 		if err := fence.Check(ctx, tx, held.Key, held.Token); err != nil {
 			return err // fence.ErrStale: a later holder has written
 		}

@@ -44,6 +44,7 @@ func TestMySQL(t *testing.T) {
 	}
 	d.run(t)
 
+	t.Run("a frozen holder", func(t *testing.T) { frozenOnMySQL(t, db, source) })
 	t.Run("a character set in which a backslash can end a character", func(t *testing.T) {
 		for _, charset := range []string{"gbk", "big5", "sjis"} {
 			other := openSession(t, fence.MySQL, "mysql", source+"?interpolateParams=true", "SET NAMES "+charset)

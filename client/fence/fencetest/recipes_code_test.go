@@ -16,6 +16,11 @@ func fenced(ctx context.Context, db *sql.DB, key string, token uint64,
 		return err
 	}
 	defer tx.Rollback()
+	// If this process freezes or its machine vanishes, the database lets the next holder go on.
+	const limitIdleTime = "SET LOCAL idle_in_transaction_session_timeout = '3s'"
+	if _, err := tx.ExecContext(ctx, limitIdleTime); err != nil {
+		return err
+	}
 	if err := fence.Check(ctx, tx, key, token); err != nil {
 		return err // fence.ErrStale: a later holder has written
 	}

@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MemoryLocks, NotHeld, fence } from 'ticketing-locks'
+import { Locks, MemoryLocks, Timeout, fence } from 'ticketing-locks'
 import { Pool } from '../example-pool.js'
 import { startDatabases } from './databases.js'
 import { long, makeProject, packageFolder, run, startServer } from './rig.js'
@@ -49,10 +49,10 @@ function testPausedBuyers(poolWithOneSeat) {
     const purchaseOfB = buy(locks, b.pool)
     await Promise.race([b.isAsleep, sleep(300)]) // B holds the lock, and has got as far as the database lets it.
     a.wake()
-    await assert.rejects(purchaseOfA, NotHeld)
+    assert.equal(await purchaseOfA, true)
     b.wake()
     assert.equal(await purchaseOfB, false)
-    assert.deepEqual(a.statements, ['BEGIN', 'SAVEPOINT', 'INSERT', 'SELECT', 'UPDATE', 'COMMIT'])
+    assert.deepEqual(a.statements, ['BEGIN', 'SET', 'SAVEPOINT', 'INSERT', 'SELECT', 'UPDATE', 'COMMIT'])
   })
 
   test('A is paused before its check, and B buys: A is refused before it reads', async () => {
@@ -65,7 +65,7 @@ function testPausedBuyers(poolWithOneSeat) {
     assert.equal(await buy(locks, pool), true)
     a.wake()
     await assert.rejects(purchaseOfA, fence.StaleToken)
-    assert.deepEqual(a.statements, ['BEGIN', 'SAVEPOINT', 'INSERT', 'SELECT', 'DO', 'SELECT', 'ROLLBACK'])
+    assert.deepEqual(a.statements, ['BEGIN', 'SET', 'SAVEPOINT', 'INSERT', 'SELECT', 'DO', 'SELECT', 'ROLLBACK'])
   })
 }
 
@@ -101,36 +101,54 @@ describe('on PostgreSQL', long, () => {
 
   testPausedBuyers(poolWithOneSeat)
 
-  /** Returns a pool of one connection, which PostgreSQL ends when it is idle in a transaction. */
-  function impatientPool(t) {
-    const settings = { connectionString: databases.postgresUrl, max: 1, idle_in_transaction_session_timeout: 1000 }
-    const impatient = new databases.pg.Pool(settings)
-    t.after(() => impatient.end())
-    return impatient
+  test('a sale that takes longer than its lease is reported as a sale', async () => {
+    await poolWithOneSeat()
+    await pool.query('CREATE RULE slow AS ON UPDATE TO stock DO ALSO SELECT pg_sleep(3.5)')
+    assert.equal(await buy(new Locks(), pool), true)
+    assert.deepEqual((await pool.query('SELECT free FROM stock')).rows, [{ free: 0 }])
+  })
+
+  test('A freezes inside its transaction: B buys within 5 s', async t => {
+    await poolWithOneSeat()
+    const locks = new Locks()
+    const a = pausedBefore('UPDATE', pool)
+    t.after(a.wake)
+    const purchaseOfA = buy(locks, a.pool)
+    await a.isAsleep
+    const buyAndRetry = () => buy(locks, pool).catch(error => error instanceof Timeout ? buyAndRetry() : error)
+    assert.equal(await Promise.race([buyAndRetry(), sleep(5000, 'B still waits')]), true)
+    a.wake()
+    await assert.rejects(purchaseOfA, { code: '25P03' })
+  })
+
+  function poolOfOneConnection(t) {
+    const single = new databases.pg.Pool({ connectionString: databases.postgresUrl, max: 1 })
+    t.after(() => single.end())
+    return single
   }
 
   test('PostgreSQL ends the connection of a buyer who awaits something: only that purchase fails', async t => {
     await poolWithOneSeat()
     const locks = new MemoryLocks()
-    const impatient = impatientPool(t)
-    const a = pausedBefore('UPDATE', impatient)
-    impatient.once('connect', client => client.once('end', a.wake))
+    const single = poolOfOneConnection(t)
+    const a = pausedBefore('UPDATE', single)
+    single.once('connect', client => client.once('end', a.wake))
     await assert.rejects(buy(locks, a.pool), { code: '25P03' })
-    assert.equal(impatient.totalCount, 0)
-    assert.equal(await buy(locks, impatient), true)
+    assert.equal(single.totalCount, 0)
+    assert.equal(await buy(locks, single), true)
   })
 
   test('PostgreSQL ends the connection while the process stands still: only that purchase fails', async t => {
     await poolWithOneSeat()
     const locks = new MemoryLocks()
-    const impatient = impatientPool(t)
-    const a = pausedBefore('UPDATE', impatient)
+    const single = poolOfOneConnection(t)
+    const a = pausedBefore('UPDATE', single)
     const purchaseOfA = buy(locks, a.pool)
     await a.isAsleep
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4000)
     a.wake()
     await assert.rejects(purchaseOfA, ({ code }) => ['25P03', 'EPIPE', 'ECONNRESET'].includes(code))
-    assert.equal(impatient.totalCount, 0)
-    assert.equal(await buy(locks, impatient), true)
+    assert.equal(single.totalCount, 0)
+    assert.equal(await buy(locks, single), true)
   })
 })

@@ -1,9 +1,11 @@
 """Lets a database reject a holder whose lease has expired.
 
 The database keeps a mark for each key, which is the highest fencing token that it has seen. Begin every transaction
-that writes what the lock guards with a check. In Django:
+that writes what the lock guards with a check. In Django, on PostgreSQL:
 
     with locks.lock("seats") as lock, transaction.atomic(durable=True):
+        with connection.cursor() as cursor:  # Without a timeout, a frozen holder blocks all later ones.
+            cursor.execute("SET LOCAL idle_in_transaction_session_timeout = '3s'")
         fence.check(connection, lock.key, lock.token)
         ...  # read and write
 
@@ -55,7 +57,7 @@ def schema(dialect: str) -> str:
 def check(connection: object, key: str, token: int, *, dialect: str | None = None) -> None:
     """Raises the mark of `key` to `token`, or raises StaleToken if the mark is higher.
 
-    Call it as the first statement of a transaction. The next holder then waits at its own check until this transaction
+    Call it before a transaction reads or writes. The next holder then waits at its own check until this transaction
     ends. The same token may be checked again. This function never commits or rolls back: roll back after any error.
 
     `connection` is a DB-API connection or cursor, Django's `connection`, or a Session or Connection of SQLAlchemy.

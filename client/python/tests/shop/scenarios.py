@@ -9,7 +9,7 @@ from unittest import mock
 import django
 from django.conf import settings
 from django.core.management import call_command
-from django.db import connection, transaction
+from django.db import DatabaseError, connection, transaction
 from django.test import Client
 from django.urls import path
 
@@ -75,6 +75,22 @@ class ShopTest(unittest.TestCase):
     def test_a_sale_that_commits_after_the_lease_is_reported_as_a_sale(self):
         status, _ = self.buy_and_lose_the_lease("free_seats", lambda: None)
         self.assertEqual((status, self.show.free_seats), (200, 2))
+
+    @unittest.skipUnless(connection.vendor == "postgresql", "elsewhere, the timeout is a setting of the connection")
+    def test_the_next_buyer_goes_on_while_a_holder_is_frozen(self):
+        def buy_and_retry():
+            status = self.buy()
+            return self.buy() if status == 503 else status
+
+        def freeze(execute, statement, *rest):
+            if statement.startswith("UPDATE"):
+                self.assertEqual(pool.submit(buy_and_retry).result(timeout=5), 200)
+            return execute(statement, *rest)
+
+        with ThreadPoolExecutor() as pool, connection.execute_wrapper(freeze), self.assertRaises(DatabaseError):
+            self.buy()
+        self.show.refresh_from_db()
+        self.assertEqual(self.show.free_seats, 2)
 
     def test_a_check_needs_an_atomic_block(self):
         with connection.cursor() as cursor:

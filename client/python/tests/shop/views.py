@@ -18,7 +18,8 @@ logger = logging.getLogger(__name__)
 def buy_seat(request, show_id):
     response = HttpResponse("Please try again.", status=503)
     try:
-        with locks.lock(f"show-{show_id}", wait=5, lease=30) as lock:
+        # A crashed holder stops the sale for one lease. Only fenced work may outlast that lease.
+        with locks.lock(f"show-{show_id}", wait=2, lease=3) as lock:
             response = sell_seat(lock, show_id)
     except Error as error:
         # If only the release has failed, the sale is committed, and its response stands.
@@ -28,7 +29,11 @@ def buy_seat(request, show_id):
 
 @transaction.atomic(durable=True)
 def sell_seat(lock, show_id):
-    fence.check(connection, lock.key, lock.token)  # First, before anything is read.
+    if connection.vendor == "postgresql":
+        # If this process freezes or its machine vanishes, the database lets the next holder go on.
+        with connection.cursor() as cursor:
+            cursor.execute("SET LOCAL idle_in_transaction_session_timeout = '3s'")
+    fence.check(connection, lock.key, lock.token)  # Before anything is read.
     show = get_object_or_404(Show, pk=show_id)
     if show.free_seats == 0:
         return HttpResponse("Sold out.", status=409)

@@ -15,6 +15,10 @@ import java.util.concurrent.atomic.AtomicBoolean;
  *
  * <pre>{@code
  * connection.setAutoCommit(false);
+ * // This timeout is for PostgreSQL. Without one, a frozen holder blocks all later ones.
+ * try (var statement = connection.createStatement()) {
+ *     statement.execute("SET LOCAL idle_in_transaction_session_timeout = '3s'");
+ * }
  * Fence.check(connection, lock.key(), lock.token());
  * // Read, write and commit on the same connection. Roll back after any exception.
  * }</pre>
@@ -169,8 +173,8 @@ public final class Fence {
     }
 
     /**
-     * Raises the mark of the key to the token, or throws if the mark is higher. Call it as the first statement of a
-     * transaction. The next holder then waits at its own check until this transaction ends. The same token may be
+     * Raises the mark of the key to the token, or throws if the mark is higher. Call it before a transaction reads
+     * or writes. The next holder then waits at its own check until this transaction ends. The same token may be
      * checked again. This method never commits or rolls back.
      *
      * @param connection the connection on which the transaction also reads and writes, with auto-commit off

@@ -216,6 +216,11 @@ class FenceTest {
         }
 
         static void write(Connection connection, Locks.Lock lock, String buyer) throws SQLException {
+            if (connection.getMetaData().getDatabaseProductName().equals("PostgreSQL")) { // As the README shows.
+                try (var statement = connection.createStatement()) {
+                    statement.execute("SET LOCAL idle_in_transaction_session_timeout = '3s'");
+                }
+            }
             Fence.check(connection, lock.key(), lock.token());
             try (var update = connection.prepareStatement("UPDATE seat SET buyer = ?")) {
                 update.setString(1, buyer);
