@@ -583,7 +583,7 @@ func (c *simClient) granted(a *simAsk, r *wire.Reply) {
 		w.fail("domain", "client %d was welcomed to %x, and gets a grant of %x", c.index, c.conn.domain, by.Domain)
 	}
 	w.check.mostToken = max(w.check.mostToken, r.Token)
-	h := &simHold{ask: a, key: a.key, owner: a.owner, token: r.Token, until: a.sentAt + w.atLeast(r.Millis+a.lease), by: c.conn.sock.p}
+	h := &simHold{ask: a, key: a.key, owner: a.owner, token: r.Token, until: a.sentAt + w.trusted(r.Millis, a.lease), by: c.conn.sock.p}
 	if w.calm && w.chance(500) {
 		h.keep = h.until - w.between(100*ms, 300*ms)
 	}
