@@ -18,6 +18,9 @@ type dialer struct {
 	open  *conn         // what frames go over; nil while there is none
 	lost  bool          // nobody could be reached there when it was dialled last
 
+	// Each kind of failure has its own reminder, so that a node that returns with a wrong secret is logged at once.
+	unreachable, failedHandshake reminder
+
 	evidence evidence
 	control  controlConn
 }
@@ -44,16 +47,18 @@ func (d *dialer) reached(now lock.Time, c *conn, err error) {
 	t := d.t
 	if err != nil {
 		d.evidence.failed(d.where, d.problems, d.guessed)
-		if c != nil {
+		d.lost = true
+		switch {
+		case c != nil && d.failedHandshake.takeTurn(now):
 			c.logFailure(err)
-		} else {
-			d.lost = true
+		case c == nil && d.unreachable.takeTurn(now):
 			t.log.Warn("another node cannot be reached: trying again", "peer", d.target.Addr, "why", err)
 		}
 		d.rest(now)
 		return
 	}
 	c.dialer = d
+	d.unreachable, d.failedHandshake = reminder{}, reminder{}
 	d.evidence.answered(d.target.Member, c.intro())
 	if why := t.driver.Admit(c.intro()); why.Reason != raft.RefuseNone {
 		t.logRefusal("another node was refused", c.intro(), &why)

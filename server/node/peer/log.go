@@ -2,11 +2,27 @@ package peer
 
 import (
 	"errors"
+	"time"
 
+	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/ports"
 	"ticketing.internal/wire"
 )
+
+// reminder limits the lines about a failure that lasts to one a minute. Its zero value allows a line at once.
+type reminder struct {
+	nextAt int64 // nextAt is in monotonic ns.
+}
+
+// takeTurn reports whether a line may be written now, and if so begins the next minute.
+func (r *reminder) takeTurn(now lock.Time) bool {
+	if now.Mono < r.nextAt {
+		return false
+	}
+	r.nextAt = now.Mono + int64(time.Minute)
+	return true
+}
 
 // peerAttrs tell which connection a line is about.
 func peerAttrs(in *Introduction, more ...any) []any {

@@ -224,6 +224,46 @@ func TestPeerThatIsReachableAgain(t *testing.T) {
 	}
 }
 
+// The machine of a frozen node accepts connections, but no handshake ends.
+func TestADeadPeerIsLoggedAtOnceAndThenEveryMinute(t *testing.T) {
+	for _, frozen := range []bool{false, true} {
+		n := newNetwork(t)
+		a := n.node(1)
+		expectLines := func(part string, least, most int) {
+			t.Helper()
+			if got := strings.Count(a.log.String(), part); got < least || got > most {
+				t.Fatalf("frozen: %v: %d lines have %q, want %d to %d", frozen, got, part, least, most)
+			}
+			a.log.Reset()
+		}
+		at := netip.MustParseAddrPort("10.0.0.2:5325")
+		if frozen {
+			n.played[at] = nil
+		}
+		a.dials(Target{Member: member(2), Addr: at.String()})
+		n.pass(HandshakeLimit + longestPause)
+		expectLines("trying again", 1, 1)
+		n.pass(time.Hour)
+		expectLines("\n", 50, 60)
+
+		for a.log.Len() == 0 { // The rest happens in the minute after a reminder.
+			n.pass(time.Second)
+		}
+		delete(n.played, at)
+		n.node(2)
+		n.pass(HandshakeLimit + longestPause)
+		expectLines("can be reached again", 1, 1)
+
+		n.nodes = n.nodes[:1]
+		if frozen {
+			n.played[at] = nil
+		}
+		a.batch(func(now lock.Time) { a.carries(member(2)).end(now, nil) })
+		n.pass(HandshakeLimit + longestPause)
+		expectLines("trying again", 1, 1)
+	}
+}
+
 // A name is resolved at each dial. It may stand for all nodes, as a headless service of Kubernetes does: the one that asks is among them, and one
 // is stopped.
 func TestOneNameForAllNodes(t *testing.T) {
