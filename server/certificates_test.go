@@ -24,6 +24,9 @@ func TestCertificateDatesAreTold(t *testing.T) {
 		await(t, fmt.Sprintf("%d times the line %q", n, want), func() bool { return strings.Count(ts.log.String(), want) == n })
 	}
 	said(1)
+	if dates := ts.node.Status().CertificateDates; len(dates) != 1 || "TICKETING_TLS_CERT: "+dates[0] != want {
+		t.Errorf("the status has %q, and the log %q", dates, want)
+	}
 	if err := ts.Reload(); err != nil {
 		t.Fatal(err)
 	}
@@ -43,6 +46,9 @@ func TestCertificateDatesAreTold(t *testing.T) {
 	}
 	if err := ts.Reload(); err != nil {
 		t.Fatal(err)
+	}
+	if dates := ts.node.Status().CertificateDates; dates != nil {
+		t.Errorf("after the renewal, the status still has %q", dates)
 	}
 	os.WriteFile(key, nil, 0o600)
 	ts.Reload()

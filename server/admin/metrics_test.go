@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os/exec"
 	"regexp"
@@ -161,5 +162,26 @@ func TestSlowReadersOfMetrics(t *testing.T) {
 		if code := ask(dialAdmin(t, a), path); code != 200 {
 			t.Errorf("%s: %d", path, code)
 		}
+	}
+}
+
+// A million keys are held for ten years, each for 250 s at a time. Nanoseconds overflow 63 bits after three hours.
+func TestSumsKeepGrowingForTenYears(t *testing.T) {
+	source := busySource()
+	holds := &source.metrics.Locks.Holds
+	for range 3650 * 86400 / 250 {
+		before := holds.Seconds()
+		holds.AddMany(250*second, 1_000_000)
+		if holds.Seconds() <= before {
+			t.Fatalf("the sum goes from %v s to %v s", before, holds.Seconds())
+		}
+	}
+	for range 1000 { // Short holds still count beside so large a sum.
+		holds.Add(second / 1000)
+	}
+	_, rest, _ := strings.Cut(get(newTestAdmin(t, source, nil), "GET", "/metrics").Body.String(), "hold_seconds_sum ")
+	var got float64
+	if _, err := fmt.Sscan(rest, &got); err != nil || math.Round(got) != 3650*86400*1e6+1 {
+		t.Errorf("the sum is %f s (%v)", got, err)
 	}
 }

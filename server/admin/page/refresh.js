@@ -103,8 +103,8 @@ function showFailure(failure) {
 }
 
 function showVerdict(verdict) {
-  const { tone, title, margin, problems } = verdict
-  const news = [title, margin, ...problems.map(p => p.title)].filter(Boolean).map(sentence).join(' ')
+  const { tone, title, margin, problems, notes = [] } = verdict
+  const news = [title, margin, ...problems.concat(notes).map(p => p.title)].filter(Boolean).map(sentence).join(' ')
   if (news === $('announcement').textContent && isInUse($('verdict'))) return
   $('verdict').className = tone
   draw($('verdict'), verdictView(verdict))

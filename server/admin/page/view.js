@@ -34,7 +34,7 @@ function identityView(status) {
   return `· ${node} · version ${status.version} · up ${duration(1000 * status.uptime_s)}`
 }
 
-function verdictView({ title, text, leaderPage, margin = '', problems }) {
+function verdictView({ title, text, leaderPage, margin = '', problems, notes = [] }) {
   const link = leaderPage
     ? [el('span', ' With the usual ports, that is '), el('a', leaderPage, { href: `//${leaderPage}/` }), el('span', '.')]
     : []
@@ -42,7 +42,7 @@ function verdictView({ title, text, leaderPage, margin = '', problems }) {
     el('h1', title),
     el('p', [...withCommands(text), ...link]),
     el('p', margin, { class: 'margin' }),
-    el('ul', problems.map(({ tone, title, text, advice }) =>
+    el('ul', [...problems, ...notes].map(({ tone, title, text, advice }) =>
       el('li', [el('h2', title), el('p', withCommands(text)), note(withCommands(advice))], { class: tone }))),
   ]
 }
