@@ -88,6 +88,22 @@ func TestLeadStartsNoWorkAfterItsLoss(t *testing.T) {
 	})
 }
 
+func TestALeadSaysThatItsSecondKeyCameTooLate(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, r := w.one()
+		call := w.start(func() (*Ticket, error) {
+			_, err := b.TakeLead(w.Context(), "n", 0, time.Minute)
+			return nil, err
+		})
+		for index := range 2 {
+			acquire := r.acquire(wire.LeadKey("n", index))
+			w.pass(500 * time.Millisecond)
+			r.grant(acquire, uint64(index+1))
+		}
+		expectText(w, call.fails(ErrBusy, wire.BusyNoLeader).err, "the second key of the lead came too late")
+	})
+}
+
 // The machine is suspended after the round was taken, until another instance could have run the job.
 func TestOnceStartsNoJobAfterItsRoundIsLost(t *testing.T) {
 	inWorld(t, func(w *world) {

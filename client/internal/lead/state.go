@@ -32,6 +32,10 @@ var (
 	errLeftToLease = errors.New("it was left to its lease, and the lease has ended")
 )
 
+// errLateSecondKey is why a candidate asks again although it was granted both keys.
+var errLateSecondKey = fmt.Errorf("the second key of the lead came too late (a candidate must get both keys "+
+	"within 1s, so look for a slow network or a paused process): %w", failure.ErrLateGrant)
+
 // phase only moves forward. A candidate that gives up goes straight to ending.
 type phase uint8
 
@@ -165,7 +169,7 @@ func (s *state) granted(now time.Duration, t *requests.Held) {
 		s.changeKeys(opReleaseCheck, t)
 	case s.phase == campaigning:
 		s.release(opRelease, t)
-		s.retry(now, requests.Unreached(next.Key, failure.ErrLateGrant))
+		s.retry(now, requests.Unreached(next.Key, errLateSecondKey))
 	default:
 		s.release(opRelease, t)
 		s.lose(now, errOtherDomain)
