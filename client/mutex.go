@@ -50,8 +50,8 @@ type Mutex struct {
 // matches ErrLeadLost and says why. After Close, it also matches ErrClosed.
 //
 // onLost runs in its own goroutine, at most once for each hold. The next Lock waits until it has returned, so that it
-// cannot stop later work. It must not call Lock or Unlock: the holder still calls Unlock, and that second call could
-// free the hold of the next goroutine.
+// cannot stop later work. It must not call Lock or Unlock. If onLost unlocked, the holder's own Unlock could free the
+// hold of the next goroutine.
 func (b *Broker) NewMutex(name string, lease time.Duration, onLost func(cause error)) *Mutex {
 	return &Mutex{broker: b, name: strings.Clone(name), lease: lease, onLost: onLost, turn: make(chan struct{}, 1)}
 }
@@ -62,8 +62,11 @@ func (b *Broker) NewMutex(name string, lease time.Duration, onLost func(cause er
 // If a library abandons a slow Lock, as golang-migrate does after 15 s, give ctx a shorter timeout, such as 10 s.
 // Otherwise the abandoned call would get the mutex later, and nobody would unlock it.
 //
-// If ctx ends first, the error wraps ctx.Err(), and says so if no server was serving. The other errors are ErrInvalid,
-// ErrAuth and ErrClosed, or ErrBusy if the mutex was lost again before Lock could return.
+// If ctx ends first, the error wraps ctx.Err(), and says so if no server could be reached or would grant locks.
+// Otherwise it usually means that another holder had the mutex. It may also match ErrIndeterminate, but you can try
+// again at once. If a server is frozen, Lock can take 5 s more to give back what that server may still grant.
+//
+// The other errors are ErrInvalid, ErrAuth and ErrClosed, or ErrBusy if the mutex was lost before Lock could return.
 func (m *Mutex) Lock(ctx context.Context) error {
 	if err := m.check(); err != nil {
 		return err

@@ -5,8 +5,9 @@
 //   node example.js       uses a stand-in for that database, and needs nothing
 import { Locks, fence } from 'ticketing-locks'
 
-// Returns whether a seat was sold. `pool` is a Pool of pg. After a Timeout, the buyer may try again. To retry after an
-// error of the database too, record an order ID in the transaction, because the answer to a commit can be lost.
+// Returns whether a seat was sold. `pool` is a Pool of pg. After a LockError or a fence.StaleToken, nothing was sold,
+// and the buyer may try again. To retry after an error of the database too, record an order ID in the transaction,
+// because the answer to a commit can be lost.
 export async function buy(locks, pool) {
   let isCommitted = false
   let isSold = false
