@@ -49,6 +49,9 @@ type Mutex struct {
 // [context.WithCancelCause] returns for the work's context, or end the process if the work takes no context. The cause
 // matches ErrLeadLost and says why. After Close, it also matches ErrClosed.
 //
+// After a restart or a forced release, onLost can come up to one lease later. A single server without a state directory
+// (TICKETING_STATE_DIR) grants the mutex again before that, so give it one, or use a cluster.
+//
 // onLost runs in its own goroutine, at most once for each hold. The next Lock waits until it has returned, so that it
 // cannot stop later work. It must not call Lock or Unlock. If onLost unlocked, the holder's own Unlock could free the
 // hold of the next goroutine.
@@ -59,8 +62,9 @@ func (b *Broker) NewMutex(name string, lease time.Duration, onLost func(cause er
 // Lock waits for the mutex until ctx ends, also while no server can be reached. Once Lock has returned, the end of ctx
 // has no effect.
 //
-// If a library abandons a slow Lock, as golang-migrate does after 15 s, give ctx a shorter timeout, such as 10 s.
-// Otherwise the abandoned call would get the mutex later, and nobody would unlock it.
+// If a library abandons a slow Lock, give ctx a shorter timeout. Otherwise the abandoned call would get the mutex
+// later, and nobody would unlock it. For example, take 10 s for golang-migrate, whose LockTimeout is 15 s, and raise
+// both if another instance's migrations can take longer.
 //
 // If ctx ends first, the error wraps ctx.Err(), and says so if no server could be reached or would grant locks.
 // Otherwise it usually means that another holder had the mutex. It may also match ErrIndeterminate, but you can try

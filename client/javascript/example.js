@@ -3,6 +3,8 @@
 //
 //   node example.js URL   uses the PostgreSQL database at that URL, and needs `npm install pg`
 //   node example.js       uses a stand-in for that database, and needs nothing
+//
+// In your own project, save this file as example.mjs. Everything from createStock on is only the demonstration.
 import { Locks, fence } from 'ticketing-locks'
 
 // Returns whether a seat was sold. `pool` is a Pool of pg. After a LockError or a fence.StaleToken, nothing was sold,

@@ -22,7 +22,7 @@ def buy_seat(request, show_id):
         with locks.lock(f"show-{show_id}", wait=2, lease=3) as lock:
             response = sell_seat(lock, show_id)
     except Error as error:
-        # If only the release has failed, the sale is committed, and its response stands.
+        # The response to a committed sale stands, even if the lease has ended or the release fails.
         logger.warning("buying a seat: %s", error)
     return response
 
