@@ -64,6 +64,19 @@ func TestOnlyALeaderPassesAParkedQueue(t *testing.T) {
 }
 
 // A release of v0 waits for an unhindered acquire, so it would wait for as long as the lead lasts.
+func TestACandidateThatALimitRefusesLeavesNoRecord(t *testing.T) {
+	f := newLongLead(t, Limits{Keys: 10, Waiters: 1, WaitersPerKey: 10, InFlight: 10})
+	s := f.open("10.0.0.1:1")
+	f.acquire(s, 2, key1)
+	f.campaigns(s, 3, time.Minute)
+	if refused := f.m.Stats().Replies.Busy[wire.BusyTooManyWaiters]; refused != 1 {
+		t.Fatalf("%d acquires are refused, want that of the candidate", refused)
+	}
+	if f.m.otherKey([]byte(key1)) != 0 {
+		t.Error("key 0 has a record, although nobody holds it or waits for it")
+	}
+}
+
 func TestAParkedWaiterIsHindered(t *testing.T) {
 	if f, s := newParked(t); f.m.Unhindered(s, 2) {
 		t.Error("the first parked waiter counts as unhindered")

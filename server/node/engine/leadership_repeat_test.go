@@ -19,3 +19,15 @@ func TestARepeatedHintHasNoTerm(t *testing.T) {
 		}
 	}
 }
+
+func TestNewsOfALeaderHasItsTerm(t *testing.T) {
+	h := newHost(t)
+	c := h.session()
+	for _, news := range []Leadership{{Leader: "a:1", Term: 7}, {Leader: "b:1", Term: 8}, {Serving: true, Term: 9}} {
+		h.leads(news)
+		var r wire.Reply
+		if _, err := wire.DecodeReply(c.took(), &r); r.Op != wire.OpMoved || r.Token != news.Term {
+			t.Errorf("got %+v, %v; want an M with the term %d", r, err, news.Term)
+		}
+	}
+}

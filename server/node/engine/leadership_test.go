@@ -87,3 +87,16 @@ func TestLegacyClientsAreSentAwayAndNothingFollows(t *testing.T) {
 		t.Errorf("%d grants are counted, and %d when the session is over", counted, h.Engine.legacy.grants)
 	}
 }
+
+// /leaderz answers by Leads, so a balancer would otherwise keep sending clients to this node.
+func TestADeposedLeaderSaysThatItDoesNotLead(t *testing.T) {
+	h := newHost(t)
+	for _, next := range []Leadership{
+		{Serving: true, Term: 7}, {Term: 7}, {Serving: true, Term: 8}, {Leader: "a:1", Term: 9},
+	} {
+		h.leads(next)
+		if h.Leads() != next.Serving {
+			t.Errorf("with %+v, Leads reports %v", next, h.Leads())
+		}
+	}
+}
