@@ -95,6 +95,52 @@ func longestLeadLease(tr *trial) {
 	tr.requireCut("2", h, leadKey1, longestMillis)
 }
 
+// standbyLeaseCases are optional for the clients that others write.
+func standbyLeaseCases() []trialCase {
+	return []trialCase{
+		{"a standby whose lease is too long", standbyWithLongLease},
+		{"a standby after a raised limit", standbyAfterRaise},
+	}
+}
+
+func isFirstKey(r *wire.Request) bool { return stepOf(r) == firstKey }
+
+// standbyWithLongLease never gets a turn, because another client leads. The first standby starts before the server.
+func standbyWithLongLease(tr *trial) {
+	h := tr.host(limitLeases, isDown)
+	h.intercept(isFirstKey)
+	tr.start(h)
+	tr.write("lead 1 forever 30 n")
+	tr.until(func() bool { return h.count(&h.dials) > 0 }, "the client does not dial")
+	tr.pause(1500 * time.Millisecond)
+	h.comeBack()
+	tr.require("1", "invalid")
+	tr.write("lead 2 2 30 n")
+	tr.require("2", "invalid")
+}
+
+// standbyAfterRaise has a client that was told too low a limit for its lease. If it queued with that lease, the server
+// would take it for the leader, and put it before all other standbys.
+func standbyAfterRaise(tr *trial) {
+	h := tr.host(limitLeases)
+	tr.start(h)
+	tr.acquire("1", 15, 10, "k")
+	tr.require("1", "granted")
+	tr.release(h, "1")
+	tr.pause(500 * time.Millisecond) // Each connection has been told the old limit by now.
+	h.change(func() { h.features, h.answer = wire.Features(0).WithLongestLease(30_000), nil })
+	acquires := h.intercept(isAcquire)
+	tr.askWithDefault("lead 2 forever 30 n")
+	for _, want := range []leadStep{firstKey, secondKey} {
+		next := tr.receive(acquires, "a standby whose lease has become valid does not ask for its keys")
+		if stepOf(next.Request) != want {
+			tr.fatal("the standby asks for %s with wait %d ms and lease %d ms", next.Key, next.Wait, next.Lease)
+		}
+		next.from.grant(next.Request)
+	}
+	tr.require("2", "granted")
+}
+
 // promoted has a node that is still joining, and then wins an election. Only then does it know the longest lease.
 func promoted(tr *trial) {
 	h := tr.host(func(h *host) { h.welcome.Role = wire.RoleNotLeader })

@@ -23,6 +23,10 @@ const (
 	// maxCandidateWait bounds one acquire. A grant's deadline is early by a thousandth of the time in the queue, so
 	// after a much longer wait nothing would be left of CandidateLease.
 	maxCandidateWait = 2 * time.Minute
+
+	// maxUncheckedWait is the longest wait before which a candidate does not compare its lease with the servers' limit.
+	// The question for that limit could use up so short a wait.
+	maxUncheckedWait = time.Second
 )
 
 // Why a tenure ends.

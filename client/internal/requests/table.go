@@ -52,7 +52,8 @@ type Table struct {
 	shared *shared
 }
 
-// New returns an empty Table. Its owner must call Sweep when the schedule says so, and Unpark when the routes change.
+// New returns an empty Table. Its owner must call Sweep when the schedule says so, and Unpark when the routes change
+// or a node has told its features.
 func New(config Config) *Table {
 	shared := &shared{Config: config}
 	releases := newReleases(shared)
