@@ -16,7 +16,7 @@ type dialer struct {
 	began int64         // mono ns of the last dial
 	early bool          // dialling again at once is worthwhile
 	open  *conn         // what frames go over; nil while there is none
-	lost  bool          // nobody could be reached there when it was dialled last
+	lost  bool          // A dial or its handshake has failed since the last connection.
 
 	// Each kind of failure has its own reminder, so that a node that returns with a wrong secret is logged at once.
 	unreachable, failedHandshake reminder
