@@ -12,6 +12,11 @@ import (
 const (
 	// placeKeptFor is for how long a place is kept, in ns. A shorter wait than that leaves no place.
 	placeKeptFor = 1000 * nanosPerMilli
+	// longWait is the shortest wait, in ns, that leaves a place although its connection has another waiter for the key.
+	// The callers of a busy program give up for good, and new ones would pass each place on until it is the first.
+	longWait = 60_000 * nanosPerMilli
+	// maxSearched bounds the search for such a waiter, because a connection can have thousands.
+	maxSearched = 64
 	// maxPlaces bounds the places, to 384 KiB. Beyond it, a candidate that asks again goes to the end of its queue.
 	maxPlaces = 1 << 14
 )
@@ -81,11 +86,29 @@ func (m *Manager) placeName(p *waiter) (name uint64, ok bool) {
 	return fold(maphash.String(m.seed, ss.client.Name), mixA) ^ maphash.Bytes(m.seed, key), true
 }
 
-// keepPlace notes the place of a waiter whose wait has ended, if it is a candidate.
+// keepPlace notes the place of a waiter whose wait has ended, if it is a candidate that will probably ask again.
 func (m *Manager) keepPlace(now Time, p *waiter) {
-	if name, ok := m.placeName(p); ok && now.Mono-p.readAt >= placeKeptFor {
+	name, ok := m.placeName(p)
+	waited := now.Mono - p.readAt
+	if !ok || waited < placeKeptFor {
+		return
+	}
+	if waited >= longWait || m.wasAlone(p) {
 		m.places.keep(now, name, p.since)
 	}
+}
+
+// wasAlone reports whether none of the newest waiters of the connection of p, which has left, wants the same key.
+func (m *Manager) wasAlone(p *waiter) bool {
+	w := m.sessions.at(uint32(p.session)).waiters
+	for searched := 0; w != 0 && searched < maxSearched; searched++ {
+		other := m.waiters.at(w)
+		if other.record == p.record {
+			return false
+		}
+		w = other.sessionNext
+	}
+	return true
 }
 
 // restorePlace gives a new waiter, which is in no queue yet, the place that is kept for it, if there is one.

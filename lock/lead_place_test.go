@@ -117,6 +117,57 @@ func TestCallersOfOneNameKeepTheirOrderForMonths(t *testing.T) {
 	}
 }
 
+func TestABusyProgramDoesNotStayAheadOfAPatientCaller(t *testing.T) {
+	const pause = 100 * time.Millisecond
+	for _, wait := range []time.Duration{2 * time.Second, 10 * time.Second} {
+		f := newLongLead(t, roomy)
+		busy, owner := f.open("busy"), uint64(1)
+		callForOneWait := func() {
+			for range wait/pause + 1 {
+				owner++
+				f.campaigns(busy, owner, wait)
+				f.pass(pause)
+			}
+		}
+		callForOneWait()
+		f.asks("other", "patient", time.Minute)
+		callForOneWait()
+		if ahead := slices.Index(f.standbys(), "patient"); ahead != 0 {
+			t.Errorf("with waits of %v, the patient caller has the place %d, and not the first", wait, ahead)
+		}
+	}
+}
+
+func TestALoneLoopKeepsItsPlaceBesideTheOtherLeadsOfItsProgram(t *testing.T) {
+	f := newLongLead(t, roomy)
+	loop := f.open("loop")
+	f.campaigns(loop, 2, 10*time.Second)
+	f.acquireFor(loop, 3, "other#lead.1", 0, wire.MaxLeaseMillis)
+	f.acquireFor(loop, 4, "other#lead.0", 120_000, wire.CandidateLeaseMillis)
+	f.pass(time.Second)
+	f.asks("other", "later", time.Hour)
+	for range 3 {
+		f.pass(10*time.Second + 5*time.Millisecond)
+		f.pass(200 * time.Millisecond)
+		f.campaigns(loop, 2, 10*time.Second)
+	}
+	f.withdraw(loop, 4, "other#lead.0")
+	f.wantStandbys("loop", "later")
+}
+
+func TestStandbysOfOneConnectionKeepTheirPlacesPastTwoMinutes(t *testing.T) {
+	f := newLongLead(t, roomy)
+	program := f.open("program")
+	f.campaigns(program, 2, 2*time.Minute)
+	f.pass(5 * time.Second)
+	f.asks("other", "between", time.Hour)
+	f.pass(5 * time.Second)
+	f.campaigns(program, 3, 2*time.Minute)
+	f.pass(111 * time.Second)
+	f.campaigns(program, 2, 2*time.Minute)
+	f.wantStandbys("program", "between", "program")
+}
+
 func TestPlacesAreBounded(t *testing.T) {
 	const callers = maxPlaces + 10
 	f := newLongLead(t, Limits{Keys: 2, Waiters: callers, WaitersPerKey: callers, InFlight: 1})

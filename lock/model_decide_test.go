@@ -181,10 +181,11 @@ func (m *model) tick(now Time) {
 		case wait > until:
 			return
 		default:
-			m.forget(waits[0])
-			m.keepPlace(now, waits[0])
-			m.reply(waits[0].session, wire.OpTimeout, 0, waits[0].owner, 0, m.left(now, waits[0].key))
-			m.settleQueue(now, waits[0].key)
+			w := m.firstToTimeOut(waits)
+			m.forget(w)
+			m.keepPlace(now, w)
+			m.reply(w.session, wire.OpTimeout, 0, w.owner, 0, m.left(now, w.key))
+			m.settleQueue(now, w.key)
 		}
 	}
 }

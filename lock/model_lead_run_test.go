@@ -53,7 +53,7 @@ func TestLeadsAgainstNaiveModel(t *testing.T) {
 	}
 	for _, rule := range []string{
 		"a hand-off parks", "a parked queue is woken", "a leader passes a parked queue", "a refusal shows key 1",
-		"a place is restored",
+		"a place is restored", "a busy connection leaves no place",
 	} {
 		if seen[rule] < int(seeds) {
 			t.Errorf("%q has happened only %d times", rule, seen[rule])

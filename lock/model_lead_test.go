@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -68,10 +69,31 @@ func (m *model) withoutParking(now Time, due []string) []string {
 	})
 }
 
+// keepPlace is called when the model has forgotten w.
 func (m *model) keepPlace(now Time, w *modelWaiter) {
-	if w.isCandidate() && !w.v0 && now.Mono-w.readAt >= int64(time.Second) {
-		m.places = append(m.places, modelPlace{m.names[w.session], w.key, w.began(), now.Mono})
+	waited := time.Duration(now.Mono - w.readAt)
+	if !w.isCandidate() || w.v0 || waited < time.Second {
+		return
 	}
+	isBeside := func(other *modelWaiter) bool { return other.session == w.session && other.key == w.key }
+	if waited < time.Minute && slices.ContainsFunc(m.waiters, isBeside) {
+		m.seen["a busy connection leaves no place"]++
+		return
+	}
+	m.places = append(m.places, modelPlace{m.names[w.session], w.key, w.began(), now.Mono})
+}
+
+// firstToTimeOut returns the one of waits, which are all due at one tick, that the manager has answered first. That
+// order is open, but it decides which waiter of a connection is the last, and so leaves a place.
+func (m *model) firstToTimeOut(waits []*modelWaiter) *modelWaiter {
+	for _, line := range m.told {
+		for _, w := range waits {
+			if strings.HasPrefix(line+" ", fmt.Sprintf("%d T owner=%d ", w.session, w.owner)) {
+				return w
+			}
+		}
+	}
+	return waits[0]
 }
 
 // restorePlace gives a candidate the best place that its client has left at its key within the last second.

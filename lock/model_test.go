@@ -38,6 +38,7 @@ type model struct {
 	parkedKeys [][]string
 	code       wire.Busy // of refusals
 	replies    []string
+	told       []string // told has the replies of the manager in its last Tick.
 }
 
 type modelKey struct {
