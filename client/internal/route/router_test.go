@@ -13,6 +13,7 @@ import (
 type fakeConn struct {
 	ended                  error
 	gathering, stuck, full bool
+	acquires               int
 }
 
 func (c *fakeConn) End(reason error)                   { c.ended = reason }
@@ -20,7 +21,7 @@ func (c *fakeConn) Reprieve() time.Duration            { return 0 }
 func (c *fakeConn) Gathering() bool                    { return c.gathering }
 func (c *fakeConn) Stuck(time.Duration) bool           { return c.stuck }
 func (c *fakeConn) Full() bool                         { return c.full }
-func (c *fakeConn) InFlight() (acquires, releases int) { return 0, 0 }
+func (c *fakeConn) InFlight() (acquires, releases int) { return c.acquires, 0 }
 
 func connOf(l *Link) *fakeConn { return l.Conn.(*fakeConn) }
 

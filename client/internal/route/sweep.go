@@ -18,6 +18,9 @@ const (
 	namedPatience = 15 * time.Second
 	// deposedPatience is how long a leader may take to say that its term is over, once a later leader is known.
 	deposedPatience = 250 * time.Millisecond
+	// cutOffPatience replaces deposedPatience for a node that has said so, but knows no successor and still owes the
+	// answers to acquires. A node that can reach the successor hears of it in less time.
+	cutOffPatience = 2 * time.Second
 	// leaderlessPatience is how long a node may know no leader before another address of its name is tried.
 	leaderlessPatience = 5 * time.Second
 )
@@ -37,21 +40,29 @@ func (r *Router) Sweep(now time.Duration) (next time.Duration) {
 // do that each second, so these connections are not worth a line in the log.
 func (r *Router) Searching() bool { return r.searching }
 
-// endDeposed ends the connections to a node that still says that it serves, although another leads in a later term. Its
-// machine has vanished, or is cut off. endDeposed returns when it is due again.
+// endDeposed ends the connections to a former leader that holds requests up, although another leads in a later term.
+// Either it still says that it serves, because its machine has vanished. Or it is cut off from the other nodes, and
+// cannot learn the outcome of its last acquires. endDeposed returns when it is due again.
 func (r *Router) endDeposed(now time.Duration) (next time.Duration) {
 	next = clock.Never
 	if r.term == 0 || !r.led() {
 		return next
 	}
 	for _, l := range r.links {
-		switch due := max(r.hinted+deposedPatience, l.Conn.Reprieve()); {
-		case !l.serves || l.Peer.Addr == r.leader || l.opened >= r.hinted:
+		acquires, _ := l.Conn.InFlight()
+		isCutOff := !l.serves && l.names == "" && acquires > 0
+		patience, symptom := deposedPatience, "nothing was heard of this node since"
+		if isCutOff {
+			patience, symptom = cutOffPatience, "this node knows no leader"
+		}
+		switch due := max(r.hinted+patience, l.Conn.Reprieve()); {
+		case !l.serves && !isCutOff:
+		case l.Peer.Addr == r.leader || l.opened >= r.hinted:
 		case l.term >= r.term: // It is the present leader under another address, such as that of a proxy.
 		case now < due:
 			next = min(next, due)
 		default:
-			l.Conn.End(fmt.Errorf("%s leads in a later term, and nothing was heard of this node since", r.leader))
+			l.Conn.End(fmt.Errorf("%s leads in a later term, and %s", r.leader, symptom))
 		}
 	}
 	return next
