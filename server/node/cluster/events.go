@@ -13,6 +13,7 @@ import (
 // told is what the events of a node have said last, so that only changes become events.
 type told struct {
 	leading  bool
+	role     raft.Role     // role is the one that was logged last.
 	term     uint64        // whose leader was named
 	silent   []raft.Member // that do not answer this leader
 	markerAt int64         // mono ns at which to repeat that the marker cannot be written; 0: it can
@@ -24,6 +25,10 @@ const markerReminder = int64(10 * time.Minute)
 
 // noteRole logs a change of role. A step-down is an event, and so is the outcome of an election.
 func (m *Node) noteRole(e *raft.Event) {
+	if e.Role == raft.RolePreCandidate && m.told.role == e.Role {
+		return // A node without a majority tries again after each election timeout.
+	}
+	m.told.role = e.Role
 	if m.told.leading {
 		m.engine.Note(engine.EventStepDown, slog.LevelInfo, "this node has stepped down: it does not lead any more", "term", e.Term)
 	}

@@ -129,3 +129,22 @@ func TestScheduleLastingStatesAreAdvisedOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestScheduleADeadPeerCostsFewLogLines(t *testing.T) {
+	t.Parallel()
+	const minutes, mostLinesADay = 3, 5000
+	for dead := 1; dead <= 2; dead++ {
+		play(t, 3, func(s *schedule) {
+			s.opens()
+			for _, h := range s.others(s.leading())[:dead] {
+				h.crashes()
+			}
+			s.pass(45 * sec)
+			s.forgetLogs()
+			s.pass(minutes * 60 * sec)
+			for _, h := range s.others() {
+				s.check(len(h.said)*24*60/minutes <= mostLinesADay, "with %d dead, %d lines", dead, len(h.said))
+			}
+		})
+	}
+}

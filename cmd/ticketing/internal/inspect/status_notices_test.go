@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -67,5 +68,12 @@ func TestStatusNamesPlaintextClients(t *testing.T) {
 		if !strings.Contains(view, "without TLS: 40\n") || !strings.Contains(view, `10.0.0.7:1 "job\t\x1b[2J"`) {
 			t.Errorf("it shows\n%s", view)
 		}
+	}
+}
+
+func TestACertificateThatExpiresIsANotice(t *testing.T) {
+	got := fmt.Sprint(notices(admin.Status{CertificateDates: []string{"a.pem expires at noon"}}))
+	if !strings.Contains(got, "certificate a.pem expires at noon: see docs/operation/runbook.md") {
+		t.Errorf("the notices are %s", got)
 	}
 }
