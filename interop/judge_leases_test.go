@@ -100,6 +100,7 @@ func standbyLeaseCases() []trialCase {
 	return []trialCase{
 		{"a standby whose lease is too long", standbyWithLongLease},
 		{"a standby after a raised limit", standbyAfterRaise},
+		{"a standby during an election", standbyDuringElection},
 	}
 }
 
@@ -131,14 +132,36 @@ func standbyAfterRaise(tr *trial) {
 	h.change(func() { h.features, h.answer = wire.Features(0).WithLongestLease(30_000), nil })
 	acquires := h.intercept(isAcquire)
 	tr.askWithDefault("lead 2 forever 30 n")
+	tr.requireUsualCampaign("2", acquires)
+}
+
+// standbyDuringElection has a valid and an invalid standby that begin before their node can tell the limit.
+func standbyDuringElection(tr *trial) {
+	h := tr.host(func(h *host) { h.welcome.Role = wire.RoleNotLeader })
+	tr.start(h)
+	tr.askWithDefault("lead 1 60 20 n")
+	tr.write("lead 2 forever 30 other")
+	h.awaitWelcomes(1)
+	tr.pause(time.Second)
+	limitLeases(h)
+	h.intercept(isFirstKey)
+	acquires := h.intercept(func(r *wire.Request) bool { return isAcquire(r) && r.Key[0] == 'n' })
+	h.change(func() { h.behindWelcome = []wire.Reply{h.names(2)} })
+	h.broadcast(h.names(2))
+	tr.require("2", "invalid")
+	tr.requireUsualCampaign("1", acquires)
+}
+
+// requireUsualCampaign wants a standby to queue with the short lease, and to lead after two acquires.
+func (tr *trial) requireUsualCampaign(id string, acquires <-chan arrival) {
 	for _, want := range []leadStep{firstKey, secondKey} {
-		next := tr.receive(acquires, "a standby whose lease has become valid does not ask for its keys")
+		next := tr.receive(acquires, "a standby with a valid lease does not ask for its keys")
 		if stepOf(next.Request) != want {
 			tr.fatal("the standby asks for %s with wait %d ms and lease %d ms", next.Key, next.Wait, next.Lease)
 		}
 		next.from.grant(next.Request)
 	}
-	tr.require("2", "granted")
+	tr.require(id, "granted")
 }
 
 // promoted has a node that is still joining, and then wins an election. Only then does it know the longest lease.

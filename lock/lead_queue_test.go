@@ -63,7 +63,6 @@ func TestOnlyALeaderPassesAParkedQueue(t *testing.T) {
 	f.want("1 T owner=4 left=30000", "2 T owner=5 left=30000", "1 A owner=6 token=102")
 }
 
-// A release of v0 waits for an unhindered acquire, so it would wait for as long as the lead lasts.
 func TestACandidateThatALimitRefusesLeavesNoRecord(t *testing.T) {
 	f := newLongLead(t, Limits{Keys: 10, Waiters: 1, WaitersPerKey: 10, InFlight: 10})
 	s := f.open("10.0.0.1:1")
@@ -77,6 +76,7 @@ func TestACandidateThatALimitRefusesLeavesNoRecord(t *testing.T) {
 	}
 }
 
+// A release of v0 waits for an unhindered acquire, so it would wait for as long as the lead lasts.
 func TestAParkedWaiterIsHindered(t *testing.T) {
 	if f, s := newParked(t); f.m.Unhindered(s, 2) {
 		t.Error("the first parked waiter counts as unhindered")

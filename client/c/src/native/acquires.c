@@ -60,11 +60,21 @@ INTERNAL void park(struct broker *broker, double now) {
     broker_wake_by(broker, broker->unsettled < 100 ? now : now + 0.01); /* A sweep looks at all of them. */
 }
 
+/* Forgets the longest lease and asks again, if it is too low for a standby and may have been raised. */
+static void maybe_ask_limit(struct connection *route, const struct acquire *acquire, double now) {
+    bool is_too_low = route->longest_lease_millis && route->longest_lease_millis < acquire->lead_lease_millis;
+    if (!is_too_low || route->limit_asked_at >= acquire->began) return;
+    route->longest_lease_millis = 0;
+    route->limit_asked_at = now;
+    append_ping(&route->output, FEATURES_OWNER);
+}
+
 /* Returns the connection on which an acquire may be sent now, or NULL. */
 static struct connection *choose_route(struct broker *broker, const struct acquire *acquire, double now) {
     if (broker->router.two_domains || is_recalling(broker, acquire)) return NULL;
     EACH (struct connection, route, &broker->router.connections, node) {
         if (!route->is_route) continue;
+        maybe_ask_limit(route, acquire, now);
         bool has_refused = acquire->refuser && acquire->refuser == hash_text(route->peer->address.text);
         bool has_room = route->in_flight < route->welcome.max_in_flight;
         if (now >= (has_refused ? acquire->ask_at : acquire->hop_at) && route->longest_lease_millis && has_room)
@@ -84,6 +94,8 @@ static void send_acquire(struct broker *broker, struct acquire *acquire, struct 
     if (acquire->shortest_lease_millis) {
         double longest = max_of(route->longest_lease_millis, acquire->shortest_lease_millis);
         grant->lease_millis = (uint32_t)min_of(grant->lease_millis, longest);
+    } else if (acquire->lead_lease_millis > route->longest_lease_millis) {
+        grant->lease_millis = acquire->lead_lease_millis;
     }
     uint32_t wait_millis = 0, age_millis = 0;
     if (acquire->wait > 0) {
@@ -110,6 +122,7 @@ INTERNAL struct acquire *broker_acquire(struct broker *broker, struct listener *
     memcpy(acquire->grant.key, terms->key, strnlen(terms->key, MAX_KEY_BYTES));
     acquire->grant.lease_millis = (uint32_t)millis_of(terms->lease);
     acquire->shortest_lease_millis = (uint32_t)millis_of(terms->shortest_lease);
+    acquire->lead_lease_millis = (uint32_t)millis_of(terms->lead_lease);
     acquire->tells_age = terms->tells_age;
     acquire->wait = terms->wait;
     acquire->began = now;

@@ -49,6 +49,7 @@ struct acquire {
     struct listener *listener;
     struct grant grant;             /* Its owner is that of the current attempt. */
     uint32_t shortest_lease_millis; /* The lease may be cut to the domain's longest, but not below this. 0: never. */
+    uint32_t lead_lease_millis;     /* See acquire_terms. */
     bool tells_age;
     double wait, began, give_up_at;
 
@@ -132,6 +133,8 @@ struct acquire_terms {
     double wait, lease;
     double shortest_lease; /* to which the lease may be cut; 0 if it is never cut */
     bool tells_age;
+    /* The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now. */
+    double lead_lease;
 };
 
 /* Returns NULL without memory. */

@@ -121,7 +121,7 @@ INTERNAL struct hold *hold_start(struct broker *broker, const struct terms *term
         lead_tick(hold, now);
     } else {
         double shortest = terms->default_lease ? MIN_LEASE : 0;
-        hold_ask(hold, &(struct acquire_terms){terms->key, terms->wait, terms->lease, shortest, true}, now);
+        hold_ask(hold, &(struct acquire_terms){terms->key, terms->wait, terms->lease, shortest, true, 0}, now);
     }
     return hold;
 }

@@ -3,6 +3,8 @@
 
 static const double candidate_pause = 0.01;   /* before a candidate asks again, unless it has met a leader */
 static const double max_candidate_wait = 120; /* in one acquire; the margin of a deadline grows with the wait */
+/* Before a longer wait, a candidate compares its full lease with the servers' limit. */
+static const double max_unchecked_wait = 1;
 
 static void ask_for_key(struct hold *hold, int index, double wait, double lease, double now) {
     char key[MAX_KEY_BYTES + 1];
@@ -14,6 +16,8 @@ static void ask_for_key(struct hold *hold, int index, double wait, double lease,
         .shortest_lease = hold->terms->default_lease ? MIN_LEAD_LEASE : 0,
         .tells_age = hold->phase == HOLDING, /* so that the leader gets ahead of the candidates after a failover */
     };
+    bool is_standby = hold->phase != HOLDING && wait > max_unchecked_wait;
+    if (is_standby && !hold->terms->default_lease) terms.lead_lease = hold->terms->lease;
     hold_ask(hold, &terms, now);
 }
 

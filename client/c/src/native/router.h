@@ -92,6 +92,7 @@ struct connection {
     bool takes_notes; /* Its node knows the release at close. */
     bool has_notes;   /* Its end releases locks, so its socket must stay open until the process has ended. */
     uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Acquires wait for that. */
+    double limit_asked_at;         /* When the longest lease was last asked for on behalf of a standby. */
     uint64_t term;                 /* as the node has told it with the addresses of the nodes */
     size_t in_flight;              /* acquires without an answer */
     bool discards_unsent;          /* It was closed with acquires in flight. */

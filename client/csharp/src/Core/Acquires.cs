@@ -145,6 +145,7 @@ internal sealed class Acquires(Broker broker)
 
     private bool MaySend(Call call, Session route, double now)
     {
+        if (route.MaybeAskLimit(call, now)) return false;
         if (call.Refusal is null) return true;
         if (now >= call.WaitUntil || call.Recall is { Outcome: null }) return false;
         return broker.IsDue(call.NextAttemptAt(route.Peer.Address), now);

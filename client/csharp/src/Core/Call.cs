@@ -3,9 +3,11 @@ namespace Ticketing.Core;
 
 /// <summary>
 /// What to acquire. The lease may be cut to ShortestLeaseMs if the domain grants no longer one. A waiter that tells its
-/// age gets its place in the queue back after a change of the cluster leader.
+/// age gets its place in the queue back after a change of the cluster leader. LeadLeaseMs is the lease with which a
+/// standby will lead. If it is too long, it is sent, so that it is refused now.
 /// </summary>
-internal readonly record struct CallTerms(string Key, double WaitMs, uint LeaseMs, uint ShortestLeaseMs, bool TellsAge);
+internal readonly record struct CallTerms(
+    string Key, double WaitMs, uint LeaseMs, uint ShortestLeaseMs, bool TellsAge, uint LeadLeaseMs = 0);
 
 /// <summary>Hears the result of a call, unless the call was cancelled before it had one.</summary>
 internal interface ICaller
@@ -110,6 +112,7 @@ internal sealed class Attempt
         Owner = owner;
         sentAt = now;
         leaseMs = Math.Max(terms.ShortestLeaseMs, Math.Min(terms.LeaseMs, session.LongestLeaseMs));
+        if (terms.LeadLeaseMs > session.LongestLeaseMs) leaseMs = terms.LeadLeaseMs;
         // An acquire that may wait is never sent as one that may not.
         var waitMs = Math.Min(terms.WaitMs, Math.Max(1, Math.Ceiling(call.WaitUntil - now)));
         waitEnds = now + waitMs;

@@ -30,6 +30,9 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     /// </summary>
     private const double MaxCandidateWaitMs = 120_000;
 
+    /// <summary>Before a longer wait, a candidate compares its full lease with the servers' limit.</summary>
+    private const double MaxUncheckedWaitMs = 1000;
+
     /// <summary>How long a lost lead keeps its key, so that the work can stop before a successor begins.</summary>
     private const double GraceMs = 1000;
 
@@ -72,7 +75,8 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
             return;
         }
         var waitMs = terms.WaitMs == 0 ? 0 : Math.Clamp(Math.Ceiling(waitUntil - now), 1, MaxCandidateWaitMs);
-        Ask(new CallTerms(KeyOf(index), waitMs, CandidateLeaseMs, CandidateLeaseMs, TellsAge: false), now);
+        var leadLeaseMs = waitMs > MaxUncheckedWaitMs ? terms.ShortestLeaseMs : 0;
+        Ask(new CallTerms(KeyOf(index), waitMs, CandidateLeaseMs, CandidateLeaseMs, TellsAge: false, leadLeaseMs), now);
     }
 
     /// <summary>Gives everything back. The work has ended, or will never begin.</summary>

@@ -104,10 +104,28 @@ internal sealed class Session
 
     public double DeadAt => ReadAt + DeadAfterMs;
 
+    /// <summary>When the longest lease was last asked for on behalf of a standby.</summary>
+    private double LimitAskedAt { get; set; } = double.NegativeInfinity;
+
     public void AskFeatures()
     {
         FeaturePings++;
         Out.Ping(Wire.FeaturesOwner);
+    }
+
+    /// <summary>
+    /// Asks for the longest lease again if it is too low for a standby, because it may have been raised.
+    /// Returns whether the call must wait for the answer.
+    /// </summary>
+    public bool MaybeAskLimit(Call call, double now)
+    {
+        if (call.Terms.LeadLeaseMs <= LongestLeaseMs) return false;
+        if (LimitAskedAt < call.Began)
+        {
+            LimitAskedAt = now;
+            AskFeatures();
+        }
+        return FeaturePings > 0;
     }
 
     public void TakeFeatures(ulong features)

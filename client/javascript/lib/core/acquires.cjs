@@ -177,6 +177,7 @@ class Acquires {
    * @param {number} now
    */
   #maySend(call, route, now) {
+    if (route.maybeAskLimit(call, now)) return false
     if (!call.refusal) return true
     if (now >= call.waitUntil || (call.recall && !call.recall.outcome)) return false
     return this.#broker.isDue(route.peer.address === call.refuser ? call.retryAt : call.hopAt, now)

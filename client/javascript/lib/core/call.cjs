@@ -10,6 +10,7 @@ const { MAX_WAIT_MS, RECALL_TOKEN } = require('./wire.cjs')
  * @property {number} waitMs
  * @property {number} leaseMs
  * @property {number} shortestLeaseMs to which the lease may be cut, if the domain grants no longer one
+ * @property {number} [leadLeaseMs] with which a standby will lead. If it is too long, it is sent, to be refused now.
  * @property {boolean} tellsAge it wants its place back after a change of leader
  */
 
@@ -118,6 +119,7 @@ class Attempt {
     this.low = low
     this.sentAt = now
     this.leaseMs = Math.max(terms.shortestLeaseMs, Math.min(terms.leaseMs, session.longestLeaseMs))
+    if (terms.leadLeaseMs && terms.leadLeaseMs > session.longestLeaseMs) this.leaseMs = terms.leadLeaseMs
     // An acquire that may wait is never sent as one that may not.
     const waitMs = Math.min(terms.waitMs, Math.max(1, Math.ceil(call.waitUntil - now)))
     this.waitEnds = now + waitMs

@@ -10,6 +10,8 @@ const CANDIDATE_LEASE_MS = 1000
 const CANDIDATE_PAUSE_MS = 10
 /** A deadline is early by a thousandth of the wait, so a much longer one would use up the candidate's lease. */
 const MAX_CANDIDATE_WAIT_MS = 120_000
+/** Before a longer wait, a candidate compares its full lease with the servers' limit. */
+const MAX_UNCHECKED_WAIT_MS = 1000
 /** Two limits for how long the answer "not held" to a release shows a gap. */
 const ALWAYS = Infinity
 const NEVER = -Infinity
@@ -67,6 +69,7 @@ class Lead {
       waitMs: this.#terms.waitMs === 0 ? 0 : waitMs,
       leaseMs: CANDIDATE_LEASE_MS,
       shortestLeaseMs: CANDIDATE_LEASE_MS,
+      leadLeaseMs: waitMs > MAX_UNCHECKED_WAIT_MS ? this.#terms.shortestLeaseMs : 0,
       tellsAge: false
     }, now)
   }

@@ -19,6 +19,8 @@ class Session {
   /** The term that the node has told with the addresses of the nodes. */
   term = 0n
   longestLeaseMs = MAX_LEASE_MS
+  /** When the longest lease was last asked for on behalf of a standby. */
+  #limitAskedAt = -Infinity
   /** Pings for features without an answer. No acquire is sent while there are any. */
   featurePings = 0
   /** The leader that the node has last named, or '' for none. */
@@ -49,6 +51,21 @@ class Session {
   askFeatures() {
     this.featurePings++
     this.out.ping(FEATURES_OWNER)
+  }
+
+  /**
+   * Asks for the longest lease again if it is too low for a standby, because it may have been raised.
+   * Returns whether the call must wait for the answer.
+   * @param {import('./call.cjs').Call} call
+   * @param {number} now
+   */
+  maybeAskLimit(call, now) {
+    if ((call.terms.leadLeaseMs ?? 0) <= this.longestLeaseMs) return false
+    if (this.#limitAskedAt < call.began) {
+      this.#limitAskedAt = now
+      this.askFeatures()
+    }
+    return this.featurePings > 0
   }
 
   /** @param {bigint} features */

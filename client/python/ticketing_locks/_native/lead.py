@@ -16,6 +16,7 @@ from .requests import Acquire, Release
 CANDIDATE_LEASE = 1.0  # of the key that a candidate waits for
 CANDIDATE_PAUSE = 0.01  # before a candidate asks again, unless it has met a leader
 MAX_CANDIDATE_WAIT = 120.0  # in one acquire; the margin of a deadline grows with the wait
+MAX_UNCHECKED_WAIT = 1.0  # Before a longer wait, a candidate compares its full lease with the servers' limit.
 
 
 class Phase(enum.IntEnum):
@@ -181,6 +182,8 @@ class Lead(Hold):
         acquire.tells_age = self._phase is Phase.LEADING
         if self.claim.default_lease:
             acquire.shortest_lease_millis = MIN_LEAD_LEASE * 1000
+        elif self._phase is Phase.CAMPAIGNING and wait > MAX_UNCHECKED_WAIT:
+            acquire.lead_lease_millis = int(self.claim.lease * 1000)
         self.broker.acquire(acquire, now)
 
     def _check_deadline(self, now: float) -> None:

@@ -44,6 +44,8 @@ class Acquire:
 
     shortest_lease_millis = 0  # The lease may be cut to the domain's longest, but not below this. 0: it is never cut.
     tells_age = True
+    # The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now.
+    lead_lease_millis = 0
 
     # Of the current attempt.
     owner = 0

@@ -95,6 +95,9 @@ impl Broker {
                 break;
             }
             let Some(call) = calls.get_mut(&id) else { continue };
+            if session.maybe_ask_limit(call.terms.lead_lease, call.began, now) {
+                continue;
+            }
             let is_behind = call.keeps_place() && stalled.contains(&call.terms.key);
             if !is_behind && self.schedule.is_due(call.sendable_at(&session.address, now), now) {
                 let owner = (self.random)().clamp(1, FEATURES_OWNER - 1);

@@ -27,6 +27,8 @@ pub struct CallTerms {
     pub lease: Millis,
     /// The lease may be cut down to this, if the domain grants no longer one.
     pub shortest_lease: Millis,
+    /// The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now.
+    pub lead_lease: Millis,
     /// The call wants its place in the queue back after a change of the cluster leader.
     pub tells_age: bool,
     pub is_for_lead: bool,
@@ -40,6 +42,7 @@ impl CallTerms {
             wait: millis(terms.wait).ceil(),
             lease,
             shortest_lease: if terms.is_default_lease { millis(terms.shortest_lease()) } else { lease },
+            lead_lease: 0.0,
             tells_age: true,
             is_for_lead: terms.is_lead,
         }
@@ -72,7 +75,7 @@ pub struct Call {
     pub terms: CallTerms,
     /// Its place among all calls.
     pub number: u64,
-    began: Millis,
+    pub began: Millis,
     pub wait_until: Millis,
     /// The owner of the attempt in flight.
     pub attempt: Option<u64>,
@@ -160,7 +163,11 @@ impl Attempt {
     /// Encodes the acquire. `now` must have been read before the write.
     pub fn send(id: u64, call: &mut Call, session: &mut Session, owner: u64, now: Millis) -> Attempt {
         let terms = &call.terms;
-        let lease = terms.lease.min(session.longest_lease).max(terms.shortest_lease);
+        let lease = if terms.lead_lease > session.longest_lease {
+            terms.lead_lease
+        } else {
+            terms.lease.min(session.longest_lease).max(terms.shortest_lease)
+        };
         // An acquire that may wait is never sent as one that may not.
         let wait = terms.wait.min((call.wait_until - now).ceil().max(1.0));
         let age = if session.reads_age && call.keeps_place() { millis(MAX_WAIT).min(now - call.began) } else { 0.0 };

@@ -13,6 +13,8 @@ use crate::Error;
 const CANDIDATE_PAUSE: Millis = 10.0;
 /// A deadline is early by a thousandth of the wait, so a much longer one would use up the candidate's lease.
 const MAX_CANDIDATE_WAIT: Millis = 120_000.0;
+/// Before a longer wait, a candidate compares its full lease with the servers' limit.
+const MAX_UNCHECKED_WAIT: Millis = 1000.0;
 /// A lost lead keeps its key for so long, so that its work can stop before another leader begins.
 const LOST_LEAD_GRACE: Millis = 1000.0;
 
@@ -140,7 +142,9 @@ impl Lead {
         }
         let wait = (self.wait_until - now).ceil().clamp(1.0, MAX_CANDIDATE_WAIT).min(self.terms.wait);
         let lease = millis(CANDIDATE_LEASE);
-        let terms = CallTerms { wait, lease, shortest_lease: lease, tells_age: false, ..self.terms_of(self.index) };
+        let lead_lease = if wait > MAX_UNCHECKED_WAIT { self.terms.shortest_lease } else { 0.0 };
+        let terms =
+            CallTerms { wait, lease, shortest_lease: lease, lead_lease, tells_age: false, ..self.terms_of(self.index) };
         self.ask(broker, terms, now);
     }
 

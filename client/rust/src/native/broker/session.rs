@@ -2,6 +2,7 @@
 
 use super::handshake::Welcome;
 use super::wire::{append_ping, FEATURES_OWNER};
+use super::LONG_AGO;
 use crate::clock::{millis, Millis};
 use crate::terms::MAX_LEASE;
 
@@ -35,6 +36,8 @@ pub struct Session {
     /// The term that the node has told with the addresses of the nodes.
     pub term: u64,
     pub longest_lease: Millis,
+    /// When the longest lease was last asked for on behalf of a standby.
+    limit_asked_at: Millis,
     pub opened_at: Millis,
     pub wrote_at: Millis,
     pub read_at: Millis,
@@ -59,6 +62,7 @@ impl Session {
             offers_nodes: false,
             term: 0,
             longest_lease: millis(MAX_LEASE),
+            limit_asked_at: LONG_AGO,
             opened_at: now,
             wrote_at: now,
             read_at: now,
@@ -75,6 +79,19 @@ impl Session {
     pub fn ask_features(&mut self) {
         self.feature_pings += 1;
         append_ping(&mut self.out, FEATURES_OWNER);
+    }
+
+    /// Asks for the longest lease again if it is too low for a standby, because it may have been raised.
+    /// Returns whether the call must wait for the answer.
+    pub fn maybe_ask_limit(&mut self, lead_lease: Millis, began: Millis, now: Millis) -> bool {
+        if lead_lease <= self.longest_lease {
+            return false;
+        }
+        if self.limit_asked_at < began {
+            self.limit_asked_at = now;
+            self.ask_features();
+        }
+        self.feature_pings > 0
     }
 
     pub fn take_features(&mut self, features: u64) {

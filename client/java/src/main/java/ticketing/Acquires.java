@@ -51,6 +51,9 @@ final class Acquires {
 
     /** One acquire of a caller, over all its attempts. */
     static final class Call {
+        /** The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now. */
+        long leadLeaseMillis;
+
         private final Caller caller;
         private final String key;
         private final byte[] keyBytes;
@@ -130,7 +133,7 @@ final class Acquires {
         call.number = ++lastNumber;
         call.began = now;
         call.waitUntil = now + (call.waitMillis == 0 ? TRY_FOR : call.waitMillis * Clock.MILLISECOND);
-        Session session = router.acquireRoute(null);
+        Session session = routeFor(call, now);
         if (session != null && !session.isFull() && !parkedPerKey.containsKey(call.key)) {
             send(call, session, now);
         } else {
@@ -197,11 +200,22 @@ final class Acquires {
         }
     }
 
+    /** Returns the session that is to carry a call, or null while the call must wait for one. */
+    private Session routeFor(Call call, long now) {
+        Session session = router.acquireRoute(call.refuser);
+        if (session != null && session.maybeAskLimit(call.leadLeaseMillis, call.began, now)) {
+            return null;
+        }
+        return session;
+    }
+
     private void send(Call call, Session session, long now) {
         long waitMillis = Math.min(Math.max(Clock.ceilMillis(call.waitUntil - now), 1), call.waitMillis);
         long leaseMillis = call.leaseMillis;
         if (call.defaultLease) {
             leaseMillis = Math.min(leaseMillis, session.longestLeaseMillis());
+        } else if (call.leadLeaseMillis > session.longestLeaseMillis()) {
+            leaseMillis = call.leadLeaseMillis;
         }
         long age = call.keepsPlace && session.readsAge() ? (now - call.began) / Clock.MILLISECOND : 0;
         Attempt attempt = new Attempt(call, session, owners.getAsLong(), waitMillis, leaseMillis, now);
@@ -266,7 +280,7 @@ final class Acquires {
             return over;
         }
         boolean untried = call.failure == null;
-        Session session = router.acquireRoute(call.refuser);
+        Session session = routeFor(call, now);
         if (session != null && !session.isFull() && (over ? untried : !behindAnother)
                 && alarm.isDue(session.address.equals(call.refuser) ? call.askAgainAt : call.askElsewhereAt, now)) {
             send(call, session, now);

@@ -7,6 +7,8 @@ final class Lead implements Job, Acquires.Caller {
     private static final long PAUSE = 10 * Clock.MILLISECOND;
     /** The margin of a deadline grows with the wait. After a much longer one, nothing would be left of that lease. */
     private static final long MAX_CANDIDATE_WAIT_MILLIS = 120_000;
+    /** Before a longer wait, a candidate compares its full lease with the servers' limit. */
+    private static final long MAX_UNCHECKED_WAIT_MILLIS = 1000;
 
     /** It only moves forward. A candidate that gives up goes straight to ENDING. */
     private enum Phase {
@@ -146,7 +148,11 @@ final class Lead implements Job, Acquires.Caller {
     private void campaign(long now) {
         long left = Math.min(waitUntil - now, MAX_CANDIDATE_WAIT_MILLIS * Clock.MILLISECOND);
         long waitMillis = terms.maxWait().isZero() ? 0 : Math.max(1, Clock.ceilMillis(left));
-        ask(new Acquires.Call(this, key(terms.key(), at), waitMillis, CANDIDATE_LEASE_MILLIS, false, false), now);
+        var next = new Acquires.Call(this, key(terms.key(), at), waitMillis, CANDIDATE_LEASE_MILLIS, false, false);
+        if (waitMillis > MAX_UNCHECKED_WAIT_MILLIS && !terms.defaultLease()) {
+            next.leadLeaseMillis = terms.lease().toMillis();
+        }
+        ask(next, now);
     }
 
     /** Only a leader tells its age, so that it gets ahead of the candidates after a failover. */

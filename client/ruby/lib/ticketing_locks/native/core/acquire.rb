@@ -23,6 +23,8 @@ module Ticketing
       attr_writer :shortest_lease_millis
       # A candidate of a lead tells no age, so that the leader gets ahead of it after a failover.
       attr_writer :tells_age
+      # The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now.
+      attr_accessor :lead_lease_millis
 
       def self.millis_of(lease)
         ((lease * 1000) + 1e-6).to_i # 1.001 * 1000 is a little less than 1001.
@@ -42,6 +44,7 @@ module Ticketing
         @began = now
         @give_up_at = now + (wait.zero? ? TRY_FOR : wait)
         @tells_age = true
+        @lead_lease_millis = 0
         @ask_at = @hop_at = 0.0 # when the refuser may be asked again, and when another node may
         @pause = MIN_PAUSE
       end
@@ -64,6 +67,8 @@ module Ticketing
       def send_on(route, owner, now)
         if @shortest_lease_millis
           @lease_millis = [@lease_millis, [route.longest_lease_millis, @shortest_lease_millis].max].min
+        elsif @lead_lease_millis > route.longest_lease_millis
+          @lease_millis = @lead_lease_millis
         end
         age = now - @began
         wait_millis = waits? ? [((@wait - age) * 1000).ceil, 1].max : 0

@@ -194,6 +194,7 @@ module Ticketing
 
         index = router.routes.index do |route|
           @lacks_room = true unless route.room?
+          route.maybe_ask_limit(acquire, now)
           route.room? && route.longest_lease_millis && acquire.may_ask?(route, now)
         end
         router.routes[index] if index

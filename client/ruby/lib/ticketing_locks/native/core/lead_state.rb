@@ -13,6 +13,7 @@ module Ticketing
     class LeadState < Hold
       CANDIDATE_PAUSE = 0.01 # before a candidate asks again, unless it has met a leader
       MAX_CANDIDATE_WAIT = 120.0 # in one acquire, because the margin of a deadline grows with the wait
+      MAX_UNCHECKED_WAIT = 1.0 # Before a longer wait, a candidate compares its full lease with the servers' limit.
 
       def initialize(broker, request, observer)
         super
@@ -110,7 +111,11 @@ module Ticketing
         @ask_at = NEVER
         @acquire = Acquire.new(self, "#{@key}#lead.#{index}".b, wait, lease, now)
         @acquire.tells_age = @phase == :leading
-        @acquire.shortest_lease_millis = Limits::MIN_LEAD_LEASE * 1000 if @request.default_lease
+        if @request.default_lease
+          @acquire.shortest_lease_millis = Limits::MIN_LEAD_LEASE * 1000
+        elsif @phase == :campaigning && wait > MAX_UNCHECKED_WAIT
+          @acquire.lead_lease_millis = Acquire.millis_of(@request.lease)
+        end
         @broker.acquire(@acquire, now)
       end
 
