@@ -39,4 +39,7 @@ pub trait Backend: Send + Sync {
 
     /// Is called when a task begins to wait for an answer.
     fn attend(&self) {}
+
+    /// Is called when a task has found its answer.
+    fn resume(&self) {}
 }

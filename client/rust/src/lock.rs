@@ -178,6 +178,8 @@ impl Lock {
         let progress = self.claim.poll(awaited, context.waker());
         if progress.is_pending() {
             backend.attend();
+        } else {
+            backend.resume();
         }
         progress
     }

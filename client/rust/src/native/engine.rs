@@ -5,22 +5,25 @@
 //!
 //! | thread | started by | ends when | does |
 //! |---|---|---|---|
-//! | timer | `Native::open` | the client has closed | sweeps, and makes the writes that were put off |
+//! | timer | `Native::open` | the client has closed | sweeps, and makes the writes and wake-ups that were put off |
 //! | one for each address | a dial | that dial fails, or its session ends | dials, and then reads the connection |
 //!
-//! Two things keep the request path short:
+//! Three things keep the request path short:
 //!
 //! - **A lone blocking caller reads its own answers.** When a reader thread has woken the only caller, it *lends* its
 //!   connection and parks. The next blocking caller then reads in its place, which saves two switches of threads. The
 //!   reader takes the connection back when anybody else waits, or when nobody has borrowed it for `LOAN`.
-//! - **Callers that were woken together share a write.** A request is put off while woken threads have yet to resume,
-//!   and the last of them writes. A woken task may never be polled, so the timer thread writes for tasks.
+//! - **Callers that were woken together share a write.** A request is put off while woken callers have yet to resume,
+//!   and the last of them writes. A woken task may never be polled, so the timer thread writes after `TASK_PATIENCE`.
+//! - **Tasks wake each other.** A reader thread wakes only the first task of a read, and that task wakes the others,
+//!   which costs less inside a runtime. If it does not run, the timer thread wakes them after `TASK_PATIENCE`.
 
 use super::broker::{Broker, Failure, SessionId, Table};
 use super::config::Config;
 use super::connection::{Connection, Socket};
 use super::dial::Dialer;
 use super::system::{random_numbers, Bell, Closing};
+use super::woken_tasks::WokenTasks;
 use crate::backend::{Backend, Caller, MAX_SEARCHED};
 use crate::claim::{Awaited, Claim, Event, Outcome, Wakeup};
 use crate::clock::{self, Millis};
@@ -40,6 +43,8 @@ use std::thread::{self, Thread};
 const LOAN: Millis = 20.0;
 /// The timer stands still while the machine is suspended, so it looks at the clock at least this often.
 const MAX_SLEEP: Millis = 1000.0;
+/// How long a write or a wake-up waits for woken tasks to resume.
+const TASK_PATIENCE: Millis = 1.0;
 /// How soon a write is repeated that the socket has not accepted whole.
 const WRITE_RETRY: Millis = 2.0;
 /// How long a client that has been dropped goes on with its last releases.
@@ -54,6 +59,7 @@ struct Engine {
     log: Log,
     /// The threads that have been woken and have not resumed. It rises only under the mutex.
     waking: AtomicUsize,
+    tasks: WokenTasks,
     /// A connection may be lent. This spares a task the mutex when it begins to wait.
     may_be_lent: AtomicBool,
 }
@@ -67,8 +73,8 @@ struct State {
     dialers: HashMap<String, Dialer>,
     /// What is to be run when the mutex has been unlocked.
     wakeups: Vec<Wakeup>,
-    /// How many tasks the last read has woken, less those that have made their next request since.
-    woken_tasks: usize,
+    /// When the timer thread writes what tasks have put off.
+    write_at: Millis,
     /// When the timer thread will wake unless the bell rings.
     timer_at: Millis,
     /// Once the client has been dropped, this is when it stops waiting for answers.
@@ -108,14 +114,20 @@ impl Native {
             links: Table::default(),
             dialers: HashMap::new(),
             wakeups: Vec::new(),
-            woken_tasks: 0,
+            write_at: Millis::INFINITY,
             timer_at: clock::now(),
             closing: None,
             is_closed: false,
         };
-        let (waking, may_be_lent) = (AtomicUsize::new(0), AtomicBool::new(false));
-        let engine =
-            Arc::new(Engine { state: Mutex::new(state), config: Arc::new(config), bell, log, waking, may_be_lent });
+        let engine = Arc::new(Engine {
+            state: Mutex::new(state),
+            config: Arc::new(config),
+            bell,
+            log,
+            waking: AtomicUsize::new(0),
+            tasks: WokenTasks::default(),
+            may_be_lent: AtomicBool::new(false),
+        });
         let timer = engine.clone();
         spawn("ticketing-timer", move || timer.keep_time())?;
         Ok(Native(engine))
@@ -164,6 +176,13 @@ impl Backend for Native {
         }
     }
 
+    fn resume(&self) {
+        if self.0.tasks.resume() {
+            let (state, now) = self.0.enter();
+            self.0.finish(state, now);
+        }
+    }
+
     fn attend(&self) {
         if self.0.may_be_lent.load(SeqCst) {
             self.0.end_loans(&mut locked(&self.0.state), Millis::INFINITY);
@@ -193,16 +212,16 @@ impl Engine {
         let is_put_off = match caller {
             Caller::Leaves => false,
             Caller::Blocks => self.waking.load(SeqCst) > 0,
-            Caller::Awaits => {
-                state.woken_tasks = state.woken_tasks.saturating_sub(1);
-                state.woken_tasks > 0
-            }
+            Caller::Awaits => self.tasks.any(),
         };
         if !is_put_off {
             return self.finish(state, now);
         }
         self.deliver(&mut state, now);
-        let must_ring = caller == Caller::Awaits && state.advance_timer(now);
+        if caller == Caller::Awaits {
+            state.write_at = state.write_at.min(now + TASK_PATIENCE);
+        }
+        let must_ring = caller == Caller::Awaits && state.advance_timer(now + TASK_PATIENCE);
         self.unlock(state, must_ring);
     }
 
@@ -225,6 +244,10 @@ impl Engine {
 
     /// Writes, closes and dials. A failure of one of these is a new input, so it may take several rounds.
     fn act(self: &Arc<Self>, state: &mut State, now: Millis) {
+        if now >= state.write_at {
+            self.tasks.give_up();
+        }
+        state.write_at = Millis::INFINITY;
         loop {
             self.deliver(state, now);
             for (id, discards) in take(&mut state.broker.output.closes) {
@@ -256,6 +279,9 @@ impl Engine {
             if wakeup.thread.is_some() {
                 self.waking.fetch_add(1, SeqCst);
             }
+            if wakeup.waker.is_some() {
+                self.tasks.add();
+            }
             if !wakeup.is_empty() {
                 state.wakeups.push(wakeup);
             }
@@ -281,6 +307,7 @@ impl Engine {
             let wake_at = state.next_due(now).clamp(now, now + MAX_SLEEP);
             state.timer_at = wake_at;
             self.unlock(state, false);
+            self.tasks.wake_deferred();
             self.bell.wait(wake_at - clock::now());
         }
     }
@@ -341,7 +368,10 @@ impl Engine {
             }
             state.receive(id, result.map(|length| &buffer[..length]), now);
             self.deliver(&mut state, now);
-            state.woken_tasks = state.wakeups.iter().filter(|wakeup| wakeup.waker.is_some()).count();
+            let has_deferred = self.tasks.defer_all_but_first(&mut state.wakeups);
+            if has_deferred && state.advance_timer(now + TASK_PATIENCE) {
+                self.bell.ring();
+            }
             let has_lone_caller = matches!(&state.wakeups[..], [only] if only.thread.is_some())
                 && self.waking.load(SeqCst) == 1
                 && state.broker.is_idle()

@@ -16,5 +16,6 @@ mod dial;
 mod engine;
 mod system;
 mod tls;
+mod woken_tasks;
 
 pub use engine::Native;

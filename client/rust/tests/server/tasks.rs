@@ -174,3 +174,22 @@ fn a_dropped_job_counts_as_a_failure() {
         }
     });
 }
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_runtime_that_stands_still_holds_up_nobody() {
+    everywhere(|locks, key| {
+        let (stuck, lock) = (one_thread(), locks.acquire(key, WAIT, LEASE).unwrap());
+        let keys: Vec<_> = (0..8).map(|number| format!("{key}-{number}")).collect();
+        let held: Vec<_> = keys.iter().map(|key| locks.acquire(key, WAIT, LEASE).unwrap()).collect();
+        let running = Builder::new_multi_thread().worker_threads(1).enable_time().build().unwrap();
+        let _never_resumed: Vec<_> = keys[..7].iter().map(|key| stuck.spawn(locks.request(key, WAIT, LEASE))).collect();
+        let last = running.spawn(locks.request(&keys[7], WAIT, LEASE));
+        stuck.block_on(async { tokio::time::sleep(SECOND / 10).await });
+        drop(held);
+        running.block_on(async {
+            let _last = timeout(SECOND / 2, last).await.unwrap().unwrap().unwrap();
+            timeout(SECOND / 2, lock.release_async()).await.unwrap().unwrap();
+        });
+    });
+}
