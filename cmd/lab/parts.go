@@ -79,7 +79,7 @@ func parts() []part {
 		{"clients", "clients", "ticketing", clientScenarios(), fewestSets, (*lab).playClient, long},
 		{"profile", "profile", "", []string{"profile"}, 1, (*lab).playProfile, long},
 		{"compare", "go", "ticketing valkey", goScenarios(), 9, (*lab).playGo, long},
-		{"compare", "lead", "ticketing etcd", []string{"lead"}, fewestSets + 1, (*lab).playLead, usual},
+		{"compare", "lead", "ticketing etcd", []string{"lead", delayedLead}, fewestSets + 1, (*lab).playLead, usual},
 		{"compare", "quiet", "ticketing valkey etcd", []string{"quiet"}, fewestSets + 1, (*lab).playQuiet, usual},
 		{"compare", "delay", "ticketing valkey etcd", []string{"delay"}, fewestSets + 1, (*lab).playDelay, usual},
 		{"compare", "languages", "ticketing valkey", libraryScenarios(), fewestSets, (*lab).playLibrary, long},
