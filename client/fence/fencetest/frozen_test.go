@@ -96,8 +96,8 @@ func frozenLeader(l recipetest.Ledger) {
 	server := servertest.Start(l.T)
 	leader, standby := server.Broker(), server.Broker()
 	takeOver := func(ctx context.Context) error {
-		return standby.Lead(ctx, "job", client.Forever, lease, func(ctx context.Context, next *client.Leadership) error {
-			return fenced(ctx, l.DB, "job", next.Token(), recipetest.Record("standby"))
+		return standby.Lead(ctx, "job", client.Forever, lease, func(ctx context.Context, won *client.Leadership) error {
+			return fenced(ctx, l.DB, "job", won.Token(), recipetest.Record("standby"))
 		})
 	}
 	lead, err := leader.TakeLead(l.Context(), "job", patience, lease)

@@ -29,8 +29,9 @@ func PrintCluster(w io.Writer, s admin.Status, width int) error {
 	if millis := s.LongestLeaseMillis; millis != 0 && millis < wire.MaxLeaseMillis {
 		fmt.Fprintf(t, "leases\tat most %v\n", time.Duration(millis)*time.Millisecond)
 	}
+	inDiagnosis := []string{"disk", "secrets", "link", "plaintext", "certificate"}
 	for _, n := range notices(s) {
-		if !slices.Contains([]string{"disk", "secrets", "link", "plaintext"}, n.title) { // The diagnosis has these.
+		if !slices.Contains(inDiagnosis, n.title) {
 			fmt.Fprintf(t, "%s\t%s\n", n.title, n.text)
 		}
 	}

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -72,8 +71,14 @@ func TestStatusNamesPlaintextClients(t *testing.T) {
 }
 
 func TestACertificateThatExpiresIsANotice(t *testing.T) {
-	got := fmt.Sprint(notices(admin.Status{CertificateDates: []string{"a.pem expires at noon"}}))
-	if !strings.Contains(got, "certificate a.pem expires at noon: see docs/operation/runbook.md") {
-		t.Errorf("the notices are %s", got)
+	status := admin.Status{CertificateDates: []string{"a.pem expires at noon"}}
+	var cluster, one, several strings.Builder
+	PrintCluster(&cluster, status, 0) // The diagnosis below this view has the note.
+	printNode(&one, status, 0)
+	printNodes(&several, []nodeReport{{Admin: "http://a", status: status}, {Admin: "http://b"}}, 0)
+	for view, want := range map[string]int{cluster.String(): 0, one.String(): 1, several.String(): 1} {
+		if strings.Count(view, "a.pem expires at noon: see docs/operation/runbook.md") != want {
+			t.Errorf("want %d notices:\n%s", want, view)
+		}
 	}
 }
