@@ -31,6 +31,10 @@ func (m *Manager) acquire(now Time, s Session, r *wire.Request, hash uint32) {
 		m.busy(s, wire.BusyTooManyInFlight, r.Owner, r.Key)
 		return
 	}
+	if id == 0 && r.Lease >= wire.MinLeadLeaseMillis { // The usual case: the key is free, and this is no candidate.
+		m.acquireFree(now, s, ss, r, id, hash)
+		return
+	}
 	isFree := id == 0 || m.records.at(id).free()
 	switch {
 	case isFree && isCandidate(r.Key, r.Lease) && r.Wait > 0 && m.takenKey1(r.Key) != 0:

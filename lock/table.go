@@ -173,7 +173,10 @@ func (t *table) clearGrantProposed(r *record) {
 	}
 }
 
-// startLeases starts the leases of what was granted in this batch, at mono, a stamp read after the batch.
+// startLeases starts the leases of what was granted in this batch, at mono, a stamp read after the batch. It is not
+// inlined, for the same reason as lookAhead.
+//
+//go:noinline
 func (t *table) startLeases(mono int64) {
 	t.leases.advance(tickBefore(mono)) // where nobody leads, nothing else does
 	for _, id := range t.freshIDs {
