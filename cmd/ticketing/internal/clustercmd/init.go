@@ -47,11 +47,15 @@ A credential works once, but only the nodes' state directories remember that it 
 before it expires, it starts the cluster again with no pause, and keys that are still held are granted twice. After a
 wipe, make a new credential with --after-loss.
 
+The form with --seat and --after-loss is still the way to replace a lost cluster by one with other addresses or secrets:
+see docs/operation/credentials.md.
+
 With --after-loss and --out, the new cluster keeps the security settings of the environment, such as required client
 certificates, or else the command refuses. Do not give a shorter --max-lease than the lost cluster had: the nodes may
 not know the old limit, and then pause only for the new one.
 
-For all steps, see docs/operation/secrets.md.`
+For all steps, see docs/operation/secrets.md. A cluster without TLS does not need this command: see
+docs/operation/cluster.md.`
 
 // InitCommand returns the command `ticketing cluster init`.
 func InitCommand() *cli.Command {
@@ -59,12 +63,11 @@ func InitCommand() *cli.Command {
 		Name:    "cluster init",
 		Args:    "FOLDER --nodes HOST,HOST,HOST [--no-tls]",
 		Takes:   cli.AnyNumber,
-		Summary: "write or update the files of a cluster: the same for every node",
+		Summary: "write or update the files of a cluster, with its certificates for TLS",
 		Details: initDetails,
 		OlderForms: []string{
 			"cluster init FOLDER HOST...\twrite a folder for each seat",
-			"cluster init --seat\twrite files with other defaults, or print a credential",
-			"cluster init --after-loss\treplace a lost cluster by a credential",
+			"cluster init --seat\twithout --after-loss: write files with other defaults, or print a credential",
 		},
 		Environ: []string{
 			"TICKETING_WHEN_EMPTY for --seat: with wait, the nodes wait for ticketing cluster bootstrap",
@@ -77,7 +80,7 @@ func InitCommand() *cli.Command {
 		Example: "ticketing cluster init my-cluster --nodes 10.0.0.1,10.0.0.2,10.0.0.3",
 	}
 	d := control.NewDomain{Seats: map[int]string{}}
-	c.Flags.Func("seat", "`N=HOST:PORT`: in the older form, the peer address of seat N; give it 3 or 5 times",
+	c.Flags.Func("seat", "`N=HOST:PORT`: with --after-loss, or in the older form: the peer address of seat N; give it 3 or 5 times",
 		func(text string) error {
 			number, addr, ok := strings.Cut(text, "=")
 			seat, err := strconv.Atoi(number)
