@@ -14,9 +14,10 @@
 //!   connection and parks. The next blocking caller then reads in its place, which saves two switches of threads. The
 //!   reader takes the connection back when anybody else waits, or when nobody has borrowed it for `LOAN`.
 //! - **Callers that were woken together share a write.** A request is put off while woken callers have yet to resume,
-//!   and the last of them writes. A woken task may never be polled, so the timer thread writes after `TASK_PATIENCE`.
+//!   and the last of them writes. A woken task may never be polled, so the timer thread is woken too, and writes
+//!   whatever is left when it runs.
 //! - **Tasks wake each other.** A reader thread wakes only the first task of a read, and that task wakes the others,
-//!   which costs less inside a runtime. If it does not run, the timer thread wakes them after `TASK_PATIENCE`.
+//!   which costs less inside a runtime. That task may never run, so the timer thread wakes those that are left.
 
 use super::broker::{Broker, Failure, SessionId, Table};
 use super::config::Config;
@@ -43,8 +44,8 @@ use std::thread::{self, Thread};
 const LOAN: Millis = 20.0;
 /// The timer stands still while the machine is suspended, so it looks at the clock at least this often.
 const MAX_SLEEP: Millis = 1000.0;
-/// How long a write or a wake-up waits for woken tasks to resume.
-const TASK_PATIENCE: Millis = 1.0;
+/// How often the woken tasks are counted anew. Doing that at each read would cut the batches short.
+const RECOUNT_PERIOD: Millis = 100.0;
 /// How soon a write is repeated that the socket has not accepted whole.
 const WRITE_RETRY: Millis = 2.0;
 /// How long a client that has been dropped goes on with its last releases.
@@ -73,8 +74,6 @@ struct State {
     dialers: HashMap<String, Dialer>,
     /// What is to be run when the mutex has been unlocked.
     wakeups: Vec<Wakeup>,
-    /// When the timer thread writes what tasks have put off.
-    write_at: Millis,
     /// When the timer thread will wake unless the bell rings.
     timer_at: Millis,
     /// Once the client has been dropped, this is when it stops waiting for answers.
@@ -114,7 +113,6 @@ impl Native {
             links: Table::default(),
             dialers: HashMap::new(),
             wakeups: Vec::new(),
-            write_at: Millis::INFINITY,
             timer_at: clock::now(),
             closing: None,
             is_closed: false,
@@ -218,10 +216,7 @@ impl Engine {
             return self.finish(state, now);
         }
         self.deliver(&mut state, now);
-        if caller == Caller::Awaits {
-            state.write_at = state.write_at.min(now + TASK_PATIENCE);
-        }
-        let must_ring = caller == Caller::Awaits && state.advance_timer(now + TASK_PATIENCE);
+        let must_ring = caller == Caller::Awaits && state.advance_timer(now);
         self.unlock(state, must_ring);
     }
 
@@ -244,10 +239,6 @@ impl Engine {
 
     /// Writes, closes and dials. A failure of one of these is a new input, so it may take several rounds.
     fn act(self: &Arc<Self>, state: &mut State, now: Millis) {
-        if now >= state.write_at {
-            self.tasks.give_up();
-        }
-        state.write_at = Millis::INFINITY;
         loop {
             self.deliver(state, now);
             for (id, discards) in take(&mut state.broker.output.closes) {
@@ -360,6 +351,7 @@ impl Engine {
 
     fn read_as_reader(self: &Arc<Self>, id: SessionId, socket: &Socket) {
         let mut buffer = vec![0; 32 << 10];
+        let mut recount_at = clock::now();
         loop {
             let result = socket.read(&mut buffer);
             let (mut state, now) = self.enter();
@@ -367,9 +359,13 @@ impl Engine {
                 return;
             }
             state.receive(id, result.map(|length| &buffer[..length]), now);
+            if now >= recount_at {
+                self.tasks.forget();
+                recount_at = now + RECOUNT_PERIOD;
+            }
             self.deliver(&mut state, now);
             let has_deferred = self.tasks.defer_all_but_first(&mut state.wakeups);
-            if has_deferred && state.advance_timer(now + TASK_PATIENCE) {
+            if has_deferred && state.advance_timer(now) {
                 self.bell.ring();
             }
             let has_lone_caller = matches!(&state.wakeups[..], [only] if only.thread.is_some())

@@ -30,8 +30,8 @@ impl WokenTasks {
         self.count.fetch_update(SeqCst, SeqCst, |count| count.checked_sub(1)) == Ok(1)
     }
 
-    /// Stops waiting for the tasks, because they are held up or gone.
-    pub fn give_up(&self) {
+    /// Begins to count anew. Otherwise one dropped task would leave all later writes to the timer thread.
+    pub fn forget(&self) {
         self.count.store(0, SeqCst);
     }
 
