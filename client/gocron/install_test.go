@@ -105,21 +105,25 @@ func blocksOf(t *testing.T, path, language string) (blocks []string) {
 }
 
 func TestInstallFromAGitServer(t *testing.T) {
-	needsNoGitServer := func(block string) bool { return !strings.Contains(block, "$repo") }
+	needsNoGitServer := func(block string) bool { return !strings.Contains(block, "tag") }
 	blocks := slices.DeleteFunc(blocksOf(t, guidePage, "sh"), needsNoGitServer)
-	if len(blocks) != 4 {
-		t.Fatalf("the guide has %d blocks for a git server, but this test runs 4", len(blocks))
+	if len(blocks) != 6 {
+		t.Fatalf("the guide has %d blocks for a git server, but this test runs 6", len(blocks))
 	}
 	tm := newTeam(t)
 	ours := filepath.Join(tm.server, "ticketing")
-	clientLines := strings.Replace(blocks[0], "COMMIT", fmt.Sprintf("$(git -C '%s' rev-parse HEAD)", ours), 1)
-	settings, _, _ := strings.Cut(clientLines, "go mod edit")
-	gocronLines := settings + blocks[1]
+	pushTags, getClient, getGocron, publish, getRenamed := blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
+	// release returns the variables of the guide for the present commit.
+	release := func(number string) string {
+		commit := tm.run(t, ours, "git rev-parse --short=8 HEAD")
+		return strings.NewReplacer("NUMBER", number, "COMMIT", commit).Replace(blocks[0])
+	}
+	tm.run(t, ours, release("1.1.0")+pushTags)
 	scheduler := blocksOf(t, "README.md", "go")[0]
 
 	t.Run("the client", func(t *testing.T) {
 		project := tm.newProject(t, blocksOf(t, "../../README.md", "go")[0])
-		out := tm.run(t, project, clientLines+"go run .", servertest.Start(t).Environ()...)
+		out := tm.run(t, project, release("1.1.0")+getClient+"go run .", servertest.Start(t).Environ()...)
 		if !strings.HasPrefix(out, "holding account-7 with fencing token") {
 			t.Errorf("the first program prints %q", out)
 		}
@@ -127,23 +131,24 @@ func TestInstallFromAGitServer(t *testing.T) {
 
 	t.Run("the adapter, and an update", func(t *testing.T) {
 		project := tm.newProject(t, scheduler)
-		tm.run(t, project, gocronLines+"go build")
+		tm.run(t, project, release("1.1.0")+getGocron+getClient+"go build")
 
-		commit := tm.run(t, ours,
-			"git commit --quiet --allow-empty --message=second; git rev-parse --short=12 HEAD")
-		modules := tm.run(t, project, gocronLines+"go list -m ticketing.internal ticketing.internal/client/gocron")
-		if strings.Count(modules, commit) != 2 {
-			t.Errorf("not both modules are at the new commit %s:\n%s", commit, modules)
+		tm.run(t, ours, "git commit --quiet --allow-empty --message=second")
+		tm.run(t, ours, release("1.2.0")+pushTags)
+		modules := tm.run(t, project, release("1.2.0")+getGocron+getClient+"grep ticketing go.mod")
+		if strings.Count(modules, "v1.2.0") != 4 {
+			t.Errorf("go.mod does not require and replace both modules at the new release:\n%s", modules)
 		}
 	})
 
 	t.Run("a renamed copy, and its next release", func(t *testing.T) {
-		settings := settings + "repo=" + renamedModule + "\n"
-		tm.run(t, tm.server, "git init --bare --initial-branch=main renamed.git; git clone ticketing copy")
+		const renamed = "repo=" + renamedModule + "\n"
+		settings := release("1.2.0") + renamed
+		tm.run(t, tm.server, "git init --bare renamed.git; git clone ticketing copy")
 		project := tm.newProject(t, strings.ReplaceAll(scheduler, "ticketing.internal", renamedModule))
 		publishAndGet := func() (version string) {
-			tm.run(t, filepath.Join(tm.server, "copy"), settings+blocks[2])
-			return tm.run(t, project, settings+blocks[3]+"./ticketing version", "GOBIN="+project)
+			tm.run(t, filepath.Join(tm.server, "copy"), settings+publish)
+			return tm.run(t, project, settings+getRenamed+"./ticketing version", "GOBIN="+project)
 		}
 		publishAndGet()
 		publishAndGet() // A team runs the lines again if its push has failed.
@@ -152,12 +157,13 @@ func TestInstallFromAGitServer(t *testing.T) {
 		// This release has a new import to rename, and drops a file.
 		tm.run(t, ours, `
 			git reset --hard
-			make version TO=99.0.0-dev
+			make version TO=1.99.0
 			printf 'package client\nimport "ticketing.internal/wire"\nconst Next = wire.MaxKey\n' >client/next.go
 			git mv client/claim.go client/moved.go
 			git add --all
 			git commit --message=next`)
-		if version := publishAndGet(); !strings.Contains(version, "99.0.0") {
+		settings = release("1.99.0") + renamed
+		if version := publishAndGet(); !strings.Contains(version, "v1.99.0") {
 			t.Errorf("the command is not that of the next release: %s", version)
 		}
 		tm.run(t, project, settings+"go build; go doc $repo/client.Next; ! grep replace go.mod")
