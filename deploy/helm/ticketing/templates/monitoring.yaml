@@ -45,5 +45,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "prometheus-rules.yaml" | trim | nindent 2 }}
+  {{- /* By default, the Operator gives an alert to a team's receiver only if it has the label of their namespace. */}}
+  {{- $rules := .Files.Get "prometheus-rules.yaml" | replace "by (job" "by (namespace, job" }}
+  {{- $absent := `absent(up{job=~"ticketing.*"})` }}
+  {{- $labelled := printf `label_replace(%s, "namespace", %q, "", "")` $absent .Release.Namespace }}
+  {{- $rules | replace $absent $labelled | trim | nindent 2 }}
 {{- end }}
