@@ -125,9 +125,10 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		}
 	}
 	for file, wants := range map[string][]string{
-		"README.md": {"above\n", "| 250,000 | Valkey: 70,000 |", "| 800 | Redlock: 200 |", "below\n"},
+		"README.md": {"above\n", "grant 800 locks a second", "below\n"},
 		"docs/reference/comparison.md": {
 			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "70 at 5,500: out of time", "| failed |",
+			"| 512 | 250,000 | 70,000 |",
 			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 200 | 4 (too few runs) | not run |",
 		},
 		"docs/reference/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},

@@ -38,7 +38,6 @@ func (all results) parse(files map[string]string) *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"table":          all.table,
 		"figures":        all.figures,
-		"verdict":        all.verdict,
 		"measured":       all.measured,
 		"goroutines":     func() []int { return goroutines },
 		"libraries":      func() []library { return libraries },
@@ -108,24 +107,6 @@ func (all results) column(address, figure string) string {
 		return fmt.Sprintf("%s (%s) %s", ratio, i, i.verdict(figure))
 	}
 	return ratio + " (too few runs)"
-}
-
-// verdict returns a ratio for the README, such as "tie" or "1.8× slower". The factor is always above 1.
-func (all results) verdict(address, figure string) string {
-	samples := all.find(address).samples(figure)
-	i, found := medianInterval(samples)
-	if !found {
-		return all.column(address, figure)
-	}
-	word := i.verdict(figure)
-	if word == "tie" {
-		return word
-	}
-	factor := max(median(samples), 1/median(samples))
-	if factor < 1.1 {
-		return number(factor, 3) + "× " + word
-	}
-	return number(factor, 2) + "× " + word
 }
 
 // Title is for the templates, like Figure and Beside.

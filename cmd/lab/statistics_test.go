@@ -69,24 +69,23 @@ func ratios(name string, n int, above, below string, values ...float64) result {
 
 func TestTheWordsFollowFromTheInterval(t *testing.T) {
 	for _, c := range []struct {
-		unit         string
-		values       []float64
-		page, readme string
+		unit   string
+		values []float64
+		want   string
 	}{
-		{"", []float64{3.5, 3.6, 3.7, 3.7, 3.8, 3.9}, "3.7 (3.5–3.9) faster", "3.7× faster"},
-		{"", []float64{0.45, 0.5, 0.5, 0.5, 0.5, 0.99}, "0.5 (0.45–0.99) slower", "2× slower"},
-		{"", []float64{0.97, 1.2, 1.2, 1.2, 1.2, 1.3}, "1.2 (0.97–1.3) tie", "tie"},
-		{"", []float64{1.004, 1.1, 1.1, 1.1, 1.1, 1.101}, "1.1 (1–1.11) tie", "tie"},
-		{"", []float64{1.02, 1.03, 1.03, 1.03, 1.04, 1.1}, "1.03 (1.02–1.1) faster", "1.03× faster"},
-		{"_ms", []float64{1.7, 1.8, 1.8, 1.8, 1.8, 1.9}, "1.8 (1.7–1.9) slower", "1.8× slower"},
-		{"_us", []float64{0.2, 0.25, 0.25, 0.25, 0.25, 0.3}, "0.25 (0.2–0.3) less", "4× less"},
-		{"", []float64{9, 9, 9, 9, 9}, "9 (too few runs)", "9 (too few runs)"},
+		{"", []float64{3.5, 3.6, 3.7, 3.7, 3.8, 3.9}, "3.7 (3.5–3.9) faster"},
+		{"", []float64{0.45, 0.5, 0.5, 0.5, 0.5, 0.99}, "0.5 (0.45–0.99) slower"},
+		{"", []float64{0.97, 1.2, 1.2, 1.2, 1.2, 1.3}, "1.2 (0.97–1.3) tie"},
+		{"", []float64{1.004, 1.1, 1.1, 1.1, 1.1, 1.101}, "1.1 (1–1.11) tie"},
+		{"", []float64{1.02, 1.03, 1.03, 1.03, 1.04, 1.1}, "1.03 (1.02–1.1) faster"},
+		{"_ms", []float64{1.7, 1.8, 1.8, 1.8, 1.8, 1.9}, "1.8 (1.7–1.9) slower"},
+		{"_us", []float64{0.2, 0.25, 0.25, 0.25, 0.25, 0.3}, "0.25 (0.2–0.3) less"},
+		{"", []float64{9, 9, 9, 9, 9}, "9 (too few runs)"},
 	} {
 		all := results{"part": ratios("cell", 0, "a"+c.unit, "b"+c.unit, c.values...)}
 		figure := "a" + c.unit + "/b" + c.unit
-		page, readme := all.figures("part cell", figure), all.verdict("part cell", figure)
-		if page != c.page || readme != c.readme {
-			t.Errorf("%s %v: got %q and %q, want %q and %q", figure, c.values, page, readme, c.page, c.readme)
+		if got := all.figures("part cell", figure); got != c.want {
+			t.Errorf("%s %v: got %q, want %q", figure, c.values, got, c.want)
 		}
 	}
 }

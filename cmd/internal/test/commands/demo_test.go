@@ -23,18 +23,3 @@ func TestDemoPrintsWhatHowItWorksShows(t *testing.T) {
 		t.Errorf("the blocks of docs/internals/how-it-works.md differ from the demo:\n%s", got)
 	}
 }
-
-func TestTheReadmeShowsASceneOfTheDemo(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	scene := regexp.MustCompile("(?s)ticketing demo\n```\n+```text\n(.+?)```").FindSubmatch(page)
-	if scene == nil {
-		t.Fatal("README.md shows no output of the demo")
-	}
-	if got := rig.Run(t, nil, "demo").Expect(t, exitOK).Stdout; !strings.Contains(got, string(scene[1])) {
-		t.Errorf("the scene of README.md is not in the demo:\n%s", got)
-	}
-}

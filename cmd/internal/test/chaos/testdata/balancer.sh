@@ -9,6 +9,13 @@ start_haproxy() {
   mkdir /run/haproxy
   haproxy -c -dW -f ~/haproxy.cfg
   haproxy -db -f ~/haproxy.cfg &
+  haproxy_pid=$!
+}
+
+# reload_haproxy starts a new process, which tells the old one to finish its connections, as a reload by systemd does.
+reload_haproxy() {
+  haproxy -db -f ~/haproxy.cfg -sf "$haproxy_pid" &
+  haproxy_pid=$!
 }
 
 # hide_nodes moves the commands of this shell that take locks to machine 8.
@@ -34,6 +41,9 @@ change_leaders() {
     eventually uses_only $n
     expect_larger_token
   done
+  sleep 4 # By now the client that leads has extended its lead at node 3, through the old process.
+  reload_haproxy
+  sleep 5 # The page lets the old process live for 3 s.
   destroy 3 # It closes no connection, so HAProxy must do that before the lead runs out.
   expect_larger_token
 }
