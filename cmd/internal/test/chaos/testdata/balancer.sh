@@ -44,6 +44,7 @@ change_leaders() {
   sleep 4 # By now the client that leads has extended its lead at node 3, through the old process.
   reload_haproxy
   sleep 5 # The page lets the old process live for 3 s.
+  kill -0 "$haproxy_pid"
   destroy 3 # It closes no connection, so HAProxy must do that before the lead runs out.
   expect_larger_token
 }
