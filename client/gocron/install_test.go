@@ -39,7 +39,7 @@ type team struct {
 	environ []string
 }
 
-// newTeam commits the files of this checkout, as they are now, to the repository "ticketing" of a new git server.
+// newTeam commits the files of this checkout, as they are now, to the repository ticketing.git of a new git server.
 func newTeam(t *testing.T) *team {
 	t.Helper()
 	// The team gets all other modules from the cache of this machine.
@@ -57,7 +57,7 @@ func newTeam(t *testing.T) *team {
 	tm.run(t, "../..", fmt.Sprintf(`
 		git init --quiet --initial-branch=main '%[1]s'
 		git --git-dir='%[1]s/.git' --work-tree=. add --all
-		git -C '%[1]s' commit --quiet --message=first`, filepath.Join(tm.server, "ticketing")))
+		git -C '%[1]s' commit --quiet --message=first`, filepath.Join(tm.server, "ticketing.git")))
 	return tm
 }
 
@@ -111,7 +111,7 @@ func TestInstallFromAGitServer(t *testing.T) {
 		t.Fatalf("the guide has %d blocks for a git server, but this test runs 6", len(blocks))
 	}
 	tm := newTeam(t)
-	ours := filepath.Join(tm.server, "ticketing")
+	ours := filepath.Join(tm.server, "ticketing.git")
 	pushTags, getClient, getGocron, publish, getRenamed := blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
 	// release returns the variables of the guide for the present commit.
 	release := func(number string) string {
@@ -144,7 +144,7 @@ func TestInstallFromAGitServer(t *testing.T) {
 	t.Run("a renamed copy, and its next release", func(t *testing.T) {
 		const renamed = "repo=" + renamedModule + "\n"
 		settings := release("1.2.0") + renamed
-		tm.run(t, tm.server, "git init --bare renamed.git; git clone ticketing copy")
+		tm.run(t, tm.server, "git init --bare renamed.git; git clone ticketing.git copy")
 		project := tm.newProject(t, strings.ReplaceAll(scheduler, "ticketing.internal", renamedModule))
 		publishAndGet := func() (version string) {
 			tm.run(t, filepath.Join(tm.server, "copy"), settings+publish)
