@@ -125,7 +125,7 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		}
 	}
 	for file, wants := range map[string][]string{
-		"README.md": {"above\n", "grant 800 locks a second", "below\n"},
+		"README.md": {"above\n", "grants 800 locks a second", "below\n"},
 		"docs/reference/comparison.md": {
 			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "70 at 5,500: out of time", "| failed |",
 			"| 512 | 250,000 | 70,000 |",
