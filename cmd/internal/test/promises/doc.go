@@ -5,8 +5,7 @@
 //	record_test.go        reads and extends the record of all that was promised, in testdata/promised
 //	clients_test.go       compares the public names of the clients in other languages with the record; .ci/api runs it
 //	state_test.go         opens state directories that earlier builds wrote
-//	state_roster_test.go  does the same for format 3
-//	state_marked_test.go  does the same for format 4
+//	state_fields_test.go  compares every field of those directories with testdata/state/fields.json
 //	version_test.go       checks that all packages have one version, and that only a release has a bare number
 //
 // These start real clusters, and have the build tag "clusters":

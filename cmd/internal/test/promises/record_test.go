@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"ticketing.internal/cmd/internal/test/rig"
 )
 
 // The files in testdata/promised record all that programs could see of any release, with one fact in each line. A line
@@ -106,7 +104,7 @@ func TestRecordingAddsOnlyWhatIsNewAndLosesNothing(t *testing.T) {
 
 func TestEveryReleaseIsRecorded(t *testing.T) {
 	t.Parallel()
-	releases := strings.Fields(mustShell(t, rig.Root(t), "deploy/package/version releases"))
+	releases := releasesSince(t, "0.1.0")
 	names := []string{"surface"}
 	for _, l := range languages() {
 		names = append(names, l.name)

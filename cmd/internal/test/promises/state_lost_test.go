@@ -73,12 +73,11 @@ func TestALostClusterWithAJoiningNodeOfAnEarlierReleaseIsReplaced(t *testing.T) 
 // a majority. Seat 3 comes late, with a disk from before that successor.
 func TestAMajorityOfALostClusterOfFormat4IsRefounded(t *testing.T) {
 	t.Parallel()
-	const successorMark = 2305843009280802816
-	for writer, prefix := range map[string]string{
-		"first": "format-4/", "0.4.0": "format-4/0.4.0-", "0.5.0": "format-4/0.5.0-", "0.6.0": "format-4/0.6.0-",
-		"0.7.0": "format-4/0.7.0-", "0.8.0": "format-4/0.8.0-", "0.9.0": "format-4/0.9.0-",
-		"0.10.0": "format-4/0.10.0-",
-	} {
+	prefixes := map[string]string{"first": "format-4/"}
+	for _, release := range releasesSince(t, "0.4.0") {
+		prefixes[release] = "format-4/" + release + "-"
+	}
+	for writer, prefix := range prefixes {
 		t.Run(writer, func(t *testing.T) {
 			t.Parallel()
 			if os.Getenv("IN_NAMESPACE") == "" {
@@ -94,6 +93,23 @@ func TestAMajorityOfALostClusterOfFormat4IsRefounded(t *testing.T) {
 			c.StartLate(c.Nodes[2])
 		})
 	}
+}
+
+// The script is needed only after a release, when it is too late to change the binary. So this build tries it.
+func TestThisBuildCanWriteTheFixturesOfARelease(t *testing.T) {
+	t.Parallel()
+	rig.Needs(t, "Python 3.10", "python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))'")
+	if os.Getenv("IN_NAMESPACE") == "" {
+		runAgainInNamespace(t)
+		return
+	}
+	folder := t.TempDir()
+	script := exec.Command("python3", "-B", "write_state.py", "--trial", rig.Binary(t), folder)
+	if out, err := script.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	expectReadWhole(t, folder)
+	expectFixturesOf(t, folder, "trial")
 }
 
 // expectTokenAbove waits for a lock, and compares its fencing token with the mark of the lost cluster.
