@@ -1,6 +1,6 @@
 // Package promises holds the tests of two promises: programs that were written against a release keep working, and its
-// stored data opens. docs/operation/upgrades.md states them, and lists the releases. The package has no code besides
-// tests.
+// stored data opens. docs/operation/upgrades.md states them, and lists the releases. The package has only tests, and
+// the script write_state.py, which adds the state directories of a release.
 //
 //	record_test.go        reads and extends the record of all that was promised, in testdata/promised
 //	clients_test.go       compares the public names of the clients in other languages with the record; .ci/api runs it

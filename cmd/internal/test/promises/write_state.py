@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 """Lets the last release write its state directories into testdata/state, for the tests of later versions.
 
-It builds that release from the git history, and needs the ports 15321 to 15323 of 127.0.0.1.
+It builds that release from the git history, and needs the ports 15221 to 15223 and 15321 to 15323 of 127.0.0.1.
 state_test.go describes the directories.
 """
 
 import argparse
 import json
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -21,6 +20,7 @@ from state_fields import read_fields
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[3]
 
+ADDRESSES = {seat: f"127.0.0.1:{15220 + seat}" for seat in (1, 2, 3)}
 # The tests start nodes from the directories with these addresses and with rig.ClusterSecret.
 PEERS = {seat: f"127.0.0.1:{15320 + seat}" for seat in (1, 2, 3)}
 CLUSTER = {
@@ -34,11 +34,6 @@ EXIT_EXPIRED = 76
 
 def run(*command: str | Path, env: dict[str, str] | None = None) -> str:
     return subprocess.check_output(command, env=env, text=True).strip()
-
-
-def free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"127.0.0.1:{listener.getsockname()[1]}"
 
 
 @contextmanager
@@ -60,9 +55,8 @@ def server(binary: Path, state: Path, address: str, env: dict[str, str]) -> Iter
 @contextmanager
 def nodes(binary: Path, cluster: Path, *seats: int) -> Iterator[str]:
     """Runs these seats of a cluster, and yields their addresses for clients."""
-    addresses = {seat: free_address() for seat in seats}
     with ExitStack() as running:
-        for seat, address in addresses.items():
+        for seat in seats:
             env = CLUSTER | {
                 "TICKETING_SEAT": str(seat),
                 "TICKETING_PEER_LISTEN": PEERS[seat],
@@ -70,8 +64,8 @@ def nodes(binary: Path, cluster: Path, *seats: int) -> Iterator[str]:
                 "TICKETING_AFTER_LOSS": "refound-majority",
                 "TICKETING_ALLOW_VOLATILE_STATE_DIR": "yes",
             }
-            running.enter_context(server(binary, cluster / f"seat-{seat}", address, env))
-        yield ",".join(addresses.values())
+            running.enter_context(server(binary, cluster / f"seat-{seat}", ADDRESSES[seat], env))
+        yield ",".join(ADDRESSES[seat] for seat in seats)
 
 
 def acquire(binary: Path, addresses: str, lease: str) -> None:
@@ -84,7 +78,7 @@ def acquire(binary: Path, addresses: str, lease: str) -> None:
 
 
 def write_single_servers(binary: Path, work: Path) -> None:
-    address = free_address()
+    address = ADDRESSES[1]
     env = {"TICKETING_TOKEN_FLOOR": TOKEN_FLOOR}
     with server(binary, work / "single-stopped", address, env) as process:
         run(binary, "lock", "--wait", "1m", "key", "--", "/bin/true", env={"TICKETING_ADDRS": address})
@@ -100,7 +94,7 @@ def write_clusters(binary: Path, work: Path) -> None:
     with nodes(binary, cluster, 1, 2, 3) as addresses:
         run(binary, "cluster", "bootstrap", "--max-lease", "1s", "--token-floor", TOKEN_FLOOR, env=CLUSTER)
         acquire(binary, addresses, "1s")
-        acquire(binary, addresses, "1s")  # While this waits for the first lease, all nodes write their token marks.
+        acquire(binary, addresses, "1s")  # While this waits for the first lease, the followers finish their writes.
     shutil.copytree(cluster, work / "lost")
     with nodes(binary, cluster, 2, 3) as addresses:
         acquire(binary, addresses, "1s")
