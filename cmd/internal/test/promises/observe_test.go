@@ -13,9 +13,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"ticketing.internal/cmd/internal/test/rig"
 	"ticketing.internal/tlsconf"
+	"ticketing.internal/tlsconf/tlstest"
 )
 
 // observeHelp adds each command with its exit codes, flags and defaults. The help prints the parser's own tables.
@@ -174,6 +176,14 @@ func observeTLS(t *testing.T, s *surface) {
 		s.add("exit of lock with "+name, o.Code)
 	}
 	s.addMetrics(getWithCertificate(t, strings.Replace(server.AdminURL, "http", "https", 1)+"/metrics", cert, key))
+}
+
+// observeExpiringCertificate adds the fields of /status while the server's certificate is about to expire.
+func observeExpiringCertificate(t *testing.T, s *surface) {
+	files := tlstest.NewAuthority(t, "CA").Issue(tlsconf.Subject{NotAfter: time.Now().Add(time.Hour)})
+	server := rig.StartServer(t, "TICKETING_TLS_CERT="+files.Cert, "TICKETING_TLS_KEY="+files.Key,
+		"TICKETING_ALLOW_PLAINTEXT=yes")
+	s.addDocuments(t, "json single /status ", get(t, server.AdminURL+"/status").body)
 }
 
 // observeCluster adds what the cluster commands and a leader's admin endpoint answer.
