@@ -51,7 +51,7 @@ func copyOf(t *testing.T, fixture string) string {
 func copyOfDirectory(t *testing.T, source string) string {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(source)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("copying %s: %v", source, err)
 	}
 	return dir
 }

@@ -8,6 +8,7 @@ state_test.go describes the directories.
 import argparse
 import json
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -34,6 +35,16 @@ EXIT_EXPIRED = 76
 
 def run(*command: str | Path, env: dict[str, str] | None = None) -> str:
     return subprocess.check_output(command, env=env, text=True).strip()
+
+
+def check_ports() -> None:
+    """Exits if a port is in use, because the commands would then talk to somebody else's server."""
+    for address in *ADDRESSES.values(), *PEERS.values():
+        host, port = address.split(":")
+        try:
+            socket.create_server((host, int(port))).close()
+        except OSError:
+            sys.exit(f"Cannot listen on {address}. Stop the program that uses this port.")
 
 
 @contextmanager
@@ -127,9 +138,13 @@ def main() -> None:
         number = run(ROOT / "deploy/package/version", "releases").split()[-1]
         fixtures = HERE / "testdata/state"
         if any(fixtures.glob(f"format-*/{number}-*")):
-            sys.exit(f"{number} has its state directories. First add the new release to docs/operation/upgrades.md.")
+            sys.exit(
+                f"{number} already has its state directories. "
+                "If you are making a newer release, first add it to the table in docs/operation/upgrades.md."
+            )
         binary = Path(run(ROOT / ".ci/release", number), "bin/ticketing")
 
+    check_ports()
     with tempfile.TemporaryDirectory() as work:
         write_single_servers(binary, Path(work))
         write_clusters(binary, Path(work))
