@@ -18,7 +18,10 @@ const earlierClusterAdvice = "the cluster that this node was in still runs: to r
 // advice is what an operator should do about a node that is not ready for that reason, or "".
 func (m *Node) advice(why engine.NotReady) string {
 	switch code := why.Code; {
-	case code == "" || code == engine.NotReadyEmpty || m.hearsLeader():
+	case code == "" || m.hearsLeader():
+	case code == engine.NotReadyEmpty && (why.Advice == "" || !m.entry.HasRoster()):
+		// A waiting node gives the advice of its surveys only if it has found no leader and still has a roster, as
+		// after an interrupted bootstrap.
 	case m.entry.AwaitsNewCluster(m.view()):
 		if m.entry.HasRoster() && m.loss.earlierRuns && !m.entry.Route.IsHandedOver() {
 			return earlierClusterAdvice

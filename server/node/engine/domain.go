@@ -1,6 +1,10 @@
 package engine
 
-import "encoding/hex"
+import (
+	"encoding/hex"
+
+	"ticketing.internal/wire"
+)
 
 // SetDomain says which domain this node is in from now on. A zero domain is none. Clients that were told another domain
 // are disconnected, so that none takes a grant of this domain for one of that. Called inside a batch.
@@ -27,11 +31,12 @@ func (e *Engine) whyNoCluster() string {
 	if !e.noDomain { // A welcome must name a domain.
 		return e.leaderless
 	}
-	advice := seeStatus
-	if why := e.unready.Load(); why.Code == NotReadyEmpty && why.Advice != "" { // Other advice may not fit a reply.
-		advice = why.Advice
+	const waits = "the node waits for a cluster: "
+	why := e.unready.Load()
+	if why.Code == NotReadyEmpty && why.Advice != "" && len(waits)+len(why.Advice) <= wire.MaxText {
+		return waits + why.Advice
 	}
-	return "the node waits for a cluster: " + advice
+	return waits + seeStatus
 }
 
 func (e *Engine) endSessions() {

@@ -5,13 +5,14 @@ import (
 	"testing"
 )
 
-// A node that has just left its domain may still have the advice of its earlier state, which fits no refusal.
+// A node that has just left its domain may still have the advice of its earlier state.
 func TestClientsGetOnlyTheAdviceOfAnEmptyNode(t *testing.T) {
 	e := &Engine{noDomain: true}
 	for why, want := range map[NotReady]string{
-		{Code: NotReadyEmpty, Advice: "run bootstrap"}:            "run bootstrap",
-		{Code: NotReadyEmpty}:                                     seeStatus,
-		{Code: NotReadyJoining, Advice: strings.Repeat("x", 300)}: seeStatus,
+		{Code: NotReadyEmpty, Advice: "run bootstrap"}:          "run bootstrap",
+		{Code: NotReadyEmpty}:                                   seeStatus,
+		{Code: NotReadyJoining, Advice: "run refound"}:          seeStatus,
+		{Code: NotReadyEmpty, Advice: strings.Repeat("x", 226)}: seeStatus, // This is one byte too long for a reply.
 	} {
 		e.unready.Store(&why)
 		if got := e.whyNoCluster(); got != "the node waits for a cluster: "+want {

@@ -6,6 +6,7 @@ package simulation
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"ticketing.internal/server/internal/succession"
@@ -126,6 +127,35 @@ func TestScheduleLastingStatesAreAdvisedOnce(t *testing.T) {
 				times := s.hosts[0].count(test.advice)
 				s.check(times == 1, "the log says %d times: %s", times, test.advice)
 			})
+		})
+	}
+}
+
+// A bootstrap reaches only seats 2 and 3. They keep the state of the lost cluster, and no leader will come by itself.
+func TestScheduleAdviceOutlastsAnInterruptedBootstrap(t *testing.T) {
+	t.Parallel()
+	for advice, wiped := range map[string]bool{
+		"run `ticketing cluster refound`":                                    false,
+		"make a new cluster with `ticketing cluster bootstrap --after-loss`": true,
+	} {
+		playSeeds(t, 3, 2, func(s *schedule) {
+			s.opensByCommand(5000)
+			s.pass(sec)
+			s.losesPower(s.seated()...)
+			if wiped {
+				s.comesBackEmpty(s.hosts[0])
+			}
+			s.pass(5 * sec)
+			offer, reached := s.recklessBootstrap(5000, true), s.others(s.hosts[0])
+			for _, h := range reached {
+				s.asks(h, offer)
+			}
+			s.pass(50 * sec)
+			for _, h := range reached {
+				why := h.running.Status().WhyNotReady
+				s.check(strings.Contains(why, "has no place in a cluster") && strings.Contains(why, advice),
+					"machine %d says %q, want %q in it", h.index+1, why, advice)
+			}
 		})
 	}
 }
