@@ -19,9 +19,11 @@ const earlierClusterAdvice = "the cluster that this node was in still runs: to r
 func (m *Node) advice(why engine.NotReady) string {
 	switch code := why.Code; {
 	case code == "" || m.hearsLeader():
-	case code == engine.NotReadyEmpty && (why.Advice == "" || !m.entry.HasRoster()):
-		// A waiting node gives the advice of its surveys only if it has found no leader and still has a roster, as
-		// after an interrupted bootstrap.
+	case code == engine.NotReadyEmpty:
+		// A waiting node may still have a roster, as after an interrupted bootstrap. Its surveys then know more.
+		if why.Advice == succession.SeeStatus && m.entry.HasRoster() && m.loss.advice != "" {
+			return m.loss.advice
+		}
 	case m.entry.AwaitsNewCluster(m.view()):
 		if m.entry.HasRoster() && m.loss.earlierRuns && !m.entry.Route.IsHandedOver() {
 			return earlierClusterAdvice

@@ -135,8 +135,8 @@ func TestScheduleLastingStatesAreAdvisedOnce(t *testing.T) {
 func TestScheduleAdviceOutlastsAnInterruptedBootstrap(t *testing.T) {
 	t.Parallel()
 	for advice, wiped := range map[string]bool{
-		"run `ticketing cluster refound`":                                    false,
-		"make a new cluster with `ticketing cluster bootstrap --after-loss`": true,
+		"run `ticketing cluster refound`":                     false,
+		"run `ticketing cluster bootstrap`; add --after-loss": true,
 	} {
 		playSeeds(t, 3, 2, func(s *schedule) {
 			s.opensByCommand(5000)
