@@ -292,6 +292,7 @@ func (s *simWaiting) comeBack() {
 		spare.gone = ""
 		w.after(7*sec, spare.start)
 	}
+	stuckSince := w.now
 	for end := w.now + 700*sec; w.whole() != ""; w.run(w.now + 10*sec) {
 		if w.now > end {
 			w.fail("progress", "the cluster does not come back: %s; %s", w.whole(), w.describe())
@@ -306,6 +307,42 @@ func (s *simWaiting) comeBack() {
 			spare.crashes()
 			w.after(7*sec, spare.start)
 		}
+		if !s.isToldToRestartAll(last) {
+			stuckSince = w.now
+		} else if w.now-stuckSince > 60*sec { // The advice is to wait for a minute first.
+			s.restartAll()
+			stuckSince = w.now
+		}
 		last = w.bootstrap(succession.Bootstrap{MaxLeaseMillis: s.maxLease, AfterLoss: true}, 9*sec)
+	}
+}
+
+// isToldToRestartAll reports whether a command gives the advice of TestScheduleStuckMoveNeedsAnOperator, and whether
+// that advice is true: a process has a joint configuration, and one half of it has lost its majority for good.
+func (s *simWaiting) isToldToRestartAll(command *simBootstrapper) bool {
+	var survivors []raft.Member
+	var halves [][]raft.Member
+	for _, h := range s.w.hosts {
+		if p := h.running; p != nil && p.Member.Raft() != nil {
+			survivors = append(survivors, p.Member.Self)
+			if c := p.Member.Raft().Status().Configuration; c.Joint() {
+				halves = append(halves, c.Voters, c.Next)
+			}
+		}
+	}
+	isGone := func(m raft.Member) bool { return !slices.Contains(survivors, m) }
+	isLost := func(half []raft.Member) bool {
+		left := slices.DeleteFunc(slices.Clone(half), isGone)
+		return 2*len(left) <= len(half)
+	}
+	return strings.Contains(command.Verdict.Why, "restart all nodes at once") && slices.ContainsFunc(halves, isLost)
+}
+
+func (s *simWaiting) restartAll() {
+	s.w.logf("== the operator restarts all nodes")
+	for _, h := range s.w.hosts {
+		if h.running != nil {
+			h.stops(true)
+		}
 	}
 }
