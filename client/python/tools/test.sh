@@ -4,7 +4,9 @@ python() {
   have python3 || return 0
   local transport
   (cd python && timeout 300 python3 -W error -m unittest test_ticketing_locks)
-  (cd python && timeout 600 python3 -W error -m unittest discover -s tests -t .)
+  # These tests start hundreds of programs. Without a cache of bytecode, each of them would compile the client anew.
+  (cd python && PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX=$scratch/bytecode \
+    timeout 600 python3 -W error -m unittest discover -s tests -t .)
   for transport in native pipe; do
     readme python python | TICKETING_TRANSPORT=$transport PYTHONPATH=python timeout 60 python3 -W error - | grep '^holding'
     TICKETING_TRANSPORT=$transport example python3 python/example.py
