@@ -99,6 +99,7 @@ func TestEndedHandshakeInTheBacklogOpensNoSession(t *testing.T) {
 	h.firstPolled = 0
 	h.pass(HandshakeLimit - time.Millisecond)
 	h.now += int64(time.Millisecond)
+	h.loop.Turn(nil) // Only the next turn knows that nothing has arrived in time.
 	if h.loop.Turn(nil); late.ended {
 		t.Fatal("the connection does not wait to be closed")
 	}

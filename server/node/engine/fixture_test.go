@@ -89,7 +89,7 @@ func (h *host) turn() (sleep int64) {
 				ready = append(ready, ports.Ready{Fd: c.fd, Is: is})
 			}
 		}
-		if sleep = h.loop.Turn(ready); len(ready) == 0 {
+		if sleep = h.loop.Turn(ready); len(ready) == 0 && h.loop.readUpTo == h.now {
 			return sleep
 		}
 	}

@@ -164,6 +164,7 @@ func (l *Loop) CloseAll() {
 	l.Engine.enter(l, now)
 	l.workOff(now)
 	l.over = true
+	l.readUpTo = Never // No timer waits for this loop any more.
 	for _, c := range l.conns {
 		if c != nil {
 			l.end(c, false)

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
 
+	"ticketing.internal/server/node/ports"
 	"ticketing.internal/wire"
 )
 
@@ -48,40 +50,77 @@ func TestReleaseBehindManyOthersIsInTime(t *testing.T) {
 	expect(t, last.replies(), "R1")
 }
 
-// They are held back until what had arrived is read, and not for as long as something arrives.
-func TestStallIsOverAlsoUnderLoad(t *testing.T) {
-	l := &Loop{Engine: &Engine{}, planned: 1}
-	at := StallGap + 2
-	l.noticeStall(at, false)
-	if !l.stalled || l.Engine.holdTick != at+stallGrace {
-		t.Fatalf("a stall is not noticed: %v, hold until %d", l.stalled, l.Engine.holdTick)
-	}
-	again := func(now int64, idle bool) bool { // it comes round in time from now on
-		l.planned = now
-		l.noticeStall(now, idle)
-		return l.stalled
-	}
-	if !again(at+stallReadLimit-1, false) {
-		t.Error("timers are judged before what had arrived is read")
-	}
-	if again(at+stallReadLimit, false) {
-		t.Error("timers are held back for as long as something arrives")
-	}
-	l.noticeStall(at+2*stallReadLimit, false)
-	if again(at+2*stallReadLimit+1, true) {
-		t.Error("timers are held back although nothing is left to read")
+// holdsBriefly has a new client take the key k for the shortest lease, and another wait for it.
+func (h *host) holdsBriefly() (holder, waiter *client) {
+	holder, waiter = h.session(), h.session()
+	request := &wire.Request{Op: wire.OpAcquire, Owner: 1, Key: []byte("k"), Lease: wire.MinLeaseMillis}
+	holder.sends(wire.AppendRequest(nil, request))
+	waiter.sends(acquire(2, "k", time.Minute))
+	holder.replies()
+	return holder, waiter
+}
+
+// Timers wait for what had arrived before their deadline, and not for as long as something arrives.
+func TestLeaseEndsUnderEndlessInput(t *testing.T) {
+	for _, load := range []struct{ clients, bytes, turns int }{
+		{clients: crowdedTurn, bytes: 1, turns: 5},
+		{clients: 1, bytes: readSize / 2, turns: 2 * mostLargeReads},
+	} {
+		h := newHost(t)
+		_, waiter := h.holdsBriefly()
+		pings := bytes.Repeat(ping(3), max(load.bytes/len(ping(3)), 1))
+		var ready []ports.Ready
+		for range load.clients {
+			ready = append(ready, ports.Ready{Fd: h.session().fd, Is: ports.Readable})
+		}
+		h.pass(wire.MinLeaseMillis*time.Millisecond - time.Millisecond)
+		h.now += int64(10 * time.Millisecond)
+		for range load.turns {
+			for _, s := range ready {
+				h.clients[s.Fd].in, h.clients[s.Fd].out = pings, nil
+			}
+			h.loop.Turn(ready)
+		}
+		expect(t, waiter.replies(), "A2")
 	}
 }
 
-// A second stop, before the loop has come round after the first, is one too: another loop may have something unread.
-func TestTwoStallsInARow(t *testing.T) {
-	l := &Loop{Engine: &Engine{}, planned: 1}
-	l.noticeStall(StallGap+2, false)
-	l.planned = StallGap + 1
-	second := 3 * StallGap
-	if l.noticeStall(second, true); !l.stalled || l.Engine.holdTick != second+stallGrace {
-		t.Errorf("the second stall is not noticed: %v, hold until %d", l.stalled, l.Engine.holdTick)
+// The pause falls between the wait for sockets and the batch, so the turn is told of nothing.
+func TestReleaseDuringAPauseAfterTheWaitIsInTime(t *testing.T) {
+	h := newHost(t)
+	holder, _ := h.holdsBriefly()
+	h.pass(wire.MinLeaseMillis*time.Millisecond - 20*time.Millisecond)
+	holder.in = release(1, 1, "k")
+	h.now += int64(50 * time.Millisecond)
+	h.loop.Turn(nil)
+	h.turn()
+	expect(t, holder.replies(), "R1")
+}
+
+// The kernel of a virtual machine gets its packets only after the pause.
+func TestReleaseRightAfterAStallIsInTime(t *testing.T) {
+	h := newHost(t)
+	holder, _ := h.holdsBriefly()
+	h.now += int64(5 * time.Second)
+	h.pass(time.Duration(stallGrace) - time.Millisecond)
+	holder.sends(release(1, 1, "k"))
+	expect(t, holder.replies(), "R1")
+}
+
+// A loop that sleeps is woken for the timers, and the other one does not spin meanwhile.
+func TestTimersWaitForEveryLoop(t *testing.T) {
+	h := newHost(t)
+	other, wakes := NewLoop(h, h.Engine, time.Minute), 0
+	other.Wake = func() { wakes++ }
+	_, waiter := h.holdsBriefly()
+	h.pass(2 * wire.MinLeaseMillis * time.Millisecond)
+	if got, sleep := waiter.replies(), h.turn(); len(got) > 0 || sleep == 0 || wakes != 1 {
+		t.Fatalf("the waiter has got %v, the loop sleeps for %d ns, and has woken the other %d times", got, sleep, wakes)
 	}
+	for other.Turn(nil) == 0 {
+	}
+	h.turn()
+	expect(t, waiter.replies(), "A2")
 }
 
 // A client of v0 counts its lease from the reply. A client of v1 counts it from its request, so no reply is too late.
