@@ -17,6 +17,7 @@ func TestEveryRequestHasItsVersion(t *testing.T) {
 		4: 12,
 		5: 15,
 		6: 17,
+		7: 18,
 	}
 	for number := range 256 {
 		kind := ControlKind(number)

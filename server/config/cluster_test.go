@@ -126,6 +126,7 @@ func TestNodeVariables(t *testing.T) {
 		t.Errorf("of the defaults: %q", names)
 	}
 	c.AllowVolatileStateDir, c.TokenFloor = true, 1 // also of a standalone server
+	c.Cluster.ReplaceSlowLeader = false             // as in a literal that was written before this field
 	c.Cluster.Rejoin, c.Cluster.Peers = false, []string{"a:1"}
 	if names := c.NodeVariables(); !slices.Equal(names, []string{"TICKETING_PEERS", "TICKETING_REJOIN"}) {
 		t.Errorf("of a configuration made by hand: %q", names)

@@ -94,6 +94,8 @@ type Cluster struct {
 	LogMemory       Size          // TICKETING_LOG_MEMORY
 	StopPatience    time.Duration // TICKETING_STOP_PATIENCE: the longest wait for permission to stop; 0 asks nobody
 
+	ReplaceSlowLeader bool // TICKETING_SLOW_LEADER: replace
+
 	nodes string // TICKETING_NODES; the program has put the defaults that follow from it into the environment
 
 	secretFile, bootstrapFile, joinFile string

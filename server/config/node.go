@@ -34,6 +34,7 @@ func (c *Config) NodeConfig(places int) node.Config {
 		Member: cluster.Config{
 			Heartbeat: k.Heartbeat, ElectionTimeout: k.ElectionTimeout, LogBytes: int(k.LogMemory), RetainBytes: c.MostLogBytes(), StopPatience: k.StopPatience,
 			ClientAddr: c.advertisedAddr(), Join: string(k.Join), Refound: k.Refound || k.RefoundMajority, RefoundMajority: k.RefoundMajority,
+			ReplaceSlowLeader: k.ReplaceSlowLeader,
 		},
 	}
 }

@@ -74,8 +74,12 @@ func (k *Cluster) variables() []variable {
 		{"TICKETING_ELECTION_TIMEOUT", "250ms", duration(&k.ElectionTimeout, 30*time.Millisecond, time.Minute)},
 		{"TICKETING_LOG_MEMORY", "4MiB", size(&k.LogMemory, 64<<10, 1<<30)},
 		{"TICKETING_STOP_PATIENCE", "5m0s", duration(&k.StopPatience, 0, 24*time.Hour)},
+		{slowLeaderVariable, "replace", either(&k.ReplaceSlowLeader, "replace", "keep")},
 	}
 }
+
+// slowLeaderVariable is younger than some literals of Config, which therefore lack its default.
+const slowLeaderVariable = "TICKETING_SLOW_LEADER"
 
 // Default is the configuration of an empty environment: a standalone server on loopback.
 func Default() (c Config) {
@@ -89,7 +93,8 @@ func Default() (c Config) {
 // that do not have their default.
 func (c *Config) NodeVariables() (names []string) {
 	for _, v := range c.Cluster.variables() {
-		if slices.Contains(c.given, v.name) || v.value.String() != v.usual {
+		changed := v.value.String() != v.usual && v.name != slowLeaderVariable
+		if slices.Contains(c.given, v.name) || changed {
 			names = append(names, v.name)
 		}
 	}

@@ -17,6 +17,7 @@
 //	loss.go, report.go               whether a lost cluster can be refounded, and what a node answers to that question
 //	stop.go, stop_answer.go          asking for the turn to stop, and answering those who ask
 //	client_secrets.go                whether the other seats accept the same secrets from clients
+//	slow_leader.go                   taking over from a leader that answers slowly
 //	links.go                         what this node sees of the other seats, for its status
 //
 // # The way of a stop

@@ -12,14 +12,16 @@ import (
 	"ticketing.internal/wire"
 )
 
-// stopQuestion is a question that a leader has not judged yet: who may stop, or whether a refusal is final.
+// stopQuestion is a question that a leader has not judged yet: who may stop, who may take over, or whether a refusal is
+// final.
 type stopQuestion struct {
 	asked uint64 // The question was asked at this tick of Raft.
 	judge func(now lock.Time)
 }
 
 // onceHeard has a leader judge a question when every other voter has answered it since, or is silent: one that has
-// crashed a moment ago must not be counted. Others judge at the end of this batch.
+// crashed a moment ago must not be counted, and one that has only waited for a starved leader must be. Others judge at
+// the end of this batch.
 func (m *Node) onceHeard(judge func(now lock.Time)) {
 	q := stopQuestion{judge: judge}
 	if m.replica.raft != nil {
@@ -34,6 +36,9 @@ func (m *Node) judgeStops(now lock.Time) {
 		q := m.stop.questions[0]
 		m.stop.questions = slices.Delete(m.stop.questions, 0, 1)
 		q.judge(now)
+		if m.replica.raft != nil {
+			m.replica.workOff(now) // A transfer must not wait for the next batch, which is far off on a starved node.
+		}
 	}
 }
 

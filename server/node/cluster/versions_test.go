@@ -34,6 +34,7 @@ func TestEveryControlEntryHasItsVersion(t *testing.T) {
 		4: 10,
 		5: 10,
 		6: 11,
+		7: 11,
 	}
 	for number := range 256 {
 		kind := raft.ControlKind(number)

@@ -23,6 +23,7 @@ type controlConn struct {
 	pingAt  int64 // The last ping was sent at this time, in monotonic ns.
 
 	roundTrips []time.Duration // roundTrips has the last few measurements, oldest first.
+	shortest   time.Duration   // shortest is the least of all measurements of this member.
 }
 
 // request is one that has left over a controlConn, and is not answered yet.
@@ -36,7 +37,7 @@ type request struct {
 const keptRoundTrips = 3
 
 // Ping opens the missing control connections, and measures the round trip over the others. It also looks up the names
-// of the members that are connected at a fallback address. Call it once a second.
+// of the members that are connected at a fallback address. Call it about once a second.
 func (t *Transport) Ping(now lock.Time) {
 	for _, d := range t.dialers {
 		if d.open != nil && d.unconfirmed {
@@ -63,6 +64,16 @@ func (t *Transport) RoundTrip(m raft.Member) (roundTrip time.Duration, ok bool) 
 		return slices.Min(d.control.roundTrips), true
 	}
 	return 0, false
+}
+
+// LastRoundTrip returns how long the last ping of m took, and the shortest of all its pings. ok is false while the last
+// ping has no answer.
+func (t *Transport) LastRoundTrip(m raft.Member) (last, shortest time.Duration, ok bool) {
+	d := t.dialerOf(m)
+	if d == nil || d.control.open == nil || d.control.pinging || len(d.control.roundTrips) == 0 {
+		return 0, 0, false
+	}
+	return d.control.roundTrips[len(d.control.roundTrips)-1], d.control.shortest, true
 }
 
 // VersionOf returns the peer protocol of the control connection to m, or 0 if none is open.
@@ -114,6 +125,9 @@ func (k *controlConn) ping(now lock.Time) {
 			k.t.Observe(now, Contact{Addr: k.target.Addr, Node: member, Err: err, Connected: k.open != nil})
 		}
 		if err == nil {
+			if len(k.roundTrips) == 0 || waited < k.shortest {
+				k.shortest = waited
+			}
 			k.roundTrips = append(k.roundTrips, waited)
 			k.roundTrips = slices.Delete(k.roundTrips, 0, max(len(k.roundTrips)-keptRoundTrips, 0))
 		}

@@ -398,6 +398,7 @@ func (w *world) heal() {
 	w.cut = simCuts{}
 	w.switchOffCopy()
 	for _, h := range w.hosts {
+		h.recovers()
 		h.dropsIncoming, h.dropsOutgoing = false, false
 		h.disk.full, h.disk.broken, h.disk.hangs, h.astray, h.freezes, h.skew = false, false, false, 0, 0, w.between(-300, 300)
 		h.resolver, h.disk.slow, h.disk.varies = resolverWorks, 0, false

@@ -183,6 +183,8 @@ func (p *simProcess) speakOlderVersion() {
 		driver.version = wire.PeerVersionMajority - 1
 	case p.lacksRaise:
 		driver.version = wire.PeerVersionMaxLease - 1
+	case h.lacksGiveWay:
+		driver.version = wire.PeerVersionGiveWay - 1
 	default:
 		return
 	}

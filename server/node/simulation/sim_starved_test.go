@@ -33,6 +33,7 @@ func (h *simHost) starves(slice, period int64) {
 // recovers ends the slowness of a machine.
 func (h *simHost) recovers() {
 	h.slowSpell++
+	h.lags(0)
 }
 
 func TestScheduleStarvedServerEndsLeasesAndWaits(t *testing.T) {

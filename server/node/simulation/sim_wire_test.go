@@ -142,7 +142,7 @@ func (s *simWire) send(b []byte, eof bool) {
 	if speed := s.p.w.opt.linkSpeed; speed > 0 {
 		s.sentAt += int64(len(b)) * sec / speed
 	}
-	at := s.sentAt + s.p.w.delay()
+	at := s.sentAt + s.p.w.delay() + s.p.w.lag[s.p.h.index][s.other.p.h.index]
 	if n := len(s.flying); n > 0 {
 		at = max(at, s.flying[n-1].at)
 	}
