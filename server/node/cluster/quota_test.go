@@ -27,6 +27,16 @@ func TestAFullQueueLetsReleasesPass(t *testing.T) {
 	}
 }
 
+func TestAFullQueueLetsALeadGoOn(t *testing.T) {
+	n := newLeader(t, 64<<10, false)
+	n.fill()
+	n.acquire(1, wire.LeadKey("worker", 1), 0)
+	n.acknowledge()
+	if got := n.took(); !slices.Contains(got, "A 1") {
+		t.Errorf("the leader does not get its next key: %q and %d more", got[0], len(got)-1)
+	}
+}
+
 func TestAFullQueueLetsLeasesEnd(t *testing.T) {
 	n := newLeader(t, 64<<10, false)
 	n.acquire(1, "k", 0)
