@@ -8,12 +8,14 @@ import (
 
 // Acquire takes up an acquire that was read at now. Every outcome goes to Sink.Reply, possibly before it returns.
 func (m *Manager) Acquire(now Time, s Session, r *wire.Request) {
+	m.sessions.at(uint32(s)).rate.moveTo(now)
 	m.acquire(now, s, r, m.table.hash(r.Key))
 }
 
 func (m *Manager) acquire(now Time, s Session, r *wire.Request, hash uint32) {
 	m.stats.Acquires++
 	ss := m.sessions.at(uint32(s))
+	ss.rate.count++ // The caller has moved the rate to now, once for all requests that were read together.
 	id := m.table.find(hash, r.Key)
 	if f, ok := m.checkAcquire(s, ss, id, r); !ok {
 		m.failed(s, f, r.Owner, r.Key)

@@ -14,6 +14,15 @@ type Top struct {
 	Clients []ClientInfo
 
 	record, session uint32 // the last that were ranked
+
+	// open has the open sessions, in one list for each call of Rank, so that no call copies the earlier ones.
+	open [][]openSession
+}
+
+// openSession is what Rank has seen of a session whose connection is open.
+type openSession struct {
+	client            Client
+	acquiresPerSecond float64
 }
 
 // ClientInfo is what one connection holds and waits for. It may have closed since.
@@ -31,8 +40,18 @@ const (
 // pass between two calls. Nothing is kept in order for it, so they pay nothing while nobody asks.
 func (m *Manager) Rank(now Time, t *Top) (more bool) {
 	m.rankKeys(now, t)
-	m.rankClients(t)
+	m.rankClients(now, t)
 	return m.records.next(t.record) != 0 || m.sessions.next(t.session) != 0
+}
+
+// EachConnection calls visit for each open connection that Rank has seen, with its rate of acquires over the last 9 to
+// 17 s. It does not use the manager, so requests need not wait for it.
+func (t *Top) EachConnection(visit func(c Client, acquiresPerSecond float64)) {
+	for _, sessions := range t.open {
+		for _, s := range sessions {
+			visit(s.client, s.acquiresPerSecond)
+		}
+	}
 }
 
 // ranked is a record with what it is ranked by.
@@ -83,19 +102,28 @@ func (m *Manager) mergeKeys(now Time, top []KeyInfo, found []ranked, order func(
 	return top
 }
 
-func (m *Manager) rankClients(t *Top) {
+func (m *Manager) rankClients(now Time, t *Top) {
+	if m.sessions.next(t.session) == 0 {
+		return
+	}
+	open := make([]openSession, 0, min(rankScan, m.sessions.used))
 	for range rankScan {
 		id := m.sessions.next(t.session)
 		if id == 0 {
-			return
+			break
 		}
 		t.session = id
-		if s := m.sessions.at(id); s.held+s.inFlight > 0 {
+		s := m.sessions.at(id)
+		if s.open {
+			open = append(open, openSession{s.client, s.rate.perSecond(now)})
+		}
+		if s.held+s.inFlight > 0 {
 			t.Clients = keepTop(t.Clients, ClientInfo{s.client, int(s.held), int(s.inFlight)}, func(a, b ClientInfo) int {
 				return b.Held + b.Waiting - a.Held - a.Waiting
 			})
 		}
 	}
+	t.open = append(t.open, open)
 }
 
 // keepTop puts v into the sorted list top, if it is among the first topLen.

@@ -1,7 +1,9 @@
 package lock
 
 import (
+	"bytes"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -54,6 +56,50 @@ func TestRank(t *testing.T) {
 	}
 }
 
+// rates returns the rate of acquires of each open connection, by its address.
+func (f *fixture) rates() map[string]float64 {
+	var top Top
+	for f.m.Rank(f.now, &top) {
+	}
+	rates := map[string]float64{}
+	top.EachConnection(func(c Client, acquiresPerSecond float64) { rates[c.Addr] = acquiresPerSecond })
+	return rates
+}
+
+func TestRankSeesEachOpenConnection(t *testing.T) {
+	f := crowded(t, 0)
+	gone := f.open("gone:1")
+	f.acquire(gone, 1, "key") // The held key keeps the session after its connection.
+	f.m.CloseSession(f.now, gone)
+	for i := range rankScan + 1 {
+		f.m.OpenSession(Client{Addr: fmt.Sprint("idle:", i)})
+	}
+	rates := f.rates()
+	if _, listed := rates["gone:1"]; listed || len(rates) != rankScan+1 {
+		t.Errorf("%d connections; the closed one is among them: %v", len(rates), listed)
+	}
+}
+
+func TestRateOfAcquires(t *testing.T) {
+	f := crowded(t, 1)
+	single, batched := f.open("single:1"), f.open("batched:1")
+	request := wire.Request{Op: wire.OpAcquire, Key: []byte("key-0"), Owner: 2, Lease: 1000} // It is never granted.
+	frames := bytes.Repeat(wire.AppendRequest(nil, &request), 3)
+	for tenths := range 400 {
+		f.pass(100 * time.Millisecond)
+		f.m.Acquire(f.now, single, &request)
+		f.m.TakeFrames(f.now, batched, frames)
+		rates := f.rates()
+		if tenths > 180 && (math.Abs(rates["single:1"]-10) > 0.2 || math.Abs(rates["batched:1"]-30) > 0.6) {
+			t.Fatalf("after %d tenths of a second: %v, want 10 and 30", tenths, rates)
+		}
+	}
+	f.pass(18 * time.Second)
+	if rates := f.rates(); rates["single:1"] != 0 || rates["batched:1"] != 0 {
+		t.Errorf("after 18 s of silence: %v", rates)
+	}
+}
+
 func TestOneKeyWithItsWaiters(t *testing.T) {
 	f := crowded(t, 20)
 	began := f.now.Mono
@@ -89,4 +135,26 @@ func BenchmarkRankAMillion(b *testing.B) {
 		for top := new(Top); f.m.Rank(f.now, top); {
 		}
 	}
+}
+
+// Requests wait for one call of Rank at a time, so this reports the mean and the longest call.
+func BenchmarkRank20000Connections(b *testing.B) {
+	f := crowded(b, 0)
+	for i := range 20_000 { // The fixture's own methods would check the whole manager each time.
+		s := f.m.OpenSession(Client{Addr: fmt.Sprint("10.0.0.2:", i)})
+		f.m.Acquire(f.now, s, &wire.Request{Op: wire.OpAcquire, Key: fmt.Append(nil, i), Owner: 1, Lease: 60_000})
+	}
+	f.m.EndBatch(f.now)
+	var longest time.Duration
+	calls := 0
+	for b.Loop() {
+		var top Top
+		for more := true; more; calls++ {
+			began := time.Now()
+			more = f.m.Rank(f.now, &top)
+			longest = max(longest, time.Since(began))
+		}
+	}
+	b.ReportMetric(b.Elapsed().Seconds()*1000/float64(calls), "ms/call")
+	b.ReportMetric(longest.Seconds()*1000, "ms/longest-call")
 }

@@ -14,6 +14,9 @@ type topPage struct {
 	LongestQueues []keyEntry    `json:"longest_queues"`
 	LongestHeld   []keyEntry    `json:"longest_held"`
 	Clients       []clientEntry `json:"clients"`
+
+	MostConnections []programEntry `json:"most_connections"`
+	MostAcquires    []programEntry `json:"most_acquires"`
 }
 
 // clientEntry is one connection.
@@ -48,5 +51,8 @@ func (e *Endpoint) serveTop(w http.ResponseWriter, r *http.Request) {
 	for _, c := range top.Clients {
 		page.Clients = append(page.Clients, clientEntry{c.Name, c.Addr, c.Held, c.Waiting})
 	}
+	programs := programsOf(top.EachConnection)
+	page.MostConnections = topPrograms(programs, func(p programEntry) float64 { return float64(p.Connections) })
+	page.MostAcquires = topPrograms(programs, func(p programEntry) float64 { return p.AcquiresPerSecond })
 	writeJSON(w, page)
 }

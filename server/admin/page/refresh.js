@@ -83,6 +83,7 @@ function show({ status, top, events, prefix, found, key, held, keyEvents }) {
   const sections = {
     key: held ? (leadName(key) ? leadView : keyView)(status, held, keyEvents) : [],
     ...topViews(status, found || top, prefix),
+    ...programViews(top),
     charts: chartsView(status, samples),
     members: membersView(status),
     events: eventsView(status, events),

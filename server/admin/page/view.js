@@ -74,6 +74,18 @@ function topViews(status, top, prefix) {
   }
 }
 
+function programViews(top) {
+  const program = column('Program', ({ name, host }) => clientCell({ name, addr: host }))
+  return {
+    connected: [table('Most connections', top.most_connections, 'None.', [
+      program, numbers('Connections', p => count(p.connections)),
+    ])],
+    asking: [table('Most acquires', top.most_acquires, 'None.', [
+      program, numbers('Acquires a second', p => roughly(p.acquires_per_s)),
+    ])],
+  }
+}
+
 function keyView(status, { now, keys }, events) {
   const waiting = keys[0]?.waiting ?? []
   const more = keys[0]?.waiters - waiting.length

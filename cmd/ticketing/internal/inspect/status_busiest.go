@@ -1,0 +1,62 @@
+package inspect
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+
+	"ticketing.internal/cmd/internal/cli"
+)
+
+// busiestShown is how many rows each table of the busiest has. /top and the status page have more.
+const busiestShown = 3
+
+// busiest is the part of /top that says who uses the most. A server of 0.11.0 or older has only Clients.
+type busiest struct {
+	Clients         []holdingClient `json:"clients"`
+	MostConnections []program       `json:"most_connections"`
+	MostAcquires    []program       `json:"most_acquires"`
+}
+
+// holdingClient is one connection that holds or waits for keys.
+type holdingClient struct {
+	Name string `json:"name"`
+	Addr string `json:"addr"`
+	Held int    `json:"held"`
+}
+
+// program sums up the open connections with one name and one host.
+type program struct {
+	Name              string  `json:"name"`
+	Host              string  `json:"host"`
+	Connections       int     `json:"connections"`
+	AcquiresPerSecond float64 `json:"acquires_per_s"`
+}
+
+// grids returns a table each for connections, held keys and acquires. A program that leaks locks slowly stands out
+// only in the second.
+func (b *busiest) grids() []cli.Grid {
+	var connections, held, acquires cli.Grid
+	connections.Add("MOST CONNECTIONS", "HOST", "CONNECTIONS")
+	for _, p := range firstFew(b.MostConnections) {
+		connections.Add(cli.Plain(p.Name), cli.Plain(p.Host), p.Connections)
+	}
+
+	held.Add("MOST HELD KEYS", "HOST", "HELD")
+	slices.SortStableFunc(b.Clients, func(c, d holdingClient) int { return cmp.Compare(d.Held, c.Held) })
+	for _, c := range firstFew(b.Clients) {
+		if c.Held > 0 {
+			host, _, _ := net.SplitHostPort(c.Addr)
+			held.Add(cli.Plain(c.Name), cli.Plain(host), c.Held)
+		}
+	}
+
+	acquires.Add("MOST ACQUIRES", "HOST", "EACH SECOND")
+	for _, p := range firstFew(b.MostAcquires) {
+		acquires.Add(cli.Plain(p.Name), cli.Plain(p.Host), fmt.Sprintf("%.1f", p.AcquiresPerSecond))
+	}
+	return []cli.Grid{connections, held, acquires}
+}
+
+func firstFew[T any](list []T) []T { return list[:min(len(list), busiestShown)] }
