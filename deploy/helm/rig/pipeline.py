@@ -97,7 +97,7 @@ def roll_back_missing_image(release: Release) -> None:
 
 
 def change_secrets(release: Release, helm: str = "helm") -> None:
-    """Changes two secrets in the manual's three steps, and then rolls back to the revision from before."""
+    """Changes two secrets in the manual's steps, and then rolls back to the revision from before."""
     release.helm_program = helm
     release.prepare()
     witnesses = install(release)
