@@ -92,7 +92,8 @@ func clientCases() []testCase {
 			spoil: func(s *scene) { s.statuses[1].Connections = 10 },
 		},
 		{
-			name: "all keys are taken", want: "degraded client_limit[1]", says: []string{"TICKETING_MAX_KEYS"},
+			name: "all keys are taken", want: "degraded client_limit[1]",
+			says:  []string{"leaks keys, with `ticketing status`", "raise TICKETING_MAX_KEYS on all nodes.\nRestart"},
 			spoil: func(s *scene) { s.statuses[1].HeldKeys, s.statuses[2].HeldKeys = 10, 10 },
 		},
 		{
