@@ -6,32 +6,30 @@ import (
 	"time"
 
 	"ticketing.internal/cmd/internal/cli"
-	"ticketing.internal/server/node/engine"
+	"ticketing.internal/server/admin"
 )
 
 // loginsText returns a table of the last login with each client secret at any of the nodes, and names the seats whose
 // logins it lacks. It is empty unless there are several secrets. The table is never shortened to fit a terminal.
 func loginsText(nodes []nodeReport) string {
 	best := bestInformed(nodes).status
-	secrets := slices.Clone(best.ClientSecrets)
-	if len(secrets) == 0 {
+	if len(best.ClientSecrets) == 0 {
 		return ""
 	}
+	sum := admin.Status{ClientSecrets: slices.Clone(best.ClientSecrets)}
 	counted := map[any]bool{cli.Known(best.Seat): true} // Two endpoints may lead to one node.
 	for _, n := range nodes {
 		s := &n.status
 		// The same number must mean the same secret. Nodes do not compare the order of their secrets.
-		sameSecrets := len(s.ClientSecrets) == len(secrets) && s.Domain == best.Domain &&
+		sameSecrets := len(s.ClientSecrets) == len(best.ClientSecrets) && s.Domain == best.Domain &&
 			s.Seat != nil && !slices.Contains(best.SecretsDifferFrom, *s.Seat)
 		if sameSecrets && !counted[*s.Seat] {
 			counted[*s.Seat] = true
-			for i := range secrets {
-				addLogins(&secrets[i], s.ClientSecrets[i])
-			}
+			addLogins(&sum, s)
 		}
 	}
 
-	text := "\n" + loginsGrid(secrets).Text(0)
+	text := "\n" + loginsGrid(&sum).Text(0)
 	for _, m := range best.Members {
 		if !counted[m.Seat] {
 			counted[m.Seat] = true // A seat has two members during a replacement.
@@ -42,21 +40,24 @@ func loginsText(nodes []nodeReport) string {
 	return text
 }
 
-// addLogins adds what another node knows of a secret to sum. The sum is complete only from the later start on.
-func addLogins(sum *engine.StatusSecret, other engine.StatusSecret) {
-	sum.Open += other.Open
-	if other.Since.After(sum.Since) {
-		sum.Since = other.Since
-	}
-	if other.LastAt.After(sum.LastAt) {
-		sum.Last, sum.LastName, sum.LastAt = other.Last, other.LastName, other.LastAt
+// addLogins adds what a node knows of each secret to sum. The sum is complete only from the later start on.
+func addLogins(sum, node *admin.Status) {
+	for i, other := range node.ClientSecrets {
+		s := &sum.ClientSecrets[i]
+		s.Open += other.Open
+		if other.Since.After(s.Since) {
+			s.Since = other.Since
+		}
+		if other.LastAt.After(s.LastAt) {
+			s.Last, s.LastName, s.LastAt = other.Last, other.LastName, other.LastAt
+		}
 	}
 }
 
-func loginsGrid(secrets []engine.StatusSecret) *cli.Grid {
+func loginsGrid(status *admin.Status) *cli.Grid {
 	g := new(cli.Grid)
 	g.Add("SECRET", "CONNECTIONS", "RECORDED SINCE", "LAST LOGIN", "FROM", "NAME")
-	for _, s := range secrets {
+	for _, s := range status.ClientSecrets {
 		last := "none"
 		if !s.LastAt.IsZero() {
 			last = s.LastAt.UTC().Format(time.RFC3339)
