@@ -24,6 +24,7 @@ func TestEveryClusterVariable(t *testing.T) {
 		"TICKETING_PEER_TLS_CERT=/c", "TICKETING_PEER_TLS_KEY=/k", "TICKETING_PEER_TLS_CA=/ca",
 		"TICKETING_BOOTSTRAP=tkb1.p.m", "TICKETING_JOIN=tkj1.p.m", "TICKETING_REJOIN=off",
 		"TICKETING_HEARTBEAT=1s", "TICKETING_ELECTION_TIMEOUT=3s", "TICKETING_LOG_MEMORY=1MiB", "TICKETING_STOP_PATIENCE=0s",
+		"TICKETING_SLOW_LEADER=keep",
 	), secretFiles(nil))
 	if err != nil {
 		t.Fatal(err)

@@ -17,8 +17,13 @@ func TestScheduleSuccessorDoesNotTakeOver(t *testing.T) {
 		leader := s.leading()
 		next := s.others(leader)[0]
 		c := s.client(leader)
-		s.isolates(next)
-		s.check(s.asks(leader, &wire.ControlRequest{Kind: wire.ControlTransfer, Seat: uint8(next.seat)}).Code == wire.ControlDone, "no transfer")
+		var reply *wire.ControlReply
+		request := &wire.ControlRequest{Kind: wire.ControlTransfer, Seat: uint8(next.seat)}
+		leader.running.control(request, func(r *wire.ControlReply) {
+			reply = r
+			s.isolates(next)
+		})
+		s.until("the transfer has begun", func() bool { return reply != nil && reply.Code == wire.ControlDone })
 		s.gets(c, "job", 1000)
 		s.check(s.leading() == leader, "another node leads")
 	})

@@ -34,6 +34,19 @@ func TestEachViewShowsAReplacementAndAShutdownOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyAStarvedLeaderGetsTheAdviceToTransfer(t *testing.T) {
+	for role, want := range map[string]string{
+		"leader":     "no processor, and its clients waited: if that goes on, run `ticketing cluster transfer`",
+		"standalone": "no processor, and its clients waited",
+		"follower":   "no processor",
+	} {
+		got := notices(admin.Status{Role: role, LostMillis: 5000})
+		if len(got) != 1 || !strings.HasSuffix(got[0].text, want) {
+			t.Errorf("%s: %q, want the ending %q", role, got, want)
+		}
+	}
+}
+
 func TestSeveralNodesNameARefoundingAndARestartOnce(t *testing.T) {
 	nodes := make([]nodeReport, 3)
 	for i := range nodes {

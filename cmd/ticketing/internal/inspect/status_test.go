@@ -75,7 +75,7 @@ func TestStatusKeepsItsColumns(t *testing.T) {
 	}
 	for _, want := range []string{
 		`http://127.0.0.1:5426: Get "http://127.0.0.1:5426/status": connection refused`, `http://127.0.0.1:5427: "no leader is known: \x1b[2J"`,
-		"slow:\n  http://127.0.0.1:5427: for 12.3s of the last minute it got no processor, and its clients waited\n",
+		"slow:\n  http://127.0.0.1:5427: for 12.3s of the last minute it got no processor\n",
 	} {
 		if !strings.Contains(reasons, want) {
 			t.Errorf("no %q below the table:\n%s", want, reasons)
