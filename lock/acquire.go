@@ -25,7 +25,7 @@ func (m *Manager) acquire(now Time, s Session, r *wire.Request, hash uint32) {
 		m.timedOut(s, r.Owner, 0, r.Key)
 		return
 	}
-	if code := m.refusal(); code != 0 {
+	if code := m.refusal(); code != 0 && !passesOverload(code, r) {
 		m.busy(s, code, r.Owner, r.Key)
 		return
 	}
@@ -80,6 +80,11 @@ func (m *Manager) refusal() wire.Busy {
 		return m.refuse
 	}
 	return wire.BusyNotLeader
+}
+
+// passesOverload reports whether an acquire is served in spite of the refusal, because a lead depends on it.
+func passesOverload(refusal wire.Busy, r *wire.Request) bool {
+	return refusal == wire.BusyOverloaded && r.Lease >= wire.MinLeadLeaseMillis && isLeadKey(r.Key)
 }
 
 // free reports whether a new acquire may have the key at once: nobody holds it, is about to, or waits for it.

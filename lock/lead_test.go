@@ -30,6 +30,22 @@ func (f *fixture) grantedOwners() (owners []uint64) {
 	return owners
 }
 
+// A cluster holds acquires back in this way while a snapshot catches up.
+func TestOverloadRefusesNoLeaderItsNextKey(t *testing.T) {
+	f := crowded(t, 0)
+	s := f.m.OpenSession(Client{})
+	f.m.Refuse(wire.BusyOverloaded)
+	f.waitsFor(s, 1, "plain", wire.MinLeadLeaseMillis, 0)
+	f.waitsFor(s, 2, "n#lead.0", wire.CandidateLeaseMillis, 0)
+	f.waitsFor(s, 3, "n#lead.1", wire.MinLeadLeaseMillis, 0)
+	f.m.Refuse(wire.BusyRecovering)
+	f.waitsFor(s, 4, "m#lead.1", wire.MinLeadLeaseMillis, 0)
+	f.m.EndBatch(f.now)
+	if got := f.grantedOwners(); !slices.Equal(got, []uint64{3}) {
+		t.Errorf("the owners %v are granted, want only the leader, 3", got)
+	}
+}
+
 func TestLeadersStandBeforeCandidates(t *testing.T) {
 	leadersFirst, byAge := []uint64{1, 7, 5, 4, 6, 3, 2, 8}, []uint64{1, 3, 7, 5, 2, 4, 6, 8}
 	for _, test := range []struct {
