@@ -65,6 +65,7 @@ var limits = []bound{
 	{"pauses stopped", "median_ms", under, 300},
 	{"pauses stopped", "worst_ms", under, 400},
 	{"pauses transferred", "worst_ms", under, 25},
+	{"pauses starved", "worst_ms", under, 25_000},
 	{"elections loaded", "elections", atMost, 0},
 	{"elections stalled", "elections", atMost, 0},
 	{"fleet killed 10000", "elections", atMost, 2},

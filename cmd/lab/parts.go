@@ -69,7 +69,7 @@ func parts() []part {
 	const usual = 90 * time.Second
 	const long = 6 * time.Minute // Many servers take turns, or the first run of a language compiles its program.
 	const everyServer = "ticketing valkey postgres etcd zookeeper nats"
-	pauses := strings.Fields("expiry killed stopped transferred")
+	pauses := strings.Fields("expiry killed stopped transferred starved")
 	all := []part{
 		{"bench", "speed", "ticketing", append(rowNames(speedRows()), "tails"), 1, (*lab).playSpeed, long},
 		{"bench", "memory", "ticketing", rowNames(memoryRows()), 1, (*lab).playMemory, long},

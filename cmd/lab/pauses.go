@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -16,7 +17,7 @@ const (
 	transferProbe = time.Millisecond     // Requests are this far apart during a planned transfer.
 )
 
-// A strike does something to the cluster leader, and returns the time for which nothing was granted.
+// A strike does something to the cluster leader, and returns the time for which nothing was granted, or little.
 type strike func(ctx context.Context, c *lab, monitor *grantMonitor) (time.Duration, error)
 
 func (l *lab) playPause() {
@@ -29,16 +30,18 @@ func (l *lab) playPause() {
 		l.playStrikes(20, failoverProbe, stopLeader)
 	case "transferred":
 		l.playStrikes(10, transferProbe, transferLeadership)
+	case "starved":
+		l.playStrikes(3, failoverProbe, starveLeader)
 	}
 }
 
 // playStrikes strikes n times. Each kill has a cluster of its own, because how soon the killed node may come back is
-// another question.
+// another question. So has each starved leader, because its successor would not give way for 15 minutes.
 func (l *lab) playStrikes(n int, probe time.Duration, happen strike) {
 	var gaps []float64
 	c := l.openBeside(threeNodes, setup{})
 	for i := range times(n) {
-		if i > 0 && l.scenario == "killed" {
+		if i > 0 && (l.scenario == "killed" || l.scenario == "starved") {
 			c.close()
 			c = l.openBeside(threeNodes, setup{})
 		}
@@ -52,7 +55,7 @@ func (l *lab) strikeOnce(probe time.Duration, happen strike) time.Duration {
 	broker, err := newBroker(l)
 	must(err)
 	defer broker.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
 	defer cancel()
 	monitor := startGrantMonitor(ctx, broker, probe)
 	defer monitor.end()
@@ -93,6 +96,25 @@ func transferLeadership(ctx context.Context, c *lab, monitor *grantMonitor) (tim
 	}
 	end, err := monitor.firstAfter(ctx, time.Now())
 	return monitor.longestGap(begin, end), err
+}
+
+// starveLeader lets the cluster leader run for a tenth of the time, and waits until it has handed over.
+func starveLeader(ctx context.Context, c *lab, _ *grantMonitor) (time.Duration, error) {
+	time.Sleep(21 * time.Second) // A younger leader is not judged.
+	follower := c.members[(c.leader+1)%len(c.members)]
+	begin, term := time.Now(), follower.status().Term
+	var stalling sync.WaitGroup
+	defer stalling.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	stalling.Go(func() { stall(ctx, 90*time.Millisecond, 10*time.Millisecond, c.pids[c.leader]) })
+	for s := follower.status(); s.Term == term || !s.Ready; s = follower.status() {
+		if ctx.Err() != nil {
+			return 0, errors.New("the cluster leader did not hand over")
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return time.Since(begin), nil
 }
 
 // playExpiry measures whether a server keeps answering while a million leases expire.
