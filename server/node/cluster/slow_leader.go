@@ -66,7 +66,7 @@ func (m *Node) judgeLeader(now lock.Time) {
 		s.score = 0
 		return
 	}
-	roundTrip, slow := m.isSlow(state.Leader)
+	roundTrip, slow := m.isSlow(now, state.Leader)
 	if !slow {
 		s.score = max(s.score-1, 0)
 		return
@@ -79,17 +79,17 @@ func (m *Node) judgeLeader(now lock.Time) {
 }
 
 // isSlow returns how long the last ping of the leader took, and whether that is slow.
-func (m *Node) isSlow(leader raft.Member) (roundTrip time.Duration, slow bool) {
-	roundTrip, shortest, answered := m.Transport.LastRoundTrip(leader)
-	if !answered || roundTrip < max(slowPing, slowFactor*shortest) {
+func (m *Node) isSlow(now lock.Time, leader raft.Member) (roundTrip time.Duration, slow bool) {
+	roundTrip, shortest, known := m.Transport.LastRoundTrip(now, leader)
+	if !known || roundTrip < max(slowPing, slowFactor*shortest) {
 		return roundTrip, false
 	}
 	isNoBetter := func(voter raft.Member) bool {
 		if voter == m.Self {
 			return false
 		}
-		other, _, answered := m.Transport.LastRoundTrip(voter)
-		return !answered || roundTrip < slowFactor*other
+		other, _, known := m.Transport.LastRoundTrip(now, voter)
+		return !known || roundTrip < slowFactor*other
 	}
 	return roundTrip, m.replica.raft.MajorityWithout(isNoBetter)
 }

@@ -69,9 +69,10 @@ func (e *Engine) planTimers() (deadline int64) {
 	return deadline
 }
 
-// noticeStall holds all timers back for stallGrace if the loop has come round very late. A virtual machine that was
-// paused receives its packets only then. A stall that has begun within the grace gets no new one, or a process that
-// runs in shorter slices would never come to its timers. Called inside a batch.
+// noticeStall holds the timers of locks and of Raft back for stallGrace if the loop has come round very late. A virtual
+// machine that was paused receives its packets only then. A loop comes round at the end of the grace. If it stalls
+// again before that, there is no new grace, or a process that runs in shorter slices would never come to its timers.
+// Called inside a batch.
 func (l *Loop) noticeStall(now int64) {
 	if l.planned == 0 {
 		return

@@ -97,10 +97,25 @@ func TestReleaseDuringAPauseAfterTheWaitIsInTime(t *testing.T) {
 	expect(t, holder.replies(), "R1")
 }
 
-// The kernel of a virtual machine gets its packets only after the pause.
+func TestProofDuringAPauseAfterTheWaitIsInTime(t *testing.T) {
+	h := newHost(t)
+	c, nonce := h.connect()
+	h.pass(HandshakeLimit - 20*time.Millisecond)
+	c.in = hello(nonce, "")
+	h.now += int64(50 * time.Millisecond)
+	h.loop.Turn(nil)
+	if h.turn(); c.ended || len(c.took()) < wire.WelcomeSize {
+		t.Error("the client is not let in")
+	}
+}
+
+// The kernel of a virtual machine gets its packets only after the pause. An earlier stall does not matter.
 func TestReleaseRightAfterAStallIsInTime(t *testing.T) {
 	h := newHost(t)
 	holder, _ := h.holdsBriefly()
+	h.now += longestSleep + 2*StallGap
+	h.now += h.turn()
+	h.turn()
 	h.now += int64(5 * time.Second)
 	h.pass(time.Duration(stallGrace) - time.Millisecond)
 	holder.sends(release(1, 1, "k"))

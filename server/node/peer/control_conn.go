@@ -66,14 +66,18 @@ func (t *Transport) RoundTrip(m raft.Member) (roundTrip time.Duration, ok bool) 
 	return 0, false
 }
 
-// LastRoundTrip returns how long the last ping of m took, and the shortest of all its pings. ok is false while the last
-// ping has no answer.
-func (t *Transport) LastRoundTrip(m raft.Member) (last, shortest time.Duration, ok bool) {
+// LastRoundTrip returns how long the last ping of m took, or has taken so far, and the shortest of all its pings. ok is
+// false without a connection, and before the first answer.
+func (t *Transport) LastRoundTrip(now lock.Time, m raft.Member) (last, shortest time.Duration, ok bool) {
 	d := t.dialerOf(m)
-	if d == nil || d.control.open == nil || d.control.pinging || len(d.control.roundTrips) == 0 {
+	if d == nil || d.control.open == nil || len(d.control.roundTrips) == 0 {
 		return 0, 0, false
 	}
-	return d.control.roundTrips[len(d.control.roundTrips)-1], d.control.shortest, true
+	k := &d.control
+	if k.pinging {
+		return time.Duration(now.Mono - k.pingAt), k.shortest, true
+	}
+	return k.roundTrips[len(k.roundTrips)-1], k.shortest, true
 }
 
 // VersionOf returns the peer protocol of the control connection to m, or 0 if none is open.

@@ -130,7 +130,7 @@ func (s *schedule) isReplaced(slow *simHost) *simHost {
 func (s *schedule) stays(leader *simHost, span int64) {
 	term := leader.running.term()
 	s.pass(span)
-	s.check(s.leading() == leader && leader.running.term() == term, "machine %d has lost the lead", leader.index+1)
+	s.check(s.leading() == leader && leader.running.term() == term, "machine %d no longer leads", leader.index+1)
 }
 
 func TestScheduleSlowLeaderHandsOver(t *testing.T) {
@@ -155,6 +155,34 @@ func TestScheduleSlowLeaderHandsOver(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The lag grows as a queue does, so no election replaces this leader. Its pings take longer than their period.
+func TestScheduleVerySlowLeaderHandsOver(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		slow := s.opensAndSettles()
+		for lag := 100 * ms; lag <= 2*sec; lag += 100 * ms {
+			slow.lags(lag)
+			s.pass(100 * ms)
+		}
+		s.isReplaced(slow)
+	})
+}
+
+func TestScheduleLeaderStaysWithJitterAndHiccups(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		leader := s.opensAndSettles()
+		leader.lags(8 * ms)
+		s.stays(leader, 20*sec)
+		for range 15 { // A quarter of the pings are slow.
+			leader.lags(20 * ms)
+			s.stays(leader, 947*ms)
+			leader.recovers()
+			s.stays(leader, 3*947*ms)
+		}
+	})
 }
 
 func TestScheduleHealthyLeaderStaysBesideASlowFollower(t *testing.T) {
@@ -254,22 +282,34 @@ func TestScheduleSlowLeaderOfACrowdStays(t *testing.T) {
 	})
 }
 
-// The links are too thin for the load, so proposals pile up.
-func TestScheduleOverloadedLeaderStays(t *testing.T) {
+func TestScheduleSlowLeaderWithManyProposalsStays(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	play(t, 3, func(s *schedule) {
-		s.opt.linkSpeed = 100_000
 		leader := s.opensAndSettles()
 		term, load := leader.running.term(), s.newLoad()
-		load.offer(2000, 2*sec)
-		leader.lags(20 * ms)
-		load.offer(2000, 20*sec)
-		s.check(leader.running.serves() && leader.running.term() == term, "the overloaded leader has handed over")
+		leader.lags(150 * ms)
+		load.offer(7000, 10*sec)
+		s.check(leader.running.serves() && leader.running.term() == term, "the leader has handed over")
 	})
 }
 
-// The slowness follows the lead, as when each leader fills its uplink. An operator can still move the lead.
+// Each burst is over within a moment, so no proposal waits when the followers ask.
+func TestScheduleSlowLeaderThatShedsLoadStays(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opt.logMemory = 64 << 10
+		leader := s.opensAndSettles()
+		load := s.newLoad()
+		leader.lags(20 * ms)
+		for range 4 {
+			load.offer(100_000, 20*ms)
+			s.stays(leader, 3*sec)
+		}
+	})
+}
+
+// The slowness follows the leadership, as when each leader fills its uplink. An operator can still transfer.
 func TestScheduleSuccessorOfASlowLeaderStays(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -290,7 +330,7 @@ func TestScheduleSuccessorOfASlowLeaderStays(t *testing.T) {
 	})
 }
 
-// One node with the setting is enough to keep the leader of three. The operator can still move the lead.
+// One node with the setting is enough to keep the leader of three. The operator can still transfer.
 func TestScheduleSlowLeaderIsKeptBySetting(t *testing.T) {
 	t.Parallel()
 	for _, keeper := range []int{0, 1} {
