@@ -12,17 +12,19 @@ type Top struct {
 	Queues  []KeyInfo // by their waiters
 	Held    []KeyInfo // by the age of their grants
 	Clients []ClientInfo
+	// Seen has the connections that the last call of Rank has looked at. The caller can sum them up before the next
+	// call, while requests go on.
+	Seen []Connection
 
 	record, session uint32 // the last that were ranked
-
-	// open has the open sessions, in one list for each call of Rank, so that no call copies the earlier ones.
-	open [][]openSession
 }
 
-// openSession is what Rank has seen of a session whose connection is open.
-type openSession struct {
-	client            Client
-	acquiresPerSecond float64
+// Connection is what a call of Rank has seen of a connection. One that has closed is seen while it holds keys.
+type Connection struct {
+	Client
+	Open              bool
+	Held              int
+	AcquiresPerSecond float64 // over the last 9 to 17 s; 0 if it has closed
 }
 
 // ClientInfo is what one connection holds and waits for. It may have closed since.
@@ -42,16 +44,6 @@ func (m *Manager) Rank(now Time, t *Top) (more bool) {
 	m.rankKeys(now, t)
 	m.rankClients(now, t)
 	return m.records.next(t.record) != 0 || m.sessions.next(t.session) != 0
-}
-
-// EachConnection calls visit for each open connection that Rank has seen, with its rate of acquires over the last 9 to
-// 17 s. It does not use the manager, so requests need not wait for it.
-func (t *Top) EachConnection(visit func(c Client, acquiresPerSecond float64)) {
-	for _, sessions := range t.open {
-		for _, s := range sessions {
-			visit(s.client, s.acquiresPerSecond)
-		}
-	}
 }
 
 // ranked is a record with what it is ranked by.
@@ -103,27 +95,25 @@ func (m *Manager) mergeKeys(now Time, top []KeyInfo, found []ranked, order func(
 }
 
 func (m *Manager) rankClients(now Time, t *Top) {
-	if m.sessions.next(t.session) == 0 {
-		return
-	}
-	open := make([]openSession, 0, min(rankScan, m.sessions.used))
+	t.Seen = slices.Grow(t.Seen[:0], int(min(rankScan, m.sessions.used)))
 	for range rankScan {
 		id := m.sessions.next(t.session)
 		if id == 0 {
-			break
+			return
 		}
 		t.session = id
 		s := m.sessions.at(id)
+		seen := Connection{Client: s.client, Open: s.open, Held: int(s.held)}
 		if s.open {
-			open = append(open, openSession{s.client, s.rate.perSecond(now)})
+			seen.AcquiresPerSecond = s.rate.perSecond(now)
 		}
+		t.Seen = append(t.Seen, seen)
 		if s.held+s.inFlight > 0 {
 			t.Clients = keepTop(t.Clients, ClientInfo{s.client, int(s.held), int(s.inFlight)}, func(a, b ClientInfo) int {
 				return b.Held + b.Waiting - a.Held - a.Waiting
 			})
 		}
 	}
-	t.open = append(t.open, open)
 }
 
 // keepTop puts v into the sorted list top, if it is among the first topLen.

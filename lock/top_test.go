@@ -56,17 +56,29 @@ func TestRank(t *testing.T) {
 	}
 }
 
-// rates returns the rate of acquires of each open connection, by its address.
-func (f *fixture) rates() map[string]float64 {
+// connections returns all that Rank sees, by their addresses.
+func (f *fixture) connections() map[string]Connection {
 	var top Top
-	for f.m.Rank(f.now, &top) {
+	all := map[string]Connection{}
+	for more := true; more; {
+		more = f.m.Rank(f.now, &top)
+		for _, c := range top.Seen {
+			all[c.Addr] = c
+		}
 	}
+	return all
+}
+
+// rates returns the rate of acquires of each connection, by its address.
+func (f *fixture) rates() map[string]float64 {
 	rates := map[string]float64{}
-	top.EachConnection(func(c Client, acquiresPerSecond float64) { rates[c.Addr] = acquiresPerSecond })
+	for addr, c := range f.connections() {
+		rates[addr] = c.AcquiresPerSecond
+	}
 	return rates
 }
 
-func TestRankSeesEachOpenConnection(t *testing.T) {
+func TestRankSeesEachConnection(t *testing.T) {
 	f := crowded(t, 0)
 	gone := f.open("gone:1")
 	f.acquire(gone, 1, "key") // The held key keeps the session after its connection.
@@ -74,9 +86,9 @@ func TestRankSeesEachOpenConnection(t *testing.T) {
 	for i := range rankScan + 1 {
 		f.m.OpenSession(Client{Addr: fmt.Sprint("idle:", i)})
 	}
-	rates := f.rates()
-	if _, listed := rates["gone:1"]; listed || len(rates) != rankScan+1 {
-		t.Errorf("%d connections; the closed one is among them: %v", len(rates), listed)
+	all := f.connections()
+	if closed := all["gone:1"]; closed.Open || closed.Held != 1 || !all["idle:0"].Open || len(all) != rankScan+2 {
+		t.Errorf("%d connections; the closed one is %+v", len(all), closed)
 	}
 }
 

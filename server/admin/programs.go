@@ -13,31 +13,43 @@ import (
 // programsShown is the length of a list of programs in /top.
 const programsShown = 10
 
-// programEntry sums up the open connections that have the same host, and the same name apart from the pid.
+// programEntry sums up the connections that have the same host, and the same name apart from the pid.
 type programEntry struct {
 	Name              string  `json:"name"`
 	Host              string  `json:"host"`
-	Connections       int     `json:"connections"`
+	Connections       int     `json:"connections"` // that are open
+	Held              int     `json:"held"`        // also by connections that have closed
 	AcquiresPerSecond float64 `json:"acquires_per_s"`
 }
 
-// programsOf groups the connections that eachConnection visits.
-func programsOf(eachConnection func(visit func(lock.Client, float64))) (programs []programEntry) {
-	type identity struct{ name, host string }
-	indexOf := map[identity]int{}
-	eachConnection(func(c lock.Client, acquiresPerSecond float64) {
+// programs sums up connections, in the order in which their programs were first seen.
+type programs struct {
+	entries []programEntry
+	indexOf map[programID]int
+}
+
+type programID struct{ name, host string }
+
+func (p *programs) add(connections []lock.Connection) {
+	if p.indexOf == nil {
+		p.indexOf = map[programID]int{}
+	}
+	for _, c := range connections {
 		host, _, _ := net.SplitHostPort(c.Addr) // The server has written the address itself.
-		id := identity{withoutPid(c.Name), host}
-		i, known := indexOf[id]
+		id := programID{withoutPid(c.Name), host}
+		i, known := p.indexOf[id]
 		if !known {
-			i = len(programs)
-			indexOf[id] = i
-			programs = append(programs, programEntry{Name: id.name, Host: id.host})
+			i = len(p.entries)
+			p.indexOf[id] = i
+			p.entries = append(p.entries, programEntry{Name: id.name, Host: id.host})
 		}
-		programs[i].Connections++
-		programs[i].AcquiresPerSecond += acquiresPerSecond
-	})
-	return programs
+		entry := &p.entries[i]
+		if c.Open {
+			entry.Connections++
+		}
+		entry.Held += c.Held
+		entry.AcquiresPerSecond += c.AcquiresPerSecond
+	}
 }
 
 // withoutPid cuts the end off a default name, which is program@host[pid].

@@ -9,19 +9,21 @@ import (
 )
 
 func TestAProgramIsItsNameWithoutThePidAndItsHost(t *testing.T) {
-	got := programsOf(func(visit func(lock.Client, float64)) {
-		visit(lock.Client{Name: "web@a[7]", Addr: "10.0.0.1:1"}, 1)
-		visit(lock.Client{Name: "web@a[7]", Addr: "[::1]:1"}, 0)
-		visit(lock.Client{Name: "web@a[80]", Addr: "10.0.0.1:2"}, 2)
-		visit(lock.Client{Name: "web[eu]", Addr: "10.0.0.1:3"}, 0)
-		visit(lock.Client{Name: "web[7", Addr: "10.0.0.1:4"}, 0)
-		visit(lock.Client{Addr: "10.0.0.1:5"}, 0)
+	open := func(name, addr string, acquiresPerSecond float64) lock.Connection {
+		client := lock.Client{Name: name, Addr: addr}
+		return lock.Connection{Client: client, Open: true, Held: 1, AcquiresPerSecond: acquiresPerSecond}
+	}
+	var seen programs
+	seen.add([]lock.Connection{open("web@a[7]", "10.0.0.1:1", 1), open("web@a[7]", "[::1]:1", 0)})
+	seen.add([]lock.Connection{
+		open("web@a[80]", "10.0.0.1:2", 2), open("web[eu]", "10.0.0.1:3", 0), open("web[7", "10.0.0.1:4", 0),
+		open("", "10.0.0.1:5", 0), {Client: lock.Client{Name: "web@a[9]", Addr: "10.0.0.1:6"}, Held: 5},
 	})
 	want := []programEntry{
-		{"web@a", "10.0.0.1", 2, 3}, {"web@a", "::1", 1, 0},
-		{"web[eu]", "10.0.0.1", 1, 0}, {"web[7", "10.0.0.1", 1, 0}, {"", "10.0.0.1", 1, 0},
+		{"web@a", "10.0.0.1", 2, 7, 3}, {"web@a", "::1", 1, 1, 0},
+		{"web[eu]", "10.0.0.1", 1, 1, 0}, {"web[7", "10.0.0.1", 1, 1, 0}, {"", "10.0.0.1", 1, 1, 0},
 	}
-	if !slices.Equal(got, want) {
+	if got := seen.entries; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

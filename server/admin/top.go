@@ -16,6 +16,7 @@ type topPage struct {
 	Clients       []clientEntry `json:"clients"`
 
 	MostConnections []programEntry `json:"most_connections"`
+	MostHeld        []programEntry `json:"most_held"`
 	MostAcquires    []programEntry `json:"most_acquires"`
 }
 
@@ -34,9 +35,12 @@ func (e *Endpoint) serveTop(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var top engine.Top
+	var seen programs
 	top.Prefix = q.Prefix
 	if !e.askEngine(r, func() {
-		for e.source.Rank(&top) {
+		for more := true; more; {
+			more = e.source.Rank(&top)
+			seen.add(top.Seen)
 			runtime.Gosched() // a loop that waits for the engine goes first
 		}
 	}) {
@@ -51,8 +55,8 @@ func (e *Endpoint) serveTop(w http.ResponseWriter, r *http.Request) {
 	for _, c := range top.Clients {
 		page.Clients = append(page.Clients, clientEntry{c.Name, c.Addr, c.Held, c.Waiting})
 	}
-	programs := programsOf(top.EachConnection)
-	page.MostConnections = topPrograms(programs, func(p programEntry) float64 { return float64(p.Connections) })
-	page.MostAcquires = topPrograms(programs, func(p programEntry) float64 { return p.AcquiresPerSecond })
+	page.MostConnections = topPrograms(seen.entries, func(p programEntry) float64 { return float64(p.Connections) })
+	page.MostHeld = topPrograms(seen.entries, func(p programEntry) float64 { return float64(p.Held) })
+	page.MostAcquires = topPrograms(seen.entries, func(p programEntry) float64 { return p.AcquiresPerSecond })
 	writeJSON(w, page)
 }

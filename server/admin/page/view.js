@@ -80,6 +80,9 @@ function programViews(top) {
     connected: [table('Most connections', top.most_connections, 'None.', [
       program, numbers('Connections', p => count(p.connections)),
     ])],
+    holding: [table('Most held keys', top.most_held, 'None.', [
+      program, numbers('Held keys', p => count(p.held)),
+    ])],
     asking: [table('Most acquires', top.most_acquires, 'None.', [
       program, numbers('Acquires a second', p => roughly(p.acquires_per_s)),
     ])],

@@ -31,7 +31,7 @@ func TestStatusNamesTheProgramThatHasFilledTheServer(t *testing.T) {
 	})
 	for _, want := range []string{
 		`MOST CONNECTIONS .*\nleaky +127\S+ +6\n`,
-		`MOST HELD KEYS .*\nleaky\[7] +127\S+ +1\n`,
+		`MOST HELD KEYS .*\nleaky +127\S+ +3\n`,
 		`SECRET .*\n1 +0 +\S+Z +none .*\n2 +6 +\S+Z +\S+Z +127\S+ +leaky\[7]\n`,
 	} {
 		if !regexp.MustCompile(want).MatchString(said) {

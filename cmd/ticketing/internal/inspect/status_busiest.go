@@ -1,10 +1,7 @@
 package inspect
 
 import (
-	"cmp"
 	"fmt"
-	"net"
-	"slices"
 
 	"ticketing.internal/cmd/internal/cli"
 )
@@ -12,25 +9,19 @@ import (
 // busiestShown is how many rows each table of the busiest has. /top and the status page have more.
 const busiestShown = 3
 
-// busiest is the part of /top that says who uses the most. A server of 0.11.0 or older has only Clients.
+// busiest is the part of /top that says who uses the most. A server of 0.11.0 or older lacks it.
 type busiest struct {
-	Clients         []holdingClient `json:"clients"`
-	MostConnections []program       `json:"most_connections"`
-	MostAcquires    []program       `json:"most_acquires"`
+	MostConnections []program `json:"most_connections"`
+	MostHeld        []program `json:"most_held"`
+	MostAcquires    []program `json:"most_acquires"`
 }
 
-// holdingClient is one connection that holds or waits for keys.
-type holdingClient struct {
-	Name string `json:"name"`
-	Addr string `json:"addr"`
-	Held int    `json:"held"`
-}
-
-// program sums up the open connections with one name and one host.
+// program sums up the connections with one name and one host.
 type program struct {
 	Name              string  `json:"name"`
 	Host              string  `json:"host"`
 	Connections       int     `json:"connections"`
+	Held              int     `json:"held"`
 	AcquiresPerSecond float64 `json:"acquires_per_s"`
 }
 
@@ -44,12 +35,8 @@ func (b *busiest) grids() []cli.Grid {
 	}
 
 	held.Add("MOST HELD KEYS", "HOST", "HELD")
-	slices.SortStableFunc(b.Clients, func(c, d holdingClient) int { return cmp.Compare(d.Held, c.Held) })
-	for _, c := range firstFew(b.Clients) {
-		if c.Held > 0 {
-			host, _, _ := net.SplitHostPort(c.Addr)
-			held.Add(cli.Plain(c.Name), cli.Plain(host), c.Held)
-		}
+	for _, p := range firstFew(b.MostHeld) {
+		held.Add(cli.Plain(p.Name), cli.Plain(p.Host), p.Held)
 	}
 
 	acquires.Add("MOST ACQUIRES", "HOST", "EACH SECOND")
