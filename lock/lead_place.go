@@ -12,10 +12,11 @@ import (
 const (
 	// placeKeptFor is for how long a place is kept, in ns. A shorter wait than that leaves no place.
 	placeKeptFor = 1000 * nanosPerMilli
-	// longWait is the shortest wait, in ns, that leaves a place although its connection has another waiter for the key.
-	// The callers of a busy program give up for good, and new ones would pass each place on until it is the first.
+	// longWait is the shortest wait, in ns, that always leaves a place. Of a program's shorter waits only the first in
+	// the queue does. The callers of a busy program give up for good, and new ones would pass each place on until it is
+	// the first. One such place gives the program its turns, but many would starve all other programs.
 	longWait = 60_000 * nanosPerMilli
-	// maxSearched bounds the search for such a waiter, because a connection can have thousands.
+	// maxSearched bounds the search through the waiters of a connection, which can have thousands.
 	maxSearched = 64
 	// maxPlaces bounds the places, to 384 KiB. Beyond it, a candidate that asks again goes to the end of its queue.
 	maxPlaces = 1 << 14
@@ -51,18 +52,25 @@ func (p *places) keep(now Time, name uint64, since int64) {
 	p.forgetAt = min(p.forgetAt, kept.until)
 }
 
+// best returns the index and the since of the best place of a name. since is Never if there is no such place.
+func (p *places) best(now Time, name uint64) (at int, since int64) {
+	p.forgetOld(now)
+	at, _ = slices.BinarySearchFunc(p.sorted, place{name: name, since: -Never}, comparePlaces)
+	if at == len(p.sorted) || p.sorted[at].name != name {
+		return at, Never
+	}
+	return at, p.sorted[at].since
+}
+
 // take removes the best place of a name, and returns its since. It returns Never if there is no such place.
 //
 // Callers that share a name can have several places. If they got those in the order of their timeouts, a caller that
 // has waited for minutes would inherit the place of one that has just given up after a second.
 func (p *places) take(now Time, name uint64) (since int64) {
-	p.forgetOld(now)
-	at, _ := slices.BinarySearchFunc(p.sorted, place{name: name, since: -Never}, comparePlaces)
-	if at == len(p.sorted) || p.sorted[at].name != name {
-		return Never
+	at, since := p.best(now, name)
+	if since != Never {
+		p.sorted = slices.Delete(p.sorted, at, at+1)
 	}
-	since = p.sorted[at].since
-	p.sorted = slices.Delete(p.sorted, at, at+1)
 	return since
 }
 
@@ -93,22 +101,32 @@ func (m *Manager) keepPlace(now Time, p *waiter) {
 	if !ok || waited < placeKeptFor {
 		return
 	}
-	if waited >= longWait || m.wasAlone(p) {
+	if waited >= longWait || m.wasFirstOfItsProgram(now, p, name) {
 		m.places.keep(now, name, p.since)
 	}
 }
 
-// wasAlone reports whether none of the newest waiters of the connection of p, which has left, wants the same key.
-func (m *Manager) wasAlone(p *waiter) bool {
+// wasFirstOfItsProgram reports whether p, which has left, stood before the other waiters of its connection for that
+// key, and before the places that are kept for its name. A waiter that was alone on its connection counts as the first
+// in any case, because the places may be those of other programs with the same name.
+func (m *Manager) wasFirstOfItsProgram(now Time, p *waiter, name uint64) bool {
+	earliestOther := int64(Never)
 	w := m.sessions.at(uint32(p.session)).waiters
 	for searched := 0; w != 0 && searched < maxSearched; searched++ {
 		other := m.waiters.at(w)
 		if other.record == p.record {
-			return false
+			earliestOther = min(earliestOther, other.since)
 		}
 		w = other.sessionNext
 	}
-	return true
+	if earliestOther == Never {
+		return true
+	}
+	if w != 0 { // One of the waiters that were not searched may have inherited a better place.
+		return false
+	}
+	_, earliestKept := m.places.best(now, name)
+	return p.since < min(earliestOther, earliestKept)
 }
 
 // restorePlace gives a new waiter, which is in no queue yet, the place that is kept for it, if there is one.

@@ -15,7 +15,7 @@ func (r *modelRun) leadRequest() *wire.Request {
 	if r.c.pick(8) == 0 {
 		name = strings.Repeat("e", 121)
 	}
-	q := &wire.Request{Owner: uint64(1 + r.c.pick(20)), Wait: []uint32{0, 999, 1000, 1000, 120_000}[r.c.pick(5)]}
+	q := &wire.Request{Owner: uint64(1 + r.c.pick(20)), Wait: []uint32{0, 999, 1000, 1000, 1000, 120_000}[r.c.pick(6)]}
 	if r.c.pick(3) == 0 {
 		q.Key, q.Lease = []byte(wire.LeadKey(name, 1)), []uint32{1000, 3000, 5000}[r.c.pick(3)]
 	} else {
@@ -53,7 +53,8 @@ func TestLeadsAgainstNaiveModel(t *testing.T) {
 	}
 	for _, rule := range []string{
 		"a hand-off parks", "a parked queue is woken", "a leader passes a parked queue", "a refusal shows key 1",
-		"a place is restored", "a busy connection leaves no place",
+		"a place is restored", "the first wait of a connection leaves a place",
+		"a wait behind one of its connection leaves no place", "a wait behind a place of its name leaves no other",
 	} {
 		if seen[rule] < int(seeds) {
 			t.Errorf("%q has happened only %d times", rule, seen[rule])

@@ -77,14 +77,28 @@ func (m *model) keepPlace(now Time, w *modelWaiter) {
 	}
 	isBeside := func(other *modelWaiter) bool { return other.session == w.session && other.key == w.key }
 	if waited < time.Minute && slices.ContainsFunc(m.waiters, isBeside) {
-		m.seen["a busy connection leaves no place"]++
-		return
+		waitsAhead := func(other *modelWaiter) bool { return isBeside(other) && other.began() <= w.began() }
+		isKeptAhead := func(p modelPlace) bool { return m.isPlaceFor(now, p, w) && p.since <= w.began() }
+		switch {
+		case slices.ContainsFunc(m.waiters, waitsAhead):
+			m.seen["a wait behind one of its connection leaves no place"]++
+			return
+		case slices.ContainsFunc(m.places, isKeptAhead):
+			m.seen["a wait behind a place of its name leaves no other"]++
+			return
+		}
+		m.seen["the first wait of a connection leaves a place"]++
 	}
 	m.places = append(m.places, modelPlace{m.names[w.session], w.key, w.began(), now.Mono})
 }
 
+// isPlaceFor reports whether the client of w has left p at the key of w within the last second.
+func (m *model) isPlaceFor(now Time, p modelPlace, w *modelWaiter) bool {
+	return p.client == m.names[w.session] && p.key == w.key && now.Mono-p.leftAt < int64(time.Second)
+}
+
 // firstToTimeOut returns the one of waits, which are all due at one tick, that the manager has answered first. That
-// order is open, but it decides which waiter of a connection is the last, and so leaves a place.
+// order is open, but it decides which waiters of a connection leave a place.
 func (m *model) firstToTimeOut(waits []*modelWaiter) *modelWaiter {
 	for _, line := range m.told {
 		for _, w := range waits {
@@ -100,8 +114,7 @@ func (m *model) firstToTimeOut(waits []*modelWaiter) *modelWaiter {
 func (m *model) restorePlace(now Time, w *modelWaiter) {
 	best := -1
 	for i, p := range m.places {
-		fits := p.client == m.names[w.session] && p.key == w.key && now.Mono-p.leftAt < int64(time.Second)
-		if fits && (best < 0 || p.since < m.places[best].since) {
+		if m.isPlaceFor(now, p, w) && (best < 0 || p.since < m.places[best].since) {
 			best = i
 		}
 	}

@@ -21,14 +21,16 @@ type crowd struct {
 	leaders   []*worker // leaders has the worker of each tenure.
 }
 
-// worker is a candidate or a leader on a machine of its own.
+// worker is a candidate or a leader. The workers of one program share a session.
 type worker struct {
 	*crowd
 	session  Session
-	delay    int64 // A message takes this many ms in either direction.
-	vanished bool  // It sends nothing more, and its connection stays open.
-	deadline int64 // The tenure ends at this time, in ms. It is 0 until the worker leads.
-	workEnd  int64 // The work of this tenure ends at this time, in ms.
+	delay    int64  // A message takes this many ms in either direction.
+	wait     uint32 // wait is the wait of each acquire as a candidate, in ms.
+	givesUp  bool   // It neither asks again after a timeout, nor after its turn.
+	vanished bool   // It sends nothing more, and its connection stays open.
+	deadline int64  // The tenure ends at this time, in ms. It is 0 until the worker leads.
+	workEnd  int64  // The work of this tenure ends at this time, in ms.
 }
 
 // heldKey is a grant as its worker sees it.
@@ -40,7 +42,7 @@ type heldKey struct {
 
 func newCrowd(lease uint32) *crowd {
 	c := &crowd{lease: lease, now: 3_600_000, due: map[int64][]func(){}, answers: map[uint64]func(Reply){}}
-	limits := Limits{Keys: 2, Waiters: 10_000, WaitersPerKey: 10_000, InFlight: 1}
+	limits := Limits{Keys: 2, Waiters: 10_000, WaitersPerKey: 10_000, InFlight: 10_000}
 	c.m = NewManager(Config{Limits: limits, Seed: maphash.MakeSeed(), Log: applyNow{}, Sink: c})
 	return c
 }
@@ -75,9 +77,28 @@ func (c *crowd) pass(span time.Duration) {
 }
 
 func (c *crowd) addWorker(delay int64) *worker {
-	w := &worker{crowd: c, session: c.m.OpenSession(Client{Name: fmt.Sprint(c.now)}), delay: delay}
+	w := &worker{crowd: c, session: c.connect(fmt.Sprint(c.now)), delay: delay, wait: 120_000}
 	w.campaign(0)
 	return w
+}
+
+func (c *crowd) connect(name string) Session { return c.m.OpenSession(Client{Name: name}) }
+
+// addLoop adds a worker to a program. It asks again after each wait of so many ms.
+func (c *crowd) addLoop(program Session, wait uint32) *worker {
+	w := &worker{crowd: c, session: program, delay: 1, wait: wait}
+	w.campaign(0)
+	return w
+}
+
+// turns counts the tenures of a program.
+func (c *crowd) turns(program Session) (count int) {
+	for _, w := range c.leaders {
+		if w.session == program {
+			count++
+		}
+	}
+	return count
 }
 
 // acquire calls then with the grant, or else with nil and what is left of the holder's lease.
@@ -109,9 +130,11 @@ func (w *worker) release(key *heldKey) {
 
 // campaign waits for one key, and then tries the other.
 func (w *worker) campaign(index int) {
-	w.acquire(index, 120_000, wire.CandidateLeaseMillis, func(first *heldKey, _ uint32) {
+	w.acquire(index, w.wait, wire.CandidateLeaseMillis, func(first *heldKey, _ uint32) {
 		if first == nil {
-			w.campaign(index)
+			if !w.givesUp {
+				w.campaign(index)
+			}
 			return
 		}
 		w.acquire(1-index, 0, w.lease, func(second *heldKey, left uint32) {
@@ -137,7 +160,9 @@ func (w *worker) lead(key *heldKey) {
 	if w.work > 0 && w.workEnd <= changeAt {
 		w.after(w.workEnd-w.now, func() {
 			w.release(key)
-			w.campaign(0)
+			if !w.givesUp {
+				w.campaign(0)
+			}
 		})
 		return
 	}
@@ -205,6 +230,57 @@ func TestWorkersLeadInTheOrderOfTheirArrival(t *testing.T) {
 		want := 2 + work.Seconds() + 32*work.Seconds()/120
 		if got := float64(c.m.Stats().Acquires-acquires) / float64(len(c.leaders)); got > want+0.5 {
 			t.Errorf("work of %v: a turn takes %.1f acquires, want %.1f", work, got, want)
+		}
+	}
+}
+
+// A round of five turns takes longer than a wait of 5 s, so a loop gets its turn only if it keeps its place.
+func TestAProgramWithSeveralLoopsGetsItsTurns(t *testing.T) {
+	for _, loops := range []int{1, 2, 4} {
+		for _, apart := range []time.Duration{0, 300 * time.Millisecond, 1200 * time.Millisecond} {
+			c := newCrowd(3000)
+			c.work = 2300
+			var others []Session
+			for i, wait := range []uint32{120_000, 5000, 120_000, 5000} {
+				others = append(others, c.connect(fmt.Sprint("other-", i)))
+				c.addLoop(others[i], wait)
+				c.pass(70 * time.Millisecond)
+			}
+			program := c.connect("program")
+			for range loops {
+				c.addLoop(program, 5000)
+				c.pass(apart)
+			}
+			c.pass(3 * time.Minute)
+			// The program has come last, so it may be one turn behind. No loop gets more than its share.
+			for _, other := range others {
+				if got, theirs := c.turns(program), c.turns(other); got < theirs-1 || got > loops*theirs {
+					t.Errorf("%d loops, %v apart, get %d turns, and another program %d", loops, apart, got, theirs)
+				}
+			}
+		}
+	}
+}
+
+// Each call of the busy program gives up for good. Those that were there first may still get their turns.
+func TestAPatientCallerIsServedBesideABusyProgram(t *testing.T) {
+	const work = 700
+	for _, perSecond := range []time.Duration{3, 10, 30} {
+		for _, wait := range []uint32{2000, 10_000} {
+			c := newCrowd(3000)
+			c.work = work
+			busy := c.connect("busy")
+			patient := c.addLoop(c.connect("patient"), wait+3*work)
+			patient.givesUp = true
+			for call := range 10 {
+				for end := c.now + int64(patient.wait+work); c.now < end; c.pass(time.Second / perSecond) {
+					c.addLoop(busy, wait).givesUp = true
+				}
+				if c.turns(patient.session) != call+1 {
+					t.Fatalf("beside %d calls a second with waits of %d ms, call %d has failed", perSecond, wait, call)
+				}
+				patient.campaign(0)
+			}
 		}
 	}
 }
