@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/wire"
@@ -110,6 +111,34 @@ func TestStepDownWithProposalsUndecided(t *testing.T) {
 	n.ticks(2)
 	if got := n.took(); !slices.Equal(got, []string{"E 1 indeterminate"}) {
 		t.Errorf("after 10 s: %q", got)
+	}
+}
+
+// The manager's queues belong to one term, also if no batch has seen this node as a follower in between.
+func TestLeadingAgainWithinOneBatchEndsTheOldTerm(t *testing.T) {
+	n := newLeader(t, 0, false)
+	n.acquire(1, "k", 0)
+	n.acknowledge()
+	n.acquire(2, "k", 30_000)
+	n.took()
+	before := n.Raft().Status()
+	term := before.State.Term
+	n.batch(func(now lock.Time) {
+		for _, m := range []raft.Message{
+			{Kind: raft.MsgAppendEntries, Term: term + 1},
+			{Kind: raft.MsgTimeoutNow, Term: term + 1, Target: n.Self},
+			{Kind: raft.MsgRequestVoteReply, Term: term + 2},
+			{Kind: raft.MsgAppendEntriesReply, Term: term + 2, Index: before.Last + 1},
+		} {
+			m.From, m.To = voter(2), n.Self
+			n.replica.hear(now, &m)
+		}
+	})
+	if state := n.replica.state; !state.Serving || state.Term != term+2 {
+		t.Fatalf("it does not serve in term %d: %+v", term+2, state)
+	}
+	if got := n.took(); !slices.Equal(got, []string{"B 2 not_leader"}) {
+		t.Errorf("the waiter of the old term is told %q", got)
 	}
 }
 
