@@ -67,8 +67,9 @@ func (b *Broker) NewMutex(name string, lease time.Duration, onLost func(cause er
 // both if another instance's migrations can take longer.
 //
 // If ctx ends first, the error wraps ctx.Err(), and says so if no server could be reached or would grant locks.
-// Otherwise it usually means that another holder had the mutex. It may also match ErrIndeterminate, but you can try
-// again at once. If a server is frozen, Lock can take 5 s more to give back what that server may still grant.
+// Otherwise it says that another holder probably has the mutex. That is a guess, because the client needs up to 15 s to
+// notice a server that has gone silent. The error may also match ErrIndeterminate, but you can try again at once. If a
+// server is frozen, Lock can take 5 s more to give back what that server may still grant.
 //
 // The other errors are ErrInvalid, ErrAuth and ErrClosed, or ErrBusy if the mutex was lost before Lock could return.
 func (m *Mutex) Lock(ctx context.Context) error {
@@ -84,12 +85,21 @@ func (m *Mutex) Lock(ctx context.Context) error {
 	case <-core.Running().Done():
 		err = m.named(ErrClosed)
 	case <-ctx.Done():
-		err = m.named(failure.OfContext(ctx, core.Clock().Now()-began))
-	}
-	if err != nil && errors.Is(err, ctx.Err()) {
-		if obstacles := core.Obstacles(); obstacles != nil {
-			return fmt.Errorf("%w: no server is serving: %w", err, obstacles)
+		err = failure.OfContext(ctx, core.Clock().Now()-began)
+		if len(m.turn) > 0 { // The turn may be free if ctx had ended before this call.
+			err = fmt.Errorf("not granted, because another goroutine holds or awaits it: %w", err)
 		}
+		err = m.named(err)
+	}
+	if err == nil || !errors.Is(err, ctx.Err()) {
+		return err
+	}
+	if obstacles := core.Obstacles(); obstacles != nil {
+		return fmt.Errorf("%w: no server is serving: %w", err, obstacles)
+	}
+	if sent, ok := errors.AsType[*IndeterminateError](err); ok {
+		text := fmt.Sprintf("not granted, probably because another holder has it: %v", sent.Cause)
+		return m.named(&rewordedError{text: text, err: err})
 	}
 	return err
 }
@@ -114,6 +124,10 @@ func (m *Mutex) TryLock(ctx context.Context) error {
 // It returns ErrLeadLost if the mutex was not held to the end. If only Unlock discovers the loss, onLost is not called.
 // If no server answers, Unlock returns nil, because the work was done in time, and the mutex is free when its lease
 // ends. To unlock a Mutex that is not locked is an error.
+//
+// Call Unlock exactly once for each hold. Like sync.Mutex, a Mutex does not know which goroutine holds it. If another
+// goroutine has locked it meanwhile, a second Unlock frees that hold and returns nil. That goroutine then works on
+// without the mutex, and onLost is not called.
 func (m *Mutex) Unlock(ctx context.Context) error {
 	m.mu.Lock()
 	held := m.held
@@ -188,3 +202,12 @@ func (m *Mutex) finish() {
 }
 
 func (m *Mutex) named(err error) error { return fmt.Errorf("mutex %q: %w", m.name, err) }
+
+// rewordedError has a text of its own, and is err to errors.Is and errors.As.
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.err }

@@ -134,7 +134,7 @@ func TestALossThatUnlockDiscoversIsOnlyItsError(t *testing.T) {
 		grantMutex(r, w.callFor(time.Hour, m.Lock), 2)
 		unlock := w.callFor(0, m.Unlock)
 		r.notHeld(r.release("n#lead.1", 2))
-		unlock.fails(ErrLeadLost, ErrNotHeld)
+		expectText(w, unlock.fails(ErrLeadLost, ErrNotHeld).err, "while this machine and its clock were paused")
 	})
 }
 
@@ -172,6 +172,44 @@ func TestAMutexSaysThatNoServerHasServed(t *testing.T) {
 		call := w.callFor(time.Second, newMutexThatIsNotLost(w).Lock)
 		r.busy(r.acquire("n#lead.0"), wire.BusyRecovering, 30_000)
 		expectText(w, call.fails(context.DeadlineExceeded).err, wire.BusyRecovering.Error())
+	})
+}
+
+func TestAMutexThatTimesOutBehindAHolderSaysSo(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		m := newMutexThatIsNotLost(w)
+		inTheQueue := w.callFor(2*time.Second, m.Lock)
+		r.acquire("n#lead.0")
+		err := w.callFor(time.Second, m.Lock).fails(context.DeadlineExceeded).err
+		expectText(w, err, `mutex "n": not granted, because another goroutine holds or awaits it: gave up after 1s`)
+
+		err = inTheQueue.fails(context.DeadlineExceeded, ErrIndeterminate).err
+		expectText(w, err, `mutex "n": not granted, probably because another holder has it: gave up after 2s`)
+		if _, ok := errors.AsType[*IndeterminateError](err); !ok {
+			w.Errorf("%v has no IndeterminateError", err)
+		}
+	})
+}
+
+func TestLockWaitsForAsLongAsItsContextLasts(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, r := w.one()
+		m := newMutexThatIsNotLost(w)
+		inTheQueue := w.callFor(24*time.Hour, m.Lock)
+		synctest.Wait()
+		forTheTurn := w.callFor(24*time.Hour, m.Lock)
+		go r.pongs()
+		for range 35 { // Together, these waits are longer than any wait but Forever.
+			q := r.seen(wire.OpAcquire)
+			if q.Wait != 120_000 {
+				w.Fatalf("the candidate waits for %d ms, want 2 minutes", q.Wait)
+			}
+			w.pass(2 * time.Minute)
+			r.send(wire.Reply{Op: wire.OpTimeout, Owner: q.Owner, Millis: 5000})
+			inTheQueue.pending()
+			forTheTurn.pending()
+		}
 	})
 }
 

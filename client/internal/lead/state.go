@@ -209,7 +209,8 @@ func (s *state) released(now time.Duration, a action, err error) {
 	case errors.Is(err, failure.ErrNotHeld) && a.op == opReleaseCheck && now >= a.held.Release.Deadline:
 		s.lose(now, fmt.Errorf("the server did not answer until the lease had ended: %w", err))
 	case errors.Is(err, failure.ErrNotHeld) && a.op != opRelease && now < a.held.Release.Deadline:
-		s.lose(now, fmt.Errorf("its key was released by force, or the server has lost it: %w", err))
+		s.lose(now, fmt.Errorf("its key was released by force, or the server has lost it, "+
+			"or it expired while this machine and its clock were paused: %w", err))
 	case !errors.Is(err, failure.ErrUnconfirmed):
 	case s.phase == leading && now < a.held.Release.Deadline:
 		s.release(opReleaseAgain, a.held) // The next change of keys needs this key.
