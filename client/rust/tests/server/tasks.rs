@@ -193,3 +193,27 @@ fn a_runtime_that_stands_still_holds_up_nobody() {
         });
     });
 }
+
+/// Tokio runs a task that another task has woken only after that one, even if other workers are idle.
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_task_that_blocks_under_its_lock_holds_up_no_other() {
+    everywhere(|locks, key| {
+        let runtime = Builder::new_multi_thread().worker_threads(8).build().unwrap();
+        for round in 0..50 {
+            let holders = Arc::new(AtomicU32::new(0));
+            let task = |number| {
+                let (locks, key, holders) = (locks.clone(), format!("{key}-{round}-{number}"), holders.clone());
+                runtime.spawn(async move {
+                    let lock = locks.request(&key, WAIT, LEASE).await.unwrap();
+                    holders.fetch_add(1, Relaxed);
+                    eventually(|| holders.load(Relaxed) == 3);
+                    lock.release_async().await.unwrap();
+                })
+            };
+            for task in (0..3).map(task).collect::<Vec<_>>() {
+                runtime.block_on(task).unwrap();
+            }
+        }
+    });
+}
