@@ -66,10 +66,10 @@ func (b *Broker) NewMutex(name string, lease time.Duration, onLost func(cause er
 // later, and nobody would unlock it. For example, take 10 s for golang-migrate, whose LockTimeout is 15 s, and raise
 // both if another instance's migrations can take longer.
 //
-// If ctx ends first, the error wraps ctx.Err(), and says so if no server could be reached or would grant locks.
-// Otherwise it says that another holder probably has the mutex. That is a guess, because the client needs up to 15 s to
-// notice a server that has gone silent. The error may also match ErrIndeterminate, but you can try again at once. If a
-// server is frozen, Lock can take 5 s more to give back what that server may still grant.
+// If ctx ends first, the error wraps ctx.Err() and names the likely reason: another holder, another goroutine, or no
+// server that grants locks. A server that has just gone silent looks like another holder for about 15 s. The error may
+// also match ErrIndeterminate, but you can try again at once. If a server is frozen, Lock can take 5 s more to give
+// back what that server may still grant.
 //
 // The other errors are ErrInvalid, ErrAuth and ErrClosed, or ErrBusy if the mutex was lost before Lock could return.
 func (m *Mutex) Lock(ctx context.Context) error {
@@ -86,7 +86,7 @@ func (m *Mutex) Lock(ctx context.Context) error {
 		err = m.named(ErrClosed)
 	case <-ctx.Done():
 		err = failure.OfContext(ctx, core.Clock().Now()-began)
-		if len(m.turn) > 0 { // The turn may be free if ctx had ended before this call.
+		if len(m.turn) > 0 && core.Obstacles() == nil { // The turn may be free if ctx had ended before this call.
 			err = fmt.Errorf("not granted, because another goroutine holds or awaits it: %w", err)
 		}
 		err = m.named(err)

@@ -164,7 +164,11 @@ func TestAMutexSaysThatNoServerHasServed(t *testing.T) {
 		synctest.Wait()
 		forTheTurn := w.callFor(time.Second, m.Lock)
 		for _, call := range []*running{forTheTurn, forTheServer} {
-			expectText(w, call.fails(context.DeadlineExceeded).err, "no server is serving: connect to nobody:1")
+			err := call.fails(context.DeadlineExceeded).err
+			expectText(w, err, "no server is serving: connect to nobody:1")
+			if strings.Contains(err.Error(), "another") {
+				w.Errorf("the error of an outage blames a holder: %v", err)
+			}
 		}
 	})
 	inWorld(t, func(w *world) {

@@ -12,9 +12,9 @@ import (
 const (
 	// placeKeptFor is for how long a place is kept, in ns. A shorter wait than that leaves no place.
 	placeKeptFor = 1000 * nanosPerMilli
-	// longWait is the shortest wait, in ns, that always leaves a place. Of a program's shorter waits only the first in
-	// the queue does. The callers of a busy program give up for good, and new ones would pass each place on until it is
-	// the first. One such place gives the program its turns, but many would starve all other programs.
+	// longWait is the shortest wait, in ns, that always leaves a place. A shorter wait leaves one only if it stood
+	// before the other waiters of its program. The callers of a busy program give up for good, and new callers inherit
+	// their places. One such place gives the program its turns, but many would starve all other programs.
 	longWait = 60_000 * nanosPerMilli
 	// maxSearched bounds the search through the waiters of a connection, which can have thousands.
 	maxSearched = 64
