@@ -129,7 +129,7 @@ func (m *Manager) acquireHeld(now Time, s Session, ss *session, r *wire.Request,
 		return
 	}
 	w := m.addWaiter(now, s, ss, id, r)
-	m.restorePlace(now, m.waiters.at(w))
+	m.restorePlace(now, m.waiters.at(w), r.Wait)
 	m.enqueue(now, w, false)
 	if k.flags&endProposed != 0 {
 		m.handOff(now, id)

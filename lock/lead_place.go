@@ -12,13 +12,12 @@ import (
 const (
 	// placeKeptFor is for how long a place is kept, in ns. A shorter wait than that leaves no place.
 	placeKeptFor = 1000 * nanosPerMilli
-	// longWait is the shortest wait, in ns, that always leaves a place. A shorter wait leaves one only if it stood
-	// before the other waiters of its program. The callers of a busy program give up for good, and new callers inherit
-	// their places. One such place gives the program its turns, but many would starve all other programs.
+	// longWait is the shortest wait, in ns, that always leaves a place of its own. See sharesAPlace.
 	longWait = 60_000 * nanosPerMilli
 	// maxSearched bounds the search through the waiters of a connection, which can have thousands.
 	maxSearched = 64
-	// maxPlaces bounds the places, to 384 KiB. Beyond it, a candidate that asks again goes to the end of its queue.
+	// maxPlaces bounds each list of places, to 384 KiB. Beyond it, a candidate that asks again goes to the end of its
+	// queue.
 	maxPlaces = 1 << 14
 )
 
@@ -41,12 +40,11 @@ type places struct {
 }
 
 // keep adds a place, if there is room.
-func (p *places) keep(now Time, name uint64, since int64) {
+func (p *places) keep(now Time, kept place) {
 	p.forgetOld(now)
 	if len(p.sorted) == maxPlaces {
 		return
 	}
-	kept := place{name: name, since: since, until: now.Mono + placeKeptFor}
 	at, _ := slices.BinarySearchFunc(p.sorted, kept, comparePlaces)
 	p.sorted = slices.Insert(p.sorted, at, kept)
 	p.forgetAt = min(p.forgetAt, kept.until)
@@ -101,40 +99,55 @@ func (m *Manager) keepPlace(now Time, p *waiter) {
 	if !ok || waited < placeKeptFor {
 		return
 	}
-	if waited >= longWait || m.wasFirstOfItsProgram(now, p, name) {
-		m.places.keep(now, name, p.since)
-	}
-}
-
-// wasFirstOfItsProgram reports whether p, which has left, stood before the other waiters of its connection for that
-// key, and before the places that are kept for its name. A waiter that was alone on its connection counts as the first
-// in any case, because the places may be those of other programs with the same name.
-func (m *Manager) wasFirstOfItsProgram(now Time, p *waiter, name uint64) bool {
-	earliestOther := int64(Never)
-	w := m.sessions.at(uint32(p.session)).waiters
-	for searched := 0; w != 0 && searched < maxSearched; searched++ {
-		other := m.waiters.at(w)
-		if other.record == p.record {
-			earliestOther = min(earliestOther, other.since)
+	if m.sharesAPlace(p, waited) {
+		_, kept := m.places.best(now, name)
+		_, inherited := m.inherited.best(now, name)
+		if min(kept, inherited) <= p.since {
+			return
 		}
-		w = other.sessionNext
+		m.places.take(now, name) // The better place replaces the one that is kept.
 	}
-	if earliestOther == Never {
-		return true
-	}
-	if w != 0 { // One of the waiters that were not searched may have inherited a better place.
-		return false
-	}
-	_, earliestKept := m.places.best(now, name)
-	return p.since < min(earliestOther, earliestKept)
+	m.places.keep(now, place{name: name, since: p.since, until: now.Mono + placeKeptFor})
 }
 
-// restorePlace gives a new waiter, which is in no queue yet, the place that is kept for it, if there is one.
-func (m *Manager) restorePlace(now Time, p *waiter) {
+// restorePlace gives a new waiter, which is in no queue yet, the place that is kept for it, if there is one. Its wait
+// is in ms.
+func (m *Manager) restorePlace(now Time, p *waiter, waitMillis uint32) {
 	if len(m.places.sorted) == 0 { // Every waiter comes here, and there is seldom a place.
 		return
 	}
-	if name, ok := m.placeName(p); ok {
-		p.since = min(p.since, m.places.take(now, name))
+	name, ok := m.placeName(p)
+	if !ok {
+		return
 	}
+	since := m.places.take(now, name)
+	if since == Never {
+		return
+	}
+	p.since = min(p.since, since)
+	if wait := int64(waitMillis) * nanosPerMilli; m.sharesAPlace(p, wait) {
+		timesOutAt := int64(tickAfter(now.Mono+wait) << tickShift)
+		m.inherited.keep(now, place{name: name, since: since, until: timesOutAt})
+	}
+}
+
+// sharesAPlace reports whether p, with a wait of so many ns, is one of several short waits of a program for a lead.
+// These have one place together. The callers of a busy program give up for good, and new callers inherit their places.
+// One such place gives the program its turns, but many would starve all other programs.
+//
+// Only the connection shows that the callers belong to one program, because several programs may have one name. But the
+// place belongs to the name, because a client spreads its calls over its connections.
+func (m *Manager) sharesAPlace(p *waiter, wait int64) bool {
+	if wait >= longWait {
+		return false
+	}
+	w := m.sessions.at(uint32(p.session)).waiters
+	for searched := 0; w != 0 && searched < maxSearched; searched++ {
+		other := m.waiters.at(w)
+		if other != p && other.record == p.record {
+			return true
+		}
+		w = other.sessionNext
+	}
+	return false
 }

@@ -15,7 +15,8 @@ func (r *modelRun) leadRequest() *wire.Request {
 	if r.c.pick(8) == 0 {
 		name = strings.Repeat("e", 121)
 	}
-	q := &wire.Request{Owner: uint64(1 + r.c.pick(20)), Wait: []uint32{0, 999, 1000, 1000, 1000, 120_000}[r.c.pick(6)]}
+	waits := []uint32{0, 999, 1000, 1000, 1000, 5000, 120_000}
+	q := &wire.Request{Owner: uint64(1 + r.c.pick(20)), Wait: waits[r.c.pick(len(waits))]}
 	if r.c.pick(3) == 0 {
 		q.Key, q.Lease = []byte(wire.LeadKey(name, 1)), []uint32{1000, 3000, 5000}[r.c.pick(3)]
 	} else {
@@ -53,8 +54,7 @@ func TestLeadsAgainstNaiveModel(t *testing.T) {
 	}
 	for _, rule := range []string{
 		"a hand-off parks", "a parked queue is woken", "a leader passes a parked queue", "a refusal shows key 1",
-		"a place is restored", "the first wait of a connection leaves a place",
-		"a wait behind one of its connection leaves no place", "a wait behind a place of its name leaves no other",
+		"a place is restored", "a shared place is kept", "a kept place is better", "an inherited place is better",
 	} {
 		if seen[rule] < int(seeds) {
 			t.Errorf("%q has happened only %d times", rule, seen[rule])

@@ -11,8 +11,8 @@ import (
 
 // modelPlace is left by a candidate whose wait has ended. Its times are in monotonic ns.
 type modelPlace struct {
-	client, key   string
-	since, leftAt int64
+	client, key  string
+	since, until int64
 }
 
 // leads reports whether w waits for a key of a lead with the lease of a leader, and may go first.
@@ -75,26 +75,39 @@ func (m *model) keepPlace(now Time, w *modelWaiter) {
 	if !w.isCandidate() || w.v0 || waited < time.Second {
 		return
 	}
-	isBeside := func(other *modelWaiter) bool { return other.session == w.session && other.key == w.key }
-	if waited < time.Minute && slices.ContainsFunc(m.waiters, isBeside) {
-		waitsAhead := func(other *modelWaiter) bool { return isBeside(other) && other.began() <= w.began() }
-		isKeptAhead := func(p modelPlace) bool { return m.isPlaceFor(now, p, w) && p.since <= w.began() }
+	if m.sharesAPlace(w, waited) {
+		kept, inherited := m.bestPlace(now, m.places, w), m.bestPlace(now, m.inherited, w)
 		switch {
-		case slices.ContainsFunc(m.waiters, waitsAhead):
-			m.seen["a wait behind one of its connection leaves no place"]++
+		case inherited >= 0 && m.inherited[inherited].since <= w.began():
+			m.seen["an inherited place is better"]++
 			return
-		case slices.ContainsFunc(m.places, isKeptAhead):
-			m.seen["a wait behind a place of its name leaves no other"]++
+		case kept >= 0 && m.places[kept].since <= w.began():
+			m.seen["a kept place is better"]++
 			return
+		case kept >= 0:
+			m.places = slices.Delete(m.places, kept, kept+1)
 		}
-		m.seen["the first wait of a connection leaves a place"]++
+		m.seen["a shared place is kept"]++
 	}
-	m.places = append(m.places, modelPlace{m.names[w.session], w.key, w.began(), now.Mono})
+	m.places = append(m.places, modelPlace{m.names[w.session], w.key, w.began(), now.Mono + int64(time.Second)})
 }
 
-// isPlaceFor reports whether the client of w has left p at the key of w within the last second.
-func (m *model) isPlaceFor(now Time, p modelPlace, w *modelWaiter) bool {
-	return p.client == m.names[w.session] && p.key == w.key && now.Mono-p.leftAt < int64(time.Second)
+// sharesAPlace reports whether rule 5 applies to w, which is not among the waiters.
+func (m *model) sharesAPlace(w *modelWaiter, wait time.Duration) bool {
+	isBeside := func(other *modelWaiter) bool { return other.session == w.session && other.key == w.key }
+	return wait < time.Minute && slices.ContainsFunc(m.waiters, isBeside)
+}
+
+// bestPlace returns the index of the best of places that the client of w still has at its key, or -1.
+func (m *model) bestPlace(now Time, places []modelPlace, w *modelWaiter) int {
+	best := -1
+	for i, p := range places {
+		fits := p.client == m.names[w.session] && p.key == w.key && now.Mono < p.until
+		if fits && (best < 0 || p.since < places[best].since) {
+			best = i
+		}
+	}
+	return best
 }
 
 // firstToTimeOut returns the one of waits, which are all due at one tick, that the manager has answered first. That
@@ -111,18 +124,18 @@ func (m *model) firstToTimeOut(waits []*modelWaiter) *modelWaiter {
 }
 
 // restorePlace gives a candidate the best place that its client has left at its key within the last second.
-func (m *model) restorePlace(now Time, w *modelWaiter) {
-	best := -1
-	for i, p := range m.places {
-		if m.isPlaceFor(now, p, w) && (best < 0 || p.since < m.places[best].since) {
-			best = i
-		}
-	}
+func (m *model) restorePlace(now Time, w *modelWaiter, wait time.Duration) {
+	best := m.bestPlace(now, m.places, w)
 	if best < 0 || !w.isCandidate() || w.v0 {
 		return
 	}
 	m.seen["a place is restored"]++
-	w.since = min(w.since, m.places[best].since)
+	place := m.places[best]
+	w.since = min(w.since, place.since)
+	if m.sharesAPlace(w, wait) {
+		place.until = int64(w.due << tickShift)
+		m.inherited = append(m.inherited, place)
+	}
 	m.places = slices.Delete(m.places, best, best+1)
 }
 

@@ -14,23 +14,24 @@ import (
 // looks for. Where the rules leave the order open (keys whose leases end in one tick) it follows the manager, whose
 // proposals it is given; all else it decides by itself.
 type model struct {
-	t        testing.TB
-	limits   Limits
-	keys     map[string]*modelKey
-	sessions map[Session]bool // true: open; false: ended, but its number is taken
-	waiters  []*modelWaiter   // all that are unanswered
-	pending  []*modelProposal
-	counter  uint64
-	leading  bool
-	refuse   wire.Busy
-	retryAt  int64
-	began    int64            // to serve; 0: never said
-	recalled map[string]int64 // by owner and key: how long ago, without stalls
-	batchAt  int64
-	names    map[Session]string
-	v0       map[Session]bool
-	places   []modelPlace
-	seen     map[string]int // How often each rule of leads has had an effect.
+	t         testing.TB
+	limits    Limits
+	keys      map[string]*modelKey
+	sessions  map[Session]bool // true: open; false: ended, but its number is taken
+	waiters   []*modelWaiter   // all that are unanswered
+	pending   []*modelProposal
+	counter   uint64
+	leading   bool
+	refuse    wire.Busy
+	retryAt   int64
+	began     int64            // to serve; 0: never said
+	recalled  map[string]int64 // by owner and key: how long ago, without stalls
+	batchAt   int64
+	names     map[Session]string
+	v0        map[Session]bool
+	places    []modelPlace
+	inherited []modelPlace
+	seen      map[string]int // How often each rule of leads has had an effect.
 
 	commands []Command // of the manager in this step, to be matched
 	answers  []Verdict
@@ -271,7 +272,7 @@ func (m *model) acquire(now Time, s Session, r *wire.Request) {
 		m.busy(s, wire.BusyTooManyWaiters, r.Owner)
 		return
 	}
-	m.restorePlace(now, w)
+	m.restorePlace(now, w, time.Duration(r.Wait)*time.Millisecond)
 	k.parked = k.parked || parks
 	m.waiters = append(m.waiters, w)
 	k.queue = append(k.queue, w)

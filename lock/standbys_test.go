@@ -21,10 +21,21 @@ type crowd struct {
 	leaders   []*worker // leaders has the worker of each tenure.
 }
 
-// worker is a candidate or a leader. The workers of one program share a session.
+// program is a client. Like ours, it takes its connections in turn.
+type program struct {
+	sessions []Session
+	requests int
+}
+
+func (p *program) nextSession() Session {
+	p.requests++
+	return p.sessions[p.requests%len(p.sessions)]
+}
+
+// worker is a candidate or a leader.
 type worker struct {
 	*crowd
-	session  Session
+	program  *program
 	delay    int64  // A message takes this many ms in either direction.
 	wait     uint32 // wait is the wait of each acquire as a candidate, in ms.
 	givesUp  bool   // It neither asks again after a timeout, nor after its turn.
@@ -77,24 +88,30 @@ func (c *crowd) pass(span time.Duration) {
 }
 
 func (c *crowd) addWorker(delay int64) *worker {
-	w := &worker{crowd: c, session: c.connect(fmt.Sprint(c.now)), delay: delay, wait: 120_000}
+	w := &worker{crowd: c, program: c.addProgram(fmt.Sprint(c.now), 1), delay: delay, wait: 120_000}
 	w.campaign(0)
 	return w
 }
 
-func (c *crowd) connect(name string) Session { return c.m.OpenSession(Client{Name: name}) }
+func (c *crowd) addProgram(name string, connections int) *program {
+	p := &program{}
+	for range connections {
+		p.sessions = append(p.sessions, c.m.OpenSession(Client{Name: name}))
+	}
+	return p
+}
 
 // addLoop adds a worker to a program. It asks again after each wait of so many ms.
-func (c *crowd) addLoop(program Session, wait uint32) *worker {
-	w := &worker{crowd: c, session: program, delay: 1, wait: wait}
+func (c *crowd) addLoop(p *program, wait uint32) *worker {
+	w := &worker{crowd: c, program: p, delay: 1, wait: wait}
 	w.campaign(0)
 	return w
 }
 
 // turns counts the tenures of a program.
-func (c *crowd) turns(program Session) (count int) {
+func (c *crowd) turns(p *program) (count int) {
 	for _, w := range c.leaders {
-		if w.session == program {
+		if w.program == p {
 			count++
 		}
 	}
@@ -117,7 +134,7 @@ func (w *worker) acquire(index int, wait, lease uint32, then func(key *heldKey, 
 		}
 		w.after(w.delay, func() { then(key, r.Millis) })
 	}
-	w.after(w.delay, func() { w.m.Acquire(w.time(), w.session, request) })
+	w.after(w.delay, func() { w.m.Acquire(w.time(), w.program.nextSession(), request) })
 }
 
 func (w *worker) release(key *heldKey) {
@@ -125,7 +142,7 @@ func (w *worker) release(key *heldKey) {
 		return
 	}
 	request := &wire.Request{Owner: key.owner, Token: key.token, Key: []byte(wire.LeadKey("n", key.index))}
-	w.after(w.delay, func() { w.m.Release(w.time(), w.session, request) })
+	w.after(w.delay, func() { w.m.Release(w.time(), w.program.nextSession(), request) })
 }
 
 // campaign waits for one key, and then tries the other.
@@ -236,50 +253,55 @@ func TestWorkersLeadInTheOrderOfTheirArrival(t *testing.T) {
 
 // A round of five turns takes longer than a wait of 5 s, so a loop gets its turn only if it keeps its place.
 func TestAProgramWithSeveralLoopsGetsItsTurns(t *testing.T) {
-	for _, loops := range []int{1, 2, 4} {
-		for _, apart := range []time.Duration{0, 300 * time.Millisecond, 1200 * time.Millisecond} {
+	for _, test := range []struct{ loops, connections int }{{1, 2}, {2, 1}, {2, 2}, {4, 1}, {4, 2}, {200, 2}} {
+		for _, apart := range []time.Duration{0, 30 * time.Millisecond, 1200 * time.Millisecond} {
 			c := newCrowd(3000)
 			c.work = 2300
-			var others []Session
+			var others []*program
 			for i, wait := range []uint32{120_000, 5000, 120_000, 5000} {
-				others = append(others, c.connect(fmt.Sprint("other-", i)))
+				others = append(others, c.addProgram(fmt.Sprint("other-", i), test.connections))
 				c.addLoop(others[i], wait)
 				c.pass(70 * time.Millisecond)
 			}
-			program := c.connect("program")
-			for range loops {
-				c.addLoop(program, 5000)
-				c.pass(apart)
+			loops := c.addProgram("loops", test.connections)
+			for range test.loops {
+				c.addLoop(loops, 5000)
+				c.pass(apart / time.Duration(test.loops))
 			}
 			c.pass(3 * time.Minute)
-			// The program has come last, so it may be one turn behind. No loop gets more than its share.
+			// The program has come last, so it may be one turn behind.
 			for _, other := range others {
-				if got, theirs := c.turns(program), c.turns(other); got < theirs-1 || got > loops*theirs {
-					t.Errorf("%d loops, %v apart, get %d turns, and another program %d", loops, apart, got, theirs)
+				if got, theirs := c.turns(loops), c.turns(other); got < theirs-1 || theirs < 9 {
+					t.Errorf("%+v, started within %v: %d turns, and %d for another program", test, apart, got, theirs)
 				}
 			}
 		}
 	}
 }
 
-// Each call of the busy program gives up for good. Those that were there first may still get their turns.
+// Each call of the busy program gives up for good. The patient caller waits for the calls that were there first, for
+// the turn that is under way when those have timed out, and for one turn more.
 func TestAPatientCallerIsServedBesideABusyProgram(t *testing.T) {
-	const work = 700
-	for _, perSecond := range []time.Duration{3, 10, 30} {
-		for _, wait := range []uint32{2000, 10_000} {
-			c := newCrowd(3000)
-			c.work = work
-			busy := c.connect("busy")
-			patient := c.addLoop(c.connect("patient"), wait+3*work)
-			patient.givesUp = true
-			for call := range 10 {
-				for end := c.now + int64(patient.wait+work); c.now < end; c.pass(time.Second / perSecond) {
-					c.addLoop(busy, wait).givesUp = true
+	const work = 500
+	for _, connections := range []int{1, 2, 3} {
+		for _, perSecond := range []time.Duration{3, 10, 30} {
+			for _, wait := range []uint32{2000, 2050, 10_000} {
+				c := newCrowd(3000)
+				c.work = work
+				busy := c.addProgram("busy", connections)
+				patient := c.addLoop(c.addProgram("patient", 1), wait+2*work+100)
+				patient.givesUp = true
+				for call := range 10 {
+					for end := c.now + int64(patient.wait+work); c.now < end; c.pass(time.Second / perSecond) {
+						c.addLoop(busy, wait).givesUp = true
+					}
+					if c.turns(patient.program) != call+1 {
+						t.Errorf("call %d has failed beside %d calls a second on %d connections, with waits of %d ms",
+							call, perSecond, connections, wait)
+						break
+					}
+					patient.campaign(0)
 				}
-				if c.turns(patient.session) != call+1 {
-					t.Fatalf("beside %d calls a second with waits of %d ms, call %d has failed", perSecond, wait, call)
-				}
-				patient.campaign(0)
 			}
 		}
 	}
