@@ -96,6 +96,8 @@ class LocksTest(unittest.TestCase):
 import os, time, ticketing_locks
 locks = ticketing_locks.Locks()
 reader, writer = os.pipe()
+def say(number):  # Both processes write at once. With PYTHONUNBUFFERED, print writes the newline separately.
+    os.write(1, b"%d\\n" % number)
 with locks.lock("token-1") as held:
     if os.fork() == 0:
         try:
@@ -103,12 +105,12 @@ with locks.lock("token-1") as held:
         except ticketing_locks.Unconfirmed:
             os.write(writer, b"x")
         with locks.lock("releases") as lock:
-            print(lock.token, flush=True)
+            say(lock.token)
         time.sleep(60)
     os.read(reader, 1)
     with locks.lock("releases") as lock:
-        print(lock.token, flush=True)
-print(locks._child.process.pid, flush=True)
+        say(lock.token)
+say(locks._child.process.pid)
 """
         environ = {**os.environ, "TICKETING_BINARY": FAKE, "PYTHONPATH": os.path.dirname(os.path.abspath(__file__))}
         parent = subprocess.Popen(
