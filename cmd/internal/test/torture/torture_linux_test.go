@@ -25,7 +25,7 @@ var (
 	only  = flag.String("only", "", "end processes only by the faults whose names contain this, and in each round")
 )
 
-const root = "../.."
+const root = "../../../.."
 
 // torture is one cluster, or a single server, and all that is done to it.
 type torture struct {

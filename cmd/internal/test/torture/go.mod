@@ -1,4 +1,4 @@
-module ticketing.internal/cmd/torture
+module ticketing.internal/cmd/internal/test/torture
 
 go 1.26.0
 
@@ -13,4 +13,4 @@ require (
 	golang.org/x/sys v0.51.0 // indirect
 )
 
-replace ticketing.internal => ../..
+replace ticketing.internal => ../../../..
