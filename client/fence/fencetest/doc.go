@@ -3,7 +3,7 @@
 //
 //	fence_test.go      paused and competing holders, on each database and at each isolation level
 //	example_test.go    the README's first example, with a real lock server
-//	example_*_test.go  the examples of docs/guides/recipes.md that fence. client/examples has the others
+//	example_*_test.go  the other examples that fence. client/examples has those that do not
 //	recipes_*_test.go  the tests of those examples, and of the Go on that page
 //	frozen_test.go     holders that stop inside their transactions, and must not block the next holder
 //	schema_test.go     processes that make the table at once

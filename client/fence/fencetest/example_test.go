@@ -79,15 +79,20 @@ func recordSale(ctx context.Context, db *sql.DB, t *client.Ticket, orderID strin
 	return tx.Commit()
 }
 
-func TestTheReadmeShowsSellSeat(t *testing.T) {
-	page, pageErr := os.ReadFile("../README.md")
-	source, sourceErr := os.ReadFile("example_test.go")
-	if err := errors.Join(pageErr, sourceErr); err != nil {
+func TestTheReadmeShowsTheTestedExamples(t *testing.T) {
+	page, err := os.ReadFile("../README.md")
+	if err != nil {
 		t.Fatal(err)
 	}
-	example := regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(page)
-	if example == nil || !strings.Contains(string(source), string(example[1])) {
-		t.Error("the README's first example differs from sellSeat")
+	files := []string{"example_test.go", "example_mysql_test.go"}
+	examples := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(page, -1)
+	if len(examples) != len(files) {
+		t.Fatalf("the README has %d examples, want %d", len(examples), len(files))
+	}
+	for i, file := range files {
+		if source, err := os.ReadFile(file); !strings.Contains(string(source), string(examples[i][1])) {
+			t.Errorf("the README's example differs from %s (%v)", file, err)
+		}
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -130,32 +128,57 @@ func frozenWorker(l recipetest.Ledger) {
 	l.Expect("next")
 }
 
-// frozenOnMySQL tries the session variables that the README names. MariaDB also has the one of MySQL.
-func frozenOnMySQL(t *testing.T, db *sql.DB, source string) {
-	page, err := os.ReadFile("../README.md")
-	recipetest.ExpectError(t, err, nil)
-	products := []string{"MySQL"}
-	if strings.HasSuffix(mysqlProgram(t), "mariadbd") {
-		products = append(products, "MariaDB")
-	}
-	for _, product := range products {
-		setting := regexp.MustCompile(`\| ` + product + " .* session variable `(.*?)`").FindSubmatch(page)
-		if setting == nil {
-			t.Fatalf("the README names no session variable for %s", product)
-		}
-		key := "frozen on " + product
-		frozen, err := open(t, "mysql", source+"?"+string(setting[1])).BeginTx(t.Context(), nil)
-		recipetest.ExpectError(t, err, nil)
-		recipetest.ExpectError(t, fence.MySQL.Check(t.Context(), frozen, key, 41), nil)
+func frozenOnMySQL(t *testing.T, db *sql.DB) {
+	nothing := func(*sql.Tx) error { return nil }
+	err := fencedOnMySQL(t.Context(), db, "frozen", 41, func(*sql.Tx) error {
 		overtake(t, longestPause, func(ctx context.Context) error {
-			next, err := db.BeginTx(ctx, nil)
-			if err != nil {
-				return err
-			}
-			return errors.Join(fence.MySQL.Check(ctx, next, key, 42), next.Commit())
+			return fencedOnMySQL(ctx, db, "frozen", 42, nothing)
 		})
-		if frozen.Commit() == nil {
-			t.Errorf("with %s, the frozen holder has committed", setting[1])
-		}
+		return nil
+	})
+	if err == nil {
+		t.Error("the frozen holder has committed")
+	}
+}
+
+// idleAfterFencing checks that the timeout does not reach the next user of the connection, however the work has ended.
+func idleAfterFencing(t *testing.T, source string) {
+	for name, outcome := range map[string]error{
+		"commit": nil, "failure": recipetest.ErrOnPurpose, "cancellation": context.Canceled,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := open(t, "mysql", source)
+			db.SetMaxOpenConns(1)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			err := fencedOnMySQL(ctx, db, name, 41, func(*sql.Tx) error {
+				if outcome == context.Canceled {
+					cancel()
+				}
+				return outcome
+			})
+			recipetest.ExpectError(t, err, outcome)
+
+			conn, err := db.Conn(t.Context()) // The pool would hide a closed connection by opening another.
+			recipetest.ExpectError(t, err, nil)
+			defer conn.Close()
+			recipetest.ExpectError(t, conn.PingContext(t.Context()), nil)
+			<-time.After(4 * time.Second)
+			recipetest.ExpectError(t, conn.PingContext(t.Context()), nil)
+		})
+	}
+}
+
+// frozenOnMariaDB tries the variable that the README names for all connections.
+func frozenOnMariaDB(t *testing.T, db *sql.DB, source string) {
+	frozen, err := open(t, "mysql", source+"?idle_transaction_timeout=3").BeginTx(t.Context(), nil)
+	recipetest.ExpectError(t, err, nil)
+	recipetest.ExpectError(t, fence.MySQL.Check(t.Context(), frozen, "idle", 41), nil)
+	overtake(t, longestPause, func(ctx context.Context) error {
+		return fencedOnMySQL(ctx, db, "idle", 42, func(*sql.Tx) error { return nil })
+	})
+	if frozen.Commit() == nil {
+		t.Error("the frozen holder has committed")
 	}
 }

@@ -44,7 +44,11 @@ func TestMySQL(t *testing.T) {
 	}
 	d.run(t)
 
-	t.Run("a frozen holder", func(t *testing.T) { frozenOnMySQL(t, db, source) })
+	t.Run("a frozen holder", func(t *testing.T) { frozenOnMySQL(t, db) })
+	t.Run("an idle connection after fencing", func(t *testing.T) { idleAfterFencing(t, source) })
+	if filepath.Base(mysqlProgram(t)) == "mariadbd" {
+		t.Run("a frozen holder on MariaDB", func(t *testing.T) { frozenOnMariaDB(t, db, source) })
+	}
 	t.Run("a character set in which a backslash can end a character", func(t *testing.T) {
 		for _, charset := range []string{"gbk", "big5", "sjis"} {
 			other := openSession(t, fence.MySQL, "mysql", source+"?interpolateParams=true", "SET NAMES "+charset)
@@ -97,6 +101,10 @@ func startMySQL(t *testing.T) (db *sql.DB, source string) {
 		install := filepath.Join(filepath.Dir(program), "../bin/mariadb-install-db")
 		s.run(install, append(flags, "--auth-root-authentication-method=normal", "--skip-test-db")...)
 	} else {
+		if s.account != nil { // Another account may be unable to read the program, if it is in root's clone.
+			s.account = nil
+			flags = append(flags, "--user=root")
+		}
 		s.run(program, append(flags, "--initialize-insecure")...)
 		flags = append(flags, "--mysqlx=off", "--skip-log-bin")
 	}

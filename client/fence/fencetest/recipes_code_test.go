@@ -7,7 +7,7 @@ import (
 	"ticketing.internal/client/fence"
 )
 
-// This file has the Go blocks of docs/guides/recipes.md. TestRecipesAreThoseOfThePage compares the two.
+// This file has the fenced write of docs/guides/recipes.md. TestRecipesAreThoseOfThePage compares the two.
 
 func fenced(ctx context.Context, db *sql.DB, key string, token uint64,
 	work func(*sql.Tx) error) error {

@@ -17,12 +17,13 @@ import (
 	"ticketing.internal/server/servertest"
 )
 
-// recipeBlocks returns the Go blocks of docs/guides/recipes.md.
+// recipeBlocks returns the Go blocks of docs/guides/recipes.md, from "A fenced write" on.
 func recipeBlocks(t *testing.T) (blocks []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/guides/recipes.md")
 	recipetest.ExpectError(t, err, nil)
-	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	_, fencing, _ := strings.Cut(string(page), "\n## A fenced write\n")
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(fencing, -1) {
 		blocks = append(blocks, block[1])
 	}
 	return blocks

@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
@@ -76,7 +77,7 @@ class ShopTest(unittest.TestCase):
         status, _ = self.buy_and_lose_the_lease("free_seats", lambda: None)
         self.assertEqual((status, self.show.free_seats), (200, 2))
 
-    @unittest.skipUnless(connection.vendor == "postgresql", "elsewhere, the timeout is a setting of the connection")
+    @unittest.skipIf(connection.vendor == "sqlite", "SQLite has no timeout for idle transactions")
     def test_the_next_buyer_goes_on_while_a_holder_is_frozen(self):
         def buy_and_retry():
             status = self.buy()
@@ -89,6 +90,25 @@ class ShopTest(unittest.TestCase):
 
         with ThreadPoolExecutor() as pool, connection.execute_wrapper(freeze), self.assertRaises(DatabaseError):
             self.buy()
+        self.show.refresh_from_db()
+        self.assertEqual(self.show.free_seats, 2)
+
+    @unittest.skipUnless(connection.vendor == "mysql", "elsewhere, the timeout ends with the transaction")
+    def test_the_connection_may_idle_after_a_sale(self):
+        self.assertEqual(self.buy(), 200)
+        time.sleep(4)
+        self.show.refresh_from_db()
+        self.assertEqual(self.show.free_seats, 2)
+
+    @unittest.skipUnless(connection.vendor == "mysql", "elsewhere, the timeout ends with the transaction")
+    def test_a_sale_stands_if_the_holder_freezes_after_its_commit(self):
+        def freeze(execute, statement, *rest):
+            if statement.endswith("DEFAULT"):
+                time.sleep(4)
+            return execute(statement, *rest)
+
+        with connection.execute_wrapper(freeze), self.assertLogs(views.logger):  # The lease ends meanwhile.
+            self.assertEqual(self.buy(), 200)
         self.show.refresh_from_db()
         self.assertEqual(self.show.free_seats, 2)
 

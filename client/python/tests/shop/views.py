@@ -1,6 +1,7 @@
 import logging
+from contextlib import contextmanager
 
-from django.db import connection, transaction
+from django.db import DatabaseError, InterfaceError, connection, transaction
 from django.http import HttpResponse
 from django.shortcuts import get_object_or_404
 from django.views.decorators.http import require_POST
@@ -9,7 +10,7 @@ from ticketing_locks import Error, Locks, fence
 
 from .models import Show
 
-locks = Locks()
+locks = Locks(transport="native")
 logger = logging.getLogger(__name__)
 
 
@@ -27,12 +28,31 @@ def buy_seat(request, show_id):
     return response
 
 
-@transaction.atomic(durable=True)
+@contextmanager
+def limited_transaction():
+    """If this process freezes or its machine vanishes, the database rolls back after 3 s."""
+    if connection.vendor == "mysql":
+        execute("SET SESSION wait_timeout = 3")
+    try:
+        with transaction.atomic(durable=True):
+            if connection.vendor == "postgresql":
+                execute("SET LOCAL idle_in_transaction_session_timeout = '3s'")
+            yield
+    finally:
+        if connection.vendor == "mysql":
+            try:
+                execute("SET SESSION wait_timeout = DEFAULT")
+            except (DatabaseError, InterfaceError):  # This must not hide that a sale has committed.
+                connection.close()
+
+
+def execute(statement):
+    with connection.cursor() as cursor:
+        cursor.execute(statement)
+
+
+@limited_transaction()
 def sell_seat(lock, show_id):
-    if connection.vendor == "postgresql":
-        # If this process freezes or its machine vanishes, the database lets the next holder go on.
-        with connection.cursor() as cursor:
-            cursor.execute("SET LOCAL idle_in_transaction_session_timeout = '3s'")
     fence.check(connection, lock.key, lock.token)  # Before anything is read.
     show = get_object_or_404(Show, pk=show_id)
     if show.free_seats == 0:
