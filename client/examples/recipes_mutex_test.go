@@ -5,6 +5,8 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/golang-migrate/migrate/v4/database/postgres"
+	"github.com/golang-migrate/migrate/v4/source/iofs"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
 	"github.com/pressly/goose/v3/lock/locktesting"
@@ -55,4 +57,43 @@ func TestRecipeOfAMutexStopsTheMigrationAtALoss(t *testing.T) {
 	quick := migrationOf("1_quick.sql", "INSERT INTO ledger (label) VALUES ('repeated');")
 	recipetest.ExpectError(t, migrate(t.Context(), broker, db, quick), nil)
 	runs.Expect("repeated")
+}
+
+func TestRecipeOfGolangMigrateLeavesTheDatabaseCleanAtALoss(t *testing.T) {
+	t.Parallel()
+	db := startPostgres(t)
+	server := servertest.Start(t)
+	runs := recipetest.NewLedger(t, db)
+	files := fstest.MapFS{
+		"1_slow.up.sql": {Data: []byte("INSERT INTO ledger (label) SELECT 'first' FROM pg_sleep(2)")},
+		"2_next.up.sql": {Data: []byte("INSERT INTO ledger (label) VALUES ('second')")},
+	}
+	start := func(broker *client.Broker) <-chan error {
+		migrations, err := iofs.New(files, ".")
+		recipetest.ExpectError(t, err, nil)
+		driver, err := postgres.WithInstance(db, &postgres.Config{})
+		recipetest.ExpectError(t, err, nil)
+		result := make(chan error, 1)
+		go func() { result <- migrateUp(broker, migrations, driver) }()
+		return result
+	}
+
+	// The first migration waits for this transaction, so the mutex is lost while that migration runs.
+	obstacle, err := db.Begin()
+	recipetest.ExpectError(t, err, nil)
+	_, err = obstacle.Exec("LOCK ledger")
+	recipetest.ExpectError(t, err, nil)
+	broker := server.Broker()
+	first := start(broker)
+	awaitPostgresLock(t, db, "relation = 'ledger'::regclass AND NOT granted")
+	broker.Close()
+	recipetest.ExpectError(t, obstacle.Rollback(), nil)
+	recipetest.ExpectError(t, <-first, client.ErrLeadLost)
+	runs.Expect("first")
+
+	server.EndLease("schema")
+	for range 2 { // The second instance finds nothing to do.
+		recipetest.ExpectError(t, <-start(server.Broker()), nil)
+		runs.Expect("first second")
+	}
 }
