@@ -58,7 +58,7 @@ def recipe(page, heading, *changes):
     for old, new in changes:
         assert old in code, old
         code = code.replace(old, new)
-    return code
+    return code.replace('Locks(transport="native")', "Locks()")  # Programs with the pipe use these recipes too.
 
 
 class RecipeCase(ClusterCase):

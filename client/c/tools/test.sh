@@ -19,13 +19,13 @@ c_without_openssl() {
   }
   mkdir "$copy"
   cp c/ticketing.{c,h} "$copy"
-  readme c c | sed '/^}/q' >"$copy/first.c"
+  readme c c | sed 's/TICKETING_NATIVE/TICKETING_AUTO/; /^}/q' >"$copy/first.c"
   (cd "$copy" && cc first.c ticketing.c -pthread -o first)
   TICKETING_TRANSPORT=native timeout 60 "$copy/first" 2>"$copy/errors" | grep '^holding'
   grep 'TICKETING_TRANSPORT=native is ignored' "$copy/errors"
   TICKETING_TRANSPORT=pipe "$copy/first" 2>&1 >/dev/null | diff /dev/null -
   TICKETING_TRANSPORT=native TICKETING_BINARY='' PATH=/dev/null "$copy/first" | grep 'has no native transport'
-  readme c cpp >"$scratch/first.cpp"
+  readme c cpp | sed s/TICKETING_NATIVE/TICKETING_AUTO/ >"$scratch/first.cpp"
   c++ -Wall -Wextra -Wpedantic -Werror -Ic -o "$scratch/first" "$scratch/first.cpp" "$copy/ticketing.c" -pthread
   timeout 60 "$scratch/first" | grep '^holding'
 

@@ -38,8 +38,8 @@ csharp_on_dotnet() (
   } >"$scratch/Readme.cs"
   program=$(compile Readme "$scratch/Readme.cs" "$csharp"/{src/Usings.cs,tests/readme/Readme.cs})
   shop=$(compile Example "$csharp/Example.cs")
+  native_by_itself dotnet "$program" | grep '^holding'
   for transport in native pipe; do
-    TICKETING_TRANSPORT=$transport timeout 60 dotnet "$program" | grep '^holding'
     TICKETING_TRANSPORT=$transport example dotnet "$shop"
   done
   [ -z "${LONG:-}" ] || csharp_other_builds "$dotnet_root"

@@ -8,8 +8,8 @@ java() {
   readme java java >"$scratch/First.java"
   mvn -B -q -f java org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath \
     -DincludeArtifactIds=sqlite-jdbc -Dmdep.outputFile="$scratch/sqlite-driver"
+  native_by_itself java -cp "$jar" "$scratch/First.java" | grep '^holding'
   for transport in native pipe; do
-    TICKETING_TRANSPORT=$transport timeout 60 java -cp "$jar" "$scratch/First.java" | grep '^holding'
     TICKETING_TRANSPORT=$transport example java -cp "$jar:$(<"$scratch/sqlite-driver")" java/Example.java
   done
   [ -n "${LONG:-}" ] || return 0

@@ -4,9 +4,8 @@ javascript() {
   have node npm || return 0
   local transport
   (cd javascript && timeout 600 node --test --test-concurrency=2 && npm pack --dry-run 2>/dev/null)
+  readme javascript js | (cd javascript && native_by_itself node --input-type=module) | grep '^holding'
   for transport in native pipe; do
-    readme javascript js | (cd javascript && TICKETING_TRANSPORT=$transport timeout 60 node --input-type=module) |
-      grep '^holding'
     TICKETING_TRANSPORT=$transport example node javascript/example.js
   done
 }

@@ -7,8 +7,8 @@ python() {
   # These tests start hundreds of programs. Without a cache of bytecode, each of them would compile the client anew.
   (cd python && PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX=$scratch/bytecode \
     timeout 600 python3 -W error -m unittest discover -s tests -t .)
+  readme python python | PYTHONPATH=python native_by_itself python3 -W error - | grep '^holding'
   for transport in native pipe; do
-    readme python python | TICKETING_TRANSPORT=$transport PYTHONPATH=python timeout 60 python3 -W error - | grep '^holding'
     TICKETING_TRANSPORT=$transport example python3 python/example.py
   done
   if [ -z "${LONG:-}" ]; then

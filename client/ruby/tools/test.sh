@@ -16,8 +16,8 @@ ruby() {
     command ruby -e 'exit Gem.find_files(ARGV[0]).any?' "$library.rb" || missing+=("ruby: no gem $library")
   done
   (cd ruby && gem build --silent --output "$scratch/locks.gem" ticketing_locks.gemspec)
+  readme ruby ruby | native_by_itself ruby -w -Iruby/lib | grep '^holding'
   for transport in native pipe; do
-    readme ruby ruby | TICKETING_TRANSPORT=$transport timeout 60 ruby -w -Iruby/lib | grep '^holding'
     TICKETING_TRANSPORT=$transport example ruby -w -Iruby/lib ruby/example.rb
   done
   [ -n "${LONG:-}" ] || return 0

@@ -48,7 +48,7 @@ rust() {
   local transport rust_options
   rust_cargo test --quiet --lib --tests -- --include-ignored --test-threads 4
   rust_libraries
-  TICKETING_TRANSPORT=native timeout 300 rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
+  native_by_itself rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
   for transport in native pipe; do
     TICKETING_TRANSPORT=$transport example "$rust_target/debug/examples/stock"
   done
@@ -59,7 +59,6 @@ rust() {
 
   rust_cargo test --quiet --doc
   rust_cargo doc --quiet --no-deps
-  TICKETING_TRANSPORT=pipe timeout 300 rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
   rust_without_dependencies
   if [ -z "${OLDEST_RUST:-}" ]; then
     missing+=("rust: Rust 1.74: set OLDEST_RUST to the folder with its cargo and rustc")
