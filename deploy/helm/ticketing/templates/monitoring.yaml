@@ -1,4 +1,5 @@
 {{- $name := include "ticketing.name" . }}
+{{- $job := printf "ticketing/%s/%s" .Release.Namespace $name }}
 {{- if (.Values.podMonitor).enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -31,7 +32,7 @@ spec:
       {{- end }}
       relabelings:
         # The alerts need one job for each cluster, with a name that begins with "ticketing".
-        - {action: replace, targetLabel: job, replacement: "ticketing/{{ .Release.Namespace }}/{{ $name }}"}
+        - {action: replace, targetLabel: job, replacement: {{ quote $job }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}
 {{- if (.Values.prometheusRule).enabled }}
@@ -48,6 +49,11 @@ spec:
   {{- /* By default, the Operator gives an alert to a team's receiver only if it has the label of their namespace. */}}
   {{- $rules := .Files.Get "prometheus-rules.yaml" | replace "by (job" "by (namespace, job" }}
   {{- $absent := `absent(up{job=~"ticketing.*"})` }}
-  {{- $labelled := printf `label_replace(%s, "namespace", %q, "", "")` $absent .Release.Namespace }}
+  {{- $own := $absent }}
+  {{- if (.Values.podMonitor).enabled }}
+  {{- /* With the pattern, the targets of another release would hide that this release has none. */}}
+  {{- $own = printf `absent(up{job=%q})` $job }}
+  {{- end }}
+  {{- $labelled := printf `label_replace(%s, "namespace", %q, "", "")` $own .Release.Namespace }}
   {{- $rules | replace $absent $labelled | trim | nindent 2 }}
 {{- end }}
