@@ -19,9 +19,9 @@ import (
 
 // A valkeySetting is a Go library for Valkey, set up in one of the ways that its documentation describes.
 type valkeySetting struct {
-	Name, Title string
-	purpose     purpose
-	driver      valkeyDriver
+	Name    string
+	purpose purpose
+	driver  valkeyDriver
 }
 
 // A purpose says with how many goroutines a setting can be the fastest.
@@ -34,25 +34,22 @@ const (
 )
 
 var valkeySettings = []valkeySetting{
-	{"go-redis", "go-redis, its default pool", forOne, pooledGoRedis},
-	{"go-redis-batched", "go-redis, `AutoPipeline`", forMany,
-		pipelinedGoRedis(redis.DefaultBlockingAutoPipelineOptions())},
-	{"go-redis-parallel", "go-redis, `AutoPipeline`, 4 batches at once", forMany,
+	{"go-redis", forOne, pooledGoRedis},
+	{"go-redis-batched", forMany, pipelinedGoRedis(redis.DefaultBlockingAutoPipelineOptions())},
+	{"go-redis-parallel", forMany,
 		pipelinedGoRedis(&redis.AutoPipelineOptions{MaxConcurrentBatches: 4, Unordered: true})},
-	{"go-redis-duplex", "go-redis, `AutoPipeline`, `FullDuplex`", forAny,
-		pipelinedGoRedis(&redis.AutoPipelineOptions{FullDuplex: true})},
-	{"rueidis", "rueidis, its default pipelining", forAny, rueidisDriver(rueidis.ClientOption{})},
-	{"rueidis-delayed", "rueidis, `MaxFlushDelay` of 20 µs", forMany,
-		rueidisDriver(rueidis.ClientOption{MaxFlushDelay: 20 * time.Microsecond})},
-	{"rueidis-pooled", "rueidis, a pool", forOne, rueidisDriver(rueidis.ClientOption{DisableAutoPipelining: true})},
-	{"rueidis-single", "rueidis, one connection", forAny, rueidisDriver(rueidis.ClientOption{PipelineMultiplex: -1})},
-	{"rueidis-nagle", "rueidis, one connection, `DisableTCPNoDelay`", forMany,
-		rueidisDriver(rueidis.ClientOption{PipelineMultiplex: -1, DisableTCPNoDelay: true})},
-	{"rueidis-batched", "rueidis, one connection, `MaxFlushDelay` of 20 µs", forMany,
+	{"go-redis-duplex", forAny, pipelinedGoRedis(&redis.AutoPipelineOptions{FullDuplex: true})},
+	{"rueidis", forAny, rueidisDriver(rueidis.ClientOption{})},
+	{"rueidis-delayed", forMany, rueidisDriver(rueidis.ClientOption{MaxFlushDelay: 20 * time.Microsecond})},
+	{"rueidis-pooled", forOne, rueidisDriver(rueidis.ClientOption{DisableAutoPipelining: true})},
+	{"rueidis-single", forAny, rueidisDriver(rueidis.ClientOption{PipelineMultiplex: -1})},
+	{"rueidis-nagle", forMany, rueidisDriver(rueidis.ClientOption{PipelineMultiplex: -1, DisableTCPNoDelay: true})},
+	{"rueidis-batched", forMany,
 		rueidisDriver(rueidis.ClientOption{PipelineMultiplex: -1, MaxFlushDelay: 20 * time.Microsecond})},
 }
 
-// Suits reports whether the setting is measured with so many goroutines. The templates call it too.
+// Suits reports whether the setting is measured with so many goroutines. A pool is measured only with one, because
+// pipelining is faster with many. A setting that collects commands is measured only with many.
 func (s valkeySetting) Suits(goroutines int) bool {
 	if goroutines == 1 {
 		return s.purpose != forMany

@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"maps"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,14 +88,36 @@ func TestThePagesAreThoseOfTheRawData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := all.render(readFile(root + "/README.md"))
-	if err != nil || files["README.md"] == "" {
-		t.Fatalf("the README has no place for figures, or: %v", err)
+	files, err := all.render()
+	if err != nil {
+		t.Fatal(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if readFile(root+"/"+name) != files[name] {
 			t.Errorf("%s differs: edit the templates in cmd/lab, and run make compare ONLY=none", name)
 		}
+	}
+}
+
+func TestTheStoredFiguresBearOutTheReadme(t *testing.T) {
+	root := rig.Root(t)
+	all, err := readResults(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	readme := strings.Join(strings.Fields(readFile(root+"/README.md")), " ")
+	check := func(claim, address, figure string, least, most float64) {
+		samples := all.find(address).samples(figure)
+		if got := median(samples); len(samples) == 0 || got < least || got > most {
+			t.Errorf("%q does not fit the figure of %s, which is %v", claim, address, got)
+		}
+		if !strings.Contains(readme, claim) {
+			t.Errorf("the README no longer says %q: test what it says instead", claim)
+		}
+	}
+	check("over a million requests a second", "speed deep", "server_per_s", 1e6, math.Inf(1))
+	for _, scenario := range goScenarios() {
+		check("about as fast as Valkey", "go "+scenario, "watched/"+fastest(""), 0.8, 1.5)
 	}
 }
 
@@ -107,8 +130,7 @@ func resultOf(name string, n int, runs ...figures) (r result) {
 
 func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 	root := t.TempDir()
-	os.WriteFile(root+"/README.md", []byte("above\n<!-- compare -->\nstale\n<!-- /compare -->\nbelow\n"), 0o600)
-	rate := func(v float64) result { return resultOf("waiters", 8, figures{"per_s": v}) }
+	rate := func(v float64) result { return resultOf("waiters", 256, figures{"per_s": v}) }
 	etcd := rate(4000)
 	etcd.add(cell{Name: "failover", Error: "no grant"})
 	etcd.add(cell{Name: "held", N: 5500, Stopped: "time", Figures: figures{"mb": 70}.asRuns()})
@@ -125,11 +147,10 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		}
 	}
 	for file, wants := range map[string][]string{
-		"README.md": {"above\n", "grants 800 locks a second", "below\n"},
 		"docs/reference/comparison.md": {
-			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "70 at 5,500: out of time", "| failed |",
+			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "| 70 at 5,500 |", "| failed |",
 			"| 512 | 250,000 | 70,000 |",
-			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 200 | 4 (too few runs) | not run |",
+			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 200 | 4 (too few runs) |\n", "| not run |",
 		},
 		"docs/reference/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},
 	} {

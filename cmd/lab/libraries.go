@@ -34,8 +34,8 @@ var libraries = []library{
 	{"java", "Java", "Jedis, Lettuce", true, "jedis,lettuce", "java", "", 1000},
 	{"rust", "Rust, threads", "redis-rs, blocking and multiplexed", true, "redis-rs,multiplexed-1", "rust", "", 150},
 	{"tokio", "Rust, Tokio", "redis-rs, multiplexed", true, "multiplexed,multiplexed-1", "rust", "-tokio", 150},
-	{"ruby", "Ruby", "redis-rb, which does not pipeline", true, "redis-rb", "ruby", "", 150},
-	{"c", "C", "blocking hiredis, which does not pipeline", true, "hiredis", "c", "", 150},
+	{"ruby", "Ruby", "redis-rb", true, "redis-rb", "ruby", "", 150},
+	{"c", "C", "hiredis", true, "hiredis", "c", "", 150},
 	{"csharp", "C#", "", false, "", "csharp", "", 500},
 }
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,7 +22,7 @@ var templates embed.FS
 
 // write stores the raw data, and the pages that are made of it.
 func (all results) write(root string) error {
-	files, err := all.render(readFile(filepath.Join(root, "README.md")))
+	files, err := all.render()
 	if err := errors.Join(err, os.MkdirAll(filepath.Join(root, filepath.Dir(rawFile)), 0o755)); err != nil {
 		return err
 	}
@@ -36,15 +35,14 @@ func (all results) write(root string) error {
 // parse returns the templates. They add their plots to the files.
 func (all results) parse(files map[string]string) *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"table":          all.table,
-		"figures":        all.figures,
-		"measured":       all.measured,
-		"goroutines":     func() []int { return goroutines },
-		"libraries":      func() []library { return libraries },
-		"serverSystems":  serverSystems,
-		"quietSystems":   func() []system { return quietSystems },
-		"valkeySettings": func() []valkeySetting { return valkeySettings },
-		"fastest":        fastest,
+		"table":         all.table,
+		"figures":       all.figures,
+		"measured":      all.measured,
+		"goroutines":    func() []int { return goroutines },
+		"libraries":     func() []library { return libraries },
+		"serverSystems": serverSystems,
+		"quietSystems":  func() []system { return quietSystems },
+		"fastest":       fastest,
 		"plot": func(name, figure, title, xLabel string) string {
 			file := "comparison/" + name + "-" + figure + ".svg"
 			files["docs/reference/"+file] = all.plot(name, figure, title, xLabel)
@@ -54,24 +52,14 @@ func (all results) parse(files map[string]string) *template.Template {
 }
 
 // render returns the contents of the files by their names.
-func (all results) render(readme string) (map[string]string, error) {
+func (all results) render() (map[string]string, error) {
 	raw, err := all.raw()
 	files := map[string]string{rawFile: raw}
 	t := all.parse(files)
-	execute := func(name string) string {
-		var text strings.Builder
-		err = errors.Join(err, t.ExecuteTemplate(&text, name+".tmpl", nil))
-		return text.String()
-	}
 	for _, page := range []string{"benchmarks", "comparison"} {
-		files["docs/reference/"+page+".md"] = execute(page)
-	}
-	const begin, end = "<!-- compare -->\n", "<!-- /compare -->"
-	before, rest, _ := strings.Cut(readme, begin)
-	if _, after, ok := strings.Cut(rest, end); ok {
-		files["README.md"] = before + begin + execute("readme") + end + after
-	} else if readme != "" {
-		log.Printf("README.md gets no figures: add the lines %q and %q", begin, end)
+		var text strings.Builder
+		err = errors.Join(err, t.ExecuteTemplate(&text, page+".tmpl", nil))
+		files["docs/reference/"+page+".md"] = text.String()
 	}
 	return files, err
 }
@@ -98,7 +86,7 @@ func (all results) column(address, figure string) string {
 	case len(samples) == 0:
 		return "not run"
 	case c.Stopped != "":
-		return fmt.Sprintf("%s at %s: out of %s", number(middle, 3), number(float64(c.N), 4), c.Stopped)
+		return fmt.Sprintf("%s at %s", number(middle, 3), number(float64(c.N), 4))
 	case !strings.Contains(figure, "/"):
 		return number(middle, 3)
 	}

@@ -117,8 +117,8 @@ func TestRoundsAreShuffledAndPaired(t *testing.T) {
 
 func TestOverlapsWithThePublishedRunAreCounted(t *testing.T) {
 	run := func(alone, many float64) results {
-		r := ratios("goroutines", 1, "do", "rueidis", alone, alone, alone, alone, alone, alone+0.2)
-		r.add(ratios("goroutines", 64, "do", "rueidis", many, many, many, many, many, many+0.2).Cells[0])
+		r := ratios("goroutines", 1, "watched", "rueidis", alone, alone, alone, alone, alone, alone+0.2)
+		r.add(ratios("goroutines", 64, "watched", "rueidis", many, many, many, many, many, many+0.2).Cells[0])
 		return results{"go": r}
 	}
 	var out strings.Builder
