@@ -253,6 +253,9 @@ func isOfTheCluster(b block) bool {
 // isService reports whether the block is the service that service_test.go runs.
 func isService(b block) bool { return strings.Contains(b.text, "ListenAndServe") }
 
+// isWorker reports whether the block is the worker that ends itself when it hangs.
+func isWorker(b block) bool { return strings.Contains(b.text, "watchdog") }
+
 // runElsewhere reports whether a test outside this file runs the block.
 func runElsewhere(t *testing.T, page string, b block) bool {
 	switch page + " " + b.language {
@@ -273,8 +276,8 @@ func runElsewhere(t *testing.T, page string, b block) bool {
 		return isService(b) || strings.Contains(readPage(t, "server/servertest/manual_test.go"), b.text)
 	case "docs/guides/jobs.md go": // if it is part of an example that runs
 		return strings.Contains(readPage(t, "client/once_example_test.go"), b.text)
-	case "docs/guides/recipes.md go": // client/fence/fencetest
-		return true
+	case "docs/guides/recipes.md go": // if it is the worker of service_worker_test.go, or client/fence/fencetest has it
+		return isWorker(b) || strings.Contains(readPage(t, "client/fence/fencetest/recipes_code_test.go"), b.text)
 	case "docs/guides/choosing.md python": // client/python/test_recipes.py, which runs the first such block
 		return strings.Contains(b.text, "order_lock = both")
 	}
