@@ -119,6 +119,11 @@ func observeServer(t *testing.T, s *surface) {
 	}
 	both := rig.Run(t, environ, "status", "--json", "--admin", server.AdminURL, "--admin", rig.FreeAddr(t))
 	s.addDocuments(t, "json status of several ", both.Stdout)
+	// The first waiter may be too old by now, because /top forgets an acquire after some seconds.
+	rig.Start(t, environ, "acquire", "--wait", "10m", "held")
+	rig.Eventually(t, "a connected program has acquired lately", func() bool {
+		return !strings.Contains(get(t, server.AdminURL+"/top").body, `"most_acquires":[]`)
+	})
 	s.addAdminEndpoint(t, "single", server.AdminURL)
 	observePipe(t, s, environ)
 
@@ -183,6 +188,13 @@ func observeExpiringCertificate(t *testing.T, s *surface) {
 	files := tlstest.NewAuthority(t, "CA").Issue(tlsconf.Subject{NotAfter: time.Now().Add(time.Hour)})
 	server := rig.StartServer(t, "TICKETING_TLS_CERT="+files.Cert, "TICKETING_TLS_KEY="+files.Key,
 		"TICKETING_ALLOW_PLAINTEXT=yes")
+	s.addDocuments(t, "json single /status ", get(t, server.AdminURL+"/status").body)
+}
+
+// observeSeveralSecrets adds the fields of /status while the server has two client secrets, one of which is in use.
+func observeSeveralSecrets(t *testing.T, s *surface) {
+	server := rig.StartServer(t, "TICKETING_TOKEN="+rig.ClientSecret+",the-secret-of-another-team")
+	rig.Run(t, append(slices.Clone(server.ClientEnv), "TICKETING_NAME=observer"), "lock", "key", "--", "true").Expect(t, 0)
 	s.addDocuments(t, "json single /status ", get(t, server.AdminURL+"/status").body)
 }
 

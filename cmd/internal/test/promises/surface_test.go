@@ -60,7 +60,7 @@ func TestSurfaceOfTheReleasesIsStillThere(t *testing.T) {
 			"help": observeHelp, "variables": observeServerVariables, "server": observeServer,
 			"TLS": observeTLS, "cluster": observeCluster, "files": observeClusterFiles,
 			"lost cluster": observeLostCluster, "waiting nodes": observeWaitingNodes,
-			"expiring certificate": observeExpiringCertificate,
+			"expiring certificate": observeExpiringCertificate, "several secrets": observeSeveralSecrets,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
