@@ -116,7 +116,7 @@ func TestTheStoredFiguresBearOutTheReadme(t *testing.T) {
 		}
 	}
 	check("about 0.3 s", "pauses stopped", "median_ms", 250, 350)
-	check("about 12 s", "pauses starved", "median_ms", 10_000, 14_000)
+	check("about 12 s", "pauses starved", "median_ms", 11_000, 13_000)
 	check("over a million requests a second", "speed deep", "server_per_s", 1e6, math.Inf(1))
 	for _, scenario := range goScenarios() {
 		check("about as fast as Valkey", "go "+scenario, "watched/"+fastest(""), 0.8, 1.5)
