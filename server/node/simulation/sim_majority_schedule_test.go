@@ -212,6 +212,7 @@ func TestScheduleSurvivorSendsItsClientsAway(t *testing.T) {
 		s.check(first.ended, "the client stays")
 
 		late := newSimClient(s.world, survivor.index)
+		late.quiet = true
 		late.connect()
 		second := late.conn
 		s.pass(sec)
