@@ -194,7 +194,8 @@ func observeExpiringCertificate(t *testing.T, s *surface) {
 // observeSeveralSecrets adds the fields of /status while the server has two client secrets, one of which is in use.
 func observeSeveralSecrets(t *testing.T, s *surface) {
 	server := rig.StartServer(t, "TICKETING_TOKEN="+rig.ClientSecret+",the-secret-of-another-team")
-	rig.Run(t, append(slices.Clone(server.ClientEnv), "TICKETING_NAME=observer"), "lock", "key", "--", "true").Expect(t, 0)
+	environ := append(slices.Clone(server.ClientEnv), "TICKETING_NAME=observer")
+	rig.Run(t, environ, "lock", "key", "--", "true").Expect(t, 0)
 	s.addDocuments(t, "json single /status ", get(t, server.AdminURL+"/status").body)
 }
 
