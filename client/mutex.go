@@ -46,8 +46,8 @@ type Mutex struct {
 //
 // onLost is called if the mutex is lost before Unlock, as in a longer outage, at a restart of a single server, or at
 // [Broker.Close]. Another process may then have the mutex, so onLost must stop the work. Pass the function that
-// [context.WithCancelCause] returns for the work's context. If the work takes no context, use the library's own way to
-// stop, such as GracefulStop of golang-migrate. End the process only if the work can safely be cut off at any point.
+// [context.WithCancelCause] returns for the work's context. If the work takes no context, stop it between two steps, as
+// client/examples does for golang-migrate. End the process only if the work can safely be cut off at any point.
 // The cause matches ErrLeadLost and says why. After Close, it also matches ErrClosed.
 //
 // After a restart or a forced release, onLost can come up to one lease later. A single server without a state directory

@@ -20,12 +20,13 @@ const migrationWait = time.Hour
 // migration would leave the database dirty, so that no instance could continue. An instance that gets the mutex before
 // that migration has finished fails with ErrDirty, and succeeds when it tries again later.
 func migrateUp(b *client.Broker, migrations source.Driver, db database.Driver) error {
-	locked := &lockedDriver{Driver: db}
+	held, onLost := context.WithCancelCause(context.Background())
+	defer onLost(nil)
+	locked := &lockedDriver{Driver: db, mutex: b.NewMutex("schema", 30*time.Second, onLost), held: held}
 	m, err := gomigrate.NewWithInstance("migrations", migrations, "database", locked)
 	if err != nil {
 		return err
 	}
-	locked.mutex = b.NewMutex("schema", 30*time.Second, func(error) { m.GracefulStop <- true })
 	// golang-migrate abandons Lock after this time. Lock must give up sooner, or nobody would unlock the mutex.
 	m.LockTimeout = migrationWait + 10*time.Second
 	if err := m.Up(); !errors.Is(err, gomigrate.ErrNoChange) {
@@ -38,6 +39,7 @@ func migrateUp(b *client.Broker, migrations source.Driver, db database.Driver) e
 type lockedDriver struct {
 	database.Driver
 	mutex *client.Mutex
+	held  context.Context // It ends when the mutex is lost.
 }
 
 func (d *lockedDriver) Lock() error {
@@ -47,3 +49,12 @@ func (d *lockedDriver) Lock() error {
 }
 
 func (d *lockedDriver) Unlock() error { return d.mutex.Unlock(context.Background()) }
+
+// SetVersion refuses to begin a migration after the mutex is lost. golang-migrate calls it with dirty set before each
+// migration. Its own GracefulStop has a data race in v4.20.1, by which one more migration can begin.
+func (d *lockedDriver) SetVersion(version int, dirty bool) error {
+	if lost := context.Cause(d.held); lost != nil && dirty {
+		return lost
+	}
+	return d.Driver.SetVersion(version, dirty)
+}
