@@ -7,7 +7,8 @@
 // exporter, so that a proof made for one TLS session is worth nothing in another. Clients without
 // exporters use the hash of the server's certificate.
 //
-// Start with handshake.go. tokens.go has the secrets of clients, peerkeys.go the keys between
-// nodes, and credential.go what lets a process found or join a cluster. secrets.go, values.go,
-// addresses.go and files.go read what people write, and variables.go finds misspelled names.
+// Start with handshake.go. tokens.go has the secrets of clients, prefixes.go the keys that they
+// allow, peerkeys.go the keys between nodes, and credential.go what lets a process found or join a
+// cluster. secrets.go, values.go, addresses.go and files.go read what people write, and
+// variables.go finds misspelled names.
 package auth
