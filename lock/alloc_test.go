@@ -72,6 +72,7 @@ func TestNothingIsAllocated(t *testing.T) {
 	for i := range long {
 		long[i] = 'x'
 	}
+	fourPrefixes := []string{"billing/", "invoice-", "orders/", "order-"}
 	tests := []struct {
 		name string
 		log  Log
@@ -84,6 +85,17 @@ func TestNothingIsAllocated(t *testing.T) {
 			q.endBatch()
 			for i, key := range q.keys {
 				q.release(i+1, key)
+			}
+		}},
+		{"in the reserve, with prefixes", applyNow{}, func(q *quick) {
+			q.m.limits.Keys, q.m.limits.KeyReserve = 1, 100
+			q.m.Confine(q.s, fourPrefixes)
+			for i := range 10 {
+				q.acquire(i+1, q.keys[i], 0, 1000)
+			}
+			q.endBatch()
+			for i := range 10 {
+				q.release(i+1, q.keys[i])
 			}
 		}},
 		{"of a long key", applyNow{}, func(q *quick) {

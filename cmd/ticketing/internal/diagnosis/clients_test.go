@@ -92,6 +92,10 @@ func clientCases() []testCase {
 			spoil: func(s *scene) { s.statuses[1].Connections = 10 },
 		},
 		{
+			name: "the reserve of connections is in use", want: "degraded client_limit[1]",
+			spoil: func(s *scene) { s.statuses[1].Connections = 11 },
+		},
+		{
 			name: "all keys are taken", want: "degraded client_limit[1]",
 			says:  []string{"leaks keys, with `ticketing status`", "raise TICKETING_MAX_KEYS on all nodes.\nRestart"},
 			spoil: func(s *scene) { s.statuses[1].HeldKeys, s.statuses[2].HeldKeys = 10, 10 },
