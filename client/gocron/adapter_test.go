@@ -135,7 +135,7 @@ func (l logLines) Write(line []byte) (int, error) {
 }
 
 // This test replaces the default logger, so it is not parallel.
-func TestALostLeadIsLogged(t *testing.T) {
+func TestALostOrRefusedLeadIsLogged(t *testing.T) {
 	lines := make(logLines, 16)
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(lines)
@@ -165,6 +165,20 @@ func TestALostLeadIsLogged(t *testing.T) {
 	newElector(t, broker, 250*time.Second)
 	broker.Close()
 	expect("scheduler")
+
+	server = servertest.Start(t, servertest.Env("TICKETING_TOKEN=tk-only:billing/@0123456789abcdef"))
+	broker = server.Broker()
+	if _, err := gocronlock.NewElector(broker, "scheduler", time.Minute); !errors.Is(err, client.ErrInvalid) {
+		t.Errorf("a name that the secret does not allow gives %v", err)
+	}
+	node := server.StopLeader()
+	eventually(t, "the client notices the outage", func() bool {
+		_, err := broker.Acquire(t.Context(), "other", 0, time.Minute)
+		return errors.Is(err, client.ErrBusy)
+	})
+	newElector(t, broker, time.Minute)
+	node.Start()
+	expect("begin with billing/")
 }
 
 func newElector(t *testing.T, b *client.Broker, lease time.Duration) *gocronlock.Elector {

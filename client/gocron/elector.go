@@ -78,7 +78,7 @@ func (e *Elector) campaign(
 	ctx context.Context, broker *client.Broker, name string, lease time.Duration, first chan<- error,
 ) {
 	defer close(e.ended)
-	var firstOnly sync.Once
+	var firstOnly, warnOnce sync.Once
 	report := func(err error) { firstOnly.Do(func() { first <- err }) }
 	for wait := time.Duration(0); ctx.Err() == nil; wait = client.Forever {
 		err := broker.Lead(ctx, name, wait, lease, func(tenure context.Context, _ *client.Leadership) error {
@@ -89,6 +89,9 @@ func (e *Elector) campaign(
 		})
 		if errors.Is(err, client.ErrLeadLost) {
 			slog.Warn("ticketing: the scheduler has lost its lead, and its running jobs go on", "error", err)
+		}
+		if wait > 0 && errors.Is(err, client.ErrInvalid) { // NewElector has returned, and gocron shows no error.
+			warnOnce.Do(func() { slog.Warn("ticketing: the scheduler cannot lead, so it runs no job", "error", err) })
 		}
 		e.endTenure(err)
 		report(err)
