@@ -76,6 +76,8 @@ func (h *holding) sweep(ctx context.Context, request wire.Request, want wire.Op)
 			err = readReply(in, &r)
 			if g := asked[r.Owner]; g != nil && r.Op == want {
 				g.token = r.Token
+			} else if g != nil && isForeignKey(&r) {
+				refusal = foreignKeyError(&r)
 			} else if g != nil {
 				refusal = fmt.Errorf("--held %d: the server answers %s", len(h.grants), cmp.Or(refusalOf(&r, want == wire.OpReleased), r.Op.String()))
 			}

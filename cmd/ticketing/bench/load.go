@@ -213,6 +213,8 @@ func (c *loadConn) refused(s *slot, frame []byte, now int64) error {
 		return fmt.Errorf("the server ends the connection: %w (%q)", wire.Failure(r.Code), r.Text)
 	case s == nil:
 		return fmt.Errorf("reply %v to owner %#x, which is not in flight", r.Op, r.Owner)
+	case isForeignKey(&r):
+		return foreignKeyError(&r)
 	}
 	why := refusalOf(&r, s.releasing)
 	if why == "" {
@@ -225,6 +227,15 @@ func (c *loadConn) refused(s *slot, frame []byte, now int64) error {
 	}
 	c.next(s, now)
 	return nil
+}
+
+// isForeignKey reports whether r refuses a key that the secret does not allow. The keys of a run have no other fault.
+func isForeignKey(r *wire.Reply) bool {
+	return r.Op == wire.OpError && wire.Failure(r.Code) == wire.InvalidKey
+}
+
+func foreignKeyError(r *wire.Reply) error {
+	return fmt.Errorf("the server says %q: the keys of a run are random, so use a secret without prefixes", r.Text)
 }
 
 // refusalOf names the refusal of an acquire or a release; "" if the reply is none.
