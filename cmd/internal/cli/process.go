@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"unicode"
 
 	"ticketing.internal/auth"
 )
@@ -139,10 +140,23 @@ func (p *Process) report(command string, err error) error {
 	return err
 }
 
-// WriteError writes the line "ticketing COMMAND: MESSAGE". The command may be empty.
+// WriteError writes the line "ticketing COMMAND: MESSAGE". The command may be empty. Control characters other than
+// newlines and tabs are escaped, because a message may quote a stranger's answer or certificate.
 func WriteError(w io.Writer, command, message string) {
 	if command != "" {
 		command = " " + command
 	}
-	fmt.Fprintf(w, "ticketing%s: %s\n", command, message)
+	fmt.Fprintf(w, "ticketing%s: %s\n", command, escapeControls(message))
+}
+
+func escapeControls(text string) string {
+	var escaped strings.Builder
+	for _, r := range text {
+		if unicode.IsControl(r) && r != '\n' && r != '\t' {
+			fmt.Fprintf(&escaped, `\x%02x`, r)
+		} else {
+			escaped.WriteRune(r)
+		}
+	}
+	return escaped.String()
 }
