@@ -84,6 +84,17 @@ test('a deadline counts from before the request', () => {
   assert.equal(caller.result.deadline, 2000 + 30_000 - (50 + 300 + 2))
 })
 
+test('clones of one snapshot have their own owners', () => {
+  const owners = [0, 1, 2 ** 32].map(nanos => {
+    const world = new World()
+    world.broker.random.int32 = () => 7
+    world.pass(nanos / 1e6)
+    world.ask('k')
+    return world.read(world.a)[0].owner
+  })
+  assert.equal(new Set(owners).size, 3)
+})
+
 test('lost waiters are recalled, and ask again in order with their ages', () => {
   const world = new World()
   const first = [0, 1, 2].map(() => {

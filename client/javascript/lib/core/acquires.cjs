@@ -190,9 +190,12 @@ class Acquires {
    */
   #send(call, route, now) {
     const { random, releases } = this.#broker
-    let low = random.int32()
-    while (low === 0 || this.#attempts.get(low) || releases.usesOwner(low)) low = random.int32()
-    call.attempt = new Attempt(call, route, random.int32(), low, now)
+    // Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
+    const nanos = now * 1e6
+    const high = random.int32() ^ (nanos / 2 ** 32)
+    let low = random.int32() ^ nanos
+    while (low === 0 || this.#attempts.get(low) || releases.usesOwner(low)) low = random.int32() ^ nanos
+    call.attempt = new Attempt(call, route, high, low, now)
     call.recall = undefined
     call.cause = undefined
     this.#attempts.add(call.attempt)
