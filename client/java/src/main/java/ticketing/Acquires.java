@@ -218,12 +218,18 @@ final class Acquires {
             leaseMillis = call.leadLeaseMillis;
         }
         long age = call.keepsPlace && session.readsAge() ? (now - call.began) / Clock.MILLISECOND : 0;
-        Attempt attempt = new Attempt(call, session, owners.getAsLong(), waitMillis, leaseMillis, now);
+        Attempt attempt = new Attempt(call, session, drawOwner(now), waitMillis, leaseMillis, now);
         call.attempt = attempt;
         session.attempts.put(attempt.owner, attempt);
         Wire.putAcquire(session.nextFrame(now), attempt.key, attempt.owner, waitMillis, leaseMillis,
                 Math.min(age, Wire.MAX_WAIT_MILLIS));
         alarm.ringBy(attempt.waitEnds + REPLY_PATIENCE);
+    }
+
+    /** Clones of one memory snapshot have the same random numbers, so the clock is mixed in. */
+    private long drawOwner(long now) {
+        long owner = owners.getAsLong() ^ now;
+        return owner == 0 || owner == Wire.FEATURES_OWNER ? 1 : owner;
     }
 
     private void handleGrant(Attempt attempt, long token, long waited, long now) {

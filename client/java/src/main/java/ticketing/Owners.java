@@ -4,21 +4,16 @@ import java.nio.ByteBuffer;
 import java.security.SecureRandom;
 import java.util.function.LongSupplier;
 
-/** Draws owners that cannot be guessed. It draws many at once, which is cheaper. It is not safe for concurrent use. */
+/** Draws the random bits of owners. It draws many at once, which is cheaper. It is not safe for concurrent use. */
 final class Owners implements LongSupplier {
     private final SecureRandom random = new SecureRandom();
     private final ByteBuffer drawn = ByteBuffer.allocate(2048).position(2048);
 
     @Override
     public long getAsLong() {
-        while (true) {
-            if (!drawn.hasRemaining()) {
-                random.nextBytes(drawn.clear().array());
-            }
-            long owner = drawn.getLong();
-            if (owner != 0 && owner != Wire.FEATURES_OWNER) {
-                return owner;
-            }
+        if (!drawn.hasRemaining()) {
+            random.nextBytes(drawn.clear().array());
         }
+        return drawn.getLong();
     }
 }

@@ -2,6 +2,7 @@ package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -13,6 +14,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
+import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -24,8 +26,9 @@ class CoreTest {
     private long now = Clock.SECOND;
     private long lastOwner;
     private final List<String> log = new ArrayList<>();
+    private LongSupplier randomBits = () -> ++lastOwner ^ now; // This cancels out the clock.
     private final Core core =
-            new Core(List.of("a:1", "b:1"), () -> ++lastOwner, new SplittableRandom(1), log::add, now);
+            new Core(List.of("a:1", "b:1"), () -> randomBits.getAsLong(), new SplittableRandom(1), log::add, now);
 
     private Session connect(String address, String domain, long features) {
         pass(0);
@@ -102,6 +105,20 @@ class CoreTest {
         pass(3000);
         reply(a, 'A', 1, 7, 1000);
         assertEquals((1000 + 30_000 - 50 - 300 - 1) * Clock.MILLISECOND, claim.left(sentAt));
+    }
+
+    @Test
+    void clonesOfOneSnapshotHaveTheirOwnOwners() {
+        List<String> acquires = new ArrayList<>();
+        for (int nanos = 0; nanos < 2; nanos++) {
+            var clone = new CoreTest();
+            clone.randomBits = () -> 7;
+            Session a = clone.connect("a:1");
+            clone.now += nanos;
+            clone.acquire("k", 10, false);
+            acquires.addAll(sent(a));
+        }
+        assertNotEquals(acquires.get(0), acquires.get(1));
     }
 
     @Test
