@@ -11,11 +11,13 @@ module Ticketing
       end
 
       # Any thread and any signal handler may call this.
-      def draw
-        until (owner = @drawn.pop)
-          @drawn = Random.urandom(8 * AT_ONCE).unpack("Q*").reject(&:zero?)
+      def draw(now)
+        until (bits = @drawn.pop)
+          @drawn = Random.urandom(8 * AT_ONCE).unpack("Q*")
         end
-        owner
+        # Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
+        owner = bits ^ (now * 1e9).to_i
+        owner.zero? ? 1 : owner
       end
     end
   end

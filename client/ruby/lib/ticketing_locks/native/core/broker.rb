@@ -17,7 +17,7 @@ module Ticketing
       # The keys of +tickers+ are the listeners that have times of their own. Each sweep calls their +tick+.
       attr_reader :router, :wake_at, :tickers
 
-      # +random+ gives jitter. The block returns a new owner, which must not be predictable.
+      # +random+ gives jitter. The block gets the time and returns a new owner, which must not be predictable.
       def initialize(addresses, random, &new_owner)
         @router = Router.new(addresses, random) { |now| @held.each_key.any? { |grant| now < grant.deadline } }
         @random = random
@@ -40,7 +40,7 @@ module Ticketing
 
         @unsettled[acquire] = true
         route = route_for(acquire, now) unless @any_parked
-        route ? acquire.send_on(route, owner || @new_owner.call, now) : park(now)
+        route ? acquire.send_on(route, owner || @new_owner.call(now), now) : park(now)
       end
 
       # Settles an acquire as cancelled, unless it is settled. A grant that still comes is given back.
@@ -164,7 +164,7 @@ module Ticketing
         @unsettled.keys.reject(&:connection).each do |acquire|
           route = route_for(acquire, now) unless acquire.waits? && blocked_keys[acquire.key]
           give_up_at = give_up_time(acquire, connecting || (route && !acquire.refuser))
-          next acquire.send_on(route, @new_owner.call, now) if route && (now < give_up_at || !acquire.owner)
+          next acquire.send_on(route, @new_owner.call(now), now) if route && (now < give_up_at || !acquire.owner)
           next settle(acquire, failure_of_parked(acquire, now)) if now >= give_up_at || hopeless
 
           @any_parked = true
