@@ -31,6 +31,26 @@ static void the_deadline_counts_from_the_request(void) {
     finish(&told);
 }
 
+static uint64_t always_seven(void *unused) {
+    (void)unused;
+    return 7;
+}
+
+static void clones_of_one_snapshot_have_their_own_owners(void) {
+    uint64_t owners[2];
+    for (int clone = 0; clone < 2; clone++) {
+        struct told told;
+        start_broker("127.0.0.1");
+        broker.router.surroundings.random = always_seven;
+        struct connection *connection = accept_connection(1, 0);
+        pass(clone * 1e-8);
+        start_hold(&told, lock_terms);
+        owners[clone] = next_owner(connection);
+        finish(&told);
+    }
+    CHECK(owners[0] != owners[1]);
+}
+
 static void unsent_acquires_are_discarded(void) {
     struct told told;
     start_broker("127.0.0.1");
@@ -202,6 +222,7 @@ static void a_search_for_the_leader_logs_only_its_first_connection(void) {
 int main(void) {
     alarm(60);
     the_deadline_counts_from_the_request();
+    clones_of_one_snapshot_have_their_own_owners();
     unsent_acquires_are_discarded();
     only_a_default_lease_is_cut();
     a_slow_lookup_has_its_own_time();
@@ -213,5 +234,5 @@ int main(void) {
     a_release_overtakes_a_release_at_close();
     each_key_of_an_exiting_lead_is_released_at_close();
     a_search_for_the_leader_logs_only_its_first_connection();
-    puts("12 passed, 0 failed");
+    puts("13 passed, 0 failed");
 }

@@ -84,8 +84,9 @@ static struct connection *choose_route(struct broker *broker, const struct acqui
     return NULL;
 }
 
-static uint64_t draw_owner(const struct router *router) {
-    uint64_t owner = router->surroundings.random(router->surroundings.context);
+/* Clones of one memory snapshot have the same random numbers, so the clock is mixed in. */
+static uint64_t draw_owner(const struct router *router, double now) {
+    uint64_t owner = router->surroundings.random(router->surroundings.context) ^ (uint64_t)(now * 1e9);
     return owner ? owner : 1;
 }
 
@@ -104,7 +105,7 @@ static void send_acquire(struct broker *broker, struct acquire *acquire, struct 
         if (route->reads_age && acquire->tells_age) age_millis = (uint32_t)min_of(age * 1000, MAX_AGE_MILLIS);
     }
     if (grant->owner) acquire->hop_at = now + min_pause;
-    grant->owner = draw_owner(&broker->router);
+    grant->owner = draw_owner(&broker->router, now);
     acquire->is_recalled = false;
     acquire->sent_at = route->wrote_at = now;
     acquire->due_at = now + wait_millis / 1000.0 + reply_patience; /* later than the next ping, which sweeps */
