@@ -100,7 +100,8 @@ impl Broker {
             }
             let is_behind = call.keeps_place() && stalled.contains(&call.terms.key);
             if !is_behind && self.schedule.is_due(call.sendable_at(&session.address, now), now) {
-                let owner = (self.random)().clamp(1, FEATURES_OWNER - 1);
+                // Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
+                let owner = ((self.random)() ^ (now * 1e6) as u64).clamp(1, FEATURES_OWNER - 1);
                 attempts.insert(owner, Attempt::send(id, call, session, owner, now));
                 unsent.remove(&number);
             } else if call.keeps_place() {

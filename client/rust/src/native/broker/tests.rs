@@ -98,6 +98,16 @@ fn the_deadline_counts_from_before_the_request() {
 }
 
 #[test]
+fn clones_of_one_snapshot_have_their_own_owners() {
+    let owners = [100.0, 100.00001].map(|now| {
+        let mut rig = Rig::new(10, 0); // Each rig has the same random numbers.
+        rig.broker.start(1, &Terms::lock("a", MINUTE, MINUTE), now);
+        rig.sent(now)[0].owner
+    });
+    assert_ne!(owners[0], owners[1]);
+}
+
+#[test]
 fn unsent_bytes_are_discarded_only_with_an_acquire_in_flight() {
     for has_acquire in [false, true] {
         let mut rig = Rig::new(10, 0);
