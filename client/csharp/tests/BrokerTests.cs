@@ -29,6 +29,21 @@ static class BrokerTests
         }
     }
 
+    public static void ClonesOfOneSnapshotHaveTheirOwnOwners()
+    {
+        True(OwnerAt(1000) != OwnerAt(1000.00001));
+
+        static ulong OwnerAt(double now)
+        {
+            var broker = new Broker(["a:1"], new FixedRandom(), (_, _) => { });
+            broker.Sweep(0, lateMs: 0);
+            broker.Routing.Connected(broker.Dials.Dequeue(), new(true, 100, "d", ""), false, 0).TakeFeatures(0);
+            var call = broker.Acquires.Start(new CallTerms("k", 0, 30_000, 30_000, TellsAge: false), new World(), now);
+            broker.Dispatch(now);
+            return call.Attempt.Owner;
+        }
+    }
+
     public static void ANewClusterLeaderIsLogged()
     {
         var log = new List<string>();
@@ -85,6 +100,13 @@ static class BrokerTests
             dialer.Cancel();
             await ThrowsAsync<IOException>(() => dial);
         }
+    }
+
+    sealed class FixedRandom : IRandom
+    {
+        public ulong NextOwner() => 7;
+
+        public double NextFraction() => 0;
     }
 
     /// <summary>A broker on a simulated clock, and a caller that is never granted anything.</summary>

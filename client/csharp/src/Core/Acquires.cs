@@ -156,7 +156,8 @@ internal sealed class Acquires(Broker broker)
         ulong owner;
         do
         {
-            owner = broker.Random.NextOwner();
+            // Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
+            owner = broker.Random.NextOwner() ^ (ulong)(now * 1e6);
         }
         while (owner is 0 or Wire.FeaturesOwner || attempts.ContainsKey(owner));
         call.Attempt = new Attempt(call, route, owner, now);
