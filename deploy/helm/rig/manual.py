@@ -3,21 +3,23 @@
 import re
 import time
 from pathlib import Path
+from string import Template
+from urllib.request import urlopen
 
 from .release import Release
 from .support import REPOSITORY, refused, require, run, wait_for
 
 PAGE = REPOSITORY / "docs/operation/kubernetes.md"
 
-# The test plays cert-manager, so the API server only has to store a Certificate.
-CERTIFICATE_DEFINITION = """
+# No operator runs in the test, so the API server only has to store their objects.
+DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
-metadata: {name: certificates.cert-manager.io}
+metadata: {name: $plural.$group}
 spec:
-  group: cert-manager.io
+  group: $group
   scope: Namespaced
-  names: {kind: Certificate, plural: certificates}
+  names: {kind: $kind, plural: $plural}
   versions:
     - name: v1
       served: true
@@ -30,6 +32,7 @@ spec:
 HEADINGS = {
     "Install",
     "Connect an application",
+    "Monitoring",
     "Upgrade",
     "A volume is lost",
     "A majority of the volumes is lost",
@@ -63,10 +66,30 @@ class Page:
         return output
 
 
+def define(release: Release, group: str, kind: str) -> None:
+    plural = kind.lower() + "s"
+    definition = Template(DEFINITION).substitute(group=group, kind=kind, plural=plural)
+    release.kubectl("apply", "--filename=-", stdin=definition)
+    release.kubectl("wait", "--for=condition=Established", f"crd/{plural}.{group}")
+
+
+def monitor(release: Release, page: Page) -> None:
+    define(release, "monitoring.coreos.com", "PodMonitor")
+    define(release, "monitoring.coreos.com", "PrometheusRule")
+    old_pods = release.servers()
+    page.follow("Monitoring")
+    release.await_whole(replaced=old_pods)
+    require("admin-token" not in release.kubectl("get", "podmonitor/ticketing", "--output=yaml"), "it sends a secret")
+    address = release.kubectl("get", "pod/ticketing-1", "--output=jsonpath={.status.podIP}")
+    with urlopen(f"http://{address}:5425/metrics", timeout=30) as answer:
+        require(b"ticketing_ready" in answer.read(), "a scrape without a secret gets no metrics")
+
+
 def operate(release: Release) -> None:
     page = Page(release)
     page.follow("Install")
     require("ticketing v" in page.follow("Connect an application"), "the example has not run its command")
+    monitor(release, page)
     old_pods = release.servers()
     page.follow("Upgrade")
     release.await_whole(replaced=old_pods)
@@ -85,8 +108,7 @@ def operate(release: Release) -> None:
 def install_otherwise(release: Release) -> None:
     page = Page(release)
     release.kubectl("create", "namespace", release.namespace)
-    release.kubectl("apply", "--filename=-", stdin=CERTIFICATE_DEFINITION)
-    release.kubectl("wait", "--for=condition=Established", "crd/certificates.cert-manager.io")
+    define(release, "cert-manager.io", "Certificate")
     page.follow("TLS", slice(1))
     names = release.kubectl("get", "certificate/ticketing", "--output=jsonpath={.spec.dnsNames[*]}")
     release.issue_certificate(names.split())
