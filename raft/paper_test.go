@@ -303,13 +303,18 @@ func TestPaper5_4_1_VoteNeedsALogThatIsAsUpToDate(t *testing.T) {
 		{3, 2, true}, {4, 2, true}, {1, 3, true},
 		{2, 2, false}, {9, 1, false}, {0, 0, false},
 	} {
-		for _, kind := range []MessageKind{MsgPreVote, MsgRequestVote} {
+		for name, request := range map[string]Message{
+			"a pre-vote":            {Kind: MsgPreVote},
+			"a vote":                {Kind: MsgRequestVote},
+			"a vote for a transfer": {Kind: MsgRequestVote, TransferTerm: 4, Target: testMember(2)},
+		} {
 			_, p := lone(t)
 			logOf(p, 1, 2, 2)
 			p.term = 4
-			sent := p.step(2, Message{Kind: kind, Term: 5, Index: test.index, LogTerm: test.term})
+			request.Term, request.Index, request.LogTerm = 5, test.index, test.term
+			sent := p.step(2, request)
 			if sent[0].Reject == test.grant {
-				t.Errorf("%v with (%d, %d): granted %v", kind, test.index, test.term, !sent[0].Reject)
+				t.Errorf("%s with (%d, %d): granted %v", name, test.index, test.term, !sent[0].Reject)
 			}
 		}
 	}
