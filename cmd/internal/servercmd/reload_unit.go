@@ -105,7 +105,7 @@ func addDropIns(found map[string]string, folder string) error {
 // apply takes the settings of one file. An empty value resets a setting.
 func (u *unit) apply(text string) {
 	continued := ""
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(text + "\n\n") { // As in systemd, the end of the file ends a continued line.
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") {
 			continue
