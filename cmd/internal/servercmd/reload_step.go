@@ -45,10 +45,16 @@ func (s service) reload(stderr io.Writer) error {
 	case err != nil:
 		return fmt.Errorf("nothing was reloaded: %w", err)
 	case answer.Error != "":
-		return errors.New(oneLine(answer.Error))
+		return fmt.Errorf("%.16000s", oneLine(answer.Error)) // So many characters fit into maxReloadAnswer.
 	}
+	// The output needs a limit of its own: each line gets a prefix, and JSON turns an invalid byte into three.
+	room := maxReloadAnswer
 	for _, warning := range answer.Warnings {
-		fmt.Fprintln(stderr, "warning:", oneLine(warning))
+		line := "warning: " + oneLine(warning) + "\n"
+		if room -= len(line); room < 0 {
+			break
+		}
+		io.WriteString(stderr, line)
 	}
 	return nil
 }
