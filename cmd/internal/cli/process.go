@@ -29,6 +29,12 @@ type Process struct {
 // Env returns the variables of the process by name.
 func (p *Process) Env() auth.Environment { return auth.NewEnvironment(p.Environ) }
 
+// VariableName returns the name under which Env has an entry NAME=value. It lacks white space and a byte order mark.
+func VariableName(entry string) string {
+	name, _, _ := strings.Cut(entry, "=")
+	return auth.Trim(name)
+}
+
 // Print writes text to standard output.
 func (p *Process) Print(text string) error {
 	_, err := p.Stdout.WriteString(text)
