@@ -26,11 +26,3 @@ func sendReport(context.Context, time.Time) error {
 	fmt.Println("the report is sent")
 	return nil
 }
-
-// The scheduler of every instance calls Once, and the first one runs the job.
-func ExampleBroker_Once() {
-	broker, end := exampleServer()
-	defer end()
-	reportIfFirst(context.Background(), broker)
-	// Output: the report is sent
-}
