@@ -19,6 +19,9 @@
 //	// read and write what the lock guards, in this transaction
 //	return tx.Commit()
 //
+// Take the lock with Broker.Lock, and let ctx be your own context. The context of Broker.Do would
+// cancel the transaction at the end of the lease, although a fenced transaction may safely go on.
+//
 // Check comes before every read and write, so that nothing that was read is older than the mark. It
 // holds the key's row until the transaction ends: transactions of two holders of one key never
 // overlap. To raise the mark in a transaction of its own and to write afterwards is not safe: the
