@@ -15,6 +15,9 @@ func withLog(ctx context.Context, b *client.Broker, logger *slog.Logger, key str
 	return b.Do(ctx, key, 5*time.Second, time.Minute, func(ctx context.Context, t *client.Ticket) error {
 		logger.Info("lock taken", "key", key, "token", t.Token(), "until", t.Deadline())
 		defer logger.Info("work ended", "key", key, "token", t.Token())
+		if ctx.Err() != nil { // A write to the log can block for longer than the lease.
+			return ctx.Err()
+		}
 		return work(ctx)
 	})
 }

@@ -22,7 +22,7 @@ const migrationWait = time.Hour
 func migrateUp(b *client.Broker, migrations source.Driver, db database.Driver) error {
 	held, onLost := context.WithCancelCause(context.Background())
 	defer onLost(nil)
-	locked := &lockedDriver{Driver: db, mutex: b.NewMutex("schema", 30*time.Second, onLost), held: held}
+	locked := &lockedDriver{Driver: db, mutex: b.NewMutex("billing/schema", 30*time.Second, onLost), held: held}
 	m, err := gomigrate.NewWithInstance("migrations", migrations, "database", locked)
 	if err != nil {
 		return err

@@ -203,6 +203,26 @@ func TestRecipeOfTheLogTellsWhoHeldAKey(t *testing.T) {
 	}
 }
 
+// slowLog stands for a log whose write returns only when the context of the work has ended.
+type slowLog struct{ endContext func() }
+
+func (l slowLog) Write(line []byte) (int, error) {
+	l.endContext()
+	return len(line), nil
+}
+
+func TestRecipeOfTheLogStartsNoWorkAfterASlowWrite(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	logger := slog.New(slog.NewTextHandler(slowLog{cancel}, nil))
+	err := withLog(ctx, servertest.Start(t).Broker(), logger, "report", func(context.Context) error {
+		t.Error("the work has begun after its context had ended")
+		return nil
+	})
+	recipetest.ExpectError(t, err, context.Canceled)
+}
+
 func TestRecipeOfSeveralClustersKeepsEachKeyOnOne(t *testing.T) {
 	t.Parallel()
 	var mine, theirs []*client.Broker

@@ -25,7 +25,8 @@ func TestRecipeOfAMutexPassesTheTestsOfGoose(t *testing.T) {
 	db := startPostgres(t)
 	cluster := servertest.Start(t, servertest.Nodes(3))
 	newLocker := func(t *testing.T) lock.Locker {
-		return gooseLocker{cluster.Broker().NewMutex("schema", 6*time.Second, func(cause error) { t.Error(cause) })}
+		onLost := func(cause error) { t.Error(cause) }
+		return gooseLocker{cluster.Broker().NewMutex("billing/schema", 6*time.Second, onLost)}
 	}
 	locktesting.TestConcurrentLocking(t, db, newLocker, 2*time.Second)
 
@@ -51,7 +52,7 @@ func TestRecipeOfAMutexStopsTheMigrationAtALoss(t *testing.T) {
 		result <- migrate(t.Context(), broker, db, slow)
 	}()
 	awaitPostgresLock(t, db, "relation = 'ledger'::regclass")
-	server.EndLease("schema")
+	server.EndLease("billing/schema")
 	recipetest.ExpectError(t, <-result, client.ErrLeadLost)
 
 	quick := migrationOf("1_quick.sql", "INSERT INTO ledger (label) VALUES ('repeated');")
@@ -91,7 +92,7 @@ func TestRecipeOfGolangMigrateLeavesTheDatabaseCleanAtALoss(t *testing.T) {
 	recipetest.ExpectError(t, <-first, client.ErrLeadLost)
 	runs.Expect("first")
 
-	server.EndLease("schema")
+	server.EndLease("billing/schema")
 	for range 2 { // The second instance finds nothing to do.
 		recipetest.ExpectError(t, <-start(server.Broker()), nil)
 		runs.Expect("first second")
