@@ -169,3 +169,15 @@ func TestInstallFromAGitServer(t *testing.T) {
 		tm.run(t, project, settings+"go build; go doc $repo/client.Next; ! grep replace go.mod")
 	})
 }
+
+func TestAVendoredModuleBuildsWithoutTheClone(t *testing.T) {
+	tm := newTeam(t)
+	clone := t.TempDir()
+	tm.run(t, clone, "git clone --quiet https://git.example.com/team/ticketing.git .")
+	project := tm.newProject(t, blocksOf(t, "../../README.md", "go")[0])
+	tm.run(t, project, blocksOf(t, "../../docs/guides/client.md", "sh")[0], "CLONE="+clone)
+	if err := os.RemoveAll(clone); err != nil {
+		t.Fatal(err)
+	}
+	tm.run(t, project, "go build", "GOPROXY=off", "GOMODCACHE="+t.TempDir())
+}
