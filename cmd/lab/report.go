@@ -137,34 +137,25 @@ func (all results) table(nodes int, columns ...string) string {
 	return text
 }
 
-// measured lists when, where and with which versions a command's parts were measured, and what has failed. Parts share
-// a line only if they have the same version of Ticketing.
+// measured lists the machines and the versions with which a command's parts were measured, and what has failed. It
+// leaves out the dates and the commits, which are in the raw data.
 func (all results) measured(command string) string {
-	type occasion struct{ where, ticketing string }
-	var occasions []occasion
-	names, versions := map[occasion][]string{}, map[occasion][]string{}
-	var lines, failures []string
+	var machines, versions, failures []string
 	for _, p := range parts() {
 		r, found := all[p.name]
 		if !found || p.command != command {
 			continue
 		}
-		o := occasion{where: r.Date + ", on " + r.Machine}
+		machine := r.Machine
 		if r.Scale != 1 {
-			o.where += fmt.Sprint(", with SCALE=", r.Scale)
+			machine += fmt.Sprint(", with SCALE=", r.Scale)
 		}
-		used := strings.Split(r.Version, ", ")
-		if strings.HasPrefix(used[0], "ticketing ") {
-			o.ticketing = used[0]
-		}
-		if names[o] == nil {
-			occasions = append(occasions, o)
-		}
-		names[o] = append(names[o], "`"+p.name+"`")
-		for _, version := range used {
-			if !slices.Contains(versions[o], version) {
-				versions[o] = append(versions[o], version)
+		machines = append(machines, machine)
+		for version := range strings.SplitSeq(r.Version, ", ") {
+			if !strings.HasSuffix(version, ".dirty") { // Such a build stays visible, so that nobody publishes it.
+				version, _, _ = strings.Cut(version, "+")
 			}
+			versions = append(versions, version)
 		}
 		for _, c := range r.Cells {
 			if c.Error != "" {
@@ -172,9 +163,11 @@ func (all results) measured(command string) string {
 			}
 		}
 	}
-	for _, o := range occasions {
-		lines = append(lines,
-			fmt.Sprintf("- %s: %s; %s.", strings.Join(names[o], ", "), o.where, strings.Join(versions[o], ", ")))
+	slices.Sort(machines)
+	slices.Sort(versions)
+	lines := []string{
+		"- Machine: " + strings.Join(slices.Compact(machines), "; ") + ".",
+		"- Versions: " + strings.Join(slices.Compact(versions), ", ") + ".",
 	}
 	return strings.Join(append(lines, failures...), "\n")
 }
