@@ -102,15 +102,34 @@ class ShopTest(unittest.TestCase):
 
     @unittest.skipUnless(connection.vendor == "mysql", "elsewhere, the timeout ends with the transaction")
     def test_a_sale_stands_if_the_holder_freezes_after_its_commit(self):
+        pauses = [4]
+
         def freeze(execute, statement, *rest):
-            if statement.endswith("DEFAULT"):
-                time.sleep(4)
+            if statement.endswith("DEFAULT") and pauses:
+                time.sleep(pauses.pop())
             return execute(statement, *rest)
 
         with connection.execute_wrapper(freeze), self.assertLogs(views.logger):  # The lease ends meanwhile.
             self.assertEqual(self.buy(), 200)
         self.show.refresh_from_db()
         self.assertEqual(self.show.free_seats, 2)
+
+    @unittest.skipUnless(connection.vendor == "mysql", "elsewhere, the timeout ends with the transaction")
+    def test_a_slow_hook_may_use_the_database_after_the_commit(self):
+        free_seats = []
+
+        def slow_hook():
+            time.sleep(4)
+            free_seats.append(Show.objects.get(pk=self.show.pk).free_seats)
+
+        def add_hook(execute, statement, *rest):
+            if statement.startswith("UPDATE"):
+                transaction.on_commit(slow_hook)
+            return execute(statement, *rest)
+
+        with connection.execute_wrapper(add_hook), self.assertLogs(views.logger):  # The lease ends meanwhile.
+            self.assertEqual(self.buy(), 200)
+        self.assertEqual(free_seats, [2])
 
     def test_a_check_needs_an_atomic_block(self):
         with connection.cursor() as cursor:
