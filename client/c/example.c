@@ -23,12 +23,11 @@ struct buyer {
 };
 
 /* One transaction, whose first step checks the fencing token. All reads and writes are inside it: what was read
- * before the check may be older than the work of a later holder. */
-static void sell(struct buyer *buyer, uint64_t token) {
+ * before the check may be older than the work of a later holder. Returns false for a stale token. */
+static bool sell(struct buyer *buyer, uint64_t token) {
     pthread_mutex_lock(&stock.row_lock);
-    if (token < stock.fence) {
-        printf("buyer %s: refused, because a later holder has used the stock\n", buyer->name);
-    } else {
+    bool accepted = token >= stock.fence;
+    if (accepted) {
         stock.fence = token;
         int seats = stock.free;
         printf("buyer %s: sees %d free\n", buyer->name, seats);
@@ -36,19 +35,24 @@ static void sell(struct buyer *buyer, uint64_t token) {
         if (buyer->bought) stock.free = seats - 1;
     }
     pthread_mutex_unlock(&stock.row_lock);
+    return accepted;
 }
 
+/* The two lines printed under the lock only show the order of events. Leave them out of a real program,
+ * where a write that blocks would delay the commit and the release. */
 static void *buy(void *argument) {
     struct buyer *buyer = argument;
+    bool refused = false;
     ticketing_lock *lock = ticketing_ask(locks, "seats", 10, buyer->lease);
     if (ticketing_wait(lock) == TICKETING_GRANTED) {
         printf("buyer %s: holds the lock with token %" PRIu64 "\n", buyer->name, ticketing_token(lock));
-        sell(buyer, ticketing_token(lock));
+        refused = !sell(buyer, ticketing_token(lock));
     } else {
         printf("buyer %s: no lock: %s\n", buyer->name, ticketing_reason(lock));
     }
     if (ticketing_release(lock) == TICKETING_NOT_HELD && buyer->bought)
         printf("buyer %s: the lease ended early, but the transaction was fenced and counts\n", buyer->name);
+    if (refused) printf("buyer %s: refused, because a later holder has used the stock\n", buyer->name);
     return NULL;
 }
 

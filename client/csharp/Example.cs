@@ -36,28 +36,32 @@ class Stock
 static class Example
 {
     // Returns whether the buyer has bought a seat.
+    //
+    // The two lines printed under the lock only show the order of events. Leave them out of a real program,
+    // where a write that blocks would delay the commit and the release.
     public static async Task<bool> Buy(Locks locks, Stock stock, string buyer, TimeSpan lease, TextWriter log)
     {
         var bought = false;
+        var accepted = false;
         try
         {
             await locks.RunAsync("seats", TimeSpan.FromSeconds(10), lease, async (held, stop) =>
             {
                 log.WriteLine($"buyer {buyer}: holds the lock with token {held.Token}");
-                var accepted = await stock.TransactionAsync(held.Token, () =>
+                accepted = await stock.TransactionAsync(held.Token, () =>
                 {
                     var free = stock.Free;
                     log.WriteLine($"buyer {buyer}: sees {free} free");
                     bought = free > 0;
                     if (bought) stock.Free = free - 1;
                 });
-                if (!accepted) log.WriteLine($"buyer {buyer}: refused, because a later holder has used the stock");
             });
         }
         catch (LockException e) when (e.Outcome == Outcome.NotHeld)
         {
             if (bought) log.WriteLine($"buyer {buyer}: the lease ended early, but the sale was fenced and counts");
         }
+        if (!accepted) log.WriteLine($"buyer {buyer}: refused, because a later holder has used the stock");
         return bought;
     }
 

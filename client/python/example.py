@@ -4,23 +4,30 @@ import os
 import sqlite3
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 
-from ticketing_locks import Locks, fence
+from ticketing_locks import Locks, NotHeld, Unconfirmed, fence
 
 locks = Locks()
 
 
 def buy(path: str, buyer: str) -> bool:
-    with locks.lock("seats", wait=10, lease=30) as lock, closing(sqlite3.connect(path)) as database:
-        with database:  # One transaction. The check comes first, because anything read before it may be out of date.
-            fence.check(database, lock.key, lock.token)
-            (free,) = database.execute("SELECT free FROM stock WHERE item = 'seat'").fetchone()
-            if free == 0:
-                print(f"{buyer}: sold out")
-                return False
-            database.execute("UPDATE stock SET free = ? WHERE item = 'seat'", (free - 1,))
-        print(f"{buyer}: bought a seat under token {lock.token}")
+    bought = False
+    with suppress(NotHeld, Unconfirmed):  # A committed sale stands, even if the release fails.
+        with locks.lock("seats", wait=10, lease=30) as lock:
+            bought = sell(path, lock.key, lock.token)
+    # Print only after the release, because a write can block.
+    print(f"{buyer}: bought a seat" if bought else f"{buyer}: sold out")
+    return bought
+
+
+def sell(path: str, key: str, token: int) -> bool:
+    with closing(sqlite3.connect(path)) as database, database:  # One transaction.
+        fence.check(database, key, token)  # It comes first, because anything read before it may be out of date.
+        (free,) = database.execute("SELECT free FROM stock WHERE item = 'seat'").fetchone()
+        if free == 0:
+            return False
+        database.execute("UPDATE stock SET free = ? WHERE item = 'seat'", (free - 1,))
         return True
 
 

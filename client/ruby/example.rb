@@ -30,6 +30,9 @@ class Stock
 end
 
 # Returns whether the buyer has bought a seat.
+#
+# The two lines printed under the lock only show the order of events. Leave them out of a real program,
+# where a write that blocks would delay the commit and the release.
 def buy(locks, stock, buyer, lease: 30)
   bought = false
   locks.lock("seats", wait: 10, lease: lease) do |lock|

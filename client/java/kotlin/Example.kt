@@ -99,7 +99,7 @@ suspend fun buy(locks: Locks, database: DataSource): Boolean = locks.withLock("s
 
 /** Three seats, five buyers. The lock makes them take turns, and the fence rejects a buyer whose lease has expired. */
 fun main(): Unit = Locks().use { locks ->
-    locks.lead("box-office", Locks.FOREVER, lease).use { lead -> println("leading with token ${lead.token()}") }
+    locks.lead("shop/box-office", Locks.FOREVER, lease).use { lead -> println("leading with token ${lead.token()}") }
 
     runBlocking {
         val file = Files.createTempFile("stock", ".db")

@@ -8,7 +8,6 @@ import sqlite3
 import threading
 from unittest import mock
 
-import ticketing_locks as tl
 from ticketing_locks import fence
 
 from .rig import PACKAGE, PATIENCE, Case, needs_server
@@ -62,10 +61,24 @@ class ExampleTest(Case):
 
     def test_buyer_is_paused_between_its_read_and_its_write(self):
         first, second = self.race("UPDATE stock SET free")
-        self.assertIsInstance(first.exception(), tl.NotHeld)
+        self.assertTrue(first.result())
         self.assertFalse(second.result())
 
     def test_buyer_is_paused_before_its_check(self):
         first, second = self.race("BEGIN")
         self.assertIsInstance(first.exception(), fence.StaleToken)
         self.assertTrue(second.result())
+
+    def test_buyer_holds_no_lock_while_it_prints(self):
+        locks, path, lines = self.new_locks(), str(self.folder() / "stock.db"), []
+
+        def print_under_the_lock(line):
+            with locks.lock(self.key, wait=0):  # This raises Timeout if the buyer still holds the key.
+                lines.append(line)
+
+        example = runpy.run_path(str(PACKAGE / "example.py"), {"print": print_under_the_lock})
+        example["create_stock"](path, seats=1)
+        with mock.patch.object(example["locks"], "lock", lambda *_, **__: locks.lock(self.key)):
+            example["buy"](path, "A")
+            example["buy"](path, "B")
+        self.assertEqual(lines, ["A: bought a seat", "B: sold out"])

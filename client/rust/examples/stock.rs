@@ -15,12 +15,11 @@ pub struct Stock {
 }
 
 /// One transaction, whose first step checks the fencing token. All reads and writes are inside it: what was read
-/// before the check may be older than the work of a later holder.
-fn sell(stock: &Mutex<Stock>, buyer: &str, token: u64) -> bool {
+/// before the check may be older than the work of a later holder. Returns None for a stale token.
+fn sell(stock: &Mutex<Stock>, buyer: &str, token: u64) -> Option<bool> {
     let mut row = stock.lock().unwrap();
     if token < row.fence {
-        println!("buyer {buyer}: refused, because a later holder has used the stock");
-        return false;
+        return None;
     }
     row.fence = token;
     let free = row.free;
@@ -28,15 +27,23 @@ fn sell(stock: &Mutex<Stock>, buyer: &str, token: u64) -> bool {
     if free > 0 {
         row.free = free - 1;
     }
-    free > 0
+    Some(free > 0)
 }
 
 /// Returns whether the buyer has bought a seat.
+///
+/// The two lines printed under the lock only show the order of events. Leave them out of a real program,
+/// where a write that blocks would delay the commit and the release.
 pub fn buy(locks: &Locks, stock: &Mutex<Stock>, buyer: &str, lease: Duration) -> Result<bool, Error> {
     let lock = locks.acquire("seats", Duration::from_secs(10), lease)?;
     println!("buyer {buyer}: holds the lock with token {}", lock.token());
-    let bought = sell(stock, buyer, lock.token());
-    if lock.release() == Err(Error::NotHeld) && bought {
+    let sale = sell(stock, buyer, lock.token());
+    let released = lock.release();
+    let Some(bought) = sale else {
+        println!("buyer {buyer}: refused, because a later holder has used the stock");
+        return Ok(false);
+    };
+    if released == Err(Error::NotHeld) && bought {
         println!("buyer {buyer}: the lease ended early, but the transaction was fenced and counts");
     }
     Ok(bought)
