@@ -14,7 +14,7 @@ import (
 // docs/guides/jobs.md shows this function.
 func reportIfFirst(ctx context.Context, broker *client.Broker) {
 	options := client.OnceOptions{Round: 15 * time.Minute}
-	ran, err := broker.Once(ctx, "report", options, func(ctx context.Context, run *client.Run) error {
+	ran, err := broker.Once(ctx, "billing/report", options, func(ctx context.Context, run *client.Run) error {
 		return sendReport(ctx, run.Round)
 	})
 	if err != nil {
