@@ -191,9 +191,10 @@ func observeExpiringCertificate(t *testing.T, s *surface) {
 	s.addDocuments(t, "json single /status ", get(t, server.AdminURL+"/status").body)
 }
 
-// observeSeveralSecrets adds the fields of /status while the server has two client secrets, one of which is in use.
+// observeSeveralSecrets adds the fields of /status while the server has two client secrets. One is in use, and the
+// other has a prefix.
 func observeSeveralSecrets(t *testing.T, s *surface) {
-	server := rig.StartServer(t, "TICKETING_TOKEN="+rig.ClientSecret+",the-secret-of-another-team")
+	server := rig.StartServer(t, "TICKETING_TOKEN="+rig.ClientSecret+",tk-only:team/@the-secret-of-another-team")
 	environ := append(slices.Clone(server.ClientEnv), "TICKETING_NAME=observer")
 	rig.Run(t, environ, "lock", "key", "--", "true").Expect(t, 0)
 	s.addDocuments(t, "json single /status ", get(t, server.AdminURL+"/status").body)
