@@ -22,7 +22,8 @@ func (n *Node) followsSender(m *Message) bool {
 }
 
 // SetRoundTrip tells the longest round trip between this node and a voter that may stand against it. Followers space
-// their elections by it. Safety does not rely on it, and more than an election timeout counts as one.
+// their elections by it. Safety does not rely on it, and more than an election timeout counts as one. A driver that
+// calls SetDistances need not call it.
 func (n *Node) SetRoundTrip(d time.Duration) {
 	n.spacingTicks = n.ticks(2 * min(max(d, 0), n.cfg.ElectionTimeout))
 }

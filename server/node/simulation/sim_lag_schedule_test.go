@@ -1,0 +1,207 @@
+//go:build unix
+
+package simulation
+
+// Schedules in a network whose round trips exceed the election timeout, and after such a lag has ended.
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ticketing.internal/server/config"
+	"ticketing.internal/wire"
+)
+
+// opensWithLag starts a cluster that is in use, lets all its links lag, and waits until the pings have measured that.
+func (s *schedule) opensWithLag(roundTrip int64) *simUse {
+	s.opens()
+	use := s.keepsLocking()
+	s.growsTo(roundTrip, s.allLinksLag)
+	s.pass(3*sec + 4*roundTrip)
+	return use
+}
+
+func TestScheduleLocksReturnWhileAllLinksLag(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(s *schedule, leader *simHost){
+		"crash":     func(_ *schedule, leader *simHost) { leader.crashes() },
+		"power cut": func(_ *schedule, leader *simHost) { leader.vanishes() },
+		"stop":      func(_ *schedule, leader *simHost) { leader.stops(false) },
+		"transfer":  func(s *schedule, leader *simHost) { s.transfersTo(leader, s.others(leader)[0]) },
+	} {
+		for nodes, roundTrip := range map[int]int64{3: sec, 5: 600 * ms} {
+			t.Run(fmt.Sprintf("%s among %d", name, nodes), func(t *testing.T) {
+				play(t, nodes, func(s *schedule) {
+					use := s.opensWithLag(roundTrip)
+					old := s.leading()
+					term, hold := old.running.term(), s.gets(s.client(old), "job", 60_000)
+					use.pausesAtMost(6*roundTrip, func() {
+						fault(s, old)
+						s.pass(10 * roundTrip)
+					})
+					next := s.leading()
+					s.check(next != old && next.running.term() == term+1, "it took %d terms", next.running.term()-term)
+					s.check(s.gives(s.client(next), hold) == wire.OpReleased, "the lock is lost")
+				})
+			})
+		}
+	}
+}
+
+// The leader may stop only when the restarted node votes again, and that node never takes a round in under 300 ms.
+func TestScheduleDistantNodeRejoinsAClusterInUse(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		s.keepsLocking()
+		leader := s.leading()
+		far := s.others(leader)[0]
+		s.growsTo(300*ms, far.lags)
+		hold := s.gets(s.client(leader), "job", 120_000)
+		for _, h := range []*simHost{far, leader} {
+			h.crashes()
+			s.pass(sec)
+			h.start()
+			s.whole()
+		}
+		s.check(s.gives(s.client(s.leading()), hold) == wire.OpReleased, "the lock is lost")
+	})
+}
+
+// TCP starts slowly: a new leader sends ten segments, and then waits for a round trip.
+func TestScheduleYoungLeaderOutlastsAPauseInASlowNetwork(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opensWithLag(600 * ms)
+		s.leading().crashes()
+		leader := s.leading()
+		follower := s.others(leader)[0]
+		pausesTheAnswers := func() {
+			s.lag[follower.index][leader.index] += 700 * ms
+			s.pass(100 * ms)
+			s.allLinksLag(600 * ms)
+		}
+		term := leader.running.term()
+		pausesTheAnswers()
+		s.stays(leader, 8*sec)
+		s.check(leader.running.term() == term, "the young leader has stepped down")
+
+		pausesTheAnswers()
+		s.pass(700 * ms)
+		s.check(!leader.running.serves(), "the leader is no longer young, and still waits for its majority")
+	})
+}
+
+// The leader was elected during a lag, and is still young when the lag has ended.
+func TestScheduleYoungLeaderStepsDownInTimeAfterALag(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opensWithLag(sec)
+		s.leading().crashes()
+		leader := s.leading()
+		s.allLinksLag(0)
+		s.pass(3 * sec)
+		s.check(s.leading() == leader, "the leader has changed")
+		s.isolates(leader)
+		s.pass(300 * ms)
+		s.check(!leader.running.serves(), "a leader that is cut off still serves")
+	})
+}
+
+func TestScheduleFailoverIsQuickAgainAfterALag(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		use := s.opensWithLag(sec)
+		s.allLinksLag(0)
+		s.pass(2500 * ms)
+		use.pausesAtMost(400*ms, func() {
+			s.leading().vanishes()
+			s.pass(sec)
+		})
+	})
+}
+
+// A far node may take two round trips to catch up, but a monitor must still hear that it is behind.
+func TestScheduleDistantNodeCountsAsBehind(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		s.keepsLocking()
+		leader := s.leading()
+		s.growsTo(sec, s.others(leader)[0].lags)
+		s.pass(8 * sec)
+		s.check(leader.running.Member.Raft().FailuresTolerated() == 0, "the far node counts as up to date")
+	})
+}
+
+func TestScheduleIdleLeaderHandsOverToTheNearestNode(t *testing.T) {
+	t.Parallel()
+	for _, farSeat := range []int{2, 3} {
+		play(t, 3, func(s *schedule) {
+			leader, far := s.hosts[0], s.hosts[farSeat-1]
+			far.lags(400 * ms)
+			s.opens()
+			s.handsOver(leader)
+			s.pass(5 * sec)
+			leader.stops(false)
+			s.until("the leader has stopped", func() bool { return leader.running == nil })
+			s.check(s.leading() != far, "the far node leads")
+		})
+	}
+}
+
+// A far node can win an election. It then gives way, although a leader that is merely slow would stay.
+func TestScheduleFarLeaderGivesWay(t *testing.T) {
+	t.Parallel()
+	for name, becomesFar := range map[string]func(s *schedule, far *simHost){
+		"it has always been far": func(s *schedule, far *simHost) {
+			far.lags(300 * ms)
+			s.opens()
+		},
+		"it has given way before": func(s *schedule, far *simHost) {
+			s.opens()
+			s.handsOver(far)
+			s.pass(simSettled)
+			s.growsTo(300*ms, far.lags)
+			s.isReplaced(far)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, func(s *schedule) {
+				far := s.hosts[2]
+				becomesFar(s, far)
+				s.pass(5 * sec)
+				s.handsOver(far)
+				s.stays(far, 15*sec)
+				s.isReplaced(far)
+			})
+		})
+	}
+}
+
+// A crowd excuses a leader that has become slow under it, but not one that was far away before it led.
+func TestScheduleFarLeaderOfACrowdGivesWay(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	for _, wasFar := range []bool{true, false} {
+		play(t, 3, func(s *schedule) {
+			s.set(func(c *config.Config) { c.IdleTimeout = 5 * time.Minute })
+			s.opens()
+			far := s.others(s.leading())[0]
+			if wasFar {
+				s.growsTo(300*ms, far.lags)
+			}
+			s.pass(5 * sec)
+			s.handsOver(far)
+			s.crowd(far, 3001, false)
+			if wasFar {
+				s.stays(far, 10*sec)
+				s.isReplaced(far)
+			} else {
+				s.growsTo(300*ms, far.lags)
+				s.stays(far, 40*sec)
+			}
+		})
+	}
+}
