@@ -43,6 +43,26 @@ func (m *Node) advice(why engine.NotReady) string {
 // restarts and the steps of a refounding take less, and need nobody. The status gives its advice at once.
 const advicePatience = int64(10 * time.Second)
 
+// logAfter returns the function that logs a state which every restart causes, and which has lasted for so many ns.
+func (m *Node) logAfter(lasted int64) func(message string, attrs ...any) {
+	if lasted < advicePatience {
+		return m.engine.Log.Info
+	}
+	return m.engine.Log.Warn
+}
+
+// noteLongEntry warns once if this process has still not got its seat. Its first line about that is no warning.
+func (m *Node) noteLongEntry(now int64) {
+	if m.told.longEntry || now-m.enteredAt < advicePatience {
+		return
+	}
+	m.told.longEntry = true
+	switch why := m.Unready(now); why.Code {
+	case engine.NotReadyJoining, engine.NotReadyJoiningNoLeader, engine.NotReadyCatchingUp:
+		m.engine.Note(engine.EventReadiness, slog.LevelWarn, "acquires are refused for now", "why", why.Why)
+	}
+}
+
 // tellAdvice makes an event of what the operator should do, if that is due and is news. No other line of the log gives
 // the advice of a node that is not ready.
 func (m *Node) tellAdvice(now int64) {

@@ -87,7 +87,8 @@ func (m *Node) carryOut(action entry.Action) {
 	case entry.Log:
 		m.logEntry(a)
 	case entry.NotAdmitted:
-		m.engine.Log.Warn("not admitted yet: trying again", "asked", a.Addr, "why", a.Why)
+		log := m.logAfter(now.Mono - m.enteredAt)
+		log("not admitted yet: trying again", "asked", a.Addr, "why", a.Why)
 	}
 }
 

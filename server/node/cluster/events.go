@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"ticketing.internal/raft"
@@ -12,12 +11,13 @@ import (
 
 // told is what the events of a node have said last, so that only changes become events.
 type told struct {
-	leading  bool
-	role     raft.Role     // role is the one that was logged last.
-	term     uint64        // whose leader was named
-	silent   []raft.Member // that do not answer this leader
-	markerAt int64         // mono ns at which to repeat that the marker cannot be written; 0: it can
-	slowDisk bool          // A process warns of that once.
+	leading   bool
+	role      raft.Role                  // role is the one that was logged last.
+	term      uint64                     // whose leader was named
+	silent    map[raft.Member]slog.Level // those that do not answer this leader, with the level of their last event
+	markerAt  int64                      // mono ns at which to repeat that the marker cannot be written; 0: it can
+	slowDisk  bool                       // A process warns of that once.
+	longEntry bool                       // The process has looked whether its way to its seat takes long.
 }
 
 // markerReminder is how often that is repeated, in ns.
@@ -75,26 +75,37 @@ func (m *Node) noteRetired(c *raft.Committed) {
 	}
 }
 
-// noteSilence has the leader note who has stopped answering, and who answers again.
+// noteSilence has the leader note who has stopped answering, and who answers again. A silence becomes a warning only
+// when it has lasted for longer than a restart.
 func (m *Node) noteSilence() {
 	if !m.told.leading {
 		return
 	}
 	before := m.told.silent
-	m.told.silent = nil
+	m.told.silent = map[raft.Member]slog.Level{}
 	for _, p := range m.replica.raft.Status().Peers {
-		silent, info := int64(p.HeardTicks)*int64(raftTick) >= m.replica.electionPatience, m.registry().Member(p.Member)
-		if silent {
-			m.told.silent = append(m.told.silent, p.Member)
-		}
-		if info == nil || silent == slices.Contains(before, p.Member) {
+		info := m.registry().Member(p.Member)
+		if info == nil {
 			continue
 		}
-		attrs := []any{"seat", info.Seat, "node_id", p.Member.NodeID, "peer", info.PeerAddr}
-		if silent {
-			m.engine.Note(engine.EventMemberWent, slog.LevelWarn, "a member does not answer the leader: it is down, or cut off", attrs...)
-		} else {
-			m.engine.Note(engine.EventMemberCame, slog.LevelInfo, "a member answers the leader again", attrs...)
+		note := func(kind engine.EventKind, level slog.Level, message string) {
+			m.engine.Note(kind, level, message, "seat", info.Seat, "node_id", p.Member.NodeID, "peer", info.PeerAddr)
+		}
+		toldAs, wasSilent := before[p.Member]
+		silence := int64(p.HeardTicks) * int64(raftTick)
+		if silence < m.replica.electionPatience {
+			if wasSilent {
+				note(engine.EventMemberCame, slog.LevelInfo, "a member answers the leader again")
+			}
+			continue
+		}
+		level := slog.LevelInfo
+		if silence >= advicePatience {
+			level = slog.LevelWarn
+		}
+		m.told.silent[p.Member] = level
+		if !wasSilent || level > toldAs {
+			note(engine.EventMemberWent, level, "a member does not answer the leader: it is down, or cut off")
 		}
 	}
 }

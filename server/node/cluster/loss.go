@@ -83,6 +83,7 @@ func (m *Node) watchLoss(now lock.Time) {
 	l.lookAt = now.Mono + chorePause
 	m.noteMarker(now.Mono) // A disk may hang in any phase, and a survey must show that.
 	m.watchLeader(now.Mono)
+	m.noteLongEntry(now.Mono)
 	if m.isEnding() || now.Mono-l.heardAt < m.replica.electionPatience {
 		return
 	}

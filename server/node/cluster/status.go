@@ -17,6 +17,7 @@ const JoiningRole = "joining"
 func (m *Node) Describe(s *engine.Status) {
 	s.Mode, s.Role = "cluster", m.role()
 	s.Seat, s.NodeID, s.Incarnation = new(int(m.Plan.Seat)), new(uint32(m.Self.NodeID)), new(hex.EncodeToString(m.Self.Incarnation[:]))
+	s.ElectionTimeoutMillis = m.cfg.ElectionTimeout.Milliseconds()
 	if m.writes.Failure != nil {
 		s.DiskFailure = m.writes.Failure.Error()
 	}

@@ -247,7 +247,8 @@ func (m *Node) waitsToStop(now lock.Time, whom raft.Member, why string) {
 		p.why = why
 		m.stop.shown.Store(new("Waiting to stop: " + why))
 	}
-	if p.saidAt != 0 && whom == p.said && now.Mono-p.saidAt < stopSayEvery {
+	becomesLong := p.saidAt-p.since < advicePatience && now.Mono-p.since >= advicePatience
+	if p.saidAt != 0 && whom == p.said && now.Mono-p.saidAt < stopSayEvery && !becomesLong {
 		return
 	}
 	p.said, p.saidAt = whom, now.Mono
@@ -255,7 +256,8 @@ func (m *Node) waitsToStop(now lock.Time, whom raft.Member, why string) {
 	if now.Mono-p.since >= int64(m.cfg.StopPatience/2) { // A shorter wait is usual while another machine reboots.
 		text += ": a second signal ends this wait; to end a cluster on purpose, run `ticketing cluster can-stop --all`"
 	}
-	m.engine.Log.Warn(text, "why", why, "stops_anyway_in", m.stopsIn(now).Round(time.Second))
+	log := m.logAfter(now.Mono - p.since)
+	log(text, "why", why, "stops_anyway_in", m.stopsIn(now).Round(time.Second))
 }
 
 // stopsIn returns how much longer a node that was told to stop waits for its turn.

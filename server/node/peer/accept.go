@@ -42,7 +42,7 @@ func (t *Transport) proved(now lock.Time, c *conn) {
 	t.places.Leave(c)
 	why := t.judge(c)
 	if why.Reason != raft.RefuseNone {
-		t.logRefusal("another node was refused", c.intro(), &why)
+		c.logRefusal(now, "another node was refused", &why)
 		c.refuse(now, why)
 		return
 	}

@@ -229,7 +229,7 @@ func (c *conn) deliver(now lock.Time, f *wire.PeerFrame) error {
 	case c.fits(f.Type):
 		return c.t.driver.Receive(now, c.intro(), f)
 	}
-	return c.endedBy(f)
+	return c.endedBy(now, f)
 }
 
 // fits reports whether a frame of type t is for the driver. A connection that this node has dialled brings only replies.
@@ -246,7 +246,7 @@ func (c *conn) fits(t wire.PeerType) bool {
 }
 
 // endedBy handles a frame that ends the connection: the other side refuses this one, or does not keep to the protocol.
-func (c *conn) endedBy(f *wire.PeerFrame) error {
+func (c *conn) endedBy(now lock.Time, f *wire.PeerFrame) error {
 	if f.Type != wire.PeerTypeRefuse {
 		return fmt.Errorf("%w: type %d", errUnexpected, f.Type)
 	}
@@ -255,7 +255,7 @@ func (c *conn) endedBy(f *wire.PeerFrame) error {
 		return err
 	}
 	c.phase = ending
-	c.t.logRefusal("another node refuses this one", c.intro(), &why)
+	c.logRefusal(now, "another node refuses this one", &why)
 	c.t.driver.Refused(c.intro(), why)
 	return ports.ErrHungUp // as it will
 }

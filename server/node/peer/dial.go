@@ -19,7 +19,7 @@ type dialer struct {
 	lost  bool          // A dial or its handshake has failed since the last connection.
 
 	// Each kind of failure has its own reminder, so that a node that returns with a wrong secret is logged at once.
-	unreachable, failedHandshake reminder
+	unreachable, failedHandshake, otherProcess reminder
 
 	evidence evidence
 	control  controlConn
@@ -51,8 +51,9 @@ func (d *dialer) reached(now lock.Time, c *conn, err error) {
 		switch {
 		case c != nil && d.failedHandshake.takeTurn(now):
 			c.logFailure(err)
-		case c == nil && d.unreachable.takeTurn(now):
-			t.log.Warn("another node cannot be reached: trying again", "peer", d.target.Addr, "why", err)
+		case c == nil:
+			const message = "another node cannot be reached: trying again"
+			d.unreachable.logPatiently(t.log, now, message, "peer", d.target.Addr, "why", err)
 		}
 		d.rest(now)
 		return
@@ -61,7 +62,7 @@ func (d *dialer) reached(now lock.Time, c *conn, err error) {
 	d.unreachable, d.failedHandshake = reminder{}, reminder{}
 	d.evidence.answered(d.target.Member, c.intro())
 	if why := t.driver.Admit(c.intro()); why.Reason != raft.RefuseNone {
-		t.logRefusal("another node was refused", c.intro(), &why)
+		c.logRefusal(now, "another node was refused", &why)
 		c.refuse(now, why)
 		return
 	}
@@ -71,7 +72,7 @@ func (d *dialer) reached(now lock.Time, c *conn, err error) {
 		c.limit(now, lingerLimit, errOther)
 		return
 	}
-	d.open = c
+	d.open, d.otherProcess = c, reminder{}
 	t.name(d.target.Addr).reached = c.intro().remote
 	if d.lost {
 		d.lost = false

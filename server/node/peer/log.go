@@ -2,6 +2,7 @@ package peer
 
 import (
 	"errors"
+	"log/slog"
 	"time"
 
 	"ticketing.internal/lock"
@@ -24,6 +25,19 @@ func (r *reminder) takeTurn(now lock.Time) bool {
 	return true
 }
 
+// restartPatience is for how long a failure that every restart of a node causes is no warning.
+const restartPatience = 10 * time.Second
+
+// logPatiently logs such a failure once as information. If it lasts, it is a warning once a minute.
+func (r *reminder) logPatiently(log *slog.Logger, now lock.Time, message string, attrs ...any) {
+	if r.nextAt == 0 {
+		r.nextAt = now.Mono + int64(restartPatience)
+		log.Info(message, attrs...)
+	} else if r.takeTurn(now) {
+		log.Warn(message, attrs...)
+	}
+}
+
 // peerAttrs tell which connection a line is about.
 func peerAttrs(in *Introduction, more ...any) []any {
 	attrs := []any{"from", in.remote}
@@ -42,18 +56,21 @@ const TLSAdvice = "set TICKETING_PEER_TLS_* on all nodes or on none"
 // mixedAdvice also says how a cluster gets from none to all.
 const mixedAdvice = TLSAdvice + "; while you change that, the nodes with TLS need TICKETING_ALLOW_PLAINTEXT=yes"
 
-// logRefusal logs that one side of a connection refuses the other. Between a restart of a node and its admission others look for its
-// predecessor at its address: that is in order.
-func (t *Transport) logRefusal(message string, in *Introduction, why *Refusal) {
-	log := t.log.Warn
-	if why.Reason == raft.RefuseReceiver {
-		log = t.log.Info
-	}
-	attrs := peerAttrs(in, "why", why.Words())
+// logRefusal logs that one side of a connection refuses the other. Until a restarted node is back, the others look for
+// its predecessor at its address. That is in order, and only the node that dials can tell whether it lasts.
+func (c *conn) logRefusal(now lock.Time, message string, why *Refusal) {
+	attrs := peerAttrs(c.intro(), "why", why.Words())
 	if !why.Voter.IsZero() {
 		attrs = append(attrs, "voter", why.Voter.String())
 	}
-	log(message, attrs...)
+	switch {
+	case why.Reason != raft.RefuseReceiver:
+		c.t.log.Warn(message, attrs...)
+	case c.dialer != nil:
+		c.dialer.otherProcess.logPatiently(c.t.log, now, message, attrs...)
+	default:
+		c.t.log.Debug(message, attrs...)
+	}
 }
 
 // logFailure logs that a connection ended before both sides had proved the secret. Strangers cause the second message alone, so that the first is
