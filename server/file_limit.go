@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ticketing.internal/server/admin"
+	"ticketing.internal/server/config"
 	"ticketing.internal/server/node/peer"
 )
 
@@ -20,4 +21,23 @@ func connectionPlaces(wanted, files int) (int, error) {
 			files, reservedFiles)
 	}
 	return places, nil
+}
+
+// neededFiles returns the limit of open files that leaves room for all connections of c, and for their whole reserve.
+func neededFiles(c *config.Config) int {
+	e := c.NodeConfig(c.MaxConnections).Engine
+	return reservedFiles + e.Connections + e.ConnectionReserve
+}
+
+// fileLimitWarning says what a limit of open files takes away from c, or "" if it is enough or the server is a trial.
+func fileLimitWarning(c *config.Config, files int) string {
+	const advice = ": raise it (LimitNOFILE, ulimit -n)"
+	switch {
+	case files >= neededFiles(c) || c.TrialNote() != "":
+		return ""
+	case files < reservedFiles+c.MaxConnections:
+		return "the limit of open files leaves fewer places than TICKETING_MAX_CONNECTIONS asks for" + advice
+	}
+	return "the limit of open files cuts the reserve of connections, which keeps a leak in one program from shutting " +
+		"out the others" + advice
 }

@@ -43,6 +43,10 @@ func Describe(c *config.Config, w io.Writer, now time.Time) error {
 	for _, line := range slices.Concat(c.Warnings(), c.CertificateWarnings(now), plan.Notes) {
 		fmt.Fprintf(w, "warning: %s\n", line)
 	}
+	files := system.FileLimit()
+	if warning := fileLimitWarning(c, files); warning != "" {
+		fmt.Fprintf(w, "warning: %s. This process has %d, and the server needs %d\n", warning, files, neededFiles(c))
+	}
 	if trial := c.TrialNote(); trial != "" {
 		fmt.Fprintf(w, "note: %s\n", trial)
 	}

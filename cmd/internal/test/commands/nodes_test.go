@@ -38,7 +38,8 @@ func TestCheckShowsWhatTheListOfNodesSupplies(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(o.Stdout + o.Stderr) {
-		if strings.HasPrefix(line, "warning") && !strings.Contains(line, "is plaintext") {
+		isExpected := strings.Contains(line, "is plaintext") || strings.Contains(line, "the limit of open files")
+		if strings.HasPrefix(line, "warning") && !isExpected {
 			t.Errorf("a node warns of its own defaults: %s", line)
 		}
 	}

@@ -3,6 +3,7 @@ package commands
 import (
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -165,4 +166,23 @@ func TestServerStartsAndEndsWhileItsLogIsFull(t *testing.T) {
 	start().Await().Expect(t, exitNegative) // Its port is in use.
 	s.Signal(syscall.SIGTERM)
 	s.Await().Expect(t, exitOK)
+}
+
+func TestALimitOfOpenFilesThatCutsTheReserveIsAWarning(t *testing.T) {
+	t.Parallel()
+	rig.Needs(t, "1,400 open files", "ulimit -n 1400")
+	limited := func(files string, args ...string) *exec.Cmd {
+		environ := []string{
+			"TICKETING_LISTEN=127.0.0.1:0", "TICKETING_ADMIN_LISTEN=off", "TICKETING_TOKEN=" + rig.ClientSecret,
+			"TICKETING_MAX_CONNECTIONS=1010",
+		}
+		shell := []string{"-c", `ulimit -n "$0" && exec "$@"`, files, rig.Binary(t), "server"}
+		return rig.CommandOf(t, "sh", environ, append(shell, args...)...)
+	}
+	const warning = "the limit of open files cuts the reserve"
+	rig.StartCommand(t, limited("1300")).AwaitLog(warning)
+	rig.RunCommand(t, limited("1300", "--check")).Said(t, "--check", exitOK, "warning: "+warning, "1300", "1383")
+	if o := rig.RunCommand(t, limited("1400", "--check")).Expect(t, exitOK); strings.Contains(o.Stdout, "open files") {
+		t.Errorf("with enough files: %s", o.Stdout)
+	}
 }
