@@ -46,8 +46,9 @@ func (e *Engine) leaseRefusal() string {
 	if longest == wire.MaxLeaseMillis {
 		return wire.InvalidLease.Error()
 	}
-	return fmt.Sprintf("invalid_lease: a lease is %d to %d ms: this cluster has --max-lease %gs, which "+
-		"`ticketing cluster max-lease` can raise", wire.MinLeaseMillis, longest, float64(longest)/1000)
+	return fmt.Sprintf("invalid_lease: a lease is %d to %d ms: this cluster has --max-lease %gs. For longer work, "+
+		"use a lead, or ask the operator to raise the limit with `ticketing cluster max-lease`",
+		wire.MinLeaseMillis, longest, float64(longest)/1000)
 }
 
 // refuseLegacyLease answers a v0 lease above the domain's longest. The reasons of v0 are fixed words, and its clients

@@ -39,9 +39,11 @@ func TestShorterLongestLease(t *testing.T) {
 	if r := c.ask(wire.Request{Op: wire.OpPing, Owner: wire.FeaturesOwner}); r.Token != 30_000<<32|3 {
 		t.Errorf("the features are %#x", r.Token)
 	}
+	const advice = "--max-lease 30s. For longer work, use a lead, or ask the operator to raise the limit with " +
+		"`ticketing cluster max-lease`"
 	request := wire.Request{Op: wire.OpAcquire, Owner: 1, Key: []byte("k")}
 	for _, request.Lease = range []uint32{30_001, 250_001} {
-		if r := c.ask(request); r.Code != uint16(wire.InvalidLease) || !strings.Contains(string(r.Text), "30s") {
+		if r := c.ask(request); r.Code != uint16(wire.InvalidLease) || !strings.HasSuffix(string(r.Text), advice) {
 			t.Errorf("a lease of %d ms gets %v %q", request.Lease, r.Op, r.Text)
 		}
 	}
@@ -56,7 +58,6 @@ func TestShorterLongestLease(t *testing.T) {
 	if got := string(old.took()); got != "Einvalid_lease\nTv0\n" {
 		t.Errorf("31 s on v0 get %q", got)
 	}
-	const advice = "--max-lease 30s, which `ticketing cluster max-lease` can raise"
 	if lines := h.logged(); len(lines) != 1 || !strings.Contains(lines[0], advice) {
 		t.Errorf("the log says %q", lines)
 	}
