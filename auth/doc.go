@@ -8,7 +8,7 @@
 // exporters use the hash of the server's certificate.
 //
 // Start with handshake.go. tokens.go has the secrets of clients, prefixes.go the keys that they
-// allow, peerkeys.go the keys between nodes, and credential.go what lets a process found or join a
-// cluster. secrets.go, values.go, addresses.go and files.go read what people write, and
-// variables.go finds misspelled names.
+// allow, view.go the password that lists those keys, peerkeys.go the keys between nodes, and
+// credential.go what lets a process found or join a cluster. secrets.go, values.go, addresses.go and
+// files.go read what people write, and variables.go finds misspelled names.
 package auth

@@ -809,6 +809,31 @@ def v0() -> Vector:
     }
 
 
+def view_passwords() -> Vector:
+    """Follows the section "Admin endpoint" of docs/reference/reference.md."""
+
+    def case(name: str, secret: str, key: str | None) -> Vector:
+        password = ""
+        if key is not None:
+            digest = mac(key.encode(), b"ticketing view\0")
+            password = "tkv1." + base64.urlsafe_b64encode(digest).decode().rstrip("=")
+        return {"name": name, "secret": secret, "password": password}
+
+    billing = "tk-only:billing/@0123456789abcdef"
+    several = "tk-only:billing/+invoice-+migrations@" + nonce_of("view").decode()
+    return {
+        "cases": [
+            case("one-prefix", billing, billing),
+            case("longer-than-a-block-of-sha256", several, several),
+            case("white-space-is-trimmed", f" {billing}\r\n", billing),
+            case("quotes-are-a-part-of-the-secret", f'"{billing}"', f'"{billing}"'),
+            case("malformed", "tk-only:billing/@short", None),
+            case("no-prefixes", "0123456789abcdef", None),
+            case("empty", "", None),
+        ],
+    }
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description="Writes the test vectors of the client protocol.")
     parser.add_argument("--check", action="store_true", help="write nothing; exit 1 if a file would change")
@@ -817,6 +842,7 @@ def main() -> int:
         "wire/testdata/client-v1-frames.json": v1_frames,
         "wire/testdata/client-v0.json": v0,
         "auth/testdata/client-v1-handshake.json": v1_handshake,
+        "auth/testdata/client-view-passwords.json": view_passwords,
     }
     status = 0
     for name, make in files.items():
