@@ -19,6 +19,7 @@ func testLead(l *lab) {
 	stand("anna")
 	p := l.open(s.admin)
 	p.shows("holders", `scheduler lead anna – [\d.]+ s$`)
+	p.shows("holders-note", `an old lead may be missing`)
 	stand("ben")
 	p.shows("queues", `scheduler lead 1 anna`)
 	stand("cleo")
