@@ -44,6 +44,10 @@ func TestKeys(t *testing.T) {
 		{"all", KeysQuery{}, []string{orders1, users1, orders2}},
 		{"by prefix", KeysQuery{Prefix: "orders/"}, []string{orders1, orders2}},
 		{"a prefix longer than a key", KeysQuery{Prefix: "orders/11"}, nil},
+		{"within prefixes", KeysQuery{Within: &[]string{"users/", "orders/2"}}, []string{users1, orders2}},
+		{"within no prefix", KeysQuery{Within: new([]string)}, nil},
+		{"by prefix, within another", KeysQuery{Prefix: "orders/", Within: &[]string{"users/"}}, nil},
+		{"by key, within another prefix", KeysQuery{Key: "orders/1", Within: &[]string{"users/"}}, nil},
 		{"held for a while", KeysQuery{HeldMillis: 1000}, []string{orders1}},
 		{"held for longer than any", KeysQuery{HeldMillis: 3000}, nil},
 	} {

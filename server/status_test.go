@@ -19,7 +19,12 @@ import (
 // fetch asks the admin endpoint.
 func (ts *testServer) fetch(t *testing.T, path string) (code int, body string) {
 	t.Helper()
-	r, err := (&http.Client{Timeout: time.Minute}).Get("http://" + ts.admin.Addr() + path)
+	return fetchURL(t, "http://"+ts.admin.Addr()+path)
+}
+
+func fetchURL(t *testing.T, url string) (code int, body string) {
+	t.Helper()
+	r, err := (&http.Client{Timeout: time.Minute}).Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"ticketing.internal/server/internal/turns"
 )
@@ -17,6 +18,19 @@ type places struct {
 
 	mu   sync.Mutex
 	open []*place // oldest first
+	// crowd is the timer that ends a crowd, which noteCrowd describes. It is nil while there is no crowd.
+	crowd *time.Timer
+	// changed is signalled when a place gets free, and when a crowd ends.
+	changed sync.Cond
+}
+
+// crowdTime is how long a crowd lasts after the last call of noteCrowd.
+const crowdTime = time.Second
+
+func newPlaces(l net.Listener) *places {
+	p := &places{Listener: l}
+	p.changed.L = &p.mu
+	return p
 }
 
 // place is an open connection.
@@ -34,6 +48,9 @@ func (p *places) Accept() (net.Conn, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for p.crowd != nil && len(p.open) >= Connections {
+		p.changed.Wait()
+	}
 	host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 	if p.handshakes != nil {
 		c = p.handshakes.Wrap(c, c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
@@ -44,6 +61,24 @@ func (p *places) Accept() (net.Conn, error) {
 		p.evict()
 	}
 	return taken, nil
+}
+
+// noteCrowd says that a team asks too often. Its many machines then fill the port with short connections, so making
+// room would cut off a monitor, which has the most connections, or a long list, which has the oldest. During a crowd, a
+// new connection therefore waits for a free place. If silent connections take all places, the crowd ends.
+func (p *places) noteCrowd() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.crowd != nil {
+		p.crowd.Reset(crowdTime)
+		return
+	}
+	p.crowd = time.AfterFunc(crowdTime, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.crowd = nil
+		p.changed.Signal()
+	})
 }
 
 func (p *places) evict() {
@@ -70,6 +105,7 @@ func (c *place) Close() error {
 	c.all.mu.Lock()
 	defer c.all.mu.Unlock()
 	c.all.open = slices.DeleteFunc(c.all.open, func(other *place) bool { return other == c })
+	c.all.changed.Signal()
 	// A server that stops closes one connection after the other, and each takes a turn to end its TLS session.
 	if queued, ok := c.Conn.(*turns.Conn); ok {
 		defer queued.Finish()

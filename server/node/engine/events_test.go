@@ -174,6 +174,32 @@ func TestEventsAreSelected(t *testing.T) {
 	}
 }
 
+func TestEventsWithinPrefixes(t *testing.T) {
+	h := newHost(t)
+	for _, cause := range []lock.Cause{lock.Expired, lock.TakenBack, lock.Forced, lock.Foreign, lock.Late} {
+		h.Ended(&lock.Ending{Cause: cause, Key: []byte("billing/1")})
+	}
+	h.Note(eventLimitBegan, slog.LevelWarn, "a limit refuses", "key", "shared")
+	h.Note(eventLimitBegan, slog.LevelWarn, "a limit refuses without a key")
+	for range 1000 { // Some of these are dropped.
+		h.Note(EventElection, slog.LevelInfo, "an election")
+	}
+	for _, foreign := range []string{"billing", "billing-eu/1", "x/billing/1", "search/1"} {
+		h.Ended(&lock.Ending{Cause: lock.Expired, Key: []byte(foreign)})
+	}
+	within := &[]string{"billing/", "shared"}
+	page, got := h.Events(EventsQuery{Within: within, Limit: 6}), ""
+	for _, e := range page.Events {
+		got += fmt.Sprint(e.ID)
+	}
+	if got != "654321" || page.More || page.Dropped != nil {
+		t.Errorf("the events are %s; more: %v; dropped: %v", got, page.More, page.Dropped)
+	}
+	if found := h.Events(EventsQuery{Within: within, Key: "search/1", Limit: 6}).Events; len(found) > 0 {
+		t.Errorf("a foreign key has the events %+v", found)
+	}
+}
+
 // unanswered is an engine whose replies go nowhere, and unrecorded one that has no events either.
 type (
 	unanswered struct{ *Engine }
