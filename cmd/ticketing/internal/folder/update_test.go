@@ -170,7 +170,8 @@ func TestUpdateChangesOnlyTheListsAndTheCertificates(t *testing.T) {
 		}
 		f.expectNames(step.hosts)
 		foldertest.ExpectSettings(t, f.path(files[0]),
-			"TICKETING_ADDRS="+strings.ReplaceAll(step.hosts, ",", ":5225,")+":5225")
+			"TICKETING_ADDRS="+strings.ReplaceAll(step.hosts, ",", ":5225,")+":5225",
+			"TICKETING_ADMIN_ADDRS="+strings.ReplaceAll(step.hosts, ",", ":5425,")+":5425")
 		foldertest.ExpectSettings(t, f.path(files[1]), "TICKETING_NODES="+step.hosts)
 		foldertest.ExpectSettings(t, f.path(files[2]), "TICKETING_NODES="+step.hosts)
 	}
