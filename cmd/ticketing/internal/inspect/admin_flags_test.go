@@ -63,3 +63,17 @@ func TestAnAdminEndpointThatDoesNotTrimItsSecret(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A guessed port could belong to another web server, which would then get the password.
+func TestNoAddressIsGuessedForATeam(t *testing.T) {
+	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stderr.Close()
+	environ := []string{"TICKETING_ADDRS=other", "TICKETING_TOKEN=tk-only:billing/@0123456789abcdef"}
+	list, err := new(AdminFlags).viewEndpoints(&cli.Process{Environ: environ, Stderr: stderr})
+	if err != nil || len(list) != 1 || list[0].URL != "http://127.0.0.1:5425" || !list[0].isTeam() {
+		t.Errorf("the endpoints are %+v: %v", list, err)
+	}
+}
