@@ -32,6 +32,28 @@ func TestPatienceFollowsTheNearestMajority(t *testing.T) {
 	}
 }
 
+// The timeouts of the test cluster are 500 ms.
+func TestOnlyALongRoundTripPutsAnElectionOff(t *testing.T) {
+	for millis, want := range map[int]uint64{0: 0, 390: 0, 400: 30, 1000: 150} {
+		n := newTestCluster(t, 3).procs[0]
+		n.SetDistances(roundTrips(map[NodeID]int{2: millis, 3: millis}))
+		if got := n.electionDueAt() - n.electionAt; got != want {
+			t.Errorf("at %d ms, it waits for %d more ticks, want %d", millis, got, want)
+		}
+	}
+}
+
+func TestOldPingsDoNotMakeAQuicklyElectedLeaderPatient(t *testing.T) {
+	c := newTestCluster(t, 3)
+	leader := c.procs[0]
+	c.elect(leader)
+	leader.reign.beganAt, leader.reign.votesTook = leader.now, 1
+	leader.SetDistances(roundTrips(map[NodeID]int{2: 2000, 3: 2000}))
+	if got := leader.quorumPatience(); got != leader.electionTicks {
+		t.Errorf("it would wait for %d ticks", got)
+	}
+}
+
 func TestTheNearestOfEqualSuccessorsTakesOver(t *testing.T) {
 	c := newTestCluster(t, 5)
 	leader := c.procs[0]

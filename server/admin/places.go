@@ -11,7 +11,7 @@ import (
 )
 
 // places bounds the connections of the endpoint; each is for one request. When all are taken the oldest of the host with the most
-// makes room, so that nobody keeps probes out, neither by asking nothing nor by reading no answer.
+// makes room, so that no stranger keeps probes out, neither by asking nothing nor by reading no answer.
 type places struct {
 	net.Listener
 	handshakes *turns.Queue // nil on plaintext
@@ -65,7 +65,8 @@ func (p *places) Accept() (net.Conn, error) {
 
 // noteCrowd says that a team asks too often. Its many machines then fill the port with short connections, so making
 // room would cut off a monitor, which has the most connections, or a long list, which has the oldest. During a crowd, a
-// new connection therefore waits for a free place. If silent connections take all places, the crowd ends.
+// new connection therefore waits for a free place. If silent connections take all places, the crowd ends, unless a team
+// keeps it up on purpose. docs/internals/threats.md states that limit.
 func (p *places) noteCrowd() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

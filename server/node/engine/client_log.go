@@ -46,8 +46,9 @@ func (e *Engine) leaseRefusal() string {
 	if longest == wire.MaxLeaseMillis {
 		return wire.InvalidLease.Error()
 	}
-	return fmt.Sprintf("invalid_lease: a lease is %d to %d ms: this cluster has --max-lease %gs. For longer work, "+
-		"use a lead, or ask the operator to raise the limit with `ticketing cluster max-lease`",
+	return fmt.Sprintf("invalid_lease: a lease is %d to %d ms: this cluster has --max-lease %gs. Use a shorter "+
+		"lease, which a lead extends while the work runs, or ask the operator to raise the limit with "+
+		"`ticketing cluster max-lease`",
 		wire.MinLeaseMillis, longest, float64(longest)/1000)
 }
 

@@ -39,8 +39,8 @@ func TestShorterLongestLease(t *testing.T) {
 	if r := c.ask(wire.Request{Op: wire.OpPing, Owner: wire.FeaturesOwner}); r.Token != 30_000<<32|3 {
 		t.Errorf("the features are %#x", r.Token)
 	}
-	const advice = "--max-lease 30s. For longer work, use a lead, or ask the operator to raise the limit with " +
-		"`ticketing cluster max-lease`"
+	const advice = "--max-lease 30s. Use a shorter lease, which a lead extends while the work runs, or ask the " +
+		"operator to raise the limit with `ticketing cluster max-lease`"
 	request := wire.Request{Op: wire.OpAcquire, Owner: 1, Key: []byte("k")}
 	for _, request.Lease = range []uint32{30_001, 250_001} {
 		if r := c.ask(request); r.Code != uint16(wire.InvalidLease) || !strings.HasSuffix(string(r.Text), advice) {

@@ -69,6 +69,38 @@ func TestScheduleDistantNodeRejoinsAClusterInUse(t *testing.T) {
 	})
 }
 
+// No connection ends, so only its overdue ping tells the near follower that its majority is now far away.
+func TestScheduleLocksReturnWhenTheNearLeaderVanishes(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		use := s.keepsLocking()
+		leader := s.leading()
+		s.growsTo(sec, s.others(leader)[0].lags)
+		s.pass(7 * sec)
+		use.pausesAtMost(7*sec, func() {
+			leader.vanishes()
+			s.pass(10 * sec)
+		})
+	})
+}
+
+// The target vanishes after it has taken the last entry, and before TimeoutNow reaches it.
+func TestScheduleTransferEndsWhenItsDistantTargetFallsSilent(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opensWithLag(sec)
+		leader := s.leading()
+		target := s.others(leader)[0]
+		s.transfersTo(leader, target)
+		s.pass(1100 * ms)
+		target.vanishes()
+		s.pass(1100 * ms)
+		s.check(!leader.running.Member.Raft().Status().State.Transferring, "locks are still held back")
+		s.stays(leader, 5*sec)
+	})
+}
+
 // TCP starts slowly: a new leader sends ten segments, and then waits for a round trip.
 func TestScheduleYoungLeaderOutlastsAPauseInASlowNetwork(t *testing.T) {
 	t.Parallel()
@@ -157,6 +189,11 @@ func TestScheduleFarLeaderGivesWay(t *testing.T) {
 	for name, becomesFar := range map[string]func(s *schedule, far *simHost){
 		"it has always been far": func(s *schedule, far *simHost) {
 			far.lags(300 * ms)
+			s.opens()
+		},
+		"the others are a third as far apart": func(s *schedule, far *simHost) {
+			far.lags(300 * ms)
+			s.lengthens(s.hosts[0], s.hosts[1], 100*ms)
 			s.opens()
 		},
 		"it has given way before": func(s *schedule, far *simHost) {
