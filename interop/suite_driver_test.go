@@ -30,8 +30,9 @@ type driverProcess struct {
 	answers map[string]chan []string // answers gets the words that follow each ID.
 }
 
-// startDriver starts a driver in a folder, or in the current one. It is killed when the test ends.
-func startDriver(t *testing.T, command, environ []string, folder string) *driverProcess {
+// startDriver starts a driver in a folder, or in the current one. It is killed when the test ends. Its standard error
+// goes to log, or to that of the test if log is nil.
+func startDriver(t *testing.T, command, environ []string, folder string, log io.Writer) *driverProcess {
 	t.Helper()
 	starting <- true
 	defer func() { <-starting }()
@@ -40,7 +41,7 @@ func startDriver(t *testing.T, command, environ []string, folder string) *driver
 		t.Fatal(err)
 	}
 	cmd := exec.Command(program, command[1:]...)
-	cmd.Env, cmd.Dir = environ, folder
+	cmd.Env, cmd.Dir, cmd.Stderr = environ, folder, log
 	return startProcess(t, cmd, "ticketing 1")
 }
 
@@ -48,7 +49,9 @@ func startDriver(t *testing.T, command, environ []string, folder string) *driver
 func startProcess(t *testing.T, cmd *exec.Cmd, greeting string) *driverProcess {
 	t.Helper()
 	d := &driverProcess{cmd: cmd, exited: make(chan struct{}), answers: map[string]chan []string{}}
-	d.cmd.Stderr = os.Stderr
+	if cmd.Stderr == nil {
+		cmd.Stderr = os.Stderr
+	}
 	input, inErr := d.cmd.StdinPipe()
 	output, outErr := d.cmd.StdoutPipe()
 	if err := errors.Join(inErr, outErr, d.cmd.Start()); err != nil {

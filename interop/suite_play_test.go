@@ -2,6 +2,7 @@ package interop
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -35,6 +36,8 @@ type play struct {
 	isCold    bool   // The client has not taken a lock before its first step.
 
 	adminSecret string // The servers show their metrics with it.
+	secretFile  string // The servers read the client secret from this file, if the scenario has asked for that.
+	logFile     string // This file gets the standard error of the process, if the scenario has asked for that.
 
 	process       *driverProcess
 	client, rival *drivenClient // Each is nil until its first step.
@@ -57,6 +60,8 @@ var actions = map[string]func(*play, []string){
 	"kill":    (*play).kill,
 	"restart": (*play).restart,
 	"counts":  (*play).expectCount,
+	"secret":  (*play).changeSecret,
+	"warns":   (*play).expectWarnings,
 	"force":   func(p *play, words []string) { p.servers.EndLease(words[0]) },
 	"process": (*play).actOnProcess,
 	"child":   (*play).actAsChild,
@@ -260,6 +265,7 @@ func (p *play) expectQuiet(ids []string) {
 // startProcess gives the client a process of its own.
 func (p *play) startProcess(words []string) {
 	environ, folder := slices.Clone(p.suite.environ), ""
+	var log io.Writer
 	for _, word := range words {
 		switch word {
 		case "with-a-ca":
@@ -269,11 +275,41 @@ func (p *play) startProcess(words []string) {
 			p.must(os.WriteFile(filepath.Join(folder, "ticketing"), []byte("#!/bin/sh\necho decoy\n"), 0o700))
 			environ = append(environ, "PATH=:"+filepath.Dir(p.suite.binary)+":"+os.Getenv("PATH"))
 			delete(p.settings, "TICKETING_BINARY")
+		case "with-a-log":
+			file, err := os.Create(filepath.Join(p.TempDir(), "log"))
+			p.must(err)
+			defer file.Close()
+			log, p.logFile = file, file.Name()
+			environ = append(environ, "DRIVER_WARNINGS=yes")
 		default:
-			p.fail("want with-a-ca or beside-a-decoy")
+			p.fail("want with-a-ca, beside-a-decoy or with-a-log")
 		}
 	}
-	p.process = startDriver(p.T, p.suite.command, environ, folder)
+	p.process = startDriver(p.T, p.suite.command, environ, folder, log)
+}
+
+// expectWarnings waits until a number of lines in the log match a pattern, and demands that no more lines do.
+func (p *play) expectWarnings(words []string) {
+	want, err := strconv.Atoi(words[0])
+	p.must(err)
+	limit := time.Now().Add(suitePatience)
+	for {
+		log, err := os.ReadFile(p.logFile)
+		p.must(err)
+		got := 0
+		for line := range strings.Lines(string(log)) {
+			if matches(words[1:], strings.Fields(line)) {
+				got++
+			}
+		}
+		if got == want {
+			return
+		}
+		if got > want || time.Now().After(limit) {
+			p.fail("%d lines match in this log:\n%s", got, log)
+		}
+		<-time.After(100 * time.Millisecond)
+	}
 }
 
 // actOnProcess performs a step that begins with "process".

@@ -87,8 +87,8 @@ func newSuite(t *testing.T, command []string, programs string) *suite {
 	s.shared, s.stranger = servertest.Start(t, quiet), servertest.Start(t, quiet)
 	s.environ = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TICKETING_") })
 	s.environ = append(s.environ, "TICKETING_ADDRS="+freeport.Addr(t))
-	s.process = startDriver(t, command, s.environ, "")
-	s.rivals = startDriver(t, driverCommand("go", programs), s.environ, "")
+	s.process = startDriver(t, command, s.environ, "", nil)
+	s.rivals = startDriver(t, driverCommand("go", programs), s.environ, "", nil)
 	return s
 }
 

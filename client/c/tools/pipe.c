@@ -122,8 +122,13 @@ static void hold(struct request *request) {
         return;
     }
     pthread_mutex_unlock(&mutex);
+    char reason[1024];
+    snprintf(reason, sizeof reason, "%s", ticketing_reason(request->lock));
     ticketing_outcome released = ticketing_release(request->lock);
-    say_outcome(request->words[1], request->is_granted ? released : outcome, NULL);
+    if (request->is_granted && released == TICKETING_NOT_HELD)
+        printf("%s not-held %s\n", request->words[1], reason);
+    else
+        say_outcome(request->words[1], request->is_granted ? released : outcome, NULL);
 }
 
 static int work(const ticketing_run *run, void *argument) {
@@ -211,6 +216,11 @@ static const char *setting(char **words, const char *name_and_sign) {
     return NULL;
 }
 
+static void show_warning(void *argument, ticketing_log_level level, const char *line) {
+    (void)argument;
+    if (level == TICKETING_LOG_WARNING) fprintf(stderr, "%s\n", line);
+}
+
 static ticketing *open_client(char **words) {
     const char *transport = setting(words, "TICKETING_TRANSPORT=");
     if (!transport || is(transport, "memory")) return ticketing_open_memory();
@@ -221,6 +231,7 @@ static ticketing *open_client(char **words) {
         .name = setting(words, "TICKETING_NAME="),
         .tls_ca = setting(words, "TICKETING_TLS_CA="),
         .binary = setting(words, "TICKETING_BINARY="),
+        .log = getenv("DRIVER_WARNINGS") ? show_warning : NULL,
     });
 }
 

@@ -57,8 +57,7 @@ internal static class Pipe
                 return "features leave limit";
             case "open":
                 var settings = words.Select(word => word.Split('=', 2)).ToDictionary(pair => pair[0], pair => pair[1]);
-                Clients[client] =
-                    settings["TICKETING_TRANSPORT"] == "memory" ? StandIn.CreateLocks() : new Locks(settings);
+                Clients[client] = Open(settings);
                 return "opened";
             case "close" when Clients.Remove(client, out var closing):
                 await closing.DisposeAsync();
@@ -87,6 +86,20 @@ internal static class Pipe
             default:
                 return verb is "time" or "release" or "leave" ? "not-held" : "invalid unknown verb";
         }
+    }
+
+    private static Locks Open(Dictionary<string, string> settings)
+    {
+        if (settings["TICKETING_TRANSPORT"] == "memory") return StandIn.CreateLocks();
+        if (Environment.GetEnvironmentVariable("DRIVER_WARNINGS") is null) return new Locks(settings);
+        // This process has only one such client.
+        foreach (var (name, value) in settings) Environment.SetEnvironmentVariable(name, value);
+        return Locks.Create(new LocksOptions { Log = ShowWarning });
+    }
+
+    private static void ShowWarning(TraceLevel level, string line)
+    {
+        if (level == TraceLevel.Warning) Console.Error.WriteLine(line);
     }
 
     private static async Task AcquireAsync(Locks client, bool leads, string id, string[] words)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -38,6 +39,9 @@ func main() {
 
 func (d *driver) open(name string, readConfig func() (client.Config, error)) error {
 	config, err := readConfig()
+	if name != "" && os.Getenv("DRIVER_WARNINGS") != "" {
+		config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	}
 	if err == nil {
 		d.brokers[name], err = client.New(config)
 	}

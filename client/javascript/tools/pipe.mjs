@@ -108,6 +108,14 @@ function once(client, id, [round, window, scheduled, flags, name]) {
   }))
 }
 
+/** @param {Record<string, string>} settings */
+function open(settings) {
+  if (settings.TICKETING_TRANSPORT === 'memory') return new MemoryLocks()
+  if (!process.env.DRIVER_WARNINGS) return new Locks(settings)
+  Object.assign(process.env, settings) // This process has only one such client.
+  return new Locks({ logger: { debug() {}, info() {}, warn: console.warn } })
+}
+
 /**
  * Returns the answer, if the line has one.
  * @param {string[]} line
@@ -123,7 +131,7 @@ async function perform([verb, id, ...words]) {
     case 'open': {
       const settings = Object.fromEntries(words.map(word => word.split('=')))
       try {
-        clients.set(clientName, settings.TICKETING_TRANSPORT === 'memory' ? new MemoryLocks() : new Locks(settings))
+        clients.set(clientName, open(settings))
       } catch (error) {
         return `invalid ${error}`
       }

@@ -8,6 +8,8 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import logging
+import os
 import sys
 import threading
 import time
@@ -231,4 +233,6 @@ def deadline(lock: tl.Lock, began: float) -> float:
 
 
 if __name__ == "__main__":
+    if os.environ.get("DRIVER_WARNINGS"):
+        logging.basicConfig(level=logging.WARNING)
     asyncio.run(Driver().run())
