@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"log"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -179,6 +181,51 @@ func TestALostOrRefusedLeadIsLogged(t *testing.T) {
 	newElector(t, broker, time.Minute)
 	node.Start()
 	expect("begin with billing/")
+}
+
+// This test replaces the default logger, so it is not parallel.
+func TestARevokedSecretIsLoggedOnce(t *testing.T) {
+	lines := make(logLines, 64)
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(lines)
+	file := filepath.Join(t.TempDir(), "token")
+	putInForce := func(secret string) {
+		err := os.WriteFile(file+".new", []byte(secret), 0o600)
+		if err = errors.Join(err, os.Rename(file+".new", file)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectOne := func(consequence string) {
+		t.Helper()
+		eventually(t, "a warning is logged", func() bool { return len(lines) > 0 })
+		<-time.After(3 * time.Second) // The Elector looks again every second.
+		line := <-lines
+		if !strings.Contains(line, consequence) || !strings.Contains(line, "refused the secret") || len(lines) > 0 {
+			t.Fatalf("the log says %q and %d more lines, want only %q and the refusal", line, len(lines), consequence)
+		}
+	}
+	putInForce("the-secret-of-the-team")
+	server := servertest.Start(t, servertest.Env("TICKETING_TOKEN_FILE="+file))
+	if _, err := server.Broker().TakeLead(t.Context(), "scheduler", time.Minute, 250*time.Second); err != nil {
+		t.Fatal(err)
+	}
+	broker := server.Broker()
+	standby := newElector(t, broker, 250*time.Second)
+	server.AwaitWaiters(1)
+
+	putInForce("the-secret-of-another-team")
+	expectOne("cannot lead")
+	if err := standby.IsLeader(t.Context()); !errors.Is(err, client.ErrAuth) {
+		t.Errorf("IsLeader gives %v, want ErrAuth", err)
+	}
+
+	locker := newLocker(t, broker, nil)
+	for range 2 {
+		if err := lockAndUnlock(t, locker, "report"); !errors.Is(err, client.ErrAuth) {
+			t.Errorf("Lock gives %v, want ErrAuth", err)
+		}
+	}
+	expectOne("cannot lock")
 }
 
 func newElector(t *testing.T, b *client.Broker, lease time.Duration) *gocronlock.Elector {

@@ -13,7 +13,8 @@ import (
 	"ticketing.internal/client"
 )
 
-// retryPause is how long an Elector waits before it tries again after an error of its configuration.
+// retryPause is how long an Elector waits before it tries again after an error of its configuration, and before it
+// looks for a refusal again.
 const retryPause = time.Second
 
 // ErrNotLeader says that this instance does not lead at the moment, so it runs no job.
@@ -24,12 +25,13 @@ var ErrNotLeader = errors.New("this instance is not the leader")
 type Elector struct {
 	// Immutable after NewElector.
 	stop  context.CancelFunc
-	ended chan struct{} // ended is closed when campaign has returned.
+	tasks sync.WaitGroup // tasks counts campaign and watchForRefusals.
 
 	// Guarded by mu.
 	mu      sync.Mutex
 	tenure  context.Context // tenure ends with the present tenure. It is nil while this instance is a candidate.
 	problem error           // problem says how the latest call of Lead has ended.
+	refusal error           // refusal is set from a refused secret or certificate until a node serves again.
 }
 
 var _ gocron.Elector = (*Elector)(nil)
@@ -41,13 +43,14 @@ var _ gocron.Elector = (*Elector)(nil)
 // client.ErrInvalid, client.ErrAuth or client.ErrClosed. If no server can be reached, the Elector keeps trying.
 func NewElector(broker *client.Broker, name string, lease time.Duration) (*Elector, error) {
 	ctx, stop := context.WithCancel(context.Background())
-	e := &Elector{stop: stop, ended: make(chan struct{})}
+	e := &Elector{stop: stop}
 	first := make(chan error, 1)
-	go e.campaign(ctx, broker, name, lease, first)
+	e.tasks.Go(func() { e.campaign(ctx, broker, name, lease, first) })
 	if err := <-first; isPermanent(err) {
 		e.Close()
 		return nil, err
 	}
+	e.tasks.Go(func() { e.watchForRefusals(ctx, broker) })
 	return e, nil
 }
 
@@ -59,6 +62,8 @@ func (e *Elector) IsLeader(context.Context) error {
 	switch {
 	case e.tenure != nil && e.tenure.Err() == nil:
 		return nil
+	case e.refusal != nil:
+		return fmt.Errorf("%w: %w", ErrNotLeader, e.refusal)
 	case e.problem != nil:
 		return fmt.Errorf("%w: %w", ErrNotLeader, e.problem)
 	}
@@ -70,14 +75,13 @@ func (e *Elector) IsLeader(context.Context) error {
 // its lease. If no server confirms the release within 5 s, the lead ends with its lease too.
 func (e *Elector) Close() {
 	e.stop()
-	<-e.ended
+	e.tasks.Wait()
 }
 
 // campaign leads whenever it can, until ctx ends or the Broker is closed. first gets the outcome of the first attempt.
 func (e *Elector) campaign(
 	ctx context.Context, broker *client.Broker, name string, lease time.Duration, first chan<- error,
 ) {
-	defer close(e.ended)
 	var firstOnly, warnOnce sync.Once
 	report := func(err error) { firstOnly.Do(func() { first <- err }) }
 	for wait := time.Duration(0); ctx.Err() == nil; wait = client.Forever {
@@ -105,6 +109,38 @@ func (e *Elector) campaign(
 			}
 		}
 	}
+}
+
+// watchForRefusals logs one warning when no node serves and one refuses the secret or a certificate, and another only
+// after a node has served again. The error of Lead would not do, because a standby goes on waiting.
+func (e *Elector) watchForRefusals(ctx context.Context, broker *client.Broker) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(retryPause):
+		}
+		looking, cancel := context.WithTimeout(ctx, retryPause)
+		err := broker.WaitReady(looking)
+		cancel()
+		switch {
+		case errors.Is(err, client.ErrClosed):
+			return
+		case err == nil:
+			e.swapRefusal(nil)
+		case errors.Is(err, client.ErrAuth):
+			if earlier := e.swapRefusal(err); earlier == nil {
+				slog.Warn("ticketing: the scheduler cannot lead, so it runs no job", "error", err)
+			}
+		}
+	}
+}
+
+func (e *Elector) swapRefusal(refusal error) (earlier error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	earlier, e.refusal = e.refusal, refusal
+	return earlier
 }
 
 func (e *Elector) beginTenure(tenure context.Context) {
