@@ -27,7 +27,7 @@ type Run struct {
 
 // Once runs job on one of the instances that call it in the same round. Call it from the scheduler of every instance.
 // The name is a key of at most 100 bytes. ran reports whether job was called here. If another instance has the round,
-// the result is false and nil.
+// the result is false and nil. So it is if NoOverlap skips the round, and Config.Logger then gets a warning.
 //
 // If ran is true, the error is that of job. With NoOverlap the context of job also ends when the lead of the name is
 // lost, and the error is then ErrLeadLost too. If ran is false and there is an error, perhaps no instance has run the
@@ -171,8 +171,11 @@ func (c *onceCall) runAlone(ctx context.Context) error {
 		return leadErr
 	})
 	switch {
+	case errors.Is(err, ErrTimeout):
+		c.keep = true // All instances skip this round.
+		c.broker.logger.Warn("the job " + c.run.Name + " was skipped, because an earlier run has not finished")
+		return err
 	case err != nil:
-		c.keep = errors.Is(err, ErrTimeout) // An earlier run has not finished, so all instances skip this round.
 		return err
 	case errors.Is(leadErr, ErrLeadLost):
 		return errors.Join(jobErr, leadErr)

@@ -32,7 +32,8 @@ func (a *Address) connectTo(ctx context.Context, target string) (*Greeted, error
 	if why := auth.SuspectSecret(secret.Clean); why != "" {
 		return nil, fmt.Errorf("%w; the likely cause: this client's secret %s", err, why)
 	}
-	return nil, fmt.Errorf("%w; compare it with the server's, where quotes count as a part of it", err)
+	return nil, fmt.Errorf("%w; ask the operator whether it was changed or revoked, or "+
+		"compare it with the server's, where quotes count as a part of it", err)
 }
 
 // isCertificateWithheld reports whether the server has demanded a certificate although config has one. crypto/tls shows
