@@ -82,6 +82,9 @@ func (f *onceFlags) takeKey(ctx context.Context, p *cli.Process, key string) (*c
 	if timeout, ok := errors.AsType[*client.TimeoutError](err); ok {
 		return nil, nil, fmt.Errorf("%w: %w", errTaken, heldByAnother{timeout})
 	}
+	if tooLong, ok := errors.AsType[longLeaseError](err); ok { // The job may last longer than the window anyway.
+		return nil, nil, tooLong.WithoutAdvice()
+	}
 	if errors.Is(last, client.ErrTimeout) {
 		err = cli.WithExit(cli.ExitNotGranted, fmt.Errorf("%q was neither free nor held, for %v", key, f.patience()))
 	}

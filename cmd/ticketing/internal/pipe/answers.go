@@ -70,7 +70,10 @@ func refusal(err error) string {
 	var timeout *client.TimeoutError
 	var unknown *client.IndeterminateError
 	var busy *client.BusyError
+	var advised interface{ WithoutAdvice() error }
 	switch {
+	case errors.As(err, &advised): // Each library adds the advice for its own language.
+		return "invalid " + oneLine(advised.WithoutAdvice())
 	case errors.Is(err, context.Canceled):
 		return "cancelled"
 	case errors.As(err, &unknown):

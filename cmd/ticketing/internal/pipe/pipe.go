@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"strings"
@@ -66,6 +67,7 @@ For all requests and answers, see docs/internals/writing-a-client.md.`,
 		if config.Name == "" {
 			config.Name = callerName()
 		}
+		config.Logger = slog.New(refusalLog{p.Stderr})
 		broker, err := client.New(config)
 		if err != nil {
 			return cli.WithExit(cli.ExitConfig, err)
