@@ -127,7 +127,7 @@ class SchedulersTest(RecipeCase):
         instances = [self.spawn(sys.executable, "-c", code, str(first), str(late)) for late in (-0.005, 0.02, 0.3)]
         self.assertEqual([instance.wait(120) for instance in instances], [0, 0, 0], self.output())
         self.assertEqual(self.rounds(), list(range(first, first + 30 * PERIOD, PERIOD)))
-        self.assertEqual(self.output().count("another instance has this round"), 60)
+        self.assertEqual(self.output().count("this instance has skipped the round"), 60)
 
     @needs("apscheduler")
     def test_apscheduler(self):

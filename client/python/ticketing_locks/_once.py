@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import logging
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -17,6 +18,7 @@ from ._contest import Contest
 from ._decorator import is_async, is_generator_function, stop_unfinished_work
 from ._errors import Busy, Cancelled, Error
 from ._lock import Client, Lock
+from ._log import log
 from ._runtime import clock
 from ._schedule import Schedule
 
@@ -159,6 +161,8 @@ class OnceCall:
                 note_stray_skip(self._schedule, self._start)
             if len(self._held) == 2:  # An earlier run has not finished, so all instances skip this round.
                 self._keep_round()
+                name = self._schedule.name
+                log(logging.WARNING, f"the job {name} was skipped, because an earlier run has not finished")
             return False
         self._held.append(grant)
         if len(self._held) == 1:

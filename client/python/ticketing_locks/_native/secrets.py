@@ -33,7 +33,10 @@ class Secret(NamedTuple):
             return "this client's secret has quotes around it, which count as a part of it"
         if re.search(r"^(export )?TICKETING_|[\r\n]|^# | #", secret):
             return "this client's secret has a variable's name, a line break or a comment, which counts as a part of it"
-        return "compare it with the server's, where quotes count as a part of it"
+        return (
+            "ask the operator whether it was changed or revoked, or "
+            "compare it with the server's, where quotes count as a part of it"
+        )
 
 
 def secret_of_variable(text: str) -> Secret:
