@@ -84,7 +84,8 @@ class Locks {
       take: (request, signal) => new Promise((resolve, reject) => this.#start(request, signal, resolve, reject)),
       throwIfClosed: () => {
         if (this.#claims.isClosed) throw closed(name)
-      }
+      },
+      warn: message => this.#claims.log('warn', message)
     })
   }
 

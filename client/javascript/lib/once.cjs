@@ -16,6 +16,7 @@ const timers = require('./timers.cjs')
  * @typedef {object} Client What `once` needs of a Locks.
  * @property {(request: Request, signal: AbortSignal | undefined) => Promise<Lock>} take
  * @property {() => void} throwIfClosed
+ * @property {(message: string) => void} warn
  */
 
 const DEFAULT_WINDOW_SECONDS = 50
@@ -128,6 +129,7 @@ class OnceCall {
     }
     await leave(lock)
     this.#keepsRound = true
+    this.#client.warn(`the job ${this.#name} was skipped, because an earlier run has not finished`)
     return false
   }
 

@@ -15,8 +15,8 @@ const MAX_LEAD_NAME_BYTES = MAX_KEY_BYTES - '#lead.0'.length
 const MAX_LIMIT_SECONDS = 366 * 86_400
 const KEY_CHARACTERS = /^[!-~\u0080-\ud7ff\ue000-\u{10ffff}]+$/u
 
-const ADVICE_TO_LEAD = 'For longer work, use lead. A lock and a lead of one name do not exclude each other, so ' +
-  'take both while you switch: see docs/guides/recipes.md#switching-from-a-lock-to-a-lead'
+const ADVICE_TO_LEAD = 'For longer work use lead(). A lock and a lead of the same name do not exclude each other, ' +
+  'so switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes'
 
 /** What other libraries call each option. */
 const OTHER_WORDS = {

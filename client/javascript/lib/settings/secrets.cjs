@@ -79,7 +79,8 @@ function adviceOnRefusal({ clean }) {
   if (/^(export )?TICKETING_/.test(text)) return `${likely} begins with the name of a variable`
   if (/[\r\n]/.test(text)) return `${likely} has a line break inside`
   if (/^# | #/.test(text)) return `${likely} has a comment`
-  return "compare it with the server's, where quotes count as a part of it"
+  return 'ask the operator whether it was changed or revoked, or ' +
+    "compare it with the server's, where quotes count as a part of it"
 }
 
 module.exports = { secretsOfVariable, secretsOfFile, adviceOnRefusal }
