@@ -42,8 +42,9 @@ module Ticketing
 
     # The block takes a Request and a list. It appends the Lock to the list before it asks for it, so that no exception
     # can come between the grant and the duty to release it. It returns the Lock when it is granted.
-    def initialize(schedule, no_overlap:, release_on_failure:, &take)
+    def initialize(schedule, log, no_overlap:, release_on_failure:, &take)
       @schedule = schedule
+      @log = log
       @no_overlap = no_overlap
       @release_on_failure = release_on_failure
       @take = take
@@ -70,7 +71,11 @@ module Ticketing
 
       may_run = !@no_overlap || lead_name
       keep_round # If an earlier run has not finished, all instances skip this round.
-      run_job(&job) if may_run
+      if may_run
+        run_job(&job)
+      else
+        @log.warn("the job #{Ticketing.escape(@schedule.name)} was skipped, because an earlier run has not finished")
+      end
       may_run
     ensure
       give_back

@@ -72,7 +72,8 @@ module Ticketing
         elsif clean.match?(/\A(?:export )?TICKETING_|[\r\n]|\A# | #/)
           "this client's secret has a variable's name, a line break or a comment, which counts as a part of it"
         else
-          "compare it with the server's, where quotes count as a part of it"
+          "ask the operator whether it was changed or revoked, or " \
+            "compare it with the server's, where quotes count as a part of it"
         end
       end
 
