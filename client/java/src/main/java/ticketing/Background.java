@@ -92,6 +92,11 @@ final class Background {
         logWriter.execute(() -> write(System.Logger.Level.DEBUG, message));
     }
 
+    /** Does what {@link #log} does, for a warning. */
+    void warnWithoutWaiting(String message) {
+        logWriter.execute(() -> write(System.Logger.Level.WARNING, message));
+    }
+
     /** Logs a warning, and waits a moment for the handler, because a short program might exit before it runs. */
     void warn(String message) {
         Thread writer = newThread("log", () -> write(System.Logger.Level.WARNING, message));

@@ -220,6 +220,7 @@ final class Lead implements Job, Acquires.Caller {
 
     private void checkDeadline(long now) {
         if (phase == Phase.LEADING && core.alarm.isDue(deadline(), now)) {
+            claim.obstacles = core.obstacles();
             claim.left(now); // The claim notes whether this deadline is its limit.
             lose(now);
         }

@@ -71,10 +71,6 @@ public abstract sealed class LockException extends RuntimeException {
 
     /** The lease ended before the release. Somebody else may have been at work at the same time. */
     public static final class NotHeld extends LockException {
-        NotHeld(String key) {
-            this(key, "the lease ended before the release");
-        }
-
         NotHeld(String key, String reason) {
             super(key + ": " + reason, Duration.ZERO);
         }

@@ -60,7 +60,8 @@ final class NativeTransport implements Transport {
         this.background = background;
         own = background.newThread("io", this::run);
         dialer = new Dialer(settings, background.chores());
-        core = new Core(settings.addresses(), new Owners(), new SplittableRandom(), background::log, Clock.now());
+        core = new Core(settings.addresses(), new Owners(), new SplittableRandom(), background::log,
+                background::warnWithoutWaiting, Clock.now());
     }
 
     static NativeTransport start(Settings settings, Background background) {

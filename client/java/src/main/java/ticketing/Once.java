@@ -55,6 +55,7 @@ final class Once {
             if (options.noOverlap && !leadName()) {
                 roundLock.leaveToLease();
                 keepsRound = true; // An earlier run has not finished, so all instances skip this round.
+                locks.warn("the job " + name + " was skipped, because an earlier run has not finished");
                 return false;
             }
             runJob(job);
@@ -109,7 +110,7 @@ final class Once {
         job.run(new Run(name, start, (nameLead != null ? nameLead : roundLock).token(), nameLead));
         keepsRound = true;
         if (nameLead != null && nameLead.left().isZero()) {
-            throw new LockException.NotHeld(name, "the job ran here, but lost its lead, so another run may overlap it");
+            throw nameLead.notHeld("the job ran here, but lost its lead, so another run may overlap it");
         }
         if (nameLead != null) {
             nameLead.close(); // The servers may report only now that the lead was taken away.

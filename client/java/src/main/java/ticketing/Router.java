@@ -39,6 +39,7 @@ final class Router {
     private final Alarm alarm;
     private final RandomGenerator random;
     private final Consumer<String> log;
+    private final Consumer<String> warn;
     private final long created;
     private final Seats seats;
     private final Map<String, Peer> peers = new LinkedHashMap<>();
@@ -48,6 +49,8 @@ final class Router {
 
     private String domain = "";
     private boolean twoDomains;
+    /** A refused secret or certificate was logged since a node last accepted this client. */
+    private boolean warnedOfRefusal;
     private long lastServed;
     /** A node of the domain has served since this client entered it. */
     private boolean domainHasServed;
@@ -99,8 +102,10 @@ final class Router {
     /** The leader that another dial of a session's address may reach, and when to try that. */
     private record Redial(String leader, long due) {}
 
-    Router(List<String> addresses, Alarm alarm, RandomGenerator random, Consumer<String> log, long now) {
+    Router(List<String> addresses, Alarm alarm, RandomGenerator random, Consumer<String> log, Consumer<String> warn,
+            long now) {
         this.log = log;
+        this.warn = warn;
         this.alarm = alarm;
         this.random = random;
         created = now;
@@ -176,6 +181,7 @@ final class Router {
         peer.session.searches = searching && !welcome.serves();
         if (!peer.session.searches) {
             peer.warned = null;
+            warnedOfRefusal = false;
             log.accept("connected to " + address);
         }
         String named = parseHint(welcome.leader());
@@ -195,15 +201,25 @@ final class Router {
     void dialFailed(String address, Exception error, long now) {
         Peer peer = peers.get(address);
         String problem = "connect to " + address + ": " + Dialer.describe(error);
-        if (!problem.equals(peer.warned) && !isOptional(peer)) { // An address that stays down is logged once.
-            peer.warned = problem;
-            log.accept("cannot " + problem);
-        }
         peer.error = error;
         peer.rejected = error instanceof Handshake.Rejected;
+        if (!isOptional(peer)) {
+            logFailure(peer, problem);
+        }
         peer.stranger = false;
         peer.redials = false;
         backOff(peer, problem, now);
+    }
+
+    /** An address that stays down is logged once. The refusals of all addresses together are worth one warning. */
+    private void logFailure(Peer peer, String problem) {
+        if (peer.rejected && !warnedOfRefusal) {
+            warnedOfRefusal = true;
+            warn.accept("cannot " + problem);
+        } else if (!problem.equals(peer.warned)) {
+            log.accept("cannot " + problem);
+        }
+        peer.warned = problem;
     }
 
     /** Forgets a session that has ended. */

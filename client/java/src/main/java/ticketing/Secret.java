@@ -56,7 +56,8 @@ record Secret(byte[] clean, byte[] written) {
         } else if (text.startsWith("# ") || text.contains(" #")) {
             suspect = "seems to have a comment";
         } else {
-            return "compare it with the server's, where quotes count as a part of it";
+            return "ask the operator whether it was changed or revoked, or "
+                    + "compare it with the server's, where quotes count as a part of it";
         }
         return "the likely cause: it " + suspect + ", and that counts as a part of it";
     }

@@ -16,13 +16,12 @@ record Terms(String key, Duration maxWait, Duration lease, boolean lead, boolean
         boolean forOnce) {
     static final Duration MAX_LIMIT = Duration.ofDays(366);
     static final Duration MAX_LEASE = Duration.ofMillis(Wire.MAX_LEASE_MILLIS);
+    static final String ADVICE_FOR_LONG_WORK = ". For longer work use lead(). A lock and a lead of the same name do "
+            + "not exclude each other, so switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes";
 
     private static final Duration MIN_LIMIT = Duration.ofMillis(1);
     private static final int MAX_LEAD_NAME_BYTES = Wire.MAX_KEY_BYTES - Lead.key("", 0).length();
     private static final Duration MAX_WAIT = Duration.ofMillis(Wire.MAX_WAIT_MILLIS);
-    private static final String ADVICE_FOR_LONG_WORK = ", or lead() for longer work. A lock and a lead of the same "
-            + "name do not exclude each other, so take both while some instances still use the lock: see "
-            + "docs/guides/recipes.md#switching-from-a-lock-to-a-lead";
 
     Terms {
         Objects.requireNonNull(key, "key");
@@ -94,5 +93,10 @@ record Terms(String key, Duration maxWait, Duration lease, boolean lead, boolean
             throw new LockException.Invalid(key + ": a lease of " + lease + " is not allowed; use " + shortestSeconds
                     + " s to 250 s" + (lead || lease.compareTo(MAX_LEASE) <= 0 ? "" : ADVICE_FOR_LONG_WORK));
         }
+    }
+
+    /** Reports whether a server or {@code ticketing pipe} has refused the lease of a plain lock as too long. */
+    boolean isTooLongForLock(String refusal) {
+        return !lead && !forOnce && (lease.compareTo(MAX_LEASE) > 0 || refusal.contains("invalid_lease: "));
     }
 }

@@ -27,8 +27,8 @@ class CoreTest {
     private long lastOwner;
     private final List<String> log = new ArrayList<>();
     private LongSupplier randomBits = () -> ++lastOwner ^ now; // This cancels out the clock.
-    private final Core core =
-            new Core(List.of("a:1", "b:1"), () -> randomBits.getAsLong(), new SplittableRandom(1), log::add, now);
+    private final Core core = new Core(
+            List.of("a:1", "b:1"), () -> randomBits.getAsLong(), new SplittableRandom(1), log::add, log::add, now);
 
     private Session connect(String address, String domain, long features) {
         pass(0);
