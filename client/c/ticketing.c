@@ -1260,6 +1260,14 @@ static bool take_step(struct once *once, enum step step) {
     return false;
 }
 
+static void warn_of_overlap(const struct once *once) {
+    int cancel_state = enter(once->client);
+    if (!once->client->closed) /* The program may have freed the argument of its log function. */
+        log_line(once->client, TICKETING_LOG_WARNING,
+                 "the job %s was skipped, because an earlier run has not finished", once->name);
+    leave(once->client, cancel_state);
+}
+
 /* Takes the steps before the job, and reports whether the job may start. */
 static bool take_round(struct once *once) {
     if (!take_step(once, ROUND_LOCK)) return false;
@@ -1276,6 +1284,7 @@ static bool take_round(struct once *once) {
     if (may_start && ticketing_left(lock) == 0 && ticketing_left(once->held[ROUND_LEAD]) == 0)
         return conclude(once, TICKETING_ONCE_BUSY, "the window ended before the job could start");
     once->keeps_round = !may_start || !once->options.release_on_failure;
+    if (!may_start) warn_of_overlap(once);
     return may_start;
 }
 
@@ -1286,9 +1295,11 @@ static void finish_once(void *argument) {
     if (once->held[NAME_LEAD]) {
         /* After the death of `ticketing pipe` the job was told to stop, although the release is only unconfirmed. */
         bool was_stopped = ticketing_left(once->held[NAME_LEAD]) == 0;
+        char reason[MESSAGE_BYTES];
+        snprintf(reason, sizeof reason, "the job ran, but its lead was lost before it returned%s%s",
+                 was_stopped ? ": " : "", was_stopped ? ticketing_reason(once->held[NAME_LEAD]) : "");
         bool lost = ticketing_release(once->held[NAME_LEAD]) == TICKETING_NOT_HELD || was_stopped;
-        if (lost && once->result.outcome == TICKETING_ONCE_RAN)
-            conclude(once, TICKETING_ONCE_LEAD_LOST, "the job ran, but its lead was lost before it returned");
+        if (lost && once->result.outcome == TICKETING_ONCE_RAN) conclude(once, TICKETING_ONCE_LEAD_LOST, reason);
     }
     if (once->keeps_round) {
         detach_lock(once->held[ROUND_LEAD]);
@@ -1612,6 +1623,12 @@ INTERNAL void refuse_lock(ticketing_lock *lock, ticketing_outcome outcome, const
     if (outcome == TICKETING_CANCELLED && lock->client->closed_at_exit) {
         outcome = TICKETING_BUSY;
         detail = "ticketing_close was called";
+    }
+    char advised[MESSAGE_BYTES];
+    bool is_plain_lock = !lock->terms.leads && !lock->of_round;
+    if (outcome == TICKETING_INVALID && is_plain_lock && detail && strstr(detail, "invalid_lease")) {
+        snprintf(advised, sizeof advised, "%s. " LONG_WORK_ADVICE, detail);
+        detail = advised;
     }
     if (lock->outcome == WAITING) set_outcome(lock, outcome, detail);
 }

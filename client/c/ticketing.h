@@ -58,7 +58,7 @@ typedef enum {
 
 typedef enum {
     TICKETING_LOG_INFO,   /* a connection or `ticketing pipe` starts or ends, or the cluster leader changes */
-    TICKETING_LOG_WARNING /* a lead is lost, or a variable is ignored */
+    TICKETING_LOG_WARNING /* a lost lead, a refused secret or certificate, an overlap, or an ignored variable */
 } ticketing_log_level;
 
 /* Settings that override the environment. Fill the struct with zeros first: a zero field leaves its variable in force.

@@ -89,6 +89,12 @@ INTERNAL void refuse_lock(ticketing_lock *lock, ticketing_outcome outcome, const
         outcome = TICKETING_BUSY;
         detail = "ticketing_close was called";
     }
+    char advised[MESSAGE_BYTES];
+    bool is_plain_lock = !lock->terms.leads && !lock->of_round;
+    if (outcome == TICKETING_INVALID && is_plain_lock && detail && strstr(detail, "invalid_lease")) {
+        snprintf(advised, sizeof advised, "%s. " LONG_WORK_ADVICE, detail);
+        detail = advised;
+    }
     if (lock->outcome == WAITING) set_outcome(lock, outcome, detail);
 }
 

@@ -21,7 +21,9 @@ static inline uint64_t count_up(void *unused) {
     return ++last_random ^ (uint64_t)(now * 1e9);
 }
 
-static inline void ignore_line(void *unused, const char *line) { (void)unused, (void)line; }
+static inline void ignore_line(void *unused, bool is_warning, const char *line) {
+    (void)unused, (void)is_warning, (void)line;
+}
 
 static inline void tell_grant(void *context, uint64_t token, double deadline) {
     struct told *told = context;

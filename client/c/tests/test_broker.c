@@ -200,7 +200,10 @@ static void each_key_of_an_exiting_lead_is_released_at_close(void) {
     finish(&told);
 }
 
-static void keep_line(void *lines, const char *line) { append_part(lines, MESSAGE_BYTES, "\n", line); }
+static void keep_line(void *lines, bool is_warning, const char *line) {
+    CHECK(!is_warning);
+    append_part(lines, MESSAGE_BYTES, "\n", line);
+}
 
 static void a_search_for_the_leader_logs_only_its_first_connection(void) {
     static char lines[MESSAGE_BYTES];

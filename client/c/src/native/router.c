@@ -29,7 +29,7 @@ static void log_event(const struct router *router, const char *format, ...) {
     va_start(arguments, format);
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    router->surroundings.log(router->surroundings.context, line);
+    router->surroundings.log(router->surroundings.context, false, line);
 }
 
 INTERNAL double random_fraction(const struct router *router) {
@@ -255,6 +255,7 @@ static bool admit(struct router *router, struct connection *connection, struct f
     connection->searches = router->searching && !welcome->serves;
     if (!connection->searches) {
         peer->warned = (struct failure){0};
+        router->warned_of_refusal = false;
         log_event(router, "connected to %s", peer->address.text);
     }
 
@@ -270,6 +271,17 @@ static bool admit(struct router *router, struct connection *connection, struct f
     return true;
 }
 
+/* A node that stays down is logged once. The refusals of all nodes together are worth one warning. */
+static void log_failure(struct router *router, struct peer *peer, const struct failure *failure) {
+    bool is_warning = failure->refused && !router->warned_of_refusal;
+    if (!is_warning && strcmp(failure->text, peer->warned.text) == 0) return;
+    if (is_warning) router->warned_of_refusal = true;
+    peer->warned = *failure;
+    char line[MESSAGE_BYTES];
+    snprintf(line, sizeof line, "cannot connect to %s: %s", peer->address.text, failure->text);
+    router->surroundings.log(router->surroundings.context, is_warning, line);
+}
+
 static void conclude_dial(struct router *router, struct peer *peer, double now) {
     struct failure failure = dial_failure(peer);
     peer->other_domain = false;
@@ -277,11 +289,7 @@ static void conclude_dial(struct router *router, struct peer *peer, double now) 
     peer->unreachable = !peer->dial.found || !admit(router, peer->dial.found, &failure, now);
     peer->dial.found = NULL;
     if (peer->unreachable) {
-        /* A node that stays down is logged once. */
-        if (strcmp(failure.text, peer->warned.text) != 0 && !is_optional(router, peer)) {
-            log_event(router, "cannot connect to %s: %s", peer->address.text, failure.text);
-            peer->warned = failure;
-        }
+        if (!is_optional(router, peer)) log_failure(router, peer, &failure);
         back_off(router, peer, &failure, now);
     }
     reroute(router, now);

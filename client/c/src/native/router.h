@@ -106,7 +106,7 @@ struct connection {
 struct surroundings {
     void *context;
     uint64_t (*random)(void *context); /* Owners come from it, so outside of tests it must not be predictable. */
-    void (*log)(void *context, const char *line);
+    void (*log)(void *context, bool is_warning, const char *line);
 };
 
 struct router {
@@ -127,6 +127,8 @@ struct router {
     char sought[ADDRESS_BYTES];
     bool searching; /* A connection was ended to find the leader, and no node has served since. */
     bool direct;    /* A node has once been reached at an address that is not configured. */
+    /* A refused secret or certificate was logged since a node last accepted this client. */
+    bool warned_of_refusal;
     char seats[MAX_SEATS][ADDRESS_BYTES];
     double learn_at;       /* when to ask for the addresses of the seats; 0 until a node has offered them */
     double holds_until;    /* The broker sets it before router_advance(): the latest deadline of a held lock. */

@@ -108,5 +108,6 @@ INTERNAL const char *secret_advice(struct span clean) {
     bool has_name = starts_with(clean, "TICKETING_") || starts_with(clean, "export TICKETING_");
     if (has_name || contains_any(clean, "\r\n") || starts_with(clean, "# ") || contains(clean, " #"))
         return "this client's secret has a variable's name, a line break or a comment, which counts as a part of it";
-    return "compare it with the server's, where quotes count as a part of it";
+    return "ask the operator whether it was changed or revoked, or "
+           "compare it with the server's, where quotes count as a part of it";
 }

@@ -20,14 +20,9 @@ static void hear_grant(void *context, uint64_t token, double deadline) {
 
 static void hear_result(void *context, const struct result *result) {
     ticketing_lock *lock = context;
-    char reason[MESSAGE_BYTES] = "";
-    if (result->reason) append_part(reason, sizeof reason, "", result->reason);
-    bool is_plain_lock = !lock->terms.leads && !lock->of_round;
-    if (result->outcome == TICKETING_INVALID && is_plain_lock && strstr(reason, "invalid_lease"))
-        append_part(reason, sizeof reason, ". ", LONG_WORK_ADVICE);
     lock->end = result->left;
     lock->misconfigured = result->misconfigured;
-    refuse_lock(lock, result->outcome, *reason ? reason : NULL);
+    refuse_lock(lock, result->outcome, result->reason && *result->reason ? result->reason : NULL);
 }
 
 static void hear_end(void *context, ticketing_outcome outcome, const char *reason) {
@@ -205,9 +200,9 @@ static uint64_t draw_random(void *context) {
     return engine->random[--engine->random_left];
 }
 
-static void log_router_event(void *context, const char *line) {
+static void log_router_event(void *context, bool is_warning, const char *line) {
     const struct engine *engine = context;
-    log_line(engine->client, TICKETING_LOG_INFO, "%s", line);
+    log_line(engine->client, is_warning ? TICKETING_LOG_WARNING : TICKETING_LOG_INFO, "%s", line);
 }
 
 static bool start_engine(struct engine *engine, char *const *environment) {
