@@ -149,7 +149,7 @@ impl Claim {
                 state.answer = Some(Ok(token));
                 state.deadline = deadline;
             }
-            Event::Refused(error) => state.answer = Some(Err(error)),
+            Event::Refused(error) => state.answer = Some(Err(self.terms.advise(error))),
             Event::Extended { deadline } => {
                 // A lead stays lost once the program may have seen its end.
                 if clock::now() < state.deadline {

@@ -80,6 +80,10 @@ impl Locks {
         self.ask(Terms { limit: Some(limit), ..Terms::lead(name, wait, lease) }, Caller::Awaits)
     }
 
+    pub(crate) fn warn(&self, message: String) {
+        self.client.warn(message);
+    }
+
     pub(crate) fn ask(&self, terms: Terms, caller: Caller) -> Request {
         Request::start(self.client.own().clone(), terms, caller)
     }

@@ -16,7 +16,7 @@ pub enum Level {
     Debug,
     /// A new connection, or a new cluster leader.
     Info,
-    /// A lost connection, a lost lead, or a variable that is ignored.
+    /// A lost connection or lead, a refused secret or certificate, an overlap of a job, or a variable that is ignored.
     Warn,
 }
 

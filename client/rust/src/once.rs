@@ -177,6 +177,7 @@ impl OnceCall<'_> {
             Some(lead) => token = lead.token(),
             None if self.options.no_overlap => {
                 self.keeps_round = true; // An earlier run still leads, so all instances are to skip this round.
+                self.locks.warn(format!("the job {} was skipped, because an earlier run has not finished", self.name));
                 return Ok(None);
             }
             None => {}

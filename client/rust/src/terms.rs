@@ -67,12 +67,20 @@ impl Terms {
         if (shortest..=MAX_LEASE).contains(&lease) {
             return Ok(());
         }
-        let mut reason = format!("a lease of {lease:?}: want {} to 250 s", shortest.as_secs());
-        if lease > MAX_LEASE && !self.is_lead {
-            reason += ". For longer work use `lead`. A lock and a lead of one name do not exclude each other, so take \
-                both until every instance has switched";
+        Err(Error::Invalid(format!("a lease of {lease:?}: want {} to 250 s", shortest.as_secs())))
+    }
+
+    /// Returns the refusal. If it says that the lease of a lock is too long, it also says what to do.
+    pub fn advise(&self, refusal: Error) -> Error {
+        let Error::Invalid(reason) = &refusal else { return refusal };
+        let is_too_long = self.lease > MAX_LEASE || reason.contains("invalid_lease: ");
+        if !is_too_long || self.is_lead || self.is_for_round {
+            return refusal;
         }
-        Err(Error::Invalid(reason))
+        Error::Invalid(format!(
+            "{reason}. For longer work use `lead`. A lock and a lead of the same name do not exclude each other, so \
+             switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
+        ))
     }
 }
 

@@ -39,7 +39,7 @@ struct Peer {
     is_learned: bool,
     /// Why the last dial or session ended. It is None during a session, and during the first dial.
     failure: Option<Failure>,
-    /// The failure in the last warning since a session was opened.
+    /// The last failure that was reported since a session was opened.
     warned: Option<Failure>,
     /// It is NEVER during a dial or a session.
     dial_at: Millis,
@@ -108,6 +108,8 @@ pub struct Routing {
     is_searching: bool,
     /// A node has once been reached at an address that is not configured.
     is_direct: bool,
+    /// A refused secret or certificate was logged since a node last accepted this client.
+    warned_of_refusal: bool,
 }
 
 impl Routing {
@@ -128,6 +130,7 @@ impl Routing {
             sought: String::new(),
             is_searching: false,
             is_direct: false,
+            warned_of_refusal: false,
         }
     }
 
@@ -330,6 +333,9 @@ impl Broker {
         peer.is_stranger = false;
         peer.redials = false;
         routing.is_direct |= peer.is_hinted;
+        if !searches {
+            routing.warned_of_refusal = false;
+        }
         routing.last_session += 1;
         let id = routing.last_session;
         let leader = parse_address(&welcome.leader).unwrap_or_default();
@@ -360,15 +366,18 @@ impl Broker {
     /// Takes the end of a dial or of a session, and plans the next dial.
     pub(super) fn peer_failed(&mut self, address: &str, session: Option<&Session>, failure: Failure, now: Millis) {
         let jitter = self.jitter();
-        let Routing { peers, leader, sought, seats, is_searching, .. } = &mut self.routing;
+        let Routing { peers, leader, sought, seats, is_searching, warned_of_refusal, .. } = &mut self.routing;
         let Some(peer) = peers.iter_mut().find(|peer| peer.address == address) else { return };
         let is_reported = match session {
             Some(session) => !(session.searches && *is_searching),
             None => !peer.is_optional(leader, sought),
         };
-        let mut level = Level::Debug;
-        if is_reported && peer.warned.as_ref() != Some(&failure) {
-            level = Level::Warn;
+        // An address that stays down is worth one warning, and so are the refusals of all addresses together.
+        let is_refusal = failure.is_authentication();
+        let is_new = if is_refusal { !*warned_of_refusal } else { peer.warned.as_ref() != Some(&failure) };
+        let level = if is_reported && is_new { Level::Warn } else { Level::Debug };
+        if is_reported {
+            *warned_of_refusal |= is_refusal;
             peer.warned = Some(failure.clone());
         }
         let message = match session {

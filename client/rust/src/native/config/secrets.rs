@@ -27,7 +27,9 @@ impl Secret {
         } else if text.starts_with("# ") || text.contains(" #") {
             "has a comment"
         } else {
-            return "compare it with the server's, where quotes count as a part of it".into();
+            return "ask the operator whether it was changed or revoked, or \
+                compare it with the server's, where quotes count as a part of it"
+                .into();
         };
         format!("the likely cause: this client's secret {flaw}")
     }
