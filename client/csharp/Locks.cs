@@ -264,6 +264,10 @@ namespace Ticketing
             }
         }
 
+        internal const string AdviceToLead = ". For longer work use RunLeadAsync. A lock and a lead of the same name "
+            + "do not exclude each other, so switch as "
+            + "docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes";
+
         private int hasWarnedOfTasks;
 
         // Waits for a task, and for the task that is its result, as after Task.Factory.StartNew(async () => ...).
@@ -750,6 +754,9 @@ namespace Ticketing
                         + "this client holds the key itself, and locks are not reentrant)";
                     refusal = new LockException(Outcome.Timeout, message, refusal.Left);
                 }
+                var isTooLong = Terms.Lease.TotalSeconds > 250 || refusal.Message.Contains("invalid_lease: ");
+                if (refusal.Outcome == Outcome.Invalid && isTooLong && !Terms.Leads && !Terms.HoldsRound)
+                    refusal = new LockException(Outcome.Invalid, refusal.Message + AdviceToLead);
                 owner = null;
                 Acquired.TrySetException(refusal);
             }

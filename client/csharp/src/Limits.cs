@@ -13,8 +13,6 @@ internal static class Limits
     public static readonly TimeSpan LongestLease = TimeSpan.FromMilliseconds(Wire.MaxLeaseMs);
 
     private const int MaxLeadNameBytes = 121;
-    private const string AdviceToLead = ". For longer work, use RunLeadAsync. A lock and a lead of one name do not " +
-        "exclude each other, so take both while you switch: see docs/guides/recipes.md#switching-from-a-lock-to-a-lead";
 
     public static TimeSpan ShortestLease(in Locks.Terms terms) => TimeSpan.FromSeconds(terms.Leads ? 3 : 1);
 
@@ -30,7 +28,7 @@ internal static class Limits
         if (terms.Lease < ShortestLease(terms) || terms.Lease > LongestLease)
         {
             var range = $"{Show(ShortestLease(terms))} to {Show(LongestLease)}";
-            var advice = terms.Lease > LongestLease && !terms.Leads ? AdviceToLead : "";
+            var advice = terms.Lease > LongestLease && !terms.Leads ? Locks.AdviceToLead : "";
             throw Invalid(terms.Key, $"a lease of {Show(terms.Lease)}: want {range}{advice}");
         }
     }

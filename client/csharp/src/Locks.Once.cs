@@ -1,4 +1,5 @@
 #nullable enable
+using System.Diagnostics;
 using Ticketing.Native;
 
 namespace Ticketing;
@@ -59,6 +60,8 @@ public sealed partial class Locks
             {
                 await LeaveAsync(held).ConfigureAwait(false);
                 keepsRound = true;
+                var warning = $"the job {Escape(name)} was skipped, because an earlier run has not finished";
+                locks.log?.Invoke(TraceLevel.Warning, warning);
                 return false;
             }
             await RunAloneAsync(held, nameLead).ConfigureAwait(false);

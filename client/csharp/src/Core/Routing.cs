@@ -38,6 +38,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
     private readonly List<Peer> peers = addresses.Select(address => new Peer(address, isHinted: false)).ToList();
     private readonly Seats seats = new(addresses.Count());
 
+    /// <summary>A refused secret or certificate was logged since a node last accepted this client.</summary>
+    private bool warnedOfRefusal;
+
     // The address and the term of the newest hint, and when it came.
     private string leader = "";
     private ulong term;
@@ -120,7 +123,11 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         var session = new Session(peer, welcome, hasAlternatives, now) { Names = named, Searches = searches };
         peer.Session = session;
         peer.Error = null;
-        if (!searches) peer.Warned = null;
+        if (!searches)
+        {
+            peer.Warned = null;
+            warnedOfRefusal = false;
+        }
         peer.IsStranger = false;
         peer.Redials = false;
         isDirect |= peer.IsHinted;
@@ -140,12 +147,24 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses)
         return session;
     }
 
+    /// <summary>
+    /// Returns whether a failure is worth a warning. An address that stays down is worth one, and so are the refusals
+    /// of all addresses together.
+    /// </summary>
+    private bool NoteFailure(Peer peer, Exception error)
+    {
+        var isRefusal = error is AuthException;
+        var isNew = isRefusal ? !warnedOfRefusal : error.Message != peer.Warned;
+        warnedOfRefusal |= isRefusal;
+        peer.Warned = error.Message;
+        return isNew;
+    }
+
     /// <summary>Takes the end of a dial or a session, and plans the next dial.</summary>
     public void Failed(Peer peer, Exception error, double now)
     {
-        var level = error.Message == peer.Warned || IsOptional(peer) ? TraceLevel.Verbose : TraceLevel.Warning;
-        if (isSearching && peer.Session is { Searches: true }) level = TraceLevel.Verbose;
-        if (level == TraceLevel.Warning) peer.Warned = error.Message;
+        var isReported = !IsOptional(peer) && !(isSearching && peer.Session is { Searches: true });
+        var level = isReported && NoteFailure(peer, error) ? TraceLevel.Warning : TraceLevel.Verbose;
         if (peer.Session is { } session)
         {
             broker.Log(level, $"the connection to {peer.Address} has ended: {error.Message}");

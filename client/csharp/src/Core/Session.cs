@@ -12,7 +12,7 @@ internal sealed class Peer(string address, bool isHinted)
     /// <summary>A node has listed it for a seat, and the settings do not have it.</summary>
     public bool IsLearned { get; set; }
 
-    /// <summary>The error in the last warning since a session was opened.</summary>
+    /// <summary>The last error that was reported since a session was opened.</summary>
     public string? Warned { get; set; }
 
     public Session? Session { get; set; }

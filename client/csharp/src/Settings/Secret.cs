@@ -66,7 +66,8 @@ internal sealed class Secret(byte[] clean, byte[] written)
             return $"{Likely} begins with the name of a variable";
         if (text.AsSpan().ContainsAny('\r', '\n')) return $"{Likely} has a line break inside";
         if (text is ['#', ' ', ..] || text.Contains(" #")) return $"{Likely} has a comment";
-        return "compare it with the server's, where quotes count as a part of it";
+        return "ask the operator whether it was changed or revoked, or " +
+            "compare it with the server's, where quotes count as a part of it";
     }
 
     /// <summary>Trims bytes that were read as Latin-1. The blanks among them are those of UTF-8.</summary>
