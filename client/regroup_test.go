@@ -227,14 +227,14 @@ func TestRefusedLeaseNamesTheLimit(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, r := w.one()
 		for reason, want := range map[string]string{
-			"invalid_lease: a lease is 1000 to 9000 ms": "1000 to 9000 ms",
-			"invalid_lease: \x1b[2J":                    "1000 to 250000 ms",
+			"invalid_lease: a lease is 1000 to 9000 ms": "1000 to 9000 ms. For longer work",
+			"invalid_lease: \x1b[2J":                    "1000 to 250000 ms. For longer work",
 		} {
 			call := w.acquire(w.Context(), "k")
 			code := uint16(wire.InvalidLease)
 			r.send(wire.Reply{Op: wire.OpError, Code: code, Owner: r.acquire("k").Owner, Text: []byte(reason)})
-			if text := fmt.Sprint(call.fails(ErrInvalid, wire.InvalidLease).err); !strings.HasSuffix(text, want) {
-				w.Errorf("got %q, want %q at its end", text, want)
+			if text := fmt.Sprint(call.fails(ErrInvalid, wire.InvalidLease).err); !strings.Contains(text, want) {
+				w.Errorf("got %q, want %q in it", text, want)
 			}
 		}
 	})
