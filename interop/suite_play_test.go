@@ -264,7 +264,7 @@ func (p *play) expectQuiet(ids []string) {
 
 // startProcess gives the client a process of its own.
 func (p *play) startProcess(words []string) {
-	environ, folder := slices.Clone(p.suite.environ), ""
+	command, environ, folder := slices.Clone(p.suite.command), slices.Clone(p.suite.environ), ""
 	var log io.Writer
 	for _, word := range words {
 		switch word {
@@ -280,12 +280,12 @@ func (p *play) startProcess(words []string) {
 			p.must(err)
 			defer file.Close()
 			log, p.logFile = file, file.Name()
-			environ = append(environ, "DRIVER_WARNINGS=yes")
+			command = append(command, "--warnings")
 		default:
 			p.fail("want with-a-ca, beside-a-decoy or with-a-log")
 		}
 	}
-	p.process = startDriver(p.T, p.suite.command, environ, folder, log)
+	p.process = startDriver(p.T, command, environ, folder, log)
 }
 
 // expectWarnings waits until a number of lines in the log match a pattern, and demands that no more lines do.

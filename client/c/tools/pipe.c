@@ -33,6 +33,7 @@ struct request {
     struct request *next;
 };
 
+static bool shows_warnings;
 static ticketing *clients[MAX_CLIENTS];
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the requests */
 static struct request *requests;
@@ -231,7 +232,7 @@ static ticketing *open_client(char **words) {
         .name = setting(words, "TICKETING_NAME="),
         .tls_ca = setting(words, "TICKETING_TLS_CA="),
         .binary = setting(words, "TICKETING_BINARY="),
-        .log = getenv("DRIVER_WARNINGS") ? show_warning : NULL,
+        .log = shows_warnings ? show_warning : NULL,
     });
 }
 
@@ -289,7 +290,8 @@ static void perform(char *line) {
     free(line);
 }
 
-int main(void) {
+int main(int count, char **arguments) {
+    shows_warnings = count > 1 && is(arguments[1], "--warnings");
     setvbuf(stdout, NULL, _IOLBF, 0);
     clients[0] = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
     puts("ticketing 1");

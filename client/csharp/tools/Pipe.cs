@@ -91,7 +91,7 @@ internal static class Pipe
     private static Locks Open(Dictionary<string, string> settings)
     {
         if (settings["TICKETING_TRANSPORT"] == "memory") return StandIn.CreateLocks();
-        if (Environment.GetEnvironmentVariable("DRIVER_WARNINGS") is null) return new Locks(settings);
+        if (!Environment.GetCommandLineArgs().Contains("--warnings")) return new Locks(settings);
         // This process has only one such client.
         foreach (var (name, value) in settings) Environment.SetEnvironmentVariable(name, value);
         return Locks.Create(new LocksOptions { Log = ShowWarning });

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -39,7 +40,7 @@ func main() {
 
 func (d *driver) open(name string, readConfig func() (client.Config, error)) error {
 	config, err := readConfig()
-	if name != "" && os.Getenv("DRIVER_WARNINGS") != "" {
+	if name != "" && slices.Contains(os.Args, "--warnings") {
 		config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
 	if err == nil {

@@ -9,7 +9,6 @@ import asyncio
 import concurrent.futures
 import contextlib
 import logging
-import os
 import sys
 import threading
 import time
@@ -233,6 +232,6 @@ def deadline(lock: tl.Lock, began: float) -> float:
 
 
 if __name__ == "__main__":
-    if os.environ.get("DRIVER_WARNINGS"):
+    if "--warnings" in sys.argv:
         logging.basicConfig(level=logging.WARNING)
     asyncio.run(Driver().run())

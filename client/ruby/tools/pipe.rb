@@ -7,7 +7,7 @@ require "ticketing_locks/testing"
 
 Cancelled = Class.new(StandardError)
 JobError = Class.new(StandardError)
-LOGGER = (Logger.new($stderr, level: :warn) if ENV.key?("DRIVER_WARNINGS"))
+LOGGER = (Logger.new($stderr, level: :warn) if ARGV.include?("--warnings"))
 
 # Writes the answers.
 module Answers

@@ -64,7 +64,7 @@ impl From<Error> for Failure {
 }
 
 fn open(settings: &[(&str, &str)]) -> Result<Locks, Error> {
-    if std::env::var_os("DRIVER_WARNINGS").is_none() {
+    if !std::env::args().any(|argument| argument == "--warnings") {
         return Ok(Locks::with_settings(settings));
     }
     for (name, value) in settings {
