@@ -214,7 +214,7 @@ func TestARevokedSecretIsLoggedOnce(t *testing.T) {
 	server.AwaitWaiters(1)
 
 	putInForce("the-secret-of-another-team")
-	expectOne("cannot lead")
+	expectOne("nor keep the lead")
 	if err := standby.IsLeader(t.Context()); !errors.Is(err, client.ErrAuth) {
 		t.Errorf("IsLeader gives %v, want ErrAuth", err)
 	}

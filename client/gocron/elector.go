@@ -130,7 +130,7 @@ func (e *Elector) watchForRefusals(ctx context.Context, broker *client.Broker) {
 			e.swapRefusal(nil)
 		case errors.Is(err, client.ErrAuth):
 			if earlier := e.swapRefusal(err); earlier == nil {
-				slog.Warn("ticketing: the scheduler cannot lead, so it runs no job", "error", err)
+				slog.Warn("ticketing: the scheduler is refused, so it can neither take nor keep the lead", "error", err)
 			}
 		}
 	}

@@ -11,6 +11,8 @@ public sealed partial class Locks
 {
     private static int hasWarnedOfVariables;
 
+    private readonly LogQueue? logQueue;
+
     /// <summary>Creates a client with a transport that shares its mutex with other clients.</summary>
     internal Locks(object mutex, Transport transport)
     {
@@ -21,7 +23,9 @@ public sealed partial class Locks
     private Locks(Dictionary<string, string> settings, Action<TraceLevel, string>? logger)
     {
         this.settings = settings;
-        if (logger is not null) log = new LogQueue(logger).Add;
+        if (logger is null) return;
+        logQueue = new LogQueue(logger);
+        log = logQueue.Add;
     }
 
     /// <summary>Creates a client with typed settings. It connects when the first lock is asked for.</summary>

@@ -61,7 +61,8 @@ public sealed partial class Locks
                 await LeaveAsync(held).ConfigureAwait(false);
                 keepsRound = true;
                 var warning = $"the job {Escape(name)} was skipped, because an earlier run has not finished";
-                locks.log?.Invoke(TraceLevel.Warning, warning);
+                locks.logQueue?.Add(TraceLevel.Warning, warning);
+                locks.logQueue?.Flush(); // A program that cron has started ends now.
                 return false;
             }
             await RunAloneAsync(held, nameLead).ConfigureAwait(false);

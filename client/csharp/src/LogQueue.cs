@@ -25,6 +25,15 @@ internal sealed class LogQueue(Action<TraceLevel, string> logger)
         }
     }
 
+    /// <summary>Gives the logger a second to write the waiting lines.</summary>
+    public void Flush()
+    {
+        lock (lines)
+        {
+            if (isRunning) Monitor.Wait(lines, TimeSpan.FromSeconds(1));
+        }
+    }
+
     private void Deliver()
     {
         while (true)
@@ -33,7 +42,11 @@ internal sealed class LogQueue(Action<TraceLevel, string> logger)
             lock (lines)
             {
                 isRunning = lines.TryDequeue(out line);
-                if (!isRunning) return;
+                if (!isRunning)
+                {
+                    Monitor.PulseAll(lines);
+                    return;
+                }
             }
             try
             {

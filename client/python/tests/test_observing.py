@@ -59,6 +59,19 @@ class NativeTest(Handlers, Case):
         self.assertIn("the server refused the secret", str(raised.exception.__cause__))
         self.assertNotIn(SECRET, "".join(logs.output))
 
+    def test_wrong_secret_is_printed_by_a_program_without_a_log(self):
+        address = self.start_server(TOKEN="right-0123456789abcdef").address
+        program = (
+            "import contextlib, io\n"
+            "with contextlib.redirect_stderr(io.StringIO()) as printed, contextlib.suppress(tl.Misconfigured):\n"
+            "    try:\n"
+            "        locks.lock(key, wait=30).acquire()\n"
+            "    finally:\n"
+            "        locks.close()\n"
+            "print(printed.getvalue().count('the server refused the secret'))"
+        )
+        self.run_program(program, output="1\n", TICKETING_ADDRS=address, TICKETING_TOKEN=SECRET)
+
     def test_error_of_the_socket_is_the_cause(self):
         with self.assertRaises(tl.Busy) as raised:
             self.new_locks(ADDRS="127.0.0.1:1").lock(self.key, wait=0.05).acquire()

@@ -2,7 +2,7 @@
 
 use crate::backend::Backend;
 use crate::error::misconfigured;
-use crate::log::{Level, Log};
+use crate::log::{warn_and_wait, Log};
 use crate::pipe::Pipe;
 use crate::settings::Settings;
 use crate::text::{clean_value, quote};
@@ -74,9 +74,11 @@ impl Client {
         Ok(self.backend.get_or_init(|| backend).as_ref())
     }
 
-    /// Logs a warning that does not come from the backend. Those are rare, so each gets a log of its own.
+    /// Logs a warning that does not come from the backend.
     pub fn warn(&self, message: String) {
-        Log::new(self.settings.logger.clone()).write(Level::Warn, message);
+        if let Some(logger) = self.settings.logger.clone() {
+            warn_and_wait(logger, message);
+        }
     }
 
     /// Returns the backend if it is open.
@@ -123,7 +125,7 @@ fn open_native(settings: &Settings, log: Log) -> Result<Arc<dyn Backend>, Error>
     use std::io::Write;
 
     let message = "TICKETING_TRANSPORT=native needs Unix and the crate's feature `native`, so the pipe is used";
-    if !log.write(Level::Warn, message.into()) {
+    if !log.write(crate::Level::Warn, message.into()) {
         let _ = writeln!(std::io::stderr(), "ticketing: {message}");
     }
     Ok(Arc::new(Pipe::new(settings.clone(), log)))

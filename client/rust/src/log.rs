@@ -5,6 +5,7 @@ use crate::waiting::spawn;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::mpsc::{sync_channel, SyncSender};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// If the logger falls behind by more messages than this, further ones are dropped.
 const MAX_QUEUED: usize = 1024;
@@ -21,6 +22,15 @@ pub enum Level {
 }
 
 pub type Logger = Arc<dyn Fn(Level, &str) + Send + Sync>;
+
+/// Gives the logger a second to write a warning, because a program that cron has started may end right afterwards.
+pub fn warn_and_wait(logger: Logger, message: String) {
+    let (written, is_written) = sync_channel(1);
+    let _ = spawn("ticketing-log", move || {
+        let _ = written.send(catch_unwind(AssertUnwindSafe(|| logger(Level::Warn, &escape(&message)))));
+    });
+    let _ = is_written.recv_timeout(Duration::from_secs(1));
+}
 
 /// Hands messages to a thread that calls the logger, so that a logger that blocks or panics costs no lock.
 #[derive(Clone, Default)]

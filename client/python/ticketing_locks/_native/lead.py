@@ -217,7 +217,7 @@ class Lead(Hold):
             router = self.broker.router
             self._loss = router.explain(_errors.not_held(self.claim.key, f"the lead was lost: {reason}"))
             if not self.claim.ends_as_planned(now):
-                router.events.append((logging.WARNING, str(self._loss)))
+                router.events.append((logging.WARNING, str(self._loss), False))
         self._stop_asking(Phase.LOST, now)
 
     def _give_up(self, refusal: Error, now: float) -> None:

@@ -75,6 +75,7 @@ module Ticketing
         run_job(&job)
       else
         @log.warn("the job #{Ticketing.escape(@schedule.name)} was skipped, because an earlier run has not finished")
+        @log.join # A program that cron has started ends now.
       end
       may_run
     ensure
