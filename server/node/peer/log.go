@@ -16,6 +16,9 @@ type reminder struct {
 	nextAt int64 // nextAt is in monotonic ns.
 }
 
+// hasBegun reports whether the failure has been logged.
+func (r *reminder) hasBegun() bool { return r.nextAt != 0 }
+
 // takeTurn reports whether a line may be written now, and if so begins the next minute.
 func (r *reminder) takeTurn(now lock.Time) bool {
 	if now.Mono < r.nextAt {
@@ -30,7 +33,7 @@ const restartPatience = 10 * time.Second
 
 // logPatiently logs such a failure once as information. If it lasts, it is a warning once a minute.
 func (r *reminder) logPatiently(log *slog.Logger, now lock.Time, message string, attrs ...any) {
-	if r.nextAt == 0 {
+	if !r.hasBegun() {
 		r.nextAt = now.Mono + int64(restartPatience)
 		log.Info(message, attrs...)
 	} else if r.takeTurn(now) {

@@ -38,7 +38,7 @@ type name struct {
 	reached netip.AddrPort   // reached is where a member was found last, or zero.
 	origin  netip.AddrPort   // origin is the name's port on the machine that a member has connected from, or zero.
 	left    netip.AddrPort   // left is the fallback address that an answer has contradicted last, or zero.
-	failing bool             // The last lookup failed, and the log has said so.
+	failing reminder         // failing logs the lookups that have failed since the last success.
 
 	running bool
 	began   int64   // The running lookup began at this time, in monotonic ns.
@@ -108,11 +108,11 @@ func (t *Transport) resolved(now lock.Time, n *name, host string, where []netip.
 	}
 	switch {
 	case err == nil:
-		n.host, n.where, n.failing = host, where, false
+		n.host, n.where, n.failing = host, where, reminder{}
 		t.judgeFallbacks(now, n)
-	case n.hasFallback() && !n.failing:
-		n.failing = true
-		t.log.Warn("the name of another node cannot be resolved: using its last address", "peer", n.addr, "why", err)
+	case n.hasFallback():
+		const message = "the name of another node cannot be resolved: using its last address"
+		n.failing.logPatiently(t.log, now, message, "peer", n.addr, "why", err)
 	}
 	n.running = false
 	n.release(now, lock.Never, err)
@@ -167,7 +167,7 @@ func (n *name) release(now lock.Time, due int64, err error) {
 func (n *name) fallback(random *rand.Rand) []netip.AddrPort {
 	where := slices.Clone(n.where)
 	for _, at := range []netip.AddrPort{n.reached, n.origin} {
-		if at.IsValid() && (at != n.left || n.failing) && !slices.Contains(where, at) {
+		if at.IsValid() && (at != n.left || n.failing.hasBegun()) && !slices.Contains(where, at) {
 			where = append(where, at)
 		}
 	}

@@ -47,7 +47,13 @@ func TestScheduleRollingRestartLogsNoWarning(t *testing.T) {
 				for _, h := range s.others() {
 					h.stops(false)
 					s.until("it has stopped", func() bool { return h.running == nil })
+					for _, other := range s.others() { // A container's name does not resolve while it is down.
+						other.resolver = resolverStopped
+					}
 					s.pass(down)
+					for _, other := range s.others() {
+						other.resolver = resolverWorks
+					}
 					h.start()
 					s.whole()
 				}
@@ -68,11 +74,30 @@ func TestScheduleNodeThatStaysDownCausesWarnings(t *testing.T) {
 		dead, stopping := s.others(leader)[0], s.others(leader)[1]
 		s.forgetsLogs()
 		dead.crashes()
+		leader.resolver = resolverStopped
 		stopping.stops(false)
 		s.warnsAfter10s(map[*simHost][]string{
-			leader:   {"a member does not answer the leader", "another node cannot be reached"},
+			leader:   {"a member does not answer", "another node cannot be reached", "the name of another node"},
 			stopping: {"waiting to stop", "another node cannot be reached"},
 		})
+	})
+}
+
+// Each single restart is short, but the pauses between the rejoins of a seat grow.
+func TestScheduleNodeThatKeepsCrashingCausesAWarning(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opens()
+		leader := s.leading()
+		h := s.others(leader)[0]
+		s.forgetsLogs()
+		for range 10 {
+			h.crashes()
+			s.pass(2 * sec)
+			h.start()
+			s.pass(4 * sec)
+		}
+		s.check(leader.says("WARN a member does not answer"), "the leader says %q", leader.said)
 	})
 }
 
