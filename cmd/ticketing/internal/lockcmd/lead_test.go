@@ -34,7 +34,7 @@ func TestTheCauseOfALateKeyNamesWhatStandsInTheWay(t *testing.T) {
 	if !errors.Is(err, client.ErrAuth) {
 		t.Fatalf("with a wrong secret: %v", err)
 	}
-	want := "the server is out of reach or has restarted: " + errors.Unwrap(err).Error()
+	want := "has restarted, or refuses this client: " + errors.Unwrap(err).Error()
 	if cause := lateKeyCause(refused); !strings.HasSuffix(cause, want) {
 		t.Errorf("with a wrong secret, the cause is %q, want it to end in %q", cause, want)
 	}
@@ -52,7 +52,7 @@ func TestTheCauseOfALateKeyNamesASilentServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer broker.Close()
-	want := "the server is out of reach or has restarted: connect to " + silent.Addr().String()
+	want := "has restarted, or refuses this client: connect to " + silent.Addr().String()
 	if cause := lateKeyCause(broker); !strings.Contains(cause, want) {
 		t.Errorf("the cause is %q, want %q in it", cause, want)
 	}
