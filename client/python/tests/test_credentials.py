@@ -84,6 +84,7 @@ class TlsTest(Case):
         variables["SSL_CERT_FILE"] = self.settings["TLS_CA"]  # The system trusts the server.
         inject = "import truststore\ntruststore.inject_into_ssl()\n"
         take = "try:\n    locks.lock(key, wait=60).acquire()\nexcept tl.Misconfigured:\n    print('refused')\n"
+        take = "import logging\nlogging.root.addHandler(logging.NullHandler())\n" + take  # A refusal is a warning too.
         for ca, output in (self.settings["TLS_CA"], ""), (self.other_ca, "refused\n"), ("", ""):
             variables.update(TICKETING_TLS_CA=ca)
             with self.subTest(ca=ca):
