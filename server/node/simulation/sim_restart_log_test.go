@@ -30,7 +30,8 @@ func (s *schedule) warnsAfter10s(texts map[*simHost][]string) {
 		s.pass(9 * sec)
 		for h, list := range texts {
 			for _, text := range list {
-				s.check(h.says("WARN "+text) == isDue, "%q is due: %v; machine %d says %q", text, isDue, h.index+1, h.said)
+				warns := h.says("WARN " + text)
+				s.check(warns == isDue, "%q is due: %v; machine %d says %q", text, isDue, h.index+1, h.said)
 			}
 		}
 	}
