@@ -5,7 +5,7 @@
 # build/libticketing.a and the shared library have the native transport if the compiler finds OpenSSL. OPENSSL=yes makes
 # it an error if OpenSSL is missing, and OPENSSL=no leaves it out. The libticketing.a in this folder has only the pipe,
 # so that `cc program.c libticketing.a -pthread` needs no other library.
-VERSION = 0.14.0
+VERSION = 0.15.0-dev
 SOVERSION = 0
 
 PREFIX     ?= /usr/local
