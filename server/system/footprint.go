@@ -1,8 +1,0 @@
-package system
-
-import "context"
-
-// KeepFootprintSmall does nothing.
-//
-// Deprecated: there is no need to call it.
-func KeepFootprintSmall(context.Context) {}
