@@ -21,9 +21,6 @@ type Process struct {
 	Stdin   *os.File // handed to children
 	Stdout  *os.File // what was asked for
 	Stderr  *os.File // what went wrong, and what happens meanwhile
-
-	// ServerVariables cause no warning, because one environment can serve a server and the commands.
-	ServerVariables []string
 }
 
 // Env returns the variables of the process by name.
@@ -69,12 +66,8 @@ func (p *Process) Run(commands Table, hidden HiddenTable, args []string) error {
 	case c.Takes >= 0 && len(parsed) != c.Takes:
 		err = UsageError("wrong number of arguments: want %d, got %q. Usage: %s", c.Takes, parsed, c.usage())
 	default:
-		env := p.Env()
-		for _, variable := range p.ServerVariables {
-			delete(env, variable)
-		}
 		// The server refuses unknown variables, and a command that lists none reads none.
-		if warning := env.UnknownVariables(); warning != "" && len(c.Environ) > 0 && name != "server" {
+		if warning := p.Env().UnknownVariables(); warning != "" && len(c.Environ) > 0 && name != "server" {
 			WriteError(p.Stderr, name, warning)
 		}
 		err = c.Run(p, parsed)
