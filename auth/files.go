@@ -3,7 +3,6 @@ package auth
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -11,10 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
-	"unicode/utf16"
 )
 
 // Limits of files, in bytes.
@@ -43,7 +40,7 @@ func ReadRegularSecretFile(path string) ([]byte, error) {
 }
 
 // ReadPEMFile returns the content of a file of at most 4 MiB in the form that package encoding/pem reads: without
-// UTF-16, byte order marks or indentation, and with each block on lines of its own.
+// byte order marks or indentation, and with each block on lines of its own.
 func ReadPEMFile(path string) ([]byte, error) {
 	content, err := readFile(path, maxPEMFile)
 	if err != nil {
@@ -53,10 +50,7 @@ func ReadPEMFile(path string) ([]byte, error) {
 }
 
 func cleanPEM(content []byte) []byte {
-	text, ok := decodeUTF16(content)
-	if !ok {
-		text = string(content)
-	}
+	text := string(content)
 	// A file that ends without a line break runs into the next one under cat(1).
 	text = strings.ReplaceAll(strings.ReplaceAll(text, byteOrderMark, ""), "----------BEGIN ", "-----\n-----BEGIN ")
 	var clean []byte
@@ -91,25 +85,6 @@ func explainPath(path string, err error) error {
 		named.Err = fmt.Errorf("%w (~, $ and %% were not expanded: write the whole path)", named.Err)
 	}
 	return err
-}
-
-// decodeUTF16 returns content as UTF-8, if it is well-formed UTF-16. Without a byte order mark it must have no
-// character above U+00FF: other text cannot be told from arbitrary bytes.
-func decodeUTF16(content []byte) (text string, ok bool) {
-	if len(content) == 0 || len(content)%2 != 0 {
-		return "", false
-	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		units := make([]uint16, len(content)/2)
-		for i := range units {
-			units[i] = order.Uint16(content[2*i:])
-		}
-		if units[0] == 0xfeff || slices.Max(units) <= 0xff {
-			runes := utf16.Decode(units)
-			return string(runes), slices.Equal(utf16.Encode(runes), units)
-		}
-	}
-	return "", false
 }
 
 // Follow calls load with paths, and returns a function that gives its latest good result. That function calls load

@@ -108,5 +108,5 @@ func whyNotPEM(text []byte) string {
 	case text[0] == 0x30 && !utf8.Valid(text):
 		return "it is binary, perhaps DER or PKCS #12; convert it to PEM with openssl x509, pkey or pkcs12"
 	}
-	return "it is other text; it must be PEM"
+	return "it is other text; it must be PEM, saved as UTF-8"
 }

@@ -1,21 +1,11 @@
 package config
 
 import (
-	"encoding/binary"
 	"strings"
 	"testing"
-	"unicode/utf16"
 )
 
 const vault = "$ANSIBLE_VAULT;1.1;AES256\n33666638363066623664653234386231\n"
-
-func inUTF16(text string) string {
-	var content []byte
-	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
-		content = binary.LittleEndian.AppendUint16(content, unit)
-	}
-	return string(content)
-}
 
 func TestEncryptedSecretsAreRefused(t *testing.T) {
 	const body = "\nYWdlLWVuY3J5cHRpb24ub3JnL3YxCi0\n"
@@ -24,7 +14,6 @@ func TestEncryptedSecretsAreRefused(t *testing.T) {
 		{"Ansible Vault", "\ufeff" + strings.ReplaceAll(vault, "\n", "\r\n")},
 		{"Ansible Vault", longSecret + "\n" + vault},
 		{"Ansible Vault", "token: !vault |\n    $ANSIBLE_VAULT;1.2;AES256;production\n    3366663836306662\n"},
-		{"Ansible Vault", inUTF16(vault)},
 		{"SOPS", "{\n\t\"data\": \"ENC[AES256_GCM,data:chQM,iv:7R6A,tag:ojT+,type:str]\",\n\t\"sops\": {}\n}\n"},
 		{"eyaml", "ENC[PKCS7,MIIBeQYJKoZIhvcNAQcD]\n"},
 		{"age", "age-encryption.org/v1\n-> X25519 TEiF0ypqr\n--- Vn+54jqiiUCE\n\xee\xcf\x00\x62"},
@@ -40,9 +29,6 @@ func TestEncryptedSecretsAreRefused(t *testing.T) {
 		for _, variable := range []string{"TICKETING_TOKEN", "TICKETING_ADMIN_TOKEN", "TICKETING_CLUSTER_SECRET"} {
 			_, err := Read([]string{variable + "_FILE=/f"}, secretFiles(map[string]string{"/f": test.content}))
 			want := variable + `_FILE="/f": it is still encrypted (` + test.format + ")"
-			if variable == "TICKETING_ADMIN_TOKEN" && test.content == inUTF16(vault) {
-				want = "must have one line"
-			}
 			if err == nil || !strings.Contains(err.Error(), want) || ExitCode(err) != ExitConfig {
 				t.Errorf("%q: %v, want %q", test.content, err, want)
 			}
