@@ -1,5 +1,7 @@
 package raft
 
+import "ticketing.internal/wire"
+
 // AppendInitialConfig appends the body of InitialConfig.
 func AppendInitialConfig(dst []byte, c *InitialConfig) []byte {
 	return encode(dst, c, (*form).initialConfig)
@@ -9,19 +11,19 @@ func AppendInitialConfig(dst []byte, c *InitialConfig) []byte {
 func DecodeInitialConfig(b []byte) (*InitialConfig, error) { return decode(b, (*form).initialConfig) }
 
 func (f *form) initialConfig(c *InitialConfig) {
-	f.bytes(c.Domain[:])
-	number(f, &c.TokenBase, 8)
-	number(f, &c.NotAfterMillis, 8)
-	f.bytes(c.Credential[:])
-	list(f, &c.Members, f.info)
+	f.Bytes(c.Domain[:])
+	wire.Number(&f.Form, &c.TokenBase, 8)
+	wire.Number(&f.Form, &c.NotAfterMillis, 8)
+	f.Bytes(c.Credential[:])
+	wire.List(&f.Form, &c.Members, f.info)
 }
 
 func (f *form) info(m *MemberInfo) {
 	f.member(&m.Member)
-	number(f, &m.Seat, 1)
-	f.flags(&m.Learner)
-	f.text(&m.PeerAddr)
-	f.text(&m.ClientAddr)
+	wire.Number(&f.Form, &m.Seat, 1)
+	f.Flags(&m.Learner)
+	wire.Text(&f.Form, &m.PeerAddr, 1)
+	wire.Text(&f.Form, &m.ClientAddr, 1)
 }
 
 // AppendAccepted appends the body of Accepted.
@@ -33,10 +35,10 @@ func AppendAccepted(dst []byte, a *Accepted) []byte {
 func DecodeAccepted(b []byte) (*Accepted, error) { return decode(b, (*form).accepted) }
 
 func (f *form) accepted(a *Accepted) {
-	f.bytes(a.Hash[:])
+	f.Bytes(a.Hash[:])
 	f.member(&a.Acceptor)
-	f.flags(&a.OtherDomain)
-	number(f, &a.TokenMark, 8)
+	f.Flags(&a.OtherDomain)
+	wire.Number(&f.Form, &a.TokenMark, 8)
 }
 
 // AppendSnapshotState appends Raft's part of a snapshot.
@@ -48,42 +50,42 @@ func AppendSnapshotState(dst []byte, st *SnapshotState) []byte {
 func DecodeSnapshotState(b []byte) (*SnapshotState, error) { return decode(b, (*form).snapshotState) }
 
 func (f *form) snapshotState(st *SnapshotState) {
-	number(f, &st.Index, 8)
-	number(f, &st.Term, 8)
-	number(f, &st.ConfigIndex, 8)
+	wire.Number(&f.Form, &st.Index, 8)
+	wire.Number(&f.Form, &st.Term, 8)
+	wire.Number(&f.Form, &st.ConfigIndex, 8)
 	f.configuration(&st.Configuration)
-	f.require(st.Configuration.valid() && st.ConfigIndex <= st.Index)
+	f.Require(st.Configuration.valid() && st.ConfigIndex <= st.Index)
 	f.registry(&st.Registry)
 }
 
 func (f *form) configuration(c *Configuration) {
-	list(f, &c.Voters, f.member)
-	list(f, &c.Next, f.member)
+	wire.List(&f.Form, &c.Voters, f.member)
+	wire.List(&f.Form, &c.Next, f.member)
 }
 
 func (f *form) registry(r *Registry) {
 	replacement, roster := r.Replacement != nil, !r.Roster.IsZero()
-	f.bytes(r.Domain[:])
-	number(f, &r.Issued, 4)
-	f.flags(&r.Bootstrapped, &r.Open, &r.Burned, &r.AfterLoss, &replacement, &roster)
-	number(f, &r.TokenBase, 8)
-	number(f, &r.NotAfterMillis, 8)
-	number(f, &r.BootstrapIndex, 8)
-	list(f, &r.Initial, f.member)
-	list(f, &r.Members, f.info)
-	list(f, &r.Retired, func(m *RetiredMember) {
+	f.Bytes(r.Domain[:])
+	wire.Number(&f.Form, &r.Issued, 4)
+	f.Flags(&r.Bootstrapped, &r.Open, &r.Burned, &r.AfterLoss, &replacement, &roster)
+	wire.Number(&f.Form, &r.TokenBase, 8)
+	wire.Number(&f.Form, &r.NotAfterMillis, 8)
+	wire.Number(&f.Form, &r.BootstrapIndex, 8)
+	wire.List(&f.Form, &r.Initial, f.member)
+	wire.List(&f.Form, &r.Members, f.info)
+	wire.List(&f.Form, &r.Retired, func(m *RetiredMember) {
 		f.member(&m.Member)
-		number(f, &m.Seat, 1)
+		wire.Number(&f.Form, &m.Seat, 1)
 	})
-	list(f, &r.Consumed, func(c *Consumed) {
-		f.bytes(c.Credential[:])
-		number(f, &c.ExpiresMillis, 8)
+	wire.List(&f.Form, &r.Consumed, func(c *Consumed) {
+		f.Bytes(c.Credential[:])
+		wire.Number(&f.Form, &c.ExpiresMillis, 8)
 	})
-	list(f, &r.GivenWay, func(g *GivenWay) {
-		number(f, &g.NodeID, 4)
-		number(f, &g.Seat, 1)
+	wire.List(&f.Form, &r.GivenWay, func(g *GivenWay) {
+		wire.Number(&f.Form, &g.NodeID, 4)
+		wire.Number(&f.Form, &g.Seat, 1)
 	})
-	f.require(len(r.Retired) <= maxRetired && len(r.Consumed) <= maxConsumed && len(r.GivenWay) <= maxGivenWay)
+	f.Require(len(r.Retired) <= maxRetired && len(r.Consumed) <= maxConsumed && len(r.GivenWay) <= maxGivenWay)
 	if replacement {
 		f.replacement(r)
 	}
@@ -93,13 +95,13 @@ func (f *form) registry(r *Registry) {
 }
 
 func (f *form) replacement(r *Registry) {
-	if f.reading {
+	if f.Reading {
 		r.Replacement = new(Replacement)
 	}
-	number(f, &r.Replacement.Seat, 1)
-	f.flags(&r.Replacement.Joint)
+	wire.Number(&f.Form, &r.Replacement.Seat, 1)
+	f.Flags(&r.Replacement.Joint)
 	f.member(&r.Replacement.Predecessor)
 	f.member(&r.Replacement.Newcomer)
-	number(f, &r.Replacement.ExpiresMillis, 8)
-	f.text(&r.Replacement.PeerAddr)
+	wire.Number(&f.Form, &r.Replacement.ExpiresMillis, 8)
+	wire.Text(&f.Form, &r.Replacement.PeerAddr, 1)
 }
