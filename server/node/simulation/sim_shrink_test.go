@@ -60,10 +60,10 @@ func (run simRun) shrink(w *world, failure *simFailure) (*world, *simFailure) {
 	return w, failure
 }
 
-// simOnly is what SIM_ONLY says.
+// simOnly returns the parts that SIM_ONLY lists. Commas separate them, because the name of a part may have spaces.
 func simOnly() []string {
 	if text, ok := os.LookupEnv("SIM_ONLY"); ok {
-		return append([]string{}, strings.Fields(text)...)
+		return strings.Split(text, ",")
 	}
 	return nil
 }
@@ -72,9 +72,18 @@ func simOnly() []string {
 func again(t *testing.T, seed uint64, only []string) string {
 	parts := ""
 	if only != nil {
-		parts = fmt.Sprintf(" SIM_ONLY='%s'", strings.Join(only, " "))
+		parts = fmt.Sprintf(" SIM_ONLY='%s'", strings.Join(only, ","))
 	}
 	return fmt.Sprintf("again, with its log: SIM_SEED=%d%s go test ./server/node/simulation -count=1 -run '^%s$' -v", seed, parts, t.Name())
+}
+
+func TestTheCommandThatRepeatsARunNamesItsParts(t *testing.T) {
+	parts := []string{"client2", "slow leader1", "fault in a hand-over1"}
+	quoted := strings.Split(again(t, 1, parts), "'")
+	t.Setenv("SIM_ONLY", quoted[1])
+	if got := simOnly(); !slices.Equal(got, parts) {
+		t.Errorf("the command runs %q, want %q", got, parts)
+	}
 }
 
 // A run that fails if three of its parts take place is shrunk to these.
