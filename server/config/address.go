@@ -42,7 +42,8 @@ func CheckDialAddress(address string) error {
 	case len(address) > wire.MaxText:
 		return fmt.Errorf("use at most %d bytes", wire.MaxText)
 	}
-	return nil
+	_, err = auth.ParseAddress(address, "") // Clients must accept it too.
+	return err
 }
 
 // ParsePeers returns the addresses of peer ports in a list, each with a port: 5325 if it has none.

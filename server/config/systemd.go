@@ -35,19 +35,3 @@ func useSystemdCopies(env auth.Environment, files auth.FileReader) {
 		}
 	}
 }
-
-// checkSystemdSecret refuses to start without the secret that systemd has handed over. An older systemd drops a line of
-// a unit that it does not understand, and the variable with it. A variable that is set to nothing is the user's wish.
-func (c *Config) checkSystemdSecret(environ []string, files auth.FileReader, problems *Error) {
-	copies := auth.NewEnvironment(environ)["CREDENTIALS_DIRECTORY"]
-	named := slices.ContainsFunc(environ, func(entry string) bool {
-		return strings.HasPrefix(entry, "TICKETING_TOKEN=") || strings.HasPrefix(entry, "TICKETING_TOKEN_FILE=")
-	})
-	if copies == "" || named || c.AllowEmptyToken {
-		return
-	}
-	if _, err := files(filepath.Join(copies, "token")); err == nil {
-		problems.add("TICKETING_TOKEN_FILE: not set, though systemd has handed over a secret named token. Before " +
-			"systemd 251 a unit cannot set it with a specifier: install the ticketing.service of this version")
-	}
-}

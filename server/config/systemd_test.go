@@ -32,15 +32,3 @@ func TestCopiesOfSystemdStandInForFilesOfRoot(t *testing.T) {
 		t.Error("without systemd the file of root is not missed")
 	}
 }
-
-func TestASecretThatSystemdHandsOverIsNotLeftOut(t *testing.T) {
-	files := secretFiles(map[string]string{"/run/copies/token": "a copy"})
-	for variable, starts := range map[string]bool{
-		"TICKETING_TOKEN_FLOOR=1": false, "TICKETING_TOKEN_FILE=/run/copies/token": true,
-		"TICKETING_TOKEN_FILE=": true, "TICKETING_ALLOW_EMPTY_TOKEN=yes": true,
-	} {
-		if _, err := Read([]string{"CREDENTIALS_DIRECTORY=/run/copies", variable}, files); (err == nil) != starts {
-			t.Errorf("%s: %v", variable, err)
-		}
-	}
-}

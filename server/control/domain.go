@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -81,8 +80,7 @@ func (d *NewDomain) credentialSeats() (seats []auth.CredentialSeat, err error) {
 		if !ok {
 			return nil, fmt.Errorf("seat %d is missing: the seats of %d nodes are 1 to %d", seat, len(d.Seats), len(d.Seats))
 		}
-		_, ambiguous := auth.ParseAddress(addr, "")
-		if err := cmp.Or(config.CheckDialAddress(addr), ambiguous); err != nil {
+		if err := config.CheckDialAddress(addr); err != nil {
 			return nil, fmt.Errorf("seat %d=%q: %w", seat, auth.ShowAddress(addr), err)
 		}
 		if taken[addr] {
