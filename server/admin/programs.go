@@ -13,8 +13,8 @@ import (
 // programsShown is the length of a list of programs in /top.
 const programsShown = 10
 
-// programEntry sums up the connections that have the same host, and the same name apart from the pid.
-type programEntry struct {
+// ProgramEntry sums up the connections that have the same host, and the same name apart from the pid.
+type ProgramEntry struct {
 	Name              string  `json:"name"`
 	Host              string  `json:"host"`
 	Connections       int     `json:"connections"` // that are open
@@ -24,7 +24,7 @@ type programEntry struct {
 
 // programs sums up connections, in the order in which their programs were first seen.
 type programs struct {
-	entries []programEntry
+	entries []ProgramEntry
 	indexOf map[programID]int
 }
 
@@ -41,7 +41,7 @@ func (p *programs) add(connections []lock.Connection) {
 		if !known {
 			i = len(p.entries)
 			p.indexOf[id] = i
-			p.entries = append(p.entries, programEntry{Name: id.name, Host: id.host})
+			p.entries = append(p.entries, ProgramEntry{Name: id.name, Host: id.host})
 		}
 		entry := &p.entries[i]
 		if c.Open {
@@ -63,9 +63,9 @@ func withoutPid(name string) string {
 }
 
 // topPrograms returns the programs with the greatest measure above 0, the greatest first. It reorders programs.
-func topPrograms(programs []programEntry, measure func(programEntry) float64) []programEntry {
-	slices.SortStableFunc(programs, func(a, b programEntry) int { return cmp.Compare(measure(b), measure(a)) })
-	top := []programEntry{}
+func topPrograms(programs []ProgramEntry, measure func(ProgramEntry) float64) []ProgramEntry {
+	slices.SortStableFunc(programs, func(a, b ProgramEntry) int { return cmp.Compare(measure(b), measure(a)) })
+	top := []ProgramEntry{}
 	for _, p := range programs[:min(len(programs), programsShown)] {
 		if measure(p) > 0 {
 			p.AcquiresPerSecond = math.Round(p.AcquiresPerSecond*10) / 10

@@ -19,7 +19,7 @@ func TestAProgramIsItsNameWithoutThePidAndItsHost(t *testing.T) {
 		open("web@a[80]", "10.0.0.1:2", 2), open("web[eu]", "10.0.0.1:3", 0), open("web[7", "10.0.0.1:4", 0),
 		open("", "10.0.0.1:5", 0), {Client: lock.Client{Name: "web@a[9]", Addr: "10.0.0.1:6"}, Held: 5},
 	})
-	want := []programEntry{
+	want := []ProgramEntry{
 		{"web@a", "10.0.0.1", 2, 7, 3}, {"web@a", "::1", 1, 1, 0},
 		{"web[eu]", "10.0.0.1", 1, 1, 0}, {"web[7", "10.0.0.1", 1, 1, 0}, {"", "10.0.0.1", 1, 1, 0},
 	}
@@ -29,16 +29,16 @@ func TestAProgramIsItsNameWithoutThePidAndItsHost(t *testing.T) {
 }
 
 func TestTopProgramsAreTheTenGreatestAboveZero(t *testing.T) {
-	rate := func(p programEntry) float64 { return p.AcquiresPerSecond }
-	var programs []programEntry
+	rate := func(p ProgramEntry) float64 { return p.AcquiresPerSecond }
+	var programs []ProgramEntry
 	for i := range 30 {
-		programs = append(programs, programEntry{Name: fmt.Sprint(i), AcquiresPerSecond: float64(i) / 3})
+		programs = append(programs, ProgramEntry{Name: fmt.Sprint(i), AcquiresPerSecond: float64(i) / 3})
 	}
 	if top := topPrograms(programs[:3], rate); len(top) != 2 {
 		t.Errorf("of three programs, of which one is idle: %v", top)
 	}
 	top := topPrograms(programs, rate)
-	if len(top) != 10 || top[0] != (programEntry{Name: "29", AcquiresPerSecond: 9.7}) || top[9].Name != "20" {
+	if len(top) != 10 || top[0] != (ProgramEntry{Name: "29", AcquiresPerSecond: 9.7}) || top[9].Name != "20" {
 		t.Errorf("of 30 programs: %v", top)
 	}
 }

@@ -74,7 +74,7 @@ func (e *Engine) fingerprint() [sha256.Size]byte {
 
 // shownFingerprint is the fingerprint in hex, if this is a node that has a use for one.
 func (e *Engine) shownFingerprint() string {
-	if e.Seat == 0 || (e.compat == nil || e.noDomain) && len(e.cfg.CompatFingerprint) == 0 {
+	if e.Seat == 0 || e.compat == nil || e.noDomain && len(e.cfg.CompatFingerprint) == 0 {
 		return ""
 	}
 	fingerprint := e.fingerprint()

@@ -283,4 +283,9 @@ func TestStatusHasTheFingerprint(t *testing.T) {
 	if got := h.Status().CompatFingerprint; got != strings.Repeat("a0", 32) {
 		t.Errorf("with the variable it is %q", got)
 	}
+	plain := newHost(t)
+	plain.Seat, plain.cfg.CompatFingerprint = 1, h.cfg.CompatFingerprint
+	if got := plain.Status().CompatFingerprint; got != "" {
+		t.Errorf("a node without the second port shows %q", got)
+	}
 }

@@ -3,6 +3,8 @@ package engine
 import (
 	"strings"
 	"testing"
+
+	"ticketing.internal/wire"
 )
 
 // A node that has just left its domain may still have the advice of its earlier state.
@@ -10,9 +12,9 @@ func TestClientsGetOnlyTheAdviceOfAnEmptyNode(t *testing.T) {
 	e := &Engine{noDomain: true}
 	for why, want := range map[NotReady]string{
 		{Code: NotReadyEmpty, Advice: "run bootstrap"}:          "run bootstrap",
-		{Code: NotReadyEmpty}:                                   seeStatus,
-		{Code: NotReadyJoining, Advice: "run refound"}:          seeStatus,
-		{Code: NotReadyEmpty, Advice: strings.Repeat("x", 226)}: seeStatus, // This is one byte too long for a reply.
+		{Code: NotReadyEmpty}:                                   wire.SeeStatus,
+		{Code: NotReadyJoining, Advice: "run refound"}:          wire.SeeStatus,
+		{Code: NotReadyEmpty, Advice: strings.Repeat("x", 226)}: wire.SeeStatus, // This is one byte too long for a reply.
 	} {
 		e.unready.Store(&why)
 		if got := e.whyNoCluster(); got != "the node waits for a cluster: "+want {

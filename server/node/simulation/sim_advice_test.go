@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/wire"
 )
 
 // simAdvice matches a log line that tells an operator to act, or that speaks of a lost cluster or in Raft's words.
@@ -172,7 +173,7 @@ func TestScheduleAFounderThatWaitsInVainGivesAdvice(t *testing.T) {
 		for end := s.now + 60*sec; s.now < end && !advised; s.pass(250 * ms) {
 			if p := s.hosts[1].running; p != nil && p.isFounding() {
 				why = p.Status().WhyNotReady
-				advised = strings.Contains(why, "about to refound") && strings.HasSuffix(why, succession.SeeStatus)
+				advised = strings.Contains(why, "about to refound") && strings.HasSuffix(why, wire.SeeStatus)
 			}
 		}
 		s.check(advised, "the healthy founder says only %q", why)

@@ -25,9 +25,8 @@ MOST ACQUIRES  HOST  EACH SECOND
 "a loop"       d     1200000.0
 `
 	for name, test := range map[string]struct{ top, want string }{
-		"today":  {clients + "," + programs, all},
-		"0.11.0": {top: clients},
-		"idle":   {},
+		"today": {clients + "," + programs, all},
+		"idle":  {},
 	} {
 		answer := func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "{"+test.top+"}") }
 		node := nodeReport{from: fakeEndpoint(t, answer)}

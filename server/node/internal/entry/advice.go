@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
+	"ticketing.internal/wire"
 )
 
 // SameCredential is what to do about nodes of one bootstrap that were given different credentials.
@@ -45,9 +45,9 @@ func (m *Machine) BootstrapAdvice() string {
 	case m.FirstNodeRestarted():
 		return m.restartedText()
 	case m.Route.IsHandedOver():
-		return succession.SeeStatus
+		return wire.SeeStatus
 	}
-	return SameCredential + "; " + succession.SeeStatus
+	return SameCredential + "; " + wire.SeeStatus
 }
 
 // occasion is what operators call the making of the route's domain.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
+	"ticketing.internal/wire"
 )
 
 func shown(seat int) PeerShown {
@@ -120,7 +120,7 @@ func TestWhatAFirstNodeSays(t *testing.T) {
 
 	p.says(bySuccession(t).on(PeerRestarted{Seat: 3}).why(), "`ticketing cluster refound`")
 	p = byCommand(t)
-	p.check(p.BootstrapAdvice() == succession.SeeStatus, "it advises %q", p.BootstrapAdvice())
+	p.check(p.BootstrapAdvice() == wire.SeeStatus, "it advises %q", p.BootstrapAdvice())
 	p.says(p.initCommand(), "`ticketing cluster bootstrap --after-loss`")
 	p.Route.Bootstrap.HandOver.Overrides = false
 	p.says(p.initCommand(), "`ticketing cluster bootstrap`")

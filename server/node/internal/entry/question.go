@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/wire"
@@ -137,7 +136,7 @@ func (m *Machine) noteWaiting(addr string, reply *wire.ControlReply, err error) 
 	why := engine.NotReady{Code: engine.NotReadyJoining}
 	switch {
 	case err != nil:
-		why.Why, why.Advice = err.Error(), succession.SeeStatus
+		why.Why, why.Advice = err.Error(), wire.SeeStatus
 	case reply.Code == wire.ControlNotLeader && reply.Leader == "":
 		why = engine.NotReady{Code: engine.NotReadyJoiningNoLeader, Why: "it knows no leader"}
 	case reply.Code != wire.ControlDone:

@@ -14,7 +14,6 @@ import (
 
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/succession"
 	"ticketing.internal/server/node/engine"
 	"ticketing.internal/server/node/peer"
 	"ticketing.internal/server/node/restart"
@@ -90,11 +89,11 @@ func (m *Machine) noteFruitlessRound() {
 	case q.sawDomain && q.pause < AskPauseMax: // It may be an election.
 		m.noteVacancy(noLeaderYet, "")
 	case q.sawDomain:
-		m.noteVacancy(noLeaderYet, succession.SeeStatus)
+		m.noteVacancy(noLeaderYet, wire.SeeStatus)
 	case !q.missed:
 		m.noteVacancy(allAreEmpty, bootstrapAdvice)
 	case q.pause > askPauseMin:
-		m.noteVacancy(notAllAsked, succession.SeeStatus)
+		m.noteVacancy(notAllAsked, wire.SeeStatus)
 	}
 }
 
@@ -158,7 +157,7 @@ func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
 	isVoter := func(s engine.StatusMember) bool { return s.Seat == seat && s.Role == "voter" }
 	i := slices.IndexFunc(status.Members, isVoter)
 	if i < 0 {
-		return fmt.Sprintf("that cluster has no seat %d; %s", seat, succession.SeeStatus)
+		return fmt.Sprintf("that cluster has no seat %d; %s", seat, wire.SeeStatus)
 	}
 	member := &status.Members[i]
 	silence := m.vacancy.silence(m.view.Now.Mono, member, *status.Term)
@@ -167,7 +166,7 @@ func (m *Machine) whyOccupied(reply *wire.ControlReply) string {
 		return "" // The operator has decided, so the old node need not be silent. The change retires it.
 	case member.PeerAddr != m.Route.PeerAddr:
 		return fmt.Sprintf("its seat %d is at %s, not at %s; %s",
-			seat, member.PeerAddr, m.Route.PeerAddr, succession.SeeStatus)
+			seat, member.PeerAddr, m.Route.PeerAddr, wire.SeeStatus)
 	case silence < vacantAfter:
 		return fmt.Sprintf("this node takes seat %d when the old node in that seat has been silent for %v",
 			seat, vacantAfter)
