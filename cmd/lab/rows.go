@@ -102,7 +102,7 @@ func (l *lab) playRow(rows []row) {
 	}
 }
 
-// withBase puts the same side of the base next to each side of Ticketing. Older releases have no ticketing-server.
+// withBase puts the same side of the base next to each side of Ticketing.
 func withBase(sides []side) (all []side) {
 	for _, s := range sides {
 		all = append(all, s)
@@ -110,9 +110,7 @@ func withBase(sides []side) (all []side) {
 			continue
 		}
 		s.name, s.setup.home = basePrefix+s.name, baseHome
-		if _, err := os.Stat(s.setup.program()); err == nil || !s.setup.alone {
-			all = append(all, s)
-		}
+		all = append(all, s)
 	}
 	return all
 }

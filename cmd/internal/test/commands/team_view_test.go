@@ -157,7 +157,7 @@ func TestATeamIsToldWhyItCannotLook(t *testing.T) {
 		code            int
 		says            []string
 	}{
-		{secret, refusing, exitAuth, []string{"refuses the client secret", "upgrade", "revoked"}},
+		{secret, refusing, exitAuth, []string{"refuses the client secret", "revoked"}},
 		{secret, busy, exitUnreachable, []string{"429", "in a loop"}},
 		{secret, rig.FreeAddr(t), exitUnreachable, []string{"Ask the operator", "TICKETING_ADMIN_ADDRS"}},
 		{"TICKETING_TOKEN_FILE=/no/such/file", refusing, exitAuth, []string{`_FILE="/no/such/file"`}},
@@ -176,10 +176,10 @@ func TestATeamIsToldWhyItCannotLook(t *testing.T) {
 func TestATeamIsToldWhyItsListIsFromAFollower(t *testing.T) {
 	t.Parallel()
 	const statusAndKeys = `{"role": "follower", "term": 1, "ready": true, "keys": [{"key": "billing/1"}]}`
-	follower, olderLeader := fakeAdmin(t, http.StatusOK, statusAndKeys), fakeAdmin(t, http.StatusUnauthorized, "")
+	follower, leader := fakeAdmin(t, http.StatusOK, statusAndKeys), fakeAdmin(t, http.StatusUnauthorized, "")
 	for _, args := range [][]string{{"keys"}, {"keys", "--json"}} {
-		o := rig.Run(t, asBilling(nil, "TICKETING_ADMIN_ADDRS="+follower+","+olderLeader), args...)
-		o.Said(t, "keys", exitOK, "billing/1", "only the cluster leader knows", olderLeader+" refuses", "upgrade")
+		o := rig.Run(t, asBilling(nil, "TICKETING_ADMIN_ADDRS="+follower+","+leader), args...)
+		o.Said(t, "keys", exitOK, "billing/1", "only the cluster leader knows", leader+" refuses")
 		if strings.Contains(o.Stderr, "add its --admin") {
 			t.Errorf("the leader's address is given, but the command says: %s", o.Stderr)
 		}

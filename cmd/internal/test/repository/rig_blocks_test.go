@@ -25,7 +25,7 @@ func slowRigs() []slowRig {
 	firstWord := func(heading string) string { return strings.ToLower(strings.Fields(heading)[0]) }
 	return []slowRig{{
 		files:   "cmd/internal/test/chaos/testdata/*.sh",
-		mention: `\b(?P<page>cluster|secrets|credentials|older)/(?P<heading>[a-z0-9.-]+)/(?P<number>\d+)\b`,
+		mention: `\b(?P<page>cluster|secrets|credentials)/(?P<heading>[a-z0-9.-]+)/(?P<number>\d+)\b`,
 		pages:   "docs/*/PAGE.md",
 		spell:   withHyphens,
 	}, {

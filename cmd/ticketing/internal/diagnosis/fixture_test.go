@@ -139,13 +139,6 @@ func (s *scene) wipe(seats ...int) {
 	}
 }
 
-// downgrade has these seats run a release that reports neither links nor a list.
-func (s *scene) downgrade(seats ...int) {
-	for _, seat := range seats {
-		s.statuses[seat].Links, s.statuses[seat].Peers = nil, nil
-	}
-}
-
 // olderForm takes TICKETING_NODES from the nodes and from the command.
 func (s *scene) olderForm() {
 	s.UsesNodes, s.List = false, nil

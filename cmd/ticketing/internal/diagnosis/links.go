@@ -38,8 +38,6 @@ func (c *cluster) observe(n *node) {
 			}
 		}
 	}
-	// Older releases report no links, so it also counts that the cluster leader hears n, or that a node follows n.
-	follows := func(o *node) bool { return o.isReady() && o.Status.Leader != nil && o.Status.Leader.Seat == n.seat }
 	heard := c.leader != nil && n.member.LastHeardMs != nil && n.unheardMillis() == 0
 	isItsLearner := func(m engine.StatusMember) bool { return m.Role == "learner" && m.PeerAddr == n.Addr }
 	switch {
@@ -48,7 +46,7 @@ func (c *cluster) observe(n *node) {
 	case n.Status != nil:
 		n.life = "it answers this machine"
 	case !reached && n.code() == engine.LinkRefused && n.ClientCode == engine.LinkRefused: // It may have just ended.
-	case reached || heard || len(n.broken) == 0 && slices.ContainsFunc(c.nodes, follows):
+	case reached || heard:
 		n.life = "another node hears it"
 	case c.leader != nil && slices.ContainsFunc(c.leader.Members, isItsLearner):
 		n.life = "it has asked the cluster leader to let it join"

@@ -31,11 +31,10 @@ are about the server's own defaults. A connection costs 50 KiB with TLS, and 1 K
 {{- define "ticketing.limits" -}}
 {{- if eq (include "ticketing.fitLimitsToMemory" .) "true" }}
 {{- $memory := include "ticketing.mebibytes" . | int }}
-{{- /* Values that were written for the chart 0.3.0 must still install, so they get only the warning in NOTES.txt. */}}
-{{- if and .Values.fitLimitsToMemory (lt $memory 256) }}
-  {{- fail (print "No limits of the server fit into " $memory "Mi. Raise the memory in resources to at least 256Mi") }}
+{{- if lt $memory 256 }}
+  {{- fail (print "No limits of the server fit into " $memory "Mi. Raise the memory in resources to at least 256Mi, or set fitLimitsToMemory=false") }}
 {{- end }}
-{{- $usable := div (mul (max 256 $memory) 85) 100 }}
+{{- $usable := div (mul $memory 85) 100 }}
 {{- $shares := min 100 (div (sub $usable 185) 25) }}
 {{- $connections := empty .Values.tls.secretName | ternary 2000 200 }}
 GOMEMLIMIT: {{ div (mul $memory 90) 100 }}MiB
