@@ -25,7 +25,7 @@ if HAS_FRAMEWORKS:
 
 @unittest.skipUnless(HAS_FRAMEWORKS, "no Celery, Flask or Django: client/test python installs them")
 class CeleryCase(Case):
-    transport = "memory"
+    in_memory = True
 
     def setUp(self):
         super().setUp()

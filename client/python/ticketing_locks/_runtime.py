@@ -1,4 +1,4 @@
-"""The clock, the means of waking, and what the transports must know of the process that they run in."""
+"""The clock, the means of waking, and what the client must know of the process that they run in."""
 
 from __future__ import annotations
 

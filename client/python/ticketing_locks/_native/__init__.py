@@ -1,4 +1,4 @@
-"""The transport that speaks the client protocol itself. docs/internals/protocol.md says what it must do.
+"""The client's side of the protocol. docs/internals/protocol.md says what it must do.
 
 These modules decide. They have no socket, clock or thread: the time and the bytes are parameters.
 
