@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import contextlib
 import os
 import stat
@@ -37,15 +36,6 @@ def read_file(path: str, limit_bytes: int) -> bytes:
     if len(content) > limit_bytes:
         raise ValueError(f"the file is longer than {limit_bytes >> 10} KiB")
     return content
-
-
-def decode_utf16(content: bytes) -> str | None:
-    """Returns the text if content is UTF-16. Without a byte order mark, it must have no character above U+00FF."""
-    for encoding, mark, high in ("utf-16-le", codecs.BOM_UTF16_LE, 1), ("utf-16-be", codecs.BOM_UTF16_BE, 0):
-        if content and (content.startswith(mark) or not any(content[high::2])):
-            with contextlib.suppress(UnicodeDecodeError):
-                return content.decode(encoding)
-    return None
 
 
 def _absolute(path: str) -> str:

@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from .._values import trim
-from .files import decode_utf16
 
 _BEGIN, _END, _DASHES = "-----BEGIN ", "-----END ", "-----"
 _BASE64 = re.compile("[A-Za-z0-9+/]*={0,2}")
@@ -27,7 +26,7 @@ class Block(NamedTuple):
 
 def read_blocks(content: bytes) -> Iterator[Block]:
     """Yields the blocks that are whole. Damaged ones and other text are passed over. It looks at each line once."""
-    text = decode_utf16(content) or content.decode(errors="replace")
+    text = content.decode(errors="replace")
     # A file that ends without a line break runs into the next one under cat(1).
     text = text.replace("\ufeff", "").replace(_DASHES + _BEGIN, f"{_DASHES}\n{_BEGIN}")
     label: str | None = None  # of the block that has begun

@@ -76,7 +76,7 @@ def _name(text: str) -> bytes:
     return name.encode()
 
 
-def _read_secret(environ: Mapping[str, str]) -> Callable[[], secrets.Secret]:
+def _read_secret(environ: Mapping[str, str]) -> Callable[[], str]:
     variable, file_variable = "TICKETING_TOKEN", "TICKETING_TOKEN_FILE"
     in_variable, path = trim(environ.get(variable, "")), clean_path(environ.get(file_variable, ""))
     if in_variable and path:

@@ -81,7 +81,7 @@ def _load_pair(context: ssl.SSLContext, certificates: bytes, keys: bytes) -> Non
 
 
 def _no_block(label: str) -> ValueError:
-    return ValueError(f"a file has no usable block `-----BEGIN {label}-----`; it must be in PEM, with its line breaks")
+    return ValueError(f"a file has no usable block `-----BEGIN {label}-----`; it must be PEM, saved as UTF-8")
 
 
 @contextlib.contextmanager
