@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import ssl
 import tempfile
 from collections.abc import Iterator
-from typing import Any
 
-from . import identity, pem
+from .._values import trim
 from .handshake import ConnectError, Refused
 
 MAX_FILE_BYTES = 4 << 20
 
-_KEY_LABELS = ("PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY")
+_MUST_BE_PEM = "it must be PEM, saved as UTF-8, with its line breaks"
+_HOST_MISMATCHES = (62, 64)  # OpenSSL's codes, for a name and for an IP address
 # Parts of a certificate in DER: its version field, and the identifier of the extension basicConstraints.
 _VERSION_3 = bytes.fromhex("a003020102")
 _BASIC_CONSTRAINTS = bytes.fromhex("0603551d13")
@@ -24,9 +25,10 @@ def new_context(ca: bytes | None, certificate: bytes | None, key: bytes | None, 
     """Returns the context for the contents of PEM files. Raises ValueError."""
     kind = ssl.SSLContext if ca is None else _standard_context_class()
     context = kind(ssl.PROTOCOL_TLS_CLIENT)  # TLS 1.2 or later
-    context.check_hostname = False  # Session checks the name, by the same rules as the other clients.
+    context.hostname_checks_common_name = False
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA may be trusted, as in other clients.
     if insecure:
+        context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     try:
         if ca is not None:
@@ -49,39 +51,33 @@ def _standard_context_class() -> type[ssl.SSLContext]:
 
 
 def _load_authorities(context: ssl.SSLContext, content: bytes) -> None:
-    """Trusts each certificate that can be read. A bundle is of use without its damaged ones."""
-    for block in dict.fromkeys(pem.read_blocks(content)):
-        if block.label == "CERTIFICATE" and not block.headers and pem.is_one_value(block.der):
-            with contextlib.suppress(ssl.SSLError):
-                context.load_verify_locations(cadata=block.der)
-    if not context.cert_store_stats()["x509"]:
-        raise _no_block("CERTIFICATE")
+    try:
+        context.load_verify_locations(cadata=_normalize(content))
+    except ssl.SSLError as error:
+        raise ValueError(f"the CA file has no certificate, or a damaged one; {_MUST_BE_PEM}") from error
 
 
 def _load_pair(context: ssl.SSLContext, certificates: bytes, keys: bytes) -> None:
     """Loads the client's chain of certificates, and the first key."""
-    chain = "".join(block.text() for block in pem.read_blocks(certificates) if block.label == "CERTIFICATE")
-    key = next((block for block in pem.read_blocks(keys) if f" {block.label}".endswith(" PRIVATE KEY")), None)
-    if not chain or key is None:
-        raise _no_block("PRIVATE KEY" if chain else "CERTIFICATE")
-    if "ENCRYPTED" in key.label + key.headers:
-        raise ValueError("the key is encrypted; decrypt it with `openssl pkey`")
-    failures = []
-    for label in _KEY_LABELS:  # Some tools write the wrong label.
-        try:
-            with _path_of(chain + pem.Block(label, key.der).text()) as path:
-                context.load_cert_chain(path, password="")  # Without a password, OpenSSL might ask the terminal.
-            return
-        except ssl.SSLError as error:
-            failures.append(error)
-    raise ValueError(
-        "the first key does not belong to the first certificate, or a block is damaged or too weak for OpenSSL: "
-        + ", ".join(dict.fromkeys(str(failure.reason) for failure in failures if failure.reason))
-    ) from failures[0]
+    try:
+        with _path_of(_normalize(certificates)) as chain_path, _path_of(_normalize(keys)) as key_path:
+            context.load_cert_chain(chain_path, key_path, password="")  # Without one, OpenSSL might ask the terminal.
+    except ssl.SSLError as error:
+        if b"ENCRYPTED" in keys:
+            raise ValueError("the key is encrypted; decrypt it with `openssl pkey`") from error
+        raise ValueError(
+            "the first key does not belong to the first certificate, or a file is damaged or too weak for OpenSSL "
+            f"({error.reason or 'no usable block'}); {_MUST_BE_PEM}"
+        ) from error
 
 
-def _no_block(label: str) -> ValueError:
-    return ValueError(f"a file has no usable block `-----BEGIN {label}-----`; it must be PEM, saved as UTF-8")
+def _normalize(content: bytes) -> str:
+    """Returns a PEM file in ASCII, without the byte order marks, indentation and blank lines that editors leave."""
+    text = content.decode(errors="replace").replace("\ufeff", "")
+    # A file that ends without a line break runs into the next one under cat(1).
+    text = text.replace("----------BEGIN ", "-----\n-----BEGIN ")
+    lines = filter(None, map(trim, re.findall("[^\r\n]+", text)))
+    return "\n".join(lines).encode("ascii", errors="replace").decode() + "\n"
 
 
 @contextlib.contextmanager
@@ -104,8 +100,11 @@ class Session:
         self.certificate = b""  # the server's, in DER; empty until the handshake is over
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
-        self._host = host
-        self._ssl = context.wrap_bio(self._incoming, self._outgoing, server_hostname=identity.server_name(host))
+        name = host.removesuffix(".")
+        if not name or name.startswith((".", "-")) or not name.isascii():  # OpenSSL would let a wildcard match "-a".
+            raise Refused(f"TLS: no certificate can be checked for {host}: use another name of the server")
+        # A str would need the codec idna, which Python cannot import while it exits.
+        self._ssl = context.wrap_bio(self._incoming, self._outgoing, server_hostname=name.encode())
 
     def decrypt(self, data: bytes) -> bytes:
         """Takes bytes from the socket, and returns the plaintext that is whole."""
@@ -115,7 +114,7 @@ class Session:
             if not self.certificate:
                 self._ssl.do_handshake()
                 if self._ssl.context.verify_mode != ssl.CERT_NONE:
-                    self._check_server()
+                    self._check_issuers()
                 self.certificate = self._ssl.getpeercert(binary_form=True) or b""
             while record := self._ssl.read(16384):
                 plaintext += record
@@ -134,16 +133,8 @@ class Session:
             raise _explain(error) from error
         return self._outgoing.read()
 
-    def _check_server(self) -> None:
-        """Makes the checks that are left when OpenSSL has verified the chain."""
-        details: dict[str, Any] = self._ssl.getpeercert() or {}
-        alt_names = details.get("subjectAltName", ())
-        if not identity.is_certified(self._host, alt_names):
-            names = ", ".join(name for kind, name in alt_names if kind in ("DNS", "IP Address")) or "no name"
-            raise Refused(
-                f"TLS: the server's certificate: Hostname mismatch: it is valid for {names}, "
-                f"not for {self._host} (the host must be in its subjectAltName; the CN does not count)"
-            )
+    def _check_issuers(self) -> None:
+        """Makes the check that is left when OpenSSL has verified the chain."""
         # OpenSSL takes a root for a CA by its keyUsage alone. The chain has a public method only since Python 3.13.
         inner = getattr(self._ssl, "_sslobj", None)
         for issuer in getattr(inner, "get_verified_chain", list)()[1:]:
@@ -155,7 +146,10 @@ class Session:
 def _explain(error: ssl.SSLError) -> ConnectError:
     reason = getattr(error, "reason", None) or str(error)
     if isinstance(error, ssl.SSLCertVerificationError):
-        return Refused(f"TLS: the server's certificate: {error.verify_message} (see TICKETING_TLS_CA)")
+        advice = "see TICKETING_TLS_CA"
+        if error.verify_code in _HOST_MISMATCHES:
+            advice = "the host must be in its subjectAltName; the CN does not count"
+        return Refused(f"TLS: the server's certificate: {error.verify_message} ({advice})")
     if "ALERT" in reason:
         return Refused(f"TLS: the server says {reason} (see TICKETING_TLS_CLIENT_CERT and TICKETING_TLS_CLIENT_KEY)")
     if reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
