@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Three real nodes, with TLS and client certificates. Their longest lease is 25 s. */
+/** Three real nodes, with TLS and client certificates. */
 final class Cluster implements AutoCloseable {
     private final List<Server> nodes = new ArrayList<>();
 
@@ -41,18 +41,22 @@ final class Cluster implements AutoCloseable {
 
     /** Returns the settings of a client. */
     Map<String, String> start(Path folder, Duration maxLease) throws Exception {
-        var init = Server.command(Map.of(), Server.binary(), "cluster", "init", "--out", folder.toString(), "--tls",
-                "--client-certificates", "--max-lease", maxLease.toSeconds() + "s");
+        List<String> hosts = new ArrayList<>();
         for (int seat = 1; seat <= 3; seat++) {
-            init.command().add("--seat=" + seat + "=127.0.0.1:" + freePeerPort(seat));
+            hosts.add("127.0.0.1:" + freePeerPort(seat));
         }
-        Server.run(init);
+        Server.run(Server.command(Map.of(), Server.binary(), "cluster", "init", folder.toString(),
+                "--nodes", String.join(",", hosts), "--client-certificates"));
         for (int seat = 1; seat <= 3; seat++) {
-            Map<String, String> variables = readVariables(folder.resolve("seat-" + seat + "/ticketing.env"));
+            Map<String, String> variables = readVariables(folder.resolve("node/ticketing.env"));
+            variables.put("TICKETING_SEAT", Integer.toString(seat));
+            variables.put("TICKETING_LISTEN", ""); // The list of nodes decides it.
             variables.put("TICKETING_STATE_DIR", folder.resolve("state-" + seat).toString());
             variables.put("TICKETING_ALLOW_VOLATILE_STATE_DIR", "yes");
             nodes.add(new Server(variables));
         }
+        Server.run(Server.command(readVariables(folder.resolve("operator/operator.env")), Server.binary(),
+                "cluster", "bootstrap", "--no-pause", "--max-lease", maxLease.toSeconds() + "s"));
         return readVariables(folder.resolve("client/client.env"));
     }
 
