@@ -13,7 +13,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -84,10 +83,7 @@ class ShedLockProviderTest {
             public void leaveToLease(Claim claim) {}
 
             @Override
-            public void abandon(Claim claim) {}
-
-            @Override
-            public void stop() {}
+            public void close() {}
         }, new Background()));
     }
 
@@ -217,7 +213,7 @@ class ShedLockProviderTest {
 
     @Test
     void anOutageIsAnError() {
-        try (var lost = new Locks(Map.of("TICKETING_ADDRS", "127.0.0.1:1", "TICKETING_TRANSPORT", "native"))) {
+        try (var lost = new Locks("127.0.0.1:1")) {
             var cause = assertReportsAMissedRun(new TicketingLockProvider(lost), ofMillis(500));
             assertInstanceOf(LockException.Busy.class, cause);
         }

@@ -10,7 +10,7 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 
 /**
- * When the JVM exits, has the servers release the locks of the native transports as soon as the process has ended.
+ * When the JVM exits, has the servers release the locks of all clients as soon as the process has ended.
  *
  * <p>That request cannot be withdrawn, and another shutdown hook may still leave a lock to its lease, or wait for a
  * lock. Hooks run side by side, so this one waits for the others. Java has no API for that, but the exiting thread
@@ -54,7 +54,7 @@ final class ExitHook extends Thread {
         update(() -> TRANSPORTS.remove(transport));
     }
 
-    /** Has an action run after the other hooks, while locks can still be left to their leases on any transport. */
+    /** Has an action run after the other hooks, while locks can still be left to their leases. */
     static void addLastAction(Runnable action) {
         update(() -> LAST_ACTIONS.add(action));
     }

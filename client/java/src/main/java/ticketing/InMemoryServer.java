@@ -242,7 +242,6 @@ public final class InMemoryServer {
 
         @Override
         public void acquire(Claim claim, boolean blocking) {
-            claim.terms.checkTimes();
             Clock.checkRunning();
             locked(() -> {
                 if (closed) {
@@ -271,18 +270,13 @@ public final class InMemoryServer {
         }
 
         @Override
-        public void abandon(Claim claim) {
-            release(claim, false);
-        }
-
-        @Override
         public boolean holds(Terms terms) {
             return ask(() -> entries.keySet().stream().anyMatch(claim -> claim.blocks(terms, Clock.now())));
         }
 
         /** The waiters go first, so that none of them gets the key of a holder. */
         @Override
-        public void stop() {
+        public void close() {
             locked(() -> {
                 closed = true;
                 for (Entry waiter : entries.values().stream().filter(entry -> !entry.claim.isGranted()).toList()) {

@@ -40,7 +40,7 @@ public abstract sealed class LockException extends RuntimeException {
         }
     }
 
-    /** Not granted, and asking again will not help: a wrong secret, certificate or setting, or a missing program. */
+    /** Not granted, and asking again will not help: a wrong secret, certificate or setting. */
     public static final class Misconfigured extends Busy {
         Misconfigured(String message) {
             super(message);

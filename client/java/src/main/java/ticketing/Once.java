@@ -5,10 +5,7 @@ import java.time.Instant;
 import java.util.Objects;
 import java.util.function.Supplier;
 
-/**
- * One call of {@code once}, the same on every transport. docs/internals/protocol-once.md has the rule and numbers its
- * steps.
- */
+/** One call of {@code once}. docs/internals/protocol-once.md has the rule and numbers its steps. */
 final class Once {
     private static final int MAX_NAME_BYTES = 100;
     private static final Duration DEFAULT_WINDOW = Duration.ofSeconds(50);

@@ -7,10 +7,11 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Supplier;
 
-/** What the native client needs to connect. {@code tls} is null for plaintext. */
+/** What the client needs to connect. {@code tls} is null for plaintext. */
 record Settings(List<String> addresses, byte[] name, Supplier<Secret> secret, Supplier<Tls> tls) {
     /** Throws an IllegalArgumentException that names the wrong variable. */
     static Settings read(Environment environment) {
+        Variables.checkTransport(environment);
         Variables.checkMisspelled(environment);
         String list = environment.value(Variables.ADDRS);
         List<String> addresses = about(Variables.ADDRS, () -> Address.parseList(list.isEmpty() ? "127.0.0.1" : list));

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 
-/** What is special to Java's API, on each transport and on the in-memory server. The shared suite has the rest. */
+/** What is special to Java's API, on a real server and on the in-memory one. The shared suite has the rest. */
 @Timeout(90)
 @Execution(ExecutionMode.CONCURRENT)
 abstract class Behaviour {

@@ -10,7 +10,6 @@ import java.net.URL;
 import java.net.URLClassLoader;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 
@@ -24,11 +23,9 @@ final class Deployments {
 
         private Application() {}
 
-        /** Uses everything that starts a thread, and closes the client while a dial is under way. */
-        public static void useAndClose(String key, String silentAddress) throws InterruptedException {
-            locks = System.getenv("TICKETING_TRANSPORT").equals("memory")
-                    ? new InMemoryServer().locks()
-                    : new Locks(Map.of("TICKETING_ADDRS", System.getenv("TICKETING_ADDRS") + "," + silentAddress));
+        /** Uses everything that starts a thread, and closes the client. Without addresses it works in memory. */
+        public static void useAndClose(String key, String addresses) throws InterruptedException {
+            locks = addresses == null ? new InMemoryServer().locks() : new Locks(addresses);
             locks.acquireAsync(key, WAIT, LEASE).join().releaseAsync().join();
             locks.acquire(key, WAIT, LEASE).ended();
             locks.lead(key, WAIT, LEASE).ended();
@@ -43,13 +40,13 @@ final class Deployments {
         }
     }
 
-    /** Prints what an application has left behind. */
-    static void undeploy(String key) throws Exception {
+    /** Prints what an application has left behind. A dial is under way when it closes a real client. */
+    static void undeploy(String key, boolean inMemory) throws Exception {
         Set<Thread> before = Thread.getAllStackTraces().keySet();
         WeakReference<ClassLoader> loader;
         try (var silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            loader = deployAndClose(key, "127.0.0.1:" + silent.getLocalPort());
-            System.out.println("children: " + ProcessHandle.current().children().count());
+            String addresses = System.getenv("TICKETING_ADDRS") + ",127.0.0.1:" + silent.getLocalPort();
+            loader = deployAndClose(key, inMemory ? null : addresses);
             // A busy machine gets 2 s more than close waits. After 5 s, the dial would end by itself.
             System.out.println("threads: " + awaitThreadsOtherThan(before, Duration.ofSeconds(2), () -> {}));
         }
@@ -74,23 +71,22 @@ final class Deployments {
                 () -> System.out.println(first.getAsBoolean() && second.getAsBoolean() ? "held" : "lost"));
     }
 
-    private static WeakReference<ClassLoader> deployAndClose(String key, String silentAddress) throws Exception {
+    private static WeakReference<ClassLoader> deployAndClose(String key, String addresses) throws Exception {
         try (URLClassLoader loader = newLoader()) {
             Thread.currentThread().setContextClassLoader(loader);
-            load(loader).getMethod("useAndClose", String.class, String.class).invoke(null, key, silentAddress);
+            load(loader).getMethod("useAndClose", String.class, String.class).invoke(null, key, addresses);
             Thread.currentThread().setContextClassLoader(null);
             return new WeakReference<>(loader);
         }
     }
 
-    /** The JDK keeps its "process reaper" after any child process. */
     private static List<String> awaitThreadsOtherThan(Set<Thread> before, Duration patience, Runnable nudge)
             throws InterruptedException {
         long giveUpAt = System.nanoTime() + patience.toNanos();
         for (; ; Thread.sleep(20)) {
             nudge.run();
             List<String> names = Thread.getAllStackTraces().keySet().stream()
-                    .filter(thread -> !before.contains(thread) && !thread.getName().startsWith("process reaper"))
+                    .filter(thread -> !before.contains(thread))
                     .map(Thread::getName)
                     .toList();
             if (names.isEmpty() || System.nanoTime() > giveUpAt) {

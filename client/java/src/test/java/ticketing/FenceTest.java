@@ -172,14 +172,14 @@ class FenceTest {
     @EnumSource
     void aHolderThatIsPausedPastItsLeaseIsRefused(Driver driver) throws Exception {
         assumeLong();
-        try (var server = new Server(Map.of()); var locks = new Locks(server.settings("native"));
+        try (var server = new Server(Map.of()); var locks = new Locks(server.settings());
                 Connection connection = open(driver); var statement = connection.createStatement()) {
             statement.execute("DROP TABLE IF EXISTS seat");
             statement.execute("CREATE TABLE seat (buyer TEXT)");
             statement.execute("INSERT INTO seat VALUES ('')");
             connection.commit();
 
-            Process holder = Server.command(server.settings("native"), System.getProperty("java.home") + "/bin/java",
+            Process holder = Server.command(server.settings(), System.getProperty("java.home") + "/bin/java",
                     "-cp", System.getProperty("java.class.path"), Holder.class.getName(), urlOf(driver), key).start();
             try {
                 assertTrue(holder.inputReader().lines().anyMatch("holding"::equals));

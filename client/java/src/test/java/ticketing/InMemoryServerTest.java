@@ -1,6 +1,8 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
@@ -24,6 +26,17 @@ class InMemoryServerTest extends Behaviour {
         assertTrue(server.endLease(key));
         assertTrue(lock.ended().isDone() && lock.left().isZero());
         assertFalse(server.isHeld(key));
+    }
+
+    @Test
+    void theErrorOfTheWorkGoesBeforeThatOfTheRelease() {
+        var error = assertThrows(IllegalStateException.class, () -> {
+            try (var lock = locks.acquire(key, WAIT, LEASE)) {
+                server.endLease(lock.key());
+                throw new IllegalStateException("the work has failed");
+            }
+        });
+        assertInstanceOf(LockException.NotHeld.class, error.getSuppressed()[0]);
     }
 
     @Test

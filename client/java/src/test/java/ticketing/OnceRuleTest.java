@@ -45,7 +45,8 @@ class OnceRuleTest {
 
         @Override
         public void release(Claim claim, boolean blocking) {
-            if (claim.beginRelease(Clock.now())) {
+            if (!claim.isReleasing()) {
+                claim.beginRelease(Clock.now());
                 calls.add("release " + (claim.terms.lead() ? "lead " : "") + claim.terms.key());
                 claim.end(Outcome.UNCONFIRMED);
                 claim.publish();
@@ -58,12 +59,7 @@ class OnceRuleTest {
         }
 
         @Override
-        public void abandon(Claim claim) {
-            release(claim, false);
-        }
-
-        @Override
-        public void stop() {}
+        public void close() {}
     }
 
     private static Duration duration(Vector vector, String name) {

@@ -2,22 +2,30 @@ package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.net.ConnectException;
 import java.time.Duration;
 import java.util.Map;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 
-class NativeTest extends ServerBehaviour {
-    NativeTest() {
-        super("native");
+/** Runs each test against a real server of its own. */
+class RealServerTest extends Behaviour {
+    @AutoClose
+    private Server server;
+
+    @Override
+    Locks newLocks() throws IOException, InterruptedException {
+        if (server == null) {
+            server = new Server(Map.of());
+        }
+        return new Locks(server.settings());
     }
 
     @Test
     void aFailureToConnectIsTheCause() {
-        try (var lost = new Locks(Map.of("TICKETING_ADDRS", "127.0.0.1:1", "TICKETING_TRANSPORT", "native"))) {
+        try (var lost = new Locks("127.0.0.1:1")) {
             var error = assertThrows(LockException.Busy.class, () -> lost.acquire(key, Duration.ofMillis(1)));
             assertInstanceOf(ConnectException.class, error.getCause());
             assertInstanceOf(ConnectException.class, failureOf(lost.leadAsync(key, Duration.ofMillis(1))).getCause());
@@ -34,10 +42,19 @@ class NativeTest extends ServerBehaviour {
     }
 
     @Test
-    void aWrongTransportIsNamed() {
-        try (var wrong = new Locks(server.settings("direct"))) {
-            var error = assertThrows(LockException.Misconfigured.class, () -> wrong.acquire(key, WAIT));
-            assertTrue(error.getMessage().contains("native, pipe or auto"), error::getMessage);
+    void theEndOfTheBlockIgnoresAnUnconfirmedRelease() throws Exception {
+        var lock = locks.acquire(key, WAIT, LEASE);
+        server.kill();
+        lock.close();
+        assertThrows(LockException.Unconfirmed.class, lock::release);
+    }
+
+    @Test
+    void theBuilderAcceptsEachTransport() throws Exception {
+        for (var transport : LocksBuilder.Transport.values()) {
+            try (var built = Locks.builder().addrs(server.address).transport(transport).build()) {
+                built.acquire(key, WAIT, LEASE).release();
+            }
         }
     }
 }
