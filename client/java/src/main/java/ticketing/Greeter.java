@@ -12,7 +12,6 @@ import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.nio.channels.SocketChannel;
 import java.security.SecureRandom;
-import java.util.Arrays;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLEngineResult.HandshakeStatus;
 import javax.net.ssl.SSLException;
@@ -41,22 +40,9 @@ final class Greeter {
         link = new Link(channel, engine);
     }
 
-    /** A server that does not trim its secrets knows only the written form, so that is tried after a refusal. */
     static Dialer.Greeted connect(Settings settings, String host, InetSocketAddress target, boolean siblings)
             throws IOException {
-        Secret secret = settings.secret().get();
-        try {
-            return connect(settings, secret.clean(), host, target, siblings);
-        } catch (Handshake.WrongSecret e) {
-            if (Arrays.equals(secret.clean(), secret.written())) {
-                throw e;
-            }
-            return connect(settings, secret.written(), host, target, siblings);
-        }
-    }
-
-    private static Dialer.Greeted connect(Settings settings, byte[] secret, String host, InetSocketAddress target,
-            boolean siblings) throws IOException {
+        byte[] secret = settings.secret().get();
         SSLEngine engine = settings.tls() == null ? null : settings.tls().get().newEngine(host, target.getPort());
         SocketChannel channel = SocketChannel.open();
         try (Selector selector = Selector.open()) {

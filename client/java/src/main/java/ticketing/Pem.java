@@ -42,8 +42,7 @@ final class Pem {
 
     /** Finds the blocks that are whole. Damaged ones and other text are passed over. It looks at each line once. */
     Pem(byte[] content) {
-        String wide = Text.decodeUtf16(content);
-        String decoded = wide != null ? wide : new String(content, StandardCharsets.UTF_8);
+        String decoded = new String(content, StandardCharsets.UTF_8);
         // A file that ends without a line break runs into the next one under cat(1).
         text = decoded.replace("\ufeff", "").replace(DASHES + BEGIN, DASHES + "\n" + BEGIN);
         List<String> lines = text.lines().filter(line -> !line.isEmpty()).map(Text::trim).toList();
@@ -191,6 +190,6 @@ final class Pem {
         } else if (text.contains("LS0tLS1CRUdJTi")) {
             return "it is PEM that was encoded once more: decode it with base64 -d";
         }
-        return "it must be PEM: convert DER or PKCS #12 with openssl x509, pkey or pkcs12";
+        return "it must be PEM, saved as UTF-8: convert DER or PKCS #12 with openssl x509, pkey or pkcs12";
     }
 }

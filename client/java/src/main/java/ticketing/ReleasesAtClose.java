@@ -5,7 +5,7 @@ import java.util.Map;
 
 /**
  * Asks the cluster leader to release grants when this process has ended. A grant is left to its lease if the server
- * refuses, is too old for this request, or does not answer in time.
+ * refuses, does not offer this request, or does not answer in time.
  */
 final class ReleasesAtClose {
     private final Router router;

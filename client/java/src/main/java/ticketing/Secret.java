@@ -1,27 +1,22 @@
 package ticketing;
 
 import java.nio.charset.StandardCharsets;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.Supplier;
 
-/**
- * The password that client and server share.
- *
- * @param clean without the white space and byte order mark around it
- * @param written with all that, as a server knows it that does not trim
- */
-record Secret(byte[] clean, byte[] written) {
+/** Reads the password that client and server share, without the white space and byte order mark around it. */
+final class Secret {
     static final int MAX_FILE_BYTES = 64 << 10;
 
     private static final String VARIABLE = "TICKETING_TOKEN";
     private static final String FILE_VARIABLE = "TICKETING_TOKEN_FILE";
-    private static final Secret NONE = new Secret(new byte[0], new byte[0]);
     private static final List<byte[]> BLANKS = Text.BLANKS.chars().mapToObj(c -> utf8(Character.toString(c))).toList();
 
+    private Secret() {}
+
     /** Returns what gives the secret for each new connection. No error shows a secret. */
-    static Supplier<Secret> read(Environment environment) {
+    static Supplier<byte[]> read(Environment environment) {
         String text = environment.raw(VARIABLE);
         String path = environment.path(FILE_VARIABLE);
         if (!Text.trim(text).isEmpty() && !path.isEmpty()) {
@@ -36,7 +31,7 @@ record Secret(byte[] clean, byte[] written) {
             String blank = text.isEmpty() ? FILE_VARIABLE : VARIABLE;
             throw new IllegalArgumentException(blank + ": it is blank; fill it in, or unset it");
         }
-        Secret secret = text.isEmpty() ? NONE : Settings.about(VARIABLE, () -> ofVariable(text));
+        byte[] secret = text.isEmpty() ? new byte[0] : Settings.about(VARIABLE, () -> ofVariable(text));
         return () -> secret;
     }
 
@@ -63,7 +58,7 @@ record Secret(byte[] clean, byte[] written) {
     }
 
     /** Returns the first of the secrets that commas separate. A comma at the end is fine. */
-    private static Secret ofVariable(String text) {
+    private static byte[] ofVariable(String text) {
         refuseNul(text);
         String[] entries = text.split(",", -1);
         for (int i = 0; i < Math.max(1, entries.length - 1); i++) {
@@ -71,42 +66,28 @@ record Secret(byte[] clean, byte[] written) {
                 throw new IllegalArgumentException("secret " + (i + 1) + " is empty; remove it, or fill it in");
             }
         }
-        return new Secret(utf8(Text.trim(entries[0])), utf8(entries[0]));
+        return utf8(Text.trim(entries[0]));
     }
 
     /** Returns the first line that is neither blank nor a comment. It may be any bytes. */
-    static Secret ofFile(byte[] content) {
-        String wide = Text.decodeUtf16(content);
-        byte[] bytes = wide == null ? content : utf8(wide);
-        String text = new String(bytes, StandardCharsets.ISO_8859_1).replace("\r\n", "\n").replaceFirst("\n\\z", "");
+    static byte[] ofFile(byte[] content) {
+        String text = new String(content, StandardCharsets.ISO_8859_1).replace("\r\n", "\n").replaceFirst("\n\\z", "");
         refuseNul(text);
-        List<Secret> lines = filledLines(text, Text.decode(bytes, StandardCharsets.UTF_8) != null, wide != null);
+        // The text has one character for each byte. Among bytes that are no UTF-8, a CR is one like any other.
+        List<byte[]> lines = Arrays.stream(text.split(Text.isUtf8(content) ? "[\r\n]" : "\n"))
+                .map(line -> trim(line.getBytes(StandardCharsets.ISO_8859_1)))
+                .filter(line -> line.length > 0)
+                .toList();
         if (lines.isEmpty()) {
             throw new IllegalArgumentException("it has 0 lines that are not blank; write one secret per line");
         }
         // A secret may begin with "#" if it stands alone. Words above a blank line are a template without its secret.
-        String first = new String(lines.get(0).clean, StandardCharsets.ISO_8859_1);
+        String first = new String(lines.get(0), StandardCharsets.ISO_8859_1);
         if (lines.size() == 1 && (!text.contains("\n") || !Text.containsAny(first, " \t"))) {
             return lines.get(0);
         }
-        return lines.stream().filter(line -> line.clean[0] != '#').findFirst().orElseThrow(() ->
+        return lines.stream().filter(line -> line[0] != '#').findFirst().orElseThrow(() ->
                 new IllegalArgumentException("it has only comments, which begin with #; write one secret per line"));
-    }
-
-    /** The text has one character for each byte. Among bytes that are no UTF-8, a CR is one like any other. */
-    private static List<Secret> filledLines(String text, boolean isUtf8, boolean wasUtf16) {
-        List<Secret> lines = new ArrayList<>();
-        for (String line : text.split("\n")) {
-            byte[] written = wasUtf16 ? null : line.getBytes(StandardCharsets.ISO_8859_1);
-            for (String part : isUtf8 ? line.split("\r") : new String[] {line}) {
-                byte[] clean = trim(part.getBytes(StandardCharsets.ISO_8859_1));
-                if (clean.length > 0) {
-                    lines.add(new Secret(clean, written == null ? clean : written));
-                    written = null; // It belongs to the first part alone.
-                }
-            }
-        }
-        return lines;
     }
 
     private static byte[] trim(byte[] bytes) {
@@ -131,7 +112,7 @@ record Secret(byte[] clean, byte[] written) {
     private static void refuseNul(String text) {
         if (text.indexOf(0) >= 0) {
             throw new IllegalArgumentException(
-                    "a secret has a NUL byte; save it as UTF-8 text, or make a new one with `ticketing gen-token`");
+                    "a secret has a NUL byte; save it as UTF-8, or make a new one with `ticketing gen-token`");
         }
     }
 

@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.function.Supplier;
 
 /** What the client needs to connect. {@code tls} is null for plaintext. */
-record Settings(List<String> addresses, byte[] name, Supplier<Secret> secret, Supplier<Tls> tls) {
+record Settings(List<String> addresses, byte[] name, Supplier<byte[]> secret, Supplier<Tls> tls) {
     /** Throws an IllegalArgumentException that names the wrong variable. */
     static Settings read(Environment environment) {
         Variables.checkTransport(environment);

@@ -2,9 +2,7 @@ package ticketing;
 
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
-import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
-import java.util.List;
 
 /** Reads values as people save them. The rules are under "How settings are read" in docs/reference/reference.md. */
 final class Text {
@@ -56,23 +54,12 @@ final class Text {
         return text.chars().anyMatch(Character::isISOControl);
     }
 
-    /** Returns null unless the content is UTF-16: with a byte order mark, or without characters above U+00FF. */
-    static String decodeUtf16(byte[] content) {
-        for (Charset order : List.of(StandardCharsets.UTF_16LE, StandardCharsets.UTF_16BE)) {
-            String text = content.length == 0 ? null : decode(content, order);
-            if (text != null && (text.charAt(0) == '\ufeff' || text.chars().allMatch(c -> c <= 0xff))) {
-                return text;
-            }
-        }
-        return null;
-    }
-
-    /** Returns null if the content is not well formed. */
-    static String decode(byte[] content, Charset charset) {
+    static boolean isUtf8(byte[] content) {
         try {
-            return charset.newDecoder().decode(ByteBuffer.wrap(content)).toString();
+            StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(content));
+            return true;
         } catch (CharacterCodingException e) {
-            return null;
+            return false;
         }
     }
 

@@ -302,8 +302,8 @@ class CoreTest {
     @Test
     void aCandidateThatWasServedOutwaitsARefusedSecret() {
         core.disconnected(connect("a:1"), new IOException("restarted"), now);
-        core.dialFailed("a:1", new Handshake.WrongSecret(""), now);
-        core.dialFailed("b:1", new Handshake.WrongSecret(""), now);
+        core.dialFailed("a:1", new Handshake.Rejected("the server refused the secret"), now);
+        core.dialFailed("b:1", new Handshake.Rejected("the server refused the secret"), now);
         Claim lead = acquire("n", 600, true);
         pass(599_000);
         assertFalse(lead.acquired.isDone());
@@ -314,7 +314,7 @@ class CoreTest {
     @Test
     void aCandidateThatWasNeverServedWaitsWhileOnlySomeNodesRefuseIt() {
         pass(0);
-        core.dialFailed("a:1", new Handshake.WrongSecret(""), now);
+        core.dialFailed("a:1", new Handshake.Rejected("the server refused the secret"), now);
         core.dialFailed("b:1", new IOException("it is down"), now);
         Claim lead = acquire("n", 600, true);
         pass(599_000);
