@@ -5,7 +5,7 @@ require_relative "rig"
 # Runs the README's examples as one program.
 class ReadmeTest < Case
   def test_examples_run_with_the_secret_of_a_team
-    secret = IO.popen([need("TICKETING_BINARY"), "gen-token", "--prefix", "billing/"], &:read).strip
+    secret = IO.popen([need("TEST_BINARY"), "gen-token", "--prefix", "billing/"], &:read).strip
     server = start_server("TICKETING_TOKEN" => secret)
     examples = File.read("#{CLIENT}/README.md", encoding: "UTF-8").scan(/^```ruby\n(.*?)^```/m).flatten
     program = "#{examples.join}puts outcome { locks.lock(key) { nil } }"

@@ -10,7 +10,7 @@ require "ticketing_locks/native"
 require "timeout"
 require "tmpdir"
 
-# Servers and programs for the tests. client/test sets TICKETING_BINARY, and TICKETING_ADDRS for a running server.
+# Servers and programs for the tests. client/test sets TEST_BINARY, and TICKETING_ADDRS for a running server.
 class Case < Minitest::Test
   CLIENT = File.expand_path("..", __dir__)
   REPOSITORY = File.expand_path("../..", CLIENT)
@@ -138,7 +138,7 @@ class Case < Minitest::Test
   def start_server(variables = {})
     log = File.join(folder, "log")
     variables = { "TICKETING_LISTEN" => "127.0.0.1:0", "TICKETING_ADMIN_LISTEN" => "off", **variables }
-    server = Server.new(spawn(without_variables.merge(variables), need("TICKETING_BINARY"), "server", err: log))
+    server = Server.new(spawn(without_variables.merge(variables), need("TEST_BINARY"), "server", err: log))
     @cleanups << -> { kill(server) }
     server.log = log
     server.address = eventually { File.read(log)[/ clients=(\S+)/, 1] }
@@ -150,19 +150,18 @@ class Case < Minitest::Test
     server.pid = nil
   end
 
-  # Writes the files of three nodes with TLS. Returns the variables of each node, and those of a client.
+  # Writes the files of a cluster with TLS. Returns the variables of its nodes, and those of a client.
   def init_cluster
     out = File.join(folder, "cluster")
-    seats = (1..3).map { |seat| "--seat=#{seat}=127.0.0.1:#{20_100 + seat}" } # No server listens there.
-    command = [need("TICKETING_BINARY"), "cluster", "init", "--out", out, "--tls", "--client-certificates"]
-    system(without_variables, *command, *seats, %i[out err] => File::NULL, exception: true)
-    nodes = Dir["#{out}/seat-*/ticketing.env"].map { |path| read_variables(path) }
-    [nodes, read_variables("#{out}/client/client.env")]
+    nodes = "127.0.0.1:20101,127.0.0.1:20102,127.0.0.1:20103" # No server listens there.
+    command = [need("TEST_BINARY"), "cluster", "init", out, "--nodes", nodes, "--client-certificates"]
+    system(without_variables, *command, %i[out err] => File::NULL, exception: true)
+    [read_variables("#{out}/node/ticketing.env"), read_variables("#{out}/client/client.env")]
   end
 
   # Returns the variables of the server, and those of a client. @server is the server.
   def start_tls_server(variables = {})
-    (node,), client = init_cluster
+    node, client = init_cluster
     names = %w[TICKETING_TOKEN_FILE TICKETING_TLS_CERT TICKETING_TLS_KEY TICKETING_TLS_CLIENT_CA]
     @server = start_server(node.slice(*names).merge(variables))
     [node, client.merge("TICKETING_ADDRS" => @server.address)]
