@@ -2,7 +2,7 @@
 
 require_relative "rig"
 
-# Strings, threads, blocks and the logger, on both transports and with the stand-in.
+# Strings, threads, blocks and the logger, with a server and with the stand-in.
 module Behaviour
   def test_keys_are_bytes
     locks.lock("#{key}-é") { assert held?("#{key}-é".b) }
@@ -65,7 +65,7 @@ module Behaviour
     assert_predicate long.left, :positive?
     assert_raises(Ticketing::Unconfirmed) { long.release }
     await_end(short)
-    assert held? unless transport == :memory
+    assert held? unless in_memory?
   end
 
   def test_logger_that_blocks_or_fails_holds_up_nothing
@@ -93,12 +93,12 @@ module Behaviour
     assert_equal 0, lock.left
   end
 
-  Case.on_transports(self, :native, :pipe, :memory)
+  Case.with_server_and_stand_in(self)
 end
 
 # What only the stand-in can do.
 class MemoryLocksTest < Case
-  def transport = :memory
+  def in_memory? = true
 
   def test_two_stand_ins_share_nothing
     locks.lock(key) { assert new_locks.lock(key, wait: 0) { true } }

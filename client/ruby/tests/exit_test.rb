@@ -3,12 +3,16 @@
 require_relative "rig"
 
 # Locks that are still held at the exit are released only when the process has ended.
-module Exit
+class ExitTest < Case
   PROGRAMS = ENV["LONG"] ? 200 : 8
 
   # Ruby flushes the file after the last finalizer. The wait is shorter than the lease, so nobody waits for a lease.
   def test_unflushed_counter
     count_in_file({})
+  end
+
+  def test_unflushed_counter_over_tls
+    count_in_file(start_tls_server.last)
   end
 
   # The finalizers are defined before and after that of the client, and one of them defines another.
@@ -65,6 +69,23 @@ module Exit
     assert_free
   end
 
+  # The exit comes just as the client's thread has read the answer.
+  def test_answer_that_is_being_read_is_not_lost
+    assert_prints "ok\n", <<~RUBY
+      lock = locks.lead(key, lease: 200)
+      answer_read = Queue.new
+      slow_reader = TracePoint.new(:call) do |point|
+        next unless point.method_id == :release_settled
+
+        answer_read.close
+        sleep 0.01 while Thread.main.alive?
+      end
+      slow_reader.enable
+      Thread.new { Thread.handle_interrupt(Object => :never) { puts outcome { lock.release } } }
+      answer_read.pop
+    RUBY
+  end
+
   def test_exit_of_a_forked_process_releases_only_its_own_locks
     assert_prints "ok true\n", <<~'RUBY'
       locks.lock(key, lease: 200)
@@ -94,38 +115,5 @@ module Exit
     Array.new(4) { Thread.new { (PROGRAMS / 4).times { assert_prints "", program, environment: environment } } }
          .each(&:join)
     assert_equal PROGRAMS, File.read(path).to_i
-  end
-
-  Case.on_transports(self, :native, :pipe)
-
-  # What only the native transport does.
-  class Native
-    def test_unflushed_counter_over_tls
-      count_in_file(start_tls_server.last)
-    end
-  end
-
-  # What only the pipe does.
-  class Pipe
-    # The exit comes just as the client's thread has taken the answer from the pipe.
-    def test_answer_that_is_being_read_is_not_lost
-      assert_prints "ok\n", <<~RUBY
-        module SlowReader
-          def gets(...)
-            line = super
-            return line unless line&.include?(" released")
-
-            $answer_read.close
-            sleep 0.01 while Thread.main.alive?
-            line
-          end
-        end
-        IO.prepend(SlowReader)
-        $answer_read = Queue.new
-        lock = locks.lock(key, lease: 200)
-        Thread.new { Thread.handle_interrupt(Object => :never) { puts outcome { lock.release } } }
-        $answer_read.pop
-      RUBY
-    end
   end
 end

@@ -2,7 +2,7 @@
 
 require_relative "rig"
 
-# Lazy jobs and asynchronous exceptions in `once`, on both transports and with the stand-in.
+# Lazy jobs and asynchronous exceptions in `once`, with a server and with the stand-in.
 module OnceSteps
   # A round that does not end during a test.
   ROUND = { round: 86_400, scheduled: Time.utc(2100, 1, 1, 12) }.freeze
@@ -62,7 +62,7 @@ module OnceSteps
     end
   end
 
-  Case.on_transports(self, :native, :pipe, :memory)
+  Case.with_server_and_stand_in(self)
 end
 
 # The arithmetic of rounds and the types of the arguments, which need no server.
@@ -70,7 +70,7 @@ class OnceRulesTest < Case
   VECTORS = vectors("client/testdata/once.json")
   Schedule = Ticketing.module_eval("Schedule", __FILE__, __LINE__)
 
-  def transport = :memory
+  def in_memory? = true
 
   def test_keys
     VECTORS.fetch("keys").each do |row|

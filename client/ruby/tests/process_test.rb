@@ -2,9 +2,9 @@
 
 require_relative "rig"
 
-# The table "Inside a process" of docs/internals/writing-a-client.md, on both transports and with a real server. Each
-# test is named after its row.
-module InsideAProcess
+# The table "Inside a process" of docs/internals/writing-a-client.md, with a real server. Each test is named after
+# its row.
+class InsideAProcessTest < Case
   def test_fork
     assert_prints "0.0 0.0 0.0 ended NotHeld NotHeld ok\nparent: true true true ok ok\n", <<~'RUBY'
       lock, lead, left = locks.lock(key), locks.lead(key), locks.lock("#{key}-left").tap(&:leave_to_lease)
@@ -32,20 +32,7 @@ module InsideAProcess
     RUBY
   end
 
-  # Programs for version 0.2.0 expect Unconfirmed from a release in a forked process.
-  def test_fork_release_is_also_unconfirmed
-    assert_prints "Ticketing::NotHeld\nfalse\n", <<~'RUBY'
-      lock = locks.lock(key)
-      Process.wait(fork do
-        lock.release
-      rescue Ticketing::Unconfirmed => e
-        puts e.class
-      end)
-      p Ticketing::Unconfirmed === Ticketing::NotHeld.new("another cause")
-    RUBY
-  end
-
-  # A connection or pipe that stayed open in the forked process would keep the waiters or locks of a dead parent.
+  # A connection that stayed open in the forked process would keep the waiters or locks of a dead parent.
   def test_fork_closes_the_descriptors_of_the_parent
     assert_prints "0\n", <<~RUBY
       files = Dir.children("/proc/self/fd").size
@@ -61,6 +48,18 @@ module InsideAProcess
       deadline = Ticketing.now + lead.left
       sleep 0.05 until lead.left.zero? || Ticketing.now + lead.left > deadline + 1
       puts "#{lead.left.positive?} #{held?(key, :lead)} #{outcome { lead.release }} #{held?(key, :lead)}"
+    RUBY
+  end
+
+  # The waiting thread vanishes with Process.daemon, so its request must not get the key.
+  def test_fork_by_daemon_withdraws_the_waits
+    assert_prints "ok\n", <<~RUBY
+      lock = locks.lock(key, wait: 60)
+      waiter = Thread.new { locks.lock(key, wait: 60, lease: 200) }
+      Thread.pass until waiter.stop?
+      Process.daemon(true, true)
+      lock.release
+      puts outcome { locks.lock(key, wait: 20) { nil } }
     RUBY
   end
 
@@ -187,9 +186,8 @@ module InsideAProcess
   end
 
   def test_signals_first_lock_inside_trap
-    environment = { "TICKETING_TRANSPORT" => "pipe", "CHOICE" => transport.name } # Nothing is loaded before.
-    assert_prints "ok\n", <<~RUBY, before: "require 'rubygems'", environment: environment
-      trap("USR1") { puts outcome { Ticketing::Locks.new(transport: ENV["CHOICE"]).lock(key) { nil } } }
+    assert_prints "ok\n", <<~RUBY, before: "require 'rubygems'"
+      trap("USR1") { puts outcome { Ticketing::Locks.new.lock(key) { nil } } }
       Process.kill(:USR1, $$)
     RUBY
   end
@@ -316,12 +314,12 @@ module InsideAProcess
       lead, lock = locks.lead(key, lease: 3), locks.lock(key, lease: 3)
       puts "holding"
       Process.kill(:STOP, $$)
-      puts "#{lock.left} #{outcome { lock.release }} #{lead.left if ENV["TICKETING_TRANSPORT"] == "native"}"
+      puts "#{lock.left} #{outcome { lock.release }} #{lead.left}"
     RUBY
       output.gets
       assert_free
       Process.kill(:CONT, output.pid)
-      assert_equal "0.0 NotHeld #{0.0 if transport == :native}\n", output.read
+      assert_equal "0.0 NotHeld 0.0\n", output.read
     end
   end
 
@@ -348,12 +346,10 @@ module InsideAProcess
     end
     trace.enable { yield proc { lines = 0 } }
   end
-
-  Case.on_transports(self, :native, :pipe)
 end
 
 # Ruby evaluates <tt>defined?(A::B)</tt> inside a hidden rescue clause for all exceptions. That clause also discards a
-# Thread#raise or a Ctrl-C, which InsideAProcess#test_cancellation_at_any_moment meets only by rare chance.
+# Thread#raise or a Ctrl-C, which InsideAProcessTest#test_cancellation_at_any_moment meets only by rare chance.
 class HiddenRescueTest < Case
   def test_no_file_of_the_client_has_one
     assert hidden_rescue?("defined?(A::B)"), "this Ruby names the clause differently"
@@ -366,62 +362,5 @@ class HiddenRescueTest < Case
 
   def hidden_rescue?(source)
     RubyVM::InstructionSequence.compile(source).disasm.include?("defined guard in")
-  end
-end
-
-# What only the pipe needs. The binary is played by client/testdata/pipe, which answers as the key says.
-class ChildProcessTest < Case
-  def transport = :pipe
-
-  # The waiting thread vanishes with Process.daemon. Its key is granted when its request is withdrawn.
-  def test_fork_by_daemon_withdraws_the_waits
-    assert_prints "true ok\n", <<~'RUBY'
-      lead = locks.lead("token-1")
-      waiter = Thread.new { locks.lead("late") }
-      Thread.pass until waiter.stop? && locks.lock("releases").token
-      Process.daemon(true, true)
-      sleep 0.01 until locks.lock("releases").token == 2
-      puts "#{lead.left.positive?} #{outcome { lead.release }}"
-    RUBY
-  end
-
-  # A shell would give up the effective group, which the binary may need to read the secret. So it is a direct child.
-  def test_fork_without_a_shell_in_a_setgid_program
-    skip "only root can change its group" unless Process.uid.zero?
-    assert_prints "ok\n", <<~'RUBY'
-      Process::Sys.setregid(65_534, 0)
-      puts outcome { Process.wait(locks.lock("pid").token, Process::WNOHANG) }
-    RUBY
-  end
-
-  # On Red Hat and macOS /bin/sh is bash, which takes its options from the environment.
-  def test_fork_through_bash_with_exported_options
-    skip "no bash" unless File.executable?("/bin/bash")
-    assert_prints "ok Misconfigured\n", <<~'RUBY'
-      $VERBOSE = nil
-      Ticketing.module_eval("PipeProcess::SHELL = '/bin/bash'")
-      ENV["SHELLOPTS"] = "errexit:nounset"
-      mute = Ticketing::Locks.new("FAKE" => "mute")
-      puts "#{outcome { locks.lock("token-1") }} #{outcome { mute.lock("token-1") }}"
-    RUBY
-  end
-
-  # The binary never reports the end of a lead, so the client has only its own clock.
-  def test_fake_clocks
-    frozen = "Process.singleton_class.prepend(Module.new { def clock_gettime(*) = 1.0 }); def Time.now = at(0)"
-    assert_prints "0.0 NotHeld\n", <<~'RUBY', before: frozen
-      ended = Queue.new
-      locks.lock("token-1") { nil }
-      lead = locks.lead("token-1", lease: 2)
-      lead.on_end { ended << true }
-      ended.pop
-      puts "#{lead.left} #{outcome { lead.release }}"
-    RUBY
-  end
-
-  private
-
-  def run_program(text, **options)
-    super(text, **options, environment: { "TICKETING_BINARY" => "#{REPOSITORY}/client/testdata/pipe" })
   end
 end

@@ -2,7 +2,7 @@
 
 require_relative "rig"
 
-# A program is told when its work has no protection, on both transports and with the stand-in.
+# A program is told when its work has no protection, with a server and with the stand-in.
 module Protection
   def test_work_does_not_start_after_the_lock_has_ended
     pause = TracePoint.new(:return) do |point|
@@ -34,7 +34,7 @@ module Protection
       error = locks.send(call, key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.send(call, key, wait: 0) } }
       assert_includes error.message, "this client holds the key itself, and locks are not reentrant"
     end
-    return if transport == :memory
+    return if in_memory?
 
     rival.lock(key, wait: 60) do
       error = locks.lead(key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.lock(key, wait: 0) } }
@@ -62,20 +62,18 @@ module Protection
     assert_nil worker.kill.value
   end
 
-  Case.on_transports(self, :native, :pipe, :memory)
+  Case.with_server_and_stand_in(self)
 end
 
-# Losses and mistakes that do not depend on the transport, or exist only on the pipe.
+# Losses, and mistakes in the use of the client.
 class LossesTest < Case
-  def transport = :pipe
-
-  def test_block_fails_if_the_pipe_has_died
-    fake = new_locks(binary: "#{REPOSITORY}/client/testdata/pipe")
+  def test_block_fails_if_the_thread_of_the_client_has_died
     %i[lock lead].each do |call|
+      before = Thread.list
       error = assert_raises(Ticketing::NotHeld) do
-        fake.send(call, "pid", lease: 200) { |lock| Process.kill(:KILL, lock.token) && eventually { lock.left.zero? } }
+        new_locks.send(call, key, wait: PATIENCE) { (Thread.list - before).each(&:kill).each(&:join) }
       end
-      assert_includes error.message, "`ticketing pipe`"
+      assert_includes error.message, "the client's thread has ended"
     end
   end
 
@@ -151,18 +149,7 @@ class LossesTest < Case
 
   # The program itself may read such a variable, and put it before its keys.
   def test_variable_for_a_namespace_is_only_warned_of
-    client = new_locks({ "TICKETING_KEY_PREFIX" => "staging/" }, transport: :native)
+    client = new_locks({ "TICKETING_KEY_PREFIX" => "staging/" })
     assert_output("", /ignored: TICKETING_KEY_PREFIX. Ticketing has no namespaces/) { client.lock(key) { nil } }
-  end
-
-  def test_program_in_the_current_folder_is_not_run
-    File.write("#{project = folder}/ticketing", "#!/bin/sh\necho it runs >&2\n", perm: 0o755)
-    environment = { "TICKETING_BINARY" => nil, "PATH" => ":.:/nowhere:" }
-    assert_prints "ok\nMisconfigured\nMisconfigured\n", <<~RUBY, environment: environment
-      Dir.chdir(#{project.dump})
-      [{ transport: :auto }, { transport: :pipe }, { binary: "ticketing" }].each do |keywords|
-        puts outcome { Ticketing::Locks.new(**keywords).lock(key) { nil } }
-      end
-    RUBY
   end
 end

@@ -4,7 +4,7 @@ require "net/http"
 require_relative "rig"
 
 # Two workers of Puma, with four threads each, take turns to count in one file.
-module UnderPuma
+class PumaTest < Case
   APPLICATION = <<~'RUBY'
     require "ticketing_locks"
     locks, key = Ticketing::Locks.new, ENV["KEY"]
@@ -56,9 +56,9 @@ module UnderPuma
     File.write("#{@project}/config.ru", APPLICATION)
     File.write("#{@project}/count", "0")
     File.write("#{@project}/puma.rb", "preload_app!(#{preload})")
-    command = [Gem.ruby, "-I#{Case::CLIENT}/lib", "-rpuma/cli", "-e", "Puma::CLI.new(ARGV).run", "--",
+    command = [Gem.ruby, "-I#{CLIENT}/lib", "-rpuma/cli", "-e", "Puma::CLI.new(ARGV).run", "--",
                "--config", "puma.rb", "--bind", "tcp://127.0.0.1:0", "--workers", "2", "--threads", "4:4"]
-    environment = { "KEY" => key, "TICKETING_TRANSPORT" => transport.name, "RUBYOPT" => nil }
+    environment = { "KEY" => key, "RUBYOPT" => nil }
     @puma = spawn(environment, *command, chdir: @project, %i[out err] => "#{@project}/log")
     @cleanups << -> { stop_puma }
     log = eventually { File.read("#{@project}/log").then { |text| text if text.scan(/Worker \d.* booted/).size == 2 } }
@@ -69,6 +69,4 @@ module UnderPuma
     Process.kill(:TERM, @puma) && Process.wait(@puma) if @puma
     @puma = nil
   end
-
-  Case.on_transports(self, :native, :pipe)
 end

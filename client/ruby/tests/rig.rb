@@ -6,7 +6,6 @@ require "minitest/autorun"
 require "securerandom"
 require "socket"
 require "ticketing_locks/testing"
-require "ticketing_locks/native"
 require "timeout"
 require "tmpdir"
 
@@ -46,16 +45,13 @@ class Case < Minitest::Test
     JSON.parse(File.read(File.join(REPOSITORY, path), encoding: "UTF-8"))
   end
 
-  # Makes a test class for each transport out of a module of tests.
-  def self.on_transports(tests, *transports)
-    transports.each do |transport|
-      subclass = Class.new(self) { include tests }
-      subclass.define_method(:transport) { transport }
-      tests.const_set(transport.capitalize, subclass)
-    end
+  # Makes two test classes out of a module of tests: one with a server, and one with the stand-in.
+  def self.with_server_and_stand_in(tests)
+    tests.const_set(:WithServer, Class.new(self) { include tests })
+    tests.const_set(:InMemory, Class.new(self) { include tests }).define_method(:in_memory?) { true }
   end
 
-  def transport = :native
+  def in_memory? = false
 
   def before_setup
     @cleanups = []
@@ -74,14 +70,14 @@ class Case < Minitest::Test
   end
 
   def new_locks(settings = {}, **keywords)
-    need "TICKETING_ADDRS" unless transport == :memory
-    kind, choice = transport == :memory ? [Ticketing::MemoryLocks, nil] : [Ticketing::Locks, transport]
-    kind.new(settings, transport: choice, **keywords).tap { |made| @cleanups << -> { made.close } }
+    need "TICKETING_ADDRS" unless in_memory?
+    kind = in_memory? ? Ticketing::MemoryLocks : Ticketing::Locks
+    kind.new(settings, **keywords).tap { |made| @cleanups << -> { made.close } }
   end
 
   # Returns a client that competes with #locks.
   def rival
-    @rival ||= transport == :memory ? locks : new_locks
+    @rival ||= in_memory? ? locks : new_locks
   end
 
   def held?(name = key, call = :lock)
@@ -122,7 +118,7 @@ class Case < Minitest::Test
   def run_program(text, before: "", environment: {})
     need "TICKETING_ADDRS"
     command = [Gem.ruby, "--disable-gems", "-I#{CLIENT}/lib", "-e", before, "-e", PRELUDE, "-e", text]
-    environment = { "KEY" => key, "TICKETING_TRANSPORT" => transport.name, "RUBYOPT" => nil, **environment }
+    environment = { "KEY" => key, "RUBYOPT" => nil, **environment }
     IO.popen(environment, command, "r+", pgroup: true, err: %i[child out]) do |output|
       Timeout.timeout(2 * PATIENCE) { yield output }
     rescue Timeout::Error

@@ -2,7 +2,7 @@
 
 require_relative "rig"
 
-# The native transport with servers of its own: TLS, and the errors of connections.
+# The client with servers of its own: TLS, and the errors of connections.
 class ServersTest < Case
   def test_certificates_of_both_sides_are_checked
     node, client = start_tls_server
@@ -52,6 +52,23 @@ class ServersTest < Case
     assert_instance_of Errno::ECONNREFUSED, error.cause.cause
     assert_predicate lock.left, :positive?
     lock.leave_to_lease # so that close does not wait for the server
+  end
+
+  def test_unconfirmed_release_does_not_fail_a_block
+    server = start_server
+    client = new_locks(addrs: server.address)
+    assert_equal(:done, client.lock(key, wait: PATIENCE) { kill(server) || :done })
+  end
+
+  def test_block_fails_if_the_server_has_lost_its_lock
+    server = start_server
+    error = assert_raises(Ticketing::NotHeld) do
+      new_locks(addrs: server.address).lock(key, wait: PATIENCE) do
+        kill(server)
+        start_server("TICKETING_LISTEN" => server.address)
+      end
+    end
+    assert_match(/released by force, or the server has lost it/, error.message)
   end
 
   def test_lead_is_lost_when_the_server_restarts

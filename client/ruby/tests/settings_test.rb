@@ -89,6 +89,11 @@ class SharedSettingsTest < Case
     end
   end
 
+  def test_name_of_the_client
+    assert_match(/\A\S+@#{Regexp.escape(Socket.gethostname[0, 20])}.*\[#{Process.pid}\]\z/, Config.new({}).name)
+    assert_equal "billing", Config.new("TICKETING_NAME" => "billing").name
+  end
+
   def test_secret_file_is_followed
     path = File.join(folder, "secret")
     File.write(path, "old")
@@ -124,12 +129,8 @@ class KeywordsTest < Case
     server = start_server("TICKETING_TOKEN" => "s3cret-0123456789")
     secret = Pathname(folder) / "secret"
     secret.write("s3cret-0123456789\n")
-    %i[native pipe].each do |transport|
-      client = Ticketing::Locks.new({ "TICKETING_ADDRS" => "nowhere.invalid" },
-                                    addrs: [server.address], token_file: secret, name: "billing", transport: transport)
-      assert_equal(:done, client.lock(key, wait: PATIENCE) { :done })
-      client.close
-    end
+    client = new_locks({ "TICKETING_ADDRS" => "127.0.0.1:1" }, addrs: [server.address], token_file: secret, name: "me")
+    assert_equal(:done, client.lock(key, wait: PATIENCE) { :done })
   end
 
   def test_keyword_replaces_the_other_form_of_the_secret
@@ -137,10 +138,10 @@ class KeywordsTest < Case
     secret = Pathname(folder) / "secret"
     secret.write("s3cret-0123456789\n")
     forms = { "TICKETING_TOKEN_FILE" => { token: secret.read.chomp }, "TICKETING_TOKEN" => { token_file: secret } }
-    forms.to_a.product(%i[native pipe]) do |(variable, keyword), transport|
+    forms.each do |variable, keyword|
       before = ENV.fetch(variable, nil)
       ENV[variable] = "other"
-      client = Ticketing::Locks.new(addrs: server.address, transport: transport, **keyword)
+      client = Ticketing::Locks.new(addrs: server.address, **keyword)
       assert_equal(:done, client.lock(key, wait: PATIENCE) { :done })
     ensure
       client&.close
@@ -164,18 +165,41 @@ class KeywordsTest < Case
     client.lock(key) { |lock| refute_includes [client, lock].inspect, "s3cret" }
   end
 
-  def test_choice_of_transport
-    settings = Ticketing::Settings
-    with_binary = folder
-    File.write("#{with_binary}/ticketing", "", perm: 0o755)
-    unset = { "TICKETING_TRANSPORT" => nil, "TICKETING_BINARY" => nil, "PATH" => folder }
-    {
-      {} => true, { "PATH" => with_binary } => false, { "TICKETING_BINARY" => "/nowhere" } => false,
-      { "PATH" => with_binary, "TICKETING_TRANSPORT" => %( "Native"\r) } => true,
-      { "TICKETING_TRANSPORT" => "pipe" } => false
-    }.each { |variables, native| assert_equal native, settings.native?(unset.merge(variables)), variables.inspect }
-    error = assert_raises(Ticketing::Misconfigured) { Ticketing::Locks.new(transport: :tcp).lock(key) }
-    assert_match(/use native, pipe or auto/, error.message)
+  def test_transports_without_effect
+    [{ transport: :native }, { transport: :auto }, { TICKETING_TRANSPORT: %( "Native"\r) }].each do |keywords|
+      assert_silent { new_locks(**keywords).lock(key, wait: PATIENCE) { nil } }
+    end
+  end
+
+  def test_other_transports_are_refused
+    %i[pipe tcp].each do |transport|
+      error = assert_raises(Ticketing::Misconfigured) { new_locks(transport: transport).lock(key) }
+      assert_match(/TICKETING_TRANSPORT=#{transport}: remove this setting/, error.message)
+    end
+  end
+
+  def test_binary_is_refused_as_an_argument_and_warned_of_in_the_environment
+    [{ binary: "ticketing" }, { TICKETING_BINARY: "ticketing" }].each do |keywords|
+      assert_match(/remove this setting/, assert_raises(ArgumentError) { new_locks(**keywords) }.message)
+    end
+    warning = "ticketing: unknown variables are ignored: TICKETING_BINARY\n"
+    assert_prints warning, "locks.lock(key, wait: 60) { nil }", environment: { "TICKETING_BINARY" => "ticketing" }
+  end
+
+  def test_addresses_are_no_settings
+    [nil, "", "10.0.0.1"].each do |text|
+      assert_match(/TICKETING_ADDRS/, assert_raises(TypeError) { Ticketing::Locks.new(text) }.message)
+    end
+  end
+
+  def test_wrong_words
+    { addr: "ADDRS", "ADDRS" => "ADDRS", "hosts" => "ADDRS", "TICKETING_ADDR" => "ADDRS", password: "TOKEN",
+      "ticketing_token" => "TOKEN", "tlsCa" => "TLS_CA", "adress" => "ADDRS" }.each do |wrong, right|
+      error = assert_raises(ArgumentError) { Ticketing::Locks.new(wrong => "secret") }
+      assert_match(/TICKETING_#{right}\b/, error.message)
+      refute_match(/secret/, error.message)
+    end
+    Ticketing::Locks.new(ENV.to_h.merge("PATH" => "/bin", "https_proxy" => "", "TICKETING_TOKEN_FILE" => "f"))
   end
 
   def test_mistakes_in_variables

@@ -37,7 +37,7 @@ class Bench
   end
 
   def ticketing_call(key)
-    locks = @locks ||= Ticketing::Locks.new(transport: :native)
+    locks = @locks ||= Ticketing::Locks.new
     -> { locks.lock(key, lease: LEASE).release }
   end
 

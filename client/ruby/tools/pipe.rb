@@ -134,7 +134,7 @@ end
 # Reads the lines, and gives each a thread.
 class Driver
   def initialize
-    @clients = { "" => Ticketing::Locks.new(transport: :native) }
+    @clients = { "" => Ticketing::Locks.new }
     @requests = {}
   end
 

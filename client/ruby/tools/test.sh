@@ -5,21 +5,19 @@ ruby_tests() {
   # shellcheck disable=SC2016 # The inner shell expands the variables.
   local one='out=$(timeout 600 "$0" -w -Ilib "$1" 2>&1) || { echo "$1: $out"; exit 1; }
     echo "$1: $(tail -n 1 <<<"$out")"'
-  (cd ruby && printf '%s\n' test*.rb tests/*_test.rb | grep -v test_helper | xargs -P 4 -n 1 bash -c "$one" "$1")
+  (cd ruby && printf '%s\n' tests/*_test.rb | xargs -P 4 -n 1 bash -c "$one" "$1")
 }
 
 ruby() {
   have ruby gem || return 0
-  local transport library
+  local library
   ruby_tests ruby
   for library in puma async rbs active_record sqlite3; do
     command ruby -e 'exit Gem.find_files(ARGV[0]).any?' "$library.rb" || missing+=("ruby: no gem $library")
   done
   (cd ruby && gem build --silent --output "$scratch/locks.gem" ticketing_locks.gemspec)
-  readme ruby ruby | native_by_itself ruby -w -Iruby/lib | grep '^holding'
-  for transport in native pipe; do
-    TICKETING_TRANSPORT=$transport example ruby -w -Iruby/lib ruby/example.rb
-  done
+  readme ruby ruby | command ruby -w -Iruby/lib | grep '^holding'
+  example ruby -w -Iruby/lib ruby/example.rb
   [ -n "${LONG:-}" ] || return 0
 
   # The TLS exporter needs Ruby 3.2 or newer.

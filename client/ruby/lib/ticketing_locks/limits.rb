@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The limits of a request, in bytes and seconds. On the pipe, `ticketing pipe` checks them.
+  # The limits of a request, in bytes and seconds.
   module Limits
     MAX_KEY_BYTES = 128
     MAX_LEAD_NAME_BYTES = MAX_KEY_BYTES - "#lead.0".size

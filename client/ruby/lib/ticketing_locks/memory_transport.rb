@@ -48,6 +48,10 @@ module Ticketing
       true
     end
 
+    def send_release(_lock, entry)
+      @monitor.synchronize { release(entry) }
+    end
+
     def cancel(entry)
       remove(entry, "cancelled")
     end

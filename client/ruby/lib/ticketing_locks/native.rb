@@ -7,7 +7,7 @@ require "resolv"
 require "socket"
 
 module Ticketing
-  # The transport that speaks the client protocol itself. docs/internals/protocol.md says what it must do.
+  # Speaks the client protocol with the servers. docs/internals/protocol.md says what it must do.
   #
   #   settings/  reads the variables and the files that they name
   #   core/      decides; it has no socket, clock or thread, because the time and the bytes are parameters

@@ -115,7 +115,7 @@ module Ticketing
 
     def keep_round
       @round_lock.leave_to_lease
-      raise Busy, "#{@consequence}: the Locks were closed, or their transport has ended" if @round_lock.cut_short?
+      raise Busy, "#{@consequence}: the Locks were closed, or their thread has ended" if @round_lock.cut_short?
 
       @keeps_round = true
     end

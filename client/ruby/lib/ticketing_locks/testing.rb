@@ -4,7 +4,7 @@ require_relative "../ticketing_locks"
 require_relative "memory_transport"
 
 module Ticketing
-  # A Locks for unit tests, which needs no server, binary or network. Time is real. Its locks exclude each other and
+  # A Locks for unit tests, which needs no server or network. Time is real. Its locks exclude each other and
   # nothing else: a second MemoryLocks, or a forked process, has queues of its own.
   #
   #   locks = Ticketing::MemoryLocks.new
@@ -18,8 +18,6 @@ module Ticketing
     end
 
     private
-
-    def prepare; end
 
     def new_transport
       MemoryTransport.new(@monitor, @log)

@@ -26,8 +26,6 @@ module Ticketing
         !@over || @locks.delete(hold).nil? # A signal handler may have closed the client.
       end
 
-      def direct? = true
-
       def send_request(lock, hold, request)
         ticket = @engine.loan&.acquire(hold, request) unless request.leads
         return lock.granted(ticket.token, ticket.deadline) if ticket
@@ -49,9 +47,6 @@ module Ticketing
       def release(hold)
         order { |now| hold.release(now) }
       end
-
-      # A lost lead keeps its key for as long as its work may still run.
-      alias release_ended release
 
       def leave(hold)
         order { |now| hold.leave_to_lease(now) }

@@ -80,8 +80,8 @@ module Ticketing
         return ConnectError.new("refused: #{reason}") unless code == Wire::AUTH_FAILED
         return SecretRefused.new("the server refused the secret") unless reason.include?("TICKETING_TLS_BINDING")
 
-        Refused.new("the server demands the TLS exporter, which Ruby has since version 3.2: upgrade Ruby, or set " \
-                    "TICKETING_TRANSPORT=pipe, or give the servers TICKETING_TLS_BINDING=any")
+        Refused.new("the server demands the TLS exporter, which Ruby has since version 3.2: upgrade Ruby, or give " \
+                    "the servers TICKETING_TLS_BINDING=any")
       end
 
       # Some versions of OpenSSL refuse an empty key. HMAC pads its key with NULs, so one NUL is the same key.

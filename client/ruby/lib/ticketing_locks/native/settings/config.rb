@@ -17,6 +17,7 @@ module Ticketing
                               "TICKETING_ADDRS"
         end
 
+        check_transport(Values.clean(variables.fetch("TICKETING_TRANSPORT", "")))
         @addresses = parse(variables, "TICKETING_ADDRS") { |text| parse_addresses(Values.clean(text)) }
         @name = parse(variables, "TICKETING_NAME") { |text| parse_name(Values.utf8(Values.trim(text))) }
         read_secret(variables)
@@ -53,6 +54,12 @@ module Ticketing
 
       def parse(variables, name)
         SettingError.about(name) { yield variables.fetch(name, "") }
+      end
+
+      def check_transport(text)
+        return if ["", "auto", "native"].include?(text.downcase)
+
+        raise SettingError, "TICKETING_TRANSPORT=#{Ticketing.escape(text[0, 40])}: #{Settings::NO_TRANSPORTS}"
       end
 
       def parse_addresses(text)
