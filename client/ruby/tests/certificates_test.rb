@@ -44,7 +44,7 @@ class CertificatesTest < Case
 
   def dial(config, host, target)
     peer = Native::Peer.new(Native::Address.join(host, 1), hinted: false)
-    recorder = Recorder.new([[:connect, Native::Connection.new(peer, target, false)]])
+    recorder = Recorder.new([[:connect, Native::Connection.new(peer, target)]])
     network = Native::Network.new(recorder, config, nil)
     network.flush
     until recorder.error

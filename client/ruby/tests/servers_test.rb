@@ -38,11 +38,6 @@ class ServersTest < Case
     assert_match(/upgrade Ruby/, assert_raises(Ticketing::Misconfigured) { take(client) }.message)
   end
 
-  def test_secret_as_it_was_written
-    server = start_server("TICKETING_TOKEN" => "0123456789abcde ") # Only with the space is it long enough.
-    assert take({ "TICKETING_ADDRS" => server.address, "TICKETING_TOKEN" => "0123456789abcde " })
-  end
-
   def test_no_server
     server = start_server
     lock = new_locks(addrs: server.address).lock(key, wait: PATIENCE)

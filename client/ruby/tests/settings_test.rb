@@ -15,11 +15,11 @@ class SharedSettingsTest < Case
 
   def test_secrets
     path = File.join(folder, "secret")
-    first = ->(row) { [row["clean"].first.to_s.b, row["written"].first.to_s.b] }
-    check("secret_variables", first) { |row| forms(Config.new("TICKETING_TOKEN" => row["text"]).secret) }
+    first = ->(row) { row["clean"].first.to_s.b }
+    check("secret_variables", first) { |row| Config.new("TICKETING_TOKEN" => row["text"]).secret.clean.b }
     check("secret_files", first) do |row|
       File.binwrite(path, [row["hex"]].pack("H*"))
-      forms(Config.new("TICKETING_TOKEN_FILE" => path).secret)
+      Config.new("TICKETING_TOKEN_FILE" => path).secret.clean.b
     end
   end
 
@@ -111,8 +111,6 @@ class SharedSettingsTest < Case
   end
 
   private
-
-  def forms(secret) = [secret.clean.b, secret.written.b]
 
   def check(section, want)
     CASES.fetch(section).each do |row|

@@ -104,7 +104,7 @@ module Ticketing
 
         @blocked = false
         @state = :ready
-        @handshake = Handshake.new(secret: connection.written_secret ? secret.written : secret.clean, name: @name,
+        @handshake = Handshake.new(secret: secret.clean, name: @name,
                                    nonce: Random.urandom(Handshake::NONCE_BYTES), tls_binding: tls_binding)
       end
 

@@ -98,14 +98,12 @@ module Ticketing
         connection = link.connection
         return report(connection, explain(error, connection)) unless error.is_a?(SecretRefused)
 
-        secret = link.secret
-        report(connection, Refused.new("the server refused the secret; #{secret.advice}"),
-               try_written_secret: secret.written != secret.clean && !connection.written_secret)
+        report(connection, Refused.new("the server refused the secret; #{link.secret.advice}"))
       end
 
-      def report(connection, error, try_written_secret: false)
+      def report(connection, error)
         now = Ticketing.now
-        @router.failed(connection, error, now, try_written_secret: try_written_secret)
+        @router.failed(connection, error, now)
         @broker.wake_by(now)
       end
 

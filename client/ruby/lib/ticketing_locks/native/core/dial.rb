@@ -44,11 +44,11 @@ module Ticketing
         @found = connection
       end
 
-      def failed(connection, error, try_written_secret)
+      def failed(connection, error)
         close(connection)
         @found = nil if connection == found
         @connections.delete(connection)
-        try_written_secret ? connect(connection.target, true) : @errors << error
+        @errors << error
       end
 
       # Does what is due, and returns when to call it again.
@@ -81,7 +81,7 @@ module Ticketing
         return if @connections.any? && now < @next_at
 
         if @untried.any?
-          connect(@untried.pop, false)
+          connect(@untried.pop)
           @next_at = now + NEXT_TARGET_AFTER
         elsif found || @connections.empty?
           finish
@@ -94,8 +94,8 @@ module Ticketing
         found.welcome.serves || !found.welcome.leader.empty?
       end
 
-      def connect(target, written_secret)
-        @connections << Connection.new(@peer, target, written_secret)
+      def connect(target)
+        @connections << Connection.new(@peer, target)
         @commands << [:connect, @connections.last]
       end
 

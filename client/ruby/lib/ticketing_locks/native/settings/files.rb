@@ -21,20 +21,6 @@ module Ticketing
           raise SettingError, "cannot read the file: #{e.class.new.message}#{advice(path)}", cause: nil
         end
 
-        # Returns the content as UTF-8 bytes if it is UTF-16, and otherwise nil. Without a byte order mark, it must
-        # have no character above U+00FF.
-        def from_utf16(content)
-          return if content.empty? || content.bytesize.odd?
-
-          { Encoding::UTF_16LE => "v*", Encoding::UTF_16BE => "n*" }.each do |encoding, format|
-            text = content.dup.force_encoding(encoding)
-            next unless text.valid_encoding? && (text.ord == 0xfeff || content.unpack(format).max <= 0xff)
-
-            return text.encode(Encoding::UTF_8).b
-          end
-          nil
-        end
-
         private
 
         def advice(path)

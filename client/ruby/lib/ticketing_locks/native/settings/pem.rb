@@ -28,7 +28,7 @@ module Ticketing
 
         # A file that ends without a line break runs into the next file under cat(1).
         def lines(content)
-          text = (Files.from_utf16(content) || content).gsub("\ufeff".b, "")
+          text = content.gsub("\ufeff".b, "")
           text.gsub("----------BEGIN ", "-----\n-----BEGIN ").scan(/[^\r\n]+/).map { |line| Values.trim(line) }
         end
 

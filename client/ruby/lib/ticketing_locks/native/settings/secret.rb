@@ -7,16 +7,16 @@ module Ticketing
       MAX_FILE_BYTES = 64 << 10
       QUOTES = "\"'\u2018\u2019\u201c\u201d".chars.map(&:b).freeze
 
-      # +written+ has the white space around the secret, as a server knows it that does not trim.
-      attr_reader :clean, :written
+      # The bytes of the secret, without the white space around it.
+      attr_reader :clean
 
       class << self
         def of_variable(text)
-          return new("", "") if text.empty?
+          return new("") if text.empty?
           # A blank value is more often a template that has failed than a wish to go without a secret.
           raise SettingError, "it is blank; fill it in, or unset it" if Values.trim(text).empty?
 
-          entries = text.b.split(",", -1).map { |entry| new(Values.trim(entry), entry) }
+          entries = text.b.split(",", -1).map { |entry| new(Values.trim(entry)) }
           entries.pop if entries.size > 1 && entries.last.clean.empty?
           if entries.any? { |entry| entry.clean.empty? }
             raise SettingError, "one of its secrets is empty; remove it, or fill it in"
@@ -27,10 +27,9 @@ module Ticketing
         end
 
         def of_file(content)
-          converted = Files.from_utf16(content)
-          text = (converted || content).gsub("\r\n", "\n").delete_suffix("\n")
+          text = content.gsub("\r\n", "\n").delete_suffix("\n")
           refuse_nul(text)
-          lines = filled_lines(text, converted.nil?)
+          lines = filled_lines(text)
           raise SettingError, "0 lines that are not blank; write one secret per line" if lines.empty?
           # A secret may begin with "#" if it stands alone. Words above a blank line are a template without its secret.
           return lines.first if lines.one? && !(text.include?("\n") && lines.first.clean.match?(/[ \t]/))
@@ -41,12 +40,10 @@ module Ticketing
 
         private
 
-        def filled_lines(text, has_written_form)
-          is_text = Values.utf8(text).valid_encoding? # Among random bytes, a CR is a byte like any other.
-          text.split("\n").flat_map do |line|
-            parts = (is_text ? line.split("\r") : [line]).map { |part| Values.trim(part) }.reject(&:empty?)
-            parts.each_with_index.map { |part, index| new(part, has_written_form && index.zero? ? line : part) }
-          end
+        def filled_lines(text)
+          line_end = Values.utf8(text).valid_encoding? ? /[\r\n]/ : "\n" # Among random bytes, a CR ends no line.
+          lines = text.split(line_end).map { |line| Values.trim(line) }
+          lines.reject(&:empty?).map { |line| new(line) }
         end
 
         # HMAC pads its key with NULs, so such a secret could equal a shorter one, or the empty one.
@@ -58,9 +55,8 @@ module Ticketing
         end
       end
 
-      def initialize(clean, written)
+      def initialize(clean)
         @clean = clean
-        @written = written
       end
 
       # Says what to look at after a server has refused the secret.

@@ -70,8 +70,8 @@ module Ticketing
         end
 
         def missing(label)
-          SettingError.new("a file has no usable block `-----BEGIN #{label}-----`; it must be in PEM, with its line " \
-                           "breaks")
+          SettingError.new("a file has no usable block `-----BEGIN #{label}-----`; it must be PEM, saved as " \
+                           "UTF-8, with its line breaks")
         end
       end
     end
