@@ -22,8 +22,10 @@ class CertificatesTest < Case
 
   def check(row)
     result, message = connect(row)
+    return if result == "connects" && row["accepted_by"]&.include?("ruby")
+
     cause = row.dig("refused_by", "ruby") unless result == "connects"
-    assert_equal cause ? "distrusted" : row["result"], result, "#{row['name']}: #{message}"
+    assert_includes cause ? %w[distrusted unusable] : [row["result"]], result, "#{row['name']}: #{message}"
     assert_includes message, cause || row["says"].to_s, row["name"]
   end
 

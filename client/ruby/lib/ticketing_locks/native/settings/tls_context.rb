@@ -30,48 +30,18 @@ module Ticketing
           store.flags = PARTIAL_CHAIN # An intermediate CA may be trusted, as in the other clients.
           return store.tap(&:set_default_paths) unless content
 
-          blocks = Pem.blocks(content).uniq.select { |block| block.label == "CERTIFICATE" && block.headers.empty? }
-          certificates = blocks.filter_map { |block| certificate(block.der) }
-          raise missing("CERTIFICATE") if certificates.empty?
-
-          certificates.each { |certificate| store.add_cert(certificate) }
+          Pem.authorities(content).each { |certificate| store.add_cert(certificate) }
           store
         end
 
-        # Returns nil for a damaged certificate. OpenSSL would ignore bytes that follow a certificate.
-        def certificate(der)
-          certificate = OpenSSL::X509::Certificate.new(der)
-          certificate if certificate.to_der == der
-        rescue OpenSSL::X509::CertificateError
-          nil
-        end
-
         def add_pair(context, certificates, keys)
-          blocks = Pem.blocks(certificates).select { |block| block.label == "CERTIFICATE" }
-          raise missing("CERTIFICATE") if blocks.empty?
-
-          own, *intermediates = blocks.map { |block| OpenSSL::X509::Certificate.new(block.der) }
-          key = private_key(keys)
+          own, *intermediates = Pem.chain(certificates)
+          key = Pem.private_key(keys)
           raise SettingError, "the first key does not belong to the first certificate" unless own.check_private_key(key)
 
           context.add_certificate(own, key, intermediates)
         rescue ArgumentError => e # The block has a public key.
           raise SettingError, "the first key cannot be used: #{e.message}"
-        end
-
-        def private_key(content)
-          block = Pem.blocks(content).find { |candidate| " #{candidate.label}".end_with?(" PRIVATE KEY") }
-          raise missing("PRIVATE KEY") unless block
-          if (block.label + block.headers).include?("ENCRYPTED")
-            raise SettingError, "the key is encrypted; decrypt it with `openssl pkey`"
-          end
-
-          OpenSSL::PKey.read(block.der, "") # Without a password, OpenSSL might ask the terminal for one.
-        end
-
-        def missing(label)
-          SettingError.new("a file has no usable block `-----BEGIN #{label}-----`; it must be PEM, saved as " \
-                           "UTF-8, with its line breaks")
         end
       end
     end
