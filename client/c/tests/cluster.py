@@ -12,7 +12,8 @@ import socket
 import subprocess
 import sys
 
-BINARY = os.environ["TICKETING_BINARY"]
+BINARY = os.environ["TEST_BINARY"]
+SEATS = (1, 2, 3)
 CLEAN = {name: value for name, value in os.environ.items() if not name.startswith("TICKETING_")}
 
 
@@ -33,17 +34,21 @@ def read_variables(path):
 
 def main():
     folder = pathlib.Path(sys.argv[1])
-    seats = [f"--seat={seat}=127.0.0.1:{free_peer_port(10000 + 2500 * seat)}" for seat in (1, 2, 3)]
-    flags = ["--tls", "--client-certificates", "--max-lease", "40s"]
-    command = [BINARY, "cluster", "init", "--out", folder, *flags, *seats]
-    subprocess.run(command, env=CLEAN, check=True, capture_output=True)
+    nodes = ",".join(f"127.0.0.1:{free_peer_port(10000 + 2500 * seat)}" for seat in SEATS)
+    command = [BINARY, "cluster", "init", folder, "--nodes", nodes, "--client-certificates"]
+    subprocess.run(command, env=CLEAN, check=True, stdout=subprocess.DEVNULL)
     with contextlib.ExitStack() as stack:
-        for seat in folder.glob("seat-*"):
-            (seat / "state").mkdir()
-            variables = read_variables(seat / "ticketing.env")
-            variables.update(TICKETING_STATE_DIR=str(seat / "state"), TICKETING_ALLOW_VOLATILE_STATE_DIR="yes")
+        for seat in SEATS:
+            state = folder / f"state-{seat}"
+            state.mkdir()
+            variables = read_variables(folder / "node/ticketing.env")
+            variables.update(TICKETING_SEAT=str(seat), TICKETING_STATE_DIR=str(state))
+            variables.update(TICKETING_ALLOW_VOLATILE_STATE_DIR="yes")
             node = stack.enter_context(subprocess.Popen([BINARY, "server"], env=variables, stderr=subprocess.DEVNULL))
             stack.callback(node.kill)
+        command = [BINARY, "cluster", "bootstrap", "--no-pause", "--max-lease", "40s"]
+        operator = read_variables(folder / "operator/operator.env")
+        subprocess.run(command, env=operator, check=True, stdout=subprocess.DEVNULL)
         return subprocess.run(sys.argv[2:], env=read_variables(folder / "client/client.env")).returncode
 
 
