@@ -50,14 +50,11 @@ typedef struct ticketing_lock ticketing_lock;
  * also after daemon(3). */
 ticketing *ticketing_open(void);
 
-typedef enum {
-    TICKETING_AUTO,   /* as TICKETING_TRANSPORT says; by default the pipe if the binary is found, and else native */
-    TICKETING_NATIVE, /* speak to the servers directly, which needs a library that was built with OpenSSL */
-    TICKETING_PIPE    /* run the program `ticketing` in the background, and let it speak to the servers */
-} ticketing_transport;
+/* Neither value has an effect. */
+typedef enum { TICKETING_AUTO, TICKETING_NATIVE } ticketing_transport;
 
 typedef enum {
-    TICKETING_LOG_INFO,   /* a connection or `ticketing pipe` starts or ends, or the cluster leader changes */
+    TICKETING_LOG_INFO,   /* a connection starts or ends, or the cluster leader changes */
     TICKETING_LOG_WARNING /* a lost lead, a refused secret or certificate, an overlap, or an ignored variable */
 } ticketing_log_level;
 
@@ -72,9 +69,9 @@ typedef struct {
     const char *tls_ca;
     const char *tls_client_cert;
     const char *tls_client_key;
-    const char *binary; /* the path of the program `ticketing`, for the pipe */
-    int tls_insecure;   /* 1: use TLS, and do not check the server's certificate */
-    ticketing_transport transport;
+    const char *binary;            /* must be NULL */
+    int tls_insecure;              /* 1: use TLS, and do not check the server's certificate */
+    ticketing_transport transport; /* leave it zero */
     /* Gets each line of the log. It may run in any thread. It must be short, and use nothing of this header. */
     void (*log)(void *log_argument, ticketing_log_level level, const char *line);
     void *log_argument;
@@ -141,8 +138,8 @@ void ticketing_on_end(ticketing_lock *, void (*call)(void *), void *argument);
 /* The latest outcome, in words. Valid until ticketing_release. */
 const char *ticketing_reason(const ticketing_lock *);
 
-/* Returns 1 if the outcome is TICKETING_BUSY and trying again will not help, else 0. The binary is missing, or a
- * setting, the secret or a certificate is wrong. */
+/* Returns 1 if the outcome is TICKETING_BUSY and trying again will not help, else 0. A setting, the secret or a
+ * certificate is wrong. */
 int ticketing_misconfigured(const ticketing_lock *);
 
 /* Gives back a lock in any state, and frees it. Returns one of the last three outcomes if it was granted, and else why
@@ -151,8 +148,7 @@ ticketing_outcome ticketing_release(ticketing_lock *);
 
 /* Lets a lock stay until its lease ends, and stops extending a lead. Neither ticketing_free, ticketing_close nor the
  * end of the program releases it then, but ticketing_release does. Returns TICKETING_GRANTED, or TICKETING_NOT_HELD if
- * the lock is not held, or TICKETING_BUSY if the program `ticketing` of the pipe is too old for this, or if the
- * exit has already asked for the release. */
+ * the lock is not held, or TICKETING_BUSY if the exit has already asked for the release. */
 ticketing_outcome ticketing_leave_to_lease(ticketing_lock *);
 
 /* Is ticketing_release, except that a lock that was left to its lease stays. It returns TICKETING_GRANTED for that. */

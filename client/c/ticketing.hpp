@@ -160,8 +160,7 @@ class Lock {
     void leave_to_lease() {
         ticketing_outcome outcome = lock_ ? ticketing_leave_to_lease(lock_.get()) : TICKETING_NOT_HELD;
         if (outcome == TICKETING_NOT_HELD) throw Error(outcome, "the lock has ended");
-        if (outcome != TICKETING_GRANTED)
-            throw Error(outcome, "leaving a lock needs a `ticketing` after 0.2.0, and must come before the exit", true);
+        if (outcome != TICKETING_GRANTED) throw Error(outcome, "the exit has already asked for the release", true);
     }
 
   private:

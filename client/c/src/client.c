@@ -66,22 +66,6 @@ INTERNAL void log_line(const ticketing *client, ticketing_log_level level, const
     client->log(client->log_argument, level, escape(shown, sizeof shown, span_of(line), false));
 }
 
-INTERNAL void give_warning(ticketing *client) {
-    if (!*client->warning) return;
-    log_line(client, TICKETING_LOG_WARNING, "%s", client->warning);
-    if (!client->log) dprintf(STDERR_FILENO, "ticketing: %s\n", client->warning);
-    *client->warning = '\0';
-}
-
-static bool open_chosen_transport(ticketing *client, char *const *environment) {
-    ticketing_transport choice = TICKETING_PIPE;
-    if (!check_empty_options(client, environment) || !choose_transport(client, environment, &choice)) return false;
-#ifdef TICKETING_WITH_NATIVE
-    if (choice == TICKETING_NATIVE) return open_native(client, environment);
-#endif
-    return open_pipe(client);
-}
-
 INTERNAL bool start_transport(ticketing *client) {
     if (is_inherited(client)) return note_problem(client, true, "a forked process needs a ticketing_open of its own");
     if (client->closed || client->closed_at_exit) return note_problem(client, false, "ticketing_close was called");
@@ -91,14 +75,10 @@ INTERNAL bool start_transport(ticketing *client) {
 
     char **environment = merge_environment(client);
     if (!environment) return note_problem(client, false, "no memory");
-    bool started = open_chosen_transport(client, environment);
+    bool started = check_empty_options(client, environment) && check_transport_variable(client, environment) &&
+                   open_native(client, environment);
     free(environment);
     return started;
-}
-
-INTERNAL bool require_features(ticketing *client) {
-    if (!start_transport(client)) return false;
-    return !client->transport->check_features || client->transport->check_features(client);
 }
 
 ticketing *ticketing_open_with(const ticketing_options *options) {

@@ -16,7 +16,7 @@
 #include "system.h"
 #include "text.h"
 
-enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12, PATH_BYTES = 4096 };
+enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12 };
 
 #define LONG_WORK_ADVICE                                                                                               \
     "For longer work use ticketing_lead. A lock and a lead of the same name do not exclude each other, so switch as "  \
@@ -59,7 +59,7 @@ struct ticketing_lock {
     void *state;          /* belongs to the transport */
 };
 
-/* A way to the servers. The last four functions may be NULL. */
+/* What grants the locks: the servers, or the stand-in for unit tests. The last three functions may be NULL. */
 struct transport {
     void (*ask)(ticketing_lock *);
     void (*cancel)(ticketing_lock *);                /* a lock that is WAITING */
@@ -67,7 +67,6 @@ struct transport {
     void (*leave)(ticketing_lock *);                 /* a lock that is held, and has just been left to its lease */
     void (*forget)(ticketing_lock *);                /* a lock that is about to be freed */
     void (*close)(ticketing *);                      /* It unlocks the mutex while it waits, and frees the state. */
-    bool (*check_features)(ticketing *);             /* Says whether leaving and limits work, or notes the problem. */
     void (*before_sleep)(ticketing_lock *, int old); /* It may wait briefly for another outcome than `old`. */
     void (*after_sleep)(ticketing *);
     void (*at_exit)(ticketing *, bool only_over_tls);
@@ -76,7 +75,6 @@ struct transport {
 struct ticketing {
     /* These do not change after ticketing_open, except that a fork clears `process`. */
     pid_t process;
-    ticketing_transport wanted;
     bool in_memory;
     char *overrides[MAX_OVERRIDES]; /* the options as NAME=VALUE, with NULL behind the last one */
     const char *bad_option;         /* why the options cannot be used, or NULL */
@@ -94,7 +92,6 @@ struct ticketing {
     void *state;                       /* belongs to the transport */
     char problem[MESSAGE_BYTES];       /* why the transport has not started */
     bool misconfigured;                /* The problem will not pass by itself. */
-    char warning[MESSAGE_BYTES];       /* about an ignored variable, until give_warning() */
 
     uint64_t last_id;
     ticketing_lock *locks[LOCK_BUCKETS]; /* all that are not freed yet, by ID */
@@ -130,17 +127,10 @@ INTERNAL bool is_inherited(const ticketing *);
 /* Starts the transport unless it runs. Otherwise it returns false, and `problem` says why. */
 INTERNAL bool start_transport(ticketing *);
 
-/* Is start_transport() for a caller that needs a limit, or wants to leave a lock to its lease. */
-INTERNAL bool require_features(ticketing *);
-
 /* Sets `problem` and `misconfigured`, and returns false. */
 INTERNAL bool note_problem(ticketing *, bool misconfigured, const char *format, ...) PRINTF_LIKE(3);
 
 INTERNAL void log_line(const ticketing *, ticketing_log_level, const char *format, ...) PRINTF_LIKE(3);
-
-/* Gives `warning` once: to the log function, or else on standard error. Only the transport's thread calls it, because
- * that thread takes no signals, so standard error cannot raise a SIGPIPE. */
-INTERNAL void give_warning(ticketing *);
 
 /* options.c */
 
@@ -156,11 +146,8 @@ INTERNAL const char *find_variable(char *const *environment, const char *name);
 /* Notes a problem if an empty option would turn off the TLS or the secret that a variable has set. */
 INTERNAL bool check_empty_options(ticketing *, char *const *environment);
 
-/* Writes the path of the program `ticketing`, or returns false and writes the name that is in no folder of the PATH. */
-INTERNAL bool find_binary(char *const *environment, char path[PATH_BYTES]);
-
-/* Stores TICKETING_NATIVE or TICKETING_PIPE, or notes the problem. */
-INTERNAL bool choose_transport(ticketing *, char *const *environment, ticketing_transport *choice);
+/* Notes a problem if TICKETING_TRANSPORT asks for anything but a connection to the servers. */
+INTERNAL bool check_transport_variable(ticketing *, char *const *environment);
 
 /* process.c. The mutex is not held. */
 
@@ -184,7 +171,6 @@ INTERNAL bool lock_at_exit(pthread_mutex_t *);
 
 /* Returns the lock behind `lock` in the client's table. For NULL it returns the first one. */
 INTERNAL ticketing_lock *next_lock(const ticketing *, const ticketing_lock *lock);
-INTERNAL ticketing_lock *find_lock(const ticketing *, uint64_t id);
 INTERNAL void add_lock(ticketing *, ticketing_lock *);
 INTERNAL void free_lock(ticketing_lock *);
 
@@ -225,13 +211,10 @@ INTERNAL void detach_lock(ticketing_lock *);
 
 /* The transports. Each sets `transport` and `state`, or notes the problem. */
 
-INTERNAL bool open_pipe(ticketing *);
 INTERNAL bool open_memory(ticketing *);
-#ifdef TICKETING_WITH_NATIVE
 INTERNAL bool open_native(ticketing *, char *const *environment);
 
 /* native/crypto.c. Has each fork wait until no thread of the client is inside OpenSSL. */
 INTERNAL void guard_openssl_at_fork(void);
-#endif
 
 #endif

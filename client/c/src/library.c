@@ -1,7 +1,19 @@
 /* The whole client as one unit of compilation. It needs OpenSSL. */
-#define TICKETING_WITH_NATIVE
+#ifndef INTERNAL
+#define INTERNAL static
+#endif
 
-#include "portable.c"
+#include "client.c"
+#include "lock.c"
+#include "memory.c"
+#include "once.c"
+#include "options.c"
+#include "outcome.c"
+#include "process.c"
+#include "request.c"
+#include "round.c"
+#include "system.c"
+#include "text.c"
 
 #include "native/acquires.c"
 #include "native/address.c"

@@ -199,7 +199,7 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
     ticketing *client = lock->client;
     int cancel_state = enter(client);
     bool can_leave = is_held(lock) && !lock->left_to_lease && !lock->releases_at_close;
-    if (can_leave && require_features(client) && is_held(lock)) {
+    if (can_leave && !client->closed_at_exit) {
         lock->left_to_lease = true;
         client->transport->leave(lock);
     }

@@ -131,8 +131,12 @@ static void close_memory(ticketing *client) {
 
 INTERNAL bool open_memory(ticketing *client) {
     static const struct transport functions = {
-        ask_memory, cancel_in_memory, release_in_memory, update_memory, update_memory, close_memory, NULL, NULL, NULL,
-        NULL,
+        .ask = ask_memory,
+        .cancel = cancel_in_memory,
+        .release = release_in_memory,
+        .leave = update_memory,
+        .forget = update_memory,
+        .close = close_memory,
     };
     struct memory *memory = (struct memory *)calloc(1, sizeof *memory);
     if (!memory || !start_thread(&memory->timer, run_memory_timer, client)) {

@@ -38,11 +38,11 @@ static bool conclude(struct once *once, ticketing_once_outcome outcome, const ch
     return false;
 }
 
-/* Reports whether the client can go on. An old `ticketing pipe` must be noticed before a key is taken. */
+/* Reports whether the client can go on. A closed one would refuse each attempt until the patience is over. */
 static bool check_client(struct once *once) {
     ticketing *client = once->client;
     int cancel_state = enter(client);
-    bool usable = require_features(client);
+    bool usable = start_transport(client);
     if (!usable)
         conclude(once, client->misconfigured ? TICKETING_ONCE_MISCONFIGURED : TICKETING_ONCE_BUSY, client->problem);
     leave(client, cancel_state);
@@ -130,7 +130,7 @@ static bool take_round(struct once *once) {
     if (!may_start && once->result.outcome != TICKETING_ONCE_SKIPPED) return false;
     ticketing_lock *lock = once->held[ROUND_LOCK];
     if (ticketing_leave_to_lease(lock) != TICKETING_GRANTED && may_start && read_clock() < lock->end)
-        return conclude(once, TICKETING_ONCE_BUSY, "the client was closed or exits, or its `ticketing pipe` has ended");
+        return conclude(once, TICKETING_ONCE_BUSY, "the client was closed, or the program is exiting");
     if (may_start && ticketing_left(lock) == 0 && ticketing_left(once->held[ROUND_LEAD]) == 0)
         return conclude(once, TICKETING_ONCE_BUSY, "the window ended before the job could start");
     once->keeps_round = !may_start || !once->options.release_on_failure;
@@ -143,7 +143,7 @@ static bool take_round(struct once *once) {
 static void finish_once(void *argument) {
     struct once *once = (struct once *)argument;
     if (once->held[NAME_LEAD]) {
-        /* After the death of `ticketing pipe` the job was told to stop, although the release is only unconfirmed. */
+        /* An exit may have told the job to stop, although the release still succeeds. */
         bool was_stopped = ticketing_left(once->held[NAME_LEAD]) == 0;
         char reason[MESSAGE_BYTES];
         snprintf(reason, sizeof reason, "the job ran, but its lead was lost before it returned%s%s",

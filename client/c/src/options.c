@@ -1,7 +1,7 @@
-/* Lays the options over the environment, and chooses the transport. */
+/* Lays the options over the environment. */
 #include "client.h"
 
-#include <sys/stat.h>
+#define REMOVE_SETTING "remove this setting, because the client now always connects to the servers itself"
 
 extern char **environ;
 
@@ -20,8 +20,8 @@ static const char *check_options(const ticketing_options *options) {
     if (options->addrs && !next_entry(&addresses, &first))
         return "there is no address in the option addrs: give host:port, or NULL to use TICKETING_ADDRS";
     if (options->token && options->token_file) return "the options token and token_file are both set: set only one";
-    if ((unsigned)options->transport > TICKETING_PIPE)
-        return "the option transport: use TICKETING_AUTO, TICKETING_NATIVE or TICKETING_PIPE";
+    if ((unsigned)options->transport > TICKETING_NATIVE) return "the option transport: " REMOVE_SETTING;
+    if (options->binary) return "the option binary: " REMOVE_SETTING;
     for (size_t i = 0; i < COUNT_OF(options->reserved); i++) {
         if (options->reserved[i]) return "the options have a reserved field that is set: fill them with zeros first";
     }
@@ -31,7 +31,6 @@ static const char *check_options(const ticketing_options *options) {
 INTERNAL bool take_options(ticketing *client, const ticketing_options *options) {
     client->bad_option = check_options(options);
     if (client->bad_option) return true;
-    client->wanted = options->transport;
     client->log = options->log;
     client->log_argument = options->log_argument;
 
@@ -44,8 +43,7 @@ INTERNAL bool take_options(ticketing *client, const ticketing_options *options) 
            add_override(client, "TICKETING_TLS_CA", options->tls_ca) &&
            add_override(client, "TICKETING_TLS_CLIENT_CERT", options->tls_client_cert) &&
            add_override(client, "TICKETING_TLS_CLIENT_KEY", options->tls_client_key) &&
-           add_override(client, "TICKETING_TLS_INSECURE", options->tls_insecure ? "yes" : NULL) &&
-           add_override(client, "TICKETING_BINARY", options->binary);
+           add_override(client, "TICKETING_TLS_INSECURE", options->tls_insecure ? "yes" : NULL);
 }
 
 static bool is_overridden(const ticketing *client, const char *entry) {
@@ -106,63 +104,10 @@ INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
     return true;
 }
 
-/* An empty or relative entry of the PATH is skipped. Any file in the current folder could otherwise get the secret. */
-INTERNAL bool find_binary(char *const *environment, char path[PATH_BYTES]) {
-    const char *name = find_variable(environment, "TICKETING_BINARY");
-    const char *folders = find_variable(environment, "PATH");
-    if (!*name) name = "ticketing";
-    if (!*folders) folders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-    bool is_path = strchr(name, '/') != NULL;
-    for (struct span rest = span_of(folders); !is_path && rest.size > 0;) {
-        struct span folder = cut(&rest, ":");
-        if (!starts_with(folder, "/")) continue;
-        struct stat status;
-        snprintf(path, PATH_BYTES, "%.*s/%s", (int)folder.size, folder.bytes, name);
-        if (stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0) return true;
-    }
-    snprintf(path, PATH_BYTES, "%s", name);
-    return is_path;
-}
-
-static bool has_binary(char *const *environment) {
-    char path[PATH_BYTES];
-    if (*find_variable(environment, "TICKETING_BINARY")) return true;
-    return *find_variable(environment, "PATH") && find_binary(environment, path);
-}
-
-static bool read_transport(ticketing *client, char *const *environment, ticketing_transport *choice) {
+INTERNAL bool check_transport_variable(ticketing *client, char *const *environment) {
     struct span word = clean_value(span_of(find_variable(environment, "TICKETING_TRANSPORT")));
+    if (word.size == 0 || is_word(word, "auto") || is_word(word, "native")) return true;
     char shown[48];
-    if (word.size == 0 || is_word(word, "auto"))
-        *choice = TICKETING_AUTO;
-    else if (is_word(word, "native"))
-        *choice = TICKETING_NATIVE;
-    else if (is_word(word, "pipe"))
-        *choice = TICKETING_PIPE;
-    else
-        return note_problem(client, true, "TICKETING_TRANSPORT=%s: use native, pipe or auto",
-                            escape(shown, sizeof shown, word, true));
-    return true;
-}
-
-INTERNAL bool choose_transport(ticketing *client, char *const *environment, ticketing_transport *choice) {
-    *choice = client->wanted;
-    if (*choice == TICKETING_AUTO && !read_transport(client, environment, choice)) return false;
-#ifdef TICKETING_WITH_NATIVE
-    if (*choice == TICKETING_AUTO) *choice = has_binary(environment) ? TICKETING_PIPE : TICKETING_NATIVE;
-#else
-    if (*choice == TICKETING_NATIVE) {
-        /* Version 0.2.0 does not read the variable, and it may be meant for other programs in the same environment.
-         * So it does not stop a program that can use the pipe. */
-        if (client->wanted == TICKETING_NATIVE || !has_binary(environment))
-            return note_problem(client, true,
-                                "this build has no native transport: link the library that `make install` builds "
-                                "with OpenSSL, or install ticketing and use the pipe");
-        snprintf(client->warning, sizeof client->warning,
-                 "TICKETING_TRANSPORT=native is ignored, because this build has only the pipe: link the library that "
-                 "`make install` builds with OpenSSL, or set TICKETING_TRANSPORT=pipe");
-    }
-    *choice = TICKETING_PIPE;
-#endif
-    return true;
+    escape(shown, sizeof shown, word, false);
+    return note_problem(client, true, "TICKETING_TRANSPORT=%s: " REMOVE_SETTING, shown);
 }

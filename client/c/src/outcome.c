@@ -9,12 +9,6 @@ INTERNAL ticketing_lock *next_lock(const ticketing *client, const ticketing_lock
     return NULL;
 }
 
-INTERNAL ticketing_lock *find_lock(const ticketing *client, uint64_t id) {
-    ticketing_lock *lock = client->locks[id % LOCK_BUCKETS];
-    while (lock && lock->id != id) lock = lock->next;
-    return lock;
-}
-
 INTERNAL void add_lock(ticketing *client, ticketing_lock *lock) {
     lock->client = client;
     lock->id = ++client->last_id;

@@ -53,9 +53,7 @@ static void reset_clients_in_child(void) {
  * holds it while it needs the others. */
 static void watch_forks(void) {
     prepare_system();
-#ifdef TICKETING_WITH_NATIVE
     guard_openssl_at_fork();
-#endif
     pthread_atfork(lock_clients, unlock_clients, reset_clients_in_child);
 }
 

@@ -22,7 +22,7 @@ static int (*get_time)(clockid_t, struct timespec *) = clock_gettime;
 #endif
 
 /* The C library's own function saves five system calls for each lock. Before glibc 2.34, dlopen needs -ldl. */
-#if defined(TICKETING_WITH_NATIVE) && defined(__LP64__) && defined(__GLIBC__) && __GLIBC_MINOR__ >= 34
+#if defined(__LP64__) && defined(__GLIBC__) && __GLIBC_MINOR__ >= 34
 #include <dlfcn.h>
 
 static void find_quick_clock(void) {
@@ -107,7 +107,6 @@ INTERNAL bool open_private_pair(int ends[2]) {
     return has_first && has_second;
 }
 
-#ifdef TICKETING_WITH_NATIVE
 INTERNAL bool open_private_socket(int family, int *descriptor) {
     lock_sockets();
     int made = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -116,7 +115,6 @@ INTERNAL bool open_private_socket(int family, int *descriptor) {
     if (opened) *descriptor = made;
     return opened;
 }
-#endif
 
 static void close_entry(struct private_socket **link) {
     struct private_socket *entry = *link;

@@ -33,11 +33,9 @@ INTERNAL pid_t process_id(void);
 INTERNAL bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument);
 
 /* A private socket raises no SIGPIPE, and neither another program nor a forked process inherits it. Otherwise the
- * locks of a killed parent would outlive it. The functions that open one return false with errno. */
+ * server would not notice that the parent has exited. The functions that open one return false with errno. */
 INTERNAL bool open_private_pair(int ends[2]);
-#ifdef TICKETING_WITH_NATIVE
 INTERNAL bool open_private_socket(int family, int *descriptor);
-#endif
 INTERNAL void close_private(int descriptor);
 
 /* Closes the private sockets of the parent. Only a process whose fork has run no handlers needs to call it. */

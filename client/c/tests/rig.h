@@ -1,5 +1,5 @@
 /* Runs tests in processes of their own, all at once, because most of them mainly wait. Each gets a client, a rival
- * client, and a key. TICKETING_TRANSPORT chooses the transport, and may be "memory" for the stand-in. */
+ * client, and a key. They use a real server, or the stand-in if TEST_IN_MEMORY is set. */
 #include "../test.h"
 
 #include <stdbool.h>
@@ -25,10 +25,9 @@ static bool leaks_by_design;
 
 int __lsan_is_turned_off(void) { return leaks_by_design; }
 
-static inline bool runs_on(const char *transport) {
-    const char *chosen = getenv("TICKETING_TRANSPORT");
-    return chosen && strcmp(chosen, transport) == 0;
-}
+static inline bool in_memory(void) { return getenv("TEST_IN_MEMORY") != NULL; }
+
+static inline ticketing *open_client(void) { return in_memory() ? ticketing_open_memory() : ticketing_open(); }
 
 static inline ticketing_lock *granted(ticketing_lock *lock) {
     if (ticketing_wait(lock) != TICKETING_GRANTED) fprintf(stderr, "%s: %s\n", key, ticketing_reason(lock));
@@ -66,8 +65,8 @@ static inline void expect_success(pid_t child) {
 static inline void run_test(const struct test *test) {
     alarm(90);
     snprintf(key, sizeof key, "c-%d-%ld", (int)getpid(), (long)time(NULL));
-    locks = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
-    rival = runs_on("memory") ? locks : ticketing_open();
+    locks = open_client();
+    rival = in_memory() ? locks : ticketing_open();
     test->run();
     if (rival != locks) ticketing_close(rival);
     ticketing_close(locks);

@@ -32,7 +32,7 @@ static int succeed(const ticketing_run *run, void *unused) {
 /* Returns whether all went well. */
 static bool run_short_program(const char *name) {
     ticketing_options settings = {.name = "allocations"};
-    ticketing *client = runs_on("memory") ? ticketing_open_memory() : ticketing_open_with(&settings);
+    ticketing *client = in_memory() ? ticketing_open_memory() : ticketing_open_with(&settings);
     bool went_well = use(ticketing_ask(client, name, 60, 30));
     went_well &= use(ticketing_lead(client, name, 60, 30));
     ticketing_once_options options = {.round = 3600};

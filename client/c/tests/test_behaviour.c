@@ -1,9 +1,8 @@
-/* Strings, threads, callbacks and options. It runs on both transports against a real server, and on the stand-in. */
+/* Strings, threads, callbacks and options. It runs against a real server, and on the stand-in. */
 #include "rig.h"
 
 #include <math.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 
 static void expect_invalid(ticketing_lock *lock, const char *words) {
     CHECK(ticketing_wait(lock) == TICKETING_INVALID && strstr(ticketing_reason(lock), words));
@@ -56,7 +55,7 @@ static void *churn_until_closed(void *client) {
 
 static void closing_while_threads_work(void) {
     for (int count = 1; count <= 8; count++) {
-        ticketing *client = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
+        ticketing *client = open_client();
         ticketing_lock *anchor = ticketing_ask(client, "", 0, 30); /* It keeps the closed client from being freed. */
         pthread_t threads[8];
         for (int i = 0; i < count; i++) pthread_create(&threads[i], NULL, churn_until_closed, client);
@@ -80,8 +79,8 @@ static void freeing_releases_all_but_what_is_left(void) {
 
 static void the_stand_in_ends_a_lease(void) {
     ticketing_lock *held = take(key), *next = ticketing_ask(locks, key, 60, 30);
-    CHECK(ticketing_end_lease(locks, key) == runs_on("memory") && !ticketing_end_lease(locks, "another"));
-    CHECK(ticketing_release(held) == (runs_on("memory") ? TICKETING_NOT_HELD : TICKETING_RELEASED));
+    CHECK(ticketing_end_lease(locks, key) == in_memory() && !ticketing_end_lease(locks, "another"));
+    CHECK(ticketing_release(held) == (in_memory() ? TICKETING_NOT_HELD : TICKETING_RELEASED));
     ticketing_release(granted(next));
 }
 
@@ -97,7 +96,7 @@ static void count_call(void *calls) { ++*(int *)calls; }
 
 static void every_callback_is_called_once(void) {
     int calls[4] = {0};
-    ticketing *client = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
+    ticketing *client = open_client();
     ticketing_lock *lock = granted(ticketing_ask(client, key, 60, 200));
     ticketing_lock *lead = granted(ticketing_lead(client, key, 60, 200));
     ticketing_add_on_end(lock, count_call, &calls[0]);
@@ -123,7 +122,7 @@ static void a_callback_that_calls_the_library_aborts(void) {
         alarm(60);
         setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
         dup2(errors[1], STDERR_FILENO);
-        locks = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
+        locks = open_client();
         ticketing_lock *lock = ticketing_ask(locks, key, 60, 2);
         ticketing_on_end(lock, release_lock, lock);
         for (;;) pause();
@@ -144,26 +143,37 @@ static void expect_misconfigured(ticketing_options options, const char *words) {
 }
 
 static void options_override_the_environment(void) {
-    if (runs_on("memory")) return;
+    if (in_memory()) return;
     char *addresses = strdup(getenv("TICKETING_ADDRS"));
     expect_misconfigured((ticketing_options){.token = "s3cret"}, "authentication failed");
     expect_misconfigured((ticketing_options){.token = "s3cret", .token_file = "file"}, "both");
     expect_misconfigured((ticketing_options){.addrs = " , "}, "no address");
     expect_misconfigured((ticketing_options){.reserved[7] = key}, "zeros");
-    expect_misconfigured((ticketing_options){.transport = TICKETING_PIPE, .binary = "/dev/null/x"},
-                         "install ticketing");
 
     setenv("TICKETING_ADDRS", "not an address", 1);
     ticketing *client = ticketing_open_with(&(ticketing_options){.addrs = addresses, .token = "", .tls_ca = ""});
     free(addresses); /* The options were copied. */
     ticketing_release(granted(ticketing_ask(client, key, 60, 30)));
     ticketing_close(client);
-    setenv("TICKETING_TRANSPORT", "quick", 1);
-    expect_misconfigured((ticketing_options){0}, "use native, pipe or auto");
+}
+
+static void only_a_connection_to_the_servers_can_be_chosen(void) {
+    if (in_memory()) return;
+    expect_misconfigured((ticketing_options){.transport = TICKETING_NATIVE + 1}, "transport: remove this setting");
+    expect_misconfigured((ticketing_options){.binary = "ticketing"}, "binary: remove this setting");
+    setenv("TICKETING_TRANSPORT", "pipe", 1);
+    expect_misconfigured((ticketing_options){0}, "TICKETING_TRANSPORT=pipe: remove this setting");
+
+    setenv("TICKETING_TRANSPORT", " 'Auto' ", 1);
+    ticketing_release(take(key));
+    setenv("TICKETING_TRANSPORT", "NATIVE", 1);
+    ticketing *client = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
+    ticketing_release(granted(ticketing_ask(client, key, 60, 30)));
+    ticketing_close(client);
 }
 
 static void an_empty_option_turns_nothing_off(void) {
-    if (runs_on("memory")) return;
+    if (in_memory()) return;
     setenv("TICKETING_TOKEN_FILE", "/dev/null/secret", 1);
     expect_misconfigured((ticketing_options){.token = ""}, "TICKETING_TOKEN_FILE is set");
     expect_misconfigured((ticketing_options){.token = "s3cret"}, "authentication failed");
@@ -176,23 +186,6 @@ static void an_empty_option_turns_nothing_off(void) {
     expect_misconfigured((ticketing_options){.tls_ca = " "}, "TICKETING_TLS_CA is set");
     /* The program itself gives up the CA here, so the next check is the one that fails. */
     expect_misconfigured((ticketing_options){.tls_ca = "", .tls_insecure = 1, .tls_client_cert = ""}, "CERT is set");
-}
-
-static void the_current_folder_is_not_searched(void) {
-    if (runs_on("memory")) return;
-    char folder[] = "/tmp/ticketing-decoy-XXXXXX";
-    CHECK(mkdtemp(folder) && chdir(folder) == 0);
-    FILE *decoy = fopen("ticketing", "w");
-    CHECK(decoy && fputs("#!/bin/sh\n: >ran\n", decoy) >= 0 && fclose(decoy) == 0 && chmod("ticketing", 0700) == 0);
-    unsetenv("TICKETING_BINARY");
-    const char *paths[] = {":/dev/null", "/dev/null:", ".", "./"};
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
-        setenv("PATH", paths[i], 1);
-        expect_misconfigured((ticketing_options){.transport = TICKETING_PIPE}, "install ticketing");
-    }
-    unsetenv("TICKETING_TRANSPORT");
-    ticketing_release(take(key));
-    CHECK(access("ran", F_OK) != 0 && unlink("ticketing") == 0 && rmdir(folder) == 0);
 }
 
 static void keep_line(void *lines, ticketing_log_level level, const char *line) {
@@ -217,22 +210,16 @@ static const char *log_of_a_lost_lead(void) {
 }
 
 static void events_are_logged(void) {
-    if (runs_on("memory")) return;
+    if (in_memory()) return;
     const char *lines = log_of_a_lost_lead();
     CHECK(strstr(lines, "warning the lead of c-") && strstr(lines, "\\u202e was lost"));
-    CHECK(strstr(lines,
-                 runs_on("native") ? "info the cluster leader is 127.0.0.1:" : "info `ticketing pipe` has started"));
+    CHECK(strstr(lines, "info the cluster leader is 127.0.0.1:") && strstr(lines, "connected to"));
 }
 
-static void auto_prefers_the_binary(void) {
-    if (!runs_on("native")) return;
-    setenv("TICKETING_TRANSPORT", " 'Auto' ", 1);
-    CHECK(strstr(log_of_a_lost_lead(), "`ticketing pipe`"));
-    unsetenv("TICKETING_BINARY");
-    setenv("PATH", "/dev/null", 1);
-    setenv("TICKETING_COLOUR", "blue", 1);
-    const char *lines = log_of_a_lost_lead();
-    CHECK(strstr(lines, "connected to") && strstr(lines, "warning unknown variables are ignored: TICKETING_COLOUR"));
+static void an_unknown_variable_is_logged(void) {
+    if (in_memory()) return;
+    setenv("TICKETING_BINARY", "ticketing", 1);
+    CHECK(strstr(log_of_a_lost_lead(), "warning unknown variables are ignored: TICKETING_BINARY"));
 }
 
 int main(void) {
@@ -246,10 +233,10 @@ int main(void) {
         TEST(every_callback_is_called_once),
         TEST(a_callback_that_calls_the_library_aborts),
         TEST(options_override_the_environment),
+        TEST(only_a_connection_to_the_servers_can_be_chosen),
         TEST(an_empty_option_turns_nothing_off),
-        TEST(the_current_folder_is_not_searched),
         TEST(events_are_logged),
-        TEST(auto_prefers_the_binary),
+        TEST(an_unknown_variable_is_logged),
     };
     return RUN(tests);
 }

@@ -87,7 +87,6 @@ static void exit_during_fork(const char *name) {
 
 int main(void) {
     alarm(120);
-    setenv("TICKETING_TRANSPORT", "native", 1);
     expect_no_lost_update("counter");
     exit_after_own_use_of_openssl();
     run_program(expect_a_callback_after_the_cleanup);

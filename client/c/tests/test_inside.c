@@ -1,16 +1,14 @@
-/* The table "Inside a process" of the manual, on both transports against a real server. Each test is named after its
- * row. C has no garbage collection. */
+/* The table "Inside a process" of the manual, against a real server. Each test is named after its row.
+ * C has no garbage collection. */
 #include "rig.h"
 #include "exit.h"
-#include "inside.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
-#ifdef TICKETING_WITH_NATIVE
+#include <sys/syscall.h>
 #include <openssl/ssl.h>
-#endif
 
 #ifdef __SANITIZE_THREAD__
 static const bool has_thread_sanitizer = true;
@@ -179,9 +177,7 @@ static void exit_and_leave(void) {
 }
 
 /* The request to release at close cannot be withdrawn, so the client must not promise that the lock stays. */
-static void row_exit_cannot_be_undone(void) {
-    if (runs_on("native")) run_program(exit_and_leave);
-}
+static void row_exit_cannot_be_undone(void) { run_program(exit_and_leave); }
 
 static void *work_for_ever(void *has_lock) {
     held_at_exit = take(key);
@@ -231,9 +227,7 @@ static void row_exit_while_another_thread_asks(void) {
 }
 
 static void exit_after_own_use_of_openssl(void) {
-#ifdef TICKETING_WITH_NATIVE
     CHECK(OPENSSL_init_ssl(0, NULL) == 1); /* OpenSSL will clean itself up before the client releases. */
-#endif
     locks = ticketing_open();
     take(key);
 }
@@ -303,7 +297,6 @@ static void exit_in_a_wait(void) {
 }
 
 static void row_signals_exit_in_a_handler(void) {
-    if (!runs_on("native")) return;
     run_program(exit_in_a_wait);
     expect_free(key);
 }
@@ -317,7 +310,7 @@ static void row_signals_no_sigpipe(void) {
         struct sockaddr_storage address;
         socklen_t size = sizeof address;
         bool is_socket = getsockname(descriptor, (struct sockaddr *)&address, &size) == 0;
-        if (is_socket && (address.ss_family == AF_INET) == runs_on("native")) shutdown(descriptor, SHUT_WR);
+        if (is_socket && address.ss_family == AF_INET) shutdown(descriptor, SHUT_WR);
     }
     ticketing_release(held);
     expect_free(key);
@@ -392,6 +385,15 @@ static void row_blocked_runtime(void) {
     expect_free(key);
     kill(child, SIGCONT);
     expect_success(child);
+}
+
+static int frozen;
+
+/* Replaces the function of the C library, as test libraries do. */
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    if (!frozen) return (int)syscall(SYS_clock_gettime, clock, time);
+    *time = (struct timespec){1, 0};
+    return 0;
 }
 
 static void row_fake_clocks(void) {

@@ -1,5 +1,7 @@
-/* ticketing_once. It runs on both transports against a real server, and on the stand-in. */
+/* ticketing_once. It runs against a real server, and on the stand-in. */
 #include "rig.h"
+
+#include "../src/client.h"
 
 static const int64_t scheduled = 4102444800 + 59; /* in the first minute of the year 2100 */
 static ticketing_once_options options = {.round = 60, .scheduled = &scheduled};
@@ -35,38 +37,41 @@ static int close_client(const ticketing_run *run, void *client) {
 }
 
 static void a_lost_lead_is_reported(void) {
-    ticketing *client = runs_on("memory") ? ticketing_open_memory() : ticketing_open();
+    ticketing *client = open_client();
     options.no_overlap = 1;
     CHECK(ticketing_once(client, key, &options, close_client, client).outcome == TICKETING_ONCE_LEAD_LOST);
 }
 
-static void keep_pid(void *pid, ticketing_log_level level, const char *line) {
-    (void)level;
-    sscanf(line, "`ticketing pipe` has started as process %d", (int *)pid);
-}
+static const struct transport *stand_in;
+static bool ends_window;
 
-static int kill_the_pipe(const ticketing_run *run, void *pid) {
-    CHECK(*(int *)pid > 0 && kill(*(int *)pid, SIGKILL) == 0);
-    EVENTUALLY(ticketing_run_left(run) == 0);
-    return 0;
-}
-
-static void a_job_that_its_pipe_has_stopped_is_no_success(void) {
-    if (!runs_on("pipe")) return;
-    int pid = 0;
-    ticketing *client = ticketing_open_with(&(ticketing_options){.log = keep_pid, .log_argument = &pid});
-    options.no_overlap = 1;
-    CHECK(ticketing_once(client, key, &options, kill_the_pipe, &pid).outcome == TICKETING_ONCE_LEAD_LOST);
-    ticketing_close(client);
+/* Stands for a pause of the program: each lead has ended when its grant is read, and perhaps the window has too. */
+static void ask_and_pause(ticketing_lock *lock) {
+    static ticketing_lock *round_lock;
+    stand_in->ask(lock);
+    if (!lock->terms.leads) {
+        round_lock = lock;
+        return;
+    }
+    lock->end = read_clock();
+    if (ends_window) round_lock->end = read_clock();
 }
 
 static void a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too(void) {
-    if (!runs_on("pipe")) return;
-    ticketing *client = ticketing_open_with(&(ticketing_options){.binary = "../testdata/late-pipe"});
+    if (!in_memory()) return;
+    static struct transport pausing;
+    int cancel_state = enter(locks);
+    CHECK(start_transport(locks));
+    stand_in = locks->transport;
+    pausing = *stand_in;
+    pausing.ask = ask_and_pause;
+    locks->transport = &pausing;
+    leave(locks, cancel_state);
+
     options.window = 200;
-    CHECK(run_on(client) == TICKETING_ONCE_RAN);
-    CHECK(strstr(ticketing_once(client, "late", &options, count_run, NULL).reason, "the window ended"));
-    ticketing_close(client);
+    CHECK(run_on(locks) == TICKETING_ONCE_RAN);
+    ends_window = true;
+    CHECK(strstr(ticketing_once(locks, "late", &options, count_run, NULL).reason, "the window ended"));
 }
 
 static int hang(const ticketing_run *run, void *started) {
@@ -104,7 +109,7 @@ static void errors_are_no_skips(void) {
     CHECK(ticketing_once(locks, key, &options, NULL, NULL).outcome == TICKETING_ONCE_INVALID);
     ticketing_once_options monthly = {.round = 2629746}; /* std::chrono::months(1) */
     CHECK(strstr(ticketing_once(locks, key, &monthly, count_run, NULL).reason, "months and years differ"));
-    if (runs_on("memory")) return;
+    if (in_memory()) return;
     ticketing *client = ticketing_open_with(&(ticketing_options){.token = "wrong"});
     ticketing_once_result result = ticketing_once(client, key, &options, count_run, NULL);
     CHECK(result.outcome == TICKETING_ONCE_MISCONFIGURED && strstr(result.reason, "perhaps on no instance"));
@@ -115,7 +120,6 @@ int main(void) {
     const struct test tests[] = {
         TEST(a_failed_job),
         TEST(a_lost_lead_is_reported),
-        TEST(a_job_that_its_pipe_has_stopped_is_no_success),
         TEST(a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too),
         TEST(a_cancelled_job_counts_as_failed),
         TEST(errors_are_no_skips),

@@ -98,7 +98,7 @@ int main(int count, char **arguments) {
     if (!on_redis && strcmp(arguments[1], "ticketing") != 0) fail(usage);
     if (caller_count < 1 || caller_count > MAX_CALLERS) fail(usage);
 
-    locks = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
+    locks = ticketing_open();
     for (long i = 0; i < caller_count; i++) {
         snprintf(callers[i].key, sizeof callers[i].key, "bench-c-%d-%d", (int)getpid(), (int)i);
         if (pthread_create(&callers[i].thread, NULL, on_redis ? call_redis : call_ticketing, &callers[i]) != 0)

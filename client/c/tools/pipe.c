@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #ifndef CLOCK_BOOTTIME
@@ -222,11 +223,18 @@ static void show_warning(void *argument, ticketing_log_level level, const char *
     if (level == TICKETING_LOG_WARNING) fprintf(stderr, "%s\n", line);
 }
 
+/* A word without a constant becomes a number that the library must refuse. */
+static ticketing_transport parse_transport(const char *word) {
+    if (!word || strcasecmp(word, "auto") == 0) return TICKETING_AUTO;
+    if (strcasecmp(word, "native") == 0) return TICKETING_NATIVE;
+    return (ticketing_transport)(TICKETING_NATIVE + 1);
+}
+
 static ticketing *open_client(char **words) {
     const char *transport = setting(words, "TICKETING_TRANSPORT=");
-    if (!transport || is(transport, "memory")) return ticketing_open_memory();
+    if (transport && is(transport, "memory")) return ticketing_open_memory();
     return ticketing_open_with(&(ticketing_options){
-        .transport = is(transport, "pipe") ? TICKETING_PIPE : TICKETING_NATIVE,
+        .transport = parse_transport(transport),
         .addrs = setting(words, "TICKETING_ADDRS="),
         .token = setting(words, "TICKETING_TOKEN="),
         .name = setting(words, "TICKETING_NAME="),
@@ -249,11 +257,7 @@ static void perform_on_request(const char *verb, const char *id) {
     } else if (is(verb, "time")) {
         printf("%s time %.3f\n", id, request->run ? ticketing_run_left(request->run) : ticketing_left(request->lock));
     } else if (is(verb, "leave")) {
-        ticketing_outcome outcome = ticketing_leave_to_lease(request->lock);
-        if (outcome == TICKETING_BUSY) /* It has no other cause here, and the lock keeps its own reason. */
-            printf("%s busy misconfigured\n", id);
-        else
-            say_outcome(id, outcome, request->lock);
+        say_outcome(id, ticketing_leave_to_lease(request->lock), request->lock);
     } else if (is(verb, "release") || is(verb, "finish") || is(verb, "fail")) {
         request->fails = is(verb, "fail");
         request->is_over = true;
@@ -293,7 +297,7 @@ static void perform(char *line) {
 int main(int count, char **arguments) {
     shows_warnings = count > 1 && is(arguments[1], "--warnings");
     setvbuf(stdout, NULL, _IOLBF, 0);
-    clients[0] = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
+    clients[0] = ticketing_open();
     puts("ticketing 1");
 
     char *line = NULL;

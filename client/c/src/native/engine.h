@@ -1,4 +1,4 @@
-/* The native transport: it runs a broker, which decides and never waits, for threads that block.
+/* The client's way to the servers: it runs a broker, which decides and never waits, for threads that block.
  *
  * These files decide. They have no socket, clock or thread: the time and the bytes are parameters.
  *

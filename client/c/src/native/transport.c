@@ -1,4 +1,4 @@
-/* What the threads of the program do in the native transport. engine.h has the theory of operation. */
+/* What the threads of the program do to reach the servers. engine.h has the theory of operation. */
 #include "crypto.h"
 #include "engine.h"
 #include "hold.h"
@@ -223,11 +223,6 @@ static bool start_engine(struct engine *engine, char *const *environment) {
     int bell[2];
     if (!open_private_pair(bell)) return note_problem(client, false, "no socket: %s", strerror(errno));
     memcpy(engine->bell, bell, sizeof bell);
-    *client->warning = '\0';
-    if (*engine->settings.unknown) {
-        append_part(client->warning, sizeof client->warning, "", "unknown variables are ignored");
-        append_part(client->warning, sizeof client->warning, ": ", engine->settings.unknown);
-    }
     return start_thread(&engine->thread, run_engine, engine) || note_problem(client, false, "no thread for the client");
 }
 
