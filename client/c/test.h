@@ -36,7 +36,7 @@ static inline void await_note(int *flag) {
 
 static inline void expect_loss(ticketing_lock *l) {
     int ended = 0;
-    ticketing_on_end(l, note, &ended);
+    ticketing_add_on_end(l, note, &ended);
     await_note(&ended);
     CHECK(ticketing_left(l) == 0);
     CHECK(ticketing_release(l) == TICKETING_NOT_HELD);

@@ -132,9 +132,6 @@ double ticketing_holder_left(ticketing_lock *);
  * `argument` is added to the earlier ones, and NULL removes them all. */
 void ticketing_add_on_end(ticketing_lock *, void (*call)(void *), void *argument);
 
-/* Is ticketing_add_on_end, but removes the earlier pairs first, so that the program may free their arguments. */
-void ticketing_on_end(ticketing_lock *, void (*call)(void *), void *argument);
-
 /* The latest outcome, in words. Valid until ticketing_release. */
 const char *ticketing_reason(const ticketing_lock *);
 
@@ -177,7 +174,7 @@ typedef struct {
     const char *name;     /* of the job, which fences its writes on this key */
     int64_t round;        /* the start of the round, in seconds since 1970 */
     uint64_t token;       /* the fencing token */
-    ticketing_lock *lead; /* for ticketing_on_end; NULL without no_overlap. Do not release it. */
+    ticketing_lock *lead; /* for ticketing_add_on_end; NULL without no_overlap. Do not release it. */
 } ticketing_run;
 
 /* For how many seconds the job may go on: ticketing_left of its lead, or TICKETING_FOREVER without no_overlap. */

@@ -131,11 +131,6 @@ void ticketing_add_on_end(ticketing_lock *lock, void (*call)(void *), void *argu
     leave(lock->client, cancel_state);
 }
 
-void ticketing_on_end(ticketing_lock *lock, void (*call)(void *), void *argument) {
-    ticketing_add_on_end(lock, NULL, NULL);
-    ticketing_add_on_end(lock, call, argument);
-}
-
 static bool is_held(const ticketing_lock *lock) {
     return current_outcome(lock) == TICKETING_GRANTED && !lock->releasing;
 }

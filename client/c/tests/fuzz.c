@@ -27,10 +27,10 @@ static void fuzz_settings(struct span bytes) {
         CHECK(!parse_address(span_of(first->text), &again) && strcmp(again.text, first->text) == 0);
     }
     buffer_free(&addresses);
-    struct secret secret = {0};
-    CHECK(secret_of_file(bytes, &secret) || secret.clean.size > 0);
+    struct buffer secret = {0};
+    CHECK(secret_of_file(bytes, &secret) || secret.size > 0);
     secret_of_variable(bytes, &secret);
-    secret_free(&secret);
+    buffer_free(&secret);
     for (const char *byte = escape(shown, sizeof shown, bytes, true); *byte; byte++) CHECK((unsigned char)*byte >= ' ');
 
     struct pem_reader reader;

@@ -104,8 +104,7 @@ static void every_callback_is_called_once(void) {
     ticketing_add_on_end(lock, count_call, &calls[1]);
     ticketing_add_on_end(lock, count_call, &calls[2]);
     ticketing_add_on_end(lock, count_call, &calls[1]);
-    ticketing_on_end(lead, count_call, &calls[0]);
-    ticketing_on_end(lead, count_call, &calls[3]);
+    ticketing_add_on_end(lead, count_call, &calls[3]);
     ticketing_close(client);
     CHECK(calls[0] == 0 && calls[1] == 1 && calls[2] == 1 && calls[3] == 1);
     ticketing_release(lock);
@@ -124,7 +123,7 @@ static void a_callback_that_calls_the_library_aborts(void) {
         dup2(errors[1], STDERR_FILENO);
         locks = open_client();
         ticketing_lock *lock = ticketing_ask(locks, key, 60, 2);
-        ticketing_on_end(lock, release_lock, lock);
+        ticketing_add_on_end(lock, release_lock, lock);
         for (;;) pause();
     }
     close(errors[1]);
@@ -202,7 +201,7 @@ static const char *log_of_a_lost_lead(void) {
     ticketing *client = ticketing_open_with(&(ticketing_options){.log = keep_line, .log_argument = lines});
     int ended = 0;
     ticketing_lock *lead = ticketing_lead_with_limit(client, name, 60, 30, 1);
-    ticketing_on_end(lead, note, &ended);
+    ticketing_add_on_end(lead, note, &ended);
     await_note(&ended);
     ticketing_release(lead);
     ticketing_close(client);

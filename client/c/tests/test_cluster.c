@@ -35,7 +35,7 @@ static void expect_a_callback_after_the_cleanup(void) {
     locks = ticketing_open();
     ticketing_lock *lock = granted(ask("left-at-cleanup"));
     CHECK(ticketing_leave_to_lease(lock) == TICKETING_GRANTED);
-    ticketing_on_end(lock, note, &has_ended);
+    ticketing_add_on_end(lock, note, &has_ended);
 }
 
 /* The program has used OpenSSL first, so OpenSSL cleans itself up before the client's destructor runs. */

@@ -21,7 +21,7 @@ static void row_fork(void) {
     ticketing_lock *held = take(key), *lead = granted(ticketing_lead(locks, key, 60, 200));
     ticketing_lock *asked = ticketing_ask(locks, key, 60, 30);
     int ended = 0;
-    ticketing_on_end(lead, note, &ended);
+    ticketing_add_on_end(lead, note, &ended);
     pid_t child = fork();
     if (child == 0) {
         alarm(60);
@@ -51,7 +51,7 @@ static void stop_program(void *unused) {
 static void row_fork_and_exec(void) {
     if (has_thread_sanitizer) return;
     ticketing_lock *lead = granted(ticketing_lead(locks, key, 60, 200));
-    ticketing_on_end(lead, stop_program, NULL);
+    ticketing_add_on_end(lead, stop_program, NULL);
     pid_t pid = fork();
     if (pid == 0) {
         sleep_ms(20);
@@ -349,7 +349,7 @@ static void row_close(void) {
     pthread_t thread;
     void *result;
     pthread_create(&thread, NULL, wait_for, asked);
-    ticketing_on_end(lead, note, &ended);
+    ticketing_add_on_end(lead, note, &ended);
     CHECK(ticketing_leave_to_lease(left) == TICKETING_GRANTED);
     ticketing_close(locks);
     locks = NULL;

@@ -30,7 +30,7 @@ static void a_failed_job(void) {
 
 static int close_client(const ticketing_run *run, void *client) {
     int ended = 0;
-    ticketing_on_end(run->lead, note, &ended);
+    ticketing_add_on_end(run->lead, note, &ended);
     ticketing_close(client);
     CHECK(noted(&ended) && ticketing_run_left(run) == 0);
     return 0;

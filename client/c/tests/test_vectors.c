@@ -104,11 +104,11 @@ static bool refuses_server(void) {
 static bool is_expected_error(const char *problem) { return field("error").bytes && strstr(problem, text("error")); }
 
 static bool reads_secret(void) {
-    struct secret secret = {0};
+    struct buffer secret = {0};
     const char *problem =
         field("hex").bytes ? secret_of_file(field("hex"), &secret) : secret_of_variable(field("text"), &secret);
     if (problem) return is_expected_error(problem);
-    return holds(&secret.clean, "clean") & holds(&secret.written, "written") && !field("error").bytes;
+    return holds(&secret, "clean") && !field("error").bytes;
 }
 
 static bool cleans_value(void) { return spans_equal(clean_value(field("text")), field("value")); }
@@ -144,13 +144,13 @@ static bool follows_path(void) {
     struct settings settings;
     char problem[MESSAGE_BYTES];
     bool is_usable = read_variables(&settings, problem, (const char *[]){"TICKETING_TOKEN_FILE", text("path"), NULL});
-    bool passes = is_usable ? spans_equal(buffer_span(&settings.secret.clean), span_of(text("secret")))
+    bool passes = is_usable ? spans_equal(buffer_span(&settings.secret), span_of(text("secret")))
                             : is_expected_error(problem);
     const char *contents[] = {"new", ""}; /* While the file cannot be used, the last secret stays. */
     for (size_t i = 0; field("file").bytes && i < COUNT_OF(contents); i++) {
         write_file(text("file"), span_of(contents[i]));
         refresh_settings(&settings);
-        passes = passes && spans_equal(buffer_span(&settings.secret.clean), span_of("new"));
+        passes = passes && spans_equal(buffer_span(&settings.secret), span_of("new"));
     }
     free_settings(&settings);
     return passes;
@@ -232,7 +232,7 @@ static void a_pipe_is_read_once(void) {
         struct settings settings;
         CHECK(read_variables(&settings, problem, (const char *[]){"TICKETING_TOKEN_FILE", path, NULL}));
         refresh_settings(&settings);
-        CHECK(spans_equal(buffer_span(&settings.secret.clean), span_of("s3cret")));
+        CHECK(spans_equal(buffer_span(&settings.secret), span_of("s3cret")));
         free_settings(&settings);
     }
 }

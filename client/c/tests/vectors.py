@@ -42,7 +42,7 @@ def save(content):
 
 
 def first_secret(case):
-    return {**case, "clean": (case.get("clean") or [""])[0], "written": (case.get("written") or [""])[0]}
+    return {**case, "clean": (case.get("clean") or [""])[0]}
 
 
 def without_zeros_before_ports(case):

@@ -98,7 +98,7 @@ static void follow(struct request *request) {
     double told = deadline_of(request);
     request->is_granted = true;
     printf("%s granted %" PRIu64 " %.3f\n", request->words[1], ticketing_token(request->lock), told);
-    ticketing_on_end(request->lock, tell_end, request);
+    ticketing_add_on_end(request->lock, tell_end, request);
     while (is(request->words[0], "lead") && !request->is_over) {
         double deadline = deadline_of(request);
         if (deadline == 0) break;
@@ -138,7 +138,7 @@ static int work(const ticketing_run *run, void *argument) {
     pthread_mutex_lock(&mutex);
     request->run = run;
     printf("%s running %" PRIu64 " %" PRId64 " %s\n", request->words[1], run->token, run->round, run->name);
-    if (run->lead) ticketing_on_end(run->lead, tell_end, request);
+    if (run->lead) ticketing_add_on_end(run->lead, tell_end, request);
     while (!request->is_over) pthread_cond_wait(&request->changed, &mutex);
     pthread_mutex_unlock(&mutex);
     return request->fails;

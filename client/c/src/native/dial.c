@@ -31,7 +31,7 @@ INTERNAL void dial_start(struct router *router, struct peer *peer, double now) {
     }
 }
 
-static void connect_to(struct router *router, struct peer *peer, const char target[TARGET_BYTES], bool written_secret) {
+static void connect_to(struct router *router, struct peer *peer, const char target[TARGET_BYTES]) {
     struct connection *connection = calloc(1, sizeof *connection);
     if (!connection) {
         set_failure(&peer->dial.failure, false, "no memory");
@@ -39,7 +39,6 @@ static void connect_to(struct router *router, struct peer *peer, const char targ
     }
     connection->id = ++router->last_connection_id;
     connection->peer = peer;
-    connection->written_secret = written_secret;
     memcpy(connection->target, target, TARGET_BYTES);
     list_append(&router->connections, &connection->node, connection);
     peer->dial.handshakes++;
@@ -49,7 +48,7 @@ static void connect_to(struct router *router, struct peer *peer, const char targ
 static void connect_to_random_target(struct router *router, struct peer *peer) {
     struct targets *untried = &peer->dial.untried;
     size_t chosen = (size_t)(random_fraction(router) * (double)untried->count);
-    connect_to(router, peer, untried->hosts[chosen], false);
+    connect_to(router, peer, untried->hosts[chosen]);
     memmove(untried->hosts[chosen], untried->hosts[--untried->count], TARGET_BYTES);
 }
 
@@ -70,28 +69,20 @@ INTERNAL void dial_welcomed(struct router *router, struct connection *connection
     dial->found = connection;
 }
 
-static void drop_from_dial(struct router *router, struct connection *connection) {
+INTERNAL void dial_failed(struct router *router, struct connection *connection, const struct failure *failure) {
     struct dial *dial = &connection->peer->dial;
     if (connection == dial->found)
         dial->found = NULL;
     else
         dial->handshakes--;
     close_connection(router, connection);
-}
 
-INTERNAL void dial_failed(struct router *router, struct connection *connection, const struct failure *failure) {
-    struct failure *all = &connection->peer->dial.failure;
-    drop_from_dial(router, connection);
+    struct failure *all = &dial->failure;
     if (all->refused) return;
     if (failure->refused)
         *all = *failure;
     else if (!strstr(all->text, failure->text))
         append_part(all->text, sizeof all->text, "; ", failure->text);
-}
-
-INTERNAL void dial_try_written_secret(struct router *router, struct connection *connection) {
-    connect_to(router, connection->peer, connection->target, true);
-    drop_from_dial(router, connection);
 }
 
 static void finish_dial(struct router *router, struct peer *peer) {

@@ -19,8 +19,4 @@ INTERNAL bool follow_file(struct followed_file *, const char *value, char proble
 INTERNAL bool refresh_file(struct followed_file *);
 INTERNAL void forget_file(struct followed_file *);
 
-/* Appends the content as UTF-8 if it is UTF-16, and otherwise returns false. Without a byte order mark, UTF-16 is
- * recognised only if it has no character above U+00FF. */
-INTERNAL bool decode_utf16(struct span content, struct buffer *text);
-
 #endif

@@ -51,10 +51,8 @@ static bool prepare_link(struct connection *connection, const struct settings *s
     link->socket = -1;
     link->has_tls = settings->tls != NULL;
 
-    struct span clean = buffer_span(&settings->secret.clean), written = buffer_span(&settings->secret.written);
-    buffer_append(&link->secret, connection->written_secret ? written : clean);
+    buffer_append(&link->secret, buffer_span(&settings->secret));
     if (link->secret.failed) return set_failure(failure, false, "no memory");
-    link->has_other_secret = !connection->written_secret && !spans_equal(clean, written);
     link->handshake.secret = buffer_span(&link->secret);
     link->handshake.name = span_of(settings->name);
     link->handshake.binding = make_span(link->tls.binding, link->has_tls ? BINDING_BYTES : 0);
@@ -124,11 +122,9 @@ static void shake_hands(struct broker *broker, struct connection *connection, do
     broker_wake_by(broker, now);
     if (state == HANDSHAKE_WELCOMED) {
         dial_welcomed(&broker->router, connection, &link->handshake.welcome);
-    } else if (state == HANDSHAKE_SECRET_REFUSED && link->has_other_secret) {
-        dial_try_written_secret(&broker->router, connection);
     } else {
         if (state == HANDSHAKE_SECRET_REFUSED)
-            append_part(failure->text, sizeof failure->text, "; ", secret_advice(trim(link->handshake.secret)));
+            append_part(failure->text, sizeof failure->text, "; ", secret_advice(link->handshake.secret));
         fail_link(broker, connection, failure, now);
     }
 }

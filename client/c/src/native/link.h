@@ -14,9 +14,8 @@ struct link {
     bool is_connected; /* TCP has connected. */
     bool has_tls;
     struct tls_session tls;
-    struct buffer unsent;  /* encrypted bytes that the socket has not taken yet */
-    struct buffer secret;  /* that the handshake proves */
-    bool has_other_secret; /* The secret was written with white space around it, which is tried next. */
+    struct buffer unsent; /* encrypted bytes that the socket has not taken yet */
+    struct buffer secret; /* that the handshake proves */
     struct handshake handshake;
     char received[RECEIVE_BYTES];
 };

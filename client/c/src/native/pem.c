@@ -19,13 +19,11 @@ static void append_replacing(struct buffer *out, struct span text, const char *o
 
 INTERNAL void pem_open(struct pem_reader *reader, struct span content) {
     *reader = (struct pem_reader){0};
-    struct buffer decoded = {0}, unmarked = {0};
-    if (decode_utf16(content, &decoded)) content = buffer_span(&decoded);
+    struct buffer unmarked = {0};
     append_replacing(&unmarked, content, "\xef\xbb\xbf", "");
     /* A file that ends without a line break runs into the next one under cat(1). */
     append_replacing(&reader->text, buffer_span(&unmarked), PEM_DASHES PEM_BEGIN, PEM_DASHES "\n" PEM_BEGIN);
     reader->rest = buffer_span(&reader->text);
-    buffer_free(&decoded);
     buffer_free(&unmarked);
 }
 

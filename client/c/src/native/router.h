@@ -80,7 +80,6 @@ struct connection {
     enum connection_state state;
     struct peer *peer; /* NULL once it is closed */
     char target[TARGET_BYTES];
-    bool written_secret; /* It proves the secret as it was written, and not trimmed. */
     struct welcome welcome;
     /* The leader that the node has named last. It is empty for none. */
     char names[ADDRESS_BYTES];
@@ -186,9 +185,6 @@ INTERNAL void dial_start(struct router *, struct peer *, double now);
 INTERNAL double dial_advance(struct router *, struct peer *, double now);
 INTERNAL void dial_welcomed(struct router *, struct connection *, const struct welcome *);
 INTERNAL void dial_failed(struct router *, struct connection *, const struct failure *);
-
-/* Replaces a connection whose trimmed secret was refused by one that proves the secret as it was written. */
-INTERNAL void dial_try_written_secret(struct router *, struct connection *);
 
 /* Says why no node was found, or none yet. */
 INTERNAL struct failure dial_failure(const struct peer *);

@@ -4,33 +4,23 @@
 static const char has_nul[] =
     "a secret has a NUL byte; save it as UTF-8 text, or make a new one with `ticketing gen-token`";
 
-INTERNAL void secret_free(struct secret *secret) {
-    buffer_free(&secret->clean);
-    buffer_free(&secret->written);
-}
-
-static const char *replace_secret(struct secret *secret, struct span clean, struct span written) {
-    struct secret next = {0};
-    buffer_append(&next.clean, clean);
-    buffer_append(&next.written, written);
-    if (next.clean.failed || next.written.failed) {
-        secret_free(&next);
-        return "no memory";
-    }
-    secret_free(secret);
+static const char *replace_secret(struct buffer *secret, struct span text) {
+    struct buffer next = {0};
+    buffer_append(&next, text);
+    if (next.failed) return "no memory";
+    buffer_free(secret);
     *secret = next;
     return NULL;
 }
 
-INTERNAL const char *secret_of_variable(struct span text, struct secret *secret) {
+INTERNAL const char *secret_of_variable(struct span text, struct buffer *secret) {
     /* A blank value is more often a template that failed than a wish to go without a secret. */
     if (text.size > 0 && trim(text).size == 0) return "it is blank; fill it in, or unset it";
     if (memchr(text.bytes, '\0', text.size)) return has_nul;
     for (struct span rest = text; trim(rest).size > 0;) {
         if (trim(cut(&rest, ",")).size == 0) return "one of its secrets is empty; remove it, or fill it in";
     }
-    struct span first = cut(&text, ",");
-    return replace_secret(secret, trim(first), first);
+    return replace_secret(secret, trim(cut(&text, ",")));
 }
 
 static bool is_utf8(struct span text) {
@@ -42,55 +32,35 @@ static bool is_utf8(struct span text) {
     return true;
 }
 
-struct secret_line {
-    struct span clean, written;
-};
-
 /* What a file has apart from blank lines. */
 struct secret_lines {
     size_t count;
-    struct secret_line first, first_uncommented;
+    struct span first, first_uncommented;
 };
 
-static struct secret_lines find_secret_lines(struct span text, bool has_written_form) {
+static struct secret_lines find_secret_lines(struct span text) {
     struct secret_lines lines = {0};
-    const char *separators = is_utf8(text) ? "\r" : ""; /* Among random bytes, a CR is a byte like any other. */
+    const char *separators = is_utf8(text) ? "\r\n" : "\n"; /* Among random bytes, a CR is a byte like any other. */
     while (text.size > 0) {
-        const char *end = text.bytes + text.size;
-        struct span written = cut(&text, "\n");
-        if (written.bytes + written.size < end && ends_with(written, "\r")) written.size--;
-        bool is_first_part = true;
-        for (struct span rest = written; rest.size > 0;) {
-            struct span clean = trim(cut(&rest, separators));
-            if (clean.size == 0) continue;
-            struct secret_line line = {clean, has_written_form && is_first_part ? written : clean};
-            if (lines.count++ == 0) lines.first = line;
-            if (lines.first_uncommented.clean.size == 0 && !starts_with(clean, "#")) lines.first_uncommented = line;
-            is_first_part = false;
-        }
+        struct span line = trim(cut(&text, separators));
+        if (line.size == 0) continue;
+        if (lines.count++ == 0) lines.first = line;
+        if (lines.first_uncommented.size == 0 && !starts_with(line, "#")) lines.first_uncommented = line;
     }
     return lines;
 }
 
-static const char *secret_of_text(struct span text, bool has_written_form, struct secret *secret) {
+INTERNAL const char *secret_of_file(struct span text, struct buffer *secret) {
     if (memchr(text.bytes, '\0', text.size)) return has_nul;
-    struct secret_lines lines = find_secret_lines(text, has_written_form);
+    struct secret_lines lines = find_secret_lines(text);
     if (lines.count == 0) return "0 lines that are not blank; write one secret per line";
 
     /* A secret may begin with "#" if it stands alone. Words above a blank line are a template without its secret. */
     bool has_one_line = !contains(make_span(text.bytes, text.size - 1), "\n");
-    bool stands_alone = lines.count == 1 && (has_one_line || !contains_any(lines.first.clean, " \t"));
-    struct secret_line line = stands_alone ? lines.first : lines.first_uncommented;
-    if (line.clean.size == 0) return "it has only comments, which begin with #; write one secret per line";
-    return replace_secret(secret, line.clean, line.written);
-}
-
-INTERNAL const char *secret_of_file(struct span content, struct secret *secret) {
-    struct buffer decoded = {0};
-    if (!decode_utf16(content, &decoded)) return secret_of_text(content, true, secret);
-    const char *problem = decoded.failed ? "no memory" : secret_of_text(buffer_span(&decoded), false, secret);
-    buffer_free(&decoded);
-    return problem;
+    bool stands_alone = lines.count == 1 && (has_one_line || !contains_any(lines.first, " \t"));
+    struct span line = stands_alone ? lines.first : lines.first_uncommented;
+    if (line.size == 0) return "it has only comments, which begin with #; write one secret per line";
+    return replace_secret(secret, line);
 }
 
 static bool has_quote(struct span text, bool (*has)(struct span, const char *)) {

@@ -6,17 +6,11 @@
 
 enum { MAX_SECRET_FILE_BYTES = 64 << 10 };
 
-struct secret {
-    struct buffer clean;
-    struct buffer written; /* with the white space around it, as a server knows it that does not trim */
-};
-
 /* These return NULL and replace the secret, or return what is wrong and leave the secret as it is. */
-INTERNAL const char *secret_of_variable(struct span text, struct secret *);
-INTERNAL const char *secret_of_file(struct span content, struct secret *);
+INTERNAL const char *secret_of_variable(struct span text, struct buffer *secret);
+INTERNAL const char *secret_of_file(struct span content, struct buffer *secret);
 
 /* Says what to look at after a server has refused the secret. */
 INTERNAL const char *secret_advice(struct span clean);
-INTERNAL void secret_free(struct secret *);
 
 #endif

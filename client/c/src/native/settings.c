@@ -123,7 +123,7 @@ INTERNAL void refresh_settings(struct settings *settings) {
 INTERNAL void free_settings(struct settings *settings) {
     buffer_free(&settings->addresses);
     forget_file(&settings->secret_file);
-    secret_free(&settings->secret);
+    buffer_free(&settings->secret);
     forget_file(&settings->tls_files.ca);
     forget_file(&settings->tls_files.certificate);
     forget_file(&settings->tls_files.key);

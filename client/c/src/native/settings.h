@@ -10,7 +10,7 @@ struct settings {
     struct buffer addresses;       /* each a struct address */
     char name[MAX_NAME_BYTES + 1]; /* what operators see as the holder */
     struct followed_file secret_file;
-    struct secret secret;
+    struct buffer secret;
     struct tls_files tls_files;
     bool insecure;
     SSL_CTX *tls;                /* NULL for plaintext */

@@ -5,7 +5,7 @@
 #include <openssl/err.h>
 
 #define NO_BLOCK(label)                                                                                                \
-    "the file has no usable block `-----BEGIN " label "-----`; it must be in PEM, with its line breaks"
+    "the file has no usable block `-----BEGIN " label "-----`; it must be PEM, saved as UTF-8 with its line breaks"
 
 /* Returns NULL unless the block is exactly one certificate. */
 static X509 *parse_certificate(const struct buffer *der) {
