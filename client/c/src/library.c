@@ -32,7 +32,6 @@
 #include "native/lookup.c"
 #include "native/names.c"
 #include "native/obstacles.c"
-#include "native/pem.c"
 #include "native/releases.c"
 #include "native/router.c"
 #include "native/seats.c"

@@ -32,11 +32,6 @@ static void fuzz_settings(struct span bytes) {
     secret_of_variable(bytes, &secret);
     buffer_free(&secret);
     for (const char *byte = escape(shown, sizeof shown, bytes, true); *byte; byte++) CHECK((unsigned char)*byte >= ' ');
-
-    struct pem_reader reader;
-    pem_open(&reader, bytes);
-    while (pem_next(&reader)) CHECK(reader.der.size <= bytes.size);
-    pem_close(&reader);
 }
 
 /* Gives a connection raw bytes, or a reply about one of the newest owners. */

@@ -55,7 +55,10 @@ static bool has_expected_result(void) {
     }
     free_settings(&settings);
     if (*text("refusal") && strstr(message, text("refusal"))) return true;
-    return is("result", result) && strstr(message, text("says"));
+    if (is("may_connect", "1") && strcmp(result, "connects") == 0) return true;
+    if (is("result", result) && strstr(message, text("says"))) return true;
+    fprintf(stderr, "%s: %s\n", result, message);
+    return false;
 }
 
 static void copy_file(const char *from, const char *to) {

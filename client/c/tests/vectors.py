@@ -70,7 +70,8 @@ def certificate_case(case, blocks):
         if name in case
     }
     server = save("".join(blocks[name] for name in [*case["server"], "server_key"]).encode())
-    return {**case, **files, "server": server, "refusal": case.get("refused_by", {}).get("c", "")}
+    refusal = case.get("refused_by", {}).get("c", "")
+    return {**case, **files, "server": server, "refusal": refusal, "may_connect": "c" in case.get("accepted_by", [])}
 
 
 def main():

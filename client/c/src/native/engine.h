@@ -10,7 +10,7 @@
  *
  * These read settings, and wait.
  *
- *     settings, names, address, secret, files, pem     what the variables say
+ *     settings, names, address, secret, files          what the variables say
  *     crypto, tls, tls_context, identity               OpenSSL
  *     link, lookup                                     sockets and names
  *     engine, transport                                the background thread, and what the callers do

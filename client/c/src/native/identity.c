@@ -20,36 +20,18 @@ INTERNAL bool server_name(const char *host, char name[HOST_BYTES]) {
     return true;
 }
 
-/* A wildcard stands for the whole first label. A host that is no valid name must be in the certificate as it is. */
-static bool matches_name(struct span pattern, const char *host) {
-    char name[HOST_BYTES];
-    if (is_word(pattern, host)) return true;
-    if (!server_name(host, name)) return false;
-    const char *parent = strchr(name, '.');
-    return is_word(pattern, name) || (parent && starts_with(pattern, "*") && is_word(span_from(pattern, 1), parent));
-}
-
-static bool matches_ip(struct span certified, const unsigned char ip[16]) {
-    static const unsigned char ipv4_prefix[12] = {[10] = 0xff, [11] = 0xff};
-    if (certified.size == 16) return memcmp(certified.bytes, ip, 16) == 0;
-    return certified.size == 4 && memcmp(ip, ipv4_prefix, 12) == 0 && memcmp(certified.bytes, ip + 12, 4) == 0;
-}
-
 /* Reports whether the host is among the subject alternative names. The certificate's CN does not count. */
 static bool is_certified(X509 *certificate, const char *host) {
+    static const unsigned char ipv4_prefix[12] = {[10] = 0xff, [11] = 0xff};
     unsigned char ip[16];
-    bool is_address = parse_ip(span_of(host), ip);
-    bool found = false;
-    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
-    for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; i++) {
-        int type;
-        const ASN1_STRING *value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, i), &type);
-        if (type != (is_address ? GEN_IPADD : GEN_DNS)) continue;
-        struct span name = make_span((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
-        found = is_address ? matches_ip(name, ip) : matches_name(name, host);
+    if (parse_ip(span_of(host), ip)) {
+        size_t start = memcmp(ip, ipv4_prefix, sizeof ipv4_prefix) == 0 ? sizeof ipv4_prefix : 0;
+        return X509_check_ip(certificate, ip + start, sizeof ip - start, 0) == 1;
     }
-    GENERAL_NAMES_free(names);
-    return found;
+    /* OpenSSL gets only valid names. It would take ".example.com" for any name in that domain. */
+    char name[HOST_BYTES];
+    unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+    return server_name(host, name) && X509_check_host(certificate, name, 0, flags, NULL) == 1;
 }
 
 /* OpenSSL takes a root for a CA by its keyUsage alone. Only version 1 of X.509 has an excuse for that. */

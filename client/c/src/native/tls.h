@@ -2,12 +2,12 @@
 #ifndef TICKETING_TLS_H
 #define TICKETING_TLS_H
 
-#include "pem.h"
+#include "files.h"
 #include "router.h"
 
 #include <openssl/ssl.h>
 
-enum { BINDING_BYTES = 32 };
+enum { BINDING_BYTES = 32, MAX_PEM_FILE_BYTES = 4 << 20 };
 
 struct tls_files {
     struct followed_file ca, certificate, key;
