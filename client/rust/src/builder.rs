@@ -10,17 +10,14 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-/// How the client reaches the servers. The variable is TICKETING_TRANSPORT.
+/// The argument of `Builder::transport`, which has no effect.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Transport {
-    /// Uses the pipe if TICKETING_BINARY is set or `ticketing` is in the PATH, and the native transport otherwise.
     #[default]
     Auto,
-    /// Speaks to the servers from this process. This is faster, and needs the default feature `native`.
     Native,
-    /// Starts `ticketing pipe` as a child process.
-    Pipe,
 }
 
 /// Makes a [`Locks`] with typed settings. Whatever is not set here comes from the environment.
@@ -66,9 +63,8 @@ impl Builder {
 
     /// Turns TLS on, and trusts the CAs in a PEM file (TICKETING_TLS_CA).
     ///
-    /// If TLS is on without this file, the native transport trusts the CAs in SSL_CERT_FILE, or else the system's
-    /// bundle under /etc. It does not read the keychain of macOS. It refuses these certificates, which
-    /// [`Transport::Pipe`] accepts:
+    /// If TLS is on without this file, the client trusts the CAs in SSL_CERT_FILE, or else the system's bundle under
+    /// /etc. It does not read the keychain of macOS. It refuses these certificates, which the Go client accepts:
     ///
     /// | what is refused | example |
     /// |---|---|
@@ -94,19 +90,10 @@ impl Builder {
         self.set("TICKETING_TLS_INSECURE", if is_insecure { "yes" } else { "no" })
     }
 
-    /// Chooses the transport (TICKETING_TRANSPORT).
-    pub fn transport(self, transport: Transport) -> Builder {
-        let word = match transport {
-            Transport::Auto => "auto",
-            Transport::Native => "native",
-            Transport::Pipe => "pipe",
-        };
-        self.set("TICKETING_TRANSPORT", word)
-    }
-
-    /// Sets where the pipe finds the program `ticketing` (TICKETING_BINARY). The default is to search the PATH.
-    pub fn binary(self, file: impl AsRef<Path>) -> Builder {
-        self.set_path("binary", "TICKETING_BINARY", file.as_ref())
+    /// Has no effect, because the client always connects to the servers itself.
+    #[doc(hidden)]
+    pub fn transport(self, _: Transport) -> Builder {
+        self
     }
 
     /// Has `logger` called for each message of the client, in a thread of its own. No message contains a secret.
@@ -120,8 +107,8 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// The error [is misconfigured](Error::is_misconfigured) if an address or a path is empty. The native transport
-    /// also reports every other wrong setting or file here, where the pipe reports it at the first request.
+    /// The error [is misconfigured](Error::is_misconfigured) if a setting or a file is wrong, or an address or a path
+    /// is empty.
     pub fn build(self) -> Result<Locks, Error> {
         if let Some(method) = self.empty {
             return Err(misconfigured(format!(

@@ -71,12 +71,11 @@ pub struct Wakeup {
     pub waker: Option<Waker>,
     watchers: Vec<(u64, Waker)>,
     callbacks: Vec<Callback>,
-    /// The caller has given the claim up, so the callbacks are only dropped, and a grant must be released.
-    pub is_unwanted: bool,
+    /// The caller has given the claim up, so the callbacks are only dropped.
+    is_unwanted: bool,
 }
 
 impl Wakeup {
-    #[cfg(all(feature = "native", unix))]
     pub fn is_empty(&self) -> bool {
         self.thread.is_none() && self.waker.is_none() && self.watchers.is_empty() && self.callbacks.is_empty()
     }
@@ -224,10 +223,6 @@ impl Claim {
 
     pub fn is_past_deadline(&self) -> bool {
         self.is_inherited() || clock::now() >= locked(&self.state).deadline
-    }
-
-    pub fn is_unwanted(&self) -> bool {
-        locked(&self.state).is_unwanted
     }
 
     pub fn is_left(&self) -> bool {

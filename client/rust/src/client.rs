@@ -1,17 +1,14 @@
-//! What a `Locks` shares with its clones and its locks. It chooses the transport, and starts anew after a fork.
+//! What a `Locks` shares with its clones and its locks. It opens the backend, and starts anew after a fork.
 
 use crate::backend::Backend;
 use crate::error::misconfigured;
 use crate::log::{warn_and_wait, Log};
-use crate::pipe::Pipe;
+use crate::native::Native;
 use crate::settings::Settings;
-use crate::text::{clean_value, quote};
 use crate::waiting::locked;
-use crate::{binary, forks, Error};
+use crate::{forks, Error};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, Mutex, OnceLock};
-
-const HAS_NATIVE: bool = cfg!(all(feature = "native", unix));
 
 pub struct Client {
     settings: Settings,
@@ -31,7 +28,7 @@ impl RefUnwindSafe for Client {}
 
 impl Client {
     pub fn new(settings: Settings) -> Client {
-        Client::opened_by(settings, open_transport)
+        Client::opened_by(settings, open_engine)
     }
 
     /// Returns a client for a backend that exists already. A forked process calls `open` instead.
@@ -96,37 +93,8 @@ impl Drop for Client {
     }
 }
 
-fn open_transport(settings: &Settings) -> Result<Arc<dyn Backend>, Error> {
-    settings.check_names().map_err(misconfigured)?;
-    settings.check_empty_values().map_err(misconfigured)?;
-    let choice = settings.get("TICKETING_TRANSPORT").to_string_lossy().to_lowercase();
-    let is_native = match clean_value(&choice) {
-        "native" => true,
-        "pipe" => false,
-        "auto" | "" => HAS_NATIVE && !binary::is_installed(settings),
-        other => return Err(misconfigured(format!("TICKETING_TRANSPORT={}: use native, pipe or auto", quote(other)))),
-    };
+fn open_engine(settings: &Settings) -> Result<Arc<dyn Backend>, Error> {
+    settings.check().map_err(misconfigured)?;
     let log = Log::new(settings.logger.clone());
-    if is_native {
-        open_native(settings, log)
-    } else {
-        Ok(Arc::new(Pipe::new(settings.clone(), log)))
-    }
-}
-
-#[cfg(all(feature = "native", unix))]
-fn open_native(settings: &Settings, log: Log) -> Result<Arc<dyn Backend>, Error> {
-    Ok(Arc::new(crate::native::Native::open(settings, log)?))
-}
-
-/// The variable may be meant for another program in the same environment, so this build only warns of it.
-#[cfg(not(all(feature = "native", unix)))]
-fn open_native(settings: &Settings, log: Log) -> Result<Arc<dyn Backend>, Error> {
-    use std::io::Write;
-
-    let message = "TICKETING_TRANSPORT=native needs Unix and the crate's feature `native`, so the pipe is used";
-    if !log.write(crate::Level::Warn, message.into()) {
-        let _ = writeln!(std::io::stderr(), "ticketing: {message}");
-    }
-    Ok(Arc::new(Pipe::new(settings.clone(), log)))
+    Ok(Arc::new(Native::open(settings, log)?))
 }

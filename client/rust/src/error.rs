@@ -40,8 +40,8 @@ pub(crate) fn timeout(left: Duration, is_held_by_itself: bool) -> Error {
 }
 
 impl Error {
-    /// Returns whether this is a [`Error::Busy`] that trying again will not mend: the binary is missing, or a setting,
-    /// the secret or a certificate is wrong.
+    /// Returns whether this is a [`Error::Busy`] that trying again will not mend: a setting, the secret or a
+    /// certificate is wrong.
     pub fn is_misconfigured(&self) -> bool {
         matches!(self, Error::Busy(reason) if reason.ends_with(MISCONFIGURED))
     }

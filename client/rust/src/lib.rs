@@ -24,14 +24,11 @@
 //! | notice the end of a lease | [`Lock::left`], [`Lock::on_end`] | [`Lock::ended`] |
 //!
 //! Settings come from the environment or from a [`Builder`]. Unit tests can use [`MemoryLocks`], which needs no server.
-//!
-//! # Features
-//!
-//! The default feature `native` lets the crate speak to the servers itself. Without that feature the crate has no
-//! dependencies, and starts the program `ticketing` as a child process. The API is the same. See [`Transport`].
+
+#[cfg(not(unix))]
+compile_error!("ticketing-locks needs Linux or macOS");
 
 mod backend;
-mod binary;
 mod builder;
 mod claim;
 mod client;
@@ -42,10 +39,8 @@ mod lock;
 mod locks;
 mod log;
 mod memory;
-#[cfg(all(feature = "native", unix))]
 mod native;
 mod once;
-mod pipe;
 mod round;
 mod settings;
 mod terms;

@@ -128,7 +128,6 @@ impl Memory {
 
 impl Backend for Memory {
     fn start(&self, claim: &Arc<Claim>, _: Caller) -> Result<(), Error> {
-        claim.terms.check_times()?;
         self.change(|table| {
             if !table.is_ticking {
                 let weak = Arc::downgrade(&self.0);

@@ -1,5 +1,5 @@
 //! Runs a scheduled job on one instance, by the steps of protocol-once.md. It is built from locks and leads, so it is
-//! the same on every transport.
+//! the same on the stand-in.
 
 use crate::backend::Caller;
 use crate::claim::Claim;
@@ -167,10 +167,9 @@ impl OnceCall<'_> {
         if self.options.no_overlap {
             self.held.name_lead = self.retry(|| lead_terms(self.name)).await?;
         }
-        match self.held.round_lock.as_ref().map(Lock::leave_to_lease) {
+        if let Some(lock) = &self.held.round_lock {
             // If the window has already ended, the lead of the round key still protects the round.
-            None | Some(Ok(()) | Err(Error::NotHeld)) => {}
-            Some(Err(error)) => return Err(error),
+            let _ = lock.leave_to_lease();
         }
         match &self.held.name_lead {
             Some(lead) if lead.left().is_zero() => return Err(self.busy("its lead was lost before it could start")),
@@ -257,9 +256,7 @@ impl OnceCall<'_> {
     async fn finish(&mut self) -> bool {
         let mut was_lost = false;
         if let Some(lead) = self.held.name_lead.take() {
-            // After the death of `ticketing pipe` the job was told to stop, although the release is only unconfirmed.
-            let was_stopped = lead.left().is_zero();
-            was_lost = lead.release_async().await == Err(Error::NotHeld) || was_stopped;
+            was_lost = lead.release_async().await == Err(Error::NotHeld);
         }
         if !self.keeps_round {
             for slot in [&mut self.held.round_lead, &mut self.held.round_lock] {
@@ -287,4 +284,56 @@ impl Drop for OnceCall<'_> {
 
 fn lead_terms(name: &str) -> Terms {
     Terms { is_default_lease: true, ..Terms::lead(name, Duration::ZERO, LEAD_LEASE) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backend::Backend;
+    use crate::claim::{Event, Outcome};
+    use crate::client::Client;
+    use std::sync::Mutex;
+
+    /// Each lead has ended when the program reads its grant, as after a pause. For the job "late", so has the lock of
+    /// the round by then.
+    #[derive(Default)]
+    struct Paused {
+        round_lock: Mutex<Option<Arc<Claim>>>,
+    }
+
+    impl Backend for Paused {
+        fn start(&self, claim: &Arc<Claim>, _: Caller) -> Result<(), Error> {
+            let mut round_lock = self.round_lock.lock().unwrap();
+            let mut deadline = clock::now();
+            if !claim.terms.is_lead {
+                deadline += millis(claim.terms.lease);
+                *round_lock = Some(claim.clone());
+            } else if claim.terms.key.starts_with("late") {
+                round_lock.take().unwrap().hear(Event::Ended(Outcome::NotHeld)).run();
+            }
+            claim.hear(Event::Granted { token: 7, deadline }).run();
+            Ok(())
+        }
+
+        fn give_back(&self, claim: &Claim, _: bool, _: Caller) {
+            claim.hear(Event::Ended(Outcome::Released)).run();
+        }
+
+        fn leave(&self, _: &Claim) -> Result<(), Error> {
+            Ok(())
+        }
+
+        fn holds(&self, _: &Terms) -> bool {
+            false
+        }
+    }
+
+    #[test]
+    fn a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too() {
+        let locks = Locks::from_client(Client::with_backend(Arc::new(Paused::default()), |_| unreachable!()));
+        let options = OnceOptions::new(Duration::from_secs(60));
+        assert_eq!(locks.once("job", options, |_| Ok::<(), Error>(())), Ok(true));
+        let error = locks.once("late", options, |_| Ok::<(), Error>(())).unwrap_err();
+        assert!(error.to_string().contains("the window ended"), "{error}");
+    }
 }

@@ -1,16 +1,15 @@
 //! The settings that a program has given. They go before the environment variables of the same names.
 
 use crate::log::Logger;
-use crate::text::{clean_value, parse_boolean};
+use crate::text::{clean_value, escape, parse_boolean};
 use std::ffi::{OsStr, OsString};
 
 /// The variables of a client, without their prefix TICKETING_.
-pub const NAMES: [&str; 10] = [
+pub const NAMES: [&str; 9] = [
     "ADDRS",
     "TOKEN",
     "TOKEN_FILE",
     "NAME",
-    "BINARY",
     "TRANSPORT",
     "TLS_CA",
     "TLS_INSECURE",
@@ -30,6 +29,8 @@ const PROTECTIONS: [(&str, &[&str]); 6] = [
 
 const INSECURE: &str = "TICKETING_TLS_INSECURE";
 
+const ALWAYS_CONNECTS: &str = "remove this setting, because the client now always connects to the servers itself";
+
 const NO_NAMESPACES: &str =
     "Ticketing has no namespaces. Put a prefix in the key, such as \"staging/\", or run a separate server or cluster.";
 
@@ -42,17 +43,27 @@ pub struct Settings {
 
 impl Settings {
     /// Returns a setting, or else the environment variable of that name. It is empty if neither is set.
-    pub fn get(&self, name: &str) -> OsString {
+    fn get(&self, name: &str) -> OsString {
         let given = self.variables.iter().rev().find(|(given, _)| given == name);
         given.map(|(_, value)| value.clone()).or_else(|| std::env::var_os(name)).unwrap_or_default()
     }
 
-    pub fn check_names(&self) -> Result<(), String> {
-        self.variables.iter().try_for_each(|(name, value)| check(name, value))
+    pub fn check(&self) -> Result<(), String> {
+        self.variables.iter().try_for_each(|(name, value)| check_name(name, value))?;
+        self.check_empty_values()?;
+        self.check_transport()
+    }
+
+    fn check_transport(&self) -> Result<(), String> {
+        let transport = self.get("TICKETING_TRANSPORT").to_string_lossy().to_lowercase();
+        match clean_value(&transport) {
+            "" | "auto" | "native" => Ok(()),
+            other => Err(format!("TICKETING_TRANSPORT={}: {ALWAYS_CONNECTS}", escape(other))),
+        }
     }
 
     /// Refuses an empty setting that would turn off the TLS or the secret that the environment has set.
-    pub fn check_empty_values(&self) -> Result<(), String> {
+    fn check_empty_values(&self) -> Result<(), String> {
         let gives_up_the_ca = self.variables.iter().any(|(name, value)| name == INSECURE && is_on(name, value));
         for (name, substitutes) in PROTECTIONS {
             let was_on = std::env::var_os(name).is_some_and(|value| is_on(name, &value));
@@ -75,13 +86,14 @@ fn is_on(name: &str, value: &OsStr) -> bool {
 }
 
 /// Refuses a name that was meant to be one of ours. Other variables, such as PATH, pass.
-fn check(name: &str, value: &OsStr) -> Result<(), String> {
+fn check_name(name: &str, value: &OsStr) -> Result<(), String> {
     let upper = name.to_uppercase();
     let letters: String = upper.chars().filter(char::is_ascii_uppercase).collect();
     let word = letters.trim_start_matches("TICKETING");
     let advice = match meant(word) {
         Some(right) if name == format!("TICKETING_{right}") => return Ok(()),
         Some(right) => format!("use TICKETING_{right}"),
+        None if word == "BINARY" => ALWAYS_CONNECTS.into(),
         None if name == upper || name.ends_with("_proxy") => return Ok(()),
         None if matches!(word.trim_start_matches("KEY"), "NAMESPACE" | "PREFIX") => NO_NAMESPACES.into(),
         None => "use a variable such as TICKETING_ADDRS or TICKETING_TOKEN".into(),

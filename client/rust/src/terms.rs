@@ -25,7 +25,7 @@ pub struct Terms {
     pub limit: Option<Duration>,
     /// The lease is cut to the longest one that the cluster grants.
     pub is_default_lease: bool,
-    /// `once` asks for this. It needs the newer lines of `ticketing pipe`, and its limit is no reason for a warning.
+    /// `once` asks for this. Reaching its limit is no reason for a warning.
     pub is_for_round: bool,
 }
 
@@ -47,18 +47,18 @@ impl Terms {
         Duration::from_secs(if self.is_lead { 3 } else { 1 })
     }
 
-    pub fn check_key_and_limit(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<(), Error> {
         check_key(&self.key, if self.is_lead { MAX_LEAD_NAME_BYTES } else { MAX_KEY_BYTES })?;
         match self.limit {
             Some(limit) if limit < Duration::from_millis(1) || limit > MAX_LIMIT => {
                 Err(Error::Invalid(format!("a limit of {limit:?}: want 1 ms to 366 days")))
             }
-            _ => Ok(()),
+            _ => self.check_times(),
         }
     }
 
-    /// Checks the wait and the lease. `ticketing pipe` does that for its own transport.
-    pub fn check_times(&self) -> Result<(), Error> {
+    /// Checks the wait and the lease.
+    fn check_times(&self) -> Result<(), Error> {
         let Terms { wait, lease, .. } = *self;
         if wait > MAX_WAIT && !self.waits_forever() {
             return Err(Error::Invalid(format!("a wait of {wait:?}: want 0 to 3600 s, or FOREVER for a lead")));

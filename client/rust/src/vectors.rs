@@ -1,5 +1,4 @@
 //! Reads the test vectors that the clients of all languages share.
-#![cfg_attr(not(feature = "native"), allow(dead_code))]
 
 use serde_json::Value;
 

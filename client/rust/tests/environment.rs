@@ -1,46 +1,68 @@
-//! Settings that depend on the environment and the current folder. It is one test, because it changes both.
-#![cfg(unix)]
+//! Settings that depend on the environment. It is one test, because it changes the environment.
 
-use std::os::unix::fs::PermissionsExt;
+use std::env;
 use std::time::Duration;
-use std::{env, fs, process};
-use ticketing_locks::{Error, Locks};
+use ticketing_locks::{Error, Locks, Transport};
 
+/// The address is invalid, so the error names TICKETING_ADDRS if the other settings are accepted.
 fn refusal(settings: &[(&str, &str)]) -> Error {
-    let settings = [&[("TICKETING_TRANSPORT", "pipe"), ("TICKETING_BINARY", "")], settings].concat();
+    let settings = [&[("TICKETING_ADDRS", "127.0.0.1:0")], settings].concat();
     let error = Locks::with_settings(&settings).acquire("k", Duration::ZERO, Duration::from_secs(30)).unwrap_err();
     assert!(error.is_misconfigured(), "{error}");
     error
 }
 
-fn the_current_folder_is_not_searched() {
-    let folder = env::temp_dir().join(format!("ticketing-decoy-{}", process::id()));
-    fs::create_dir(&folder).unwrap();
-    env::set_current_dir(&folder).unwrap();
-    fs::write("ticketing", "#!/bin/sh\n").unwrap();
-    fs::set_permissions("ticketing", fs::Permissions::from_mode(0o700)).unwrap();
-    let errors = [":/nowhere", "/nowhere:", ".", "./"].map(|path| refusal(&[("PATH", path)]).to_string());
-    fs::remove_dir_all(&folder).unwrap();
-    assert!(errors.iter().all(|error| error.contains("install ticketing")), "{errors:?}");
+fn is_accepted(settings: &[(&str, &str)]) -> bool {
+    refusal(settings).to_string().starts_with("TICKETING_ADDRS: ")
+}
+
+fn there_is_no_transport_to_choose() {
+    for transport in ["", "auto", "native", " \"Native\"\r"] {
+        assert!(is_accepted(&[("TICKETING_TRANSPORT", transport)]));
+    }
+    for (name, value) in [("TICKETING_TRANSPORT", "pipe"), ("TICKETING_TRANSPORT", "tcp"), ("TICKETING_BINARY", "t")] {
+        let text = refusal(&[(name, value)]).to_string();
+        assert!(text.contains(name) && text.contains("remove this setting"), "{text}");
+    }
+    for transport in [Transport::Auto, Transport::Native] {
+        Locks::builder().transport(transport).build().unwrap();
+    }
+    env::set_var("TICKETING_TRANSPORT", "pipe");
+    assert!(Locks::builder().build().unwrap_err().is_misconfigured());
+    env::remove_var("TICKETING_TRANSPORT");
+}
+
+fn a_wrong_name_is_answered_with_the_right_one() {
+    for (wrong, right) in [
+        ("addrs", "TICKETING_ADDRS"),
+        ("HOSTS", "TICKETING_ADDRS"),
+        ("TICKETING_ADDR", "TICKETING_ADDRS"),
+        ("adress", "TICKETING_ADDRS"),
+        ("password", "TICKETING_TOKEN"),
+        ("tlsCa", "TICKETING_TLS_CA"),
+        ("namespace", "no namespaces"),
+        ("key_prefix", "no namespaces"),
+    ] {
+        let text = refusal(&[(wrong, "secret")]).to_string();
+        assert!(text.contains(wrong) && text.contains(right) && !text.contains("secret"), "{text}");
+    }
+    assert!(is_accepted(&[("https_proxy", ""), ("TICKETING_TOKEN_FILE", "f"), ("PREFIX", "/usr")]));
 }
 
 fn an_empty_setting_turns_nothing_off() {
     for name in ["TLS_CA", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY", "TOKEN", "TOKEN_FILE"] {
         let name = format!("TICKETING_{name}");
         env::set_var(&name, "something");
-        let error = refusal(&[("PATH", "/nowhere"), (&name, " ")]);
+        let error = refusal(&[(&name, " ")]);
         assert!(error.to_string().contains(&name), "{error}");
         env::remove_var(&name);
     }
     env::set_var("TICKETING_TOKEN_FILE", "something");
     assert!(Locks::builder().token("").build().unwrap_err().to_string().contains("TICKETING_TOKEN_FILE"));
-    Locks::builder().token("secret").transport(ticketing_locks::Transport::Pipe).build().unwrap();
+    Locks::builder().token("secret").build().unwrap();
 }
 
 fn only_the_program_may_trade_the_ca_for_no_check() {
-    let is_accepted = |settings: &[(&str, &str)]| {
-        refusal(&[&[("PATH", "/nowhere")], settings].concat()).to_string().contains("install ticketing")
-    };
     let (no_ca, no_insecure) = (("TICKETING_TLS_CA", ""), ("TICKETING_TLS_INSECURE", ""));
     env::set_var("TICKETING_TLS_INSECURE", "no");
     assert!(is_accepted(&[no_insecure]));
@@ -54,7 +76,8 @@ fn only_the_program_may_trade_the_ca_for_no_check() {
 
 #[test]
 fn surroundings() {
-    the_current_folder_is_not_searched();
+    there_is_no_transport_to_choose();
+    a_wrong_name_is_answered_with_the_right_one();
     an_empty_setting_turns_nothing_off();
     only_the_program_may_trade_the_ca_for_no_check();
 }

@@ -1,5 +1,5 @@
-//! The table "Inside a process" of docs/internals/writing-a-client.md, on both transports, against the server at
-//! TICKETING_ADDRS. Each test is named after its row, and runs in a process of its own.
+//! The table "Inside a process" of docs/internals/writing-a-client.md, against the server at TICKETING_ADDRS.
+//! Each test is named after its row, and runs in a process of its own.
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 
 use std::ffi::{c_char, c_void};
@@ -14,7 +14,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 use std::{fs, mem, panic};
-use ticketing_locks::{Error, Lock, Locks, OnceOptions, Transport, FOREVER};
+use ticketing_locks::{Error, Lock, Locks, OnceOptions, FOREVER};
 
 const SECOND: Duration = Duration::from_secs(1);
 const WAIT: Duration = Duration::from_secs(5);
@@ -92,17 +92,13 @@ fn expect_loss(lock: Lock) {
     assert_eq!(lock.release(), Err(Error::NotHeld));
 }
 
-/// Runs a test in a process of its own for each transport, with a client and a key that nobody else uses.
-fn on_each_transport(test: impl Fn(Locks, &str, Transport)) {
-    for transport in [Transport::Pipe, Transport::Native] {
-        if transport == Transport::Pipe || cfg!(feature = "native") {
-            forked(|| test(connect(transport), &format!("rust-process-{}", process::id()), transport));
-        }
-    }
+/// Runs a test in a process of its own, with a client and a key that nobody else uses.
+fn in_own_process(test: impl Fn(Locks, &str)) {
+    forked(|| test(connect(), &format!("rust-process-{}", process::id())));
 }
 
-fn connect(transport: Transport) -> Locks {
-    Locks::builder().transport(transport).build().unwrap()
+fn connect() -> Locks {
+    Locks::builder().build().unwrap()
 }
 
 fn is_held(locks: &Locks, key: &str) -> bool {
@@ -122,12 +118,12 @@ fn channels() -> Vec<String> {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn fork_ends_the_locks_of_the_parent() {
-    on_each_transport(|locks, key, _| {
+    in_own_process(|locks, key| {
         let mut held = vec![acquire(&locks, key).unwrap(), locks.lead(key, WAIT, LEASE).unwrap()];
         let mut ended = Some(held[1].ended());
         let (tell, told) = mpsc::channel();
         held[1].on_end(move || tell.send(()).unwrap());
-        thread::sleep(SECOND / 10); // until the thread that watches the lead has unlocked its state
+        thread::sleep(SECOND / 10); // until the client's threads have unlocked the state of the lead
         forked(|| {
             assert!(held.iter().all(|lock| lock.left().is_zero()));
             assert_eq!(run(ended.take().unwrap(), WAIT), Some(()));
@@ -146,10 +142,10 @@ fn fork_ends_the_locks_of_the_parent() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn fork_keeps_no_connection() {
-    on_each_transport(|locks, key, transport| {
+    in_own_process(|locks, key| {
         let _lock = acquire(&locks, key).unwrap();
         let before = channels().len();
-        let closed = if transport == Transport::Pipe { 1 } else { 3 }; // the input; the connection and the bell
+        let closed = 3; // the connection, and both ends of the bell
         forked(|| assert_eq!(channels().len(), before - closed));
     });
 }
@@ -157,7 +153,7 @@ fn fork_keeps_no_connection() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn fork_and_exec_calls_no_callback() {
-    on_each_transport(|locks, key, _| {
+    in_own_process(|locks, key| {
         let lock = acquire(&locks, key).unwrap();
         lock.on_end(|| process::abort());
         let pause = || {
@@ -180,7 +176,7 @@ extern "C" fn release_at_exit() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn exit_handlers_keep_their_locks() {
-    on_each_transport(|locks, key, _| {
+    in_own_process(|locks, key| {
         forked(|| {
             // SAFETY: the handler is an ordinary function.
             unsafe { atexit(release_at_exit) };
@@ -195,10 +191,10 @@ fn exit_handlers_keep_their_locks() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn exit_releases_what_was_dropped() {
-    on_each_transport(|locks, key, transport| {
+    in_own_process(|locks, key| {
         let (asked, left) = (format!("{key}-asked"), format!("{key}-left"));
         forked(|| {
-            let locks = connect(transport);
+            let locks = connect();
             acquire(&locks, &left).unwrap().leave_to_lease().unwrap();
             let held = (acquire(&locks, key).unwrap(), locks.lead(key, WAIT, LEASE).unwrap());
             drop((held, locks.request(&asked, WAIT, LEASE), locks));
@@ -220,7 +216,7 @@ extern "C" fn handle(_: i32) {
 #[ignore = "needs a server: client/test rust runs it"]
 fn signals() {
     // SAFETY: the handler only sets a flag.
-    on_each_transport(|locks, key, _| unsafe {
+    in_own_process(|locks, key| unsafe {
         signal(SIGINT, Some(handle));
         signal(SIGPIPE, None);
         let lock = acquire(&locks, key).unwrap();
@@ -234,7 +230,7 @@ fn signals() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn garbage_collection() {
-    on_each_transport(|locks, key, _| {
+    in_own_process(|locks, key| {
         let lead = locks.lead(key, WAIT, 3 * SECOND).unwrap();
         drop(locks);
         let first_deadline = Instant::now() + lead.left();
@@ -246,7 +242,7 @@ fn garbage_collection() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn cancellation() {
-    on_each_transport(|locks, key, _| {
+    in_own_process(|locks, key| {
         let lock = acquire(&locks, key).unwrap();
         assert!(run(locks.request(key, LEASE, LEASE), SECOND / 20).is_none());
         drop(lock.release_async());
@@ -260,19 +256,17 @@ fn cancellation() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn close() {
-    on_each_transport(|locks, key, transport| {
+    in_own_process(|locks, key| {
         drop(locks);
         eventually(|| count("/proc/self/task") == 1);
         let files = count("/proc/self/fd");
-        let locks = Locks::builder().transport(transport).logger(|_, _| ()).build().unwrap();
+        let locks = Locks::builder().logger(|_, _| ()).build().unwrap();
         assert_eq!(locks.once(key, OnceOptions::new(60 * SECOND), |_| Ok::<_, Error>(())), Ok(true));
         let lead = locks.lead(key, WAIT, LEASE).unwrap();
         let ended = lead.ended();
         drop((locks.request_lead(key, FOREVER, LEASE), lead, locks));
         assert_eq!(run(ended, WAIT), Some(()));
         eventually(|| count("/proc/self/task") == 1 && count("/proc/self/fd") == files);
-        // SAFETY: the status may be null. The option is WNOHANG.
-        assert_eq!(unsafe { waitpid(-1, std::ptr::null_mut(), 1) }, -1, "a child process is left");
     });
 }
 
@@ -280,7 +274,7 @@ fn close() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn blocked_runtime() {
-    on_each_transport(|locks, key, _| {
+    in_own_process(|locks, key| {
         let lock = acquire_briefly(&locks, key);
         let ended = lock.ended();
         thread::sleep(lock.left());
@@ -292,10 +286,10 @@ fn blocked_runtime() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn fake_clocks() {
-    on_each_transport(|locks, key, transport| {
+    in_own_process(|locks, key| {
         drop(locks);
         FROZEN.store(true, SeqCst);
-        let lock = acquire_briefly(&connect(transport), key);
+        let lock = acquire_briefly(&connect(), key);
         let (tell, ended) = mpsc::channel();
         lock.on_end(move || tell.send(()).unwrap());
         thread::sleep(3 * SECOND);

@@ -21,49 +21,34 @@ rust_libraries() {
   done
 }
 
-# rust_without_dependencies builds the client in both ways that need no other crate, and takes a lock on the pipe.
-rust_without_dependencies() {
-  local project
-  project=$(mktemp -d -p "$scratch")
-  cp -r rust/{Cargo.toml,src} "$project" # An older cargo makes a lock file of its own.
-  (cd "$project" && RUSTFLAGS='-D warnings' cargo check --quiet --no-default-features --target-dir target)
-  rustc --edition 2021 -D warnings --crate-type rlib --crate-name ticketing_locks --out-dir "$project" rust/src/lib.rs
-  rustc --edition 2021 -L "$project" --extern ticketing_locks --out-dir "$project" rust/examples/stock.rs
-  TICKETING_TRANSPORT=native example "$project/stock" 2>"$project/log"
-  grep 'so the pipe is used' "$project/log"
-}
-
-# rust_with_older_dependencies checks the native transport by the README's advice for an older Rust.
+# rust_with_older_dependencies checks the client by the README's advice for an older Rust. It names the features
+# that programs may have in their Cargo.toml.
 rust_with_older_dependencies() (
   project=$(mktemp -d -p "$scratch")
   cp -r rust/{Cargo.toml,src} "$project"
   cd "$project" || exit
   cargo generate-lockfile --quiet
   cargo update --quiet zeroize --precise 1.8.1
-  cargo check --quiet --target-dir target
+  cargo check --quiet --features default,native --target-dir target
 )
 
 rust() {
   have cargo cc || return 0
-  local transport rust_options
+  local rust_options
   rust_cargo test --quiet --lib --tests -- --include-ignored --test-threads 4
   rust_libraries
-  native_by_itself rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
-  for transport in native pipe; do
-    TICKETING_TRANSPORT=$transport example "$rust_target/debug/examples/stock"
-  done
+  rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
+  example "$rust_target/debug/examples/stock"
   if [ -z "${LONG:-}" ]; then
-    missing+=("rust: the examples of cargo doc, and the builds without dependencies: LONG=1 runs them")
+    missing+=("rust: the examples of cargo doc: LONG=1 runs them")
     return
   fi
 
   rust_cargo test --quiet --doc
   rust_cargo doc --quiet --no-deps
-  rust_without_dependencies
   if [ -z "${OLDEST_RUST:-}" ]; then
     missing+=("rust: Rust 1.74: set OLDEST_RUST to the folder with its cargo and rustc")
     return
   fi
-  PATH=$OLDEST_RUST:$PATH rust_without_dependencies
   PATH=$OLDEST_RUST:$PATH rust_with_older_dependencies
 }

@@ -1,4 +1,4 @@
-//! The transport that speaks the client protocol itself. protocol.md says what it must do.
+//! Speaks the client protocol to the servers. protocol.md says what it must do.
 //!
 //! | module | job |
 //! |---|---|

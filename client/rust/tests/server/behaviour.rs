@@ -41,7 +41,7 @@ fn a_request_that_is_awaited_after_its_lease_gives_no_lock() {
     });
 }
 
-/// The number of callers changes all the time, so the native transport goes back and forth between its ways to read.
+/// The number of callers changes all the time, so the client goes back and forth between its ways to read.
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn threads_exclude_each_other() {

@@ -1,30 +1,8 @@
-//! The choice of the transport, typed settings, and the log.
+//! Typed settings, and the log.
 
 use super::*;
 use std::sync::{mpsc, Mutex};
 use ticketing_locks::Level;
-
-const FAKE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../testdata/pipe");
-
-#[test]
-#[ignore = "needs a server: client/test rust runs it"]
-fn the_variable_chooses_the_transport() {
-    // The scripted binary grants this key with token 7, and a real server with a far larger one.
-    let token = |transport, binary| {
-        let settings = [("TICKETING_TRANSPORT", transport), ("TICKETING_BINARY", binary), ("PATH", "/usr/bin:/bin")];
-        Locks::with_settings(&settings).acquire("token-7", WAIT, LEASE).map(|lock| lock.token())
-    };
-    for transport in ["", "auto", "pipe", " \"Pipe\"\r"] {
-        assert_eq!(token(transport, FAKE), Ok(7));
-    }
-    for result in [token("native", FAKE), token("auto", "")] {
-        match result {
-            Ok(token) => assert!(cfg!(feature = "native") && token > 7),
-            Err(error) => assert!(!cfg!(feature = "native") && error.is_misconfigured(), "{error}"),
-        }
-    }
-    assert!(token("tcp", FAKE).unwrap_err().to_string().contains("use native, pipe or auto"));
-}
 
 #[test]
 fn an_empty_path_does_not_turn_tls_off() {
@@ -35,43 +13,35 @@ fn an_empty_path_does_not_turn_tls_off() {
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn a_wrong_secret_is_misconfigured_and_not_shown() {
-    for transport in transports() {
-        let builder = Locks::builder().transport(transport).token_file("/nowhere").token("hunter2");
-        let shown = format!("{builder:?}");
-        let error = builder.build().unwrap().acquire(&new_key(), WAIT, LEASE).unwrap_err();
-        assert!(error.is_misconfigured() && error.to_string().contains("authentication failed"), "{error}");
-        assert!(!format!("{shown} {error}").contains("hunter2"));
-    }
+    let builder = Locks::builder().token_file("/nowhere").token("hunter2");
+    let shown = format!("{builder:?}");
+    let error = builder.build().unwrap().acquire(&new_key(), WAIT, LEASE).unwrap_err();
+    assert!(error.is_misconfigured() && error.to_string().contains("authentication failed"), "{error}");
+    assert!(!format!("{shown} {error}").contains("hunter2"));
 }
 
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn a_logger_that_blocks_or_panics_costs_no_lock() {
-    for transport in transports() {
-        let ((tell, messages), (resume, pause)) = (mpsc::channel(), mpsc::channel::<()>());
-        let pause = Mutex::new(pause);
-        let logger = move |level, message: &str| {
-            let _ = pause.lock().unwrap().recv();
-            tell.send((level, message.to_owned())).unwrap();
-            panic!("the logger panics");
-        };
-        let (locks, name) = (Locks::builder().transport(transport).logger(logger).build().unwrap(), new_key());
-        let _limited = locks.lead_with_limit(&name, WAIT, LEASE, 3 * SECOND).unwrap();
-        let _next = locks.lead(&name, WAIT, LEASE).unwrap();
-        drop(resume);
-        assert_eq!(messages.recv_timeout(WAIT).unwrap().0, Level::Info);
-        eventually(|| {
-            messages.try_iter().any(|(level, text)| level == Level::Warn && text.contains("reached its limit"))
-        });
-    }
+    let ((tell, messages), (resume, pause)) = (mpsc::channel(), mpsc::channel::<()>());
+    let pause = Mutex::new(pause);
+    let logger = move |level, message: &str| {
+        let _ = pause.lock().unwrap().recv();
+        tell.send((level, message.to_owned())).unwrap();
+        panic!("the logger panics");
+    };
+    let (locks, name) = (Locks::builder().logger(logger).build().unwrap(), new_key());
+    let _limited = locks.lead_with_limit(&name, WAIT, LEASE, 3 * SECOND).unwrap();
+    let _next = locks.lead(&name, WAIT, LEASE).unwrap();
+    drop(resume);
+    assert_eq!(messages.recv_timeout(WAIT).unwrap().0, Level::Info);
+    eventually(|| messages.try_iter().any(|(level, text)| level == Level::Warn && text.contains("reached its limit")));
 }
 
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
 fn a_name_is_looked_up() {
     let address = std::env::var("TICKETING_ADDRS").unwrap().replace("127.0.0.1", "localhost");
-    for transport in transports() {
-        let locks = Locks::builder().transport(transport).addrs([&address]).build().unwrap();
-        locks.acquire(&new_key(), WAIT, LEASE).unwrap().release().unwrap();
-    }
+    let locks = Locks::builder().addrs([&address]).build().unwrap();
+    locks.acquire(&new_key(), WAIT, LEASE).unwrap().release().unwrap();
 }

@@ -1,4 +1,4 @@
-//! The native transport against a server that demands TLS, the exporter and a client certificate.
+//! The client against a server that demands TLS, the exporter and a client certificate.
 
 use super::*;
 use std::fs;
@@ -29,7 +29,7 @@ fn files_are_read_again_for_each_connection() {
         folder.join(file)
     };
 
-    let mut command = Command::new(std::env::var_os("TICKETING_BINARY").unwrap());
+    let mut command = Command::new(std::env::var_os("TEST_BINARY").unwrap());
     command.arg("server").env_clear().stderr(Stdio::piped());
     command.env("TICKETING_LISTEN", "127.0.0.1:0").env("TICKETING_ADMIN_LISTEN", "off");
     command.env("TICKETING_TLS_CERT", save("server", "ip")).env("TICKETING_TLS_KEY", save("server-key", "server_key"));
@@ -38,7 +38,7 @@ fn files_are_read_again_for_each_connection() {
     let mut log = BufReader::new(server.process.stderr.as_mut().unwrap()).lines().map(Result::unwrap);
     let address = log.find_map(|line| line.split(' ').find_map(|word| word.strip_prefix("clients=")).map(String::from));
 
-    let anonymous = Locks::builder().transport(Transport::Native).addrs(address).tls_ca(save("ca", "other_root"));
+    let anonymous = Locks::builder().addrs(address).tls_ca(save("ca", "other_root"));
     let certified = anonymous.clone().tls_client_cert(save("client", "client"), save("client-key", "client_key"));
     let locks = certified.build().unwrap();
     assert!(locks.acquire("key", WAIT, LEASE).unwrap_err().is_misconfigured());

@@ -1,4 +1,4 @@
-//! The native transport as a state machine. It has no socket, thread or clock: each input comes with the time. What
+//! The client's protocol as a state machine. It has no socket, thread or clock: each input comes with the time. What
 //! follows from an input leaves through `Broker::output` and through each session's `out`.
 //!
 //! | module | decides |

@@ -1,5 +1,5 @@
-//! Turns settings and variables into the configuration of the native transport, by the rules under "How settings are
-//! read" in the reference. No error repeats a value, which may be a misplaced secret.
+//! Turns settings and variables into the configuration of the client, by the rules under "How settings are read"
+//! in the reference. No error repeats a value, which may be a misplaced secret.
 
 mod addresses;
 pub mod files;

@@ -269,7 +269,7 @@ fn decode(text: &str) -> String {
 
 fn main() {
     let (sender, inputs) = channel();
-    let clients = HashMap::from([(String::new(), Locks::with_settings(&[("TICKETING_TRANSPORT", "native")]))]);
+    let clients = HashMap::from([(String::new(), Locks::new())]);
     let mut driver = Driver { tasks: HashMap::new(), clients, stand_in: MemoryLocks::new(), inputs: sender.clone() };
     thread::spawn(move || {
         for line in stdin().lock().lines().map_while(Result::ok) {
