@@ -116,19 +116,11 @@ impl From<crate::Error> for Failure {
     }
 }
 
-/// A server that does not trim its secrets knows only the written form, so a refusal is followed by a try with that.
 fn connect(config: &Config, host: &str, ip: SocketAddr) -> Result<Greeted, Failure> {
     let secret = config.secret.reload();
     let tls = config.tls.as_ref().map(|files| files.reload());
-    let open = |form| {
-        let session = tls.as_ref().map(|tls| tls.start(host)).transpose()?;
-        Connection::open(ip, session, form, &config.name)
-    };
-    let mut result = open(&secret.clean);
-    if matches!(result, Err(Failure::SecretRefused(_))) && secret.written != secret.clean {
-        result = open(&secret.written);
-    }
-    result.map_err(|failure| match failure {
+    let session = tls.map(|tls| tls.start(host)).transpose()?;
+    Connection::open(ip, session, &secret.0, &config.name).map_err(|failure| match failure {
         Failure::SecretRefused(reason) => Failure::SecretRefused(format!("{reason}; {}", secret.advice_on_refusal())),
         other => other,
     })

@@ -37,20 +37,6 @@ fn advice_on(path: &str) -> &'static str {
     }
 }
 
-/// Returns the text of well-formed UTF-16. Without a byte order mark it must have no character above U+00FF.
-pub fn decode_utf16(content: &[u8]) -> Option<String> {
-    if content.is_empty() || content.len() % 2 != 0 {
-        return None;
-    }
-    for read_unit in [u16::from_le_bytes, u16::from_be_bytes] {
-        let mut units = content.chunks(2).map(|pair| read_unit([pair[0], pair[1]])).peekable();
-        if units.peek() == Some(&0xfeff) || units.clone().all(|unit| unit <= 0xff) {
-            return char::decode_utf16(units).collect::<Result<_, _>>().ok();
-        }
-    }
-    None
-}
-
 type Load<T> = Box<dyn Fn(&[Option<PathBuf>]) -> Result<T, String> + Send + Sync>;
 
 /// What some files hold. They are read again for each connection, so that they can be replaced.

@@ -1,21 +1,16 @@
 //! Finds the secrets in a variable or a file. A secret may be any bytes except NUL. No error shows a secret.
 
-use super::files::decode_utf16;
 use crate::text::BLANKS;
 
+/// A secret without the blanks around it.
 #[derive(Clone, Default)]
-pub struct Secret {
-    /// Without the blanks around it.
-    pub clean: Vec<u8>,
-    /// As a server that does not trim knows it.
-    pub written: Vec<u8>,
-}
+pub struct Secret(pub Vec<u8>);
 
 impl Secret {
     /// Says what to do if a server has refused this secret.
     pub fn advice_on_refusal(&self) -> String {
         const QUOTES: [char; 6] = ['"', '\'', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}'];
-        let text = String::from_utf8_lossy(&self.clean);
+        let text = String::from_utf8_lossy(&self.0);
         let flaw = if text.is_empty() {
             return "set TICKETING_TOKEN or TICKETING_TOKEN_FILE".into();
         } else if text.strip_prefix(QUOTES).is_some_and(|rest| rest.ends_with(QUOTES)) {
@@ -43,40 +38,33 @@ pub fn of_variable(text: &[u8]) -> Result<Vec<Secret>, String> {
         return Err("it is blank; fill it in, or unset it".into());
     }
     refuse_nul(text)?;
-    let to_secret = |entry: &[u8]| Secret { clean: trim(entry).into(), written: entry.into() };
-    let mut secrets: Vec<Secret> = text.split(|byte| *byte == b',').map(to_secret).collect();
-    if secrets.last().is_some_and(|last| last.clean.is_empty()) {
+    let mut secrets: Vec<Secret> = text.split(|byte| *byte == b',').map(|entry| Secret(trim(entry).into())).collect();
+    if secrets.last().is_some_and(|last| last.0.is_empty()) {
         secrets.pop();
     }
-    match secrets.iter().position(|secret| secret.clean.is_empty()) {
+    match secrets.iter().position(|secret| secret.0.is_empty()) {
         Some(index) => Err(format!("secret {} is empty; remove it, or fill it in", index + 1)),
         None => Ok(secrets),
     }
 }
 
 /// Returns at least one secret.
-pub fn of_file(content: &[u8]) -> Result<Vec<Secret>, String> {
-    let wide = decode_utf16(content);
-    let text = wide.as_ref().map_or(content, |text| text.as_bytes());
+pub fn of_file(text: &[u8]) -> Result<Vec<Secret>, String> {
     refuse_nul(text)?;
     // Among random bytes, a CR is a byte like any other.
     let is_text = std::str::from_utf8(text).is_ok();
     let lines: Vec<&[u8]> = text.split_inclusive(|byte| *byte == b'\n').collect();
     let mut secrets = Vec::new();
     for line in &lines {
-        let line = line.strip_suffix(b"\r\n").or_else(|| line.strip_suffix(b"\n")).unwrap_or(line);
         let parts = line.split(|byte| is_text && *byte == b'\r').map(trim).filter(|part| !part.is_empty());
-        for (index, clean) in parts.enumerate() {
-            let written = if index == 0 && wide.is_none() { line } else { clean };
-            secrets.push(Secret { clean: clean.into(), written: written.into() });
-        }
+        secrets.extend(parts.map(|part| Secret(part.into())));
     }
-    let has_space = |secret: &Secret| secret.clean.iter().any(|byte| b" \t".contains(byte));
+    let has_space = |secret: &Secret| secret.0.iter().any(|byte| b" \t".contains(byte));
     match &secrets[..] {
         [] => return Err("0 lines that are not blank; write one secret per line".into()),
         // A secret may begin with # if it stands alone. Words above a blank line are a template without its secret.
         [only] if lines.len() == 1 || !has_space(only) => return Ok(secrets),
-        _ => secrets.retain(|secret| !secret.clean.starts_with(b"#")),
+        _ => secrets.retain(|secret| !secret.0.starts_with(b"#")),
     }
     if secrets.is_empty() {
         return Err("it has only comments, which begin with #; write one secret per line".into());

@@ -3,7 +3,7 @@
 use super::*;
 use crate::vectors::{self, bytes, cases, number, text, Folder, SETTINGS};
 use crate::Locks;
-use serde_json::{json, Value};
+use serde_json::Value;
 use std::fs;
 
 fn variables(pairs: &[(&str, &str)]) -> Variables {
@@ -23,15 +23,11 @@ fn check(name: &str, read: impl Fn(&Value) -> Result<Value, String>, expected: i
 
 #[test]
 fn secrets_are_found() {
-    let show = |secrets: Vec<Secret>| {
-        let form =
-            |pick: fn(&Secret) -> &[u8]| secrets.iter().map(|s| String::from_utf8_lossy(pick(s))).collect::<Vec<_>>();
-        json!([form(|secret| &secret.clean), form(|secret| &secret.written)])
-    };
-    let expected = |case: &Value| json!([case["clean"], case["written"]]);
+    let show = |secrets: Vec<Secret>| secrets.iter().map(|secret| String::from_utf8_lossy(&secret.0)).collect();
+    let expected = |case: &Value| case["clean"].clone();
     check("secret_files", |case| secrets::of_file(&bytes(case, "hex")).map(show), expected);
     check("secret_variables", |case| secrets::of_variable(text(case, "text").as_bytes()).map(show), expected);
-    assert_eq!(secrets::of_file(b"\xff\r\xfe\xa0\n").unwrap()[0].clean, b"\xff\r\xfe\xa0");
+    assert_eq!(secrets::of_file(b"\xff\r\xfe\xa0\n").unwrap()[0].0, b"\xff\r\xfe\xa0");
     assert_eq!(vectors::load(SETTINGS)["secret_file_limit_bytes"], MAX_SECRET_FILE_BYTES);
 }
 
@@ -73,10 +69,10 @@ fn paths_are_read_and_followed() {
         if let Some(file) = case["file"].as_str() {
             for content in ["new", ""] {
                 fs::write(folder.0.join(file), content).unwrap();
-                assert_eq!(secret.reload().clean, b"new", "{case}");
+                assert_eq!(secret.reload().0, b"new", "{case}");
             }
         }
-        Ok(String::from_utf8_lossy(&first.clean).into())
+        Ok(String::from_utf8_lossy(&first.0).into())
     };
     check("paths", read, |case| case["secret"].clone());
 }

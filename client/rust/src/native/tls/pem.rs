@@ -1,7 +1,7 @@
 //! Reads PEM files by the rules that all clients share. The reader of rustls gives up at a damaged block, so it
 //! is given one block at a time.
 
-use crate::native::config::files::{decode_utf16, read_file};
+use crate::native::config::files::read_file;
 use crate::text::trim;
 use rustls::pki_types::{pem::PemObject, PrivatePkcs8KeyDer};
 use std::path::Path;
@@ -20,7 +20,7 @@ pub struct Block {
 /// Returns the blocks that are whole. Damaged blocks and other text are passed over. It looks at each line once.
 pub fn read_blocks(file: &Path) -> Result<Vec<Block>, String> {
     let content = read_file(file, MAX_FILE_BYTES)?;
-    let text = decode_utf16(&content).unwrap_or_else(|| String::from_utf8_lossy(&content).into());
+    let text = String::from_utf8_lossy(&content);
     // A file that ends without a line break runs into the next one under cat(1).
     let text = text.replace('\u{feff}', "").replace(&format!("{DASHES}{BEGIN}"), &format!("{DASHES}\n{BEGIN}"));
     let mut blocks = Vec::new();
@@ -41,7 +41,7 @@ pub fn read_blocks(file: &Path) -> Result<Vec<Block>, String> {
 }
 
 pub fn no_block(label: &str) -> String {
-    format!("the file has no usable block {BEGIN}{label}{DASHES}; it must be in PEM, with its line breaks")
+    format!("the file has no usable block {BEGIN}{label}{DASHES}; it must be PEM, saved as UTF-8, with its line breaks")
 }
 
 /// Decodes the lines between BEGIN and END. Lines with a colon at the start of the block are headers.
