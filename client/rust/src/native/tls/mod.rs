@@ -109,11 +109,8 @@ pub fn explain(error: rustls::Error) -> Failure {
 
 /// Returns the CAs in a file. There is at least one. A bundle is of use without its damaged blocks.
 fn read_authorities(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let blocks = pem::read_blocks(file)?.into_iter();
-    let usable = blocks.filter(|block| {
-        block.label == "CERTIFICATE" && block.headers.is_empty() && Certificate::parse(&block.der).is_some()
-    });
-    let authorities: Vec<_> = usable.map(|block| block.der.into()).collect();
+    let mut authorities: Vec<CertificateDer<'_>> = pem::blocks(&pem::read_text(file)?).collect();
+    authorities.retain(|der| Certificate::parse(der).is_some());
     if authorities.is_empty() {
         return Err(pem::no_block("CERTIFICATE"));
     }
@@ -133,14 +130,9 @@ fn read_identity(cert_file: &Path, key_file: &Path) -> Result<CertifiedKey, Stri
     let chain = read_chain(cert_file).map_err(naming("TICKETING_TLS_CLIENT_CERT"))?;
     let key = read_key(key_file).map_err(naming("TICKETING_TLS_CLIENT_KEY"))?;
     let certified = Certificate::parse(&chain[0]).map(|certificate| certificate.public_key);
-    // The label of a block does not count, because some tools write the wrong one.
-    let formats = [
-        PrivateKeyDer::Pkcs8(key.clone().into()),
-        PrivateKeyDer::Pkcs1(key.clone().into()),
-        PrivateKeyDer::Sec1(key.into()),
-    ];
-    let mut keys = formats.into_iter().filter_map(|format| provider().key_provider.load_private_key(format).ok());
-    match keys.next() {
+    // The content decides the format, because some tools write the wrong label.
+    let key = PrivateKeyDer::try_from(key.secret_der().to_vec()).ok();
+    match key.and_then(|key| provider().key_provider.load_private_key(key).ok()) {
         Some(key) if key.public_key().as_deref() == certified => Ok(CertifiedKey::new(chain, key)),
         Some(_) => Err("TICKETING_TLS_CLIENT_KEY: the first key does not belong to the first certificate".into()),
         None => {
@@ -153,8 +145,7 @@ fn read_identity(cert_file: &Path, key_file: &Path) -> Result<CertifiedKey, Stri
 
 /// Returns the client's certificate, followed by its intermediate CAs.
 fn read_chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let blocks = pem::read_blocks(file)?.into_iter().filter(|block| block.label == "CERTIFICATE");
-    let chain: Vec<CertificateDer<'_>> = blocks.map(|block| block.der.into()).collect();
+    let chain: Vec<CertificateDer<'_>> = pem::blocks(&pem::read_text(file)?).collect();
     match chain.iter().position(|der| Certificate::parse(der).is_none()) {
         Some(index) => Err(format!("certificate {} is damaged; copy the file again", index + 1)),
         None if chain.is_empty() => Err(pem::no_block("CERTIFICATE")),
@@ -162,12 +153,12 @@ fn read_chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     }
 }
 
-fn read_key(file: &Path) -> Result<Vec<u8>, String> {
-    let mut blocks = pem::read_blocks(file)?.into_iter();
-    let block = blocks.find(|block| block.label == "PRIVATE KEY" || block.label.ends_with(" PRIVATE KEY"));
-    let block = block.ok_or_else(|| pem::no_block("PRIVATE KEY"))?;
-    if block.label.contains("ENCRYPTED") || block.headers.contains("ENCRYPTED") {
-        return Err("the key is encrypted; decrypt it with `openssl pkey`".into());
+fn read_key(file: &Path) -> Result<PrivateKeyDer<'static>, String> {
+    let text = pem::read_text(file)?;
+    let first = pem::blocks(&text).next();
+    match first {
+        Some(key) => Ok(key),
+        None if text.contains("ENCRYPTED") => Err("the key is encrypted; decrypt it with `openssl pkey`".into()),
+        None => Err(pem::no_block("PRIVATE KEY")),
     }
-    Ok(block.der)
 }

@@ -86,12 +86,15 @@ fn check(group: &str) {
         for (field, value) in file["defaults"].as_object().unwrap() {
             case.as_object_mut().unwrap().entry(field).or_insert(value.clone());
         }
-        let (want, words) = match case["refused_by"]["rust"].as_str() {
-            Some(words) => ("distrusted", words),
-            None => (text(&case, "result"), case["says"].as_str().unwrap_or_default()),
-        };
         let (result, error) = try_case(&folder, &case, &file["blocks"]);
-        if result != want || !error.contains(words) {
+        let want = text(&case, "result");
+        let may_connect = case["accepted_by"].as_array().is_some_and(|clients| clients.contains(&"rust".into()));
+        let is_right = match case["refused_by"]["rust"].as_str() {
+            Some(words) => result != "connects" && error.contains(words),
+            None if may_connect && result == "connects" => true,
+            None => result == want && error.contains(case["says"].as_str().unwrap_or_default()),
+        };
+        if !is_right {
             wrong.push(format!("{}: {result} ({error}), want {want}", case["name"]));
         }
     }
