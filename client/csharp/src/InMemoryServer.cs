@@ -1,6 +1,5 @@
 #nullable enable
 using Ticketing.Native;
-using Ending = Ticketing.Locks.Ending;
 
 namespace Ticketing.Testing;
 
@@ -40,15 +39,13 @@ public sealed class InMemoryServer
     private List<Entry> HoldersOf(string key) =>
         [.. queues.Where(queue => queue.Key.Key == key).Select(queue => queue.Value[0])];
 
-    private sealed class Client(InMemoryServer server) : Locks.Transport
+    private sealed class Client(InMemoryServer server) : Transport
     {
-        internal override bool TryStart(Locks.Lock asked)
+        internal override void Start(Locks.Lock asked)
         {
-            Limits.Check(asked.Terms);
             var entry = new Entry(server, this, asked);
             asked.Claim = entry;
             entry.Enter();
-            return true;
         }
 
         internal override void Close()
@@ -65,7 +62,7 @@ public sealed class InMemoryServer
     }
 
     /// <summary>A waiter or a holder.</summary>
-    private sealed class Entry(InMemoryServer server, Client client, Locks.Lock asked) : Locks.Claim
+    private sealed class Entry(InMemoryServer server, Client client, Locks.Lock asked) : Claim
     {
         private readonly double began = Clock.Now();
         private readonly (string Key, bool Leads) slot = (asked.Terms.Key, asked.Terms.Leads);
@@ -109,7 +106,7 @@ public sealed class InMemoryServer
         {
             isLeft = true;
             After(deadline - Passed, Lapse);
-            asked.OnLeft(failure: null);
+            asked.OnLeft();
         }
 
         /// <summary>Ends a left lock for its holder. A limit does not release it, so its key may stay held.</summary>
@@ -145,7 +142,7 @@ public sealed class InMemoryServer
         {
             var left = queue[0].leaseEnd - queue[0].Passed;
             Remove();
-            asked.OnRefused(Locks.TimedOut(slot.Key, left > TimeSpan.Zero ? left : TimeSpan.Zero));
+            asked.OnRefused(LockException.TimedOut(slot.Key, left > TimeSpan.Zero ? left : TimeSpan.Zero));
         }
 
         private void Remove()

@@ -4,7 +4,7 @@ using Ticketing.Native;
 
 namespace Ticketing;
 
-// Scheduled jobs. They are built from locks and leads, so they are the same on every transport.
+// Scheduled jobs. They are built from locks and leads.
 public sealed partial class Locks
 {
     /// <inheritdoc/>
@@ -58,11 +58,11 @@ public sealed partial class Locks
             var nameLead = await RetryAsync(() => LeadOf(name)).ConfigureAwait(false);
             if (nameLead is null) // An earlier run has not finished, so all instances are to skip this round.
             {
-                await LeaveAsync(held).ConfigureAwait(false);
+                Leave(held);
                 keepsRound = true;
-                var warning = $"the job {Escape(name)} was skipped, because an earlier run has not finished";
-                locks.logQueue?.Add(TraceLevel.Warning, warning);
-                locks.logQueue?.Flush(); // A program that cron has started ends now.
+                var warning = $"the job {Messages.Escape(name)} was skipped, because an earlier run has not finished";
+                locks.log?.Add(TraceLevel.Warning, warning);
+                locks.log?.Flush(); // A program that cron has started ends now.
                 return false;
             }
             await RunAloneAsync(held, nameLead).ConfigureAwait(false);
@@ -94,11 +94,11 @@ public sealed partial class Locks
             error.Outcome == Outcome.Timeout
             && error.Left.TotalMilliseconds > (terms.Leads ? Core.Lead.CandidateLeaseMs : 0);
 
-        private static async Task LeaveAsync(Lock held)
+        private static void Leave(Lock held)
         {
             try
             {
-                await held.LeaveToLeaseAsync().ConfigureAwait(false);
+                held.LeaveToLease();
             }
             catch (LockException error) when (error.Outcome == Outcome.NotHeld)
             {
@@ -135,7 +135,7 @@ public sealed partial class Locks
 
         private async Task RunJobAsync(Lock held, Lock? nameLead, CancellationToken stop)
         {
-            await LeaveAsync(held).ConfigureAwait(false);
+            Leave(held);
             ThrowIfStopped();
             if (nameLead is not null) ThrowIfLost(nameLead);
             keepsRound = !options.ReleaseOnFailure;
@@ -188,7 +188,7 @@ public sealed partial class Locks
 
         private LockException NotRun(Outcome outcome, string reason, LockException? cause = null)
         {
-            var message = $"{Escape(name)}: the job was not run here, and perhaps on no instance: {reason}";
+            var message = $"{Messages.Escape(name)}: the job was not run here, and perhaps on no instance: {reason}";
             return new LockException(outcome, message, cause?.Left ?? TimeSpan.Zero, cause);
         }
     }

@@ -1,20 +1,19 @@
 #nullable enable
+using System.ComponentModel;
 using System.Diagnostics;
 using Ticketing.Settings;
 
 namespace Ticketing;
 
-/// <summary>How a client reaches the servers.</summary>
+/// <summary>The values of <see cref="LocksOptions.Transport"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum LocksTransport
 {
-    /// <summary>Pipe if TICKETING_BINARY is set or <c>ticketing</c> is in the PATH, and otherwise Native.</summary>
+    /// <summary>Has no effect.</summary>
     Auto,
 
-    /// <summary>The client speaks to the servers itself, and needs no other program.</summary>
+    /// <summary>Has no effect.</summary>
     Native,
-
-    /// <summary>The client starts <c>ticketing pipe</c> as a child process.</summary>
-    Pipe,
 }
 
 /// <summary>
@@ -49,11 +48,9 @@ public sealed class LocksOptions
     /// <summary>The name under which operators see this client: at most 64 bytes. TICKETING_NAME.</summary>
     public string? Name { get; set; }
 
-    /// <summary>How the client reaches the servers. TICKETING_TRANSPORT.</summary>
+    /// <summary>Has no effect, because the client always connects to the servers itself.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public LocksTransport? Transport { get; set; }
-
-    /// <summary>The path of the program <c>ticketing</c>, for the pipe. TICKETING_BINARY.</summary>
-    public string? Binary { get; set; }
 
     /// <summary>
     /// Receives the client's log, one line at a time and in a thread of its own. A line never contains a secret.
@@ -61,14 +58,14 @@ public sealed class LocksOptions
     /// </summary>
     public Action<TraceLevel, string>? Log { get; set; }
 
-    /// <summary>Returns the options as variables, which both transports read by the same rules.</summary>
+    /// <summary>Returns the options as variables, so that one set of rules reads both.</summary>
     internal Dictionary<string, string> ToVariables()
     {
         var variables = new Dictionary<string, string>();
         if (Secret is not null && SecretFile is not null)
             throw new ArgumentException($"set {nameof(Secret)} or {nameof(SecretFile)}, but not both");
         if (Transport is { } transport && !Enum.IsDefined(transport))
-            throw new ArgumentException($"{nameof(Transport)}: use Auto, Native or Pipe");
+            throw new ArgumentException($"{nameof(Transport)}: {Variables.NoPipe}");
         if ((Secret ?? SecretFile) is not null) variables[Variables.Token] = variables[Variables.TokenFile] = "";
         Add(Variables.Addrs, Addresses, nameof(Addresses));
         Add(Variables.Token, Secret, nameof(Secret));
@@ -79,7 +76,6 @@ public sealed class LocksOptions
         Add(Variables.TlsInsecure, TlsInsecure?.ToString(), nameof(TlsInsecure));
         Add(Variables.Name, Name, nameof(Name));
         Add(Variables.Transport, Transport?.ToString(), nameof(Transport));
-        Add(Variables.Binary, Binary, nameof(Binary));
         try
         {
             if (Addresses is not null) Settings.Addresses.ParseList(Addresses);

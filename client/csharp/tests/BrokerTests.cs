@@ -138,6 +138,6 @@ static class BrokerTests
 
         public void Extended(double deadline) => throw new InvalidOperationException();
 
-        public void Ended(Locks.Ending ending, string reason) => throw new InvalidOperationException();
+        public void Ended(Ending ending, string reason) => throw new InvalidOperationException();
     }
 }

@@ -1,8 +1,6 @@
-using System.Data;
-
 namespace Ticketing.Tests;
 
-/// <summary>The interfaces, RunAsync, tasks and disposal, on both transports and on the stand-in.</summary>
+/// <summary>The interfaces, RunAsync, tasks and disposal, against a server and against the stand-in.</summary>
 static class LockTests
 {
     public static async Task OneHolderAtATime(Rig rig)
@@ -17,6 +15,7 @@ static class LockTests
         }
         Equal(TimeSpan.Zero, first.Left);
         True(!first.Ended.IsCancellationRequested);
+        first.Release(); // A second release does no harm.
         var next = await locks.RunAsync(rig.Key, TimeSpan.Zero, Lease, (held, _) => Task.FromResult(held.TokenAsLong));
         True(next > first.TokenAsLong && (ulong)first.TokenAsLong == first.Token);
     }
@@ -49,6 +48,7 @@ static class LockTests
             await Fails(Outcome.Invalid, () => locks.LeadAsync("k", Wait, Lease, span));
         }
         await Fails(Outcome.Invalid, () => locks.AcquireAsync("\ud83d", Wait, Lease));
+        await ThrowsAsync<ArgumentNullException>(() => locks.AcquireAsync(null, Wait, Lease));
     }
 
     public static async Task TheEndOfTheLeaseStopsTheWork(Rig rig)
@@ -56,7 +56,7 @@ static class LockTests
         var locks = rig.NewLocks();
         await Fails(Outcome.NotHeld, () =>
             locks.RunAsync(rig.Key, Wait, Seconds(3), (_, stop) => Task.Delay(Wait, stop)));
-        if (rig.Transport == "memory") return;
+        if (rig.IsInMemory) return;
         Eventually(() => rig.Log.Contains($"Warning {rig.Key}: the lease ended before the release"));
     }
 
@@ -105,24 +105,6 @@ static class LockTests
         closed.Dispose();
         foreach (var ended in ends) await Cancelled(ended);
         foreach (var lead in leads) Eventually(() => lead.Left == TimeSpan.Zero);
-    }
-
-    // Test.cs has the results that Mono knows too.
-    public static async Task LazyResultsOfNewerRuntimesAreRefused()
-    {
-        using var locks = new Testing.InMemoryServer().CreateLocks();
-        Task Run(object result) => locks.RunAsync("k", Wait, Lease, (_, _) => Task.FromResult(result));
-        var rows = new List<int> { 2, 1 };
-        var stream = System.Threading.Channels.Channel.CreateUnbounded<int>().Reader.ReadAllAsync();
-        object[] lazy =
-        [
-            rows.Chunk(1), rows.Skip(1), rows.Order(), stream, stream.WithCancellation(default),
-            new ValueTask(Task.Delay(Wait)), new DataTable().AsEnumerable(),
-        ];
-        foreach (var result in lazy) await ThrowsAsync<InvalidOperationException>(() => Run(result));
-        IEnumerable<int> listed = [1, 2];
-        object[] done = [listed, System.Collections.Immutable.ImmutableList.Create(1), new System.Xml.XmlDocument()];
-        foreach (var result in done) await Run(result);
     }
 
     public static void TheStandInExpiresOnRequest()

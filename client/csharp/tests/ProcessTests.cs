@@ -3,12 +3,10 @@ using System.Reflection;
 
 namespace Ticketing.Tests;
 
-/// <summary>
-/// The table "Inside a process" of writing-a-client.md, on both transports. A test is named after its row.
-/// </summary>
+/// <summary>The table "Inside a process" of writing-a-client.md. A test is named after its row.</summary>
 static class ProcessTests
 {
-    // .NET cannot fork. A process that the program starts inherits no connection or pipe.
+    // .NET cannot fork. A process that the program starts inherits no connection.
     public static void Fork(Rig rig) => Rig.Finish(Start(rig, "fork"), "inherited from the client: 0");
 
     public static async Task Exit(Rig rig)
@@ -100,7 +98,7 @@ static class ProcessTests
     }
 
     public static void CloseLeavesNothingBehind(Rig rig) =>
-        Rig.Finish(Start(rig, "close"), "no thread, socket or child");
+        Rig.Finish(Start(rig, "close"), "no thread or socket");
 
     // While the test has the client's mutex, none of the client's threads can report the end.
     public static void BlockedRuntime(Rig rig)
@@ -137,46 +135,6 @@ static class ProcessTests
         if (!File.Exists("/usr/bin/faketime")) return;
         var program = Start(rig, "lease", "faketime", "-m", "--exclude-monotonic", "-f", "2020-01-01 00:00:00");
         Rig.Finish(program, "ended: True");
-    }
-
-    // The pipe would give the secret to a program that anybody may have put into the current folder.
-    public static void TheBinaryIsNotSoughtInTheCurrentFolder()
-    {
-        var (folder, other, right) = (Rig.NewFolder(), Rig.NewFolder(), Rig.NewFolder());
-        File.CreateSymbolicLink(Path.Join(folder, "ticketing"), "/bin/false");
-        File.WriteAllText(Path.Join(other, "ticketing"), "It is not executable.");
-        File.CreateSymbolicLink(Path.Join(right, "ticketing"), Rig.Binary);
-        (string Transport, string Binary, string Path, string Output)[] cases =
-        [
-            ("auto", "", $":.:{other}", "granted"),
-            ("auto", "ticketing", $":.:{other}:{right}", "granted"),
-            ("pipe", "", "", "cannot run ticketing: install ticketing, or set TICKETING_BINARY"),
-            ("pipe", $"../{Path.GetFileName(right)}/ticketing", "", "granted"),
-        ];
-        foreach (var (transport, binary, path, output) in cases)
-        {
-            var variables = new Rig(transport).Variables;
-            variables["TICKETING_BINARY"] = binary;
-            Rig.Finish(Rig.StartProgram("lock", variables, "env", "-C", folder, $"PATH={path}"), output);
-        }
-    }
-
-    // A copy of `dotnet` stands for a program that was published with an executable of its own.
-    public static void TheBinaryIsFoundBesideTheExecutable()
-    {
-        var (folder, runtime) = (Rig.NewFolder(), Path.GetDirectoryName(Environment.ProcessPath));
-        var executable = Path.Join(folder, "dotnet");
-        Rig.Run("cp", Environment.ProcessPath, executable); // A fork of ours could inherit a file that we write.
-        foreach (var part in new[] { "host", "shared" })
-            Directory.CreateSymbolicLink(Path.Join(folder, part), Path.Join(runtime, part));
-        File.CreateSymbolicLink(Path.Join(folder, "ticketing"), Rig.Binary);
-        foreach (var binary in new[] { "", "./ticketing" })
-        {
-            var variables = new Rig("pipe").Variables;
-            (variables["TICKETING_BINARY"], variables["PATH"]) = (binary, "");
-            string[] command = [executable, typeof(Rig).Assembly.Location, "program", "lock"];
-            Rig.Finish(Rig.Start(command, variables, readsErrors: true), "granted");
-        }
     }
 
     static object MutexOf(Locks locks) =>

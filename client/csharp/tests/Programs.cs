@@ -19,6 +19,8 @@ static class Programs
             "last-handler" => ExitTests.WorkIntoTheLastHandler,
             "late-calls" => ExitTests.CallInTheLastHandler,
             "add-one" => ExitTests.AddOne,
+            "empty-settings" => SettingsTests.GiveEmptySettings,
+            "unfinished-tasks" => RunTests.ReturnTasks,
             "lock" => TakeOneLock,
             "signal" => HandleSignal,
             "collect" => Collect,
@@ -135,8 +137,8 @@ static class Programs
             locks.Lead(Key, Wait, Lease);
             Task.WaitAll([.. Enumerable.Range(0, 50).Select(i => locks.AcquireAsync($"{Key}-{i}", Wait, Lease))]);
         }
-        Eventually(() => OwnThreads() == 0 && Sockets() == before && ReadFromThreads("children").All(ids => ids == ""));
-        Console.WriteLine("no thread, socket or child");
+        Eventually(() => OwnThreads() == 0 && Sockets() == before);
+        Console.WriteLine("no thread or socket");
     }
 
     static void FillPool()
@@ -153,13 +155,11 @@ static class Programs
         Console.WriteLine($"ended: {held.Ended.WaitHandle.WaitOne() && held.Left == TimeSpan.Zero}");
     }
 
-    static int OwnThreads() => ReadFromThreads("comm").Count(name => name.StartsWith("ticketing"));
+    static int OwnThreads() => Directory.GetDirectories("/proc/self/task")
+        .Count(thread => ReadOrEmpty(Path.Join(thread, "comm")).StartsWith("ticketing"));
 
     static int Sockets() => new DirectoryInfo("/proc/self/fd").GetFileSystemInfos()
         .Count(file => file.LinkTarget?.StartsWith("socket") == true);
-
-    static IEnumerable<string> ReadFromThreads(string file) =>
-        Directory.GetDirectories("/proc/self/task").Select(thread => ReadOrEmpty(Path.Join(thread, file)));
 
     static string ReadOrEmpty(string path)
     {

@@ -6,13 +6,13 @@ using Ticketing.Testing;
 
 namespace Ticketing.Tests;
 
-/// <summary>The clients of one test, all on one transport, and a key that no other test uses.</summary>
-sealed class Rig(string transport) : IDisposable
+/// <summary>The clients of one test, all of the server or all of a stand-in, and a key that no other test uses.</summary>
+sealed class Rig(bool isInMemory = false) : IDisposable
 {
     public const int Terminate = 15, Continue = 18, Stop = 19;
 
     public static readonly bool IsLong = Environment.GetEnvironmentVariable("LONG") is not (null or "");
-    public static readonly string Binary = Environment.GetEnvironmentVariable("TICKETING_BINARY");
+    public static readonly string Binary = Environment.GetEnvironmentVariable("TEST_BINARY");
     public static readonly string Address = Environment.GetEnvironmentVariable("TICKETING_ADDRS");
     static readonly ConcurrentBag<Process> Processes = [];
     static string scratch;
@@ -20,18 +20,16 @@ sealed class Rig(string transport) : IDisposable
     readonly InMemoryServer memory = new();
     readonly List<Locks> clients = [];
 
-    public string Transport => transport;
+    public bool IsInMemory => isInMemory;
 
     public string Key { get; } = $"csharp-{Guid.NewGuid()}";
 
     public ConcurrentQueue<string> Log { get; } = new();
 
-    /// <summary>The environment of a program that uses this transport and this key.</summary>
+    /// <summary>The environment of a program that uses the server and this key.</summary>
     public Dictionary<string, string> Variables => new()
     {
         ["TICKETING_ADDRS"] = Address,
-        ["TICKETING_BINARY"] = Binary,
-        ["TICKETING_TRANSPORT"] = transport,
         ["KEY"] = Key,
     };
 
@@ -113,7 +111,7 @@ sealed class Rig(string transport) : IDisposable
         throw new Exception($"the server has ended: {log}");
     }
 
-    /// <summary>Returns the environment of a native client of the new server.</summary>
+    /// <summary>Returns the environment of a client of the new server.</summary>
     public static Dictionary<string, string> StartTlsServer()
     {
         var (folder, blocks) = (NewFolder(), VectorTests.Load("auth/testdata/certificates.json")["blocks"]);
@@ -128,7 +126,6 @@ sealed class Rig(string transport) : IDisposable
         {
             ["TICKETING_ADDRS"] = address,
             ["TICKETING_TLS_CA"] = Save("root"),
-            ["TICKETING_TRANSPORT"] = "native",
             ["KEY"] = "k",
         };
     }
@@ -138,11 +135,9 @@ sealed class Rig(string transport) : IDisposable
     /// </summary>
     public Locks NewLocks()
     {
-        var locks = transport == "memory" ? memory.CreateLocks() : Locks.Create(new LocksOptions
+        var locks = isInMemory ? memory.CreateLocks() : Locks.Create(new LocksOptions
         {
             Addresses = Address,
-            Binary = Binary,
-            Transport = Enum.Parse<LocksTransport>(transport, ignoreCase: true),
             Log = (level, line) => Log.Enqueue($"{level} {line}"),
         });
         clients.Add(locks);

@@ -5,18 +5,17 @@ namespace Ticketing.Tests;
 
 /// <summary>
 /// Runs every public method of the classes named *Tests, in the folder client/csharp. A method that takes a Rig runs
-/// once for each transport. `program.dll run PREFIX` selects tests. Without `run`, the tests of Test.cs run.
+/// against a server, and if it can against the stand-in too. `program.dll PREFIX` selects tests.
 /// </summary>
 static class Runner
 {
     static int Main(string[] arguments)
     {
         if (arguments is ["program", var name]) return Programs.Run(name);
-        if (arguments is not ["run", ..]) return Test.Main(arguments);
 
         Rig.Prepare();
         ThreadPool.SetMinThreads(64, 1); // The tests block threads of the pool.
-        var tests = Find().Where(test => test.Name.StartsWith(arguments.ElementAtOrDefault(1) ?? "")).ToList();
+        var tests = Find().Where(test => test.Name.StartsWith(arguments.FirstOrDefault() ?? "")).ToList();
         var failed = 0;
         Parallel.ForEach(tests, new ParallelOptions { MaxDegreeOfParallelism = 8 }, test =>
         {
@@ -48,17 +47,16 @@ static class Runner
                     yield return (name, () => Call(method));
                     continue;
                 }
+                yield return ($"{name}/server", () => CallOn(method, isInMemory: false));
                 var startsPrograms = type == typeof(ProcessTests) || type == typeof(ExitTests);
-                string[] transports = startsPrograms ? ["native", "pipe"] : ["native", "pipe", "memory"];
-                foreach (var transport in transports)
-                    yield return ($"{name}/{transport}", () => CallOn(method, transport));
+                if (!startsPrograms) yield return ($"{name}/memory", () => CallOn(method, isInMemory: true));
             }
         }
     }
 
-    static async Task CallOn(MethodInfo method, string transport)
+    static async Task CallOn(MethodInfo method, bool isInMemory)
     {
-        using var rig = new Rig(transport);
+        using var rig = new Rig(isInMemory);
         await Call(method, rig);
     }
 

@@ -3,7 +3,7 @@ using System.Diagnostics;
 
 namespace Ticketing.Tests;
 
-/// <summary>The native transport and its settings, against servers that each test starts.</summary>
+/// <summary>The client and its settings, against servers that each test starts.</summary>
 static class ServerTests
 {
     const string Secret = "s3cret-0123456789";
@@ -22,7 +22,7 @@ static class ServerTests
             ["TICKETING_TLS_KEY"] = Save("server-key", "server_key"),
             ["TICKETING_TLS_CLIENT_CA"] = Save("client-ca", "root"),
         });
-        using var locks = Native(new()
+        using var locks = Locks.Create(new()
         {
             Addresses = address,
             TlsCaFile = Save("ca", "other_root"),
@@ -36,9 +36,9 @@ static class ServerTests
         Save("client-key", "client_key");
         Eventually(() => ErrorOf(locks) == "");
 
-        using var plaintext = Native(new() { Addresses = address });
+        using var plaintext = Locks.Create(new() { Addresses = address });
         Contains("TICKETING_TLS_CA", ErrorOf(plaintext));
-        using var tls = Native(new() { Addresses = Rig.Address, TlsInsecure = true });
+        using var tls = Locks.Create(new() { Addresses = Rig.Address, TlsInsecure = true });
         Eventually(() => ErrorOf(tls).Contains("if the server speaks plaintext"));
     }
 
@@ -46,14 +46,14 @@ static class ServerTests
     {
         var (_, address) = Rig.StartServer(new() { ["TICKETING_TOKEN"] = Secret });
         var log = new ConcurrentQueue<string>();
-        using var wrong =
-            Native(new() { Addresses = address, Secret = $"\"{Secret}\"", Log = (_, line) => log.Enqueue(line) });
+        using var wrong = Locks.Create(
+            new() { Addresses = address, Secret = $"\"{Secret}\"", Log = (_, line) => log.Enqueue(line) });
         var error = Throws<MisconfiguredException>(() => wrong.Acquire("k", Wait, Lease));
         Contains("has quotes around it", error.Message);
         Eventually(() => log.Any(line => line.Contains("authentication failed")));
         True(!$"{error} {string.Join(' ', log)}".Contains(Secret));
         using var right =
-            Native(new() { Addresses = address.Replace("127.0.0.1", "localhost"), Secret = $"{Secret}\n" });
+            Locks.Create(new() { Addresses = address.Replace("127.0.0.1", "localhost"), Secret = $"{Secret}\n" });
         right.Acquire("k", Wait, Lease).Release();
     }
 
@@ -63,7 +63,7 @@ static class ServerTests
         Action<TraceLevel, string>[] loggers = [(_, _) => never.Wait(), (_, _) => throw new IOException()];
         foreach (var logger in loggers)
         {
-            using var locks = Native(new() { Addresses = Rig.Address, Log = logger });
+            using var locks = Locks.Create(new() { Addresses = Rig.Address, Log = logger });
             locks.Acquire($"{Guid.NewGuid()}", Wait, Lease).Release();
         }
         never.Set();
@@ -76,7 +76,7 @@ static class ServerTests
         {
             if (level == TraceLevel.Warning && message.Contains("WhenAll")) warned.TrySetResult();
         }
-        using var locks = Native(new() { Addresses = Rig.Address, Log = Log });
+        using var locks = Locks.Create(new() { Addresses = Rig.Address, Log = Log });
         await locks.RunAsync($"{Guid.NewGuid()}", Wait, Lease, (_, _) => Task.FromResult(new[] { warned.Task }));
         await warned.Task.WaitAsync(Seconds(20));
     }
@@ -84,7 +84,7 @@ static class ServerTests
     public static async Task AStoppedServerBlocksNoCallerAndNoClose()
     {
         var (server, address) = Rig.StartServer([]);
-        var locks = Native(new() { Addresses = address });
+        var locks = Locks.Create(new() { Addresses = address });
         // The server may still answer just after kill has returned. The key is held, so that it grants no waiter then.
         var key = new string('k', 128);
         var held = locks.Acquire(key, Wait, Lease);
@@ -97,31 +97,12 @@ static class ServerTests
         await Fails(Outcome.Unconfirmed, () => release);
     }
 
-    public static void TheTransportIsChosenAsInTheOtherClients()
-    {
-        string ErrorWith(string transport, string binary)
-        {
-            using var locks = new Locks(new Dictionary<string, string>
-            {
-                ["TICKETING_ADDRS"] = Rig.Address,
-                ["TICKETING_TRANSPORT"] = transport,
-                ["TICKETING_BINARY"] = binary,
-            });
-            return ErrorOf(locks, Wait);
-        }
-        Equal("", ErrorWith(" Native\r", "/nowhere"));
-        foreach (var transport in new[] { "pipe", "auto", "" })
-            Contains("cannot run", ErrorWith(transport, "/nowhere"));
-        Contains("use native, pipe or auto", ErrorWith("tcp", ""));
-        new Locks(null).Dispose(); // It compiles only while no other constructor takes a null.
-    }
-
     public static void WrongOptionsAreRefused()
     {
         LocksOptions[] wrong =
         [
             new() { Secret = "" }, new() { TlsCaFile = " " }, new() { Secret = "a", SecretFile = "b" },
-            new() { Addresses = "127.1" }, new() { Transport = (LocksTransport)7 },
+            new() { Addresses = "127.1" }, new() { Transport = (LocksTransport)2 },
         ];
         foreach (var options in wrong) Throws<ArgumentException>(() => Locks.Create(options));
         LocksOptions[] unusable =
@@ -132,22 +113,16 @@ static class ServerTests
         foreach (var options in unusable)
         {
             options.Addresses = Rig.Address;
-            var error = Throws<MisconfiguredException>(() => Native(options).Acquire("k", Wait, Lease));
+            var error = Throws<MisconfiguredException>(() => Locks.Create(options).Acquire("k", Wait, Lease));
             True(error.Message.StartsWith("TICKETING_") && !$"{error}".Contains(Secret), error.Message);
         }
     }
 
-    static Locks Native(LocksOptions options)
-    {
-        options.Transport = LocksTransport.Native;
-        return Locks.Create(options);
-    }
-
-    static string ErrorOf(Locks locks, TimeSpan wait = default)
+    static string ErrorOf(Locks locks)
     {
         try
         {
-            locks.Acquire($"{Guid.NewGuid()}", wait, Lease).Release();
+            locks.Acquire($"{Guid.NewGuid()}", TimeSpan.Zero, Lease).Release();
             return "";
         }
         catch (LockException error)

@@ -11,7 +11,7 @@ static class SlowProcessTests
     {
         using var relay = new TcpListener(IPAddress.Loopback, 0);
         relay.Start();
-        var variables = new Rig("native").Variables;
+        var variables = new Rig().Variables;
         variables["TICKETING_ADDRS"] = relay.LocalEndpoint.ToString();
         var program = Rig.StartProgram("lock", variables);
         using (relay.AcceptTcpClient())

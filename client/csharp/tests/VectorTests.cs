@@ -129,6 +129,19 @@ static class VectorTests
         }).UnknownVariables.Length);
     }
 
+    public static void KeysInErrorsAreEscaped()
+    {
+        using var locks = new Testing.InMemoryServer().CreateLocks();
+        Each(SettingsCases, "quoted_keys", row =>
+        {
+            using var held = locks.Acquire(row.Text("key"), Wait, Lease);
+            var error = Throws<LockException>(() => locks.Acquire(row.Text("key"), TimeSpan.Zero, Lease));
+            Contains($"{row.Text("shown")}: ", error.Message);
+        });
+        Each(SettingsCases, "quoted_texts", row =>
+            Equal(row.Text("quoted"), $"\"{Messages.Escape(row.Text("text"))}\""));
+    }
+
     public static void Rounds()
     {
         var now = DateTimeOffset.UtcNow;

@@ -24,7 +24,7 @@ internal static class Bench
             Console.Error.WriteLine("usage: bench ticketing CALLERS");
             return 64;
         }
-        using var locks = Locks.Create(new LocksOptions { Transport = LocksTransport.Native });
+        using var locks = new Locks();
         var tasks = Enumerable.Range(0, callers)
             .Select(caller => CallAsync(locks, $"bench-csharp-{Environment.ProcessId}-{caller}"))
             .ToArray();

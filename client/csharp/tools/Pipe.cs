@@ -19,8 +19,7 @@ internal static class Pipe
     /// <summary>A pause between two readings of the clock makes the same deadline seem to have moved by less.</summary>
     private static readonly TimeSpan ShortestExtension = TimeSpan.FromMilliseconds(800);
     private static readonly InMemoryServer StandIn = new();
-    private static readonly Dictionary<string, Locks> Clients =
-        new() { [""] = Locks.Create(new LocksOptions { Transport = LocksTransport.Native }) };
+    private static readonly Dictionary<string, Locks> Clients = new() { [""] = new Locks() };
     private static readonly ConcurrentDictionary<string, CancellationTokenSource> Waits = new();
     private static readonly ConcurrentDictionary<string, Locks.Lock> Held = new(); // from the grant until the release
     private static readonly ConcurrentDictionary<string, TaskCompletionSource<string>> Verdicts = new();
@@ -90,7 +89,7 @@ internal static class Pipe
 
     private static Locks Open(Dictionary<string, string> settings)
     {
-        if (settings["TICKETING_TRANSPORT"] == "memory") return StandIn.CreateLocks();
+        if (settings.GetValueOrDefault("TICKETING_TRANSPORT") == "memory") return StandIn.CreateLocks();
         if (!Environment.GetCommandLineArgs().Contains("--warnings")) return new Locks(settings);
         // This process has only one such client.
         foreach (var (name, value) in settings) Environment.SetEnvironmentVariable(name, value);

@@ -35,8 +35,7 @@ internal static class WarmUp
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        using var locks = Locks.Create(
-            new LocksOptions { Addresses = listener.LocalEndpoint.ToString(), Transport = LocksTransport.Native });
+        using var locks = Locks.Create(new LocksOptions { Addresses = listener.LocalEndpoint.ToString() });
         var asked = locks.AcquireAsync("warm-up", TimeSpan.Zero, TimeSpan.FromSeconds(1));
         while (!listener.Pending() && !asked.IsCompleted) Thread.Sleep(5); // With wrong settings, there is no dial.
         using var visitor = listener.Pending() ? listener.AcceptSocket() : null;

@@ -67,7 +67,7 @@ cached() (
 
 key_of() { { echo "$dotnet_references" && cat "$csharp/tools/dotnet.sh" "$@"; } | sha256sum | cut -c 1-16; }
 
-library_sources=("$csharp"/Locks.cs "$csharp"/src/*.cs "$csharp"/src/*/*.cs)
+library_sources=("$csharp"/src/*.cs "$csharp"/src/*/*.cs)
 
 # link_program ARGUMENT... compiles program.dll in the current folder.
 link_program() {

@@ -23,7 +23,7 @@ internal sealed class Acquires(Broker broker)
         var call = new Call(terms, ++made, now, caller);
         if (++open > MaxCalls)
         {
-            var message = $"{Locks.Escape(terms.Key)}: this client already waits for {MaxCalls} locks";
+            var message = $"{Messages.Escape(terms.Key)}: this client already waits for {MaxCalls} locks";
             Fail(call, new LockException(Outcome.Busy, message));
             return call;
         }
@@ -98,8 +98,8 @@ internal sealed class Acquires(Broker broker)
         else if (attempt.Call is { } call)
         {
             if (reply.Op == Op.Busy) Retry(call, reply.Reason, session.Peer.Address, reply.Ms, now);
-            else if (reply.Op == Op.Timeout) Fail(call, Locks.TimedOut(attempt.Key, Milliseconds(reply.Ms)));
-            else Fail(call, new LockException(Outcome.Invalid, $"{Locks.Escape(attempt.Key)}: {reply.Reason}"));
+            else if (reply.Op == Op.Timeout) Fail(call, LockException.TimedOut(attempt.Key, Milliseconds(reply.Ms)));
+            else Fail(call, new LockException(Outcome.Invalid, $"{Messages.Escape(attempt.Key)}: {reply.Reason}"));
         }
         return true;
     }
@@ -131,7 +131,7 @@ internal sealed class Acquires(Broker broker)
             if (attempt.Call is { } call && broker.IsDue(attempt.ReplyBy, now))
             {
                 Withdraw(attempt, now);
-                Fail(call, Locks.AnswerLost(attempt.Key, Milliseconds(attempt.MayStandUntil(now) - now)));
+                Fail(call, LockException.AnswerLost(attempt.Key, Milliseconds(attempt.MayStandUntil(now) - now)));
             }
             else if (routing.Route is { } route && route != attempt.Session && broker.IsDue(attempt.RecallAt, now))
             {
@@ -217,11 +217,11 @@ internal sealed class Acquires(Broker broker)
     /// <summary>Returns the error of a call whose wait has ended while it was unsent.</summary>
     private LockException FailureOf(Call call, double now)
     {
-        if (call.Recall is { Outcome: null or Locks.Ending.Unconfirmed } recall)
-            return Locks.AnswerLost(call.Terms.Key, Milliseconds(recall.GiveUpAt - now), call.Cause);
+        if (call.Recall is { Outcome: null or Ending.Unconfirmed } recall)
+            return LockException.AnswerLost(call.Terms.Key, Milliseconds(recall.GiveUpAt - now), call.Cause);
         var routing = broker.Routing;
         var reason = routing.Obstacles() ?? call.Refusal ?? "earlier acquires of this client wait for the server";
-        var message = $"{Locks.Escape(call.Terms.Key)}: {reason}";
+        var message = $"{Messages.Escape(call.Terms.Key)}: {reason}";
         var cause = routing.LastError ?? call.Cause;
         if (routing.IsRefusedWhereAnswered) return new MisconfiguredException(message, cause);
         return new LockException(Outcome.Busy, message, cause: cause);

@@ -20,7 +20,7 @@ internal interface IResult
 }
 
 /// <summary>
-/// The native transport as a state machine. It has no socket, clock or thread, and each input comes with the time in
+/// The client as a state machine. It has no socket, clock or thread, and each input comes with the time in
 /// milliseconds. After an input, the caller sweeps if that is due, delivers the results, dispatches, and then empties
 /// the other queues and each session's <see cref="Session.Out"/>.
 /// </summary>

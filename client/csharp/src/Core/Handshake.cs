@@ -47,7 +47,7 @@ internal sealed class Handshake(byte[] secret, byte[] name, byte[] clientNonce, 
             && line[GreetingPrefix.Length..].All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_');
         if (!isGreeting)
         {
-            var shown = Locks.Escape(line[..Math.Min(line.Length, 40)]);
+            var shown = Messages.Escape(line[..Math.Min(line.Length, 40)]);
             throw new IOException($"this is no Ticketing server: it says \"{shown}\"");
         }
         nonce = bytes[GreetingPrefix.Length..end].ToArray();

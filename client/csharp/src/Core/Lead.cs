@@ -1,6 +1,4 @@
 #nullable enable
-using Ending = Ticketing.Locks.Ending;
-
 namespace Ticketing.Core;
 
 /// <summary>Hears what becomes of a lead. It may call the lead's End and Leave.</summary>
@@ -116,7 +114,7 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
         else
         {
             Release(grant, Broker.LongAgo, now);
-            var tooLate = $"{Locks.Escape(terms.Key)}: the grant came too late to be used, and was given back";
+            var tooLate = $"{Messages.Escape(terms.Key)}: the grant came too late to be used, and was given back";
             if (phase == Phase.Leading) Lose("the server was restarted or replaced", now);
             else Retry(new LockException(Outcome.Busy, tooLate), now);
         }

@@ -1,6 +1,4 @@
 #nullable enable
-using Ending = Ticketing.Locks.Ending;
-
 namespace Ticketing.Core;
 
 /// <summary>The grants that this client holds, and those that it is giving back.</summary>

@@ -98,7 +98,7 @@ internal readonly record struct Reply(Op Op, ushort Code, uint Ms, ulong Owner, 
         get
         {
             if (Text == "") return CodeName;
-            return Locks.Escape(Text.StartsWith(CodeName, StringComparison.Ordinal) ? Text : $"{CodeName}: {Text}");
+            return Messages.Escape(Text.StartsWith(CodeName, StringComparison.Ordinal) ? Text : $"{CodeName}: {Text}");
         }
     }
 

@@ -4,7 +4,7 @@ using System.Runtime.Loader;
 namespace Ticketing.Native;
 
 /// <summary>
-/// Tells the native transports of a normal exit. That comes after the program's own ProcessExit handlers, because they
+/// Tells the transports of a normal exit. That comes after the program's own ProcessExit handlers, because they
 /// may still take locks or leave them to their leases. Handlers run in the order in which they were added. The runtime
 /// raises Unloading just before, so a handler that is added there is the last one.
 /// </summary>

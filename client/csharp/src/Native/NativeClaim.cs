@@ -1,11 +1,10 @@
 #nullable enable
 using Ticketing.Core;
-using Ending = Ticketing.Locks.Ending;
 
 namespace Ticketing.Native;
 
 /// <summary>Connects a program's lock with the broker.</summary>
-internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked, double began) : Locks.Claim
+internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked, double began) : Claim
 {
     private bool isEnding;
 
@@ -63,17 +62,16 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
         if (IsNoted)
         {
             transport.AwaitEndOfPause(); // An exception in a thread could change the exit code.
-            var message = $"{Locks.Escape(asked.Key)}: the program is exiting, and its end will release the lock";
-            asked.OnLeft(new LockException(Outcome.Busy, message));
-            return;
+            var message = $"{Messages.Escape(asked.Key)}: the program is exiting, and its end will release the lock";
+            throw new LockException(Outcome.Busy, message);
         }
         var now = Clock.Now();
         LeaveToLease(now);
-        asked.OnLeft(failure: null);
+        asked.OnLeft();
         transport.Flush(now);
     }
 
-    protected static CallTerms ToCallTerms(in Locks.Terms terms)
+    protected static CallTerms ToCallTerms(in Terms terms)
     {
         var waitMs = terms.WaitsForever ? Broker.Never : Math.Ceiling(terms.Wait.TotalMilliseconds);
         var leaseMs = (uint)terms.Lease.TotalMilliseconds;

@@ -15,7 +15,7 @@ namespace Ticketing.Native;
 /// <item>One thread waits for the broker's next sweep, until the transport has shut down.</item>
 /// </list>
 /// </summary>
-internal sealed class NativeTransport : Locks.Transport
+internal sealed class NativeTransport : Transport
 {
     /// <summary>
     /// With so few unanswered requests, the socket has room. With more claims than this, other callers are likely to
@@ -97,16 +97,14 @@ internal sealed class NativeTransport : Locks.Transport
         while (Clock.Now() < Broker.PausedUntil) Monitor.Wait(mutex, Clock.WaitFor(Broker.PausedUntil));
     }
 
-    internal override bool TryStart(Locks.Lock asked)
+    internal override void Start(Locks.Lock asked)
     {
         ObjectDisposedException.ThrowIf(closeAt < Broker.Never, typeof(Locks));
-        Limits.Check(asked.Terms);
         var now = Clock.Now();
         NativeClaim claim = asked.Terms.Leads ? new LeadClaim(this, asked, now) : new LockClaim(this, asked, now);
         asked.Claim = claim;
         Claims.Add(claim);
         Flush(now);
-        return true;
     }
 
     internal override void Close()

@@ -45,14 +45,14 @@ internal static class Trust
             var excused = authorities is null ? X509ChainStatusFlags.NoError : NoRoot;
             var faults = elements[i].ChainElementStatus.Where(status => (status.Status & ~excused) != 0).ToList();
             if (faults.Count > 0)
-                return $"is not valid: {faults[0].StatusInformation.Trim()} at {Locks.Escape(certificate.Subject)}";
+                return $"is not valid: {faults[0].StatusInformation.Trim()} at {Messages.Escape(certificate.Subject)}";
             // OpenSSL does not look at the dates of the last certificate of a chain that has no root.
             if (now < certificate.NotBefore.ToUniversalTime() || now > certificate.NotAfter.ToUniversalTime())
-                return $"is not valid: {Locks.Escape(certificate.Subject)} has expired, or is not valid yet";
+                return $"is not valid: {Messages.Escape(certificate.Subject)} has expired, or is not valid yet";
             if (i < anchor && !Strength.HasStrongSignature(certificate))
                 return "has a signature with SHA-1, or another weak or unknown algorithm, in its chain: use SHA-256";
             if (!Strength.HasStrongKey(certificate))
-                return $"has a weak or unknown key at {Locks.Escape(certificate.Subject)}: use P-256 or RSA-2048";
+                return $"has a weak or unknown key at {Messages.Escape(certificate.Subject)}: use P-256 or RSA-2048";
             // OpenSSL takes a root for a CA by its keyUsage alone.
             if (i > 0 && certificate.Version >= 3 && !IsAuthority(certificate))
                 return "has an issuer whose basicConstraints do not make it a CA";
@@ -79,7 +79,7 @@ internal static class Trust
             : names.Exists(name => Matches(name.ToLowerInvariant(), host.ToLowerInvariant()));
         if (isCertified) return null;
         var all = string.Join(", ", names.Concat(addresses.Select(address => address.ToString())));
-        return $"is valid for {(all == "" ? "no name" : Locks.Escape(all))}, not for {host}: " +
+        return $"is valid for {(all == "" ? "no name" : Messages.Escape(all))}, not for {host}: " +
             "the host must be in its subjectAltName, and the CN does not count";
     }
 

@@ -5,15 +5,14 @@ using System.Text;
 
 namespace Ticketing.Settings;
 
-/// <summary>
-/// The settings of the native transport. The constructor reads all files, and throws if one is wrong.
-/// </summary>
+/// <summary>The settings of a client. The constructor reads all files, and throws if one is wrong.</summary>
 internal sealed class Config
 {
     private const int MaxNameBytes = 64;
 
     public Config(Variables variables)
     {
+        CheckTransport(variables[Variables.Transport]);
         UnknownVariables = variables.FindUnknown();
         var list = Values.Clean(variables[Variables.Addrs]) == "" ? "127.0.0.1" : variables[Variables.Addrs];
         Addresses = [.. Values.Naming(Variables.Addrs, () => Settings.Addresses.ParseList(list)).Distinct()];
@@ -34,6 +33,14 @@ internal sealed class Config
 
     /// <summary>Returns null for plaintext. Otherwise it reads the files again.</summary>
     public Func<TlsFiles?> ReadTls { get; }
+
+    private static void CheckTransport(string text)
+    {
+        var value = Values.Clean(text).ToLowerInvariant();
+        if (value is "" or "native" or "auto") return;
+        var shown = value == "pipe" ? "=pipe" : ""; // Any other value could be a misplaced secret.
+        throw new FormatException($"{Variables.Transport}{shown}: {Variables.NoPipe}");
+    }
 
     private static byte[] NameOf(string name)
     {

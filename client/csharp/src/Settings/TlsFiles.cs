@@ -68,7 +68,7 @@ internal sealed record TlsFiles(
         if (rsa is null && ecdsa is null)
         {
             throw new FormatException(".NET signs only with RSA and ECDSA keys, and not with Ed25519; " +
-                "issue another certificate, or set TICKETING_TRANSPORT=pipe");
+                "issue another certificate");
         }
         Exception? failure = null;
         // Some tools write the wrong label, so each format is tried.

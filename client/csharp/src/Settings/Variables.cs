@@ -1,5 +1,6 @@
 #nullable enable
 using System.Collections;
+using System.Text.RegularExpressions;
 
 namespace Ticketing.Settings;
 
@@ -10,29 +11,31 @@ internal sealed class Variables
     public const string Token = "TICKETING_TOKEN";
     public const string TokenFile = "TICKETING_TOKEN_FILE";
     public const string Name = "TICKETING_NAME";
-    public const string Binary = "TICKETING_BINARY";
     public const string Transport = "TICKETING_TRANSPORT";
     public const string TlsCa = "TICKETING_TLS_CA";
     public const string TlsInsecure = "TICKETING_TLS_INSECURE";
     public const string TlsClientCert = "TICKETING_TLS_CLIENT_CERT";
     public const string TlsClientKey = "TICKETING_TLS_CLIENT_KEY";
 
+    public const string NoPipe = "remove this setting, because the client now always connects to the servers itself";
+    public const string NoNamespaces = "Ticketing has no namespaces. Put a prefix in the key, such as " +
+        "\"staging/\", or run a separate server or cluster.";
+
     private const string Prefix = "TICKETING_";
     private const string Nodes = "TICKETING_NODES";
 
-    /// <summary>
-    /// One environment can serve clients, commands and a server. These are the names of 0.5.0.
-    /// </summary>
+    /// <summary>One environment can serve clients, commands and a server. auth/variables.go has the list.</summary>
     public static readonly string[] Known = """
-        ADDRS TOKEN TOKEN_FILE NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
+        ADDRS TOKEN TOKEN_FILE NAME TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
         ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
         BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
-        LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY ALLOW_EMPTY_TOKEN
+        LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY
+        ALLOW_EMPTY_TOKEN ALLOW_PLAINTEXT ALLOW_ANONYMOUS_METRICS
         TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
         MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
         IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
         NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
-        REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE
+        REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE SLOW_LEADER
         """.Split([' ', '\r', '\n'], StringSplitOptions.RemoveEmptyEntries).Select(word => Prefix + word).ToArray();
 
     private readonly Dictionary<string, string> values = [];
@@ -67,10 +70,13 @@ internal sealed class Variables
         if (Values.Clean(this[Addrs]) == "" && misspelled is not null)
         {
             throw new FormatException(
-                $"\"{Locks.Escape(misspelled)}\" is set, and {Addrs} is not: rename it to {Addrs}, or set both");
+                $"\"{Messages.Escape(misspelled)}\" is set, and {Addrs} is not: rename it to {Addrs}, or set both");
         }
         return [.. unknown.Where(name => name.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase))];
     }
+
+    public static bool NamesANamespace(string name) =>
+        Regex.IsMatch(name.ToUpperInvariant(), "^(TICKETING)?_?(KEY)?_?(NAME_?SPACE|PREFIX)$");
 
     private static bool IsNearAddrs(string name)
     {

@@ -5,7 +5,7 @@ static class Readme
 {
     public static async Task RunAll()
     {
-        await using var locks = Locks.Create(new LocksOptions { Transport = LocksTransport.Native });
+        await using var locks = new Locks();
         using var shutdown = new CancellationTokenSource();
         var scheduler = Scheduler.RunAsync(locks, (_, _) => shutdown.CancelAsync(), shutdown.Token);
         await scheduler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -1,0 +1,38 @@
+#nullable enable
+namespace Ticketing;
+
+/// <summary>
+/// Carries requests to the servers, or to their stand-in. All methods but Join are called under the client's mutex.
+/// </summary>
+internal abstract class Transport
+{
+    /// <summary>Sets the lock's claim and asks for it.</summary>
+    internal abstract void Start(Locks.Lock asked);
+
+    /// <summary>Closes each lock, and begins to release those that are not left to their lease.</summary>
+    internal abstract void Close();
+
+    /// <summary>Waits until a closed transport has no thread left.</summary>
+    internal abstract void Join();
+}
+
+/// <summary>A transport's side of one lock. It is used under the mutex, and answers through the lock.</summary>
+internal abstract class Claim
+{
+    /// <summary>The time since the moment before the request was sent. Deadlines count from then.</summary>
+    internal abstract TimeSpan Passed { get; }
+
+    internal abstract void Cancel();
+
+    internal abstract void Release();
+
+    /// <summary>Tells the server that the program has released the lock only after its deadline.</summary>
+    internal virtual void ReleaseLate() { }
+
+    /// <summary>Leaves the lock to its lease, and calls <see cref="Locks.Lock.OnLeft"/>.</summary>
+    /// <exception cref="LockException">Busy: the exit of the program will release the lock.</exception>
+    internal abstract void Leave();
+}
+
+/// <summary>How a lock that was granted has ended.</summary>
+internal enum Ending { Released, NotHeld, Unconfirmed, Disposed }
