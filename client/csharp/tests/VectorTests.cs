@@ -190,10 +190,7 @@ static class VectorTests
     }
 
     static void CheckSecret(JsonNode row, Func<Secret> read) => Check(row, read, secret =>
-    {
-        Equal((string)row["clean"].AsArray().FirstOrDefault() ?? "", Encoding.UTF8.GetString(secret.Clean));
-        Equal((string)row["written"].AsArray().FirstOrDefault() ?? "", Encoding.UTF8.GetString(secret.Written));
-    });
+        Equal((string)row["clean"].AsArray().FirstOrDefault() ?? "", Encoding.UTF8.GetString(secret.Clean)));
 
     static Handshake Greeted(JsonNode row, byte[] name)
     {

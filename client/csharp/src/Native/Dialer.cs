@@ -164,7 +164,7 @@ internal sealed class Dialer(string address, Config config)
         Exception? failure = null;
         try
         {
-            welcome = OpenWithEitherForm(attempt);
+            welcome = LogIn(attempt);
         }
         catch (Exception error) // TLS throws many types, and an exception in this thread would end the program.
         {
@@ -177,25 +177,20 @@ internal sealed class Dialer(string address, Config config)
         }
     }
 
-    /// <summary>A server that does not trim its secrets knows only the written form, so that is tried second.</summary>
-    private Welcome OpenWithEitherForm(Attempt attempt)
+    private Welcome LogIn(Attempt attempt)
     {
         var secret = config.ReadSecret();
         var tls = config.ReadTls();
-        var form = secret.Clean;
         while (true)
         {
             var began = Clock.Now();
             try
             {
-                return Open(attempt, tls, form);
+                return Open(attempt, tls, secret.Clean);
             }
             catch (AuthException error) when (error.IsSecretRefused)
             {
-                if (form.SequenceEqual(secret.Written))
-                    throw new AuthException($"{error.Reason}; {secret.AdviceOnRefusal()}");
-                form = secret.Written;
-                lock (gate) attempt.WaitedMs = 0;
+                throw new AuthException($"{error.Reason}; {secret.AdviceOnRefusal()}");
             }
             catch (Exception error) when (error is not AuthException && Clock.Now() - began >= HandshakeMs)
             {
@@ -220,10 +215,9 @@ internal sealed class Dialer(string address, Config config)
     private sealed class Attempt(IPEndPoint endpoint)
     {
         private readonly double giveUpAt = Clock.Now() + AttemptMs;
+        private double waitedMs;
 
         public IPEndPoint Endpoint => endpoint;
-
-        public double WaitedMs { get; set; }
 
         public Thread? Thread { get; set; }
 
@@ -238,8 +232,8 @@ internal sealed class Dialer(string address, Config config)
         /// <summary>Counts the time since the last look as waiting if the attempt is waiting now.</summary>
         public void Pass(double ms, double now)
         {
-            if (Connection?.WaitingSince < Broker.Never) WaitedMs += ms;
-            if (WaitedMs >= HandshakeMs) Fail($"no answer within 5 s{Connection?.Advice}");
+            if (Connection?.WaitingSince < Broker.Never) waitedMs += ms;
+            if (waitedMs >= HandshakeMs) Fail($"no answer within 5 s{Connection?.Advice}");
             else if (now >= giveUpAt) Fail("this process was too slow to connect within 60 s");
         }
 

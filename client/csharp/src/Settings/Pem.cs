@@ -15,7 +15,7 @@ internal sealed record Pem(string Label, string Headers, byte[] Der)
     /// <summary>Returns the blocks that are whole, and skips everything else. It looks at each line once.</summary>
     public static IEnumerable<Pem> ReadBlocks(byte[] content)
     {
-        var text = (SettingsFile.DecodeUtf16(content) ?? Encoding.UTF8.GetString(content)).Replace("\ufeff", "");
+        var text = Encoding.UTF8.GetString(content).Replace("\ufeff", "");
         // A file that ends without a line break runs into the next file when they are concatenated.
         text = text.Replace(Dashes + Begin, $"{Dashes}\n{Begin}");
         string? label = null;
@@ -40,7 +40,7 @@ internal sealed record Pem(string Label, string Headers, byte[] Der)
     }
 
     public static FormatException Missing(string label) =>
-        new($"the file has no usable block {Begin}{label}{Dashes}; it must be in PEM, with its line breaks");
+        new($"the file has no usable block {Begin}{label}{Dashes}; it must be PEM, saved as UTF-8, with its line breaks");
 
     private static Pem? Decode(string label, List<string> lines)
     {

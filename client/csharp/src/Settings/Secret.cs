@@ -4,8 +4,8 @@ using System.Text.Unicode;
 
 namespace Ticketing.Settings;
 
-/// <summary>A secret without the blanks around it, and as a server that does not trim knows it.</summary>
-internal sealed class Secret(byte[] clean, byte[] written)
+/// <summary>A secret without the blanks around it.</summary>
+internal sealed class Secret(byte[] clean)
 {
     public const int MaxFileBytes = 64 << 10;
 
@@ -13,46 +13,42 @@ internal sealed class Secret(byte[] clean, byte[] written)
 
     public byte[] Clean => clean;
 
-    public byte[] Written => written;
-
     /// <summary>Returns the first secret in a variable. An empty variable gives the empty secret.</summary>
     public static Secret OfVariable(string text)
     {
-        if (text == "") return new Secret([], []);
+        if (text == "") return new Secret([]);
         if (Values.Trim(text) == "") throw new FormatException("it is blank; fill it in, or unset it");
         RefuseNul(text);
         var entries = text.Split(',');
         var empty = Array.FindIndex(entries, entry => Values.Trim(entry) == "");
         if (empty >= 0 && empty < entries.Length - 1)
             throw new FormatException($"secret {empty + 1} is empty; remove it, or fill it in");
-        return new Secret(Encoding.UTF8.GetBytes(Values.Trim(entries[0])), Encoding.UTF8.GetBytes(entries[0]));
+        return new Secret(Encoding.UTF8.GetBytes(Values.Trim(entries[0])));
     }
 
     /// <summary>Returns the first secret in a file.</summary>
     public static Secret OfFile(byte[] content)
     {
-        var wide = SettingsFile.DecodeUtf16(content);
-        var isText = wide is not null || Utf8.IsValid(content);
+        var isText = Utf8.IsValid(content);
         var encoding = isText ? Encoding.UTF8 : Encoding.Latin1; // Latin-1 keeps any bytes as they are.
-        var text = (wide ?? encoding.GetString(content)).Replace("\r\n", "\n");
+        var text = encoding.GetString(content).Replace("\r\n", "\n");
         RefuseNul(text);
         if (text.EndsWith('\n')) text = text[..^1];
 
-        var lines = new List<(string Clean, string Written)>();
+        var lines = new List<string>();
         foreach (var line in text.Split('\n'))
         {
             // Among random bytes, a CR is a byte like any other.
             var parts = isText ? line.Split('\r').Select(Values.Trim) : [TrimBytes(line)];
-            lines.AddRange(parts.Where(part => part != "").Select((part, i) => (part, i == 0 ? line : part)));
+            lines.AddRange(parts.Where(part => part != ""));
         }
         if (lines.Count == 0) throw new FormatException("0 lines that are not blank; write one secret per line");
         // A secret may begin with # if it stands alone. Words above a blank line are a template without its secret.
-        var standsAlone = lines.Count == 1 && (!text.Contains('\n') || !lines[0].Clean.AsSpan().ContainsAny(' ', '\t'));
-        if (!standsAlone) lines.RemoveAll(line => line.Clean.StartsWith('#'));
+        var standsAlone = lines.Count == 1 && (!text.Contains('\n') || !lines[0].AsSpan().ContainsAny(' ', '\t'));
+        if (!standsAlone) lines.RemoveAll(line => line.StartsWith('#'));
         if (lines is not [var first, ..])
             throw new FormatException("it has only comments, which begin with #; write one secret per line");
-        var asWritten = wide is null ? first.Written : first.Clean;
-        return new Secret(encoding.GetBytes(first.Clean), encoding.GetBytes(asWritten));
+        return new Secret(encoding.GetBytes(first));
     }
 
     /// <summary>Says what to do after a server has refused this secret.</summary>

@@ -28,19 +28,6 @@ internal sealed class SettingsFile
         return name == "" ? null : new SettingsFile(name, maxBytes);
     }
 
-    /// <summary>Returns the text of well-formed UTF-16. Without a byte order mark, it must end at U+00FF.</summary>
-    public static string? DecodeUtf16(byte[] content)
-    {
-        if (content.Length == 0 || content.Length % 2 != 0) return null;
-        foreach (var encoding in new[] { Encoding.Unicode, Encoding.BigEndianUnicode })
-        {
-            var text = encoding.GetString(content);
-            if (text[0] == '\ufeff' || text.All(c => c <= '\u00ff'))
-                return encoding.GetBytes(text).AsSpan().SequenceEqual(content) ? text : null;
-        }
-        return null;
-    }
-
     public byte[] Read()
     {
         if (contentOfPipe is not null) return contentOfPipe;
