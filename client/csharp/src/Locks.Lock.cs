@@ -245,7 +245,8 @@ public sealed partial class Locks
             if (refusal.Outcome == Outcome.Timeout && owner != null
                 && owner.heldLocks.Take(MaxSearched).Any(IsBlockedBy))
             {
-                var message = Messages.Escape(Key) + ": the key is held in this process, probably by another thread or task "
+                var message = Messages.Escape(Key)
+                    + ": the key is held in this process, probably by another thread or task "
                     + "(if this call is nested in the holder's work: "
                     + "this client holds the key itself, and locks are not reentrant)";
                 refusal = new LockException(Outcome.Timeout, message, refusal.Left);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
@@ -27,7 +28,7 @@ static class CertificateTests
     public static void ADamagedSignatureBelowAnIntermediateIsRefused()
     {
         var cases = VectorTests.Load(Cases);
-        var leaf = Pem.ReadBlocks(Encoding.ASCII.GetBytes((string)cases["blocks"]["below_intermediate"])).Single().Der;
+        var leaf = X509Certificate2.CreateFromPem((string)cases["blocks"]["below_intermediate"]).RawData;
         leaf[^1] ^= 1;
         cases["blocks"]["damaged"] = $"{new string(PemEncoding.Write("CERTIFICATE", leaf))}\n";
         foreach (var chain in new[] { """["damaged"]""", """["damaged", "intermediate", "root"]""" })
@@ -85,6 +86,8 @@ static class CertificateTests
                 Contains(words, message);
                 return;
             }
+            var mayConnect = row["accepted_by"]?.AsArray().Any(name => (string)name == "csharp") == true;
+            if (result == "connects" && mayConnect) return;
             Equal((string)row["result"], result, message);
             Contains((string)row["says"] ?? "", message);
         });

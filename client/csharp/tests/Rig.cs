@@ -6,7 +6,7 @@ using Ticketing.Testing;
 
 namespace Ticketing.Tests;
 
-/// <summary>The clients of one test, all of the server or all of a stand-in, and a key that no other test uses.</summary>
+/// <summary>The clients of one test, of the server or of a stand-in, and a key that no other test uses.</summary>
 sealed class Rig(bool isInMemory = false) : IDisposable
 {
     public const int Terminate = 15, Continue = 18, Stop = 19;

@@ -16,7 +16,7 @@ internal static class Tls
         byte[] shown = [];
         var options = new SslClientAuthenticationOptions
         {
-            TargetHost = Trust.IsValidName(host.TrimEnd('.')) ? host.TrimEnd('.') : "", // Servers refuse a final dot.
+            TargetHost = IsValidName(host.TrimEnd('.')) ? host.TrimEnd('.') : "", // Servers refuse a final dot.
             AllowTlsResume = false,
             ClientCertificateContext = files.ClientCertificate,
             CertificateChainPolicy = Trust.PolicyFor(files.Authorities),
@@ -56,4 +56,7 @@ internal static class Tls
         if (error is not AuthenticationException) return null;
         return new IOException($"TLS: {reason} (if the server speaks plaintext, unset TICKETING_TLS_CA)", error);
     }
+
+    private static bool IsValidName(string name) => name.Split('.').All(label =>
+        label is [not '-', ..] && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'));
 }

@@ -2,7 +2,6 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Ticketing.Settings;
 
 namespace Ticketing.Native;
 
@@ -60,9 +59,6 @@ internal static class Trust
         return FaultOfName(host, elements[0].Certificate);
     }
 
-    public static bool IsValidName(string name) => name.Split('.').All(label =>
-        label is [not '-', ..] && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'));
-
     private static bool AreEqual(X509Certificate2 a, X509Certificate2 b) =>
         a.RawDataMemory.Span.SequenceEqual(b.RawDataMemory.Span);
 
@@ -74,22 +70,25 @@ internal static class Trust
         var extensions = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().ToList();
         var names = extensions.SelectMany(extension => extension.EnumerateDnsNames()).ToList();
         var addresses = extensions.SelectMany(extension => extension.EnumerateIPAddresses()).ToList();
-        var isCertified = Addresses.IsIP(host) && !host.Contains('%')
-            ? addresses.Exists(address => address.MapToIPv6().Equals(IPAddress.Parse(host).MapToIPv6()))
-            : names.Exists(name => Matches(name.ToLowerInvariant(), host.ToLowerInvariant()));
-        if (isCertified) return null;
+        if (IsCertified(host, certificate, names)) return null;
         var all = string.Join(", ", names.Concat(addresses.Select(address => address.ToString())));
         return $"is valid for {(all == "" ? "no name" : Messages.Escape(all))}, not for {host}: " +
             "the host must be in its subjectAltName, and the CN does not count";
     }
 
-    /// <summary>A wildcard stands for the whole first label. An invalid name must be certified as it is.</summary>
-    private static bool Matches(string pattern, string host)
+    private static bool IsCertified(string host, X509Certificate2 certificate, List<string> names)
     {
-        if (pattern == host) return true;
-        var name = host.EndsWith('.') ? host[..^1] : host;
-        if (!IsValidName(name)) return false;
-        var dot = name.IndexOf('.');
-        return pattern == name || (dot > 0 && pattern == $"*{name[dot..]}");
+        // .NET would ignore a final dot in the certificate, which the other clients do not.
+        var ignoringCase = StringComparer.OrdinalIgnoreCase;
+        if (names.Contains($"{host}.", ignoringCase) && !names.Contains(host, ignoringCase)) return false;
+        if (IPAddress.TryParse(host, out var ip) && ip.IsIPv4MappedToIPv6) host = ip.MapToIPv4().ToString();
+        try
+        {
+            return certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
+        }
+        catch (ArgumentException) // .NET takes the host for no valid name.
+        {
+            return false;
+        }
     }
 }

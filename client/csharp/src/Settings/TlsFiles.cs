@@ -1,5 +1,4 @@
 #nullable enable
-using System.Formats.Asn1;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -27,30 +26,29 @@ internal sealed record TlsFiles(
     /// <summary>A bundle is of use without its damaged blocks.</summary>
     private static X509Certificate2[] ReadAuthorities(byte[] content)
     {
-        var blocks = Pem.ReadBlocks(content).Where(block => block is { Label: Certificate, Headers: "" });
-        X509Certificate2[] authorities = [.. blocks.Select(TryParseCertificate).OfType<X509Certificate2>()];
+        X509Certificate2[] authorities = [.. ReadCertificates(content).OfType<X509Certificate2>()];
         return authorities.Length > 0 ? authorities : throw Pem.Missing(Certificate);
     }
 
     private static X509Certificate2[] ReadChain(byte[] content)
     {
-        var chain = Pem.ReadBlocks(content).Where(block => block.Label == Certificate).Select((block, index) =>
-            TryParseCertificate(block)
-            ?? throw new FormatException($"certificate {index + 1} is damaged; copy the file again")).ToArray();
+        var chain = ReadCertificates(content).Select((certificate, index) =>
+            certificate ?? throw new FormatException($"certificate {index + 1} is damaged; copy the file again"))
+            .ToArray();
         return chain.Length > 0 ? chain : throw Pem.Missing(Certificate);
     }
 
-    /// <summary>Returns null unless the block is one certificate with nothing behind it.</summary>
-    private static X509Certificate2? TryParseCertificate(Pem block)
+    /// <summary>Returns null in the place of a damaged certificate.</summary>
+    private static IEnumerable<X509Certificate2?> ReadCertificates(byte[] content) =>
+        Pem.Split(content).Where(block => block.Contains($"BEGIN {Certificate}-----")).Select(TryParseCertificate);
+
+    private static X509Certificate2? TryParseCertificate(string block)
     {
         try
         {
-            var isOneValue = AsnDecoder.TryReadEncodedValue(
-                block.Der, AsnEncodingRules.DER, out var tag, out _, out _, out var length);
-            if (!isOneValue || tag != Asn1Tag.Sequence || length != block.Der.Length) return null;
-            return X509Certificate2.CreateFromPem(PemEncoding.Write(Certificate, block.Der));
+            return X509Certificate2.CreateFromPem(block);
         }
-        catch (Exception error) when (error is CryptographicException or AsnContentException)
+        catch (CryptographicException)
         {
             return null;
         }
@@ -58,10 +56,9 @@ internal sealed record TlsFiles(
 
     private static X509Certificate2 JoinWithKey(X509Certificate2 certificate, byte[] content)
     {
-        var key = Pem.ReadBlocks(content)
-            .FirstOrDefault(block => $" {block.Label}".EndsWith($" {PrivateKey}", StringComparison.Ordinal))
+        var key = Pem.Split(content).FirstOrDefault(block => block.Contains($" {PrivateKey}-----"))
             ?? throw Pem.Missing(PrivateKey);
-        if ((key.Label + key.Headers).Contains("ENCRYPTED"))
+        if (key.Contains($"ENCRYPTED {PrivateKey}-----") || key.Contains("Proc-Type: 4,ENCRYPTED"))
             throw new FormatException("the key is encrypted; decrypt it with `openssl pkey`");
         using var rsa = certificate.GetRSAPublicKey();
         using var ecdsa = certificate.GetECDsaPublicKey();
@@ -70,20 +67,14 @@ internal sealed record TlsFiles(
             throw new FormatException(".NET signs only with RSA and ECDSA keys, and not with Ed25519; " +
                 "issue another certificate");
         }
-        Exception? failure = null;
-        // Some tools write the wrong label, so each format is tried.
-        foreach (var label in new[] { PrivateKey, rsa is null ? $"EC {PrivateKey}" : $"RSA {PrivateKey}" })
+        try
         {
-            try
-            {
-                return X509Certificate2.CreateFromPem(
-                    certificate.ExportCertificatePem(), PemEncoding.Write(label, key.Der));
-            }
-            catch (Exception error) when (error is CryptographicException or ArgumentException)
-            {
-                failure ??= error;
-            }
+            return X509Certificate2.CreateFromPem(certificate.ExportCertificatePem(), key);
         }
-        throw new FormatException("the first key is damaged, or does not belong to the first certificate", failure);
+        catch (Exception error) when (error is CryptographicException or ArgumentException)
+        {
+            throw new FormatException(
+                "the first key is damaged, has the wrong label, or does not belong to the first certificate", error);
+        }
     }
 }
