@@ -3,7 +3,6 @@
 
 const clock = require('./clock.cjs')
 const { timedOut } = require('./errors.cjs')
-const { checkTimes } = require('./request.cjs')
 const timers = require('./timers.cjs')
 
 /**
@@ -36,7 +35,6 @@ class Memory {
    * @param {import('./transport.cjs').Listener} listener
    */
   start(request, listener) {
-    checkTimes(request)
     /** @type {Entry} */
     const entry = { request, listener, slot: slotOf(request.key, request.isLead), deadline: 0 }
     const queue = this.#queues.get(entry.slot) ?? []

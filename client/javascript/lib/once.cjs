@@ -1,5 +1,5 @@
 // Runs a scheduled job on one instance, by the steps of docs/internals/protocol-once.md. It is built from locks and
-// leads, so it is the same on every transport.
+// leads, so the stand-in runs the same code.
 'use strict'
 
 const clock = require('./clock.cjs')
@@ -107,7 +107,7 @@ class OnceCall {
     const began = clock.now()
     const isDefaultLease = this.#options.window === undefined
     const request = makeRequest(this.#round.key, { wait: 0, lease: this.#window }, false)
-    const lock = await this.#retry(() => ({ ...request, isDefaultLease, needsLeave: true }))
+    const lock = await this.#retry(() => ({ ...request, isDefaultLease, isWindow: true }))
     if (!lock) return undefined
     this.#roundLock = lock
     if (isDefaultLease) this.#window = lock.left

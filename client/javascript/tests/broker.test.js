@@ -1,4 +1,4 @@
-// The state machine of the native transport, on a time that the test moves.
+// The state machine of the client, on a time that the test moves.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { test } from 'node:test'

@@ -10,7 +10,6 @@ import { startDatabases } from './databases.js'
 import { long, makeProject, packageFolder, run, startServer } from './rig.js'
 
 process.env.TICKETING_ADDRS = (await startServer()).address
-process.env.TICKETING_TRANSPORT = 'native'
 const { buy, createStock } = await import('../example.js')
 
 /** Returns the pool as a buyer sees it who stands still before a statement, and the means to wake that buyer. */

@@ -6,7 +6,7 @@ import { Invalid, Locks, MemoryLocks, Misconfigured } from 'ticketing-locks'
 import { runOnce } from '../lib/once.cjs'
 import { limitUntil } from '../lib/round.cjs'
 import { readJson } from './rig.js'
-import { ALL, REAL, environmentOf, on, open, rivalOf } from './transports.js'
+import { ALL, REAL, address, on, open, rivalOf } from './transports.js'
 
 const vectors = readJson('client/testdata/once.json')
 const nothing = () => {}
@@ -69,7 +69,7 @@ describe('once', { concurrency: 6 }, () => {
   on(ALL, 'the lead ends with the round, and is not reported', async ({ transport, key }) => {
     const warnings = []
     const logger = { debug() {}, info() {}, warn: line => warnings.push(line) }
-    const locks = transport === 'memory' ? open(transport) : new Locks({ ...environmentOf(transport), logger })
+    const locks = transport === 'memory' ? open(transport) : new Locks({ addrs: address, logger })
     assert(await locks.once(key, { round: 1, scheduled: new Date(0) }, async run => {
       await rivalOf(locks).lead(`${key}@1970-01-01T00:00:00Z`, { wait: 20 }, () => sleep(300))
       assert(!run.signal.aborted)

@@ -1,4 +1,4 @@
-// What the native transport takes from the system: names, random bytes and clocks.
+// What the client takes from the system: names, random bytes and clocks.
 import assert from 'node:assert/strict'
 import crypto from 'node:crypto'
 import dns from 'node:dns'
@@ -16,7 +16,7 @@ test('of a name with several addresses, one that answers is taken and remembered
   const silent = net.createServer(socket => socket.unref().on('error', () => {})).listen(port, '127.0.0.2').unref()
   await once(silent, 'listening')
   const lookup = t.mock.method(dns.promises, 'lookup', async () => [{ address: '127.0.0.2' }, { address: '127.0.0.1' }])
-  const clients = Array.from({ length: 8 }, () => new Locks({ TICKETING_ADDRS: `locks.test:${port}`, TICKETING_TRANSPORT: 'native' }))
+  const clients = Array.from({ length: 8 }, () => new Locks({ TICKETING_ADDRS: `locks.test:${port}` }))
   const lockAll = () => Promise.all(clients.map(locks => locks.request('k', { wait: 60 }, () => {})))
   await lockAll()
 
@@ -31,7 +31,7 @@ test('a new client does not draw its owners from random bytes that may be older 
   const { address } = await startServer()
   const fill = t.mock.method(crypto, 'randomFillSync')
   for (const clients of [1, 2, 3]) {
-    const locks = new Locks({ TICKETING_ADDRS: address, TICKETING_TRANSPORT: 'native' })
+    const locks = new Locks({ TICKETING_ADDRS: address })
     await locks.request('k', { wait: 60 }, () => {})
     assert.equal(fill.mock.callCount(), clients)
   }

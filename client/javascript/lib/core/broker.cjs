@@ -1,4 +1,4 @@
-// The native transport as a state machine. It has no socket, clock or randomness of its own. Each input comes with the
+// The client as a state machine. It has no socket, clock or randomness of its own. Each input comes with the
 // time in milliseconds. What follows from it leaves through `output` and through each session's `out`.
 'use strict'
 
