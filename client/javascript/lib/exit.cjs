@@ -43,7 +43,7 @@ function installHook() {
     if (event !== 'exit' || !isLast) return
     isLast = false
     soonOrBeforeExit(() => {
-      if (actions.size > 0) moveToEnd(onExit)
+      if (actions.size > 0) emitter.off('exit', onExit).on('exit', onExit)
       isLast = true
     })
   }
@@ -73,18 +73,6 @@ function soonOrBeforeExit(action) {
   }
   emitter.emit = wrapper
   Promise.resolve().then(run)
-}
-
-/**
- * Makes a listener the last one for 'exit', without a 'newListener' event. Version 0.2.0 of this package answers that
- * event by moving its own listener to the end, and the two would overtake each other for ever.
- * @param {() => void} listener
- */
-function moveToEnd(listener) {
-  const watchers = /** @type {(() => void)[]} */ (emitter.rawListeners('newListener'))
-  emitter.removeAllListeners('newListener')
-  emitter.off('exit', listener).on('exit', listener)
-  for (const watcher of watchers) emitter.on('newListener', watcher)
 }
 
 /**

@@ -17,7 +17,7 @@ const { ADVICE_TO_REMOVE, checkVariableNames, isAcceptedTransport, trimNames } =
  * @typedef {object} Config
  * @property {string[]} addresses distinct, each as host:port
  * @property {Buffer} name as operators see this client
- * @property {() => import('./secrets.cjs').Secret} secret reads its file again
+ * @property {() => Buffer} secret reads its file again
  * @property {() => import('node:tls').ConnectionOptions | undefined} tls reads its files again; undefined: plaintext
  * @property {string[]} unknownVariables
  */
@@ -87,8 +87,7 @@ function readSecret({ TICKETING_TOKEN = '', TICKETING_TOKEN_FILE = '' }) {
     return naming('TICKETING_TOKEN_FILE', () => follow([file], load))
   }
   if (TICKETING_TOKEN_FILE && !inVariable) throw new Error('TICKETING_TOKEN_FILE: it is blank; fill it in, or unset it')
-  const none = { clean: Buffer.alloc(0), written: Buffer.alloc(0) }
-  const [secret = none] = naming('TICKETING_TOKEN', () => secretsOfVariable(TICKETING_TOKEN))
+  const [secret = Buffer.alloc(0)] = naming('TICKETING_TOKEN', () => secretsOfVariable(TICKETING_TOKEN))
   return () => secret
 }
 

@@ -1,7 +1,7 @@
 // Reads the files of secrets and certificates, as people save them.
 'use strict'
 
-const { buffer: { isUtf8 }, fs, path } = require('../builtins.cjs')
+const { fs, path } = require('../builtins.cjs')
 const { cleanValue } = require('./values.cjs')
 
 const MAX_SECRET_FILE_BYTES = 64 << 10
@@ -58,31 +58,6 @@ function adviceOn(file) {
 }
 
 /**
- * Returns the text of well-formed UTF-16. Without a byte order mark it must have no character above U+00FF.
- * @param {Buffer} content
- */
-function decodeUtf16(content) {
-  if (content.length === 0 || content.length % 2 !== 0) return undefined
-  for (const bytes of [content, Buffer.from(content).swap16()]) {
-    const text = bytes.toString('utf16le')
-    if (text[0] === '\ufeff' || !/[\u0100-\uffff]/.test(text)) return /\p{Surrogate}/u.test(text) ? undefined : text
-  }
-  return undefined
-}
-
-/**
- * Returns the text of a file, and the encoding that turns a part of it back into the bytes that were meant.
- * @param {Buffer} content
- * @returns {{ text: string, isUtf16: boolean, encoding: 'utf8' | 'latin1' }}
- */
-function decodeText(content) {
-  const wide = decodeUtf16(content)
-  if (wide !== undefined) return { text: wide, isUtf16: true, encoding: 'utf8' }
-  const encoding = isUtf8(content) ? 'utf8' : 'latin1'
-  return { text: content.toString(encoding), isUtf16: false, encoding }
-}
-
-/**
  * Loads files, and returns a function that loads them again. It gives the last good result if that fails, or if a path
  * is not a regular file: a pipe can be read only once.
  * @template T
@@ -104,4 +79,4 @@ function follow(files, load) {
   }
 }
 
-module.exports = { MAX_SECRET_FILE_BYTES, MAX_PEM_FILE_BYTES, cleanPath, readFile, decodeUtf16, decodeText, follow }
+module.exports = { MAX_SECRET_FILE_BYTES, MAX_PEM_FILE_BYTES, cleanPath, readFile, follow }

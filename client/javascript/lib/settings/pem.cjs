@@ -2,7 +2,7 @@
 'use strict'
 
 const { X509Certificate, createPrivateKey } = require('../builtins.cjs').crypto
-const { MAX_PEM_FILE_BYTES, decodeUtf16, readFile } = require('./files.cjs')
+const { MAX_PEM_FILE_BYTES, readFile } = require('./files.cjs')
 const { trim } = require('./values.cjs')
 
 /** @typedef {{ label: string, headers: string, der: Buffer }} Block */
@@ -64,7 +64,7 @@ function readKey(file, certificate) {
  */
 function readBlocks(file) {
   const content = readFile(file, MAX_PEM_FILE_BYTES)
-  const text = (decodeUtf16(content) ?? content.toString()).replaceAll('\ufeff', '')
+  const text = content.toString().replaceAll('\ufeff', '')
   // A file that ends without a line break runs into the next one under cat(1).
   const lines = text.replaceAll(DASHES + BEGIN, `${DASHES}\n${BEGIN}`).match(/[^\r\n]+/g)?.map(trim) ?? []
   /** @type {Block[]} */
@@ -113,7 +113,7 @@ function parseCertificate(der) {
 
 /** @param {string} label */
 function noBlock(label) {
-  return new Error(`the file has no usable block ${BEGIN}${label}${DASHES}; it must be in PEM, with its line breaks`)
+  return new Error(`the file has no usable block ${BEGIN}${label}${DASHES}; it must be PEM, saved as UTF-8`)
 }
 
 module.exports = { readAuthorities, readChain, readKey }

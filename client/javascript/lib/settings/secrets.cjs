@@ -1,14 +1,8 @@
 // Finds the secrets in a variable or a file. No error shows a secret.
 'use strict'
 
-const { decodeText } = require('./files.cjs')
+const { isUtf8 } = require('../builtins.cjs').buffer
 const { trim } = require('./values.cjs')
-
-/**
- * @typedef {object} Secret
- * @property {Buffer} clean without the blanks around it
- * @property {Buffer} written as a server that does not trim knows it
- */
 
 /** Each run of the blanks of UTF-8, among bytes that are read as Latin-1. */
 const BLANK_RUNS = /(?:[ \t\r\n\v\f]|\xc2\xa0|\xe2\x80\x8b|\xef\xbb\xbf)+/g
@@ -16,7 +10,7 @@ const QUOTED = /^["'\u2018\u2019\u201c\u201d].*["'\u2018\u2019\u201c\u201d]$/s
 
 /**
  * @param {string} text
- * @returns {Secret[]}
+ * @returns {Buffer[]}
  */
 function secretsOfVariable(text) {
   if (text === '') return []
@@ -26,29 +20,27 @@ function secretsOfVariable(text) {
   if (trim(entries[entries.length - 1]) === '') entries.pop()
   return entries.map((entry, index) => {
     if (trim(entry) === '') throw new Error(`secret ${index + 1} is empty; remove it, or fill it in`)
-    return { clean: Buffer.from(trim(entry)), written: Buffer.from(entry) }
+    return Buffer.from(trim(entry))
   })
 }
 
 /**
  * @param {Buffer} content
- * @returns {Secret[]}
+ * @returns {Buffer[]}
  */
 function secretsOfFile(content) {
-  const { text: whole, isUtf16, encoding } = decodeText(content)
-  refuseNul(whole)
-  const text = whole.replaceAll('\r\n', '\n').replace(/\n$/, '')
-  let lines = text.split('\n').flatMap(written => {
-    // Among random bytes a CR is one like any other.
-    const parts = encoding === 'utf8' ? written.split('\r').map(trim) : [trimBytes(written)]
-    return parts.filter(Boolean).map((clean, index) => ({ clean, written: index === 0 && !isUtf16 ? written : clean }))
-  })
+  const encoding = isUtf8(content) ? 'utf8' : 'latin1' // Latin-1 keeps random bytes as they are.
+  const text = content.toString(encoding).replaceAll('\r\n', '\n').replace(/\n$/, '')
+  refuseNul(text)
+  // Among random bytes a CR is one like any other.
+  const trimmed = encoding === 'utf8' ? text.split(/[\r\n]/).map(trim) : text.split('\n').map(trimBytes)
+  let lines = trimmed.filter(Boolean)
   if (lines.length === 0) throw new Error('0 lines that are not blank; write one secret per line')
   // A secret may begin with # if it stands alone. Words above a blank line are a template whose secret is missing.
-  const standsAlone = lines.length === 1 && (!text.includes('\n') || !/[ \t]/.test(lines[0].clean))
-  if (!standsAlone) lines = lines.filter(line => !line.clean.startsWith('#'))
+  const standsAlone = lines.length === 1 && (!text.includes('\n') || !/[ \t]/.test(lines[0]))
+  if (!standsAlone) lines = lines.filter(line => !line.startsWith('#'))
   if (lines.length === 0) throw new Error('it has only comments, which begin with #; write one secret per line')
-  return lines.map(line => ({ clean: Buffer.from(line.clean, encoding), written: Buffer.from(line.written, encoding) }))
+  return lines.map(line => Buffer.from(line, encoding))
 }
 
 /**
@@ -69,10 +61,10 @@ function refuseNul(text) {
 
 /**
  * Says what to do about a secret that a server has refused.
- * @param {Secret} secret
+ * @param {Buffer} secret
  */
-function adviceOnRefusal({ clean }) {
-  const text = clean.toString()
+function adviceOnRefusal(secret) {
+  const text = secret.toString()
   if (text === '') return 'set TICKETING_TOKEN or TICKETING_TOKEN_FILE'
   const likely = "the likely cause: this client's secret"
   if (QUOTED.test(text)) return `${likely} has quotes around it`
