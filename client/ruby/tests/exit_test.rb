@@ -75,7 +75,7 @@ class ExitTest < Case
       lock = locks.lead(key, lease: 200)
       answer_read = Queue.new
       slow_reader = TracePoint.new(:call) do |point|
-        next unless point.method_id == :release_settled
+        next unless point.method_id == :finished
 
         answer_read.close
         sleep 0.01 while Thread.main.alive?
