@@ -318,6 +318,7 @@ class InsideAProcessTest < Case
     RUBY
       output.gets
       assert_free
+      assert_free key, :lead
       Process.kill(:CONT, output.pid)
       assert_equal "0.0 NotHeld 0.0\n", output.read
     end
