@@ -28,7 +28,7 @@ class SignaturesTest < Case
   def test_each_method_has_a_signature_with_its_parameters
     missing = methods_of(Ticketing).reject do |owner, method|
       signature = signature_of(owner, method.name)
-      next exempt?(owner, method) unless signature
+      next false unless signature
 
       signature.method_types.all? { |type| shape_of_type(type.type) == shape_of_method(method) }
     end
@@ -106,15 +106,6 @@ class SignaturesTest < Case
       signature = definition_of(owner)&.methods&.[](name)
       @signatures[[owner, name]] = (signature if signature&.defined_in.to_s.start_with?("::Ticketing"))
     end
-  end
-
-  # The pipe and the inside of Locks and Lock have no signatures: they are not public, or are marked as :nodoc:.
-  def exempt?(owner, method)
-    file, line = method.source_location
-    return true if File.readlines(file, encoding: "UTF-8")[line - 1].include?(":nodoc:")
-
-    public_class = %w[Locks MemoryLocks Lock Lead].include?(type_name(owner).name.name)
-    public_class ? owner.private_method_defined?(method.name) : file.end_with?("/ticketing_locks.rb")
   end
 
   def shape_of_type(type)

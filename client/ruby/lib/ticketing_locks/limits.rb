@@ -13,6 +13,8 @@ module Ticketing
     MIN_LIMIT = 0.001
     MAX_LIMIT = 366 * 24 * 3600
     CANDIDATE_LEASE = 1.0 # of the key that a candidate for a lead waits for
+    LONG_WORK_ADVICE = "For longer work use `lead`. A lock and a lead of the same name do not exclude each other, " \
+                       "so switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
 
     class << self
       # Raises Invalid if a server would refuse the request.

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require_relative "limits"
 require_relative "schedule"
 require_relative "contest"
 require_relative "thrown_timeouts"

@@ -1,0 +1,32 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # A lock whose deadline moves on for as long as this program leads.
+  class Lead < Lock
+    def granted(token, deadline) # :nodoc:
+      @granted_at = Ticketing.now
+      super
+    end
+
+    private
+
+    def report_end
+      return if %w[closed forked].include?(@outcome) || @left_to_lease || (request.of_round && at_limit?)
+
+      @transport.log.warn("#{Ticketing.escape(key)}: #{reason_of_end}")
+    end
+
+    def reason_of_end
+      reason = at_limit? ? "it has reached its limit of #{format('%.10g', request.limit)} s" : @detail
+      reason ||= "it was left to its lease, and the lease has ended" if @left_to_lease
+      ["the lead was lost before the release", *reason].join(": ")
+    end
+
+    # The limit counts from the grant, which reaches this object a moment later.
+    def at_limit?
+      return false if request.limit.nil? || @outcome != "ended" || @detail || @cut_early
+
+      @ends >= @granted_at - 1 + request.limit
+    end
+  end
+end

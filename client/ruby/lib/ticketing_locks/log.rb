@@ -1,0 +1,52 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Passes lines to the program's logger. That happens in threads of their own, because a logger may block, may take
+  # a lock, and cannot write inside +trap+. Such lines are rare.
+  class Log # :nodoc:
+    MAX_WAITING = 100 # While so many lines wait for a logger that blocks, further lines are dropped.
+
+    def initialize(logger)
+      unless logger.nil? || (logger.respond_to?(:info) && logger.respond_to?(:warn))
+        raise TypeError, "logger: is a Logger, or another object with the methods info and warn, not #{logger.class}"
+      end
+
+      @logger = logger
+      @threads = []
+    end
+
+    def info(line)
+      write(:info, line)
+    end
+
+    def warn(line)
+      write(:warn, line)
+    end
+
+    # Gives the logger a second to write the remaining lines.
+    def join
+      @threads.last&.join(1) unless @threads.include?(Thread.current)
+    end
+
+    private
+
+    def write(level, line)
+      return unless @logger && Thread.main.alive?
+
+      @threads.select!(&:alive?)
+      earlier = @threads.last
+      return if @threads.size >= MAX_WAITING
+
+      thread = Ticketing.background("log") do
+        earlier&.join
+        @logger.public_send(level, "ticketing: #{line}")
+      rescue StandardError => e
+        Kernel.warn "ticketing: the logger has failed: #{e.message}"
+      end
+      @threads << thread
+    rescue ThreadError
+      nil # A program that has too many threads loses the line, and keeps its locks.
+    end
+  end
+  private_constant :Log
+end
