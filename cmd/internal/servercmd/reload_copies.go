@@ -265,10 +265,10 @@ func (w *workingCopies) hangUp(cfg *config.Config, reload func() error, log *slo
 	switch {
 	case len(w.fromSystemd) > 0:
 		log.Warn("SIGHUP cannot reload the files in " + w.folder + ", because the server reads copies of them: " +
-			"they need a restart, or `systemctl reload` with the unit of this version")
+			"they need `systemctl reload`, or a restart")
 	case len(copies) > 0:
 		log.Warn("SIGHUP cannot reload the copies that systemd has made at the start: a change needs a restart, "+
-			"and with the unit of this version `systemctl reload` works from then on", "copies", copies)
+			"because the unit has no RuntimeDirectory for `systemctl reload`", "copies", copies)
 	default:
 		_ = reload() // It logs how that went.
 	}

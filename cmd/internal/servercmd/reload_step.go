@@ -70,8 +70,8 @@ func (s service) ask(pid int, deadline time.Time) (answer reloadAnswer, err erro
 	conn, err := dialWithoutLink(socket)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return answer, errors.New("the running server cannot take new files, as when it was started before an " +
-			"upgrade: restart it once, with `systemctl restart ticketing`")
+		return answer, errors.New("the running server cannot take new files, because it has no socket in the " +
+			"unit's RuntimeDirectory: restart it once, with `systemctl restart ticketing`")
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.EAGAIN):
 		return answer, fmt.Errorf("%w on %s", errTryAgain, socket)
 	case err != nil:

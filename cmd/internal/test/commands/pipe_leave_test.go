@@ -56,7 +56,7 @@ func TestPipeAnswersLeave(t *testing.T) {
 	p.expect("c not-held")
 }
 
-// The clients for C, C#, Ruby and Rust pass a name on unchecked, and rely on the pipe to refuse a space in it.
+// A library may pass a name on unchecked, and rely on the pipe to refuse a space in it.
 func TestPipeReadsNoLimitFromAProgramThatHasNotAskedForFeatures(t *testing.T) {
 	t.Parallel()
 	p := startPipe(t, startTestServer(t).ClientEnv)
