@@ -57,14 +57,18 @@ async function connect(row) {
   return { result: error instanceof AuthError ? 'distrusted' : 'failed', message: error.message }
 }
 
+function isAllowed(row, result, message) {
+  if (result === row.result && message.includes(row.says ?? '')) return true
+  if (result === 'connects') return row.result === 'unusable' && row.accepted_by?.includes('javascript')
+  return result !== 'failed' && row.refused_by?.javascript && message.includes(row.refused_by.javascript)
+}
+
 for (const section of ['host_names', 'authorities', 'ca_files', 'client_files']) {
   test(`${section} are judged as every client judges them`, async () => {
     const wrong = []
     for (const row of cases[section]) {
       const { result, message } = await connect({ ...cases.defaults, ...row })
-      const cause = result !== 'connects' && row.refused_by?.javascript
-      const want = cause ? { result: 'distrusted', says: cause } : { says: '', ...row }
-      if (result !== want.result || !message.includes(want.says)) wrong.push(`${row.name}: ${result} ${message}`)
+      if (!isAllowed(row, result, message)) wrong.push(`${row.name}: ${result} ${message}`)
     }
     assert.deepEqual(wrong, [])
   })

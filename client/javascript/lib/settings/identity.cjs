@@ -1,13 +1,14 @@
-// Checks who a server is by the rules of the Go client. Node's own also trust a CN, and a wildcard within a label.
+// Checks who a server is. Node matches the host, but sees only the names that the Go client would trust too.
 'use strict'
 
-const { net } = require('../builtins.cjs')
+const { crypto, tls } = require('../builtins.cjs')
 const { escapeText } = require('./quoting.cjs')
 const { isIp } = require('./values.cjs')
 
 /** @typedef {import('node:tls').DetailedPeerCertificate} Certificate */
 
-const LABEL = /^\w[\w-]*$/
+/** An entry of subjectAltName with a name. A wildcard must be the whole first label. */
+const USABLE_NAME = /^DNS:(\*\.)?[\w.-]*[\w-]$/
 /** Parts of a certificate in DER: its version field, and the identifier of the extension basicConstraints. */
 const VERSION_3 = Buffer.from('a003020102', 'hex')
 const BASIC_CONSTRAINTS = Buffer.from('0603551d13', 'hex')
@@ -21,7 +22,7 @@ function identityOptions(host) {
   return {
     host,
     servername: isIp(host) ? undefined : host.replace(/\.+$/, ''), // A server refuses a name with a final dot.
-    checkServerIdentity: (_, leaf) => checkName(host, leaf) ?? checkIssuers(/** @type {Certificate} */ (leaf))
+    checkServerIdentity: (_, leaf) => checkHost(host, leaf) ?? checkIssuers(/** @type {Certificate} */ (leaf))
   }
 }
 
@@ -29,39 +30,34 @@ function identityOptions(host) {
  * @param {string} host
  * @param {import('node:tls').PeerCertificate} certificate
  */
-function checkName(host, { subjectaltname = '' }) {
-  const names = subjectaltname.split(', ') // Node escapes a comma within a name.
-  const ofKind = (/** @type {string} */ kind) =>
-    names.filter(name => name.startsWith(kind)).map(name => name.slice(kind.length))
-  const address = canonicalIp(host)
-  const isCertified = address
-    ? ofKind('IP Address:').some(name => canonicalIp(name) === address)
-    : ofKind('DNS:').some(name => matches(name.toLowerCase(), host.toLowerCase()))
-  if (isCertified) return undefined
+function checkHost(host, { raw, subjectaltname = '' }) {
+  if (isIp(host) ? hasAddress(raw, host) : hasName(subjectaltname, host)) return undefined
   const message = `the server's certificate is valid for ${escapeText(subjectaltname) || 'no name'}, not for ${host} ` +
     '(the host must be in its subjectAltName; the CN does not count)'
   return Object.assign(new Error(message), { code: 'ERR_TLS_CERT_ALTNAME_INVALID' })
 }
 
 /**
- * A wildcard stands for the whole first label. A host that is no valid name must be in the certificate as it is.
- * @param {string} pattern
- * @param {string} host
+ * It does not use tls.checkServerIdentity, which in Node.js 24.17 refuses every IPv6 address.
+ * @param {Buffer} der the certificate
+ * @param {string} address
  */
-function matches(pattern, host) {
-  if (pattern === host) return true
-  const labels = host.replace(/\.$/, '').split('.')
-  if (!labels.every(label => LABEL.test(label))) return false
-  return pattern === labels.join('.') || (labels.length > 1 && pattern === ['*', ...labels.slice(1)].join('.'))
+function hasAddress(der, address) {
+  if (address.includes('%')) return false // A certificate cannot name a zone, and checkIP would throw.
+  return new crypto.X509Certificate(der).checkIP(address) !== undefined
 }
 
 /**
- * Returns one spelling for each IP address, or '' for a name. An address with a zone counts as a name.
- * @param {string} text
+ * It does not use X509Certificate.checkHost, which in Deno always trusts the CN and knows no wildcards.
+ * @param {string} subjectAltName
+ * @param {string} host
  */
-function canonicalIp(text) {
-  if (!net.isIP(text) || text.includes('%')) return ''
-  return new URL(`http://[${net.isIPv4(text) ? '::ffff:' : ''}${text}]`).host
+function hasName(subjectAltName, host) {
+  const allowsWildcard = /^\w/.test(host)
+  const names = subjectAltName.split(', ') // Node escapes a comma within a name.
+    .filter(name => USABLE_NAME.test(name) && (allowsWildcard || !name.includes('*')))
+  const withoutCn = /** @type {Certificate} */ ({ subject: {}, subjectaltname: names.join(', ') })
+  return tls.checkServerIdentity(host, withoutCn) === undefined
 }
 
 /**
