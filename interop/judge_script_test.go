@@ -84,7 +84,7 @@ func (tr *trial) withOneWordSecret() func(*host) {
 // openSecondClient opens the client with the number 1, and reports whether the program is a driver, which can do so.
 // It gets the variables of the trial, because a driver need not add those of its environment.
 func (tr *trial) openSecondClient(h *host) bool {
-	tr.write("open 1/o TICKETING_TRANSPORT=native TICKETING_ADDRS=%s %s", h.addr, strings.Join(tr.environ, " "))
+	tr.write("open 1/o TICKETING_ADDRS=%s %s", h.addr, strings.Join(tr.environ, " "))
 	return slices.Equal(tr.hear(testTime).words, []string{"1/o", "opened"})
 }
 

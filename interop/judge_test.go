@@ -60,15 +60,20 @@ type said struct {
 	at    time.Time
 }
 
-// judge returns what the client does wrong in a case, and whether it got a lock.
-func judge(t *testing.T, play func(*trial), command ...string) (faults []string, locks bool) {
-	over, end := context.WithCancel(t.Context())
-	defer end()
-	tr := &trial{
+// newTrial returns a trial whose hosts and client end with the context.
+func newTrial(over context.Context, t *testing.T, command ...string) *trial {
+	return &trial{
 		T: t, over: over, command: command, said: make(chan said, 100), asked: map[string]time.Time{},
 		owners: map[uint64]string{}, lost: map[string]uint64{}, grants: map[uint64]sent{}, lastToken: 1 << 40,
 		leaderSeconds: leaderSeconds, recalled: map[uint64]bool{}, tokens: map[uint64]uint64{},
 	}
+}
+
+// judge returns what the client does wrong in a case, and whether it got a lock.
+func judge(t *testing.T, play func(*trial), command ...string) (faults []string, locks bool) {
+	over, end := context.WithCancel(t.Context())
+	defer end()
+	tr := newTrial(over, t, command...)
 	var played sync.WaitGroup
 	played.Go(func() { play(tr) }) // It has a goroutine of its own, which fatal ends.
 	played.Wait()

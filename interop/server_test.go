@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -22,14 +21,6 @@ const (
 	testToken   = "a secret of the tests"
 	testTime    = 20 * time.Second // after which what is waited for does not come true any more
 )
-
-// TestMain runs the tests, unless a client has started this program as its scripted child.
-func TestMain(m *testing.M) {
-	if addr, isChild := strings.CutPrefix(filepath.Base(os.Args[0]), childLinkPrefix); isChild {
-		os.Exit(relayAsChild(addr))
-	}
-	os.Exit(m.Run())
-}
 
 // server is a single server, or a node of a cluster.
 type server struct {

@@ -18,22 +18,22 @@ import (
 	"ticketing.internal/server/servertest"
 )
 
-// play is one scenario on one transport.
+// play is one scenario, on a server or on the stand-in.
 type play struct {
 	*testing.T
-	suite     *suite
-	transport string
-	step      step
-	endSetUp  func()
+	suite    *suite
+	inMemory bool // The client is the stand-in for unit tests.
+	step     step
+	endSetUp func()
 
 	servers   *servertest.Server
+	script    *scriptedServer // script is nil unless the scenario has `servers scripted`.
 	killed    []*servertest.Node
 	reach     map[string]string // A client reaches the servers with these variables.
 	settings  map[string]string // Only the client under test gets these variables.
 	variables map[string]string // These are the scenario's variables, without their $.
-	child     *scriptedChild
-	longest   string // The servers grant a lease of this length.
-	isCold    bool   // The client has not taken a lock before its first step.
+	longest   string            // The servers grant a lease of this length.
+	isCold    bool              // The client has not taken a lock before its first step.
 
 	adminSecret string // The servers show their metrics with it.
 	secretFile  string // The servers read the client secret from this file, if the scenario has asked for that.
@@ -64,7 +64,7 @@ var actions = map[string]func(*play, []string){
 	"warns":   (*play).expectWarnings,
 	"force":   func(p *play, words []string) { p.servers.EndLease(words[0]) },
 	"process": (*play).actOnProcess,
-	"child":   (*play).actAsChild,
+	"server":  (*play).actAsServer,
 }
 
 // settingUp bounds how many plays start their servers and clients at a time, which is nearly all of their work. If all
@@ -87,6 +87,9 @@ func (p *play) run(steps []step) {
 
 func (p *play) fail(format string, args ...any) {
 	p.Helper()
+	if p.script != nil {
+		p.Logf("the server has heard:\n%s", p.script.transcript())
+	}
 	p.Fatalf("scenarios.txt:%d: %s\n%s", p.step.line, strings.Join(p.step.words, " "), fmt.Sprintf(format, args...))
 }
 
@@ -151,8 +154,8 @@ func (p *play) ownVariables() map[string]string {
 	return variables
 }
 
-// expectRefusal demands that the client refuses its settings, or gets no lock with them.
-func (p *play) expectRefusal([]string) {
+// expectRefusal demands that the client refuses its settings with an answer, at once or at its first lock.
+func (p *play) expectRefusal(want []string) {
 	c := p.process.newClient()
 	c.write("open", "o", assignments(p.ownVariables())...)
 	got := c.hear("o", "opened")
@@ -161,8 +164,8 @@ func (p *play) expectRefusal([]string) {
 		c.write("acquire", "o", "5", "30", p.variables["k"])
 		got = c.hear("o", "busy")
 	}
-	if got[0] != "busy" && got[0] != "invalid" {
-		p.fail("the answer is %q, want busy or invalid", strings.Join(got, " "))
+	if !matches(want, got) {
+		p.fail("the answer is %q", strings.Join(got, " "))
 	}
 }
 
@@ -175,7 +178,7 @@ func assignments(variables map[string]string) (words []string) {
 
 // rivalClient is a Go client. A stand-in shares its locks with nobody, so it is its own rival.
 func (p *play) rivalClient() *drivenClient {
-	if own := p.ownClient(); p.transport == "memory" {
+	if own := p.ownClient(); p.inMemory {
 		return own
 	}
 	if p.rival == nil {
@@ -203,7 +206,7 @@ func (p *play) demand(c *drivenClient, request []string, want string) {
 	}
 }
 
-// closeClients runs while the servers and the scripted child are still there.
+// closeClients runs while the servers are still there.
 func (p *play) closeClients() {
 	if p.rival != nil {
 		p.rival.write("close", "end")
@@ -228,7 +231,7 @@ func (p *play) perform(c *drivenClient, words []string) {
 	p.owners[request[1]] = c
 	p.isClosed = p.isClosed || request[0] == "close"
 	c.write(request[0], request[1], request[2:]...)
-	if len(p.owners) == 1 { // The first request of a cold client starts its child process or its threads.
+	if len(p.owners) == 1 { // The first request of a cold client starts its threads.
 		p.demand(c, []string{"features", "o"}, "features")
 	}
 	p.endSetUp()
@@ -264,17 +267,14 @@ func (p *play) expectQuiet(ids []string) {
 
 // startProcess gives the client a process of its own.
 func (p *play) startProcess(words []string) {
-	command, environ, folder := slices.Clone(p.suite.command), slices.Clone(p.suite.environ), ""
+	command, environ := slices.Clone(p.suite.command), slices.Clone(p.suite.environ)
 	var log io.Writer
 	for _, word := range words {
 		switch word {
 		case "with-a-ca":
 			environ = append(environ, "TICKETING_TLS_CA="+newCertificates(p.T).ca)
-		case "beside-a-decoy":
-			folder = p.TempDir()
-			p.must(os.WriteFile(filepath.Join(folder, "ticketing"), []byte("#!/bin/sh\necho decoy\n"), 0o700))
-			environ = append(environ, "PATH=:"+filepath.Dir(p.suite.binary)+":"+os.Getenv("PATH"))
-			delete(p.settings, "TICKETING_BINARY")
+		case "with-ticketing-in-the-path":
+			environ = append(environ, "PATH="+filepath.Dir(p.suite.binary)+":"+os.Getenv("PATH"))
 		case "with-a-log":
 			file, err := os.Create(filepath.Join(p.TempDir(), "log"))
 			p.must(err)
@@ -282,10 +282,13 @@ func (p *play) startProcess(words []string) {
 			log, p.logFile = file, file.Name()
 			command = append(command, "--warnings")
 		default:
-			p.fail("want with-a-ca, beside-a-decoy or with-a-log")
+			if !strings.Contains(word, "=") {
+				p.fail("want with-a-ca, with-ticketing-in-the-path, with-a-log or NAME=VALUE")
+			}
+			environ = append(environ, "TICKETING_"+word)
 		}
 	}
-	p.process = startDriver(p.T, command, environ, folder, log)
+	p.process = startDriver(p.T, command, environ, log)
 }
 
 // expectWarnings waits until a number of lines in the log match a pattern, and demands that no more lines do.

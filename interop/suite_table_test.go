@@ -14,26 +14,27 @@ import (
 const tablePath = "../client/testdata/scenarios.txt"
 
 var (
-	transports = []string{"native", "pipe", "memory"}
+	// places are where a scenario is played: on servers, and on the stand-in for unit tests.
+	places = []string{"servers", "memory"}
 	// drivers are the languages, and the second way in which the driver of Python calls its client.
 	drivers = []string{"go", "python", "python-threads", "javascript", "ruby", "c", "java", "rust", "csharp"}
 
 	scenarioName = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
-	exceptLine   = regexp.MustCompile(`^except ([a-z -]+?)(?: on ([a-z ]+))?: (.+)$`)
+	exceptLine   = regexp.MustCompile(`^except ([a-z -]+): (.+)$`)
 )
 
 type scenario struct {
 	name       string
-	transports []string
+	places     []string
 	exceptions []exception
 	isLong     bool
 	steps      []step
 }
 
-// exception says why some drivers cannot play a scenario on some transports.
+// exception says why some drivers cannot play a scenario.
 type exception struct {
-	drivers, transports []string
-	reason              string
+	drivers []string
+	reason  string
 }
 
 // step is a line of a scenario.
@@ -43,11 +44,13 @@ type step struct {
 }
 
 // excuse returns the reason for which a driver does not play the scenario, or "" if it does.
-func (s *scenario) excuse(driver, transport string) string {
+func (s *scenario) excuse(driver, place string) string {
+	if driver == "go" && place == "memory" {
+		return "Go programs test with real servers from package servertest"
+	}
 	language, _, _ := strings.Cut(driver, "-")
 	for _, e := range s.exceptions {
-		isNamed := slices.Contains(e.drivers, driver) || slices.Contains(e.drivers, language)
-		if isNamed && (len(e.transports) == 0 || slices.Contains(e.transports, transport)) {
+		if slices.Contains(e.drivers, driver) || slices.Contains(e.drivers, language) {
 			return e.reason
 		}
 	}
@@ -68,8 +71,7 @@ func readTable(t *testing.T) []*scenario {
 }
 
 func parseTable(text string) (table []*scenario, err error) {
-	head := &scenario{} // head has what stands before the first scenario, and holds for all.
-	current := head
+	var current *scenario
 	for i, line := range strings.Split(text, "\n") {
 		words := strings.Fields(line)
 		switch {
@@ -80,19 +82,21 @@ func parseTable(text string) (table []*scenario, err error) {
 			if isTaken || !scenarioName.MatchString(name) {
 				return nil, fmt.Errorf("line %d: want a new name of lower-case words with hyphens", i+1)
 			}
-			current = &scenario{name: name, transports: transports, exceptions: slices.Clone(head.exceptions)}
+			current = &scenario{name: name, places: places}
 			table = append(table, current)
+		case current == nil:
+			return nil, fmt.Errorf("line %d: want = NAME first", i+1)
 		case words[0] == "except":
 			m := exceptLine.FindStringSubmatch(line)
-			if m == nil || !allIn(strings.Fields(m[1]), drivers) || !allIn(strings.Fields(m[2]), transports) {
-				return nil, fmt.Errorf("line %d: want except DRIVER... [on TRANSPORT...]: REASON", i+1)
+			if m == nil || !allIn(strings.Fields(m[1]), drivers) {
+				return nil, fmt.Errorf("line %d: want except DRIVER...: REASON", i+1)
 			}
-			current.exceptions = append(current.exceptions, exception{strings.Fields(m[1]), strings.Fields(m[2]), m[3]})
-		case current != head && words[0] == "on" && len(words) > 1 && allIn(words[1:], transports):
-			current.transports = words[1:]
-		case current != head && line == "long":
+			current.exceptions = append(current.exceptions, exception{strings.Fields(m[1]), m[2]})
+		case words[0] == "on" && len(words) == 2 && slices.Contains(places, words[1]):
+			current.places = words[1:]
+		case line == "long":
 			current.isLong = true
-		case current != head && actions[words[0]] != nil:
+		case actions[words[0]] != nil:
 			current.steps = append(current.steps, step{i + 1, words})
 		default:
 			return nil, fmt.Errorf("line %d: %q is no step of a scenario", i+1, line)
@@ -123,9 +127,6 @@ func matches(pattern, line []string) bool {
 func matchesWord(want, got string) bool {
 	if want == got || want == "*" {
 		return true
-	}
-	if strings.HasPrefix(want, "+") != strings.HasPrefix(got, "+") { // The sign marks a default lease.
-		return false
 	}
 	least, most, isRange := strings.Cut(want, "..")
 	if !isRange {
@@ -172,14 +173,13 @@ func TestPatterns(t *testing.T) {
 		{"granted 18446744073709551614", "granted 18446744073709551615", false},
 		{"busy|unknown", "unknown 2", true},
 		{"busy|unknown", "timeout 2", false},
-		{"+60 5", "+60.000 5.0", true},
-		{"+60", "60", false},
+		{"60 5", "60.000 5.0", true},
 		{"time 0..30", "time Infinity", false},
 		{"time 1000..", "time inf", true},
-		{"busy ~ too old", "busy the binary is too old", true},
-		{"busy ~ too old", "busy", false},
-		{"busy !~ too old", "busy the binary is too old", false},
-		{"busy !~ too old", "busy no leader", true},
+		{"busy ~ too long", "busy the queue is too long", true},
+		{"busy ~ too long", "busy", false},
+		{"busy !~ too long", "busy the queue is too long", false},
+		{"busy !~ too long", "busy no leader", true},
 	} {
 		if got := matches(strings.Fields(test.pattern), strings.Fields(test.line)); got != test.want {
 			t.Errorf("%q matches %q: %v, want %v", test.pattern, test.line, got, test.want)
