@@ -98,7 +98,8 @@ func (l *lab) playClient() {
 	lib.compare(c, callers)
 }
 
-// openForClients starts a server, and returns the environment of programs that use it.
+// openForClients starts a server, and returns the environment of programs that use it. Without
+// TICKETING_TRANSPORT, a client of 0.14.0 would start `ticketing pipe` if that program is in the PATH.
 func (l *lab) openForClients(where places) []string {
 	addr := l.openBeside(oneServer, setup{places: where}).addr()
 	return rig.CompilerEnviron("TICKETING_ADDRS="+addr, "TICKETING_TRANSPORT=native")
