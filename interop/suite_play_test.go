@@ -292,8 +292,10 @@ func (p *play) startProcess(words []string) {
 }
 
 // expectWarnings waits until a number of lines in the log match a pattern, and demands that no more lines do.
+// A number such as `1..` allows more.
 func (p *play) expectWarnings(words []string) {
-	want, err := strconv.Atoi(words[0])
+	count, allowsMore := strings.CutSuffix(words[0], "..")
+	want, err := strconv.Atoi(count)
 	p.must(err)
 	limit := time.Now().Add(suitePatience)
 	for {
@@ -305,7 +307,7 @@ func (p *play) expectWarnings(words []string) {
 				got++
 			}
 		}
-		if got == want {
+		if got == want || got > want && allowsMore {
 			return
 		}
 		if got > want || time.Now().After(limit) {
