@@ -14,7 +14,7 @@ func TestClientsGetOnlyTheAdviceOfAnEmptyNode(t *testing.T) {
 		{Code: NotReadyEmpty, Advice: "run bootstrap"}:          "run bootstrap",
 		{Code: NotReadyEmpty}:                                   wire.SeeStatus,
 		{Code: NotReadyJoining, Advice: "run refound"}:          wire.SeeStatus,
-		{Code: NotReadyEmpty, Advice: strings.Repeat("x", 226)}: wire.SeeStatus, // This is one byte too long for a reply.
+		{Code: NotReadyEmpty, Advice: strings.Repeat("x", 226)}: wire.SeeStatus, // One byte too long for a reply.
 	} {
 		e.unready.Store(&why)
 		if got := e.whyNoCluster(); got != "the node waits for a cluster: "+want {
