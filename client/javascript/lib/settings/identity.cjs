@@ -7,6 +7,9 @@ const { isIp } = require('./values.cjs')
 
 /** @typedef {import('node:tls').DetailedPeerCertificate} Certificate */
 
+/** Other code may replace this function in the module, to turn off the checks of its own connections. */
+const { checkServerIdentity } = tls
+
 /** An entry of subjectAltName with a name. A wildcard must be the whole first label. */
 const USABLE_NAME = /^DNS:(\*\.)?[\w.-]*[\w-]$/
 /** Parts of a certificate in DER: its version field, and the identifier of the extension basicConstraints. */
@@ -57,7 +60,7 @@ function hasName(subjectAltName, host) {
   const names = subjectAltName.split(', ') // Node escapes a comma within a name.
     .filter(name => USABLE_NAME.test(name) && (allowsWildcard || !name.includes('*')))
   const withoutCn = /** @type {Certificate} */ ({ subject: {}, subjectaltname: names.join(', ') })
-  return tls.checkServerIdentity(host, withoutCn) === undefined
+  return checkServerIdentity(host, withoutCn) === undefined
 }
 
 /**
