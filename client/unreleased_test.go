@@ -41,7 +41,7 @@ func TestTimeoutSaysWhetherThisClientIsTheHolder(t *testing.T) {
 		r.released(r.release("released", 1))
 		call.succeeds()
 		expect("k", "this client holds the key itself, and locks are not reentrant")
-		expect("k", "probably by another goroutine, for another 1s at most")
+		expect("k", "probably by another goroutine, whose lease runs for another 1s")
 		expect("released", "somebody else")
 		w.clock.suspended.Add(int64(30 * time.Second))
 		expect("k", "somebody else")
