@@ -19,8 +19,6 @@ var (
 	pageWords string
 	//go:embed page/verdict.js
 	pageVerdict string
-	//go:embed page/lead.js
-	pageLead string
 	//go:embed page/view.js
 	pageView string
 	//go:embed page/refresh.js
@@ -34,7 +32,7 @@ type document struct {
 }
 
 func newDocument() document {
-	script, style := []string{pageWords, pageVerdict, pageLead, pageView, pageRefresh}, []string{pageStyle}
+	script, style := []string{pageWords, pageVerdict, pageView, pageRefresh}, []string{pageStyle}
 	head, rest, _ := strings.Cut(pageHTML, "/* style */")
 	body, end, _ := strings.Cut(rest, "/* script */")
 	// Browsers hash text with LF, also where git has checked it out with CRLF.

@@ -12,14 +12,14 @@ import (
 	"ticketing.internal/server/servertest"
 )
 
-func TestTheCauseOfALateKeyNamesWhatStandsInTheWay(t *testing.T) {
+func TestTheCauseOfALateExtensionNamesWhatStandsInTheWay(t *testing.T) {
 	t.Parallel()
 	server := servertest.Start(t)
 	connected := server.Broker()
 	if err := connected.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if cause := lateKeyCause(connected); !strings.Contains(cause, "this process was paused") {
+	if cause := lateExtensionCause(connected); !strings.Contains(cause, "this process was paused") {
 		t.Errorf("with a connection, the cause is %q", cause)
 	}
 
@@ -35,12 +35,12 @@ func TestTheCauseOfALateKeyNamesWhatStandsInTheWay(t *testing.T) {
 		t.Fatalf("with a wrong secret: %v", err)
 	}
 	want := "has restarted, or refuses this client: " + errors.Unwrap(err).Error()
-	if cause := lateKeyCause(refused); !strings.HasSuffix(cause, want) {
+	if cause := lateExtensionCause(refused); !strings.HasSuffix(cause, want) {
 		t.Errorf("with a wrong secret, the cause is %q, want it to end in %q", cause, want)
 	}
 }
 
-func TestTheCauseOfALateKeyNamesASilentServer(t *testing.T) {
+func TestTheCauseOfALateExtensionNamesASilentServer(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -53,7 +53,7 @@ func TestTheCauseOfALateKeyNamesASilentServer(t *testing.T) {
 	}
 	defer broker.Close()
 	want := "has restarted, or refuses this client: connect to " + silent.Addr().String()
-	if cause := lateKeyCause(broker); !strings.Contains(cause, want) {
+	if cause := lateExtensionCause(broker); !strings.Contains(cause, want) {
 		t.Errorf("the cause is %q, want %q in it", cause, want)
 	}
 }
