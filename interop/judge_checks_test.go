@@ -14,10 +14,34 @@ var drawn sync.Map
 
 // check judges a request by what was asked before.
 func (c *visitor) check(r *wire.Request) {
-	if r.Op == wire.OpAcquire {
+	if (isLead(r) || isExtension(r)) && c.features&wire.FeatureLead == 0 {
+		c.host.fault("the client sends %c to a server that has not said that it knows leads", r.Op)
+	}
+	switch r.Op {
+	case wire.OpAcquire, wire.OpLead:
 		c.checkAcquire(r)
-	} else {
+	case wire.OpExtend:
+		c.checkExtension(r)
+	default:
 		c.checkRelease(r)
+	}
+}
+
+func (c *visitor) checkExtension(r *wire.Request) {
+	tr := c.host.trial
+	tr.mu.Lock()
+	tr.extensionOwners[r.Owner] = true
+	key := tr.owners[r.Token]
+	tr.mu.Unlock()
+	_, known := drawn.LoadOrStore(r.Owner, true)
+	f, allowed := wire.CheckAcquire(r)
+	switch {
+	case !allowed:
+		tr.fault("the client sends an X that is not allowed: %v", f)
+	case known:
+		tr.fault("the client sends an X whose own owner is not new")
+	case key != string(r.Key):
+		tr.fault("the client extends %q, and does not name the owner of that lead", r.Key)
 	}
 }
 
@@ -55,12 +79,14 @@ func (c *visitor) checkRelease(r *wire.Request) {
 	}
 	asked, known := tr.owners[r.Owner] // The acquire may have been lost before it was read.
 	_, waitsHere := c.waiting[r.Owner]
-	token := tr.tokens[r.Owner]
+	token, ofExtension := tr.tokens[r.Owner], tr.extensionOwners[r.Owner]
 	tr.mu.Unlock()
 	c.releasesAtClose = c.releasesAtClose || isReleaseAtClose(r)
 	switch {
 	case isReleaseAtClose(r) && c.features&wire.FeatureReleaseAtClose == 0:
 		tr.fault("the client sends a release at close to a server that has not said that it knows one")
+	case ofExtension:
+		tr.fault("the client withdraws or recalls an X")
 	case known && asked != key:
 		tr.fault("the client releases %q with the owner of %q", key, asked)
 	case isWithdrawal(r):

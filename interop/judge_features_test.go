@@ -3,7 +3,6 @@ package interop
 import (
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"ticketing.internal/wire"
@@ -24,33 +23,34 @@ func askFeatures(tr *trial) []string {
 func featureCases(features []string) (cases []trialCase) {
 	if slices.Contains(features, "limit") {
 		cases = append(cases, trialCase{"a lead with a limit", limitedLeader})
+		cases = append(cases, trialCase{"a lost lead with a limit", lostLimitedLeader})
 	}
 	if slices.Contains(features, "leave") {
 		cases = append(cases, trialCase{"a lead that is left to its lease", leftLeader})
-		cases = append(cases, trialCase{"a leader that is left to its lease while it waits", leftWhileWaiting})
+		cases = append(cases, trialCase{"a lead that is left during an extension", leftWhileExtending})
 	}
 	return cases
 }
 
-// limitedLeader has a limit just before the end of its first lease. It must change keys although that lease would do,
-// because a key with under a second left looks like a candidate's.
-func limitedLeader(tr *trial) {
-	const limit = leaderSeconds*time.Second - 500*time.Millisecond
-	var changed atomic.Bool
-	h := tr.leadHost(func(_ *visitor, r *wire.Request) bool {
-		if stepOf(r) == nextKey {
-			changed.Store(true)
-		}
-		return false
-	})
+// leadLimit lies beyond the first lease of a lead.
+const leadLimit = (leaderSeconds + 1) * time.Second
+
+// leadWithLimit starts the client, and has it ask for the lead with leadLimit. It returns when it asked.
+func (tr *trial) leadWithLimit(h *host) time.Time {
 	tr.start(h)
 	tr.write("features f")
 	tr.expect("f", testTime, "features")
-	asked := time.Now()
-	tr.asked["1"] = asked
-	tr.write("lead 1 15 %d n %v", leaderSeconds, limit.Seconds())
+	tr.asked["1"] = time.Now()
+	tr.write("lead 1 15 %d %s %v", leaderSeconds, leadName, leadLimit.Seconds())
+	return tr.asked["1"]
+}
+
+// limitedLeader extends up to its limit, and releases there although its work still runs.
+func limitedLeader(tr *trial) {
+	h := tr.leadHost()
+	asked := tr.leadWithLimit(h)
 	s := tr.hear(testTime)
-	latest := s.at.Sub(asked) + limit + 2*time.Millisecond // The tenure began before its grant was heard.
+	latest := s.at.Sub(asked) + leadLimit + 2*time.Millisecond // The lead began before its grant was heard.
 	for ; len(s.words) > 2 && (s.words[1] == "granted" || s.words[1] == "until"); s = tr.hear(testTime) {
 		if seconds, _ := strconv.ParseFloat(s.words[len(s.words)-1], 64); seconds > latest.Seconds() {
 			tr.fault("the client tells a deadline beyond the limit of its lead")
@@ -60,53 +60,58 @@ func limitedLeader(tr *trial) {
 	switch {
 	case !slices.Equal(s.words, []string{"1", "ended"}):
 		tr.fault("the client says %q; want 1 granted, and 1 ended at the limit", s.words)
-	case s.at.Sub(asked) < limit-100*time.Millisecond:
-		tr.fault("the lead ends after %v, before its limit of %v", s.at.Sub(asked), limit)
-	case !changed.Load():
-		tr.fault("the leader does not change keys up to its limit")
-	case !h.awaitFree(leadKey0) || !h.awaitFree(leadKey1):
-		tr.fault("the client keeps a key after the limit of its lead")
+	case s.at.Sub(asked) < leadLimit-100*time.Millisecond:
+		tr.fault("the lead ends after %v, before its limit of %v", s.at.Sub(asked), leadLimit)
 	}
+	h.requireFree("the client keeps its lead after the limit")
+}
+
+// lostLimitedLeader loses its lead by an E. Its work does not stop, so the limit releases the key.
+func lostLimitedLeader(tr *trial) {
+	h := tr.leadHost()
+	extensions := h.intercept(isExtension)
+	tr.leadWithLimit(h)
+	tr.require("1", "granted")
+	x := tr.receiveOfLead(extensions, notExtended)
+	x.from.send(failure(wire.InvalidLease, x.Owner))
+	tr.require("1", "ended")
+	h.requireFree("the client keeps a lost lead after the limit")
 }
 
 // leftLeader leaves its lead to the lease. It must neither extend nor release it, not even when its input ends.
 func leftLeader(tr *trial) {
-	var leftEarly atomic.Bool
-	h := tr.leadHost(func(_ *visitor, r *wire.Request) bool {
-		if r.Op == wire.OpAcquire && leftEarly.Load() {
-			tr.fault("the client asks for a key after its lead was left to its lease")
-		}
-		return false
-	})
-	if !tr.leads(h) {
-		return
-	}
+	h := tr.leadHost()
+	extensions := tr.startLeader(h)
 	tr.write("leave 1")
-	tr.expectOfLead("left")
-	leftEarly.Store(time.Since(tr.asked["1"]) < 2*time.Second) // Later, a change of keys may be under way already.
-	tr.expectOfLead("ended")
+	tr.require("1", "left")
+	leftEarly := time.Since(tr.asked["1"]) < 2*time.Second // Later, an X may be under way already.
+	tr.require("1", "ended")
+	if leftEarly && len(extensions) > 0 {
+		tr.fault("the client extends a lead that was left to its lease")
+	}
 	tr.stdin.Close()
-	tr.hear(testTime) // This returns when the client has exited.
-	if !h.holds(leadKey0) && !h.holds(leadKey1) {
+	tr.awaitExit()
+	if !h.holds(leadName) {
 		tr.fault("the client releases a lead that was left to its lease")
 	}
 }
 
-// leftWhileWaiting leaves a lead to its lease while the leader waits for its next key. That key must not extend the
-// lead, and the program can still release the lead itself.
-func leftWhileWaiting(tr *trial) {
-	h, next := tr.waitingLeader()
-	withdrawals := h.intercept(isWithdrawal)
+// leftWhileExtending leaves a lead to its lease while an X is under way, which then gets B. No new X may follow, and
+// the program can still release the lead itself.
+func leftWhileExtending(tr *trial) {
+	tr.leaderSeconds = 15
+	h := tr.leadHost()
+	extensions := tr.startLeader(h)
+	x := tr.receiveOfLead(extensions, notExtended)
 	tr.write("leave 1")
 	tr.require("1", "left")
-	withdrawal := tr.receive(withdrawals, "a leader that is left to its lease does not withdraw its request")
-	next.from.grant(next.Request)
-	withdrawal.from.grant(withdrawal.Request)
-	if !h.awaitFree(string(next.Key)) {
-		tr.fault("a leader that is left to its lease keeps the next key")
+	x.from.send(busy(wire.BusyOverloaded, 0, x.Owner))
+	tr.pause(time.Second)
+	if len(extensions) > 0 {
+		tr.fault("the client extends a lead that was left to its lease")
 	}
-	tr.write("release 1")
-	if tr.expect("1", testTime, "released", "ended") == "released" && h.holds(otherKey(string(next.Key))) {
-		tr.fault("the client keeps the key of a lead that was left to its lease, and then released")
+	if !h.holds(leadName) {
+		tr.fault("the client releases a lead that was left to its lease")
 	}
+	tr.resign(h)
 }

@@ -2,7 +2,6 @@ package interop
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ticketing.internal/wire"
@@ -96,29 +95,6 @@ func delayedRelease(tr *trial, d *delay, forced bool) {
 	h.change(func() { clear(h.held) })
 	tr.write("release 1")
 	tr.expect("1", testTime, "not-held")
-}
-
-// forcedLeaderToldLate is forcedLeader with an answer that is late. The lead must end when the answer comes.
-func forcedLeaderToldLate(tr *trial, d *delay) {
-	tr.leaderSeconds = 15 // The latest answer still comes within the lease of the key that was taken away.
-	var forced atomic.Uint64
-	h := tr.leadHost(func(c *visitor, r *wire.Request) bool {
-		switch {
-		case stepOf(r) == nextKey && forced.Load() == 0:
-			c.host.change(func() {
-				key := otherKey(string(r.Key))
-				forced.Store(c.host.held[key].Token)
-				delete(c.host.held, key)
-			})
-		case r.Op == wire.OpRelease && r.Token != 0 && r.Token == forced.Load():
-			d.release(c, r)
-			return true
-		}
-		return false
-	})
-	if tr.leads(h) && tr.expect("1", testTime, "until") != "" {
-		tr.expectOfLead("ended")
-	}
 }
 
 // failedRelease carries out a release, and answers E. That attempt is lost, and explains the N to the next one.

@@ -28,7 +28,7 @@ func readReference(t *testing.T, page string) string {
 func checkNames(t *testing.T, rule, names string) {
 	t.Helper()
 	known := slices.Concat(
-		trialCases(), namedCases, longCases(), leadCases(), longLeadCases(), featureCases([]string{"leave", "limit"}),
+		trialCases(), namedCases, longCases(), leadCases(), featureCases([]string{"leave", "limit"}),
 	)
 	rule, _, _ = strings.Cut(rule, "\n")
 	found := quotedName.FindAllStringSubmatch(names, -1)
@@ -66,11 +66,14 @@ func TestEveryRuleNamesItsCase(t *testing.T) {
 	}
 }
 
-func TestEveryPartOfALeadNamesItsCases(t *testing.T) {
-	page := readReference(t, "protocol-lead.md")
-	for _, heading := range []string{"The candidate", "The leader", "A limit, and leaving to the lease"} {
-		_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		checkNames(t, heading, listOfCases.FindString(section))
+func TestEveryRuleOfALeadNamesItsCases(t *testing.T) {
+	_, section, _ := strings.Cut(readReference(t, "protocol-lead.md"), "# Every client\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	rules := numberedRule.FindAllString(section, -1)
+	for _, rule := range rules {
+		checkNames(t, rule, listOfCases.FindString(rule))
+	}
+	if len(rules) == 0 {
+		t.Error("the section \"Every client\" has no rules; has its heading or its layout changed?")
 	}
 }

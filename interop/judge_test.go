@@ -40,6 +40,9 @@ type trial struct {
 	recalled  map[uint64]bool   // the owners that a recall or a release has named
 	tokens    map[uint64]uint64 // of all grants, by owner
 	lastToken uint64
+
+	extensions      map[uint64]sent // extensions has the last A to an X, by the token of its lead.
+	extensionOwners map[uint64]bool // extensionOwners has the owner of each X.
 }
 
 // sent is an A that a script has made.
@@ -66,6 +69,7 @@ func newTrial(over context.Context, t *testing.T, command ...string) *trial {
 		T: t, over: over, command: command, said: make(chan said, 100), asked: map[string]time.Time{},
 		owners: map[uint64]string{}, lost: map[string]uint64{}, grants: map[uint64]sent{}, lastToken: 1 << 40,
 		leaderSeconds: leaderSeconds, recalled: map[uint64]bool{}, tokens: map[uint64]uint64{},
+		extensions: map[uint64]sent{}, extensionOwners: map[uint64]bool{},
 	}
 }
 
@@ -227,6 +231,9 @@ func (tr *trial) checkGrant(s said) {
 	tr.mu.Lock()
 	grant, ok := tr.grants[token]
 	delete(tr.grants, token)
+	if extension, isExtended := tr.extensions[token]; isExtended {
+		grant = extension
+	}
 	tr.mu.Unlock()
 	if !ok || err != nil {
 		tr.fault("the client says %q: it was not granted that", s.words)
