@@ -67,13 +67,13 @@ func TestEveryRuleNamesItsCase(t *testing.T) {
 }
 
 func TestEveryRuleOfALeadNamesItsCases(t *testing.T) {
-	_, section, _ := strings.Cut(readReference(t, "protocol-lead.md"), "# Every client\n")
+	_, section, _ := strings.Cut(readReference(t, "protocol-lead.md"), "\n## What a client must do\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	rules := numberedRule.FindAllString(section, -1)
 	for _, rule := range rules {
 		checkNames(t, rule, listOfCases.FindString(rule))
 	}
 	if len(rules) == 0 {
-		t.Error("the section \"Every client\" has no rules; has its heading or its layout changed?")
+		t.Error("the section has no rules; has its heading or its layout changed?")
 	}
 }
