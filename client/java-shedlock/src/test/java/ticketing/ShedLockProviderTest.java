@@ -108,6 +108,15 @@ class ShedLockProviderTest {
     }
 
     @Test
+    void aTaskAndALockOfItsNameExcludeEachOther() throws Exception {
+        var lock = other.acquire("t", ZERO);
+        assertFalse(provider.lock(task("t", ofDays(1), ZERO)).isPresent());
+        lock.release();
+        assertTrue(provider.lock(task("t", ofDays(1), ZERO)).isPresent());
+        assertThrows(LockException.Timeout.class, () -> other.acquire("t", ZERO));
+    }
+
+    @Test
     void aLateUnlockLeavesTheNextHolderAlone() throws Exception {
         try (var log = new LogRecords()) {
             var first = provider.lock(task("t", ofMillis(50), ZERO)).orElseThrow();

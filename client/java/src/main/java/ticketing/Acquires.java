@@ -10,7 +10,6 @@ import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
 /**
@@ -18,15 +17,19 @@ import java.util.random.RandomGenerator;
  *
  * <p>A call is either parked, or has one attempt in flight. Each attempt has a new owner, and is sent once. An attempt
  * whose answer is lost is recalled before the next one is made.
+ *
+ * <p>The call of a lead also goes on after a timeout that comes before the end of its wait.
  */
 final class Acquires {
     /** For how long a call with wait 0 looks for a node that serves. */
     static final long TRY_FOR = Clock.SECOND;
-
-    private static final long MIN_PAUSE = 50 * Clock.MILLISECOND;
-    private static final long MAX_PAUSE = Clock.SECOND;
     /** How long after the end of its wait an attempt may stay unanswered. */
-    private static final long REPLY_PATIENCE = 10 * Clock.SECOND;
+    static final long REPLY_PATIENCE = 10 * Clock.SECOND;
+
+    /** The margin of a deadline grows with the wait. After a much longer one, nothing is left of a short lease. */
+    private static final long MAX_LEAD_WAIT = 600 * Clock.SECOND;
+    /** The least time between two attempts of a lead. */
+    private static final long LEAD_GAP = 100 * Clock.MILLISECOND;
     /** How long a withdrawn attempt may stay unanswered before it is recalled on another connection. */
     private static final long WITHDRAWAL_PATIENCE = Clock.SECOND;
     /** How long a server may still grant an attempt after its client has gone. */
@@ -36,7 +39,7 @@ final class Acquires {
     private final Releases releases;
     private final Alarm alarm;
     private final Queue<Runnable> answers;
-    private final LongSupplier owners;
+    private final Owners owners;
     private final RandomGenerator random;
     private final Set<Call> parked = new TreeSet<>(Comparator.comparingLong(call -> call.number));
     private final Map<String, Integer> parkedPerKey = new HashMap<>();
@@ -51,42 +54,36 @@ final class Acquires {
 
     /** One acquire of a caller, over all its attempts. */
     static final class Call {
-        /** The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now. */
-        long leadLeaseMillis;
-
         private final Caller caller;
+        private final Terms terms;
         private final String key;
         private final byte[] keyBytes;
-        private final long waitMillis;
-        private final long leaseMillis;
-        private final boolean defaultLease;
-        /** It tells its age, and does not overtake earlier calls for its key. */
-        private final boolean keepsPlace;
+        /** Its wait is not 0. So it tells its age, and does not overtake earlier calls for its key. */
+        private final boolean waits;
+        private final Pauses pauses = new Pauses();
 
         private long number;
         private long began;
         private long waitUntil;
+        /** A lead makes no attempt before this moment. */
+        private long notBefore;
         private Attempt attempt;
-
-        /** Why the last attempt failed; null before the first. */
-        private String failure;
-        /** The address of the node that refused it, or null. */
-        private String refuser;
-        /** When that node may be asked again, and when another one may. */
-        private long askAgainAt;
-        private long askElsewhereAt;
-        private long pause = MIN_PAUSE;
         /** The last attempt, while it may hold the key. */
         private Attempt lost;
+        /** The timeout that has answered the last attempt before the end of the wait, or null. */
+        private Refusal earlyTimeout;
 
-        Call(Caller caller, String key, long waitMillis, long leaseMillis, boolean defaultLease, boolean tellsAge) {
+        Call(Caller caller, Terms terms) {
             this.caller = caller;
-            this.key = key;
+            this.terms = terms;
+            this.key = terms.key();
             this.keyBytes = key.getBytes(StandardCharsets.UTF_8);
-            this.waitMillis = waitMillis;
-            this.leaseMillis = leaseMillis;
-            this.defaultLease = defaultLease;
-            this.keepsPlace = tellsAge && waitMillis > 0;
+            this.waits = !terms.maxWait().isZero();
+        }
+
+        /** Reports whether it is a lead that asks again after an attempt whose own wait has ended. */
+        private boolean waitsOn(long now) {
+            return terms.lead() && waits && now < waitUntil;
         }
     }
 
@@ -119,7 +116,7 @@ final class Acquires {
     }
 
     /** Callers are told through {@code answers}, so that none of them runs in the middle of a step. */
-    Acquires(Router router, Releases releases, Alarm alarm, Queue<Runnable> answers, LongSupplier owners,
+    Acquires(Router router, Releases releases, Alarm alarm, Queue<Runnable> answers, Owners owners,
             RandomGenerator random) {
         this.router = router;
         this.releases = releases;
@@ -132,13 +129,23 @@ final class Acquires {
     void start(Call call, long now) {
         call.number = ++lastNumber;
         call.began = now;
-        call.waitUntil = now + (call.waitMillis == 0 ? TRY_FOR : call.waitMillis * Clock.MILLISECOND);
-        Session session = routeFor(call, now);
+        if (call.terms.forever()) {
+            call.waitUntil = Clock.NEVER;
+        } else {
+            call.waitUntil = now + (call.waits ? call.terms.waitMillis() * Clock.MILLISECOND : TRY_FOR);
+        }
+        Session session = router.acquireRoute(null);
         if (session != null && !session.isFull() && !parkedPerKey.containsKey(call.key)) {
             send(call, session, now);
         } else {
             park(call, now);
         }
+    }
+
+    /** Continues a call whose last attempt has come to nothing. It keeps its age, and fails if its wait is over. */
+    void askAgain(Call call, String failure, long now) {
+        call.pauses.failed(failure, now);
+        park(call, now);
     }
 
     /** Ends a call without an answer. An answer that is decided already still comes. */
@@ -166,10 +173,16 @@ final class Acquires {
             lose(attempt, Wire.RECALL, attempt.session.address + " says: " + reply.reason(), now);
         } else if (call == null) {
             return;
+        } else if (reply.op() == 'T' && call.waitsOn(now)) {
+            call.earlyTimeout = Refusal.timeout(millis);
+            askAgain(call, "the key was held", now);
         } else if (reply.op() == 'T') {
             refuse(call, Refusal.timeout(millis), now);
+        } else if (reply.isOlderNode() && call.terms.lead()) {
+            refuse(call, Refusal.OLDER_SERVER, now);
         } else if (reply.op() == 'B') {
-            retry(call, attempt.session.address + " says: " + reply.reason(), attempt.session.address, millis, now);
+            call.pauses.refused(attempt.session, reply, call.waitUntil, random, now);
+            park(call, now);
         } else {
             refuse(call, Refusal.invalid("the server says: " + reply.reason()), now);
         }
@@ -192,55 +205,50 @@ final class Acquires {
         }
         Set<String> waitingKeys = new HashSet<>();
         for (Call call : List.copyOf(parked)) {
-            if (advance(call, call.keepsPlace && waitingKeys.contains(call.key), now)) {
+            if (advance(call, call.waits && waitingKeys.contains(call.key), now)) {
                 unpark(call);
-            } else if (call.keepsPlace) {
+            } else if (call.waits) {
                 waitingKeys.add(call.key);
             }
         }
     }
 
-    /** Returns the session that is to carry a call, or null while the call must wait for one. */
-    private Session routeFor(Call call, long now) {
-        Session session = router.acquireRoute(call.refuser);
-        if (session != null && session.maybeAskLimit(call.leadLeaseMillis, call.began, now)) {
-            return null;
-        }
-        return session;
-    }
-
     private void send(Call call, Session session, long now) {
-        long waitMillis = Math.min(Math.max(Clock.ceilMillis(call.waitUntil - now), 1), call.waitMillis);
-        long leaseMillis = call.leaseMillis;
-        if (call.defaultLease) {
-            leaseMillis = Math.min(leaseMillis, session.longestLeaseMillis());
-        } else if (call.leadLeaseMillis > session.longestLeaseMillis()) {
-            leaseMillis = call.leadLeaseMillis;
+        if (call.terms.needsLeads() && !session.offersLeads()) {
+            refuse(call, Refusal.OLDER_SERVER, now);
+            return;
         }
-        long age = call.keepsPlace && session.readsAge() ? (now - call.began) / Clock.MILLISECOND : 0;
-        Attempt attempt = new Attempt(call, session, drawOwner(now), waitMillis, leaseMillis, now);
+        boolean lead = call.terms.lead();
+        long wait = lead ? Math.min(call.waitUntil - now, MAX_LEAD_WAIT) : call.waitUntil - now;
+        long waitMillis = call.waits ? Math.max(Clock.ceilMillis(wait), 1) : 0;
+        long leaseMillis = call.terms.leaseMillis(session.longestLeaseMillis());
+        long age = (now - call.began) / Clock.MILLISECOND;
+        Attempt attempt = new Attempt(call, session, owners.draw(now), waitMillis, leaseMillis, now);
         call.attempt = attempt;
+        call.earlyTimeout = null;
         session.attempts.put(attempt.owner, attempt);
-        Wire.putAcquire(session.nextFrame(now), attempt.key, attempt.owner, waitMillis, leaseMillis,
-                Math.min(age, Wire.MAX_WAIT_MILLIS));
+        if (lead) {
+            call.notBefore = now + LEAD_GAP;
+            age = Math.min(age, Wire.MAX_LEAD_AGE_MILLIS);
+            Wire.putLead(session.nextFrame(now), attempt.key, attempt.owner, waitMillis, leaseMillis, age);
+        } else {
+            age = call.waits && session.readsAge() ? Math.min(age, Wire.MAX_WAIT_MILLIS) : 0;
+            Wire.putAcquire(session.nextFrame(now), attempt.key, attempt.owner, waitMillis, leaseMillis, age);
+        }
         alarm.ringBy(attempt.waitEnds + REPLY_PATIENCE);
     }
 
-    /** Clones of one memory snapshot have the same random numbers, so the clock is mixed in. */
-    private long drawOwner(long now) {
-        long owner = owners.getAsLong() ^ now;
-        return owner == 0 || owner == Wire.FEATURES_OWNER ? 1 : owner;
-    }
-
     private void handleGrant(Attempt attempt, long token, long waited, long now) {
-        long deadline = Grant.deadline(attempt.sentAt, now, waited, attempt.lease);
-        if (attempt.call == null || now >= deadline) {
+        Call call = attempt.call;
+        boolean isShort = call != null && call.terms.lead() && waited >= Wire.STANDBY_AFTER_MILLIS * Clock.MILLISECOND;
+        long lease = isShort ? Wire.MIN_LEAD_LEASE_MILLIS * Clock.MILLISECOND : attempt.lease;
+        long deadline = Grant.deadline(attempt.sentAt, now, waited, lease);
+        if (call == null || now >= deadline && !isShort) { // The extension of a short grant shows whether it stands.
             lose(attempt, token, "the grant came too late to be used, and was given back", now);
             return;
         }
-        Caller caller = attempt.call.caller;
-        Grant grant = new Grant(attempt.key, attempt.owner, token, router.domain(), attempt.lease, deadline);
-        answers.add(() -> caller.granted(grant, now));
+        Grant grant = new Grant(attempt.key, attempt.owner, token, router.domain(), attempt.lease, deadline, isShort);
+        answers.add(() -> call.caller.granted(grant, now));
     }
 
     /** Gives back what an attempt may hold. Its call asks again after the answer, or when a grant would be over. */
@@ -255,25 +263,8 @@ final class Acquires {
         if (call != null) {
             call.attempt = null;
             call.lost = attempt;
-            retry(call, why, null, 0, now);
+            askAgain(call, why, now);
         }
-    }
-
-    /** {@code hint} is the pause that the server asks for, or 0. */
-    private void retry(Call call, String failure, String refuser, long hint, long now) {
-        long pause = Math.max(hint, MIN_PAUSE);
-        if (hint == 0) {
-            pause = call.pause;
-            call.pause = Math.min(2 * pause, MAX_PAUSE);
-        }
-        // Clients that were refused together do not come back together. None comes sooner than it was told.
-        long spread = Math.min(Math.min(pause, MAX_PAUSE), call.waitUntil - now - pause);
-        call.askAgainAt = now + pause + random.nextLong(Math.max(1, spread / 2));
-        // Two nodes that both refuse must not be asked in turn without a pause.
-        call.askElsewhereAt = call.failure == null ? now : Math.max(now, call.askElsewhereAt + MIN_PAUSE);
-        call.failure = failure;
-        call.refuser = refuser;
-        park(call, now);
     }
 
     /** Sends a parked call, or refuses it. Returns false if it stays parked. */
@@ -285,13 +276,15 @@ final class Acquires {
             }
             return over;
         }
-        boolean untried = call.failure == null;
-        Session session = routeFor(call, now);
+        boolean untried = call.pauses.failure() == null;
+        Session session = router.acquireRoute(call.pauses.refuser());
         if (session != null && !session.isFull() && (over ? untried : !behindAnother)
-                && alarm.isDue(session.address.equals(call.refuser) ? call.askAgainAt : call.askElsewhereAt, now)) {
+                && alarm.isDue(Math.max(call.pauses.dueAt(session), call.notBefore), now)) {
             send(call, session, now);
         } else if (session == null && router.isLockedOut()) {
             refuse(call, Refusal.misconfigured(router.obstacles()), now);
+        } else if (over && session != null && call.earlyTimeout != null) {
+            refuse(call, call.earlyTimeout, now);
         } else if (over && !(untried && router.isStarting(now))) {
             String reason = whyBusy(call, session);
             boolean rejected = router.sessions().isEmpty() && router.rejectedSomewhere();
@@ -303,10 +296,11 @@ final class Acquires {
     }
 
     private String whyBusy(Call call, Session session) {
+        String failure = call.pauses.failure();
         if (session == null) {
-            return (call.failure == null ? "no server serves" : call.failure) + "; " + router.obstacles();
+            return (failure == null ? "no server serves" : failure) + "; " + router.obstacles();
         }
-        return call.failure != null ? call.failure : "too_many_in_flight on the connection to " + session.address;
+        return failure != null ? failure : "too_many_in_flight on the connection to " + session.address;
     }
 
     private void sweepAttempt(Attempt attempt, long now) {
@@ -314,7 +308,11 @@ final class Acquires {
         if (call != null) {
             if (alarm.isDue(attempt.waitEnds + REPLY_PATIENCE, now)) {
                 withdraw(attempt, now);
-                refuse(call, Refusal.unknown(attempt.mayStand(now)), now);
+                if (call.waitsOn(now)) {
+                    askAgain(call, attempt.session.address + " has not answered", now);
+                } else {
+                    refuse(call, Refusal.unknown(attempt.mayStand(now)), now);
+                }
             }
         } else if (alarm.isDue(attempt.recallAt, now) && router.releaseRoute(attempt.owner, null) != null) {
             attempt.recallAt = Clock.NEVER; // Its grant may be stuck on its own connection.

@@ -22,28 +22,15 @@ import java.util.function.BooleanSupplier;
 public final class InMemoryServer {
     private final ReentrantLock mutex = new ReentrantLock(); // guards what follows, and the clients
     /** The first entry of a queue holds the key. No queue is empty. */
-    private final Map<Name, Set<Entry>> queues = new HashMap<>();
+    private final Map<String, Set<Entry>> queues = new HashMap<>();
     /** Holders whose claims have ended, and whose keys were left to their leases. Their clients may be closed. */
     private final Set<Entry> lingering = new LinkedHashSet<>();
     private long lastToken;
 
-    /** On Java 17, the generated equals and hashCode of a record keep its class loader from being collected. */
-    private record Name(String key, boolean lead) {
-        @Override
-        public boolean equals(Object other) {
-            return other instanceof Name name && name.key.equals(key) && name.lead == lead;
-        }
-
-        @Override
-        public int hashCode() {
-            return key.hashCode();
-        }
-    }
-
     private static final class Entry {
         final Claim claim;
         final Client client;
-        final Name name;
+        final String key;
         /** Ends the wait or the lease, or extends the lead. */
         Future<?> timer;
         /** When the key of a holder is free again, unless it is extended or released. */
@@ -52,7 +39,7 @@ public final class InMemoryServer {
         Entry(Claim claim, Client client) {
             this.claim = claim;
             this.client = client;
-            this.name = new Name(claim.terms.key(), claim.terms.lead());
+            this.key = claim.terms.key();
         }
     }
 
@@ -65,32 +52,19 @@ public final class InMemoryServer {
         return new Locks(client, client.background);
     }
 
-    /** {@return whether a client holds the lock on this key} */
+    /** {@return whether a client holds this key, as a lock or as a lead} */
     public boolean isHeld(String key) {
-        return ask(() -> queues.containsKey(new Name(key, false)));
+        return ask(() -> queues.containsKey(key));
     }
 
     /**
-     * Ends the lease on a key at once, as if its holder had been too slow. The next waiter gets the lock.
+     * Ends the lease on a key at once, as if its holder had been too slow. The next waiter gets the key.
      *
      * @return whether the key was held
      */
     public boolean endLease(String key) {
-        return endHolder(new Name(key, false));
-    }
-
-    /**
-     * Makes the leader of a name lose its lead, as a long outage would. The next candidate leads.
-     *
-     * @return whether the name had a leader
-     */
-    public boolean endLead(String name) {
-        return endHolder(new Name(name, true));
-    }
-
-    private boolean endHolder(Name name) {
         return ask(() -> {
-            Entry holder = holder(name);
+            Entry holder = holder(key);
             if (holder != null) {
                 finish(holder, null, Outcome.NOT_HELD);
             }
@@ -98,14 +72,24 @@ public final class InMemoryServer {
         });
     }
 
-    private Entry holder(Name name) {
-        return queues.containsKey(name) ? queues.get(name).iterator().next() : null;
+    /**
+     * Makes the leader of a name lose its lead, as a long outage would. A lead is the lock on its name, so this is the
+     * same as {@link #endLease}.
+     *
+     * @return whether the name was held
+     */
+    public boolean endLead(String name) {
+        return endLease(name);
+    }
+
+    private Entry holder(String key) {
+        return queues.containsKey(key) ? queues.get(key).iterator().next() : null;
     }
 
     private void enqueue(Entry entry) {
         Terms terms = entry.claim.terms;
-        queues.computeIfAbsent(entry.name, name -> new LinkedHashSet<>()).add(entry);
-        if (holder(entry.name) == entry) {
+        queues.computeIfAbsent(entry.key, key -> new LinkedHashSet<>()).add(entry);
+        if (holder(entry.key) == entry) {
             grant(entry);
         } else if (terms.maxWait().isZero()) {
             timeOut(entry);
@@ -119,7 +103,7 @@ public final class InMemoryServer {
 
     private void timeOut(Entry entry) {
         if (!entry.claim.isGranted()) {
-            finish(entry, Refusal.timeout(Math.max(0, holder(entry.name).leaseEnds - Clock.now())), null);
+            finish(entry, Refusal.timeout(Math.max(0, holder(entry.key).leaseEnds - Clock.now())), null);
         }
     }
 
@@ -129,7 +113,7 @@ public final class InMemoryServer {
         entry.leaseEnds = now + lease;
         entry.claim.limitAt = entry.claim.terms.limitAfter(now);
         entry.claim.grant(++lastToken, Math.min(entry.leaseEnds, entry.claim.limitAt));
-        if (entry.name.lead) {
+        if (entry.claim.terms.lead()) {
             extend(entry);
         } else {
             schedule(entry, lease, () -> finish(entry, null, Outcome.NOT_HELD));
@@ -163,12 +147,12 @@ public final class InMemoryServer {
         holder.claim.end(outcome);
         holder.claim.publish();
         lingering.add(holder);
-        queues.get(holder.name).stream().skip(1).forEach(this::watchLingeringHolder);
+        queues.get(holder.key).stream().skip(1).forEach(this::watchLingeringHolder);
     }
 
     /** The server has no thread, so the client of a waiter wakes it when the lease of a lingering holder ends. */
     private void watchLingeringHolder(Entry waiter) {
-        Entry holder = holder(waiter.name);
+        Entry holder = holder(waiter.key);
         if (lingering.contains(holder)) {
             waiter.client.background.after(holder.leaseEnds - Clock.now(), () -> locked(this::freeLingeringKeys));
         }
@@ -203,7 +187,7 @@ public final class InMemoryServer {
         cancelTimer(entry);
         entry.client.entries.remove(entry.claim);
         lingering.remove(entry);
-        Set<Entry> queue = queues.get(entry.name);
+        Set<Entry> queue = queues.get(entry.key);
         queue.remove(entry);
         if (entry.claim.isGranted()) {
             entry.claim.end(outcome);
@@ -211,9 +195,9 @@ public final class InMemoryServer {
             entry.claim.refuse(refusal);
         }
         if (queue.isEmpty()) {
-            queues.remove(entry.name);
+            queues.remove(entry.key);
         } else if (entry.claim.isGranted()) {
-            grant(holder(entry.name));
+            grant(holder(entry.key));
         }
         entry.claim.publish();
     }

@@ -1,219 +1,129 @@
 package ticketing;
 
-/** A candidate, and then a leader that holds two keys hand over hand. docs/internals/protocol-lead.md has the rule. */
-final class Lead implements Job, Acquires.Caller {
-    /** The lease of the key that a candidate waits for. */
-    private static final long CANDIDATE_LEASE_MILLIS = 1000;
-    private static final long PAUSE = 10 * Clock.MILLISECOND;
-    /** The margin of a deadline grows with the wait. After a much longer one, nothing would be left of that lease. */
-    private static final long MAX_CANDIDATE_WAIT_MILLIS = 120_000;
-    /** Before a longer wait, a candidate compares its full lease with the servers' limit. */
-    private static final long MAX_UNCHECKED_WAIT_MILLIS = 1000;
-
-    /** It only moves forward. A candidate that gives up goes straight to ENDING. */
+/** A lock that its holder extends. docs/internals/protocol-lead.md has the rule. */
+final class Lead extends Hold implements Extensions.Listener {
     private enum Phase {
-        CAMPAIGNING,
+        WAITING,
+        /** It was granted with the short lease of a standby, and begins only when that has been extended. */
+        CONFIRMING,
         LEADING,
-        /** The work may still run, so the key is kept, but no other is asked for. */
+        /** The work may still run, so the key is not released yet, but it is no longer extended. */
         LOST,
-        ENDING
+        ENDED
     }
 
-    private final Core core;
-    private final Claim claim;
-    private final Terms terms;
-
-    private Phase phase = Phase.CAMPAIGNING;
-    private long waitUntil;
-    /** 0 or 1: the key that is held, or else the one to wait for. */
-    private int at;
-    private Grant held;
-    /** The acquire that is under way, or null. */
-    private Acquires.Call call;
-    private long askAt = Clock.NEVER;
-    private int releasing;
-    private Outcome outcome = Outcome.RELEASED;
+    private Phase phase = Phase.WAITING;
+    /** When the next extension is due. It is NEVER while one is under way, and when no more may follow. */
+    private long extendAt = Clock.NEVER;
+    /** The extension that is under way, or null. */
+    private Extensions.Extension extension;
 
     Lead(Core core, Claim claim) {
-        this.core = core;
-        this.claim = claim;
-        this.terms = claim.terms;
-    }
-
-    static String key(String name, int index) {
-        return name + "#lead." + index;
+        super(core, claim);
     }
 
     @Override
-    public void start(long now) {
-        waitUntil = terms.forever() ? Clock.NEVER : now + terms.maxWait().toNanos();
-        campaign(now);
-    }
-
-    @Override
-    public void sweep(long now) {
-        checkDeadline(now);
-        if (phase == Phase.LOST && core.alarm.isDue(deadline(), now)) {
-            end(now);
-        } else if (phase == Phase.LEADING && core.alarm.isDue(askAt, now)) {
-            askForOtherKey(Clock.ceilMillis(held.deadline() - now), now);
-        } else if (phase == Phase.CAMPAIGNING && core.alarm.isDue(askAt, now)) {
-            campaign(now);
-        }
-    }
-
-    @Override
-    public void granted(Grant next, long now) {
-        call = null;
-        checkDeadline(now);
-        if (phase == Phase.LOST || phase == Phase.ENDING || claim.isLeftToLease()) {
-            release(next, false, now);
-        } else if (held == null) {
-            held = next;
-            askForOtherKey(0, now);
-        } else if (now >= held.deadline() || !next.domain().equals(held.domain())) {
-            release(next, false, now);
-            if (phase == Phase.CAMPAIGNING) {
-                retry(Refusal.busy("the grant came too late to be used, and was given back"), now);
-            } else {
-                lose(now);
-            }
-        } else if (phase == Phase.CAMPAIGNING) {
-            phase = Phase.LEADING;
-            claim.limitAt = terms.limitAfter(now);
-            claim.grant(next.token(), Math.min(next.deadline(), claim.limitAt));
-            core.alarm.ringBy(claim.limitAt);
-            core.report(claim);
-            changeKeys(next, false, now);
-        } else if (claim.extend(now, Math.min(next.deadline(), claim.limitAt))) {
-            changeKeys(next, true, now);
+    public void granted(Grant grant, long now) {
+        if (grant.isShort()) {
+            phase = Phase.CONFIRMING;
+            held = grant;
+            extend(now);
         } else {
-            release(next, false, now);
-            lose(now);
+            begin(grant, now);
         }
     }
 
     @Override
-    public void refused(Refusal refusal, long now) {
-        call = null;
+    public void extended(Grant grant, long now) {
+        extension = null;
         checkDeadline(now);
-        boolean invalid = refusal.kind() == Refusal.Kind.INVALID;
-        boolean lockedOut = refusal.kind() == Refusal.Kind.MISCONFIGURED && core.isLockedOut();
-        if (phase == Phase.CAMPAIGNING && (invalid || lockedOut)) {
-            giveUp(refusal, now);
-        } else if (phase == Phase.CAMPAIGNING) {
-            retry(refusal, now);
-        } else if (phase == Phase.LEADING && invalid) {
-            lose(now);
-        } else if (phase == Phase.LEADING && !claim.isLeftToLease()) {
-            askBy(now + PAUSE);
+        if (phase == Phase.CONFIRMING && now < grant.deadline()) {
+            begin(grant, now);
+        } else if (phase == Phase.CONFIRMING) {
+            notExtended("the extension came too late", now);
+        } else if (phase == Phase.LEADING && claim.extend(now, Math.min(grant.deadline(), claim.limitAt))) {
+            keep(grant);
         }
     }
 
     @Override
-    public void leaveToLease(long now) {
-        askAt = Clock.NEVER;
-        withdraw(now);
-    }
-
-    @Override
-    public void releaseAtClose(long now) {
-        if (phase != Phase.ENDING) {
-            core.releasesAtClose.start(held, now);
-        }
-    }
-
-    @Override
-    public void end(long now) {
+    public void notExtended(String reason, long now) {
+        extension = null;
         checkDeadline(now);
-        if (phase == Phase.ENDING) {
+        if (phase == Phase.CONFIRMING) {
+            giveBack(now);
+            core.acquires.askAgain(call, "the lead was granted, but ended before it could begin: " + reason, now);
+        } else if (phase == Phase.LEADING) {
+            claim.lossReason = reason;
+            lose();
+        }
+    }
+
+    @Override
+    void sweep(long now) {
+        checkDeadline(now);
+        if (core.alarm.isDue(extendAt, now)) {
+            extend(now);
+        }
+        if (phase != Phase.LOST) {
             return;
         }
-        if (phase == Phase.CAMPAIGNING) {
-            claim.refuse(Refusal.CANCELLED);
+        if (!claim.isLeftToLease() && core.alarm.isDue(claim.limitAt, now)) {
+            end(now);
+        } else if (core.alarm.isDue(held.deadline() + held.lease(), now)) { // Even an unanswered extension is over.
+            phase = Phase.ENDED;
+            expire(now);
         }
-        if (held != null && !claim.isLeftToLease()) {
-            release(held, phase == Phase.LEADING, now);
-        }
-        phase = Phase.ENDING;
-        withdraw(now);
-        maybeFinish();
     }
 
     @Override
-    public boolean holds(long now) {
-        return phase != Phase.ENDING && held != null && now < held.deadline();
-    }
-
-    private void campaign(long now) {
-        long left = Math.min(waitUntil - now, MAX_CANDIDATE_WAIT_MILLIS * Clock.MILLISECOND);
-        long waitMillis = terms.maxWait().isZero() ? 0 : Math.max(1, Clock.ceilMillis(left));
-        var next = new Acquires.Call(this, key(terms.key(), at), waitMillis, CANDIDATE_LEASE_MILLIS, false, false);
-        if (waitMillis > MAX_UNCHECKED_WAIT_MILLIS && !terms.defaultLease()) {
-            next.leadLeaseMillis = terms.lease().toMillis();
-        }
-        ask(next, now);
-    }
-
-    /** Only a leader tells its age, so that it gets ahead of the candidates after a failover. */
-    private void askForOtherKey(long waitMillis, long now) {
-        String key = key(terms.key(), 1 - at);
-        long leaseMillis = terms.lease().toMillis();
-        ask(new Acquires.Call(this, key, waitMillis, leaseMillis, terms.defaultLease(), phase == Phase.LEADING), now);
-    }
-
-    private void ask(Acquires.Call next, long now) {
-        call = next;
-        askAt = Clock.NEVER;
-        core.acquires.start(next, now);
-    }
-
-    private void askBy(long moment) {
-        askAt = moment;
-        core.alarm.ringBy(moment);
-    }
-
-    /** Chooses where a candidate waits next, or gives up at the end of its wait. */
-    private void retry(Refusal refusal, long now) {
-        int refusedKey = held == null ? at : 1 - at;
-        if (held != null) {
-            release(held, false, now);
-            held = null;
-        }
-        if (now >= waitUntil) {
-            giveUp(refusal, now);
-        } else if (refusal.kind() == Refusal.Kind.TIMEOUT
-                && refusal.left() > CANDIDATE_LEASE_MILLIS * Clock.MILLISECOND) { // Only a leader has such a lease.
-            at = refusedKey;
-            campaign(now);
-        } else { // Candidates in both queues would keep both keys held for ever.
-            at = 0;
-            askBy(now + PAUSE);
+    void stopExtending() {
+        extendAt = Clock.NEVER;
+        if (extension != null) {
+            core.extensions.cancel(extension);
+            extension = null;
         }
     }
 
-    private void giveUp(Refusal refusal, long now) {
-        claim.refuse(refusal);
-        end(now);
-    }
-
-    private void changeKeys(Grant next, boolean showsGap, long now) {
-        release(held, showsGap, now);
-        held = next;
-        at = 1 - at;
-        if (claim.releasesAtClose) {
-            releaseAtClose(now);
+    @Override
+    void end(long now) {
+        checkDeadline(now);
+        stopExtending();
+        if (phase == Phase.CONFIRMING) {
+            giveBack(now);
         }
-        askBy(next.deadline() - next.lease() * 2 / 3);
+        phase = Phase.ENDED;
+        super.end(now);
     }
 
-    /** {@code showsGap} says that the answer "not held" means a gap in the tenure. */
-    private void release(Grant grant, boolean showsGap, long now) {
-        releasing++;
-        core.releases.start(grant, now, new KeyRelease(grant, showsGap));
+    private void begin(Grant grant, long now) {
+        phase = Phase.LEADING;
+        keep(grant);
+        claim.limitAt = claim.terms.limitAfter(now);
+        claim.grant(grant.token(), deadline());
+        core.alarm.ringBy(claim.limitAt);
+        core.report(claim);
     }
 
-    /** Keys are replaced up to the limit, because one with under a second left would look like a candidate's. */
+    /** Takes a full lease, and has it extended when two thirds of it are left. */
+    private void keep(Grant grant) {
+        held = grant;
+        extendAt = grant.deadline() - grant.lease() * 2 / 3;
+        core.alarm.ringBy(extendAt);
+    }
+
+    private void extend(long now) {
+        extendAt = Clock.NEVER;
+        extension = core.extensions.start(this, held, claim.terms, now);
+    }
+
+    /** Releases a grant that the caller has not got. An extension may have given it the full lease. */
+    private void giveBack(long now) {
+        core.releases.takeBack(held.key(), held.owner(), held.token(), now + held.lease(), now, (outcome, at) -> {});
+        held = null;
+        phase = Phase.WAITING;
+    }
+
     private long deadline() {
         return Math.min(held.deadline(), claim.limitAt);
     }
@@ -222,67 +132,16 @@ final class Lead implements Job, Acquires.Caller {
         if (phase == Phase.LEADING && core.alarm.isDue(deadline(), now)) {
             claim.obstacles = core.obstacles();
             claim.left(now); // The claim notes whether this deadline is its limit.
-            lose(now);
+            lose();
         }
     }
 
-    /** Ends the tenure for good. */
-    private void lose(long now) {
-        if (phase == Phase.LEADING) {
-            phase = Phase.LOST;
-            core.alarm.ringBy(deadline());
-        }
-        withdraw(now);
+    /** Ends the lead for good, and tells the work. */
+    private void lose() {
+        phase = Phase.LOST;
+        stopExtending();
+        core.alarm.ringBy(deadline());
         claim.end(Outcome.NOT_HELD);
         core.report(claim);
-    }
-
-    private void withdraw(long now) {
-        if (call != null) {
-            core.acquires.cancel(call, now);
-            call = null;
-        }
-    }
-
-    /** A candidate hears of its refusal at once. A leader's release waits for the answers. */
-    private void maybeFinish() {
-        if (phase == Phase.ENDING && !claim.isGranted()) {
-            core.finish(claim);
-        } else if (phase == Phase.ENDING && releasing == 0) {
-            claim.end(outcome);
-            core.finish(claim);
-        }
-    }
-
-    /** Follows the release of one of the two keys. */
-    private final class KeyRelease implements Releases.Listener {
-        private final Grant grant;
-        private final boolean showsGap;
-        private boolean startedAgain;
-
-        KeyRelease(Grant grant, boolean showsGap) {
-            this.grant = grant;
-            this.showsGap = showsGap;
-        }
-
-        /** A leader goes on until the key's deadline, because its next change of keys needs this one. */
-        @Override
-        public boolean startsAgain(long now) {
-            startedAgain = phase == Phase.LEADING && now < grant.deadline();
-            return startedAgain;
-        }
-
-        @Override
-        public void released(Outcome answer, long now) {
-            releasing--;
-            checkDeadline(now);
-            boolean gap = startedAgain ? now < grant.deadline() : showsGap;
-            if (answer == Outcome.NOT_HELD && gap) {
-                lose(now);
-            } else if (answer == Outcome.UNCONFIRMED && phase == Phase.ENDING && grant == held) {
-                outcome = Outcome.UNCONFIRMED;
-            }
-            maybeFinish();
-        }
     }
 }

@@ -5,7 +5,7 @@ import java.time.Duration;
 /** The lock was not taken, or it was not held until its release. */
 @SuppressWarnings("serial")
 public abstract sealed class LockException extends RuntimeException {
-    /** For how long the key may still be held. */
+    /** The rest of the lease that stands in the way. */
     private final Duration left;
 
     private LockException(String message, Duration left) {
@@ -13,7 +13,7 @@ public abstract sealed class LockException extends RuntimeException {
         this.left = left;
     }
 
-    /** {@return for how long the key may still be held by somebody; zero: unknown} */
+    /** {@return the rest of the holder's lease, or zero if it is unknown} A lead may be extended beyond it. */
     public Duration left() {
         return left;
     }
@@ -62,7 +62,7 @@ public abstract sealed class LockException extends RuntimeException {
         }
     }
 
-    /** The key, the wait or the lease is not allowed. */
+    /** The key, the wait or the lease is not allowed, or the servers are too old for a lead. */
     public static final class Invalid extends LockException {
         Invalid(String message) {
             super(message, Duration.ZERO);

@@ -9,8 +9,8 @@ import java.util.function.Supplier;
 final class Once {
     private static final int MAX_NAME_BYTES = 100;
     private static final Duration DEFAULT_WINDOW = Duration.ofSeconds(50);
-    /** A refusal of a lead with no more time than this may come from a mere candidate. */
-    private static final Duration CANDIDATE_LEASE = Duration.ofSeconds(1);
+    /** The lead of a round needs another key than its lock. This one also excludes the leads of 0.14.0. */
+    private static final String ROUND_LEAD_SUFFIX = "#lead.1";
     private static final long PAUSE_MILLIS = 25;
 
     private final Locks locks;
@@ -82,7 +82,8 @@ final class Once {
     }
 
     private boolean leadRound() throws InterruptedException {
-        roundLead = claim(Clock.now(), () -> new Terms(key, Duration.ZERO, Locks.DEFAULT_LEAD_LEASE, true, true,
+        String leadKey = key + ROUND_LEAD_SUFFIX;
+        roundLead = claim(Clock.now(), () -> new Terms(leadKey, Duration.ZERO, Locks.DEFAULT_LEAD_LEASE, true, true,
                 options.restOfRound(start, Instant.now()), true));
         return roundLead != null;
     }
@@ -129,7 +130,7 @@ final class Once {
             try {
                 return locks.take(terms);
             } catch (LockException.Timeout e) {
-                if (!inDoubt && e.left().compareTo(terms.lead() ? CANDIDATE_LEASE : Duration.ZERO) > 0) {
+                if (!inDoubt && !e.left().isZero()) {
                     return null;
                 }
             } catch (LockException.Misconfigured e) {

@@ -4,16 +4,30 @@ import java.nio.ByteBuffer;
 import java.security.SecureRandom;
 import java.util.function.LongSupplier;
 
-/** Draws the random bits of owners. It draws many at once, which is cheaper. It is not safe for concurrent use. */
-final class Owners implements LongSupplier {
-    private final SecureRandom random = new SecureRandom();
-    private final ByteBuffer drawn = ByteBuffer.allocate(2048).position(2048);
+/** Draws the owners of requests. It is not safe for concurrent use. */
+final class Owners {
+    private final LongSupplier randomBits;
 
-    @Override
-    public long getAsLong() {
-        if (!drawn.hasRemaining()) {
-            random.nextBytes(drawn.clear().array());
-        }
-        return drawn.getLong();
+    /** {@code randomBits} must be unpredictable. */
+    Owners(LongSupplier randomBits) {
+        this.randomBits = randomBits;
+    }
+
+    /** Returns owners from a secure source. It draws the bits of many at once, which is cheaper. */
+    static Owners secure() {
+        SecureRandom random = new SecureRandom();
+        ByteBuffer drawn = ByteBuffer.allocate(2048).position(2048);
+        return new Owners(() -> {
+            if (!drawn.hasRemaining()) {
+                random.nextBytes(drawn.clear().array());
+            }
+            return drawn.getLong();
+        });
+    }
+
+    /** Clones of one memory snapshot have the same random numbers, so the clock is mixed in. */
+    long draw(long now) {
+        long owner = randomBits.getAsLong() ^ now;
+        return owner == 0 || owner == Wire.FEATURES_OWNER ? 1 : owner;
     }
 }

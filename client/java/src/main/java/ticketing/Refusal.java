@@ -2,11 +2,13 @@ package ticketing;
 
 import java.time.Duration;
 
-/** Why an acquire ends without a lock. {@code left} is for how many nanoseconds the key may still be held. */
+/** Why an acquire ends without a lock. {@code left} is the rest of the lease in the way, in nanoseconds. */
 record Refusal(Kind kind, String reason, long left) {
     static final Refusal CLOSED = busy("these Locks were closed");
     static final Refusal EXITING = busy("the JVM is exiting");
     static final Refusal CANCELLED = busy("the caller has given up");
+    static final Refusal OLDER_SERVER =
+            invalid("a server is too old for the leads of this client: upgrade all servers first");
 
     enum Kind {
         TIMEOUT,
@@ -17,7 +19,11 @@ record Refusal(Kind kind, String reason, long left) {
     }
 
     static Refusal timeout(long left) {
-        return new Refusal(Kind.TIMEOUT, "somebody else holds the lock", left);
+        String reason = "held by somebody else";
+        if (left > 0) {
+            reason += ", whose lease runs for another " + Clock.ceilMillis(left) / 1000.0 + " s";
+        }
+        return new Refusal(Kind.TIMEOUT, reason, left);
     }
 
     static Refusal busy(String reason) {

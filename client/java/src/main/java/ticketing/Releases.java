@@ -25,11 +25,6 @@ final class Releases {
 
     interface Listener {
         void released(Outcome outcome, long now);
-
-        /** Is asked when the time of an unanswered release is over. If it goes on, its earlier attempts still count. */
-        default boolean startsAgain(long now) {
-            return false;
-        }
     }
 
     private static final class Release {
@@ -79,7 +74,7 @@ final class Releases {
      * It replaces an earlier recall of that owner, which may have overtaken its acquire.
      */
     void takeBack(byte[] key, long owner, long token, long grantEnds, long now, Listener listener) {
-        Grant grant = new Grant(key, owner, token, "", 0, 0);
+        Grant grant = new Grant(key, owner, token, "", 0, 0, false);
         add(new Release(grant, listener, false, Math.max(grantEnds, now + PATIENCE)), now);
     }
 
@@ -121,9 +116,6 @@ final class Releases {
             if (release.attempts.isGone()) {
                 maybeConclude(release, now);
                 continue;
-            }
-            if (now >= release.giveUpAt && release.listener.startsAgain(now)) {
-                release.giveUpAt = now + PATIENCE;
             }
             if (alarm.isDue(release.giveUpAt, now)) {
                 finish(release, Outcome.UNCONFIRMED, now);

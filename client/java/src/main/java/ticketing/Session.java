@@ -30,8 +30,6 @@ final class Session {
     /** The node has told its features since it began to serve. A node that is still joining may not know them. */
     private boolean featuresKnown;
     private long features;
-    /** When the longest lease was last asked for on behalf of a standby. */
-    private long limitAskedAt = Long.MIN_VALUE;
     private long lastRead;
     private long lastWrite;
     private long lastPing;
@@ -78,21 +76,12 @@ final class Session {
         return (features & 4) != 0;
     }
 
-    long longestLeaseMillis() {
-        return features >>> 32 == 0 ? Wire.MAX_LEASE_MILLIS : features >>> 32;
+    boolean offersLeads() {
+        return (features & 8) != 0;
     }
 
-    /**
-     * Asks for the longest lease again if it is too low for a standby, because it may have been raised.
-     * Returns whether the call must wait for the answer.
-     */
-    boolean maybeAskLimit(long leadLeaseMillis, long began, long now) {
-        if (leadLeaseMillis > longestLeaseMillis() && limitAskedAt < began) {
-            limitAskedAt = now;
-            featuresKnown = false;
-            Wire.putPing(nextFrame(now), Wire.FEATURES_OWNER);
-        }
-        return !featuresKnown;
+    long longestLeaseMillis() {
+        return features >>> 32 == 0 ? Wire.MAX_LEASE_MILLIS : features >>> 32;
     }
 
     /** Returns why the session must be closed, or null. */

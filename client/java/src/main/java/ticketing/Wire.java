@@ -11,6 +11,10 @@ final class Wire {
     static final int MAX_KEY_BYTES = 128;
     static final long MAX_WAIT_MILLIS = 3_600_000;
     static final long MAX_LEASE_MILLIS = 250_000;
+    static final long MAX_LEAD_AGE_MILLIS = 0xffff_ffffL;
+    /** The shortest lease of a lead. A standby gets no more than this if it has waited for STANDBY_AFTER_MILLIS. */
+    static final long MIN_LEAD_LEASE_MILLIS = 3000;
+    static final long STANDBY_AFTER_MILLIS = 1000;
 
     /** As the token of a release, it withdraws a waiting acquire. */
     static final long WITHDRAWAL = 0;
@@ -23,9 +27,12 @@ final class Wire {
     static final int INVALID_OWNER = 5;
     static final int AUTH_FAILED = 6;
     static final int UNSUPPORTED_VERSION = 7;
+    static final int INDETERMINATE = 8;
+    /** The code of a B that refuses a lead because the cluster has a node of an older release. */
+    static final int OLDER_NODE = 9;
 
     private static final List<String> BUSY_NAMES = List.of("no_leader", "not_leader", "shutting_down", "too_many_keys",
-            "too_many_waiters", "too_many_in_flight", "recovering", "overloaded");
+            "too_many_waiters", "too_many_in_flight", "recovering", "overloaded", "older_node");
     private static final List<String> ERROR_NAMES = List.of("malformed", "invalid_key", "invalid_wait", "invalid_lease",
             "invalid_owner", "auth_failed", "unsupported_version", "indeterminate", "too_many_connections");
 
@@ -35,6 +42,10 @@ final class Wire {
         /** Reports whether this is an E that finds fault with the request itself. */
         boolean isInvalid() {
             return op == 'E' && code >= INVALID_KEY && code <= INVALID_OWNER;
+        }
+
+        boolean isOlderNode() {
+            return op == 'B' && code == OLDER_NODE;
         }
 
         /** Returns the name of the code of a B or an E. */
@@ -51,6 +62,14 @@ final class Wire {
 
     static void putAcquire(ByteBuffer out, byte[] key, long owner, long waitMillis, long leaseMillis, long ageMillis) {
         putHeader(out, 'A', key.length, waitMillis, owner).putInt((int) leaseMillis).putInt((int) ageMillis).put(key);
+    }
+
+    static void putLead(ByteBuffer out, byte[] key, long owner, long waitMillis, long leaseMillis, long ageMillis) {
+        putHeader(out, 'D', key.length, waitMillis, owner).putInt((int) leaseMillis).putInt((int) ageMillis).put(key);
+    }
+
+    static void putExtend(ByteBuffer out, byte[] key, long owner, long leaseMillis, long ownerOfLead) {
+        putHeader(out, 'X', key.length, leaseMillis, owner).putLong(ownerOfLead).put(key);
     }
 
     static void putRelease(ByteBuffer out, byte[] key, long owner, long token) {
@@ -97,7 +116,7 @@ final class Wire {
         return new String(text, StandardCharsets.UTF_8);
     }
 
-    private static ByteBuffer putHeader(ByteBuffer out, char op, int keyBytes, long waitMillis, long owner) {
-        return out.put((byte) op).put((byte) keyBytes).putShort((short) 0).putInt((int) waitMillis).putLong(owner);
+    private static ByteBuffer putHeader(ByteBuffer out, char op, int keyBytes, long millis, long owner) {
+        return out.put((byte) op).put((byte) keyBytes).putShort((short) 0).putInt((int) millis).putLong(owner);
     }
 }

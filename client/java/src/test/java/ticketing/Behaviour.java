@@ -79,7 +79,7 @@ abstract class Behaviour {
     @Test
     void theBlockingCallsHaveDefaultLeases() throws Exception {
         long lock = locks.acquire(key, WAIT).left().toSeconds();
-        long lead = locks.lead(key, WAIT).left().toSeconds();
+        long lead = locks.lead(key + "-lead", WAIT).left().toSeconds();
         assertTrue(lock > 30 && lock <= 60 && lead > 10 && lead <= 30, lock + " and " + lead);
     }
 
@@ -113,7 +113,7 @@ abstract class Behaviour {
     void theEndOfTheBlockSaysThatTheClientWasClosedDuringIt() throws Exception {
         var finished = locks.acquire(key, WAIT, LEASE);
         finished.release();
-        var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key, WAIT, LEASE));
+        var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key + "-lead", WAIT, LEASE));
         locks.close();
         for (var lock : held) {
             var error = assertThrows(LockException.NotHeld.class, lock::close);
@@ -124,7 +124,7 @@ abstract class Behaviour {
 
     @Test
     void whatIsLeftToItsLeaseSurvivesItsBlockAndItsClient() throws Exception {
-        var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key, WAIT, LEASE));
+        var held = List.of(locks.acquire(key, WAIT, LEASE), locks.lead(key + "-lead", WAIT, LEASE));
         for (var lock : held) {
             lock.leaveToLease();
             lock.close();
@@ -132,7 +132,7 @@ abstract class Behaviour {
         }
         locks.close();
         assertThrows(LockException.Timeout.class, () -> other.acquire(key, Duration.ZERO, LEASE));
-        assertThrows(LockException.Timeout.class, () -> other.lead(key, Duration.ZERO, LEASE));
+        assertThrows(LockException.Timeout.class, () -> other.lead(key + "-lead", Duration.ZERO, LEASE));
         for (var lock : held) {
             assertTrue(lock.left().isZero() && lock.ended().isDone());
             lock.leaveToLease();
@@ -146,7 +146,7 @@ abstract class Behaviour {
             List<Run> runs = new ArrayList<>();
             assertTrue(locks.once(key, Duration.ofSeconds(1), runs::add));
             String roundKey = Once.key(key, runs.get(0).round());
-            other.lead(roundKey, WAIT, LEASE);
+            other.acquire(roundKey + "#lead.1", WAIT, LEASE);
             locks.lead(key + "-last", WAIT, LEASE, Duration.ofMillis(1));
             log.await("lost the lead of " + key + "-last: it has reached its limit");
             assertFalse(log.records.stream().anyMatch(record -> record.getMessage().contains(roundKey)));
@@ -164,6 +164,26 @@ abstract class Behaviour {
         first.releaseAsync().get();
         CompletableFuture.allOf(waiters).get();
         assertEquals(IntStream.range(0, 50).boxed().toList(), served);
+    }
+
+    @Test
+    void locksAndLeadsOfOneNameTakeTurnsInOrder() throws Exception {
+        var first = locks.lead(key, WAIT, LEASE);
+        var timeout = assertThrows(LockException.Timeout.class, () -> other.acquire(key, Duration.ZERO));
+        assertTrue(timeout.getMessage().contains("whose lease runs for another"), timeout::getMessage);
+        var second = locks.acquireAsync(key, WAIT, LEASE);
+        var third = locks.leadAsync(key, WAIT, LEASE);
+        first.release();
+        var lock = second.get();
+        assertFalse(third.isDone());
+        lock.release();
+        assertTrue(third.get().token() > lock.token());
+    }
+
+    @Test
+    void aJobMayHaveTheLongestName() throws Exception {
+        String name = key + "x".repeat(100 - key.length());
+        assertTrue(locks.once(name, new OnceOptions(Duration.ofDays(1)).noOverlap(true), run -> {}));
     }
 
     @Test

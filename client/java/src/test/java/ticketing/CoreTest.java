@@ -10,81 +10,14 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.SplittableRandom;
-import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Plays servers against the core, on a clock of its own. Owners are 1, 2, 3 and so on. */
-class CoreTest {
-    private static final long AGE_FEATURE = 1;
-
-    private long now = Clock.SECOND;
-    private long lastOwner;
-    private final List<String> log = new ArrayList<>();
-    private LongSupplier randomBits = () -> ++lastOwner ^ now; // This cancels out the clock.
-    private final Core core = new Core(
-            List.of("a:1", "b:1"), () -> randomBits.getAsLong(), new SplittableRandom(1), log::add, log::add, now);
-
-    private Session connect(String address, String domain, long features) {
-        pass(0);
-        Session session = core.connected(address, new Handshake.Welcome(true, 100, domain, ""), false, now);
-        if (session != null) {
-            reply(session, 'P', Wire.FEATURES_OWNER, features, 0);
-        }
-        return session;
-    }
-
-    private Session connect(String address) {
-        return connect(address, "one", AGE_FEATURE);
-    }
-
-    private Claim acquire(String key, long waitSeconds, boolean lead) {
-        var terms = new Terms(key, Duration.ofSeconds(waitSeconds), Duration.ofSeconds(30), lead, true);
-        var claim = new Claim(terms, null);
-        core.acquire(claim, now);
-        return claim;
-    }
-
-    /** Takes 2 ms. */
-    private void reply(Session session, char op, long owner, long token, int millis) {
-        var frame = ByteBuffer.allocate(24).put((byte) op).put((byte) 0).putShort((short) 0).putInt(millis);
-        core.received(session, frame.putLong(owner).putLong(token).flip(), now);
-        pass(2);
-    }
-
-    /** Ticks only when the core asks for it. */
-    private void pass(long millis) {
-        long end = now + millis * Clock.MILLISECOND;
-        while (core.nextTick() <= end) {
-            now = Math.max(now, core.nextTick());
-            core.tick(now);
-        }
-        now = end;
-        core.takeReports().forEach(Claim::publish);
-    }
-
-    /** Returns the acquires and releases that were written since the last call. */
-    private static List<String> sent(Session session) {
-        List<String> requests = new ArrayList<>();
-        ByteBuffer out = session.out().flip();
-        while (out.hasRemaining()) {
-            int at = out.position();
-            String key = Wire.takeText(out.position(at + 24), out.get(at + 1)) + " by " + out.getLong(at + 8);
-            if (out.get(at) == 'A') {
-                requests.add("acquire " + key + " lease " + out.getInt(at + 16) + " age " + out.getInt(at + 20) / 1000);
-            } else if (out.get(at) == 'R') {
-                requests.add("release " + key + " token " + out.getLong(at + 16));
-            }
-        }
-        out.clear();
-        return requests;
-    }
-
+/** Tests the core's routing, acquires and releases. */
+class CoreTest extends ScriptedCore {
     @Test
     void aLeaderWithAnAmbiguousAddressIsSoughtAmongTheClientsOwn() {
         Session a = connect("a:1");
@@ -168,19 +101,6 @@ class CoreTest {
     }
 
     @Test
-    void aReleasedLeadStaysReleasedAfterItsDeadline() {
-        Session a = connect("a:1");
-        Claim lead = acquire("n", 10, true);
-        reply(a, 'A', 1, 7, 0);
-        reply(a, 'A', 2, 8, 0);
-        core.release(lead, now);
-        reply(a, 'R', 1, 7, 0);
-        reply(a, 'R', 2, 8, 0);
-        assertEquals(0, lead.left(now + 60 * Clock.SECOND));
-        assertEquals(Outcome.RELEASED, lead.judge(lead.released.getNow(null)));
-    }
-
-    @Test
     void aDefaultLeaseFollowsTheDomain() {
         Session a = connect("a:1", "one", 20_000L << 32);
         acquire("k", 10, false);
@@ -261,30 +181,6 @@ class CoreTest {
         assertEquals(want, claim.released.getNow(null));
     }
 
-    /** Returns a lead that has just sent the release of its first full lease, which has owner 2 and token 8. */
-    private Claim leadAndChangeKeys(Session a) {
-        Claim lead = acquire("n", 10, true);
-        reply(a, 'A', 1, 7, 0);
-        reply(a, 'A', 2, 8, 0);
-        reply(a, 'R', 1, 7, 0);
-        pass(10_000);
-        reply(a, 'A', 3, 9, 0);
-        return lead;
-    }
-
-    /** The old key's deadline is about 19.6 s after its release. */
-    @ParameterizedTest
-    @CsvSource({"1200, true", "7000, true", "19800, false"})
-    void aLateNotHeldEndsALeadBeforeTheDeadlineOfItsKey(long delay, boolean ends) {
-        Session a = connect("a:1");
-        Claim lead = leadAndChangeKeys(a);
-        pass(delay / 2);
-        reply(a, 'P', 0, 0, 0);
-        pass(delay / 2);
-        reply(a, 'N', 2, 8, 0);
-        assertEquals(ends, lead.ended.isDone());
-    }
-
     @Test
     void aSearchForTheLeaderLogsOnlyItsFirstConnection() {
         pass(0);
@@ -300,7 +196,7 @@ class CoreTest {
     }
 
     @Test
-    void aCandidateThatWasServedOutwaitsARefusedSecret() {
+    void aStandbyThatWasServedOutwaitsARefusedSecret() {
         core.disconnected(connect("a:1"), new IOException("restarted"), now);
         core.dialFailed("a:1", new Handshake.Rejected("the server refused the secret"), now);
         core.dialFailed("b:1", new Handshake.Rejected("the server refused the secret"), now);
@@ -312,29 +208,12 @@ class CoreTest {
     }
 
     @Test
-    void aCandidateThatWasNeverServedWaitsWhileOnlySomeNodesRefuseIt() {
+    void aStandbyThatWasNeverServedWaitsWhileOnlySomeNodesRefuseIt() {
         pass(0);
         core.dialFailed("a:1", new Handshake.Rejected("the server refused the secret"), now);
         core.dialFailed("b:1", new IOException("it is down"), now);
         Claim lead = acquire("n", 600, true);
         pass(599_000);
         assertFalse(lead.acquired.isDone());
-    }
-
-    @Test
-    void aLeaderKeepsItsKeyAfterAGapUntilItsWorkHasEnded() {
-        Session a = connect("a:1");
-        Claim lead = leadAndChangeKeys(a);
-        assertEquals(List.of("acquire n#lead.0 by 1 lease 1000 age 0", "acquire n#lead.1 by 2 lease 30000 age 0",
-                "release n#lead.0 by 1 token 7", "acquire n#lead.0 by 3 lease 30000 age 0",
-                "release n#lead.1 by 2 token 8"), sent(a));
-        assertEquals(8, lead.token());
-        assertFalse(lead.ended.isDone());
-        reply(a, 'N', 2, 8, 0);
-        assertTrue(lead.ended.isDone());
-        pass(12_000);
-        assertEquals(List.of(), sent(a));
-        core.release(lead, now);
-        assertEquals(List.of("release n#lead.0 by 3 token 9"), sent(a));
     }
 }

@@ -28,7 +28,7 @@ final class Deployments {
             locks = addresses == null ? new InMemoryServer().locks() : new Locks(addresses);
             locks.acquireAsync(key, WAIT, LEASE).join().releaseAsync().join();
             locks.acquire(key, WAIT, LEASE).ended();
-            locks.lead(key, WAIT, LEASE).ended();
+            locks.lead(key + "-lead", WAIT, LEASE).ended();
             locks.acquireAsync(key, WAIT, LEASE);
             locks.close();
         }

@@ -17,12 +17,14 @@ class InMemoryServerTest extends Behaviour {
     }
 
     @Test
-    void aLockAndALeadOfOneNameAreToldApart() throws Exception {
-        locks.lead(key, WAIT, LEASE);
-        assertFalse(server.endLease(key));
-        var lock = locks.acquire(key, WAIT, LEASE);
-        assertTrue(server.endLead(key));
+    void theEndOfALeadHandsItsKeyToALock() throws Exception {
+        assertFalse(server.endLead(key));
+        var lead = locks.lead(key, WAIT, LEASE);
         assertTrue(server.isHeld(key));
+        var waiter = other.acquireAsync(key, WAIT, LEASE);
+        assertTrue(server.endLead(key));
+        assertTrue(lead.ended().isDone());
+        var lock = waiter.get();
         assertTrue(server.endLease(key));
         assertTrue(lock.ended().isDone() && lock.left().isZero());
         assertFalse(server.isHeld(key));

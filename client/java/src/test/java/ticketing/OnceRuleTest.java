@@ -26,6 +26,7 @@ class OnceRuleTest {
     private static final String VECTORS = "client/testdata/once.json";
     private static final OnceOptions HOURLY = new OnceOptions(Duration.ofHours(1)).scheduled(Instant.EPOCH);
     private static final String KEY = "n@1970-01-01T00:00:00Z";
+    private static final String LEAD = KEY + "#lead.1";
 
     private static final Consumer<Claim> GRANTED = claim -> claim.grant(1, Clock.now() + 50 * Clock.SECOND);
     private static final Consumer<Claim> ENDED = claim -> claim.grant(1, Clock.now());
@@ -112,6 +113,13 @@ class OnceRuleTest {
     }
 
     @Test
+    void aRoundWhoseLeadIsRefusedByAnOlderServerIsGivenBack() {
+        answers.addAll(List.of(GRANTED, claim -> claim.refuse(Refusal.OLDER_SERVER)));
+        assertThrows(LockException.Invalid.class, () -> locks.once("n", HOURLY, run -> fail()));
+        assertEquals("release " + KEY, calls.get(calls.size() - 1));
+    }
+
+    @Test
     void vectorsOfAllowedArguments() throws IOException {
         checkValidity("rounds", vector -> new OnceOptions(duration(vector, "round_ms")));
         checkValidity("windows", vector -> HOURLY.window(duration(vector, "window_ms")));
@@ -127,13 +135,14 @@ class OnceRuleTest {
             calls.add("job");
             throw new StackOverflowError();
         }));
-        assertEquals(List.of("leave " + KEY, "job", "release lead n", "release lead " + KEY, "release " + KEY), calls);
+        assertEquals(List.of("leave " + KEY, "job", "release lead n", "release lead " + LEAD, "release " + KEY),
+                calls);
     }
 
     @Test
     void anInterruptBeforeTheJobGivesTheRoundBack() {
         answers.addAll(List.of(GRANTED, GRANTED.andThen(claim -> Thread.currentThread().interrupt())));
         assertThrows(InterruptedException.class, () -> locks.once("n", HOURLY, run -> fail("the job has run")));
-        assertEquals(List.of("release lead " + KEY, "release " + KEY), calls.subList(calls.size() - 2, calls.size()));
+        assertEquals(List.of("release lead " + LEAD, "release " + KEY), calls.subList(calls.size() - 2, calls.size()));
     }
 }

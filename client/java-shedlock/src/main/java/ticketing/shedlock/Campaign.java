@@ -15,8 +15,6 @@ final class Campaign {
     private static final int MAX_NAME_BYTES = 121;
     private static final Duration MIN_LEASE = Duration.ofSeconds(3);
     private static final Duration DEFAULT_LEASE = Duration.ofSeconds(30);
-    /** A refusal with no more time than this may come from a mere candidate, which may yet fail. */
-    private static final Duration CANDIDATE_LEASE = Duration.ofSeconds(1);
     /** This is enough for a failover of the cluster leader. */
     private static final Duration MAX_PATIENCE = Duration.ofMillis(12_500);
     private static final Duration MIN_HOLD = Duration.ofSeconds(1);
@@ -65,7 +63,8 @@ final class Campaign {
             try {
                 return Optional.of(checkInTime(ask()));
             } catch (LockException.Timeout e) {
-                if (e.left().compareTo(CANDIDATE_LEASE) > 0 || failure == null && isTimeUp()) {
+                // Without a time left, the other grant may be about to expire or to fail.
+                if (!e.left().isZero() || failure == null && isTimeUp()) {
                     warnIfInDoubt();
                     return Optional.empty();
                 }
