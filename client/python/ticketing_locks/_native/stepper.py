@@ -128,7 +128,7 @@ class Stepper:
     def link_for_fast_path(self) -> Link | None:
         """Returns the link to the cluster leader, if the broker has nothing to do but to send requests there."""
         router = self.broker.router
-        if len(router.routes) != 1 or router.commands or self.broker.tickers or self.stop_at:
+        if len(router.routes) != 1 or router.commands or self.stop_at:
             return None
         for link in self.network.links.values():
             if link.connection is router.routes[0]:
