@@ -18,7 +18,6 @@ import (
 const (
 	exitUsage     = 64
 	exitLeadLost  = 70
-	adminSecret   = "TICKETING_ADMIN_TOKEN=the-admin-secret"
 	upgradeAdvice = "upgrade all servers first"
 )
 
@@ -36,7 +35,7 @@ func TestCommandsOfBothVersionsContend(t *testing.T) {
 		t.Skip("needs an earlier release in OLD_BINARY: .ci/older runs it")
 	}
 	f := &mixedFleet{rig.NewClusterOf(t, old, 3), old, rig.Binary(t)}
-	f.Env = append(f.Env, adminSecret)
+	f.Env = append(f.Env, "TICKETING_ADMIN_TOKEN="+adminSecret)
 	f.StartAll()
 	f.expectNoRoundIsTaken()
 
@@ -178,7 +177,7 @@ func (f *mixedFleet) contendThroughAFailover(job, first string) {
 func (f *mixedFleet) expectOlderLeadIsReleasedByForce() {
 	leader := f.start(f.old, "lead", "--lease", "15s", "stuck", "--", "sh", "-c", "echo began; exec sleep 1000")
 	leader.Line()
-	operator := append(f.ClientEnv(), adminSecret, "TICKETING_ADMIN_ADDRS="+f.Leader().Admin)
+	operator := append(f.ClientEnv(), "TICKETING_ADMIN_TOKEN="+adminSecret, "TICKETING_ADMIN_ADDRS="+f.Leader().Admin)
 	rig.Run(f.T, operator, "release", "--force", "--lead", "stuck").Said(f.T, "release", 0, `released "stuck#lead.`)
 	leader.Await().Expect(f.T, exitLeadLost)
 }
