@@ -42,7 +42,7 @@ class Claims {
    * @param {Claim} waiter
    */
   holds(waiter) {
-    return this.#list.slice(0, MAX_SEARCHED).some(claim => claim.slot === waiter.slot && claim.isHeld)
+    return this.#list.slice(0, MAX_SEARCHED).some(claim => claim.key === waiter.key && claim.isHeld)
   }
 
   /** @param {(key: string) => Error} refusal makes the error of a wait */

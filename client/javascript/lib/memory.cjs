@@ -9,23 +9,15 @@ const timers = require('./timers.cjs')
  * @typedef {object} Entry A holder or a waiter.
  * @property {import('./transport.cjs').Request} request
  * @property {import('./transport.cjs').Listener} listener
- * @property {string} slot the name of its queue
  * @property {number} deadline of a holder
  * @property {timers.Timer} [timer] ends the wait, and then the lease
  */
-
-/**
- * Leads have queues of their own: no key contains a space.
- * @param {string} key
- * @param {boolean} isLead
- */
-const slotOf = (key, isLead) => isLead ? `lead ${key}` : key
 
 /** @param {() => void} action */
 const soon = action => void Promise.resolve().then(action)
 
 class Memory {
-  /** @type {Map<string, Entry[]>} The holder of each slot, and behind it the waiters. */
+  /** @type {Map<string, Entry[]>} The holder of each key, and behind it the waiters. */
   #queues = new Map()
   /** Tokens are beyond the exact range of a Number, as those of a server may be. */
   #lastToken = 2n ** 53n
@@ -36,9 +28,9 @@ class Memory {
    */
   start(request, listener) {
     /** @type {Entry} */
-    const entry = { request, listener, slot: slotOf(request.key, request.isLead), deadline: 0 }
-    const queue = this.#queues.get(entry.slot) ?? []
-    this.#queues.set(entry.slot, queue)
+    const entry = { request, listener, deadline: 0 }
+    const queue = this.#queues.get(request.key) ?? []
+    this.#queues.set(request.key, queue)
     queue.push(entry)
     const timeOut = () => this.#timeOut(entry, queue[0])
     if (queue.length === 1) this.#grant(entry)
@@ -58,9 +50,9 @@ class Memory {
 
   /** @param {string} key */
   expire(key) {
-    const holders = [false, true].flatMap(isLead => this.#queues.get(slotOf(key, isLead))?.slice(0, 1) ?? [])
-    for (const holder of holders) this.#endLease(holder)
-    return holders.length > 0
+    const holder = this.#queues.get(key)?.[0]
+    if (holder) this.#endLease(holder)
+    return holder !== undefined
   }
 
   /** Only what was left to its lease is still here. */
@@ -107,12 +99,12 @@ class Memory {
    * @param {Entry} entry
    */
   #remove(entry) {
-    const queue = this.#queues.get(entry.slot) ?? []
+    const queue = this.#queues.get(entry.request.key) ?? []
     const place = queue.indexOf(entry)
     if (place < 0) return false
     entry.timer?.cancel()
     queue.splice(place, 1)
-    if (queue.length === 0) this.#queues.delete(entry.slot)
+    if (queue.length === 0) this.#queues.delete(entry.request.key)
     else if (place === 0) this.#grant(queue[0])
     return true
   }

@@ -21,8 +21,8 @@ const timers = require('./timers.cjs')
 
 const DEFAULT_WINDOW_SECONDS = 50
 const RETRY_PAUSE_MS = 25
-/** A lead's key with no more time left than this may belong to a mere candidate. */
-const CANDIDATE_LEASE_SECONDS = 1
+/** The lock has the round's key, so the lead needs another. This one also excludes the leads of 0.14.0. */
+const ROUND_LEAD_SUFFIX = '#lead.1'
 
 const ignore = () => {}
 
@@ -52,7 +52,7 @@ class OnceCall {
   #window
   /** @type {Lock | undefined} The lock of the round's key, once it is granted. */
   #roundLock
-  /** @type {Lock | undefined} The lead of the round's key, once it is won. */
+  /** @type {Lock | undefined} The lead of the round, once it is won. */
   #roundLead
   /** The round stays taken when the call ends. */
   #keepsRound = false
@@ -83,7 +83,8 @@ class OnceCall {
 
     this.#roundLead = await this.#retry(() => {
       const limit = limitUntil(this.#round.end, Date.now())
-      return { ...makeRequest(this.#round.key, { wait: 0, limit }, true), isBackground: true }
+      const request = makeRequest(this.#round.key, { wait: 0, limit }, true)
+      return { ...request, key: request.key + ROUND_LEAD_SUFFIX, isBackground: true }
     })
     if (!this.#roundLead) return false
 
@@ -169,7 +170,7 @@ class OnceCall {
       } catch (error) {
         this.#options.signal?.throwIfAborted()
         if (!isTemporary(error)) throw error
-        if (!isInDoubt && showsHolder(error, request)) return undefined
+        if (!isInDoubt && error instanceof Timeout && error.left > 0) return undefined
         if (error instanceof Unknown) lostAnswer = error
         isInDoubt ||= error instanceof Unknown || (error instanceof Busy && request.isLead)
         await pause()
@@ -214,7 +215,7 @@ function makeRun(name, round, lock, lead) {
 }
 
 /**
- * If the window has already ended, the lead of the round's key still protects the round.
+ * If the window has already ended, the lead of the round still protects it.
  * @param {Lock} lock
  */
 async function leave(lock) {
@@ -232,14 +233,6 @@ async function leave(lock) {
 function isTemporary(error) {
   if (error instanceof Busy) return !(error instanceof Misconfigured)
   return error instanceof Timeout || error instanceof Unknown
-}
-
-/**
- * @param {Timeout | Busy | Unknown} error
- * @param {Request} request
- */
-function showsHolder(error, request) {
-  return error instanceof Timeout && error.left > (request.isLead ? CANDIDATE_LEASE_SECONDS : 0)
 }
 
 async function pause() {

@@ -2,12 +2,16 @@
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { test } from 'node:test'
-import { Busy, Unknown } from 'ticketing-locks'
+import { Busy, Invalid, Timeout, Unknown } from 'ticketing-locks'
 import { Broker } from '../lib/core/broker.cjs'
 import { AuthError } from '../lib/core/handshake.cjs'
 import { Lead } from '../lib/core/lead.cjs'
 import { OwnerTable } from '../lib/core/table.cjs'
 import { RECALL_TOKEN } from '../lib/core/wire.cjs'
+
+const TERMS = {
+  key: 'k', waitMs: 60_000, leaseMs: 30_000, shortestLeaseMs: 30_000, isLead: false, needsLeads: false, ageMs: 0
+}
 
 /** World plays the sockets and the timer of a broker with the nodes a:1 and b:1, of which the first leads. */
 class World {
@@ -38,9 +42,34 @@ class World {
 
   ask(key, terms) {
     const caller = {}
-    const whole = { key, waitMs: 60_000, leaseMs: 30_000, shortestLeaseMs: 30_000, tellsAge: true, ...terms }
-    caller.call = this.broker.acquires.start(whole, this.now, result => { caller.result = result })
+    caller.call = this.broker.acquires.start({ ...TERMS, key, ...terms }, this.now, result => { caller.result = result })
     return caller
+  }
+
+  /** Starts a lead, and returns what its listener has heard. */
+  lead(terms) {
+    const heard = {}
+    heard.lead = new Lead(this.broker, { ...TERMS, isLead: true, needsLeads: true, ...terms }, {
+      refused: error => { heard.refusal = error },
+      granted: (token, deadline) => Object.assign(heard, { token, deadline }),
+      extended: deadline => { heard.deadline = deadline },
+      ended: outcome => { heard.outcome = outcome }
+    }, this.now)
+    return heard
+  }
+
+  /** Returns the only request that the cluster leader has got. */
+  expect(op) {
+    const requests = this.read(this.a)
+    assert.deepEqual(requests.map(request => request.op), [op])
+    return requests[0]
+  }
+
+  /** Lets time pass while the nodes answer pings, and get no other request. */
+  idle(ms) {
+    for (const end = this.now + ms; this.now < end; this.pass(Math.min(1000, end - this.now))) {
+      assert.deepEqual([...this.read(this.a), ...this.read(this.b)], [])
+    }
   }
 
   /** Answers pings, and returns the other requests that a session has written. */
@@ -52,7 +81,7 @@ class World {
         op: String.fromCharCode(bytes[0]), wait: bytes.readUInt32BE(4), owner: bytes.readBigUInt64BE(8),
         lease: bytes.readUInt32BE(16), age: bytes.readUInt32BE(20), token: bytes.readBigUInt64BE(16)
       }
-      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: 1n })
+      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: 0b1001n })
       else requests.push(request)
     }
     return session.out.isEmpty ? requests : [...requests, ...this.read(session)]
@@ -223,11 +252,95 @@ test('a standby gives up only if every node refuses it', () => {
     const world = new World()
     world.broker.routing.failed(world.a.peer, new AuthError('expired'), world.now)
     world.broker.routing.failed(world.b.peer, second, world.now)
-    const terms = { key: 'standby', waitMs: Infinity, leaseMs: 30_000, shortestLeaseMs: 30_000 }
-    let refusal
-    new Lead(world.broker, terms, { refused: error => { refusal = error } }, world.now)
-    world.pass(300_000)
-    assert.equal(refusal !== undefined, givesUp)
+    const heard = world.lead({ waitMs: Infinity })
+    world.pass(700_000)
+    assert.equal(heard.refusal !== undefined, givesUp)
+  }
+})
+
+test('a standby asks again after 10 minutes, and tells its whole age', () => {
+  const world = new World()
+  world.lead({ waitMs: Infinity })
+  for (let age = 0; age <= 4_200_000; age += 600_000) {
+    const request = world.expect('D')
+    assert.deepEqual([request.wait, request.lease, request.age], [600_000, 30_000, age])
+    world.idle(600_000)
+    world.reply(world.a, 'T', { owner: request.owner })
+  }
+})
+
+test('a standby that is refused early asks once in 100 ms, until its wait ends', () => {
+  const world = new World()
+  const heard = world.lead({ waitMs: 250 })
+  for (const [op, code] of [['B', 8], ['T', 0], ['T', 0]]) {
+    world.reply(world.a, op, { owner: world.expect('D').owner, code })
+    assert.equal(heard.refusal, undefined)
+    world.pass(99)
+    assert.deepEqual(world.read(world.a), [])
+    world.pass(1)
+  }
+  assert(heard.refusal instanceof Timeout, heard.refusal)
+})
+
+test('a standby leads only after it has extended a short lease, even if its wait has ended', () => {
+  for (const [answer, leads] of [['A', true], ['T', false], ['', false]]) {
+    const world = new World()
+    const heard = world.lead({ waitMs: 1000 })
+    const { owner } = world.expect('D')
+    world.pass(1000)
+    world.reply(world.a, 'A', { owner, token: 7n, ms: 1000 })
+    const extension = world.expect('X')
+    assert.deepEqual([extension.wait, extension.token, heard.token], [30_000, owner, undefined])
+    world.pass(answer ? 500 : 3000)
+    if (answer) world.reply(world.a, answer, { owner: extension.owner, token: 7n })
+    world.pass(0)
+    if (leads) assert.deepEqual([heard.token, heard.deadline], [7n, 1000 + 30_000 - 350])
+    else assert.deepEqual([heard.refusal.name, world.expect('R').owner], ['Busy', owner])
+  }
+})
+
+test('an extension needs no room in flight, and is repeated without a recall', () => {
+  const world = new World()
+  const heard = world.lead()
+  world.reply(world.a, 'A', { owner: world.expect('D').owner, token: 7n })
+  for (let waiter = 0; waiter < 101; waiter++) world.ask('k')
+  assert.equal(world.read(world.a).length, 100)
+  world.idle(9650)
+  world.reply(world.a, 'E', { owner: world.expect('X').owner, code: 8 })
+  world.pass(100)
+  world.expect('X')
+  world.idle(10_000) // This one is never answered.
+  world.pass(200)
+  world.reply(world.a, 'A', { owner: world.expect('X').owner, token: 7n })
+  assert(heard.deadline > 49_000, heard.deadline)
+  assert(world.broker.releases.holdsAny(49_000))
+  assert.equal(world.a.inFlight, 100)
+})
+
+test('an extension that is granted after the deadline does not revive the lead', () => {
+  const world = new World()
+  const heard = world.lead({ leaseMs: 3000, shortestLeaseMs: 3000 })
+  const { owner } = world.expect('D')
+  world.reply(world.a, 'A', { owner, token: 7n })
+  world.pass(1000)
+  const extension = world.expect('X')
+  world.now += 2000
+  world.reply(world.a, 'A', { owner: extension.owner, token: 7n })
+  world.idle(5000)
+  assert.deepEqual([heard.outcome, heard.deadline], ['not-held', 2920])
+  heard.lead.end(world.now)
+  assert.equal(world.expect('R').owner, owner)
+})
+
+test('a lead fails at once where a server is too old', () => {
+  for (const knowsLeads of [false, true]) {
+    const world = new World()
+    world.a.knowsLeads = knowsLeads
+    const heard = world.lead({ waitMs: Infinity })
+    if (knowsLeads) world.reply(world.a, 'B', { owner: world.expect('D').owner, code: 9 })
+    world.idle(1)
+    assert(heard.refusal instanceof Invalid, heard.refusal)
+    assert.match(heard.refusal.message, /upgrade all servers first/)
   }
 })
 

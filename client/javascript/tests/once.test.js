@@ -71,7 +71,7 @@ describe('once', { concurrency: 6 }, () => {
     const logger = { debug() {}, info() {}, warn: line => warnings.push(line) }
     const locks = transport === 'memory' ? open(transport) : new Locks({ addrs: address, logger })
     assert(await locks.once(key, { round: 1, scheduled: new Date(0) }, async run => {
-      await rivalOf(locks).lead(`${key}@1970-01-01T00:00:00Z`, { wait: 20 }, () => sleep(300))
+      await rivalOf(locks).request(`${key}@1970-01-01T00:00:00Z#lead.1`, { wait: 20 }, () => sleep(300))
       assert(!run.signal.aborted)
     }))
     assert.deepEqual(warnings, [])

@@ -1,4 +1,4 @@
-// Sees calls through: sends their acquires, asks again within the wait, and leaves no acquire behind.
+// Sees calls through: sends their requests, asks again within the wait, and leaves no acquire behind.
 'use strict'
 
 const { Busy, Invalid, Misconfigured, answerLost, timedOut } = require('../errors.cjs')
@@ -44,7 +44,7 @@ class Acquires {
    */
   start(terms, now, done) {
     const call = new Call(terms, ++this.#made, now, done)
-    if (++this.#open > MAX_CALLS) {
+    if (++this.#open > MAX_CALLS && !terms.extends) {
       this.#finish(call, new Busy(`${terms.key}: this program waits for ${MAX_CALLS} locks already`))
       return call
     }
@@ -61,7 +61,8 @@ class Acquires {
    */
   cancel(call, now) {
     if (call.isOver) return
-    if (call.attempt) this.#withdraw(call.attempt, now)
+    if (call.attempt?.isExtension) this.#forget(call.attempt)
+    else if (call.attempt) this.#withdraw(call.attempt, now)
     this.#finish(call, undefined)
   }
 
@@ -72,6 +73,7 @@ class Acquires {
   abandonAll(now) {
     this.#unsent = []
     for (const attempt of this.#attempts.values()) {
+      if (attempt.isExtension) continue
       if (attempt.call) this.cancel(attempt.call, now)
       attempt.session.out.release(attempt, attempt.key, RECALL_TOKEN)
     }
@@ -94,8 +96,14 @@ class Acquires {
     for (const call of calls) {
       if (call.isOver) continue
       const { key } = call.terms
+      if (isOpen && call.terms.needsLeads && !route.knowsLeads) {
+        this.#finish(call, serverTooOld(key))
+        this.#broker.sweepBy(now) // Results are delivered before a dispatch, so this one needs another step.
+        continue
+      }
       const isBehind = call.keepsPlace && stalledKeys?.has(key)
-      if (isOpen && !isBehind && route.inFlight < route.maxInFlight && this.#maySend(call, route, now)) {
+      const hasRoom = route.inFlight < route.maxInFlight || call.terms.extends
+      if (isOpen && !isBehind && hasRoom && this.#maySend(call, route, now)) {
         this.#send(call, route, now)
         continue
       }
@@ -119,8 +127,10 @@ class Acquires {
     this.#forget(attempt)
     if (reply.op === Op.GRANTED) {
       this.#granted(attempt, attempt.grant(reply.token, reply.ms, this.#broker.routing.domain, now), now)
-    } else if (reply.op === Op.ERROR && !reply.codeName.startsWith('invalid_')) {
+    } else if (reply.op === Op.ERROR && isWorthRepeating(attempt, reply.codeName)) {
       this.#lose(attempt, reply.reason, now)
+    } else if (call && reply.op === Op.BUSY && reply.codeName === 'older_node') {
+      this.#finish(call, serverTooOld(key))
     } else if (call && reply.op === Op.BUSY) {
       this.#retry(call, reply.reason, session.peer.address, reply.ms, now)
     } else if (call) {
@@ -161,7 +171,11 @@ class Acquires {
 
     for (const attempt of this.#attempts.values()) {
       const { call } = attempt
-      if (call && broker.isDue(attempt.replyBy, now)) {
+      const isOverdue = call && broker.isDue(attempt.replyBy, now)
+      if (isOverdue && attempt.isExtension) {
+        this.#forget(attempt)
+        this.#lose(attempt, 'the server did not answer', now)
+      } else if (isOverdue) {
         this.#withdraw(attempt, now)
         this.#finish(call, answerLost(attempt.key, secondsUntil(attempt.mayStandUntil(now), now)))
       } else if (route && route !== attempt.session && broker.isDue(attempt.recallAt, now)) {
@@ -177,7 +191,6 @@ class Acquires {
    * @param {number} now
    */
   #maySend(call, route, now) {
-    if (route.maybeAskLimit(call, now)) return false
     if (!call.refusal) return true
     if (now >= call.waitUntil || (call.recall && !call.recall.outcome)) return false
     return this.#broker.isDue(route.peer.address === call.refuser ? call.retryAt : call.hopAt, now)
@@ -196,10 +209,11 @@ class Acquires {
     let low = random.int32() ^ nanos
     while (low === 0 || this.#attempts.get(low) || releases.usesOwner(low)) low = random.int32() ^ nanos
     call.attempt = new Attempt(call, route, high, low, now)
+    call.askedAt = now
     call.recall = undefined
     call.cause = undefined
     this.#attempts.add(call.attempt)
-    route.inFlight++
+    if (!call.attempt.isExtension) route.inFlight++
   }
 
   /**
@@ -207,7 +221,8 @@ class Acquires {
    * @param {import('./releases.cjs').Grant} grant
    * @param {number} now
    */
-  #granted({ call }, grant, now) {
+  #granted({ call, isExtension }, grant, now) {
+    if (call && isExtension) return this.#finish(call, grant)
     const { releases } = this.#broker
     if (call && now < grant.deadline) {
       releases.hold(grant)
@@ -220,13 +235,14 @@ class Acquires {
   }
 
   /**
-   * Recalls an acquire that will never be answered.
+   * Asks again after a request that will never be answered. An acquire is recalled first.
    * @param {Attempt} attempt
    * @param {string} reason
    * @param {number} now
    */
   #lose(attempt, reason, now) {
     const { call, session } = attempt
+    if (call && attempt.isExtension) return this.#retry(call, reason, session.peer.address, 0, now)
     const recall = this.#broker.releases.startUnattended(attempt.possibleGrant(), attempt.mayStandUntil(now))
     if (!call) return
     call.recall = recall
@@ -261,7 +277,7 @@ class Acquires {
   /** @param {Attempt} attempt */
   #forget(attempt) {
     this.#attempts.delete(attempt)
-    attempt.session.inFlight--
+    if (!attempt.isExtension) attempt.session.inFlight--
     if (attempt.call) attempt.call.attempt = undefined
   }
 
@@ -289,6 +305,20 @@ class Acquires {
     call.result = result
     if (result) this.#broker.output.results.push(call)
   }
+}
+
+/**
+ * Reports whether a request may be sent again after an E.
+ * @param {Attempt} attempt
+ * @param {string} codeName
+ */
+function isWorthRepeating(attempt, codeName) {
+  return attempt.isExtension ? codeName === 'indeterminate' : !codeName.startsWith('invalid_')
+}
+
+/** @param {string} key */
+function serverTooOld(key) {
+  return new Invalid(`${key}: a server is too old for the leads of this client: upgrade all servers first`)
 }
 
 /**

@@ -31,7 +31,7 @@ const MAX_REPRIEVES = 5
 class Broker {
   /** @type {Output} */
   output = { dials: [], closes: [], results: [], notes: [] }
-  /** @type {Set<import('./lead.cjs').Lead>} Those that campaign or lead. */
+  /** @type {Set<import('./lead.cjs').Lead>} Standbys and leaders. */
   leads = new Set()
   /** @type {Acquires} */
   acquires = new Acquires(this)

@@ -1,7 +1,7 @@
-// A caller's wish for a lock, and the acquires that are sent for it.
+// A caller's wish for a lock, a lead or an extension, and the requests that are sent for it.
 'use strict'
 
-const { MAX_WAIT_MS, RECALL_TOKEN } = require('./wire.cjs')
+const { MAX_LEAD_AGE_MS, MAX_WAIT_MS, Op, RECALL_TOKEN } = require('./wire.cjs')
 
 /** @typedef {import('./releases.cjs').Grant} Grant */
 /**
@@ -10,8 +10,10 @@ const { MAX_WAIT_MS, RECALL_TOKEN } = require('./wire.cjs')
  * @property {number} waitMs
  * @property {number} leaseMs
  * @property {number} shortestLeaseMs to which the lease may be cut, if the domain grants no longer one
- * @property {number} [leadLeaseMs] with which a standby will lead. If it is too long, it is sent, to be refused now.
- * @property {boolean} tellsAge it wants its place back after a change of leader
+ * @property {boolean} isLead
+ * @property {boolean} needsLeads it fails at a server that knows no leads
+ * @property {number} ageMs how long a standby had waited before this call
+ * @property {Grant} [extends] the lead to extend. An extension holds nothing, so it is never withdrawn or recalled.
  */
 
 /** How long a call with wait 0 looks for a node that serves. */
@@ -23,6 +25,11 @@ const REPLY_PATIENCE_MS = 10_000
 /** How long a server may take to notice that a connection is silent. */
 const ORPHAN_WAIT_MS = 20_000
 const DEADLINE_MARGIN_MS = 50
+/** The shortest time between two requests of a standby. */
+const STANDBY_PAUSE_MS = 100
+/** A standby that has waited so long may have vanished, so the server grants it only the short lease. */
+const SHORT_AFTER_MS = 1000
+const SHORT_LEASE_MS = 3000
 
 /** Call is unsent, or has one attempt in flight, or is over. */
 class Call {
@@ -55,11 +62,16 @@ class Call {
     this.terms = terms
     this.number = number
     this.began = now
+    /** When the last attempt was sent, or else when the call began. */
+    this.askedAt = now
     this.waitUntil = now + (terms.waitMs || TRY_FOR_MS)
     this.done = done
   }
 
-  get keepsPlace() { return this.terms.waitMs > 0 && this.terms.tellsAge }
+  get keepsPlace() { return this.terms.waitMs > 0 && !this.terms.extends }
+
+  /** When a standby may send its next request. */
+  get repeatAt() { return this.askedAt + STANDBY_PAUSE_MS }
 
   /** An earlier attempt may hold the key. */
   get mayHold() { return this.recall !== undefined && (this.recall.outcome ?? 'unconfirmed') === 'unconfirmed' }
@@ -86,6 +98,10 @@ class Call {
     const spread = Math.max(0, Math.min(delay, MAX_PAUSE_MS, this.waitUntil - now - delay)) / 2
     this.retryAt = now + delay + jitter * spread
     this.hopAt = this.refusal ? now + MIN_PAUSE_MS : now
+    if (this.terms.isLead && !this.terms.extends) {
+      this.retryAt = Math.max(this.retryAt, this.repeatAt)
+      this.hopAt = Math.max(this.hopAt, this.repeatAt)
+    }
     this.refusal = refusal
     this.refuser = refuser
   }
@@ -96,13 +112,13 @@ class Call {
   }
 }
 
-/** Attempt is one acquire. It is sent once, under an owner of its own. */
+/** Attempt is one acquire or extension. It is sent once, under an owner of its own. */
 class Attempt {
   /** When to recall it on another connection, once it has been withdrawn. */
   recallAt = Infinity
 
   /**
-   * Encodes the acquire.
+   * Encodes the request.
    * @param {Call} call
    * @param {import('./session.cjs').Session} session
    * @param {number} high
@@ -115,16 +131,22 @@ class Attempt {
     this.call = call
     this.session = session
     this.key = terms.key
+    this.isLead = terms.isLead
+    this.isExtension = terms.extends !== undefined
     this.high = high
     this.low = low
     this.sentAt = now
     this.leaseMs = Math.max(terms.shortestLeaseMs, Math.min(terms.leaseMs, session.longestLeaseMs))
-    if (terms.leadLeaseMs && terms.leadLeaseMs > session.longestLeaseMs) this.leaseMs = terms.leadLeaseMs
     // An acquire that may wait is never sent as one that may not.
-    const waitMs = Math.min(terms.waitMs, Math.max(1, Math.ceil(call.waitUntil - now)))
+    const waitMs = call.keepsPlace ? Math.min(terms.waitMs, Math.max(1, Math.ceil(call.waitUntil - now))) : 0
     this.waitEnds = now + waitMs
-    const ageMs = session.readsAge && call.keepsPlace ? Math.min(Math.floor(now - call.began), MAX_WAIT_MS) : 0
-    session.out.acquire(this, this.key, waitMs, this.leaseMs, ageMs)
+    if (terms.extends) {
+      session.out.extend(this, this.key, this.leaseMs, terms.extends)
+      return
+    }
+    const waitedMs = session.readsAge && call.keepsPlace ? Math.floor(terms.ageMs + now - call.began) : 0
+    const ageMs = Math.min(waitedMs, terms.isLead ? MAX_LEAD_AGE_MS : MAX_WAIT_MS)
+    session.out.acquire(terms.isLead ? Op.LEAD : Op.ACQUIRE, this, this.key, waitMs, this.leaseMs, ageMs)
   }
 
   get replyBy() { return this.waitEnds + REPLY_PATIENCE_MS }
@@ -139,16 +161,18 @@ class Attempt {
    * @returns {Grant}
    */
   grant(token, waitedMs, domain, now) {
-    const { key, high, low, leaseMs, sentAt } = this
-    const waited = Math.min(waitedMs, now - sentAt)
+    const { key, high, low, sentAt, isExtension } = this
+    const isShort = this.isLead && !isExtension && waitedMs >= SHORT_AFTER_MS
+    const leaseMs = isShort ? SHORT_LEASE_MS : this.leaseMs
+    const waited = isExtension ? 0 : Math.min(waitedMs, now - sentAt)
     const deadline = sentAt + waited + leaseMs - (DEADLINE_MARGIN_MS + leaseMs / 100 + waited / 1000)
-    return { key, high, low, token, domain, leaseMs, deadline }
+    return { key, high, low, token, domain, leaseMs, deadline, isShort }
   }
 
   /** @returns {Grant} */
   possibleGrant() {
     const { key, high, low, leaseMs } = this
-    return { key, high, low, token: RECALL_TOKEN, domain: '', leaseMs, deadline: -Infinity }
+    return { key, high, low, token: RECALL_TOKEN, domain: '', leaseMs, deadline: -Infinity, isShort: false }
   }
 
   /**

@@ -15,10 +15,10 @@ const { Op, RECALL_TOKEN } = require('./wire.cjs')
  * @property {bigint} token
  * @property {string} domain
  * @property {number} leaseMs
- * @property {number} deadline the client's own, early end of the lease
+ * @property {number} deadline the client's own, early end of the lease. An extension moves it
+ * @property {boolean} isShort a standby was granted a short lease, which it must extend before it leads
  * @property {import('../transport.cjs').Listener} [holder] hears of it if the lease ends before the release
  * @property {boolean} [isLeft] it is left to its lease, so the end of the program does not release it
- * @property {ReleaseAttempts} [attempts] to release it, if any was left without an answer. They outlast one Release
  */
 
 /** How long a holder waits for the answer to its release. */
@@ -36,6 +36,8 @@ class Release {
   retryAt = -Infinity
   /** @type {ReleaseOutcome | undefined} */
   outcome
+  /** @type {ReleaseAttempts | undefined} Those that were left without an answer. */
+  attempts
 
   /**
    * @param {Grant} grant
@@ -51,7 +53,7 @@ class Release {
 
   /** Stops expecting the answer on its session, and remembers that it may still come. */
   leaveAttempt() {
-    if (this.session) (this.grant.attempts ??= new ReleaseAttempts()).add(this.session)
+    if (this.session) (this.attempts ??= new ReleaseAttempts()).add(this.session)
     this.session = undefined
   }
 
@@ -142,7 +144,7 @@ class Releases {
     this.#unsent = []
     for (const release of unsent) {
       const { grant } = release
-      if (release.outcome || grant.attempts?.isGone) continue
+      if (release.outcome || release.attempts?.isGone) continue
       // While an acquire is in flight on a connection, its owner names nothing else there.
       if (!this.#broker.isDue(release.retryAt, now) || this.#broker.acquires.isInFlight(grant, route)) {
         this.#unsent.push(release)
@@ -179,12 +181,12 @@ class Releases {
       if (reply.token !== grant.token) return
       if (reply.op === Op.RELEASED) this.#settle(release, 'released')
       else this.#notHeld(release, session, now)
-    } else if (grant.attempts?.refused(session, reply.op === Op.BUSY)) {
-      if (grant.attempts.isGone) this.#maybeConclude(release, now)
+    } else if (release.attempts?.refused(session, reply.op === Op.BUSY)) {
+      if (release.attempts.isGone) this.#maybeConclude(release, now)
     } else if (release.session === session) {
       if (reply.op === Op.ERROR) { // B promises that this attempt had no effect, and E does not.
         release.leaveAttempt()
-        grant.attempts?.refused(session, false)
+        release.attempts?.refused(session, false)
       }
       release.retryAt = now + Math.max(RETRY_PAUSE_MS, reply.ms)
       this.#requeue(release)
@@ -203,7 +205,7 @@ class Releases {
     }
     if (!mayJudge) return
     for (const release of this.#running.values()) {
-      if (release.grant.attempts?.isGone) this.#maybeConclude(release, now)
+      if (release.attempts?.isGone) this.#maybeConclude(release, now)
       else if (this.#broker.isDue(release.giveUpAt, now)) this.#settle(release, 'unconfirmed')
     }
     this.#unsent = this.#unsent.filter(release => !release.outcome)
@@ -215,7 +217,8 @@ class Releases {
    * @param {number} now
    */
   #notHeld(release, session, now) {
-    const { attempts, deadline, domain } = release.grant
+    const { attempts } = release
+    const { deadline, domain } = release.grant
     if (!attempts || !release.done) return this.#settle(release, 'not-held')
     release.leaveAttempt()
     attempts.notHeld(session, now < deadline && domain === this.#broker.routing.domain)
@@ -228,7 +231,7 @@ class Releases {
    * @param {number} now
    */
   #maybeConclude(release, now) {
-    const outcome = release.grant.attempts?.conclude(this.#broker.isDue(release.giveUpAt, now))
+    const outcome = release.attempts?.conclude(this.#broker.isDue(release.giveUpAt, now))
     if (outcome) this.#settle(release, outcome)
   }
 
@@ -250,7 +253,6 @@ class Releases {
    * @param {ReleaseOutcome} outcome
    */
   #settle(release, outcome) {
-    if (outcome === 'unconfirmed') release.leaveAttempt() // A leader starts it again.
     this.#running.delete(release)
     this.#report(release, outcome)
   }

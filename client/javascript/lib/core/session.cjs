@@ -11,16 +11,15 @@ class Session {
   out = new Encoder()
   /** @type {Buffer | undefined} The beginning of a reply whose end has not come. */
   partial
-  /** Acquires without an answer. */
+  /** Acquires without an answer. Extensions do not count. */
   inFlight = 0
   readsAge = false
   readsReleaseAtClose = false
   offersNodes = false
+  knowsLeads = false
   /** The term that the node has told with the addresses of the nodes. */
   term = 0n
   longestLeaseMs = MAX_LEASE_MS
-  /** When the longest lease was last asked for on behalf of a standby. */
-  #limitAskedAt = -Infinity
   /** Pings for features without an answer. No acquire is sent while there are any. */
   featurePings = 0
   /** The leader that the node has last named, or '' for none. */
@@ -53,27 +52,13 @@ class Session {
     this.out.ping(FEATURES_OWNER)
   }
 
-  /**
-   * Asks for the longest lease again if it is too low for a standby, because it may have been raised.
-   * Returns whether the call must wait for the answer.
-   * @param {import('./call.cjs').Call} call
-   * @param {number} now
-   */
-  maybeAskLimit(call, now) {
-    if ((call.terms.leadLeaseMs ?? 0) <= this.longestLeaseMs) return false
-    if (this.#limitAskedAt < call.began) {
-      this.#limitAskedAt = now
-      this.askFeatures()
-    }
-    return this.featurePings > 0
-  }
-
   /** @param {bigint} features */
   takeFeatures(features) {
     this.featurePings = Math.max(0, this.featurePings - 1)
     this.readsAge = (features & 1n) === 1n
     this.readsReleaseAtClose = (features & 2n) === 2n
     this.offersNodes = (features & 4n) === 4n
+    this.knowsLeads = (features & 8n) === 8n
     this.longestLeaseMs = Number(features >> 32n) || MAX_LEASE_MS
   }
 

@@ -12,6 +12,7 @@ const HEADER_BYTES = 24
 const MAX_FRAME_BYTES = HEADER_BYTES + 128
 const MAX_WAIT_MS = 3_600_000
 const MAX_LEASE_MS = 250_000
+const MAX_LEAD_AGE_MS = 2 ** 32 - 1
 
 const WITHDRAWAL_TOKEN = 0n
 const RECALL_TOKEN = 2n ** 64n - 1n
@@ -21,14 +22,14 @@ const FEATURES_OWNER = { high: -1, low: -1 }
 const NO_OWNER = { high: 0, low: 0 }
 
 const Op = Object.freeze({
-  ACQUIRE: 0x41, RELEASE: 0x52, RELEASE_AT_CLOSE: 0x43, PING: 0x50, NODES: 0x4c,
+  ACQUIRE: 0x41, LEAD: 0x44, EXTEND: 0x58, RELEASE: 0x52, RELEASE_AT_CLOSE: 0x43, PING: 0x50, NODES: 0x4c,
   GRANTED: 0x41, TIMEOUT: 0x54, RELEASED: 0x52, NOT_HELD: 0x4e, BUSY: 0x42, ERROR: 0x45, MOVED: 0x4d, PONG: 0x50,
   NOTED: 0x43, NODE: 0x4c
 })
 
 /** The names of the codes of B and E. */
 const BUSY_NAMES = ['', 'no_leader', 'not_leader', 'shutting_down', 'too_many_keys', 'too_many_waiters',
-  'too_many_in_flight', 'recovering', 'overloaded']
+  'too_many_in_flight', 'recovering', 'overloaded', 'older_node']
 const ERROR_NAMES = ['', 'malformed', 'invalid_key', 'invalid_wait', 'invalid_lease', 'invalid_owner', 'auth_failed',
   'unsupported_version', 'indeterminate', 'too_many_connections']
 
@@ -64,16 +65,29 @@ class Encoder {
   get isEmpty() { return this.#start === this.#end }
 
   /**
+   * @param {number} op Op.ACQUIRE or Op.LEAD
    * @param {Owner} owner
    * @param {string} key
    * @param {number} waitMs
    * @param {number} leaseMs
    * @param {number} ageMs
    */
-  acquire(owner, key, waitMs, leaseMs, ageMs) {
-    const at = this.#begin(Op.ACQUIRE, owner, key, waitMs)
+  acquire(op, owner, key, waitMs, leaseMs, ageMs) {
+    const at = this.#begin(op, owner, key, waitMs)
     this.#buffer.writeUInt32BE(leaseMs, at + 16)
     this.#buffer.writeUInt32BE(ageMs, at + 20)
+  }
+
+  /**
+   * @param {Owner} owner names only this request
+   * @param {string} key
+   * @param {number} leaseMs
+   * @param {Owner} lead
+   */
+  extend(owner, key, leaseMs, lead) {
+    const at = this.#begin(Op.EXTEND, owner, key, leaseMs)
+    this.#buffer.writeInt32BE(lead.high, at + 16)
+    this.#buffer.writeInt32BE(lead.low, at + 20)
   }
 
   /**
@@ -119,9 +133,9 @@ class Encoder {
    * @param {number} op
    * @param {Owner} owner
    * @param {string} key
-   * @param {number} waitMs
+   * @param {number} ms the wait of an acquire, or the lease of an extension
    */
-  #begin(op, owner, key, waitMs) {
+  #begin(op, owner, key, ms) {
     if (this.#end + MAX_FRAME_BYTES > this.#buffer.length) {
       const fresh = Buffer.allocUnsafe(Math.max(32 << 10, 2 * (this.#end - this.#start)))
       this.#end = this.#buffer.copy(fresh, 0, this.#start, this.#end)
@@ -133,7 +147,7 @@ class Encoder {
     const at = this.#end
     const keyBytes = writeText(buffer, key, at + HEADER_BYTES)
     buffer.writeInt32BE(op << 24 | keyBytes << 16, at)
-    buffer.writeUInt32BE(waitMs, at + 4)
+    buffer.writeUInt32BE(ms, at + 4)
     buffer.writeInt32BE(owner.high, at + 8)
     buffer.writeInt32BE(owner.low, at + 12)
     this.#end = at + HEADER_BYTES + keyBytes
@@ -214,5 +228,6 @@ function isWellFormed(op, textBytes, code) {
 }
 
 module.exports = {
-  MAX_WAIT_MS, MAX_LEASE_MS, WITHDRAWAL_TOKEN, RECALL_TOKEN, FEATURES_OWNER, NO_OWNER, Op, Encoder, Reply
+  MAX_WAIT_MS, MAX_LEASE_MS, MAX_LEAD_AGE_MS, WITHDRAWAL_TOKEN, RECALL_TOKEN, FEATURES_OWNER, NO_OWNER,
+  Op, Encoder, Reply
 }
