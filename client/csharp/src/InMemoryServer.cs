@@ -11,33 +11,30 @@ public sealed class InMemoryServer
 {
     private readonly object mutex = new(); // All clients share it.
 
-    // The holder of each key, and behind it the waiters. A lock and a lead of one name do not exclude each other.
-    private readonly Dictionary<(string Key, bool Leads), List<Entry>> queues = [];
+    // The holder of each key, and behind it the waiters.
+    private readonly Dictionary<string, List<Entry>> queues = [];
     private ulong lastToken = 1UL << 53; // As with a server, the tokens do not fit an int or a double.
 
     /// <summary>Returns a new client. Several clients play several instances of your program.</summary>
     public Locks CreateLocks() => new(mutex, new Client(this));
 
-    /// <summary>Reports whether a client holds the lock of a key, or leads that name.</summary>
+    /// <summary>Reports whether a client holds a key, as a lock or as a lead.</summary>
     public bool IsHeld(string key)
     {
-        lock (mutex) return HoldersOf(key).Count > 0;
+        lock (mutex) return queues.ContainsKey(key);
     }
 
-    /// <summary>Ends the lock of a key and the lead of that name, as if their leases had run out.</summary>
-    /// <returns>Whether a client held either of them.</returns>
+    /// <summary>Ends the lock or lead that holds a key, as if its lease had run out.</summary>
+    /// <returns>Whether a client held the key.</returns>
     public bool Expire(string key)
     {
         lock (mutex)
         {
-            var holders = HoldersOf(key);
-            foreach (var holder in holders) holder.End(Ending.NotHeld);
-            return holders.Count > 0;
+            if (!queues.TryGetValue(key, out var queue)) return false;
+            queue[0].End(Ending.NotHeld);
+            return true;
         }
     }
-
-    private List<Entry> HoldersOf(string key) =>
-        [.. queues.Where(queue => queue.Key.Key == key).Select(queue => queue.Value[0])];
 
     private sealed class Client(InMemoryServer server) : Transport
     {
@@ -65,7 +62,6 @@ public sealed class InMemoryServer
     private sealed class Entry(InMemoryServer server, Client client, Locks.Lock asked) : Claim
     {
         private readonly double began = Clock.Now();
-        private readonly (string Key, bool Leads) slot = (asked.Terms.Key, asked.Terms.Leads);
         private List<Entry> queue = [];
         private IDisposable? timer; // ends the wait, or later the lease, or extends a lead
         private TimeSpan limitAt = TimeSpan.MaxValue; // These three count as Passed does.
@@ -79,7 +75,7 @@ public sealed class InMemoryServer
 
         public void Enter()
         {
-            if (!server.queues.TryAdd(slot, queue)) queue = server.queues[slot];
+            if (!server.queues.TryAdd(asked.Key, queue)) queue = server.queues[asked.Key];
             queue.Add(this);
             if (queue.Count == 1) Grant();
             else if (asked.Terms.Wait == TimeSpan.Zero) TimeOut();
@@ -142,7 +138,7 @@ public sealed class InMemoryServer
         {
             var left = queue[0].leaseEnd - queue[0].Passed;
             Remove();
-            asked.OnRefused(LockException.TimedOut(slot.Key, left > TimeSpan.Zero ? left : TimeSpan.Zero));
+            asked.OnRefused(LockException.TimedOut(asked.Key, left > TimeSpan.Zero ? left : TimeSpan.Zero));
         }
 
         private void Remove()
@@ -152,7 +148,7 @@ public sealed class InMemoryServer
             var place = queue.IndexOf(this);
             if (place < 0) return;
             queue.RemoveAt(place);
-            if (queue.Count == 0) server.queues.Remove(slot);
+            if (queue.Count == 0) server.queues.Remove(asked.Key);
             else if (place == 0) queue[0].Grant();
         }
 

@@ -12,8 +12,7 @@ internal static class Limits
     public static readonly TimeSpan LongestLimit = TimeSpan.FromDays(366);
     public static readonly TimeSpan LongestLease = TimeSpan.FromMilliseconds(Wire.MaxLeaseMs);
 
-    public const string AdviceToLead = ". For longer work use RunLeadAsync. A lock and a lead of the same name "
-        + "do not exclude each other, so switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes";
+    public const string AdviceToLead = ". For longer work use RunLeadAsync";
 
     private const int MaxLeadNameBytes = 121;
 
@@ -21,7 +20,7 @@ internal static class Limits
 
     public static void Check(in Terms terms)
     {
-        CheckKey(terms.Key, terms.Leads ? MaxLeadNameBytes : Wire.MaxKeyBytes);
+        CheckKey(terms.Key, terms.Leads && !terms.HoldsRound ? MaxLeadNameBytes : Wire.MaxKeyBytes);
         if (!terms.WaitsForever && terms.Wait.TotalMilliseconds is < 0 or > Wire.MaxWaitMs)
         {
             var forever = terms.Leads ? ", or Timeout.InfiniteTimeSpan" : "";

@@ -32,7 +32,9 @@ public class LockException : Exception
     /// <summary>What happened.</summary>
     public Outcome Outcome { get; }
 
-    /// <summary>For how long the key may still be held by somebody; zero: unknown.</summary>
+    /// <summary>
+    /// What is left of the lease under which somebody may hold the key; zero: unknown. A leader extends its lease.
+    /// </summary>
     public TimeSpan Left { get; }
 
     internal static LockException TimedOut(string key, TimeSpan left) =>

@@ -260,8 +260,7 @@ public sealed partial class Locks
 
         private bool IsBlockedBy(Lock other)
         {
-            return other.Key == Key && other.Terms.Leads == Terms.Leads
-                && !other.unwanted && other.UntilEnd > TimeSpan.Zero;
+            return other.Key == Key && !other.unwanted && other.UntilEnd > TimeSpan.Zero;
         }
 
         private void LeaveOwner()

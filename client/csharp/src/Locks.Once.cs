@@ -29,6 +29,11 @@ public sealed partial class Locks
     private sealed class OnceCall(Locks locks, string name, OnceOptions options,
         Func<OnceRun, CancellationToken, Task> job, CancellationToken cancellation)
     {
+        /// <summary>
+        /// The lock has the round's key, so the lead needs another. This one also excludes the leads of 0.14.0.
+        /// </summary>
+        private const string RoundLeadSuffix = "#lead.1";
+
         private static readonly TimeSpan DefaultWindow = TimeSpan.FromSeconds(50);
         private static readonly TimeSpan LeadLease = TimeSpan.FromSeconds(30);
         private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(25);
@@ -89,11 +94,6 @@ public sealed partial class Locks
         private static bool IsTemporary(LockException error) =>
             error is not MisconfiguredException && error.Outcome is Outcome.Timeout or Outcome.Busy or Outcome.Unknown;
 
-        /// <summary>A short time on the key of a lead may belong to a mere candidate.</summary>
-        private static bool ShowsHolder(LockException error, Terms terms) =>
-            error.Outcome == Outcome.Timeout
-            && error.Left.TotalMilliseconds > (terms.Leads ? Core.Lead.CandidateLeaseMs : 0);
-
         private static void Leave(Lock held)
         {
             try
@@ -102,12 +102,15 @@ public sealed partial class Locks
             }
             catch (LockException error) when (error.Outcome == Outcome.NotHeld)
             {
-                // The window is over, but the lead of the round's key still protects the round.
+                // The window is over, but the lead of the round still protects it.
             }
         }
 
-        private Terms LeadOfRound() =>
-            LeadOf(round.Key) with { Limit = round.LimitAt(DateTimeOffset.UtcNow), HoldsRound = true };
+        private Terms LeadOfRound() => LeadOf(round.Key + RoundLeadSuffix) with
+        {
+            Limit = round.LimitAt(DateTimeOffset.UtcNow),
+            HoldsRound = true,
+        };
 
         /// <summary>Locks the round's key for the window. Returns null if another client holds it.</summary>
         private async Task<Lock?> LockRoundAsync()
@@ -162,7 +165,7 @@ public sealed partial class Locks
                 }
                 catch (LockException error) when (IsTemporary(error))
                 {
-                    if (!isInDoubt && ShowsHolder(error, terms)) return null;
+                    if (!isInDoubt && error.Outcome == Outcome.Timeout && error.Left > TimeSpan.Zero) return null;
                     if (error.Outcome == Outcome.Unknown) lostAnswer = error;
                     isInDoubt |= lostAnswer is not null || (error.Outcome == Outcome.Busy && terms.Leads);
                     await Task.Delay(RetryPause, cancellation).ConfigureAwait(false);

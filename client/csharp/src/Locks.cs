@@ -81,7 +81,8 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
 
     /// <summary>
     /// Becomes the one leader of a name, for work of any length. The deadline of the lock moves on until it is
-    /// released. The work must stop when <see cref="Lock.Ended"/> is cancelled.
+    /// released. The work must stop when <see cref="Lock.Ended"/> is cancelled. A lead is the lock on the key
+    /// <paramref name="name"/>, so locks and leads of one name wait for each other.
     /// </summary>
     /// <param name="name">What to lead: 1 to 121 bytes without spaces.</param>
     /// <param name="wait">How long to wait at most: zero to an hour, or Timeout.InfiniteTimeSpan.</param>

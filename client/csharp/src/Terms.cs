@@ -1,7 +1,7 @@
 #nullable enable
 namespace Ticketing;
 
-/// <summary>What a caller asks for. The key of a lead is its name.</summary>
+/// <summary>What a caller asks for. A lead is the lock on the key that is its name.</summary>
 internal readonly record struct Terms(string Key, TimeSpan Wait, TimeSpan Lease, bool Leads)
 {
     /// <summary>How long a lead lasts at most. It is null for a lead without a limit, and for a lock.</summary>

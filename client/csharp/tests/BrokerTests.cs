@@ -15,9 +15,9 @@ static class BrokerTests
         foreach (var second in new[] { new IOException("it is down"), new AuthException("expired") })
         {
             var world = new World("a:1", "b:1");
-            var terms = new CallTerms("standby", Broker.Never, 30_000, 30_000, TellsAge: true);
+            var terms = new CallTerms("standby", Broker.Never, 30_000, 30_000) { IsLead = true };
             new Lead(world.Broker, terms, limitMs: Broker.Never, world).Start(world.Now);
-            world.Pass(300_000, () =>
+            world.Pass(700_000, () =>
             {
                 while (world.Broker.Dials.TryDequeue(out var peer))
                 {
@@ -38,7 +38,7 @@ static class BrokerTests
             var broker = new Broker(["a:1"], new FixedRandom(), (_, _) => { });
             broker.Sweep(0, lateMs: 0);
             broker.Routing.Connected(broker.Dials.Dequeue(), new(true, 100, "d", ""), false, 0).TakeFeatures(0);
-            var call = broker.Acquires.Start(new CallTerms("k", 0, 30_000, 30_000, TellsAge: false), new World(), now);
+            var call = broker.Acquires.Start(new CallTerms("k", 0, 30_000, 30_000), new World(), now);
             broker.Dispatch(now);
             return call.Attempt.Owner;
         }
@@ -75,7 +75,7 @@ static class BrokerTests
         foreach (var waitMs in new[] { 0, 100, 1000 })
         {
             var world = new World("a:1");
-            world.Broker.Acquires.Start(new CallTerms("k", waitMs, 30_000, 30_000, TellsAge: true), world, world.Now);
+            world.Broker.Acquires.Start(new CallTerms("k", waitMs, 30_000, 30_000), world, world.Now);
             world.Pass(100);
             var peer = world.Broker.Dials.Dequeue();
             world.Pass(3000, () => world.Broker.Routing.Worked(peer, world.Now));

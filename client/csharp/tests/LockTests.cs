@@ -111,8 +111,9 @@ static class LockTests
     {
         var server = new Testing.InMemoryServer();
         using var locks = server.CreateLocks();
-        var (held, lead) = (locks.Acquire("k", Wait, Lease), locks.Lead("k", Wait, Lease));
-        True(server.IsHeld("k") && server.Expire("k") && !server.IsHeld("k") && !server.Expire("k"));
+        var (held, lead) = (locks.Acquire("k", Wait, Lease), locks.Lead("n", Wait, Lease));
+        foreach (var key in new[] { "k", "n" })
+            True(server.IsHeld(key) && server.Expire(key) && !server.IsHeld(key) && !server.Expire(key));
         True(held.Ended.IsCancellationRequested && lead.Left == TimeSpan.Zero);
     }
 }

@@ -17,7 +17,7 @@ static class ProcessTests
         program.StandardInput.Close();
         Rig.Finish(program);
         rig.IsReleased(rig.Key);
-        rig.NewLocks().Lead(rig.Key, Wait, Lease).Release();
+        rig.NewLocks().Lead($"{rig.Key}-lead", Wait, Lease).Release();
         await rig.IsHeld($"{rig.Key}-left");
     }
 
@@ -83,7 +83,7 @@ static class ProcessTests
     public static async Task Close(Rig rig)
     {
         var locks = rig.NewLocks();
-        var (held, lead) = (locks.Acquire(rig.Key, Wait, Lease), locks.Lead(rig.Key, Wait, Lease));
+        var (held, lead) = (locks.Acquire(rig.Key, Wait, Lease), locks.Lead($"{rig.Key}-lead", Wait, Lease));
         var earlier = lead.Ended;
         var waits = new[] { locks.AcquireAsync(rig.Key, Wait, Lease), locks.LeadAsync(rig.Key, Forever, Lease) };
         locks.Dispose();
@@ -94,7 +94,7 @@ static class ProcessTests
         foreach (var wait in waits) await Fails(Outcome.Busy, () => wait);
         Throws<ObjectDisposedException>(() => locks.Acquire(rig.Key, Wait, Lease));
         rig.IsReleased(rig.Key);
-        rig.NewLocks().Lead(rig.Key, Wait, Lease).Release();
+        rig.NewLocks().Lead($"{rig.Key}-lead", Wait, Lease).Release();
     }
 
     public static void CloseLeavesNothingBehind(Rig rig) =>

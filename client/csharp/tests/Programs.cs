@@ -64,7 +64,7 @@ static class Programs
     {
         var locks = new Locks();
         var held = locks.Acquire(Key, Wait, Lease);
-        locks.Lead(Key, Wait, Lease);
+        locks.Lead($"{Key}-lead", Wait, Lease);
         locks.Acquire($"{Key}-left", Wait, Lease).LeaveToLease();
         AppDomain.CurrentDomain.ProcessExit += (_, _) =>
         {

@@ -8,12 +8,13 @@ using Ticketing;
 
 /// <summary>
 /// Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a task
-/// with its own key, and awaits the answer to every acquire and release.
+/// with its own key, and awaits the answer to every acquire and release. With BENCH_LEAD=1, it takes leads.
 /// </summary>
 internal static class Bench
 {
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(30);
+    private static readonly bool Leads = Environment.GetEnvironmentVariable("BENCH_LEAD") == "1";
     private static volatile bool isRunning = true;
     private static long count;
 
@@ -44,7 +45,7 @@ internal static class Bench
     {
         while (isRunning)
         {
-            var held = await locks.AcquireAsync(key, Wait, Lease);
+            var held = await (Leads ? locks.LeadAsync(key, Wait, Lease) : locks.AcquireAsync(key, Wait, Lease));
             await held.ReleaseAsync();
             Interlocked.Increment(ref count);
         }

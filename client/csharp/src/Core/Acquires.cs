@@ -1,7 +1,7 @@
 #nullable enable
 namespace Ticketing.Core;
 
-/// <summary>Sends the acquires of calls, asks again within their wait, and leaves no acquire behind.</summary>
+/// <summary>Sends the requests of calls, asks again within their wait, and leaves no acquire behind.</summary>
 internal sealed class Acquires(Broker broker)
 {
     private const int MaxCalls = 1 << 16;
@@ -21,7 +21,7 @@ internal sealed class Acquires(Broker broker)
     public Call Start(CallTerms terms, ICaller caller, double now)
     {
         var call = new Call(terms, ++made, now, caller);
-        if (++open > MaxCalls)
+        if (++open > MaxCalls && !call.IsExtension)
         {
             var message = $"{Messages.Escape(terms.Key)}: this client already waits for {MaxCalls} locks";
             Fail(call, new LockException(Outcome.Busy, message));
@@ -32,18 +32,20 @@ internal sealed class Acquires(Broker broker)
         return call;
     }
 
-    /// <summary>Ends a call without a result, unless it already has one.</summary>
+    /// <summary>Ends a call without a result. Only an acquire that already has a result still delivers it.</summary>
     public void Cancel(Call call, double now)
     {
+        if (call.IsExtension) (call.Grant, call.Error) = (null, null);
         if (call.IsOver) return;
-        if (call.Attempt is { } attempt) Withdraw(attempt, now);
+        if (call.Attempt is { IsExtension: true } extension) Forget(extension);
+        else if (call.Attempt is { } attempt) Withdraw(attempt, now);
         Finish(call);
     }
 
     /// <summary>Withdraws and recalls every acquire. The calls go on if the process lasts long enough.</summary>
     public void Exit(double now)
     {
-        foreach (var attempt in attempts.Values)
+        foreach (var attempt in attempts.Values.Where(attempt => !attempt.IsExtension))
         {
             if (attempt.Call is { } call)
             {
@@ -55,8 +57,11 @@ internal sealed class Acquires(Broker broker)
         }
     }
 
-    /// <summary>Encodes the acquires that are due. Waiters for one key leave in the order of their calls.</summary>
-    public void Dispatch(Session route, double now)
+    /// <summary>
+    /// Encodes the requests that are due. Waiters for one key leave in the order of their calls. In the pause of an
+    /// exit, only extensions leave.
+    /// </summary>
+    public void Dispatch(Session route, bool isPaused, double now)
     {
         if (unsent.Count == 0) return;
         if (!isSorted) unsent.Sort((a, b) => a.Number.CompareTo(b.Number));
@@ -68,8 +73,16 @@ internal sealed class Acquires(Broker broker)
         {
             var call = unsent[i];
             if (call.IsOver) continue;
+            var mayLeave = isOpen && (!isPaused || call.IsExtension);
+            if (mayLeave && call.Terms.NeedsLeads && !route.KnowsLeads)
+            {
+                Fail(call, ServerTooOld(call.Terms.Key));
+                broker.SweepBy(now); // Results are delivered before a dispatch, so this one needs another step.
+                continue;
+            }
+            var hasRoom = route.InFlight < route.MaxInFlight || call.IsExtension;
             var isBehind = call.KeepsPlace && stalledKeys?.Contains(call.Terms.Key) == true;
-            if (isOpen && !isBehind && route.InFlight < route.MaxInFlight && MaySend(call, route, now))
+            if (mayLeave && !isBehind && hasRoom && MaySend(call, route, now))
             {
                 Send(call, route, now);
                 continue;
@@ -91,13 +104,14 @@ internal sealed class Acquires(Broker broker)
         {
             Granted(attempt.Call, attempt.ToGrant(reply.Token, reply.Ms, broker.Routing.Domain, now), now);
         }
-        else if (reply.Op == Op.Error && !reply.CodeName.StartsWith("invalid_", StringComparison.Ordinal))
+        else if (reply.Op == Op.Error && IsWorthRepeating(attempt, reply.CodeName))
         {
             Lose(attempt, reply.Reason, now);
         }
         else if (attempt.Call is { } call)
         {
-            if (reply.Op == Op.Busy) Retry(call, reply.Reason, session.Peer.Address, reply.Ms, now);
+            if (reply is { Op: Op.Busy, CodeName: "older_node" }) Fail(call, ServerTooOld(attempt.Key));
+            else if (reply.Op == Op.Busy) Retry(call, reply.Reason, session.Peer.Address, reply.Ms, now);
             else if (reply.Op == Op.Timeout) Fail(call, LockException.TimedOut(attempt.Key, Milliseconds(reply.Ms)));
             else Fail(call, new LockException(Outcome.Invalid, $"{Messages.Escape(attempt.Key)}: {reply.Reason}"));
         }
@@ -126,9 +140,14 @@ internal sealed class Acquires(Broker broker)
         }
         unsent.RemoveAll(call => call.IsOver);
 
-        foreach (var attempt in attempts.Values)
+        foreach (var attempt in attempts.Values) // A dictionary allows removals during an enumeration.
         {
-            if (attempt.Call is { } call && broker.IsDue(attempt.ReplyBy, now))
+            if (attempt.IsExtension && broker.IsDue(attempt.ReplyBy, now))
+            {
+                Forget(attempt);
+                Lose(attempt, "the server did not answer", now);
+            }
+            else if (attempt.Call is { } call && broker.IsDue(attempt.ReplyBy, now))
             {
                 Withdraw(attempt, now);
                 Fail(call, LockException.AnswerLost(attempt.Key, Milliseconds(attempt.MayStandUntil(now) - now)));
@@ -143,9 +162,15 @@ internal sealed class Acquires(Broker broker)
 
     private static TimeSpan Milliseconds(double ms) => TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(ms)));
 
+    private static LockException ServerTooOld(string key) => new(Outcome.Invalid,
+        $"{Messages.Escape(key)}: a server is too old for the leads of this client: upgrade all servers first");
+
+    /// <summary>Reports whether a request may be sent again after an E.</summary>
+    private static bool IsWorthRepeating(Attempt attempt, string codeName) =>
+        attempt.IsExtension ? codeName == "indeterminate" : !codeName.StartsWith("invalid_", StringComparison.Ordinal);
+
     private bool MaySend(Call call, Session route, double now)
     {
-        if (route.MaybeAskLimit(call, now)) return false;
         if (call.Refusal is null) return true;
         if (now >= call.WaitUntil || call.Recall is { Outcome: null }) return false;
         return broker.IsDue(call.NextAttemptAt(route.Peer.Address), now);
@@ -161,17 +186,18 @@ internal sealed class Acquires(Broker broker)
         }
         while (owner is 0 or Wire.FeaturesOwner || attempts.ContainsKey(owner));
         call.Attempt = new Attempt(call, route, owner, now);
+        call.AskedAt = now;
         call.Recall = null;
         call.Cause = null;
         attempts.Add(owner, call.Attempt);
-        route.InFlight++;
+        if (!call.IsExtension) route.InFlight++;
     }
 
     private void Granted(Call? call, Grant grant, double now)
     {
-        if (call is not null && now < grant.Deadline)
+        if (call is not null && (call.IsExtension || now < grant.Deadline))
         {
-            broker.Releases.Hold(grant);
+            if (!call.IsExtension) broker.Releases.Hold(grant);
             call.Grant = grant;
             Finish(call);
             return;
@@ -182,10 +208,12 @@ internal sealed class Acquires(Broker broker)
         Retry(call, "the grant came too late to be used, and was given back", address: "", hintMs: 0, now);
     }
 
-    /// <summary>Recalls an acquire that will never be answered.</summary>
+    /// <summary>Asks again after a request that will never be answered. An acquire is recalled first.</summary>
     private void Lose(Attempt attempt, string reason, double now)
     {
-        var recall = broker.Releases.StartUnattended(attempt.PossibleGrant(), attempt.MayStandUntil(now));
+        var recall = attempt.IsExtension
+            ? null
+            : broker.Releases.StartUnattended(attempt.PossibleGrant(), attempt.MayStandUntil(now));
         if (attempt.Call is not { } call) return;
         call.Recall = recall;
         Retry(call, reason, attempt.Session.Peer.Address, hintMs: 0, now);
@@ -210,7 +238,7 @@ internal sealed class Acquires(Broker broker)
     private void Forget(Attempt attempt)
     {
         attempts.Remove(attempt.Owner);
-        attempt.Session.InFlight--;
+        if (!attempt.IsExtension) attempt.Session.InFlight--;
         if (attempt.Call is { } call) call.Attempt = null;
     }
 

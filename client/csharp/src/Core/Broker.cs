@@ -61,7 +61,7 @@ internal sealed class Broker
 
     public Releases Releases { get; }
 
-    /// <summary>The leads that campaign or hold a key.</summary>
+    /// <summary>The standbys, and the leads that hold their key.</summary>
     public HashSet<Lead> Leads { get; } = [];
 
     public Queue<IResult> Results { get; } = new();
@@ -115,7 +115,7 @@ internal sealed class Broker
     {
         if (Routing.Route is not { } route) return;
         Releases.Dispatch(route, now);
-        if (IsDue(PausedUntil, now)) Acquires.Dispatch(route, now);
+        Acquires.Dispatch(route, isPaused: !IsDue(PausedUntil, now), now);
     }
 
     /// <summary>Does what is due because time has passed. lateMs says by how much the timer is overdue.</summary>

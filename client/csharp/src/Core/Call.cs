@@ -1,13 +1,20 @@
 #nullable enable
 namespace Ticketing.Core;
 
-/// <summary>
-/// What to acquire. The lease may be cut to ShortestLeaseMs if the domain grants no longer one. A waiter that tells its
-/// age gets its place in the queue back after a change of the cluster leader. LeadLeaseMs is the lease with which a
-/// standby will lead. If it is too long, it is sent, so that it is refused now.
-/// </summary>
-internal readonly record struct CallTerms(
-    string Key, double WaitMs, uint LeaseMs, uint ShortestLeaseMs, bool TellsAge, uint LeadLeaseMs = 0);
+/// <summary>What to acquire. The lease may be cut to ShortestLeaseMs if the domain grants no longer one.</summary>
+internal readonly record struct CallTerms(string Key, double WaitMs, uint LeaseMs, uint ShortestLeaseMs)
+{
+    public bool IsLead { get; init; }
+
+    /// <summary>The call fails at a server that knows no leads.</summary>
+    public bool NeedsLeads { get; init; }
+
+    /// <summary>How long a standby had waited before this call.</summary>
+    public double AgeMs { get; init; }
+
+    /// <summary>The lead to extend. An extension holds nothing, so it is never withdrawn or recalled.</summary>
+    public Grant? Extends { get; init; }
+}
 
 /// <summary>Hears the result of a call, unless the call was cancelled before it had one.</summary>
 internal interface ICaller
@@ -17,13 +24,18 @@ internal interface ICaller
     void Refused(LockException error, double now);
 }
 
-/// <summary>A caller's wish for a lock. It is unsent, or has one attempt in flight, or is over.</summary>
+/// <summary>
+/// A caller's wish for a lock, a lead or an extension. It is unsent, or has one attempt in flight, or is over.
+/// </summary>
 internal sealed class Call(CallTerms terms, long number, double began, ICaller caller) : IResult
 {
     /// <summary>How long a call with a wait of 0 looks for a node that serves.</summary>
     private const double TryForMs = 1000;
     private const double MinPauseMs = 50;
     private const double MaxPauseMs = 1000;
+
+    /// <summary>The shortest time between two requests of a standby.</summary>
+    private const double StandbyPauseMs = 100;
 
     private double pauseMs = MinPauseMs;
     private string refuser = "";
@@ -35,11 +47,19 @@ internal sealed class Call(CallTerms terms, long number, double began, ICaller c
     /// <summary>The place of this call among all calls.</summary>
     public long Number => number;
 
-    public double Began => began;
+    public double Began { get; } = began;
 
-    public double WaitUntil => began + (terms.WaitMs > 0 ? terms.WaitMs : TryForMs);
+    public double WaitUntil => Began + (terms.WaitMs > 0 ? terms.WaitMs : TryForMs);
 
-    public bool KeepsPlace => terms.WaitMs > 0 && terms.TellsAge;
+    /// <summary>When the last attempt was sent, or else when the call began.</summary>
+    public double AskedAt { get; set; } = began;
+
+    /// <summary>When a standby may send its next request.</summary>
+    public double RepeatAt => AskedAt + StandbyPauseMs;
+
+    public bool IsExtension => terms.Extends is not null;
+
+    public bool KeepsPlace => terms.WaitMs > 0 && !IsExtension;
 
     public Attempt? Attempt { get; set; }
 
@@ -64,10 +84,14 @@ internal sealed class Call(CallTerms terms, long number, double began, ICaller c
     /// </summary>
     public double ExpiresAt(double? startingSince) =>
         startingSince is { } since && Refusal is null
-            ? Math.Max(WaitUntil, Math.Max(began, since) + TryForMs)
+            ? Math.Max(WaitUntil, Math.Max(Began, since) + TryForMs)
             : WaitUntil;
 
-    public double NextAttemptAt(string address) => address == refuser ? retryAt : hopAt;
+    public double NextAttemptAt(string address)
+    {
+        var due = address == refuser ? retryAt : hopAt;
+        return terms.IsLead && !IsExtension ? Math.Max(due, RepeatAt) : due;
+    }
 
     /// <summary>Plans the pause after an attempt that brought no grant. hintMs is the server's wish, or 0.</summary>
     public void Pause(string refusal, string address, double hintMs, double jitter, double now)
@@ -88,7 +112,7 @@ internal sealed class Call(CallTerms terms, long number, double began, ICaller c
     }
 }
 
-/// <summary>One acquire. It is sent once, under an owner of its own.</summary>
+/// <summary>One acquire or extension. It is sent once, under an owner of its own.</summary>
 internal sealed class Attempt
 {
     /// <summary>How long after the end of its wait an acquire may stay unanswered.</summary>
@@ -98,11 +122,16 @@ internal sealed class Attempt
     private const double OrphanWaitMs = 20_000;
     private const double DeadlineMarginMs = 50;
 
+    // A standby that has waited so long may have vanished, so the server grants it only the short lease.
+    private const double ShortAfterMs = 1000;
+    private const uint ShortLeaseMs = 3000;
+
+    private readonly bool isLead;
     private readonly double sentAt;
     private readonly double waitEnds;
     private readonly uint leaseMs;
 
-    /// <summary>Encodes the acquire. The time was read before the write.</summary>
+    /// <summary>Encodes the request. The time was read before the write.</summary>
     public Attempt(Call call, Session session, ulong owner, double now)
     {
         var terms = call.Terms;
@@ -112,12 +141,15 @@ internal sealed class Attempt
         Owner = owner;
         sentAt = now;
         leaseMs = Math.Max(terms.ShortestLeaseMs, Math.Min(terms.LeaseMs, session.LongestLeaseMs));
-        if (terms.LeadLeaseMs > session.LongestLeaseMs) leaseMs = terms.LeadLeaseMs;
+        isLead = terms.IsLead;
+        IsExtension = call.IsExtension;
         // An acquire that may wait is never sent as one that may not.
-        var waitMs = Math.Min(terms.WaitMs, Math.Max(1, Math.Ceiling(call.WaitUntil - now)));
+        var waitMs = call.KeepsPlace ? Math.Min(terms.WaitMs, Math.Max(1, Math.Ceiling(call.WaitUntil - now))) : 0;
         waitEnds = now + waitMs;
-        var ageMs = session.ReadsAge && call.KeepsPlace ? Math.Min(now - call.Began, Wire.MaxWaitMs) : 0;
-        session.Out.Acquire(owner, Key, (uint)waitMs, leaseMs, (uint)ageMs);
+        var ageMs = session.ReadsAge && call.KeepsPlace ? terms.AgeMs + now - call.Began : 0;
+        if (terms.Extends is { } lead) session.Out.Extend(owner, Key, leaseMs, lead.Owner);
+        else if (isLead) session.Out.Lead(owner, Key, (uint)waitMs, leaseMs, (uint)Math.Min(ageMs, uint.MaxValue));
+        else session.Out.Acquire(owner, Key, (uint)waitMs, leaseMs, (uint)Math.Min(ageMs, Wire.MaxWaitMs));
     }
 
     /// <summary>It is null once the caller has gone.</summary>
@@ -128,6 +160,8 @@ internal sealed class Attempt
     public string Key { get; }
 
     public ulong Owner { get; }
+
+    public bool IsExtension { get; }
 
     /// <summary>When to recall the acquire on another connection, once it has been withdrawn.</summary>
     public double RecallAt { get; set; } = Broker.Never;
@@ -140,9 +174,12 @@ internal sealed class Attempt
     /// </summary>
     public Grant ToGrant(ulong token, double waitedMs, string domain, double now)
     {
-        var waited = Math.Min(waitedMs, now - sentAt);
-        var margin = DeadlineMarginMs + (leaseMs / 100.0) + (waited / 1000);
-        return new Grant(Key, Owner, token, domain, leaseMs, deadline: sentAt + waited + leaseMs - margin);
+        var isShort = isLead && !IsExtension && waitedMs >= ShortAfterMs;
+        var grantedMs = isShort ? ShortLeaseMs : leaseMs;
+        var waited = IsExtension ? 0 : Math.Min(waitedMs, now - sentAt);
+        var margin = DeadlineMarginMs + (grantedMs / 100.0) + (waited / 1000);
+        var deadline = sentAt + waited + grantedMs - margin;
+        return new Grant(Key, Owner, token, domain, grantedMs, deadline) { IsShort = isShort };
     }
 
     public Grant PossibleGrant() => new(Key, Owner, Wire.RecallToken, domain: "", leaseMs, Broker.LongAgo);

@@ -14,51 +14,47 @@ internal interface ILeadListener
 }
 
 /// <summary>
-/// One candidate and its tenure, by "The rule of a lead": a leader holds two keys in turn, and takes the next before it
-/// releases the last. The key of the terms is the name of the lead. At most one acquire is under way at a time.
+/// A lock that its holder extends, by "The rule of a lead". It is a standby, and then a leader. At most one of its
+/// calls is under way.
 /// </summary>
 internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILeadListener listener) : ICaller, IResult
 {
-    public const uint CandidateLeaseMs = 1000;
-
-    private const double CandidatePauseMs = 10;
-
     /// <summary>
-    /// A deadline is early by a thousandth of the wait, so a much longer wait would use up the lease.
+    /// The longest wait of one request. A deadline is early by a thousandth of the wait, which a short lease must
+    /// cover.
     /// </summary>
-    private const double MaxCandidateWaitMs = 120_000;
-
-    /// <summary>Before a longer wait, a candidate compares its full lease with the servers' limit.</summary>
-    private const double MaxUncheckedWaitMs = 1000;
+    private const double MaxStandbyWaitMs = 600_000;
 
     /// <summary>How long a lost lead keeps its key, so that the work can stop before a successor begins.</summary>
     private const double GraceMs = 1000;
 
+    private const string TakenAway = "the server no longer had its key, as after a forced release";
+
     private Phase phase;
-    private int index; // 0 or 1: the key that is held, or else the key to wait for
-    private Grant? held;
-    private Call? call;
-    private double waitUntil;
-    private double askAt; // when the next acquire is due; Never while one is under way
+    private Grant? held; // A standby has a grant only while it extends a short lease.
+    private Call? call; // under way
+    private double began;
+    private double askAt = Broker.Never; // when the next call is due; Never while one is under way
+    private double repeatAt; // when a standby may ask again at the earliest
     private double limitAt = Broker.Never;
     private double giveBackAt = Broker.Never; // of a lost lead
-    private int releasing; // releases without an answer
-    private Ending outcome = Ending.Released;
-    private string? reason; // why the lead was lost
+    private LockException? refusal; // why the last call of a standby failed
+    private string? loss; // why the lead was lost
 
     /// <summary>The phase only moves forward.</summary>
-    private enum Phase { Campaigning, Leading, Lost, Ending }
+    private enum Phase { Standby, Leading, Lost, Ending }
 
     public bool IsLeft => held is { IsLeft: true };
 
     public bool IsNoted => held is { IsNoted: true };
 
+    private double WaitUntil => began + terms.WaitMs;
+
     public void Start(double now)
     {
-        waitUntil = now + terms.WaitMs;
-        askAt = now;
+        began = now;
         broker.Leads.Add(this);
-        Tick(now);
+        Ask(now);
     }
 
     /// <summary>Does what is due.</summary>
@@ -67,28 +63,24 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
         CheckDeadline(now);
         if (broker.IsDue(giveBackAt, now)) End(now);
         if (!broker.IsDue(askAt, now)) return;
-        if (held is not null)
-        {
-            AskForOtherKey(Math.Ceiling(held.Deadline - now), now);
-            return;
-        }
-        var waitMs = terms.WaitMs == 0 ? 0 : Math.Clamp(Math.Ceiling(waitUntil - now), 1, MaxCandidateWaitMs);
-        var leadLeaseMs = waitMs > MaxUncheckedWaitMs ? terms.ShortestLeaseMs : 0;
-        Ask(new CallTerms(KeyOf(index), waitMs, CandidateLeaseMs, CandidateLeaseMs, TellsAge: false, leadLeaseMs), now);
+        askAt = Broker.Never;
+        if (held is not null) Extend(held, now);
+        else if (now < WaitUntil || now < broker.PausedUntil) Ask(now); // No call fails in the pause of an exit.
+        else GiveUp(now);
     }
 
     /// <summary>Gives everything back. The work has ended, or will never begin.</summary>
     public void End(double now)
     {
-        CheckDeadline(now);
+        if (phase == Phase.Leading) CheckDeadline(now);
         if (phase == Phase.Ending) return;
-        if (held is not null) Release(held, phase == Phase.Leading ? Broker.Never : Broker.LongAgo, now);
         phase = Phase.Ending;
         broker.Leads.Remove(this);
         StopAsking(now);
+        if (held is not null) broker.Releases.Start(held, Released, now);
     }
 
-    /// <summary>Leaves the held key to its lease. The tenure goes on until its deadline, which stays put.</summary>
+    /// <summary>Leaves the lead to its lease. It goes on until its deadline, which no longer moves.</summary>
     public void Leave(double now)
     {
         if (held is not null) held.IsLeft = true;
@@ -97,142 +89,131 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
 
     void ICaller.Granted(Grant grant, double now)
     {
-        CheckDeadline(now);
-        if (phase >= Phase.Lost || IsLeft)
+        if (phase == Phase.Ending)
         {
-            Release(grant, Broker.LongAgo, now);
+            broker.Releases.Start(grant, done: null, now);
+            return;
         }
-        else if (held is null)
-        {
-            held = grant;
-            AskForOtherKey(waitMs: 0, now);
-        }
-        else if (now < held.Deadline && grant.Domain == held.Domain)
-        {
-            ChangeKeys(held, grant, now);
-        }
-        else
-        {
-            Release(grant, Broker.LongAgo, now);
-            var tooLate = $"{Messages.Escape(terms.Key)}: the grant came too late to be used, and was given back";
-            if (phase == Phase.Leading) Lose("the server was restarted or replaced", now);
-            else Retry(new LockException(Outcome.Busy, tooLate), now);
-        }
+        if (!TakeResult(now)) return;
+        if (held is null) held = grant;
+        else held.Extend(grant);
+        if (grant.IsShort) Extend(grant, now);
+        else LeadWith(held, now);
     }
 
     void ICaller.Refused(LockException error, double now)
     {
+        if (!TakeResult(now)) return;
+        if (held is null) Retry(error, now);
+        else NotExtended(error.Outcome == Outcome.Timeout ? TakenAway : error.Message, error, now);
+    }
+
+    void IResult.Deliver(double now)
+    {
+        if (loss is not null) listener.Ended(Ending.NotHeld, loss);
+        else if (refusal is not null) listener.Refused(refusal);
+    }
+
+    private void Ask(double now)
+    {
+        var ageMs = now - began;
+        var waitMs = terms.WaitMs == 0 ? 0 : Math.Clamp(Math.Ceiling(terms.WaitMs - ageMs), 1, MaxStandbyWaitMs);
+        call = broker.Acquires.Start(terms with { WaitMs = waitMs, AgeMs = ageMs }, this, now);
+    }
+
+    private void Extend(Grant grant, double now)
+    {
+        var waitMs = Math.Max(1, Math.Ceiling(grant.Deadline - now));
+        call = broker.Acquires.Start(terms with { WaitMs = waitMs, Extends = grant }, this, now);
+    }
+
+    /// <summary>Ends the call under way, and returns whether its result still counts.</summary>
+    private bool TakeResult(double now)
+    {
         CheckDeadline(now);
-        if (phase >= Phase.Lost || IsLeft) return;
-        if (phase == Phase.Campaigning) Retry(error, now);
-        else if (error.Outcome == Outcome.Invalid) Lose(error.Message, now);
-        else Pause(now);
+        if (call is null) return false;
+        if (held is null) repeatAt = call.RepeatAt;
+        call = null;
+        return true;
     }
 
-    void IResult.Deliver(double now) => listener.Ended(outcome, reason);
-
-    private string KeyOf(int index) => $"{terms.Key}#lead.{index}";
-
-    private void AskForOtherKey(double waitMs, double now) =>
-        Ask(terms with { Key = KeyOf(1 - index), WaitMs = waitMs, TellsAge = phase == Phase.Leading }, now);
-
-    private void Ask(CallTerms next, double now)
+    /// <summary>Begins or goes on to lead, with a full lease.</summary>
+    private void LeadWith(Grant grant, double now)
     {
-        askAt = Broker.Never;
-        call = broker.Acquires.Start(next, this, now);
-    }
-
-    private void ChangeKeys(Grant last, Grant next, double now)
-    {
-        var wasLeading = phase == Phase.Leading;
-        if (!wasLeading) limitAt = now + limitMs;
+        var begins = phase == Phase.Standby;
+        if (begins) limitAt = now + limitMs;
         phase = Phase.Leading;
-        Release(last, wasLeading ? Broker.Never : Broker.LongAgo, now);
-        if (last.IsNoted) broker.Releases.MaybeReleaseAtClose(next);
-        held = next;
-        index = 1 - index;
-        askAt = next.Deadline - (next.LeaseMs * 2.0 / 3);
+        askAt = grant.Deadline - (grant.LeaseMs * 2.0 / 3);
         broker.SweepBy(Math.Min(askAt, limitAt));
-        var deadline = Math.Min(next.Deadline, limitAt);
-        if (wasLeading) listener.Extended(deadline);
-        else listener.Granted(next.Token, deadline);
-    }
-
-    /// <summary>Chooses where a candidate waits next, or gives up.</summary>
-    private void Retry(LockException error, double now)
-    {
-        var refusedIndex = held is null ? index : 1 - index;
-        if (held is not null) Release(held, Broker.LongAgo, now);
-        held = null;
-        // If only some nodes refuse this client, another node may still come back and serve it.
-        var isLockedOut = error is MisconfiguredException && broker.Routing.IsRefusedEverywhere;
-        if (now >= waitUntil || error.Outcome == Outcome.Invalid || isLockedOut)
-        {
-            End(now);
-            listener.Refused(error);
-        }
-        else if (error.Outcome == Outcome.Timeout && error.Left.TotalMilliseconds > CandidateLeaseMs)
-        {
-            index = refusedIndex; // Only a leader has so long a lease.
-            askAt = now;
-            Tick(now);
-        }
-        else
-        {
-            index = 0; // Candidates in both queues would keep both keys held for ever.
-            Pause(now);
-        }
-    }
-
-    private void Pause(double now)
-    {
-        askAt = now + CandidatePauseMs;
-        broker.SweepBy(askAt);
-    }
-
-    /// <summary>Releases a key. The answer "not held" before showsGapUntil means that the tenure had a gap.</summary>
-    private void Release(Grant grant, double showsGapUntil, double now)
-    {
-        releasing++;
-        broker.Releases.Start(grant, Released, now);
-
-        void Released(Ending answer, double then)
-        {
-            releasing--;
-            CheckDeadline(then);
-            if (answer == Ending.NotHeld && then < showsGapUntil)
-                Lose("the server no longer had its key, as after a forced release", then);
-            else if (answer == Ending.Unconfirmed && phase == Phase.Leading && then < grant.Deadline)
-                Release(grant, grant.Deadline, then); // The next change of keys needs this key.
-            else if (answer == Ending.Unconfirmed && grant == held && outcome == Ending.Released)
-                outcome = answer;
-            if (phase == Phase.Ending && releasing == 0) broker.Results.Enqueue(this);
-        }
+        var deadline = Math.Min(grant.Deadline, limitAt);
+        if (begins) listener.Granted(grant.Token, deadline);
+        else listener.Extended(deadline);
     }
 
     private void CheckDeadline(double now)
     {
-        if (phase != Phase.Leading || held is null || !broker.IsDue(Math.Min(held.Deadline, limitAt), now)) return;
+        if (phase >= Phase.Lost || held is null || !broker.IsDue(Math.Min(held.Deadline, limitAt), now)) return;
         var obstacle = broker.Routing.Obstacles() ?? call?.Refusal ?? "the process was paused, or the server silent";
-        Lose(IsLeft ? "it was left to its lease" : $"its lease ended before it could be extended: {obstacle}", now);
+        var why = IsLeft ? "it was left to its lease" : $"its lease ended before it could be extended: {obstacle}";
+        NotExtended(why, cause: null, now);
+    }
+
+    /// <summary>Ends a lead for good. A standby only gives its short lease back, and asks again.</summary>
+    private void NotExtended(string why, LockException? cause, double now)
+    {
+        StopAsking(now);
+        if (phase == Phase.Leading)
+        {
+            Lose(why, now);
+            return;
+        }
+        if (held is not null) broker.Releases.Start(held, done: null, now);
+        held = null;
+        var message = $"{Messages.Escape(terms.Key)}: the grant could not be extended, and was given back: {why}";
+        Retry(cause is { Outcome: Outcome.Invalid } ? cause : new LockException(Outcome.Busy, message), now);
     }
 
     private void Lose(string why, double now)
     {
-        reason ??= $"the lead was lost: {why}";
-        outcome = Ending.NotHeld;
-        if (phase != Phase.Leading) return;
+        loss = $"the lead was lost: {why}";
         phase = Phase.Lost;
-        StopAsking(now);
         broker.Results.Enqueue(this);
         if (IsLeft) broker.Leads.Remove(this);
         else giveBackAt = Math.Min(now + GraceMs, limitAt);
         broker.SweepBy(giveBackAt);
     }
 
+    /// <summary>Has a standby ask again, or give up.</summary>
+    private void Retry(LockException error, double now)
+    {
+        refusal = error;
+        // If only some nodes refuse this client, another node may still come back and serve it.
+        var isLockedOut = error is MisconfiguredException && broker.Routing.IsRefusedEverywhere;
+        if (now >= WaitUntil || error.Outcome == Outcome.Invalid || isLockedOut)
+        {
+            GiveUp(now);
+            return;
+        }
+        askAt = Math.Min(repeatAt, WaitUntil);
+        broker.SweepBy(askAt);
+    }
+
+    private void GiveUp(double now)
+    {
+        End(now);
+        broker.Results.Enqueue(this);
+    }
+
+    private void Released(Ending answer, double now)
+    {
+        if (answer == Ending.NotHeld) loss ??= $"the lead was lost: {TakenAway}";
+        listener.Ended(loss is null ? answer : Ending.NotHeld, loss);
+    }
+
     private void StopAsking(double now)
     {
         askAt = Broker.Never;
         if (call is not null) broker.Acquires.Cancel(call, now);
+        call = null;
     }
 }

@@ -15,10 +15,13 @@ internal sealed class Grant(string key, ulong owner, ulong token, string domain,
 
     public string Domain => domain;
 
-    public uint LeaseMs => leaseMs;
+    public uint LeaseMs { get; private set; } = leaseMs;
 
     /// <summary>The client's own, early end of the lease.</summary>
-    public double Deadline => deadline;
+    public double Deadline { get; private set; } = deadline;
+
+    /// <summary>A standby was granted a short lease, which it must extend before it leads.</summary>
+    public bool IsShort { get; init; }
 
     /// <summary>Is told "not held" if the lease ends before the release.</summary>
     public Action<Ending, double>? Holder { get; set; }
@@ -29,8 +32,12 @@ internal sealed class Grant(string key, ulong owner, ulong token, string domain,
     /// <summary>A release at close was sent for the grant. That cannot be withdrawn.</summary>
     public bool IsNoted { get; set; }
 
-    /// <summary>The attempts to release the grant that were left without an answer. They outlast one release.</summary>
-    public ReleaseAttempts? Attempts { get; set; }
+    /// <summary>Takes over the lease that an extension was granted. A lease never shrinks.</summary>
+    public void Extend(Grant extension)
+    {
+        LeaseMs = extension.LeaseMs;
+        Deadline = Math.Max(Deadline, extension.Deadline);
+    }
 
     public void Deliver(double now) => Holder?.Invoke(Ending.NotHeld, now);
 }
@@ -51,10 +58,13 @@ internal sealed class Release(Grant grant, double giveUpAt, Action<Ending, doubl
 
     public Ending? Outcome { get; set; }
 
+    /// <summary>The attempts that were left without an answer.</summary>
+    public ReleaseAttempts? Attempts { get; private set; }
+
     /// <summary>Stops expecting the answer on its session, and remembers that the answer may still come.</summary>
     public void LeaveAttempt()
     {
-        if (Session is not null) (grant.Attempts ??= new ReleaseAttempts()).Add(Session);
+        if (Session is not null) (Attempts ??= new ReleaseAttempts()).Add(Session);
         Session = null;
     }
 

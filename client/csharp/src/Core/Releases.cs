@@ -55,15 +55,6 @@ internal sealed class Releases(Broker broker)
         foreach (var release in unsent) release.RetryAt = now;
     }
 
-    /// <summary>Without a cluster leader that takes the request, the lease ends the grant.</summary>
-    public void MaybeReleaseAtClose(Grant grant)
-    {
-        if (broker.Routing.Route is not { ReleasesAtClose: true } route) return;
-        route.Out.ReleaseAtClose(grant.Owner, grant.Key, grant.Token);
-        route.HasNotes = true;
-        grant.IsNoted = true;
-    }
-
     /// <summary>Stops waiting for answers, because the client closes.</summary>
     public void GiveUpAll()
     {
@@ -78,7 +69,7 @@ internal sealed class Releases(Broker broker)
         {
             var release = unsent[i];
             var grant = release.Grant;
-            if (release.Outcome is not null || grant.Attempts is { IsGone: true }) continue;
+            if (release.Outcome is not null || release.Attempts is { IsGone: true }) continue;
             // While an acquire is in flight on a connection, its owner names nothing else there.
             if (!broker.IsDue(release.RetryAt, now) || broker.Acquires.IsInFlight(grant.Owner, route))
             {
@@ -113,7 +104,7 @@ internal sealed class Releases(Broker broker)
             if (reply.Op == Op.Released) Settle(release, Ending.Released);
             else NotHeld(release, session, now);
         }
-        else if (grant.Attempts is { } attempts && attempts.Refused(session, isBusy: reply.Op == Op.Busy))
+        else if (release.Attempts is { } attempts && attempts.Refused(session, isBusy: reply.Op == Op.Busy))
         {
             if (attempts.IsGone) MaybeConclude(release, attempts, now);
         }
@@ -122,7 +113,7 @@ internal sealed class Releases(Broker broker)
             if (reply.Op == Op.Error) // B promises that this attempt had no effect, and E does not.
             {
                 release.LeaveAttempt();
-                grant.Attempts?.Refused(session, isBusy: false);
+                release.Attempts?.Refused(session, isBusy: false);
             }
             release.Session = null;
             release.RetryAt = now + Math.Max(RetryPauseMs, reply.Ms);
@@ -140,16 +131,25 @@ internal sealed class Releases(Broker broker)
         if (!mayJudge) return;
         foreach (var release in running.Values.ToArray())
         {
-            if (release.Grant.Attempts is { IsGone: true } attempts) MaybeConclude(release, attempts, now);
+            if (release.Attempts is { IsGone: true } attempts) MaybeConclude(release, attempts, now);
             else if (broker.IsDue(release.GiveUpAt, now)) Settle(release, Ending.Unconfirmed);
         }
         unsent.RemoveAll(release => release.Outcome is not null);
     }
 
+    /// <summary>Without a cluster leader that takes the request, the lease ends the grant.</summary>
+    private void MaybeReleaseAtClose(Grant grant)
+    {
+        if (broker.Routing.Route is not { ReleasesAtClose: true } route) return;
+        route.Out.ReleaseAtClose(grant.Owner, grant.Key, grant.Token);
+        route.HasNotes = true;
+        grant.IsNoted = true;
+    }
+
     private void NotHeld(Release release, Session session, double now)
     {
         var grant = release.Grant;
-        if (grant.Attempts is not { } attempts || !release.IsAttended)
+        if (release.Attempts is not { } attempts || !release.IsAttended)
         {
             Settle(release, Ending.NotHeld);
             return;
@@ -174,7 +174,6 @@ internal sealed class Releases(Broker broker)
 
     private void Settle(Release release, Ending outcome)
     {
-        if (outcome == Ending.Unconfirmed) release.LeaveAttempt(); // A leader starts the release again.
         running.Remove(release.Grant.Owner);
         release.Outcome = outcome;
         broker.Results.Enqueue(release);

@@ -77,7 +77,7 @@ internal sealed class Session
     /// <summary>Requests that wait for the next write.</summary>
     public Requests Out { get; } = new();
 
-    /// <summary>Acquires without an answer.</summary>
+    /// <summary>Acquires without an answer. Extensions do not count.</summary>
     public int InFlight { get; set; }
 
     /// <summary>Written requests of all kinds without an answer. Only these can still fill the socket.</summary>
@@ -92,6 +92,8 @@ internal sealed class Session
 
     public bool OffersNodes { get; private set; }
 
+    public bool KnowsLeads { get; private set; }
+
     /// <summary>The term that the node has told with the addresses of the nodes.</summary>
     public ulong Term { get; set; }
 
@@ -104,28 +106,10 @@ internal sealed class Session
 
     public double DeadAt => ReadAt + DeadAfterMs;
 
-    /// <summary>When the longest lease was last asked for on behalf of a standby.</summary>
-    private double LimitAskedAt { get; set; } = double.NegativeInfinity;
-
     public void AskFeatures()
     {
         FeaturePings++;
         Out.Ping(Wire.FeaturesOwner);
-    }
-
-    /// <summary>
-    /// Asks for the longest lease again if it is too low for a standby, because it may have been raised.
-    /// Returns whether the call must wait for the answer.
-    /// </summary>
-    public bool MaybeAskLimit(Call call, double now)
-    {
-        if (call.Terms.LeadLeaseMs <= LongestLeaseMs) return false;
-        if (LimitAskedAt < call.Began)
-        {
-            LimitAskedAt = now;
-            AskFeatures();
-        }
-        return FeaturePings > 0;
     }
 
     public void TakeFeatures(ulong features)
@@ -134,6 +118,7 @@ internal sealed class Session
         ReadsAge = (features & 1) == 1;
         ReleasesAtClose = (features & 2) == 2;
         OffersNodes = (features & 4) == 4;
+        KnowsLeads = (features & 8) == 8;
         var longest = (uint)(features >> 32);
         LongestLeaseMs = longest == 0 ? Wire.MaxLeaseMs : longest;
     }

@@ -45,6 +45,12 @@ internal sealed class Requests
     public void Acquire(ulong owner, string key, uint waitMs, uint leaseMs, uint ageMs) =>
         Append('A', owner, key, waitMs, ((ulong)leaseMs << 32) | ageMs);
 
+    public void Lead(ulong owner, string key, uint waitMs, uint leaseMs, uint ageMs) =>
+        Append('D', owner, key, waitMs, ((ulong)leaseMs << 32) | ageMs);
+
+    public void Extend(ulong owner, string key, uint leaseMs, ulong ownerOfLead) =>
+        Append('X', owner, key, leaseMs, ownerOfLead);
+
     public void Release(ulong owner, string key, ulong token) => Append('R', owner, key, 0, token);
 
     public void ReleaseAtClose(ulong owner, string key, ulong token) => Append('C', owner, key, 0, token);
@@ -59,14 +65,14 @@ internal sealed class Requests
         Count = 0;
     }
 
-    private void Append(char op, ulong owner, string key, uint waitMs, ulong lastWord)
+    private void Append(char op, ulong owner, string key, uint ms, ulong lastWord)
     {
         var frame = buffer.GetSpan(Wire.HeaderBytes + Wire.MaxKeyBytes);
         var keyBytes = Encoding.UTF8.GetBytes(key, frame[Wire.HeaderBytes..]);
         frame[0] = (byte)op;
         frame[1] = (byte)keyBytes;
         BinaryPrimitives.WriteUInt16BigEndian(frame[2..], 0);
-        BinaryPrimitives.WriteUInt32BigEndian(frame[4..], waitMs);
+        BinaryPrimitives.WriteUInt32BigEndian(frame[4..], ms);
         BinaryPrimitives.WriteUInt64BigEndian(frame[8..], owner);
         BinaryPrimitives.WriteUInt64BigEndian(frame[16..], lastWord);
         buffer.Advance(Wire.HeaderBytes + keyBytes);
@@ -80,7 +86,7 @@ internal readonly record struct Reply(Op Op, ushort Code, uint Ms, ulong Owner, 
     private static readonly string[] BusyNames =
     [
         "no_leader", "not_leader", "shutting_down", "too_many_keys", "too_many_waiters", "too_many_in_flight",
-        "recovering", "overloaded",
+        "recovering", "overloaded", "older_node",
     ];
 
     private static readonly string[] ErrorNames =
