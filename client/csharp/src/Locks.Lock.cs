@@ -171,7 +171,8 @@ public sealed partial class Locks
                 if (!held) late = UntilEnd <= TimeSpan.Zero;
                 else if (detached) OnEnded(Ending.Unconfirmed);
                 else Claim.Release();
-                if (late) Claim.ReleaseLate();
+                if (!held && Terms.Leads && !isLeft) Claim.Release(); // The work of a lost lead has now stopped.
+                else if (late) Claim.ReleaseLate();
             }
         }
 
@@ -207,7 +208,7 @@ public sealed partial class Locks
             if (unwanted || released.Task.IsCompleted) return false;
             if (UntilEnd > TimeSpan.Zero) return true;
             OnEnded(Ending.NotHeld);
-            if (!isLeft) Claim.Release();
+            if (!isLeft) Claim.Expire();
             return false;
         }
 

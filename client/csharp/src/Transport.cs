@@ -26,6 +26,9 @@ internal abstract class Claim
 
     internal abstract void Release();
 
+    /// <summary>Ends a lock whose holder has seen its deadline pass. A lead keeps its key until its release.</summary>
+    internal virtual void Expire() => Release();
+
     /// <summary>Tells the server that the program has released the lock only after its deadline.</summary>
     internal virtual void ReleaseLate() { }
 

@@ -52,7 +52,10 @@ class World {
     heard.lead = new Lead(this.broker, { ...TERMS, isLead: true, needsLeads: true, ...terms }, {
       refused: error => { heard.refusal = error },
       granted: (token, deadline) => Object.assign(heard, { token, deadline }),
-      extended: deadline => { heard.deadline = deadline },
+      extended: deadline => {
+        heard.deadline = deadline
+        return !heard.hasSeenEnd
+      },
       ended: outcome => { heard.outcome = outcome }
     }, this.now)
     return heard
@@ -330,6 +333,17 @@ test('an extension that is granted after the deadline does not revive the lead',
   assert.deepEqual([heard.outcome, heard.deadline], ['not-held', 2920])
   heard.lead.end(world.now)
   assert.equal(world.expect('R').owner, owner)
+})
+
+test('a lead that its holder has seen end is extended no further', () => {
+  const world = new World()
+  const heard = world.lead()
+  world.reply(world.a, 'A', { owner: world.expect('D').owner, token: 7n })
+  world.idle(9650)
+  heard.hasSeenEnd = true
+  world.reply(world.a, 'A', { owner: world.expect('X').owner, token: 7n })
+  world.idle(60_000)
+  assert.equal(heard.outcome, 'not-held')
 })
 
 test('a lead fails at once where a server is too old', () => {

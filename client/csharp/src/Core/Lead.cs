@@ -1,7 +1,7 @@
 #nullable enable
 namespace Ticketing.Core;
 
-/// <summary>Hears what becomes of a lead. It may call the lead's End and Leave.</summary>
+/// <summary>Hears what becomes of a lead. It may call the lead's End, Expire and Leave.</summary>
 internal interface ILeadListener
 {
     void Granted(ulong token, double deadline);
@@ -24,9 +24,6 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     /// cover.
     /// </summary>
     private const double MaxStandbyWaitMs = 600_000;
-
-    /// <summary>How long a lost lead keeps its key, so that the work can stop before a successor begins.</summary>
-    private const double GraceMs = 1000;
 
     private const string TakenAway = "the server no longer had its key, as after a forced release";
 
@@ -78,6 +75,15 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
         broker.Leads.Remove(this);
         StopAsking(now);
         if (held is not null) broker.Releases.Start(held, Released, now);
+    }
+
+    /// <summary>Ends the lead because its deadline has passed. Its holder may be the first to see that.</summary>
+    public void Expire(double now)
+    {
+        if (phase >= Phase.Lost) return;
+        var obstacle = broker.Routing.Obstacles() ?? call?.Refusal ?? "the process was paused, or the server silent";
+        var why = IsLeft ? "it was left to its lease" : $"its lease ended before it could be extended: {obstacle}";
+        NotExtended(why, cause: null, now);
     }
 
     /// <summary>Leaves the lead to its lease. It goes on until its deadline, which no longer moves.</summary>
@@ -152,10 +158,7 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
 
     private void CheckDeadline(double now)
     {
-        if (phase >= Phase.Lost || held is null || !broker.IsDue(Math.Min(held.Deadline, limitAt), now)) return;
-        var obstacle = broker.Routing.Obstacles() ?? call?.Refusal ?? "the process was paused, or the server silent";
-        var why = IsLeft ? "it was left to its lease" : $"its lease ended before it could be extended: {obstacle}";
-        NotExtended(why, cause: null, now);
+        if (held is not null && phase < Phase.Lost && broker.IsDue(Math.Min(held.Deadline, limitAt), now)) Expire(now);
     }
 
     /// <summary>Ends a lead for good. A standby only gives its short lease back, and asks again.</summary>
@@ -178,8 +181,9 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
         loss = $"the lead was lost: {why}";
         phase = Phase.Lost;
         broker.Results.Enqueue(this);
+        // The work may still run, so the key is kept. After one more lease, a release can take nothing from it.
         if (IsLeft) broker.Leads.Remove(this);
-        else giveBackAt = Math.Min(now + GraceMs, limitAt);
+        else giveBackAt = Math.Min(now + terms.LeaseMs, limitAt);
         broker.SweepBy(giveBackAt);
     }
 

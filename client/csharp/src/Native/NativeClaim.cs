@@ -84,6 +84,8 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
         };
     }
 
+    protected void Flush(double now) => transport.Flush(now);
+
     /// <summary>Withdraws the request, or releases what it was granted.</summary>
     protected abstract void End(double now);
 
@@ -157,6 +159,13 @@ internal sealed class LeadClaim : NativeClaim, ILeadListener
     protected override bool IsNoted => lead.IsNoted;
 
     void ILeadListener.Ended(Ending ending, string? reason) => Finish(ending, reason, Broker.Leads.Contains(lead));
+
+    internal override void Expire()
+    {
+        var now = Clock.Now();
+        lead.Expire(now);
+        Flush(now);
+    }
 
     protected override void End(double now) => lead.End(now);
 

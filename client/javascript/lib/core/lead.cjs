@@ -110,7 +110,7 @@ class Lead {
   #granted(grant, now) {
     if (this.#phase === 'ending') return this.#broker.releases.start(grant, now, undefined)
     this.#grant = grant
-    if (!grant.isShort) return this.#lead(grant)
+    if (!grant.isShort) return this.#lead(grant, now)
     this.#askAt = now
     this.tick(now)
   }
@@ -128,7 +128,7 @@ class Lead {
       if (!('token' in result)) return this.#notExtended(result instanceof Timeout ? takenAway() : result, then)
       grant.leaseMs = result.leaseMs
       grant.deadline = Math.max(grant.deadline, result.deadline)
-      this.#lead(grant)
+      this.#lead(grant, then)
     })
     this.#call = call
   }
@@ -136,12 +136,16 @@ class Lead {
   /**
    * Begins or goes on to lead, with a full lease.
    * @param {Grant} grant
+   * @param {number} now
    */
-  #lead(grant) {
+  #lead(grant, now) {
     this.#planCall(grant.deadline - grant.leaseMs * 2 / 3)
-    if (this.#phase === 'leading') return this.#listener.extended(grant.deadline)
-    this.#phase = 'leading'
-    this.#listener.granted(grant.token, grant.deadline)
+    if (this.#phase === 'standby') {
+      this.#phase = 'leading'
+      this.#listener.granted(grant.token, grant.deadline)
+    } else if (!this.#listener.extended(grant.deadline) && this.#phase === 'leading') {
+      this.#notExtended(this.obstacle(), now)
+    }
   }
 
   /** @param {number} now */
