@@ -100,9 +100,9 @@ ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double 
 #define TICKETING_FOREVER 1e30
 
 /* Asks to be the one leader of `name` (1 to 121 bytes), for work of any length, and is otherwise like ticketing_ask.
- * If this program dies, another leads within `lease` seconds (3 to 250). The deadline moves on until
- * ticketing_release. The work must stop when ticketing_left is 0, or when ticketing_add_on_end tells that the lead
- * is lost. */
+ * A lead is the lock on `name`, which the client keeps extending until ticketing_release. If this program dies, another
+ * leads within `lease` seconds (3 to 250). The work must stop when ticketing_left is 0, or when ticketing_add_on_end
+ * tells that the lead is lost. With a server that is older than 0.15.0, the outcome is TICKETING_INVALID. */
 ticketing_lock *ticketing_lead(ticketing *, const char *name, double wait, double lease);
 
 /* Is ticketing_lead for work that may hang. The lead is lost `limit` seconds after its grant (0.001 s to 366 days),
@@ -122,8 +122,8 @@ uint64_t ticketing_token(const ticketing_lock *);
 /* For how many seconds the lock is still held. It is 0 before the grant, after a refusal, and after the end. */
 double ticketing_left(ticketing_lock *);
 
-/* After TICKETING_TIMEOUT and TICKETING_UNKNOWN: for how many seconds somebody may still hold the key, from the answer
- * on. It does not count down, and 0 means unknown. */
+/* After TICKETING_TIMEOUT and TICKETING_UNKNOWN: for how many seconds the holder's lease still runs, from the answer
+ * on. The holder of a lead may extend that lease. The number does not count down, and 0 means unknown. */
 double ticketing_holder_left(ticketing_lock *);
 
 /* Has `call` called if the lock ends before the release: with its lease, by ticketing_close, or by a fork. A forked
@@ -205,8 +205,8 @@ ticketing_once_result ticketing_once(ticketing *, const char *name, const ticket
 /* For unit tests: is ticketing_open without a server. Its locks exclude only each other. Time is real. */
 ticketing *ticketing_open_memory(void);
 
-/* For unit tests: ends the lock on `key`, and a lead of that name, as if the lease had run out. Returns 1 if anything
- * was held. It has no effect unless ticketing_open_memory has made the client. */
+/* For unit tests: ends the lock or the lead on `key`, as if its lease had run out. Returns 1 if the key was held.
+ * It has no effect unless ticketing_open_memory has made the client. */
 int ticketing_end_lease(ticketing *, const char *key);
 
 #ifdef __cplusplus

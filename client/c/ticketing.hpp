@@ -43,7 +43,8 @@ class Error : public std::runtime_error {
     // The outcome is TICKETING_BUSY, and trying again will not help.
     bool misconfigured() const noexcept { return misconfigured_; }
 
-    // After TICKETING_TIMEOUT and TICKETING_UNKNOWN: for how long somebody may still hold the key. Zero means unknown.
+    // After TICKETING_TIMEOUT and TICKETING_UNKNOWN: for how long the holder's lease still runs. The holder of a lead
+    // may extend that lease. Zero means unknown.
     Seconds left() const noexcept { return left_; }
 
   private:

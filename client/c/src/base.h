@@ -34,8 +34,7 @@ enum {
     MIN_LEASE = 1,
     MIN_LEAD_LEASE = 3,
     MAX_LEASE = 250,
-    MAX_LIMIT = 366 * 24 * 3600,
-    CANDIDATE_LEASE = 1 /* of the key that a candidate waits for; only a leader has a longer lease */
+    MAX_LIMIT = 366 * 24 * 3600
 };
 
 enum { MESSAGE_BYTES = 768 }; /* A longer message is cut. */
@@ -47,6 +46,7 @@ struct terms {
     double limit; /* of a lead; TICKETING_FOREVER if it has none */
     bool leads;
     bool default_lease; /* The lease may be cut to the longest lease of the cluster. */
+    bool of_round;      /* It is the lock or the lead that keeps a round of ticketing_once. */
 };
 
 static inline double min_of(double a, double b) { return a < b ? a : b; }

@@ -18,9 +18,7 @@
 
 enum { WAITING = -1, LOCK_BUCKETS = 1024, WAKE_CHANNELS = 256, MAX_OVERRIDES = 12 };
 
-#define LONG_WORK_ADVICE                                                                                               \
-    "For longer work use ticketing_lead. A lock and a lead of the same name do not exclude each other, so switch as "  \
-    "docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
+#define LONG_WORK_ADVICE "For longer work use ticketing_lead"
 
 /* A function of ticketing_add_on_end. */
 struct callback {
@@ -34,8 +32,7 @@ struct ticketing_lock {
     ticketing *client;
     uint64_t id;
     struct terms terms;
-    double began;  /* when it was asked for */
-    bool of_round; /* It is the lock or the lead that keeps a round of ticketing_once. That lead may reach its limit. */
+    double began; /* when it was asked for */
 
     /* The transport reports these. */
     int outcome; /* WAITING, or a ticketing_outcome */
@@ -202,7 +199,7 @@ INTERNAL void give_back(ticketing_lock *, double now);
 INTERNAL bool take_key(char to[MAX_KEY_BYTES + 1], const char *key, size_t longest, char problem[MESSAGE_BYTES]);
 
 /* Asks for a lock or a lead. The key in `terms` is ignored. */
-INTERNAL ticketing_lock *request_lock(ticketing *, const char *key, const struct terms *, bool of_round);
+INTERNAL ticketing_lock *request_lock(ticketing *, const char *key, const struct terms *);
 
 /* lock.c. The mutex is not held. */
 

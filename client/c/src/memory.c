@@ -9,7 +9,6 @@ struct place {
     double limit_at;
     double lease_end; /* It is later than the end of the lock if the limit comes first. */
     struct place *next;
-    bool leads;
     char key[129];
 };
 
@@ -23,7 +22,7 @@ static struct memory *memory_of(const ticketing *client) { return (struct memory
 
 static const struct place *first_for_key(const struct memory *memory, const struct place *asker) {
     const struct place *place = memory->queue;
-    while (place->leads != asker->leads || strcmp(place->key, asker->key) != 0) place = place->next;
+    while (strcmp(place->key, asker->key) != 0) place = place->next;
     return place;
 }
 
@@ -96,7 +95,6 @@ static void ask_memory(ticketing_lock *lock) {
         return;
     }
     place->lock = lock;
-    place->leads = lock->terms.leads;
     snprintf(place->key, sizeof place->key, "%s", lock->terms.key);
     lock->state = place;
     lock->began = read_clock();

@@ -6,6 +6,9 @@
 
 enum { DEFAULT_WINDOW = 50, ONCE_LEAD_LEASE = 30, ONCE_PAUSE_MILLIS = 25 };
 
+/* The refusal of a lead proves a holder only if it shows more seconds than this. */
+enum { LEAD_HOLDER_LEFT = 1 };
+
 enum step { ROUND_LOCK, ROUND_LEAD, NAME_LEAD, STEPS };
 
 /* One call of ticketing_once. */
@@ -57,7 +60,13 @@ static ticketing_lock *attempt_step(const struct once *once, enum step step) {
     terms.default_lease = terms.leads || once->options.window == 0;
     if (!terms.default_lease) terms.lease = once->options.window;
     terms.limit = step == ROUND_LEAD ? round_limit(&once->round, wall_millis()) : TICKETING_FOREVER;
-    return request_lock(once->client, step == NAME_LEAD ? once->name : once->round.key, &terms, step != NAME_LEAD);
+    terms.of_round = step != NAME_LEAD;
+    if (step == NAME_LEAD) return request_lock(once->client, once->name, &terms);
+
+    /* The lead of a round needs a key of its own, because this client holds the lock on the round key. */
+    char key[MAX_KEY_BYTES + 1];
+    snprintf(key, sizeof key, "%.*s%s", MAX_LEAD_NAME_BYTES, once->round.key, step == ROUND_LEAD ? "#lead.1" : "");
+    return request_lock(once->client, key, &terms);
 }
 
 /* What the refusals of a step have shown so far. */
@@ -74,7 +83,7 @@ static bool judge_refusal(struct once *once, enum step step, struct contest *con
     if (ticketing_misconfigured(lock)) return conclude(once, TICKETING_ONCE_MISCONFIGURED, reason);
 
     if (outcome == TICKETING_TIMEOUT) {
-        bool shows_holder = ticketing_holder_left(lock) > (step == ROUND_LOCK ? 0 : (int)CANDIDATE_LEASE);
+        bool shows_holder = ticketing_holder_left(lock) > (step == ROUND_LOCK ? 0 : (int)LEAD_HOLDER_LEFT);
         if (shows_holder && !contest->in_doubt)
             return conclude(once, TICKETING_ONCE_SKIPPED,
                             step == NAME_LEAD ? "an earlier run has not finished" : "another instance has this round");

@@ -84,7 +84,7 @@ INTERNAL void refuse_lock(ticketing_lock *lock, ticketing_outcome outcome, const
         detail = "ticketing_close was called";
     }
     char advised[MESSAGE_BYTES];
-    bool is_plain_lock = !lock->terms.leads && !lock->of_round;
+    bool is_plain_lock = !lock->terms.leads && !lock->terms.of_round;
     if (outcome == TICKETING_INVALID && is_plain_lock && detail && strstr(detail, "invalid_lease")) {
         snprintf(advised, sizeof advised, "%s. " LONG_WORK_ADVICE, detail);
         detail = advised;
@@ -101,7 +101,7 @@ INTERNAL void refuse_for_problem(ticketing_lock *lock) {
 static bool is_loss(const ticketing_lock *lock, ticketing_outcome outcome) {
     if (!lock->terms.leads || lock->left_to_lease || lock->client->closed) return false;
     if (lock->releasing) return outcome == TICKETING_NOT_HELD;
-    return !lock->of_round || read_clock() < lock->began + lock->terms.limit;
+    return !lock->terms.of_round || read_clock() < lock->began + lock->terms.limit;
 }
 
 INTERNAL void end_lock(ticketing_lock *lock, ticketing_outcome outcome, const char *detail) {
@@ -132,7 +132,7 @@ INTERNAL void forget_callbacks(ticketing_lock *lock) {
 }
 
 INTERNAL bool has_key(const ticketing_lock *lock, const struct terms *terms) {
-    return lock->terms.leads == terms->leads && strcmp(lock->terms.key, terms->key) == 0;
+    return strcmp(lock->terms.key, terms->key) == 0;
 }
 
 INTERNAL void give_back(ticketing_lock *lock, double now) {

@@ -41,15 +41,14 @@ static bool check_times(const struct terms *terms, char problem[MESSAGE_BYTES]) 
     return true;
 }
 
-INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const struct terms *terms, bool of_round) {
+INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const struct terms *terms) {
     ticketing_lock *lock = client ? (ticketing_lock *)calloc(1, sizeof *lock) : NULL;
     if (!lock) return NULL;
     lock->terms = *terms;
-    lock->of_round = of_round;
     lock->outcome = WAITING;
     lock->reason = "not answered yet";
     char problem[MESSAGE_BYTES];
-    size_t longest = terms->leads ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES;
+    size_t longest = terms->leads && !terms->of_round ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES;
     bool valid = take_key(lock->terms.key, key, longest, problem) && check_times(terms, problem);
 
     release_kept(&lock->terms);
@@ -83,7 +82,7 @@ static struct terms make_terms(bool leads, double wait, double lease, double lim
 
 ticketing_lock *ticketing_ask(ticketing *client, const char *key, double wait, double lease) {
     struct terms terms = make_terms(false, wait, lease, TICKETING_FOREVER);
-    return request_lock(client, key, &terms, false);
+    return request_lock(client, key, &terms);
 }
 
 ticketing_lock *ticketing_lead(ticketing *client, const char *name, double wait, double lease) {
@@ -93,5 +92,5 @@ ticketing_lock *ticketing_lead(ticketing *client, const char *name, double wait,
 ticketing_lock *ticketing_lead_with_limit(ticketing *client, const char *name, double wait, double lease,
                                           double limit) {
     struct terms terms = make_terms(true, wait, lease, limit);
-    return request_lock(client, name, &terms, false);
+    return request_lock(client, name, &terms);
 }

@@ -51,8 +51,12 @@ static void fuzz_reply(struct connection *connection, unsigned choice, struct sp
 static void fuzz_caller(struct told *told, unsigned choice) {
     bool leads = choice & 1;
     if (!told->hold)
-        start_hold(told,
-                   (struct terms){"k", choice & 2 ? 5 : 0, 3, leads && choice & 4 ? 2 : NEVER, leads, choice & 8});
+        start_hold(told, (struct terms){.key = "k",
+                                        .wait = choice & 2 ? 5 : 0,
+                                        .lease = 3,
+                                        .limit = leads && choice & 4 ? 2 : NEVER,
+                                        .leads = leads,
+                                        .default_lease = choice & 8});
     else if (choice % 4 == 0)
         hold_cancel(told->hold, now);
     else if (choice % 4 == 1)

@@ -1,5 +1,5 @@
 /* Runs tests in processes of their own, all at once, because most of them mainly wait. Each gets a client, a rival
- * client, and a key. They use a real server, or the stand-in if TEST_IN_MEMORY is set. */
+ * client, and two keys. They use a real server, or the stand-in if TEST_IN_MEMORY is set. */
 #include "../test.h"
 
 #include <stdbool.h>
@@ -18,7 +18,7 @@ struct test {
     while (!(condition)) sleep_ms(5)
 
 static ticketing *locks, *rival;
-static char key[64];
+static char key[64], other_key[80];
 
 /* A forked process cannot free what the threads of its parent had, and nothing can be freed after OpenSSL's cleanup. */
 static bool leaks_by_design;
@@ -53,10 +53,6 @@ static inline bool is_taken(ticketing_lock *(*ask)(ticketing *, const char *, do
 
 static inline void expect_free(const char *name) { ticketing_release(granted(ticketing_ask(rival, name, 60, 30))); }
 
-static inline void expect_no_leader(const char *name) {
-    ticketing_release(granted(ticketing_lead(rival, name, 60, 30)));
-}
-
 static inline void expect_success(pid_t child) {
     int status;
     CHECK(waitpid(child, &status, 0) == child && status == 0);
@@ -65,6 +61,7 @@ static inline void expect_success(pid_t child) {
 static inline void run_test(const struct test *test) {
     alarm(90);
     snprintf(key, sizeof key, "c-%d-%ld", (int)getpid(), (long)time(NULL));
+    snprintf(other_key, sizeof other_key, "%s-other", key);
     locks = open_client();
     rival = in_memory() ? locks : ticketing_open();
     test->run();

@@ -65,7 +65,6 @@ static void closing_while_threads_work(void) {
         ticketing_release(anchor);
     }
     expect_free(key);
-    expect_no_leader(key);
 }
 
 static void freeing_releases_all_but_what_is_left(void) {
@@ -92,13 +91,24 @@ static void a_refused_lock_has_no_time_left(void) {
     ticketing_release(held);
 }
 
+static void locks_and_leads_share_one_queue(void) {
+    ticketing_lock *first = take(key);
+    ticketing_lock *second = ticketing_lead(locks, key, 60, 200), *third = ticketing_ask(locks, key, 60, 200);
+    CHECK(is_taken(ticketing_lead, key) && ticketing_release(first) == TICKETING_RELEASED);
+    granted(second);
+    ticketing_lock *nested = ticketing_ask(locks, key, 0.05, 30);
+    CHECK(ticketing_wait(nested) == TICKETING_TIMEOUT && strstr(ticketing_reason(nested), "not reentrant"));
+    ticketing_release(nested);
+    CHECK(ticketing_release(second) == TICKETING_RELEASED && ticketing_release(granted(third)) == TICKETING_RELEASED);
+}
+
 static void count_call(void *calls) { ++*(int *)calls; }
 
 static void every_callback_is_called_once(void) {
     int calls[4] = {0};
     ticketing *client = open_client();
     ticketing_lock *lock = granted(ticketing_ask(client, key, 60, 200));
-    ticketing_lock *lead = granted(ticketing_lead(client, key, 60, 200));
+    ticketing_lock *lead = granted(ticketing_lead(client, other_key, 60, 200));
     ticketing_add_on_end(lock, count_call, &calls[0]);
     ticketing_add_on_end(lock, NULL, NULL);
     ticketing_add_on_end(lock, count_call, &calls[1]);
@@ -229,6 +239,7 @@ int main(void) {
         TEST(freeing_releases_all_but_what_is_left),
         TEST(the_stand_in_ends_a_lease),
         TEST(a_refused_lock_has_no_time_left),
+        TEST(locks_and_leads_share_one_queue),
         TEST(every_callback_is_called_once),
         TEST(a_callback_that_calls_the_library_aborts),
         TEST(options_override_the_environment),

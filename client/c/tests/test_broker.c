@@ -2,6 +2,7 @@
 #include "bare.h"
 
 static const struct terms lock_terms = {.key = "k", .wait = 100, .lease = 60, .limit = NEVER};
+static const struct terms lead_terms = {.key = "k", .wait = NEVER, .lease = 30, .limit = NEVER, .leads = true};
 
 /* Removes the first request from the output, and returns its header. */
 static const char *next_request(struct connection *connection) {
@@ -136,7 +137,7 @@ static void a_standby_gives_up_only_if_every_node_refuses_it(void) {
     for (int all_refuse = 0; all_refuse <= 1; all_refuse++) {
         struct told told;
         start_broker("127.0.0.1,127.0.0.2");
-        start_hold(&told, (struct terms){.key = "k", .wait = NEVER, .lease = 30, .limit = NEVER, .leads = true});
+        start_hold(&told, lead_terms);
         for (int second = 0; second < 300; second++) {
             for (struct connection *connection; (connection = connection_in(CONNECTION_NEW)); step()) {
                 bool refused = all_refuse || strcmp(connection->target, "127.0.0.1") == 0;
@@ -182,21 +183,103 @@ static void a_release_overtakes_a_release_at_close(void) {
     finish(&told);
 }
 
-static void each_key_of_an_exiting_lead_is_released_at_close(void) {
+/* Returns the header of the next request that is no ping, which must have this operation. */
+static const char *expect_request(struct connection *connection, char operation) {
+    const char *header = next_request(connection);
+    while (*header == 'P') header = next_request(connection);
+    CHECK(*header == operation);
+    return header;
+}
+
+static uint64_t owner_of_next(struct connection *connection, char operation) {
+    return read_big_endian(expect_request(connection, operation) + 8, 8);
+}
+
+static void expect_only_pings(struct connection *connection) {
+    while (connection->output.size > 0) CHECK(*next_request(connection) == 'P');
+}
+
+/* Lets time pass while the server shows that it is alive. */
+static void pass_connected(struct connection *connection, int seconds) {
+    for (int i = 0; i < seconds; i++) {
+        pass(1);
+        answer(connection, OP_PONG, 0, 0, 0, 0);
+    }
+}
+
+/* Starts a broker, and has a lead granted with the token 7. */
+static struct connection *start_leading(struct told *told) {
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, FEATURE_LEAD);
+    start_hold(told, lead_terms);
+    answer(connection, OP_GRANTED, 0, 999, owner_of_next(connection, 'D'), 7);
+    CHECK(told->token == 7 && connection->output.size == 0);
+    return connection;
+}
+
+static void a_standby_asks_again_after_ten_minutes_with_its_age(void) {
     struct told told;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_RELEASE_AT_CLOSE);
-    start_hold(&told, (struct terms){.key = "k", .wait = 100, .lease = 6, .limit = NEVER, .leads = true});
-    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 7);
-    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 8);
-    answer(connection, OP_RELEASED, 0, 0, next_owner(connection), 7);
-    hold_release_at_close(told.hold, now);
-    answer(connection, OP_NOTED, 0, 0, next_owner(connection), 8);
-    pass(2);
-    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 9);
-    CHECK(*next_request(connection) == 'R');
-    const char *note = next_request(connection);
-    CHECK(*note == 'C' && read_big_endian(note + 16, 8) == 9 && told.outcome == TICKETING_GRANTED);
+    struct connection *connection = accept_connection(1, FEATURE_LEAD);
+    start_hold(&told, lead_terms);
+    for (uint64_t age = 0; age <= 4200000; age += 600000) {
+        const char *request = expect_request(connection, 'D');
+        CHECK(read_big_endian(request + 4, 4) == 600000 && read_big_endian(request + 20, 4) == age);
+        pass_connected(connection, 600);
+        answer(connection, OP_TIMEOUT, 0, 0, read_big_endian(request + 8, 8), 0);
+    }
+    finish(&told);
+}
+
+static void a_wait_that_ends_between_two_requests_is_a_timeout(void) {
+    struct told told;
+    struct terms terms = lead_terms;
+    terms.wait = 0.05;
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, FEATURE_LEAD);
+    start_hold(&told, terms);
+    answer(connection, OP_TIMEOUT, 0, 0, owner_of_next(connection, 'D'), 0);
+    CHECK(told.outcome == -1);
+    pass(0.051);
+    CHECK(told.outcome == TICKETING_TIMEOUT && connection->output.size == 0);
+    finish(&told);
+}
+
+static void an_extension_passes_a_full_connection_and_the_waiters_for_its_key(void) {
+    struct told lead, waiters[3];
+    struct connection *connection = start_leading(&lead);
+    for (int i = 0; i < 3; i++) start_hold(&waiters[i], lock_terms);
+    connection->output.size = 0;
+    pass_connected(connection, 10);
+    double first_deadline = lead.deadline;
+    answer(connection, OP_GRANTED, 0, 0, owner_of_next(connection, 'X'), 7);
+    CHECK(lead.deadline > first_deadline + 9 && connection->in_flight == 2);
+    CHECK(lead.hold->held.deadline == lead.deadline && lead.hold->listener.holds_until == lead.deadline);
+    for (int i = 0; i < 3; i++) free_hold(&waiters[i]);
+    finish(&lead);
+}
+
+static void an_unanswered_extension_is_repeated_and_never_taken_back(void) {
+    struct told told;
+    struct connection *connection = start_leading(&told);
+    pass_connected(connection, 30);
+    uint64_t first = owner_of_next(connection, 'X'), second = owner_of_next(connection, 'X');
+    CHECK(first != second && told.outcome == TICKETING_NOT_HELD && !broker_has_requests(&broker));
+    answer(connection, OP_GRANTED, 0, 0, second, 7);
+    expect_only_pings(connection);
+    hold_release(told.hold, now);
+    CHECK(read_big_endian(expect_request(connection, 'R') + 16, 8) == 7);
+    finish(&told);
+}
+
+static void the_lock_of_a_round_needs_a_server_that_knows_leads(void) {
+    struct told told;
+    struct terms terms = lock_terms;
+    terms.of_round = true;
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, FEATURE_AGE);
+    start_hold(&told, terms);
+    CHECK(told.outcome == TICKETING_INVALID && connection->output.size == 0);
     finish(&told);
 }
 
@@ -236,7 +319,11 @@ int main(void) {
     RUN_AND_COUNT(passed, a_standby_gives_up_only_if_every_node_refuses_it());
     RUN_AND_COUNT(passed, an_older_server_gets_no_release_at_close());
     RUN_AND_COUNT(passed, a_release_overtakes_a_release_at_close());
-    RUN_AND_COUNT(passed, each_key_of_an_exiting_lead_is_released_at_close());
+    RUN_AND_COUNT(passed, a_standby_asks_again_after_ten_minutes_with_its_age());
+    RUN_AND_COUNT(passed, a_wait_that_ends_between_two_requests_is_a_timeout());
+    RUN_AND_COUNT(passed, an_extension_passes_a_full_connection_and_the_waiters_for_its_key());
+    RUN_AND_COUNT(passed, an_unanswered_extension_is_repeated_and_never_taken_back());
+    RUN_AND_COUNT(passed, the_lock_of_a_round_needs_a_server_that_knows_leads());
     RUN_AND_COUNT(passed, a_search_for_the_leader_logs_only_its_first_connection());
     printf("%d passed, 0 failed\n", passed);
 }

@@ -18,7 +18,7 @@ static const bool has_thread_sanitizer = false;
 
 static void row_fork(void) {
     if (has_thread_sanitizer) return; /* It cannot start a thread in the fork of a process that has threads. */
-    ticketing_lock *held = take(key), *lead = granted(ticketing_lead(locks, key, 60, 200));
+    ticketing_lock *held = take(key), *lead = granted(ticketing_lead(locks, other_key, 60, 200));
     ticketing_lock *asked = ticketing_ask(locks, key, 60, 30);
     int ended = 0;
     ticketing_add_on_end(lead, note, &ended);
@@ -116,14 +116,14 @@ static void exit_with_locks(void) {
     locks = ticketing_open();
     rival = ticketing_open();
     held_at_exit = take(key);
-    granted(ticketing_lead(locks, key, 60, 200));
+    granted(ticketing_lead(locks, other_key, 60, 200));
     ticketing_ask(locks, key, 60, 200); /* This waiter must not inherit the key. */
 }
 
 static void row_exit(void) {
     run_program(exit_with_locks);
     expect_free(key);
-    expect_no_leader(key);
+    expect_free(other_key);
 }
 
 static void row_exit_flushes_files_first(void) { expect_no_lost_update(key); }
@@ -344,7 +344,7 @@ static void row_close(void) {
     int threads = count_entries("/proc/self/task"), descriptors = count_entries("/proc/self/fd"), ended = 0;
     char left_key[80];
     snprintf(left_key, sizeof left_key, "%s-left", key);
-    ticketing_lock *held = take(key), *left = take(left_key), *lead = granted(ticketing_lead(locks, key, 60, 200));
+    ticketing_lock *held = take(key), *left = take(left_key), *lead = granted(ticketing_lead(locks, other_key, 60, 200));
     ticketing_lock *asked = ticketing_ask(locks, key, 60, 200);
     pthread_t thread;
     void *result;
@@ -359,7 +359,7 @@ static void row_close(void) {
     expect_loss(held);
     expect_loss(lead);
     CHECK(ticketing_left(left) > 0 && ticketing_release(left) == TICKETING_UNCONFIRMED);
-    CHECK(!is_taken(ticketing_ask, key) && !is_taken(ticketing_lead, key) && is_taken(ticketing_ask, left_key));
+    CHECK(!is_taken(ticketing_ask, key) && !is_taken(ticketing_lead, other_key) && is_taken(ticketing_ask, left_key));
     CHECK(count_entries("/proc/self/fd") == descriptors);
     EVENTUALLY(count_entries("/proc/self/task") <= threads);
 }

@@ -104,6 +104,20 @@ static void a_cancelled_job_counts_as_failed(void) {
     CHECK(run_on(rival) == TICKETING_ONCE_RAN);
 }
 
+static int succeed(const ticketing_run *run, void *unused) {
+    (void)unused;
+    return run->token == 0;
+}
+
+static void the_longest_name_leaves_room_for_the_lead_of_its_round(void) {
+    char name[101] = "", lead_key[129];
+    memset(name, 'x', 100);
+    memcpy(name, key, strlen(key));
+    CHECK(ticketing_once(locks, name, &options, succeed, NULL).outcome == TICKETING_ONCE_RAN);
+    snprintf(lead_key, sizeof lead_key, "%s@2100-01-01T00:00:00Z#lead.1", name);
+    CHECK(is_taken(ticketing_ask, lead_key));
+}
+
 static void errors_are_no_skips(void) {
     CHECK(ticketing_once(locks, key, NULL, count_run, NULL).outcome == TICKETING_ONCE_INVALID);
     CHECK(ticketing_once(locks, key, &options, NULL, NULL).outcome == TICKETING_ONCE_INVALID);
@@ -122,6 +136,7 @@ int main(void) {
         TEST(a_lost_lead_is_reported),
         TEST(a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too),
         TEST(a_cancelled_job_counts_as_failed),
+        TEST(the_longest_name_leaves_room_for_the_lead_of_its_round),
         TEST(errors_are_no_skips),
     };
     return RUN(tests);

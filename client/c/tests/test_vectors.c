@@ -13,7 +13,7 @@ static bool holds(struct buffer *buffer, const char *name) {
 static bool encodes_request(void) {
     struct buffer out = {0};
     if (is("op", "acquire"))
-        append_acquire(&out, text("key_hex"), number("owner"), (uint32_t)number("wait_ms"),
+        append_acquire(&out, OP_ACQUIRE, text("key_hex"), number("owner"), (uint32_t)number("wait_ms"),
                        (uint32_t)number("lease_ms"), (uint32_t)number("age_ms"));
     else if (is("op", "release"))
         append_release(&out, text("key_hex"), number("owner"), number("token"));

@@ -26,7 +26,8 @@ static double may_stand(const struct acquire *acquire, double now) {
 /* Returns a moment before which the lease cannot have ended, whatever the server's clock says. */
 static double deadline_of_grant(const struct acquire *acquire, uint32_t waited_millis, double now) {
     double waited = min_of(waited_millis / 1000.0, now - acquire->sent_at);
-    return acquire->sent_at + waited * 0.999 + acquire->grant.lease_millis / 1000.0 * 0.99 - deadline_margin;
+    uint32_t lease_millis = acquire->is_short ? STANDBY_LEASE_MILLIS : acquire->grant.lease_millis;
+    return acquire->sent_at + waited * 0.999 + lease_millis / 1000.0 * 0.99 - deadline_margin;
 }
 
 /* Reports whether the attempt before may still hold the key. */
@@ -60,23 +61,13 @@ INTERNAL void park(struct broker *broker, double now) {
     broker_wake_by(broker, broker->unsettled < 100 ? now : now + 0.01); /* A sweep looks at all of them. */
 }
 
-/* Forgets the longest lease and asks again, if it is too low for a standby and may have been raised. */
-static void maybe_ask_limit(struct connection *route, const struct acquire *acquire, double now) {
-    bool is_too_low = route->longest_lease_millis && route->longest_lease_millis < acquire->lead_lease_millis;
-    if (!is_too_low || route->limit_asked_at >= acquire->began) return;
-    route->longest_lease_millis = 0;
-    route->limit_asked_at = now;
-    append_ping(&route->output, FEATURES_OWNER);
-}
-
 /* Returns the connection on which an acquire may be sent now, or NULL. */
 static struct connection *choose_route(struct broker *broker, const struct acquire *acquire, double now) {
     if (broker->router.two_domains || is_recalling(broker, acquire)) return NULL;
     EACH (struct connection, route, &broker->router.connections, node) {
         if (!route->is_route) continue;
-        maybe_ask_limit(route, acquire, now);
         bool has_refused = acquire->refuser && acquire->refuser == hash_text(route->peer->address.text);
-        bool has_room = route->in_flight < route->welcome.max_in_flight;
+        bool has_room = acquire->operation == OP_EXTEND || route->in_flight < route->welcome.max_in_flight;
         if (now >= (has_refused ? acquire->ask_at : acquire->hop_at) && route->longest_lease_millis && has_room)
             return route;
         if (!has_room) broker->lacks_room = true;
@@ -90,67 +81,112 @@ static uint64_t draw_owner(const struct router *router, double now) {
     return owner ? owner : 1;
 }
 
+static void refuse_for_older_server(struct broker *broker, struct acquire *acquire, const char *address) {
+    char reason[MESSAGE_BYTES];
+    snprintf(reason, sizeof reason,
+             "the server at %s, or another node of its cluster, is older than 0.15.0, which a lead of this client "
+             "needs: upgrade all servers first",
+             address);
+    settle_acquire(broker, acquire, TICKETING_INVALID, reason);
+}
+
+static uint32_t age_of(const struct acquire *acquire, const struct connection *route, double now) {
+    double millis = (acquire->waited + (now - acquire->began)) * 1000;
+    if (acquire->operation == OP_LEAD) return (uint32_t)min_of(millis, UINT32_MAX);
+    return route->reads_age ? (uint32_t)min_of(millis, MAX_AGE_MILLIS) : 0;
+}
+
 static void send_acquire(struct broker *broker, struct acquire *acquire, struct connection *route, double now) {
+    if (acquire->needs_leads && !route->knows_leads) {
+        refuse_for_older_server(broker, acquire, route->peer->address.text);
+        return;
+    }
     struct grant *grant = &acquire->grant;
     if (acquire->shortest_lease_millis) {
         double longest = max_of(route->longest_lease_millis, acquire->shortest_lease_millis);
         grant->lease_millis = (uint32_t)min_of(grant->lease_millis, longest);
-    } else if (acquire->lead_lease_millis > route->longest_lease_millis) {
-        grant->lease_millis = acquire->lead_lease_millis;
     }
     uint32_t wait_millis = 0, age_millis = 0;
     if (acquire->wait > 0) {
-        double age = now - acquire->began;
-        wait_millis = millis_rounded_up(max_of(acquire->wait - age, 0.001));
-        if (route->reads_age && acquire->tells_age) age_millis = (uint32_t)min_of(age * 1000, MAX_AGE_MILLIS);
+        wait_millis = millis_rounded_up(max_of(acquire->wait - (now - acquire->began), 0.001));
+        age_millis = age_of(acquire, route, now);
     }
     if (grant->owner) acquire->hop_at = now + min_pause;
+    if (acquire->operation == OP_LEAD) acquire->hop_at = now + LEAD_ASK_EVERY;
     grant->owner = draw_owner(&broker->router, now);
     acquire->is_recalled = false;
     acquire->sent_at = route->wrote_at = now;
     acquire->due_at = now + wait_millis / 1000.0 + reply_patience; /* later than the next ping, which sweeps */
     acquire->connection = route;
-    route->in_flight++;
     table_add(&broker->in_flight, &acquire->by_owner, grant->owner, acquire);
-    append_acquire(&route->output, grant->key, grant->owner, wait_millis, grant->lease_millis, age_millis);
+    if (acquire->operation == OP_EXTEND) {
+        append_extend(&route->output, grant->key, grant->owner, grant->lease_millis, acquire->lead_owner);
+        return;
+    }
+    route->in_flight++;
+    append_acquire(&route->output, acquire->operation, grant->key, grant->owner, wait_millis, grant->lease_millis,
+                   age_millis);
 }
 
-INTERNAL struct acquire *broker_acquire(struct broker *broker, struct listener *listener,
-                                        const struct acquire_terms *terms, double now) {
+static struct acquire *new_acquire(struct listener *listener, const struct terms *terms, double now) {
     struct acquire *acquire = calloc(1, sizeof *acquire);
     if (!acquire) return NULL;
     acquire->listener = listener;
     memcpy(acquire->grant.key, terms->key, strnlen(terms->key, MAX_KEY_BYTES));
     acquire->grant.lease_millis = (uint32_t)millis_of(terms->lease);
-    acquire->shortest_lease_millis = (uint32_t)millis_of(terms->shortest_lease);
-    acquire->lead_lease_millis = (uint32_t)millis_of(terms->lead_lease);
-    acquire->tells_age = terms->tells_age;
-    acquire->wait = terms->wait;
+    if (terms->default_lease) acquire->shortest_lease_millis = (terms->leads ? MIN_LEAD_LEASE : MIN_LEASE) * 1000;
+    /* The other instances would skip a round whose lock this client has taken, and whose lead it cannot take. */
+    acquire->needs_leads = terms->leads || terms->of_round;
     acquire->began = now;
-    acquire->give_up_at = now + (terms->wait > 0 ? terms->wait : try_for);
     acquire->pause = min_pause;
+    return acquire;
+}
+
+static void start_acquire(struct broker *broker, struct acquire *acquire, double now) {
     list_append(&broker->acquires, &acquire->node, acquire);
     broker->unsettled++;
-
     struct connection *route = broker->any_parked ? NULL : choose_route(broker, acquire, now);
     if (route)
         send_acquire(broker, acquire, route, now);
     else
         park(broker, now);
+}
+
+INTERNAL struct acquire *broker_acquire(struct broker *broker, struct listener *listener, const struct terms *terms,
+                                        double wait, double waited, double now) {
+    struct acquire *acquire = new_acquire(listener, terms, now);
+    if (!acquire) return NULL;
+    acquire->operation = terms->leads ? OP_LEAD : OP_ACQUIRE;
+    acquire->wait = wait;
+    acquire->waited = waited;
+    acquire->give_up_at = now + (wait > 0 ? wait : try_for);
+    start_acquire(broker, acquire, now);
     return acquire;
+}
+
+/* An extension has no wait, so it stands behind no parked acquire of its key. */
+INTERNAL struct acquire *broker_extend(struct broker *broker, struct listener *listener, const struct terms *terms,
+                                       const struct grant *lead, double now) {
+    struct acquire *extension = new_acquire(listener, terms, now);
+    if (!extension) return NULL;
+    extension->operation = OP_EXTEND;
+    extension->lead_owner = lead->owner;
+    extension->give_up_at = lead->deadline;
+    start_acquire(broker, extension, now);
+    return extension;
 }
 
 static void leave_flight(struct broker *broker, struct acquire *acquire) {
     table_remove(&broker->in_flight, &acquire->by_owner);
-    acquire->connection->in_flight--;
+    if (acquire->operation != OP_EXTEND) acquire->connection->in_flight--;
     acquire->connection = NULL;
 }
 
 /* Takes back what an attempt may have been granted. An unsettled acquire is sent again after that. */
 static void lose_attempt(struct broker *broker, struct acquire *acquire, uint64_t token, const char *reason,
                          double now) {
-    take_back(broker, &acquire->grant, token, may_stand(acquire, now), now);
-    acquire->is_recalled = true;
+    acquire->is_recalled = acquire->operation != OP_EXTEND;
+    if (acquire->is_recalled) take_back(broker, &acquire->grant, token, may_stand(acquire, now), now);
     acquire->refuser = 0;
     if (!acquire->settled) set_reason(acquire, reason);
     park(broker, now);
@@ -160,6 +196,10 @@ static void abandon_acquire(struct broker *broker, struct acquire *acquire, tick
     settle_acquire(broker, acquire, outcome, NULL);
     if (!acquire->connection) {
         park(broker, now); /* Later acquires of its key may have waited for it. */
+        return;
+    }
+    if (acquire->operation == OP_EXTEND) {
+        leave_flight(broker, acquire);
         return;
     }
     append_release(&acquire->connection->output, acquire->grant.key, acquire->grant.owner, WITHDRAWAL_TOKEN);
@@ -179,13 +219,16 @@ static void pause_acquire(struct broker *broker, struct acquire *acquire, const 
     if (millis == 0) acquire->pause = min_of(2 * acquire->pause, max_pause);
     double room = max_of(0, min_of(min_of(pause, max_pause), acquire->give_up_at - now - pause));
     acquire->ask_at = now + pause + random_fraction(&broker->router) * room / 2;
+    if (acquire->operation == OP_LEAD) acquire->ask_at = max_of(acquire->ask_at, acquire->hop_at);
     acquire->refuser = hash_text(refuser);
 }
 
 static void handle_grant(struct broker *broker, struct acquire *acquire, const struct reply *reply, double now) {
-    double deadline = deadline_of_grant(acquire, reply->millis, now);
-    if (acquire->settled || now >= deadline) {
-        lose_attempt(broker, acquire, reply->token, "the grant came too late to be used, and was given back", now);
+    bool is_extension = acquire->operation == OP_EXTEND;
+    acquire->is_short = acquire->operation == OP_LEAD && reply->millis >= STANDBY_AFTER_MILLIS;
+    double deadline = deadline_of_grant(acquire, is_extension ? 0 : reply->millis, now);
+    if (!is_extension && (acquire->settled || now >= deadline)) {
+        lose_attempt(broker, acquire, reply->token, LATE_GRANT, now);
         return;
     }
     acquire->grant.token = reply->token;
@@ -198,7 +241,9 @@ static void handle_error(struct broker *broker, struct acquire *acquire, const c
                          double now) {
     char reason[MESSAGE_BYTES];
     snprintf(reason, sizeof reason, "%s says: %.*s", address, (int)reply->text.size, reply->text.bytes);
-    if (reply->code < CODE_INVALID_KEY || reply->code > CODE_INVALID_OWNER) { /* Nothing is known after a new code. */
+    bool is_final = reply->code >= CODE_INVALID_KEY && reply->code <= CODE_INVALID_OWNER;
+    if (acquire->operation == OP_EXTEND) is_final = reply->code != CODE_INDETERMINATE;
+    if (!is_final) { /* Nothing is known of an acquire after a new code. */
         lose_attempt(broker, acquire, RECALL_TOKEN, reason, now);
         pause_acquire(broker, acquire, address, 0, now);
     } else if (!acquire->settled) {
@@ -216,6 +261,8 @@ INTERNAL void acquire_answered(struct broker *broker, struct acquire *acquire, c
     } else if (!acquire->settled && reply->operation == OP_TIMEOUT) {
         acquire->result.left = reply->millis / 1000.0;
         settle_acquire(broker, acquire, TICKETING_TIMEOUT, NULL);
+    } else if (!acquire->settled && acquire->needs_leads && reply->code == BUSY_OLDER_NODE) {
+        refuse_for_older_server(broker, acquire, address);
     } else if (!acquire->settled) {
         char reason[MESSAGE_BYTES];
         snprintf(reason, sizeof reason, "%s: %s", address, busy_reason(reply->code));
@@ -231,6 +278,9 @@ static void watch_reply(struct broker *broker, struct acquire *acquire, double n
     bool has_other_route = broker->router.routes > (acquire->connection->is_route ? 1U : 0U);
     if (now < due) {
         broker_wake_by(broker, due);
+    } else if (acquire->operation == OP_EXTEND) {
+        leave_flight(broker, acquire);
+        lose_attempt(broker, acquire, RECALL_TOKEN, "the server did not answer", now);
     } else if (!acquire->settled) {
         acquire->result.left = may_stand(acquire, now);
         abandon_acquire(broker, acquire, TICKETING_UNKNOWN, now);

@@ -7,6 +7,7 @@ static void take_features(struct connection *connection, uint64_t features) {
     connection->reads_age = (features & FEATURE_AGE) != 0;
     connection->takes_notes = (features & FEATURE_RELEASE_AT_CLOSE) != 0;
     connection->offers_nodes = (features & FEATURE_NODES) != 0;
+    connection->knows_leads = (features & FEATURE_LEAD) != 0;
     if (!connection->serves) return; /* A node that is still joining may not know the longest lease. */
     uint32_t longest = (uint32_t)(features >> 32);
     connection->longest_lease_millis = longest ? longest : MAX_LEASE * 1000;
@@ -78,7 +79,7 @@ static void sweep(struct broker *broker, double now) {
 static void tell_acquire(struct broker *broker, struct acquire *acquire, double now) {
     if (acquire->listener)
         acquire->listener->acquire_settled(acquire->listener, acquire, now);
-    else if (acquire->result.outcome == TICKETING_GRANTED)
+    else if (acquire->result.outcome == TICKETING_GRANTED && acquire->operation != OP_EXTEND)
         broker_release(broker, &acquire->grant, NULL, now);
     acquire->listener = NULL;
     list_remove(&broker->settled_acquires, &acquire->news);
@@ -88,7 +89,7 @@ static void tell_acquire(struct broker *broker, struct acquire *acquire, double 
 static void tell_release(struct broker *broker, struct release *release, double now) {
     list_remove(&broker->settled_releases, &release->node);
     if (release->listener)
-        release->listener->release_settled(release->listener, release, now);
+        release->listener->release_settled(release->listener, release);
     else if (broker->any_parked) /* An acquire may be waiting for this recall. */
         park(broker, now);
     free(release);
@@ -96,7 +97,6 @@ static void tell_release(struct broker *broker, struct release *release, double 
 
 INTERNAL void broker_advance(struct broker *broker, double now) {
     for (;;) {
-        /* Releases go first: "not held" ends a lead, and a grant in the same read must not extend that lead. */
         if (broker->settled_releases.first)
             tell_release(broker, broker->settled_releases.first->item, now);
         else if (broker->settled_acquires.first)

@@ -12,6 +12,9 @@
 
 enum { MAX_CLAIMS = 65536, MAX_OPEN_ATTEMPTS = 16 };
 
+#define LEAD_ASK_EVERY 0.1 /* the shortest time between two requests of one standby */
+#define LATE_GRANT "the grant came too late to be used, and was given back"
+
 /* What names a lock at the server. */
 struct grant {
     char key[MAX_KEY_BYTES + 1];
@@ -25,7 +28,7 @@ struct grant {
 struct result {
     ticketing_outcome outcome;
     bool misconfigured;
-    double left;  /* for how long somebody else may hold the key */
+    double left;  /* for how long somebody else's lease still runs */
     char *reason; /* NULL stands for the usual words of the outcome */
 };
 
@@ -37,20 +40,24 @@ struct listener {
     struct node node;   /* among the broker's listeners */
     double holds_until; /* the deadline of the key that it holds */
     void (*acquire_settled)(struct listener *, const struct acquire *, double now);
-    void (*release_settled)(struct listener *, struct release *, double now);
+    void (*release_settled)(struct listener *, const struct release *);
     double (*tick)(struct listener *, double now); /* Does what is due, and returns when to call it again. */
 };
 
 /* A request for a key, over all its attempts. It is parked, or in flight on `connection`, or settled. A settled acquire
- * stays in flight until its withdrawal is answered. */
+ * stays in flight until its withdrawal is answered.
+ *
+ * The extension of a lead is such a request too. It takes no key, so it is never withdrawn or recalled. */
 struct acquire {
     struct node node, news;
     struct entry by_owner, by_key;
     struct listener *listener;
     struct grant grant;             /* Its owner is that of the current attempt. */
     uint32_t shortest_lease_millis; /* The lease may be cut to the domain's longest, but not below this. 0: never. */
-    uint32_t lead_lease_millis;     /* See acquire_terms. */
-    bool tells_age;
+    enum request operation;
+    bool needs_leads;    /* It is not sent to a server that knows no leads. */
+    uint64_t lead_owner; /* of an extension: the owner of the lead */
+    double waited;       /* for how long the caller had waited before `began` */
     double wait, began, give_up_at;
 
     /* Of the current attempt. */
@@ -66,6 +73,7 @@ struct acquire {
     double pause;
 
     bool settled;
+    bool is_short;        /* The lead was granted only STANDBY_LEASE_MILLIS. */
     struct result result; /* Before the end, its reason is that of the attempt before. */
 };
 
@@ -80,12 +88,9 @@ struct attempts {
 /* A grant that is being given back, or an acquire that is being recalled. */
 struct release {
     struct node node; /* among the open releases, and then among the news */
-    struct node of_listener;
     struct entry by_owner;
     struct listener *listener;
     bool at_close;       /* The server is only to note it, and to release when the connection ends. */
-    bool shows_gap;      /* for the listener: "not held" means that it has lost its lock */
-    bool is_repeat;      /* for the listener: "not held" means the same, but only before the grant's deadline */
     struct grant grant;  /* For a recall its token is RECALL_TOKEN. */
     uint64_t connection; /* the ID of the connection that carries the current attempt, or 0 */
     double retry_at, give_up_at;
@@ -128,17 +133,13 @@ INTERNAL void broker_free(struct broker *);
 
 /* acquires.c */
 
-struct acquire_terms {
-    const char *key;
-    double wait, lease;
-    double shortest_lease; /* to which the lease may be cut; 0 if it is never cut */
-    bool tells_age;
-    /* The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now. */
-    double lead_lease;
-};
+/* Asks for a lock or a lead. `wait` replaces that of the terms. Returns NULL without memory. */
+INTERNAL struct acquire *broker_acquire(struct broker *, struct listener *, const struct terms *, double wait,
+                                        double waited, double now);
 
-/* Returns NULL without memory. */
-INTERNAL struct acquire *broker_acquire(struct broker *, struct listener *, const struct acquire_terms *, double now);
+/* Asks for a new lease of a lead, until the deadline of its grant. Returns NULL without memory. */
+INTERNAL struct acquire *broker_extend(struct broker *, struct listener *, const struct terms *,
+                                       const struct grant *lead, double now);
 
 /* Gives up an acquire without telling its listener. A grant that still comes is given back. */
 INTERNAL void broker_cancel(struct broker *, struct acquire *, double now);

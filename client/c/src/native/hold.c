@@ -21,14 +21,6 @@ INTERNAL void hold_drop_key(struct hold *hold, double now) {
     forget_key(hold);
 }
 
-INTERNAL struct release *hold_give_back(struct hold *hold, const struct grant *grant, bool shows_gap, double now) {
-    struct release *release = broker_release(hold->broker, grant, &hold->listener, now);
-    if (!release) return NULL;
-    release->shows_gap = shows_gap;
-    list_append(&hold->releases, &release->of_listener, release);
-    return release;
-}
-
 INTERNAL void hold_refuse(struct hold *hold, const struct result *result, double now) {
     hold->phase = DONE;
     stop_asking(hold, now);
@@ -42,10 +34,10 @@ INTERNAL void hold_lose(struct hold *hold, const char *reason, double now) {
     hold->holder->ended(hold->context, TICKETING_NOT_HELD, reason);
 }
 
-INTERNAL void hold_ask(struct hold *hold, const struct acquire_terms *terms, double now) {
+INTERNAL void hold_await(struct hold *hold, struct acquire *acquire, double now) {
     hold->ask_at = NEVER;
-    hold->acquire = broker_acquire(hold->broker, &hold->listener, terms, now);
-    if (hold->acquire) return;
+    hold->acquire = acquire;
+    if (acquire) return;
     if (hold->phase == ASKING)
         hold_refuse(hold, &(struct result){.outcome = TICKETING_BUSY, .reason = "no memory"}, now);
     else
@@ -75,27 +67,14 @@ static void take_acquire(struct listener *listener, const struct acquire *acquir
     broker_wake_by(hold->broker, tick_hold(listener, now));
 }
 
-/* Ends the release when it is known that the hold was lost, or when no answer can show that any more. */
-static void maybe_finish(struct hold *hold) {
-    EACH (struct release, release, &hold->releases, of_listener) {
-        if (release->shows_gap && hold->release_outcome != TICKETING_NOT_HELD) return;
-    }
+static void finish_release(struct hold *hold, ticketing_outcome outcome) {
+    hold->release = NULL;
     hold->phase = DONE;
-    hold->holder->ended(hold->context, hold->release_outcome, NULL);
+    hold->holder->ended(hold->context, outcome, NULL);
 }
 
-static void take_release(struct listener *listener, struct release *release, double now) {
-    struct hold *hold = (struct hold *)listener;
-    list_remove(&hold->releases, &release->of_listener);
-    if (hold->phase == HOLDING) {
-        lead_release_settled(hold, release, now);
-    } else if (hold->phase == RELEASING) {
-        bool is_last_key = release->grant.owner == hold->held.owner;
-        bool shows_gap = release->shows_gap || (release->is_repeat && now < release->grant.deadline);
-        if (is_last_key || (shows_gap && release->outcome == TICKETING_NOT_HELD))
-            hold->release_outcome = release->outcome;
-        maybe_finish(hold);
-    }
+static void take_release(struct listener *listener, const struct release *release) {
+    finish_release((struct hold *)listener, release->outcome);
 }
 
 INTERNAL struct hold *hold_start(struct broker *broker, const struct terms *terms, const struct holder *holder,
@@ -109,7 +88,7 @@ INTERNAL struct hold *hold_start(struct broker *broker, const struct terms *term
     hold->terms = terms;
     hold->holder = holder;
     hold->context = context;
-    hold->ask_at = now;
+    hold->began = now;
     hold->wait_until = now + terms->wait;
     hold->limit_at = NEVER;
     list_append(&broker->listeners, &hold->listener.node, &hold->listener);
@@ -118,10 +97,9 @@ INTERNAL struct hold *hold_start(struct broker *broker, const struct terms *term
         char reason[] = "this program waits for or holds 65536 locks already";
         hold_refuse(hold, &(struct result){.outcome = TICKETING_BUSY, .reason = reason}, now);
     } else if (terms->leads) {
-        lead_tick(hold, now);
+        lead_ask(hold, now);
     } else {
-        double shortest = terms->default_lease ? MIN_LEASE : 0;
-        hold_ask(hold, &(struct acquire_terms){terms->key, terms->wait, terms->lease, shortest, true, 0}, now);
+        hold_await(hold, broker_acquire(broker, &hold->listener, terms, terms->wait, 0, now), now);
     }
     return hold;
 }
@@ -138,11 +116,10 @@ INTERNAL void hold_release(struct hold *hold, double now) {
         hold_drop_key(hold, now);
     } else if (hold->phase == HOLDING) {
         hold->phase = RELEASING;
-        hold->release_outcome = TICKETING_UNCONFIRMED;
         stop_asking(hold, now);
-        hold_give_back(hold, &hold->held, true, now);
+        hold->release = broker_release(hold->broker, &hold->held, &hold->listener, now);
         forget_key(hold);
-        maybe_finish(hold);
+        if (!hold->release) finish_release(hold, TICKETING_UNCONFIRMED);
     }
 }
 
@@ -152,14 +129,13 @@ INTERNAL void hold_leave_to_lease(struct hold *hold, double now) {
 }
 
 INTERNAL void hold_release_at_close(struct hold *hold, double now) {
-    hold->releases_at_close = true;
     if (hold->held.token) broker_release_at_close(hold->broker, &hold->held, now);
 }
 
 INTERNAL void hold_free(struct hold *hold, double now) {
     stop_asking(hold, now);
     if (!hold->left_to_lease) hold_drop_key(hold, now);
-    EACH (struct release, release, &hold->releases, of_listener) release->listener = NULL;
+    if (hold->release) hold->release->listener = NULL;
     list_remove(&hold->broker->listeners, &hold->listener.node);
     hold->broker->listener_count--;
     free(hold);

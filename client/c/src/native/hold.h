@@ -1,14 +1,13 @@
-/* One lock or lead at the broker, from its request to its release. A lead holds two keys hand over hand, as "The rule
- * of a lead" in the manual describes.
+/* One lock or lead at the broker, from its request to its release. A lead is a lock that its holder extends.
  *
  *     phase     event                                         next phase
  *     --------  --------------------------------------------  ----------
- *     ASKING    the grant; for a lead, that of both keys      HOLDING
+ *     ASKING    the grant of a full lease                     HOLDING
  *               a refusal, or the caller gives up             DONE
- *     HOLDING   the deadline passes, or a lead has a gap      LOST
+ *     HOLDING   the deadline passes, or an extension fails    LOST
  *               the caller releases                           RELEASING
  *     LOST      the caller releases                           DONE
- *     RELEASING all releases that matter are settled          DONE
+ *     RELEASING the release is settled                        DONE
  *
  * A lost lead keeps its key until the caller releases it or the limit comes, because the work may still run. */
 #ifndef TICKETING_HOLD_H
@@ -33,19 +32,16 @@ struct hold {
     void *context;
     enum phase phase;
     bool left_to_lease;
-    bool releases_at_close;
     struct acquire *acquire; /* At most one is under way. */
     struct grant held;       /* Its token is 0 if no key is held. */
-    struct list releases;    /* that are under way, and whose answers this hold wants */
-    uint64_t token;          /* the fencing token, which a lead keeps */
+    struct release *release; /* whose answer a hold that is RELEASING waits for */
     double deadline;
-    ticketing_outcome release_outcome; /* what the answers so far say, while it is RELEASING */
 
     /* Of a lead. */
-    int index;     /* of the key that is held, or else of the key to wait for */
-    double ask_at; /* when the next acquire is due */
-    double wait_until;
+    double began, wait_until;
+    double ask_at; /* when the next request is due: an extension if a key is held */
     double limit_at;
+    struct result refusal; /* The caller gets it if the wait ends before the next request. */
 };
 
 /* hold.c */
@@ -59,7 +55,7 @@ INTERNAL void hold_cancel(struct hold *, double now);
 INTERNAL void hold_release(struct hold *, double now);
 INTERNAL void hold_leave_to_lease(struct hold *, double now);
 
-/* Has the key released when this process has ended, and so each later key of a lead. The hold goes on as before. */
+/* Has the key released when this process has ended. The hold goes on as before. */
 INTERNAL void hold_release_at_close(struct hold *, double now);
 
 /* Gives back what the hold has or still gets, unless it was left to its lease. The holder is told nothing more. */
@@ -67,7 +63,8 @@ INTERNAL void hold_free(struct hold *, double now);
 
 /* These are for lead.c. */
 
-INTERNAL void hold_ask(struct hold *, const struct acquire_terms *, double now);
+/* Takes the request that the broker has just made. NULL stands for no memory. */
+INTERNAL void hold_await(struct hold *, struct acquire *, double now);
 INTERNAL void hold_refuse(struct hold *, const struct result *, double now);
 INTERNAL void hold_lose(struct hold *, const char *reason, double now);
 INTERNAL void hold_keep(struct hold *, const struct grant *);
@@ -75,16 +72,11 @@ INTERNAL void hold_keep(struct hold *, const struct grant *);
 /* Releases the key that is held, if any, and does not wait for the answer. */
 INTERNAL void hold_drop_key(struct hold *, double now);
 
-/* Releases a grant, and has the answer told. If `shows_gap` is true, "not held" means that the hold was lost. */
-INTERNAL struct release *hold_give_back(struct hold *, const struct grant *, bool shows_gap, double now);
-
 /* lead.c */
 
+INTERNAL void lead_ask(struct hold *, double now);
 INTERNAL double lead_tick(struct hold *, double now);
 INTERNAL void lead_acquire_settled(struct hold *, const struct acquire *, double now);
-
-/* Takes the answer to the release of an earlier key while the hold is HOLDING. */
-INTERNAL void lead_release_settled(struct hold *, const struct release *, double now);
 
 /* Ends a lead whose deadline has passed. */
 INTERNAL void lead_check_deadline(struct hold *, double now);

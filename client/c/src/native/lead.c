@@ -1,32 +1,15 @@
-/* The steps of a hold that is a lead: a candidate while it is ASKING, and the leader while it is HOLDING. */
+/* What a lead does beyond a lock: it asks until its wait ends, and extends its grant. */
 #include "hold.h"
 
-static const double candidate_pause = 0.01;   /* before a candidate asks again, unless it has met a leader */
-static const double max_candidate_wait = 120; /* in one acquire; the margin of a deadline grows with the wait */
-/* Before a longer wait, a candidate compares its full lease with the servers' limit. */
-static const double max_unchecked_wait = 1;
-
-static void ask_for_key(struct hold *hold, int index, double wait, double lease, double now) {
-    char key[MAX_KEY_BYTES + 1];
-    snprintf(key, sizeof key, "%.*s#lead.%c", MAX_LEAD_NAME_BYTES, hold->terms->key, index ? '1' : '0');
-    struct acquire_terms terms = {
-        .key = key,
-        .wait = wait,
-        .lease = lease,
-        .shortest_lease = hold->terms->default_lease ? MIN_LEAD_LEASE : 0,
-        .tells_age = hold->phase == HOLDING, /* so that the leader gets ahead of the candidates after a failover */
-    };
-    bool is_standby = hold->phase != HOLDING && wait > max_unchecked_wait;
-    if (is_standby && !hold->terms->default_lease) terms.lead_lease = hold->terms->lease;
-    hold_ask(hold, &terms, now);
-}
+/* The longest wait of one request. The margin of a deadline grows with the wait, and could use up a short lease. */
+static const double max_lead_wait = 600;
 
 static void lose_at_deadline(struct hold *hold, double now) {
     char reason[MESSAGE_BYTES] = "it was left to its lease, and the lease has ended";
     if (hold->deadline >= hold->limit_at) {
         snprintf(reason, sizeof reason, "it has reached its limit of %.10g s", hold->terms->limit);
     } else if (!hold->left_to_lease) {
-        snprintf(reason, sizeof reason, "the lease ended before the next one was granted");
+        snprintf(reason, sizeof reason, "the lease ended before it was extended");
         if (hold->broker->router.routes == 0)
             router_append_obstacles(&hold->broker->router, reason);
         else
@@ -38,7 +21,7 @@ static void lose_at_deadline(struct hold *hold, double now) {
 /* Returns when the key of a lost lead is released although its work may still run. That is at the limit. */
 static double release_at(const struct hold *hold) {
     bool keeps_key = hold->phase == LOST && hold->held.token && !hold->left_to_lease;
-    return keeps_key && hold->limit_at < hold->held.deadline ? hold->limit_at : NEVER;
+    return keeps_key ? hold->limit_at : NEVER;
 }
 
 INTERNAL void lead_check_deadline(struct hold *hold, double now) {
@@ -46,96 +29,79 @@ INTERNAL void lead_check_deadline(struct hold *hold, double now) {
     if (now >= release_at(hold)) hold_drop_key(hold, now);
 }
 
+INTERNAL void lead_ask(struct hold *hold, double now) {
+    double wait = min_of(hold->wait_until - now, max_lead_wait);
+    hold_await(hold, broker_acquire(hold->broker, &hold->listener, hold->terms, wait, now - hold->began, now), now);
+}
+
 INTERNAL double lead_tick(struct hold *hold, double now) {
     lead_check_deadline(hold, now);
-    if (now >= hold->ask_at && hold->phase == HOLDING) {
-        ask_for_key(hold, 1 - hold->index, hold->deadline - now, hold->terms->lease, now);
-    } else if (now >= hold->ask_at) {
-        double wait = min_of(max_of(hold->wait_until - now, 0.001), max_candidate_wait);
-        ask_for_key(hold, hold->index, hold->terms->wait > 0 ? wait : 0, CANDIDATE_LEASE, now);
+    if (now >= hold->ask_at) {
+        if (hold->held.token)
+            hold_await(hold, broker_extend(hold->broker, &hold->listener, hold->terms, &hold->held, now), now);
+        else if (now >= hold->wait_until)
+            hold_refuse(hold, &hold->refusal, now);
+        else
+            lead_ask(hold, now);
     }
     return min_of(hold->ask_at, hold->phase == HOLDING ? hold->deadline : release_at(hold));
 }
 
-/* Chooses where a candidate waits next, or gives up at the end of its wait. */
-static void retry_candidate(struct hold *hold, const struct result *refusal, double now) {
-    int refused_index = hold->held.token ? 1 - hold->index : hold->index;
-    hold_drop_key(hold, now);
-    if (now >= hold->wait_until) {
+/* Plans the next request of a standby, or gives up. `asked_at` is when the refused request was sent. */
+static void retry_standby(struct hold *hold, const struct result *refusal, double asked_at, double now) {
+    /* If only some nodes refuse this client, another node may still come back and serve it. */
+    bool is_locked_out = refusal->misconfigured && router_refused_everywhere(&hold->broker->router);
+    if (refusal->outcome == TICKETING_INVALID || is_locked_out || now >= hold->wait_until) {
         hold_refuse(hold, refusal, now);
-    } else if (refusal->outcome == TICKETING_TIMEOUT && refusal->left > CANDIDATE_LEASE) {
-        hold->index = refused_index;
-        hold->ask_at = now;
-    } else { /* Candidates in both queues would keep both keys held for ever. */
-        hold->index = 0;
-        hold->ask_at = now + candidate_pause;
+        return;
     }
+    hold_drop_key(hold, now);
+    hold->refusal = *refusal;
+    hold->refusal.reason = NULL; /* It is freed with its request. */
+    hold->ask_at = min_of(asked_at + LEAD_ASK_EVERY, hold->wait_until);
 }
 
-static void change_keys(struct hold *hold, const struct grant *grant, double now) {
-    hold_give_back(hold, &hold->held, hold->phase == HOLDING, now);
-    hold_keep(hold, grant);
-    if (hold->releases_at_close) broker_release_at_close(hold->broker, grant, now);
-    hold->index = 1 - hold->index;
-    /* Keys are also changed just before the limit: a key with under a second left would look like a candidate's. */
-    hold->ask_at = grant->deadline - grant->lease_millis / 1000.0 * 2 / 3;
+/* Begins or continues to lead. `granted` is the grant of a full lease. */
+static void lead_on(struct hold *hold, const struct grant *granted, double now) {
     if (hold->phase == ASKING) {
         hold->phase = HOLDING;
-        hold->token = grant->token;
         hold->limit_at = now + hold->terms->limit;
     }
-    hold->deadline = min_of(grant->deadline, hold->limit_at);
-    hold->holder->granted(hold->context, hold->token, hold->deadline);
+    hold->held.deadline = max_of(hold->held.deadline, granted->deadline);
+    hold->listener.holds_until = hold->held.deadline;
+    hold->ask_at = granted->deadline - granted->lease_millis / 1000.0 * 2 / 3;
+    hold->deadline = min_of(hold->held.deadline, hold->limit_at);
+    hold->holder->granted(hold->context, hold->held.token, hold->deadline);
 }
 
-static void take_key_of_lead(struct hold *hold, const struct grant *grant, double now) {
-    const struct grant *last = &hold->held;
-    if (hold->phase == ASKING && !last->token) {
-        hold_keep(hold, grant);
-        ask_for_key(hold, 1 - hold->index, 0, hold->terms->lease, now);
-        return;
+static void take_extension(struct hold *hold, const struct acquire *extension, double now) {
+    const struct result *result = &extension->result;
+    const struct grant *granted = &extension->grant;
+    bool is_same_lead =
+        granted->token == hold->held.token && memcmp(granted->domain, hold->held.domain, DOMAIN_BYTES) == 0;
+    if (is_same_lead && now < granted->deadline) {
+        lead_on(hold, granted, now);
+    } else if (hold->phase == HOLDING) {
+        const char *usual = "its key was released by force, or the server has lost it";
+        hold_lose(hold, result->reason ? result->reason : usual, now);
+    } else {
+        struct result late = {.outcome = TICKETING_BUSY, .reason = LATE_GRANT};
+        retry_standby(hold, result->outcome == TICKETING_INVALID ? result : &late, extension->sent_at, now);
     }
-    if (hold->phase != LOST && now < last->deadline && memcmp(grant->domain, last->domain, DOMAIN_BYTES) == 0) {
-        change_keys(hold, grant, now);
-        return;
-    }
-    broker_release(hold->broker, grant, NULL, now);
-    if (hold->phase == HOLDING)
-        hold_lose(hold, "the server has restarted, or another one has taken its place", now);
-    else if (hold->phase == ASKING)
-        retry_candidate(hold, &(struct result){.outcome = TICKETING_BUSY, .reason = "the second key came too late"},
-                        now);
 }
 
 INTERNAL void lead_acquire_settled(struct hold *hold, const struct acquire *acquire, double now) {
-    const struct result *result = &acquire->result;
-    bool is_invalid = result->outcome == TICKETING_INVALID;
-    /* If only some nodes refuse this client, another node may still come back and serve it. */
-    bool is_locked_out = result->misconfigured && router_refused_everywhere(&hold->broker->router);
     lead_check_deadline(hold, now);
-    if (result->outcome == TICKETING_GRANTED)
-        take_key_of_lead(hold, &acquire->grant, now);
-    else if (hold->phase == HOLDING && is_invalid)
-        hold_lose(hold, result->reason, now);
-    else if (hold->phase == HOLDING)
-        hold->ask_at = now + candidate_pause;
-    else if (hold->phase == ASKING && (is_invalid || is_locked_out))
-        hold_refuse(hold, result, now);
-    else if (hold->phase == ASKING)
-        retry_candidate(hold, result, now);
-}
-
-INTERNAL void lead_release_settled(struct hold *hold, const struct release *release, double now) {
-    lead_check_deadline(hold, now);
-    if (hold->phase != HOLDING) return;
-    bool lease_runs = now < release->grant.deadline;
-    if (release->outcome == TICKETING_NOT_HELD && (release->shows_gap || (release->is_repeat && lease_runs))) {
-        hold_lose(hold, "its key was released by force, or the server has lost it", now);
-        broker_wake_by(hold->broker, release_at(hold));
-    } else if (release->outcome == TICKETING_UNCONFIRMED && lease_runs) { /* The next change of keys needs this key. */
-        struct release *repeat = hold_give_back(hold, &release->grant, false, now);
-        if (!repeat) return;
-        repeat->is_repeat = true;
-        repeat->earlier = release->earlier;
+    if (hold->phase == LOST) return;
+    if (acquire->operation == OP_EXTEND) {
+        take_extension(hold, acquire, now);
+    } else if (acquire->result.outcome != TICKETING_GRANTED) {
+        retry_standby(hold, &acquire->result, max_of(acquire->began, acquire->sent_at), now);
+    } else {
+        hold_keep(hold, &acquire->grant);
+        if (acquire->is_short)
+            hold->ask_at = now;
+        else
+            lead_on(hold, &acquire->grant, now);
     }
 }

@@ -156,7 +156,6 @@ INTERNAL void advance_releases(struct broker *broker, double now) {
         if (release->earlier.gone) {
             maybe_conclude(broker, release, now);
         } else if (now >= release->give_up_at) {
-            leave_attempt(release);
             settle_release(broker, release, TICKETING_UNCONFIRMED);
         } else {
             if (now >= release->retry_at || has_lost_its_route(&broker->router, release))

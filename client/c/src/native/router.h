@@ -88,12 +88,12 @@ struct connection {
     bool is_route; /* It leads to the leader, or no leader is known and the node says that it serves. */
     bool reads_age;
     bool offers_nodes;
+    bool knows_leads;
     bool takes_notes; /* Its node knows the release at close. */
     bool has_notes;   /* Its end releases locks, so its socket must stay open until the process has ended. */
     uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Acquires wait for that. */
-    double limit_asked_at;         /* When the longest lease was last asked for on behalf of a standby. */
     uint64_t term;                 /* as the node has told it with the addresses of the nodes */
-    size_t in_flight;              /* acquires without an answer */
+    size_t in_flight;              /* acquires without an answer; extensions do not count */
     bool discards_unsent;          /* It was closed with acquires in flight. */
     struct failure failure;        /* why it was closed */
     struct buffer input, output;   /* What is in `output` counts as sent. */

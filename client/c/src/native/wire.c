@@ -23,9 +23,14 @@ static void append_request(struct buffer *out, char operation, struct span key, 
     buffer_append(out, key);
 }
 
-INTERNAL void append_acquire(struct buffer *out, const char *key, uint64_t owner, uint32_t wait_millis,
-                             uint32_t lease_millis, uint32_t age_millis) {
-    append_request(out, 'A', span_of(key), wait_millis, owner, (uint64_t)lease_millis << 32 | age_millis);
+INTERNAL void append_acquire(struct buffer *out, enum request operation, const char *key, uint64_t owner,
+                             uint32_t wait_millis, uint32_t lease_millis, uint32_t age_millis) {
+    append_request(out, (char)operation, span_of(key), wait_millis, owner, (uint64_t)lease_millis << 32 | age_millis);
+}
+
+INTERNAL void append_extend(struct buffer *out, const char *key, uint64_t owner, uint32_t lease_millis,
+                            uint64_t lead_owner) {
+    append_request(out, OP_EXTEND, span_of(key), lease_millis, owner, lead_owner);
 }
 
 INTERNAL void append_release(struct buffer *out, const char *key, uint64_t owner, uint64_t token) {
@@ -70,6 +75,7 @@ INTERNAL const char *busy_reason(unsigned code) {
         "too_many_in_flight: this connection has as many acquires as it may",
         "recovering: earlier leases may still run, or the server cannot write its state file",
         "overloaded: too many requests wait to be recorded",
+        "older_node: a node of the cluster is too old for leads",
     };
     return reasons[code < COUNT_OF(reasons) ? code : 0];
 }

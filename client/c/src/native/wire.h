@@ -6,6 +6,12 @@
 
 enum { HEADER_BYTES = 24, DOMAIN_BYTES = 16, MAX_AGE_MILLIS = 3600000 };
 
+/* A lead that has waited for STANDBY_AFTER_MILLIS is granted only a short lease, because its client may be gone. */
+enum { STANDBY_AFTER_MILLIS = 1000, STANDBY_LEASE_MILLIS = 3000 };
+
+/* The requests that are answered like an acquire. */
+enum request { OP_ACQUIRE = 'A', OP_LEAD = 'D', OP_EXTEND = 'X' };
+
 enum operation {
     OP_GRANTED = 'A',
     OP_TIMEOUT = 'T',
@@ -25,7 +31,10 @@ enum error_code {
     CODE_INVALID_OWNER = 5,
     CODE_AUTH_FAILED = 6,
     CODE_UNSUPPORTED_VERSION = 7,
+    CODE_INDETERMINATE = 8,
 };
+
+enum { BUSY_OLDER_NODE = 9 };
 
 #define WITHDRAWAL_TOKEN UINT64_C(0)
 #define RECALL_TOKEN UINT64_MAX
@@ -33,6 +42,7 @@ enum error_code {
 #define FEATURE_AGE UINT64_C(1)
 #define FEATURE_RELEASE_AT_CLOSE UINT64_C(2)
 #define FEATURE_NODES UINT64_C(4)
+#define FEATURE_LEAD UINT64_C(8)
 
 struct reply {
     unsigned operation, code;
@@ -43,8 +53,10 @@ struct reply {
 
 enum decoded { DECODED, INCOMPLETE, MALFORMED };
 
-INTERNAL void append_acquire(struct buffer *, const char *key, uint64_t owner, uint32_t wait_millis,
+INTERNAL void append_acquire(struct buffer *, enum request, const char *key, uint64_t owner, uint32_t wait_millis,
                              uint32_t lease_millis, uint32_t age_millis);
+INTERNAL void append_extend(struct buffer *, const char *key, uint64_t owner, uint32_t lease_millis,
+                            uint64_t lead_owner);
 INTERNAL void append_release(struct buffer *, const char *key, uint64_t owner, uint64_t token);
 INTERNAL void append_release_at_close(struct buffer *, const char *key, uint64_t owner, uint64_t token);
 INTERNAL void append_ping(struct buffer *, uint64_t owner);
