@@ -6,9 +6,6 @@
 
 enum { DEFAULT_WINDOW = 50, ONCE_LEAD_LEASE = 30, ONCE_PAUSE_MILLIS = 25 };
 
-/* The refusal of a lead proves a holder only if it shows more seconds than this. */
-enum { LEAD_HOLDER_LEFT = 1 };
-
 enum step { ROUND_LOCK, ROUND_LEAD, NAME_LEAD, STEPS };
 
 /* One call of ticketing_once. */
@@ -83,7 +80,7 @@ static bool judge_refusal(struct once *once, enum step step, struct contest *con
     if (ticketing_misconfigured(lock)) return conclude(once, TICKETING_ONCE_MISCONFIGURED, reason);
 
     if (outcome == TICKETING_TIMEOUT) {
-        bool shows_holder = ticketing_holder_left(lock) > (step == ROUND_LOCK ? 0 : (int)LEAD_HOLDER_LEFT);
+        bool shows_holder = ticketing_holder_left(lock) > 0;
         if (shows_holder && !contest->in_doubt)
             return conclude(once, TICKETING_ONCE_SKIPPED,
                             step == NAME_LEAD ? "an earlier run has not finished" : "another instance has this round");

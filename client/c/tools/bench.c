@@ -1,5 +1,5 @@
 /* Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a
- * thread with its own key, and checks each reply.
+ * thread with its own key, and checks each reply. With BENCH_LEAD=1, Ticketing takes leads.
  *
  * hiredis gets a connection for each caller without a pool between, no time limit, and commands that need no format
  * string. Threads cannot share its connections, so it does not pipeline. */
@@ -35,8 +35,10 @@ static _Noreturn void fail(const char *reason) {
 
 static void *call_ticketing(void *argument) {
     struct caller *caller = argument;
+    const char *lead = getenv("BENCH_LEAD");
+    bool leads = lead && strcmp(lead, "1") == 0;
     while (running) {
-        ticketing_lock *lock = ticketing_ask(locks, caller->key, 10, 30);
+        ticketing_lock *lock = (leads ? ticketing_lead : ticketing_ask)(locks, caller->key, 10, 30);
         if (ticketing_wait(lock) != TICKETING_GRANTED) fail(ticketing_reason(lock));
         if (ticketing_release(lock) != TICKETING_RELEASED) fail("a release has failed");
         caller->count++;
