@@ -216,9 +216,9 @@ impl Claim {
         locked(&self.state).left()
     }
 
-    /// Returns whether this claim holds the lock or the lead that `terms` ask for.
+    /// Returns whether this claim holds the key that `terms` ask for.
     pub fn holds(&self, terms: &Terms) -> bool {
-        self.terms.key == terms.key && self.terms.is_lead == terms.is_lead && !self.left().is_zero()
+        self.terms.key == terms.key && !self.left().is_zero()
     }
 
     pub fn is_past_deadline(&self) -> bool {

@@ -6,14 +6,14 @@ use std::time::Duration;
 /// Why a lock was not taken, or was not held until its release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// Somebody held the lock for all of the wait, and may for so long; zero: unknown. The message says if that is
-    /// this client itself.
+    /// Somebody held the key for all of the wait, and their lease runs for so long; zero: unknown. The holder of a lead
+    /// may extend that lease. The message says if the holder is this client itself.
     Timeout(Duration),
     /// Not granted, for this reason: no server, no leader, or a limit.
     Busy(String),
     /// Perhaps granted, and the answer was lost or came too late. Stay out, and ask again after so long.
     Unknown(Duration),
-    /// The key, the wait or the lease is not allowed, for this reason.
+    /// The key, the wait or the lease is not allowed, or a server is too old for leads. The text says which.
     Invalid(String),
     /// The lease ended before the release. Somebody else may have been at work at the same time.
     NotHeld,

@@ -56,10 +56,11 @@ impl Locks {
     /// Becomes the one leader of `name` (1 to 121 bytes), for work of any length. It waits at most for `wait` (zero to
     /// an hour, or [`FOREVER`](crate::FOREVER)). If this program dies, another leads within `lease` (3 s to 250 s).
     ///
-    /// The deadline of the lock moves on until it is released or dropped. The work must stop when [`Lock::left`] is
-    /// zero, or when [`Lock::on_end`] or [`Lock::ended`] tells that the lead is lost.
+    /// A lead is the lock on `name`, which the client extends until it is released or dropped. The work must stop when
+    /// [`Lock::left`] is zero, or when [`Lock::on_end`] or [`Lock::ended`] tells that the lead is lost. With a server
+    /// that is older than 0.15.0, the result is [`Error::Invalid`].
     pub fn lead(&self, name: &str, wait: Duration, lease: Duration) -> Result<Lock, Error> {
-        self.request_lead(name, wait, lease).wait()
+        self.ask(Terms::lead(name, wait, lease), Caller::Blocks).wait()
     }
 
     /// Asks for the lead, as [`Locks::lead`] does, and returns at once, as [`Locks::request`] does.

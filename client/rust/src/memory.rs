@@ -48,12 +48,9 @@ impl MemoryLocks {
         self.locks.clone()
     }
 
-    /// Ends the lock and the lead of `key` as if their leases had expired. Returns whether either was held.
+    /// Ends the lock or the lead on `key` as if its lease had expired. Returns whether the key was held.
     pub fn expire(&self, key: &str) -> bool {
-        self.memory.change(|table| {
-            let slots = [false, true].map(|is_lead| (Arc::from(key), is_lead));
-            slots.iter().filter(|slot| table.end_holder(slot, Outcome::NotHeld)).count() > 0
-        })
+        self.memory.change(|table| table.end_holder(key, Outcome::NotHeld))
     }
 }
 
@@ -77,16 +74,13 @@ impl fmt::Debug for MemoryLocks {
     }
 }
 
-/// A key, and whether it is the name of a lead. A lock and a lead of one name do not exclude each other.
-type Slot = (Arc<str>, bool);
-
 #[derive(Clone, Default)]
 struct Memory(Arc<Mutex<Table>>);
 
 #[derive(Default)]
 struct Table {
-    /// The holder of each slot, and behind it the waiters.
-    queues: HashMap<Slot, VecDeque<Entry>>,
+    /// The holder of each key, and behind it the waiters.
+    queues: HashMap<Arc<str>, VecDeque<Entry>>,
     last_token: u64,
     is_ticking: bool,
     wakeups: Vec<Wakeup>,
@@ -99,10 +93,6 @@ struct Entry {
     /// When a lead reaches its limit.
     limit_at: Millis,
     is_extended: bool,
-}
-
-fn slot_of(claim: &Claim) -> Slot {
-    (claim.terms.key.clone(), claim.terms.is_lead)
 }
 
 impl Memory {
@@ -135,10 +125,10 @@ impl Backend for Memory {
                 table.is_ticking = true;
             }
             let until = clock::now() + millis(claim.terms.wait);
-            let queue = table.queues.entry(slot_of(claim)).or_default();
+            let queue = table.queues.entry(claim.terms.key.clone()).or_default();
             queue.push_back(Entry { claim: claim.clone(), until, limit_at: Millis::INFINITY, is_extended: false });
             if queue.len() == 1 {
-                table.grant(&slot_of(claim));
+                table.grant(&claim.terms.key);
             }
             Ok(())
         })
@@ -146,9 +136,9 @@ impl Backend for Memory {
 
     fn give_back(&self, claim: &Claim, _: bool, _: Caller) {
         self.change(|table| {
-            let Some(queue) = table.queues.get_mut(&slot_of(claim)) else { return };
+            let Some(queue) = table.queues.get_mut(&claim.terms.key) else { return };
             if queue[0].claim.id == claim.id {
-                table.end_holder(&slot_of(claim), Outcome::Released);
+                table.end_holder(&claim.terms.key, Outcome::Released);
             } else {
                 queue.retain(|entry| entry.claim.id != claim.id);
             }
@@ -157,23 +147,22 @@ impl Backend for Memory {
 
     fn leave(&self, claim: &Claim) -> Result<(), Error> {
         self.change(|table| {
-            let holder = table.queues.get_mut(&slot_of(claim)).map(|queue| &mut queue[0]);
+            let holder = table.queues.get_mut(&claim.terms.key).map(|queue| &mut queue[0]);
             holder.filter(|holder| holder.claim.id == claim.id).ok_or(Error::NotHeld)?.is_extended = false;
             Ok(())
         })
     }
 
     fn holds(&self, terms: &Terms) -> bool {
-        let slot = (terms.key.clone(), terms.is_lead);
-        locked(&self.0).queues.get(&slot).is_some_and(|queue| queue[0].claim.holds(terms))
+        locked(&self.0).queues.get(&terms.key).is_some_and(|queue| queue[0].claim.holds(terms))
     }
 }
 
 impl Table {
-    /// Grants a slot to the first in its queue.
-    fn grant(&mut self, slot: &Slot) {
-        let Some(holder) = self.queues.get_mut(slot).and_then(VecDeque::front_mut) else {
-            self.queues.remove(slot);
+    /// Grants a key to the first in its queue.
+    fn grant(&mut self, key: &str) {
+        let Some(holder) = self.queues.get_mut(key).and_then(VecDeque::front_mut) else {
+            self.queues.remove(key);
             return;
         };
         let (terms, now) = (&holder.claim.terms, clock::now());
@@ -185,11 +174,11 @@ impl Table {
         self.wakeups.push(holder.claim.hear(Event::Granted { token: self.last_token, deadline }));
     }
 
-    /// Returns whether the slot had a holder.
-    fn end_holder(&mut self, slot: &Slot, outcome: Outcome) -> bool {
-        let Some(holder) = self.queues.get_mut(slot).and_then(VecDeque::pop_front) else { return false };
+    /// Returns whether the key had a holder.
+    fn end_holder(&mut self, key: &str, outcome: Outcome) -> bool {
+        let Some(holder) = self.queues.get_mut(key).and_then(VecDeque::pop_front) else { return false };
         self.wakeups.push(holder.claim.hear(Event::Ended(outcome)));
-        self.grant(slot);
+        self.grant(key);
         true
     }
 
@@ -197,10 +186,10 @@ impl Table {
     fn sweep(&mut self) {
         let now = clock::now();
         let mut expired = Vec::new();
-        for (slot, queue) in &mut self.queues {
+        for (key, queue) in &mut self.queues {
             let holder = &mut queue[0];
             if now >= holder.until || (holder.is_extended && now >= holder.limit_at) {
-                expired.push(slot.clone());
+                expired.push(key.clone());
                 continue;
             }
             if holder.is_extended {
@@ -219,8 +208,8 @@ impl Table {
                 !is_overdue
             });
         }
-        for slot in expired {
-            self.end_holder(&slot, Outcome::NotHeld);
+        for key in expired {
+            self.end_holder(&key, Outcome::NotHeld);
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::backend::Caller;
 use crate::claim::Claim;
 use crate::clock::{self, millis, Millis};
 use crate::round::{OnceOptions, Round};
-use crate::terms::{Terms, CANDIDATE_LEASE};
+use crate::terms::Terms;
 use crate::waiting::{block_on, sleep, spawn};
 use crate::{Ended, Error, Lock, Locks, FOREVER};
 use std::fmt;
@@ -154,11 +154,10 @@ impl OnceCall<'_> {
     async fn take_round(&mut self) -> Result<Option<Run>, Error> {
         let Some(mut token) = self.lock_round().await? else { return Ok(None) };
 
-        let until_round_ends = || Terms {
-            limit: Some(self.round.limit(SystemTime::now())),
-            is_for_round: true,
-            ..lead_terms(&self.round.key)
-        };
+        // The lead needs a key of its own, because this client holds the lock on the round key.
+        let lead_key = format!("{}#lead.1", self.round.key);
+        let until_round_ends =
+            || Terms { limit: Some(self.round.limit(SystemTime::now())), is_for_round: true, ..lead_terms(&lead_key) };
         self.held.round_lead = self.retry(until_round_ends).await?;
         if self.held.round_lead.is_none() {
             return Ok(None);
@@ -217,10 +216,9 @@ impl OnceCall<'_> {
         loop {
             let terms = next_terms();
             let is_lead = terms.is_lead;
-            let shortest_holder = if is_lead { CANDIDATE_LEASE } else { Duration::ZERO };
             let reason = match self.locks.ask(terms, Caller::Awaits).await {
                 Ok(lock) => return Ok(Some(lock)),
-                Err(Error::Timeout(left)) if left > shortest_holder && !is_in_doubt => return Ok(None),
+                Err(Error::Timeout(left)) if !left.is_zero() && !is_in_doubt => return Ok(None),
                 Err(Error::Timeout(_)) => "its key is held, but perhaps not by another instance".into(),
                 Err(error @ Error::Unknown(_)) => {
                     is_in_doubt = true;

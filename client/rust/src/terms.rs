@@ -8,11 +8,9 @@ use std::time::Duration;
 pub const MAX_WAIT: Duration = Duration::from_secs(3600);
 pub const MAX_LEASE: Duration = Duration::from_secs(250);
 pub const MAX_LIMIT: Duration = Duration::from_secs(366 * 24 * 3600);
-/// The lease of a candidate for a lead. A refusal that shows more time than this comes from a leader.
-pub const CANDIDATE_LEASE: Duration = Duration::from_secs(1);
 
 const MAX_KEY_BYTES: usize = 128;
-const MAX_LEAD_NAME_BYTES: usize = MAX_KEY_BYTES - "#lead.0".len();
+const MAX_LEAD_NAME_BYTES: usize = 121;
 
 #[derive(Clone)]
 pub struct Terms {
@@ -25,7 +23,7 @@ pub struct Terms {
     pub limit: Option<Duration>,
     /// The lease is cut to the longest one that the cluster grants.
     pub is_default_lease: bool,
-    /// `once` asks for this. Reaching its limit is no reason for a warning.
+    /// `once` asks for this, to keep its round. Reaching its limit is no reason for a warning.
     pub is_for_round: bool,
 }
 
@@ -48,7 +46,8 @@ impl Terms {
     }
 
     pub fn check(&self) -> Result<(), Error> {
-        check_key(&self.key, if self.is_lead { MAX_LEAD_NAME_BYTES } else { MAX_KEY_BYTES })?;
+        let is_lead_name = self.is_lead && !self.is_for_round;
+        check_key(&self.key, if is_lead_name { MAX_LEAD_NAME_BYTES } else { MAX_KEY_BYTES })?;
         match self.limit {
             Some(limit) if limit < Duration::from_millis(1) || limit > MAX_LIMIT => {
                 Err(Error::Invalid(format!("a limit of {limit:?}: want 1 ms to 366 days")))
@@ -77,10 +76,7 @@ impl Terms {
         if !is_too_long || self.is_lead || self.is_for_round {
             return refusal;
         }
-        Error::Invalid(format!(
-            "{reason}. For longer work use `lead`. A lock and a lead of the same name do not exclude each other, so \
-             switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
-        ))
+        Error::Invalid(format!("{reason}. For longer work use `lead`"))
     }
 }
 

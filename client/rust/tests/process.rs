@@ -119,7 +119,7 @@ fn channels() -> Vec<String> {
 #[ignore = "needs a server: client/test rust runs it"]
 fn fork_ends_the_locks_of_the_parent() {
     in_own_process(|locks, key| {
-        let mut held = vec![acquire(&locks, key).unwrap(), locks.lead(key, WAIT, LEASE).unwrap()];
+        let mut held = vec![acquire(&locks, key).unwrap(), locks.lead(&format!("{key}-lead"), WAIT, LEASE).unwrap()];
         let mut ended = Some(held[1].ended());
         let (tell, told) = mpsc::channel();
         held[1].on_end(move || tell.send(()).unwrap());
@@ -192,16 +192,16 @@ fn exit_handlers_keep_their_locks() {
 #[ignore = "needs a server: client/test rust runs it"]
 fn exit_releases_what_was_dropped() {
     in_own_process(|locks, key| {
-        let (asked, left) = (format!("{key}-asked"), format!("{key}-left"));
+        let (asked, left, name) = (format!("{key}-asked"), format!("{key}-left"), format!("{key}-lead"));
         forked(|| {
             let locks = connect();
             acquire(&locks, &left).unwrap().leave_to_lease().unwrap();
-            let held = (acquire(&locks, key).unwrap(), locks.lead(key, WAIT, LEASE).unwrap());
+            let held = (acquire(&locks, key).unwrap(), locks.lead(&name, WAIT, LEASE).unwrap());
             drop((held, locks.request(&asked, WAIT, LEASE), locks));
             process::exit(0);
         });
         let _free = (acquire(&locks, key).unwrap(), acquire(&locks, &asked).unwrap());
-        let _lead = locks.lead(key, WAIT, LEASE).unwrap();
+        let _lead = locks.lead(&name, WAIT, LEASE).unwrap();
         assert!(is_held(&locks, &left));
     });
 }

@@ -89,9 +89,26 @@ fn what_is_left_to_its_lease_is_released_only_on_request() {
         released.leave_to_lease().unwrap();
         released.release().unwrap();
         locks.acquire(key, NOW, LEASE).unwrap().leave_to_lease().unwrap();
-        locks.lead(key, WAIT, 3 * SECOND).unwrap().leave_to_lease().unwrap();
         assert!(matches!(locks.acquire(key, SECOND / 5, LEASE), Err(Error::Timeout(_))));
+
+        let name = format!("{key}-lead");
+        locks.lead(&name, WAIT, 3 * SECOND).unwrap().leave_to_lease().unwrap();
+        assert!(matches!(locks.lead(&name, NOW, LEASE), Err(Error::Timeout(_))));
+        let _after_its_lease = locks.lead(&name, WAIT, LEASE).unwrap();
+    });
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn locks_and_leads_share_one_queue() {
+    everywhere(|locks, key| {
+        let first = locks.acquire(key, WAIT, LEASE).unwrap();
+        let (second, third) = (locks.request_lead(key, WAIT, LEASE), locks.request(key, WAIT, LEASE));
         assert!(matches!(locks.lead(key, NOW, LEASE), Err(Error::Timeout(_))));
-        let _after_its_lease = locks.lead(key, WAIT, LEASE).unwrap();
+        first.release().unwrap();
+        let second = second.wait().unwrap();
+        assert!(locks.acquire(key, NOW, LEASE).unwrap_err().to_string().contains("not reentrant"));
+        second.release().unwrap();
+        third.wait().unwrap().release().unwrap();
     });
 }

@@ -1,6 +1,6 @@
 //! Sees calls through: sends their acquires, asks again within the wait, and leaves no acquire behind.
 
-use super::call::{Attempt, Call, CallTerms, Grant, Recall};
+use super::call::{Attempt, Call, CallTerms, Grant, Kind, Place, Recall, LATE_GRANT};
 use super::session::SessionId;
 use super::wire::{append_release, Op, Reply, FEATURES_OWNER, WITHDRAWAL_TOKEN};
 use super::{ids, Broker, Table, NEVER};
@@ -21,8 +21,8 @@ const WITHDRAWAL_PATIENCE: Millis = 1000.0;
 pub struct Acquires {
     /// The open calls, by the ID of their claim. A lead has at most one at a time.
     calls: Table<Call>,
-    /// The IDs of the calls that have no attempt in flight, by their numbers.
-    unsent: BTreeMap<u64, u64>,
+    /// The IDs of the calls that have no attempt in flight, by their places.
+    unsent: BTreeMap<Place, u64>,
     /// The attempts in flight, by their owners.
     attempts: Table<Attempt>,
     last_number: u64,
@@ -51,7 +51,7 @@ impl Acquires {
 
     fn remove_call(&mut self, id: u64) -> Option<Call> {
         let call = self.calls.remove(&id)?;
-        self.unsent.remove(&call.number);
+        self.unsent.remove(&call.place);
         Some(call)
     }
 }
@@ -59,14 +59,14 @@ impl Acquires {
 impl Broker {
     pub(super) fn start_call(&mut self, id: u64, terms: CallTerms, now: Millis) {
         let acquires = &mut self.acquires;
-        if acquires.calls.len() >= MAX_CALLS {
-            let reason = format!("{}: this program waits for {MAX_CALLS} locks already", escape(&terms.key));
-            return self.report_call(id, terms.is_for_lead, Err(Error::Busy(reason)));
-        }
         acquires.last_number += 1;
         let call = Call::new(terms, acquires.last_number, now);
+        if call.place.is_acquire && acquires.calls.len() >= MAX_CALLS {
+            let reason = format!("{}: this program waits for {MAX_CALLS} locks already", escape(&call.terms.key));
+            return self.report_call(id, &call, Err(Error::Busy(reason)));
+        }
         self.schedule.judge_by(if self.routing.is_hopeless() { now } else { call.wait_until });
-        acquires.unsent.insert(call.number, id);
+        acquires.unsent.insert(call.place, id);
         acquires.calls.insert(id, call);
     }
 
@@ -88,14 +88,16 @@ impl Broker {
         };
         // The keys of the waiters that stay behind.
         let mut stalled = HashSet::new();
-        let mut from = 0;
-        while let Some((&number, &id)) = unsent.range(from..).next() {
-            from = number + 1;
-            if session.in_flight >= session.max_in_flight {
+        let mut refused = Vec::new();
+        let mut from = Place::default();
+        while let Some((&place, &id)) = unsent.range(from..).next() {
+            from = Place { number: place.number + 1, ..place };
+            if place.is_acquire && session.in_flight >= session.max_in_flight {
                 break;
             }
             let Some(call) = calls.get_mut(&id) else { continue };
-            if session.maybe_ask_limit(call.terms.lead_lease, call.began, now) {
+            if call.terms.needs_leads && !session.knows_leads {
+                refused.push((id, needs_newer_server(&call.terms.key, &session.address)));
                 continue;
             }
             let is_behind = call.keeps_place() && stalled.contains(&call.terms.key);
@@ -103,10 +105,14 @@ impl Broker {
                 // Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
                 let owner = ((self.random)() ^ (now * 1e6) as u64).clamp(1, FEATURES_OWNER - 1);
                 attempts.insert(owner, Attempt::send(id, call, session, owner, now));
-                unsent.remove(&number);
+                unsent.remove(&place);
             } else if call.keeps_place() {
                 stalled.insert(call.terms.key.clone());
             }
+        }
+        for (id, refusal) in refused {
+            self.finish(id, Err(refusal));
+            self.schedule.sweep_by(now); // No other input may come to have the refusal delivered.
         }
     }
 
@@ -116,17 +122,26 @@ impl Broker {
             return false;
         }
         let Some(attempt) = self.acquires.attempts.remove(&reply.owner) else { return false };
-        if let Some(session) = self.routing.session_mut(session) {
+        if let Some(session) = self.routing.session_mut(session).filter(|_| !attempt.kind.is_extension()) {
             session.in_flight -= 1;
         }
         let ms = Millis::from(reply.ms);
         let address = || self.routing.session(session).map(|session| session.address.clone()).unwrap_or_default();
+        let grant = || attempt.grant(reply.token, ms, self.routing.domain, now);
+        let is_undecided = || match reply.code_name() {
+            name if attempt.kind.is_extension() => name == "indeterminate",
+            name => !name.starts_with("invalid_"),
+        };
         match (reply.op, attempt.call) {
-            (Op::Granted, call) => self.granted(call, attempt.grant(reply.token, ms, self.routing.domain, now), now),
-            (Op::Error, _) if !reply.code_name().starts_with("invalid_") => {
+            (Op::Granted, Some(id)) if attempt.kind.is_extension() => self.finish(id, Ok(grant())),
+            (Op::Granted, call) => self.granted(call, grant(), now),
+            (Op::Error, _) if is_undecided() => {
                 self.lose(&attempt, reply.reason(), &address(), now);
             }
             (_, None) => {}
+            (Op::Busy, Some(id)) if attempt.kind != Kind::Lock && reply.code_name() == "older_node" => {
+                self.finish(id, Err(needs_newer_server(&attempt.key, &address())));
+            }
             (Op::Busy, Some(id)) => self.retry(id, reply.reason(), &address(), ms, now),
             (Op::Timeout, Some(id)) => self.finish(id, Err(Error::Timeout(Duration::from_millis(reply.ms.into())))),
             (_, Some(id)) => {
@@ -162,8 +177,13 @@ impl Broker {
             let may_stand_until = attempt.may_stand_until(now);
             let has_other_route = self.routing.route.is_some_and(|route| route != attempt.session);
             if let Some(id) = attempt.call.filter(|_| self.schedule.is_due(attempt.reply_by(), now)) {
+                let is_extension = attempt.kind.is_extension();
                 self.withdraw(owner, now);
-                self.finish(id, Err(Error::Unknown(duration(may_stand_until - now))));
+                if is_extension {
+                    self.retry(id, "the server did not answer".into(), "", 0.0, now);
+                } else {
+                    self.finish(id, Err(Error::Unknown(duration(may_stand_until - now))));
+                }
             } else if has_other_route && self.schedule.is_due(attempt.recall_at, now) {
                 attempt.recall_at = NEVER;
                 let grant = attempt.possible_grant();
@@ -179,13 +199,15 @@ impl Broker {
         let give_up_at = now + grant.lease;
         self.take_back(call, grant, give_up_at);
         if let Some(id) = call {
-            self.retry(id, "the grant came too late to be used, and was given back".into(), "", 0.0, now);
+            self.retry(id, LATE_GRANT.into(), "", 0.0, now);
         }
     }
 
-    /// Recalls an acquire that will never be answered.
+    /// Asks again after an attempt that will never be answered. An acquire is recalled first.
     fn lose(&mut self, attempt: &Attempt, reason: String, address: &str, now: Millis) {
-        self.take_back(attempt.call, attempt.possible_grant(), attempt.may_stand_until(now));
+        if !attempt.kind.is_extension() {
+            self.take_back(attempt.call, attempt.possible_grant(), attempt.may_stand_until(now));
+        }
         if let Some(id) = attempt.call {
             self.retry(id, reason, address, 0.0, now);
         }
@@ -204,12 +226,17 @@ impl Broker {
         let Some(call) = self.acquires.calls.get_mut(&id) else { return };
         call.attempt = None;
         call.pause(refusal, refuser, hint, jitter, now);
-        self.acquires.unsent.insert(call.number, id);
+        self.acquires.unsent.insert(call.place, id);
         self.schedule.judge_by(call.wait_until);
     }
 
+    /// Withdraws an acquire. An extension is only forgotten.
     fn withdraw(&mut self, owner: u64, now: Millis) {
         let Some(attempt) = self.acquires.attempts.get_mut(&owner) else { return };
+        if attempt.kind.is_extension() {
+            self.acquires.attempts.remove(&owner);
+            return;
+        }
         attempt.call = None;
         attempt.recall_at = now + WITHDRAWAL_PATIENCE;
         self.schedule.sweep_by(attempt.recall_at);
@@ -234,7 +261,15 @@ impl Broker {
 
     fn finish(&mut self, id: u64, result: Result<Grant, Error>) {
         if let Some(call) = self.acquires.remove_call(id) {
-            self.report_call(id, call.terms.is_for_lead, result);
+            self.report_call(id, &call, result);
         }
     }
+}
+
+fn needs_newer_server(key: &str, address: &str) -> Error {
+    Error::Invalid(format!(
+        "{}: the server at {address}, or another node of its cluster, is older than 0.15.0, which a lead of this \
+         client needs: upgrade all servers first",
+        escape(key)
+    ))
 }

@@ -1,8 +1,7 @@
-//! A caller's wish for a lock, and the acquires that are sent for it.
+//! A caller's wish for a lock, a lead or an extension, and the requests that are sent for it.
 
-use super::release_attempts::ReleaseAttempts;
 use super::session::{Session, SessionId};
-use super::wire::{append_acquire, RECALL_TOKEN};
+use super::wire::{append_acquire, append_extend, append_lead, RECALL_TOKEN};
 use super::{LONG_AGO, NEVER};
 use crate::claim::Outcome;
 use crate::clock::{millis, Millis};
@@ -18,20 +17,53 @@ const REPLY_PATIENCE: Millis = 10_000.0;
 /// How long a server may take to notice that a connection is silent.
 const ORPHAN_WAIT: Millis = 20_000.0;
 const DEADLINE_MARGIN: Millis = 50.0;
+/// A lead that has waited so long is granted only a short lease, because its client may be gone.
+const STANDBY_AFTER: Millis = 1000.0;
+const STANDBY_LEASE: Millis = 3000.0;
+/// The shortest time between two requests of one standby.
+pub const LEAD_ASK_EVERY: Millis = 100.0;
+
+pub const LATE_GRANT: &str = "the grant came too late to be used, and was given back";
+
+/// What a call asks for.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Kind {
+    Lock,
+    Lead,
+    /// It takes no key, so it is never withdrawn or recalled, and no acquire delays it.
+    Extension {
+        lead_owner: u64,
+    },
+}
+
+impl Kind {
+    pub fn is_extension(self) -> bool {
+        matches!(self, Kind::Extension { .. })
+    }
+}
+
+/// The place of a call among all calls. Extensions stand before acquires.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub is_acquire: bool,
+    pub number: u64,
+}
 
 /// The times are whole milliseconds.
 #[derive(Clone)]
 pub struct CallTerms {
     pub key: Arc<str>,
+    pub kind: Kind,
+    /// For an extension, this is how long the client keeps asking.
     pub wait: Millis,
+    /// How long the caller had waited before this call.
+    pub waited: Millis,
     pub lease: Millis,
     /// The lease may be cut down to this, if the domain grants no longer one.
     pub shortest_lease: Millis,
-    /// The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now.
-    pub lead_lease: Millis,
-    /// The call wants its place in the queue back after a change of the cluster leader.
-    pub tells_age: bool,
-    pub is_for_lead: bool,
+    /// The call is not sent to a server that knows no leads. That includes the lock of a round: the other instances
+    /// would skip a round that this client cannot run.
+    pub needs_leads: bool,
 }
 
 impl CallTerms {
@@ -39,12 +71,12 @@ impl CallTerms {
         let lease = millis(terms.lease).floor();
         CallTerms {
             key: terms.key.clone(),
+            kind: if terms.is_lead { Kind::Lead } else { Kind::Lock },
             wait: millis(terms.wait).ceil(),
+            waited: 0.0,
             lease,
             shortest_lease: if terms.is_default_lease { millis(terms.shortest_lease()) } else { lease },
-            lead_lease: 0.0,
-            tells_age: true,
-            is_for_lead: terms.is_lead,
+            needs_leads: terms.is_lead || terms.is_for_round,
         }
     }
 }
@@ -59,8 +91,8 @@ pub struct Grant {
     pub lease: Millis,
     /// The client's own, early end of the lease.
     pub deadline: Millis,
-    /// The attempts to release it, if any was left without an answer. They outlast one release.
-    pub attempts: Option<Box<ReleaseAttempts>>,
+    /// The lead was granted only STANDBY_LEASE. `lease` is still what was asked for.
+    pub is_short: bool,
 }
 
 /// The release that takes back what the last attempt of a call may have been granted.
@@ -73,9 +105,10 @@ pub struct Recall {
 /// A call is unsent, or has one attempt in flight.
 pub struct Call {
     pub terms: CallTerms,
-    /// Its place among all calls.
-    pub number: u64,
+    pub place: Place,
     pub began: Millis,
+    /// When its last attempt was sent.
+    pub sent_at: Millis,
     pub wait_until: Millis,
     /// The owner of the attempt in flight.
     pub attempt: Option<u64>,
@@ -93,9 +126,10 @@ impl Call {
     pub fn new(terms: CallTerms, number: u64, now: Millis) -> Call {
         Call {
             wait_until: now + if terms.wait == 0.0 { TRY_FOR } else { terms.wait },
+            place: Place { is_acquire: !terms.kind.is_extension(), number },
             terms,
-            number,
             began: now,
+            sent_at: LONG_AGO,
             attempt: None,
             recall: None,
             refusal: None,
@@ -107,7 +141,7 @@ impl Call {
     }
 
     pub fn keeps_place(&self) -> bool {
-        self.terms.wait > 0.0 && self.terms.tells_age
+        self.terms.wait > 0.0 && self.place.is_acquire
     }
 
     /// Returns when an unsent call fails. While connections are being opened, a short wait fares no worse than 0.
@@ -140,15 +174,20 @@ impl Call {
         let spread = delay.min(MAX_PAUSE).min(self.wait_until - now - delay).max(0.0) / 2.0;
         self.retry_at = now + delay + jitter * spread;
         self.hop_at = if self.refusal.is_some() { now + MIN_PAUSE } else { now };
+        if self.terms.kind == Kind::Lead {
+            self.retry_at = self.retry_at.max(self.sent_at + LEAD_ASK_EVERY);
+            self.hop_at = self.hop_at.max(self.sent_at + LEAD_ASK_EVERY);
+        }
         self.refusal = Some(refusal);
         self.refuser = refuser.into();
     }
 }
 
-/// One acquire. It is sent once, under an owner of its own.
+/// One acquire or extension. It is sent once, under an owner of its own.
 pub struct Attempt {
     /// The ID of its call. It has none once its caller has gone.
     pub call: Option<u64>,
+    pub kind: Kind,
     pub session: SessionId,
     pub key: Arc<str>,
     pub owner: u64,
@@ -163,21 +202,31 @@ impl Attempt {
     /// Encodes the acquire. `now` must have been read before the write.
     pub fn send(id: u64, call: &mut Call, session: &mut Session, owner: u64, now: Millis) -> Attempt {
         let terms = &call.terms;
-        let lease = if terms.lead_lease > session.longest_lease {
-            terms.lead_lease
-        } else {
-            terms.lease.min(session.longest_lease).max(terms.shortest_lease)
-        };
-        // An acquire that may wait is never sent as one that may not.
-        let wait = terms.wait.min((call.wait_until - now).ceil().max(1.0));
-        let age = if session.reads_age && call.keeps_place() { millis(MAX_WAIT).min(now - call.began) } else { 0.0 };
-        append_acquire(&mut session.out, owner, &terms.key, wait as u32, lease as u32, age as u32);
-        session.in_flight += 1;
-        let key = terms.key.clone();
+        let (kind, key) = (terms.kind, terms.key.clone());
+        let lease = terms.lease.min(session.longest_lease).max(terms.shortest_lease);
+        let (mut wait, mut age) = (0.0, 0.0);
+        if call.keeps_place() {
+            // An acquire that may wait is never sent as one that may not.
+            wait = terms.wait.min((call.wait_until - now).ceil().max(1.0));
+            age = terms.waited + (now - call.began);
+        }
+        let out = &mut session.out;
+        match kind {
+            Kind::Lock => {
+                let age = if session.reads_age { age.min(millis(MAX_WAIT)) } else { 0.0 };
+                append_acquire(out, owner, &key, wait as u32, lease as u32, age as u32);
+            }
+            Kind::Lead => append_lead(out, owner, &key, wait as u32, lease as u32, age as u32), // The cast saturates.
+            Kind::Extension { lead_owner } => append_extend(out, owner, &key, lease as u32, lead_owner),
+        }
+        if !kind.is_extension() {
+            session.in_flight += 1;
+        }
         call.attempt = Some(owner);
         call.recall = None;
+        call.sent_at = now;
         let (session, wait_ends) = (session.id, now + wait);
-        Attempt { call: Some(id), session, key, owner, lease, sent_at: now, wait_ends, recall_at: NEVER }
+        Attempt { call: Some(id), kind, session, key, owner, lease, sent_at: now, wait_ends, recall_at: NEVER }
     }
 
     pub fn reply_by(&self) -> Millis {
@@ -187,14 +236,16 @@ impl Attempt {
     /// Returns the grant of an A. Its lease cannot end before the deadline: the node read the request after `sent_at`,
     /// and granted it no earlier than `waited` after that. The margin is for clocks that run at different rates.
     pub fn grant(&self, token: u64, waited: Millis, domain: Option<u128>, now: Millis) -> Grant {
-        let waited = waited.min(now - self.sent_at);
-        let margin = DEADLINE_MARGIN + self.lease / 100.0 + waited / 1000.0;
-        Grant { token, domain, deadline: self.sent_at + waited + self.lease - margin, ..self.possible_grant() }
+        let is_short = self.kind == Kind::Lead && waited >= STANDBY_AFTER;
+        let lease = if is_short { STANDBY_LEASE } else { self.lease };
+        let waited = if self.kind.is_extension() { 0.0 } else { waited.min(now - self.sent_at) };
+        let margin = DEADLINE_MARGIN + lease / 100.0 + waited / 1000.0;
+        Grant { token, domain, deadline: self.sent_at + waited + lease - margin, is_short, ..self.possible_grant() }
     }
 
     pub fn possible_grant(&self) -> Grant {
         let (key, owner, lease) = (self.key.clone(), self.owner, self.lease);
-        Grant { key, owner, token: RECALL_TOKEN, domain: None, lease, deadline: LONG_AGO, attempts: None }
+        Grant { key, owner, token: RECALL_TOKEN, domain: None, lease, deadline: LONG_AGO, is_short: false }
     }
 
     /// Returns until when a grant may stand if no answer comes.

@@ -1,126 +1,92 @@
-//! The rule of protocol-lead.md: a leader holds two keys hand over hand.
+//! What a lead does beyond a lock: it asks until its wait ends, and extends its grant. protocol-lead.md has the rule.
 
-use super::call::{CallTerms, Grant};
+use super::call::{CallTerms, Grant, Kind, LATE_GRANT, LEAD_ASK_EVERY};
 use super::release::Releaser;
-use super::{Broker, LONG_AGO, NEVER};
+use super::{Broker, NEVER};
 use crate::claim::{Event, Outcome};
 use crate::clock::{millis, Millis};
 use crate::log::Level;
-use crate::terms::{Terms, CANDIDATE_LEASE};
+use crate::terms::Terms;
 use crate::text::escape;
 use crate::Error;
 
-const CANDIDATE_PAUSE: Millis = 10.0;
-/// A deadline is early by a thousandth of the wait, so a much longer one would use up the candidate's lease.
-const MAX_CANDIDATE_WAIT: Millis = 120_000.0;
-/// Before a longer wait, a candidate compares its full lease with the servers' limit.
-const MAX_UNCHECKED_WAIT: Millis = 1000.0;
-/// A lost lead keeps its key for so long, so that its work can stop before another leader begins.
-const LOST_LEAD_GRACE: Millis = 1000.0;
+/// The longest wait of one request. The margin of a deadline grows with the wait, and could use up a short lease.
+const MAX_LEAD_WAIT: Millis = 600_000.0;
 
-/// The result of one of a lead's requests.
-pub enum LeadResult {
-    Acquired(Result<Grant, Error>),
-    Released(Grant, KeyRelease, Outcome),
+/// How a call of a lead has ended.
+pub struct LeadResult {
+    pub kind: Kind,
+    /// When the call was last sent, or else when it began.
+    pub asked_at: Millis,
+    pub result: Result<Grant, Error>,
 }
-
-/// What the release of one key means to its lead.
-#[derive(Clone, Copy)]
-pub struct KeyRelease {
-    /// The answer "not held" before this time shows that the tenure had a gap.
-    shows_gap_until: Millis,
-    /// It ends the tenure, so its outcome is that of the lead.
-    is_last: bool,
-}
-
-/// The release of a key that has carried no tenure.
-const SPARE_KEY: KeyRelease = KeyRelease { shows_gap_until: LONG_AGO, is_last: false };
 
 /// The phase only moves forward.
 #[derive(Clone, Copy, PartialEq)]
 enum Phase {
-    Campaigning,
+    /// It waits for the key, or extends the short lease that a standby is granted.
+    Asking,
     Leading,
-    /// The work has been told to stop, and the key is still held.
+    /// The work has been told to stop. The key is kept until the work has stopped, or until the limit.
     Lost,
-    /// Everything is being given back.
-    Ending,
+    Ended,
 }
 
-/// One candidate and its tenure. At most one of its acquires is under way.
+/// One lead, from its request until its release begins. At most one of its calls is under way.
 pub struct Lead {
     id: u64,
-    /// The key in these terms is the name of the lead.
     terms: CallTerms,
+    began: Millis,
     wait_until: Millis,
     limit: Millis,
     is_for_round: bool,
     phase: Phase,
-    /// 0 or 1: the key that is held, or else the key to wait for.
-    index: u8,
+    /// The grant of the key. Each extension moves its deadline.
     pub held: Option<Grant>,
     pub is_left: bool,
-    /// When the next acquire is due. It is NEVER while one is under way.
+    /// When the next call is due, which is an extension if the key is held. It is NEVER while a call is under way.
     ask_at: Millis,
     limit_at: Millis,
-    /// When a lost lead gives its key back.
-    end_at: Millis,
-    /// The releases without an answer.
-    releasing: u32,
-    /// What the holder hears when everything is given back. It is None if nobody waits for that.
-    outcome: Option<Outcome>,
+    /// The last refusal. The caller gets it if the wait ends before the next call.
+    refusal: Option<Error>,
 }
 
 impl Broker {
     pub(super) fn start_lead(&mut self, id: u64, terms: &Terms, now: Millis) {
-        let lead = Lead {
+        let mut lead = Lead {
             id,
             terms: CallTerms::new(terms),
+            began: now,
             wait_until: if terms.waits_forever() { NEVER } else { now + millis(terms.wait) },
             limit: terms.limit.map_or(NEVER, millis),
             is_for_round: terms.is_for_round,
-            phase: Phase::Campaigning,
-            index: 0,
+            phase: Phase::Asking,
             held: None,
             is_left: false,
-            ask_at: now,
+            ask_at: NEVER,
             limit_at: NEVER,
-            end_at: NEVER,
-            releasing: 0,
-            outcome: None,
+            refusal: None,
         };
+        lead.ask(self, now);
         self.leads.insert(id, lead);
-        self.with_lead(id, |lead, broker| lead.tick(broker, now));
     }
 
     /// Lets a lead take a step, and forgets the lead if that was its last.
     pub(super) fn with_lead<T>(&mut self, id: u64, step: impl FnOnce(&mut Lead, &mut Broker) -> T) -> Option<T> {
         let mut lead = self.leads.remove(&id)?;
         let result = step(&mut lead, self);
-        if lead.phase != Phase::Ending || lead.releasing > 0 {
+        if lead.phase != Phase::Ended {
             self.leads.insert(id, lead);
-        } else if let Some(outcome) = lead.outcome {
-            self.output.events.push((id, Event::Ended(outcome)));
         }
         Some(result)
     }
 
-    pub(super) fn deliver_to_lead(&mut self, id: u64, result: LeadResult, now: Millis) {
-        if !self.leads.contains_key(&id) {
-            if let LeadResult::Acquired(Ok(grant)) = result {
-                let give_up_at = now + grant.lease;
-                self.start_unattended_release(grant, None, give_up_at);
-            }
-            return;
+    pub(super) fn deliver_to_lead(&mut self, id: u64, answer: LeadResult, now: Millis) {
+        if self.leads.contains_key(&id) {
+            self.with_lead(id, |lead, broker| lead.take_answer(broker, answer, now));
+        } else if let (Kind::Lead, Ok(grant)) = (answer.kind, answer.result) {
+            self.start_release(grant, Releaser::Unattended(None), now);
         }
-        self.with_lead(id, |lead, broker| {
-            lead.check_deadline(broker, now);
-            match result {
-                LeadResult::Acquired(Ok(grant)) => lead.granted(broker, grant, now),
-                LeadResult::Acquired(Err(error)) => lead.refused(broker, error, now),
-                LeadResult::Released(grant, purpose, outcome) => lead.released(broker, grant, purpose, outcome, now),
-            }
-        });
     }
 }
 
@@ -128,39 +94,27 @@ impl Lead {
     /// Does what is due.
     pub fn tick(&mut self, broker: &mut Broker, now: Millis) {
         self.check_deadline(broker, now);
-        if broker.schedule.is_due(self.end_at, now) {
-            if self.is_left {
-                self.held = None;
-            }
+        if self.phase == Phase::Lost && broker.schedule.is_due(self.limit_at, now) {
             return self.end(broker, now);
         }
         if !broker.schedule.is_due(self.ask_at, now) {
             return;
         }
-        if let Some(held) = &self.held {
-            return self.ask_for_other_key(broker, (held.deadline - now).ceil(), now);
+        match self.refusal.take() {
+            Some(refusal) if now >= self.wait_until => self.give_up(broker, refusal, now),
+            _ => self.ask(broker, now),
         }
-        let wait = (self.wait_until - now).ceil().clamp(1.0, MAX_CANDIDATE_WAIT).min(self.terms.wait);
-        let lease = millis(CANDIDATE_LEASE);
-        let lead_lease = if wait > MAX_UNCHECKED_WAIT { self.terms.shortest_lease } else { 0.0 };
-        let terms =
-            CallTerms { wait, lease, shortest_lease: lease, lead_lease, tells_age: false, ..self.terms_of(self.index) };
-        self.ask(broker, terms, now);
     }
 
-    /// Gives everything back. The work has ended, or will never begin.
+    /// Gives the key back. The work has ended, or will never begin.
     pub fn end(&mut self, broker: &mut Broker, now: Millis) {
         self.check_deadline(broker, now);
-        if let Some(held) = self.held.take() {
-            let last_key = KeyRelease { shows_gap_until: NEVER, is_last: true };
-            self.release(broker, held, if self.phase == Phase::Leading { last_key } else { SPARE_KEY }, now);
-        }
-        self.phase = Phase::Ending;
-        self.end_at = NEVER;
         self.stop_asking(broker, now);
+        self.release(broker, now);
+        self.phase = Phase::Ended;
     }
 
-    /// Leaves the held key to its lease. Returns false if the lead has ended.
+    /// Leaves the key to its lease. Returns false if the lead has ended.
     pub fn leave(&mut self, broker: &mut Broker, now: Millis) -> bool {
         self.check_deadline(broker, now);
         if self.phase != Phase::Leading {
@@ -171,115 +125,97 @@ impl Lead {
         true
     }
 
-    fn terms_of(&self, index: u8) -> CallTerms {
-        CallTerms { key: format!("{}#lead.{index}", self.terms.key).into(), ..self.terms.clone() }
-    }
-
-    fn ask_for_other_key(&mut self, broker: &mut Broker, wait: Millis, now: Millis) {
-        let terms = CallTerms { wait, tells_age: self.phase == Phase::Leading, ..self.terms_of(1 - self.index) };
-        self.ask(broker, terms, now);
-    }
-
-    fn ask(&mut self, broker: &mut Broker, terms: CallTerms, now: Millis) {
+    /// Asks for the key, or for an extension if the key is held.
+    fn ask(&mut self, broker: &mut Broker, now: Millis) {
+        let mut terms = self.terms.clone();
+        if let Some(held) = &self.held {
+            terms.kind = Kind::Extension { lead_owner: held.owner };
+            terms.wait = (held.deadline - now).ceil().max(1.0);
+        } else {
+            terms.wait = terms.wait.min((self.wait_until - now).ceil()).min(MAX_LEAD_WAIT);
+            terms.waited = now - self.began;
+        }
         self.ask_at = NEVER;
         broker.start_call(self.id, terms, now);
     }
 
-    fn granted(&mut self, broker: &mut Broker, next: Grant, now: Millis) {
-        if self.is_left || matches!(self.phase, Phase::Lost | Phase::Ending) {
-            return self.release(broker, next, SPARE_KEY, now);
+    fn take_answer(&mut self, broker: &mut Broker, answer: LeadResult, now: Millis) {
+        self.check_deadline(broker, now);
+        if self.is_left || matches!(self.phase, Phase::Lost | Phase::Ended) {
+            return;
         }
-        let Some(last) = &self.held else {
-            self.held = Some(next);
-            return self.ask_for_other_key(broker, 0.0, now);
-        };
-        let was_leading = self.phase == Phase::Leading;
-        if now >= last.deadline || next.domain != last.domain {
-            self.release(broker, next, SPARE_KEY, now);
-            if was_leading {
-                return self.lose(broker, "was lost: the server was restarted or replaced", now);
+        match (answer.kind, answer.result) {
+            (Kind::Extension { .. }, result) => self.take_extension(broker, result, answer.asked_at, now),
+            (_, Err(refusal)) => self.retry(broker, refusal, answer.asked_at, now),
+            (_, Ok(grant)) if grant.is_short => {
+                self.held = Some(grant);
+                self.ask(broker, now);
             }
-            let reason = format!("{}: the grant came too late to be used, and was given back", escape(&self.terms.key));
-            return self.retry(broker, Error::Busy(reason), now);
+            (_, Ok(grant)) => self.lead_on(broker, grant, now),
         }
+    }
 
-        if !was_leading {
+    fn take_extension(&mut self, broker: &mut Broker, result: Result<Grant, Error>, asked_at: Millis, now: Millis) {
+        let is_same_lead =
+            |new: &Grant| self.held.as_ref().is_some_and(|held| held.token == new.token && held.domain == new.domain);
+        match (self.phase, result) {
+            (_, Ok(grant)) if is_same_lead(&grant) && now < grant.deadline => self.lead_on(broker, grant, now),
+            (Phase::Asking, Err(refusal @ Error::Invalid(_))) => self.give_up(broker, refusal, now),
+            (Phase::Asking, _) => {
+                let refusal = Error::Busy(format!("{}: {LATE_GRANT}", escape(&self.terms.key)));
+                self.retry(broker, refusal, asked_at, now);
+            }
+            (_, Err(Error::Invalid(reason) | Error::Busy(reason))) => {
+                self.lose(broker, &format!("was lost: {reason}"), now);
+            }
+            _ => self.lose(broker, "was lost: the server no longer had its key, as after a forced release", now),
+        }
+    }
+
+    /// Begins or continues to lead, with the grant of a full lease.
+    fn lead_on(&mut self, broker: &mut Broker, grant: Grant, now: Millis) {
+        let new_deadline = grant.deadline;
+        self.ask_at = new_deadline - grant.lease * 2.0 / 3.0;
+        let held = self.held.get_or_insert(grant);
+        held.deadline = held.deadline.max(new_deadline);
+
+        let begins = self.phase == Phase::Asking;
+        if begins {
             self.phase = Phase::Leading;
             self.limit_at = now + self.limit;
-            self.outcome = Some(Outcome::Released);
         }
-        let (token, deadline) = (next.token, next.deadline.min(self.limit_at));
-        let event = if was_leading { Event::Extended { deadline } } else { Event::Granted { token, deadline } };
+        let deadline = held.deadline.min(self.limit_at);
+        let event = if begins { Event::Granted { token: held.token, deadline } } else { Event::Extended { deadline } };
         broker.output.events.push((self.id, event));
-        self.index = 1 - self.index;
-        self.ask_at = next.deadline - next.lease * 2.0 / 3.0;
         broker.schedule.sweep_by(self.ask_at.min(deadline));
-        if let Some(last) = self.held.replace(next) {
-            let shows_gap_until = if was_leading { NEVER } else { LONG_AGO };
-            self.release(broker, last, KeyRelease { shows_gap_until, is_last: false }, now);
-        }
     }
 
-    fn refused(&mut self, broker: &mut Broker, error: Error, now: Millis) {
-        match (self.phase, error) {
-            _ if self.is_left => {}
-            (Phase::Campaigning, error) => self.retry(broker, error, now),
-            (Phase::Leading, Error::Invalid(reason)) => self.lose(broker, &format!("was lost: {reason}"), now),
-            (Phase::Leading, _) => self.pause(broker, now),
-            (Phase::Lost | Phase::Ending, _) => {}
-        }
-    }
-
-    /// Chooses where a candidate waits next, or gives up.
-    fn retry(&mut self, broker: &mut Broker, error: Error, now: Millis) {
-        let mut refused_index = self.index;
-        if let Some(held) = self.held.take() {
-            refused_index = 1 - self.index;
-            self.release(broker, held, SPARE_KEY, now);
-        }
+    /// Plans the next call of a standby, or gives up.
+    fn retry(&mut self, broker: &mut Broker, refusal: Error, asked_at: Millis, now: Millis) {
         // If only some nodes refuse this client, another may yet come back and serve it.
-        let is_locked_out = error.is_misconfigured() && broker.routing.is_refused_everywhere();
-        if now >= self.wait_until || matches!(error, Error::Invalid(_)) || is_locked_out {
-            self.end(broker, now);
-            broker.output.events.push((self.id, Event::Refused(error)));
-        } else if matches!(error, Error::Timeout(left) if left > CANDIDATE_LEASE) {
-            // Only a leader has so long a lease.
-            self.index = refused_index;
-            self.ask_at = now;
-            self.tick(broker, now);
-        } else {
-            // Candidates in both queues would keep both keys held for ever.
-            self.index = 0;
-            self.pause(broker, now);
+        let is_locked_out = refusal.is_misconfigured() && broker.routing.is_refused_everywhere();
+        if now >= self.wait_until || matches!(refusal, Error::Invalid(_)) || is_locked_out {
+            return self.give_up(broker, refusal, now);
         }
+        self.release(broker, now);
+        self.refusal = Some(refusal);
+        self.ask_at = self.wait_until.min(asked_at + LEAD_ASK_EVERY);
+        self.tick(broker, now);
     }
 
-    fn pause(&mut self, broker: &mut Broker, now: Millis) {
-        self.ask_at = now + CANDIDATE_PAUSE;
-        broker.schedule.sweep_by(self.ask_at);
+    fn give_up(&mut self, broker: &mut Broker, refusal: Error, now: Millis) {
+        self.end(broker, now);
+        broker.output.events.push((self.id, Event::Refused(refusal)));
     }
 
-    fn release(&mut self, broker: &mut Broker, grant: Grant, purpose: KeyRelease, now: Millis) {
-        self.releasing += 1;
-        broker.start_release(grant, Releaser::Lead(self.id, purpose), now);
-    }
-
-    fn released(&mut self, broker: &mut Broker, grant: Grant, purpose: KeyRelease, outcome: Outcome, now: Millis) {
-        self.releasing -= 1;
-        match outcome {
-            Outcome::NotHeld if now < purpose.shows_gap_until => {
-                self.lose(broker, "was lost: the server no longer had its key, as after a forced release", now);
-            }
-            Outcome::Unconfirmed if self.phase == Phase::Leading && now < grant.deadline => {
-                // The next change of keys needs this key.
-                let again = KeyRelease { shows_gap_until: grant.deadline, is_last: false };
-                self.release(broker, grant, again, now);
-            }
-            Outcome::Unconfirmed if purpose.is_last && self.outcome == Some(Outcome::Released) => {
-                self.outcome = Some(outcome);
-            }
-            _ => {}
-        }
+    /// Releases the key if it is held. Only a leader hears the outcome.
+    fn release(&mut self, broker: &mut Broker, now: Millis) {
+        let Some(grant) = self.held.take() else { return };
+        let releaser = match self.phase {
+            Phase::Leading => Releaser::Holder(self.id),
+            _ => Releaser::Unattended(None),
+        };
+        broker.start_release(grant, releaser, now);
     }
 
     fn check_deadline(&mut self, broker: &mut Broker, now: Millis) {
@@ -295,15 +231,15 @@ impl Lead {
         self.lose(broker, &format!("was lost: its lease ended before it could be extended: {obstacle}"), now);
     }
 
-    /// Ends the tenure, and tells the work to stop.
+    /// Ends the lead for good, and tells the work to stop.
     fn lose(&mut self, broker: &mut Broker, what_happened: &str, now: Millis) {
-        self.outcome = self.outcome.map(|_| Outcome::NotHeld);
-        if self.phase != Phase::Leading {
-            return;
+        if self.is_left {
+            self.held = None;
+            self.phase = Phase::Ended;
+        } else {
+            self.phase = Phase::Lost;
+            broker.schedule.sweep_by(self.limit_at);
         }
-        self.phase = Phase::Lost;
-        self.end_at = self.limit_at.min(now + LOST_LEAD_GRACE);
-        broker.schedule.sweep_by(self.end_at);
         self.stop_asking(broker, now);
         broker.output.events.push((self.id, Event::Ended(Outcome::NotHeld)));
         let is_expected = self.is_left || (self.is_for_round && now >= self.limit_at);

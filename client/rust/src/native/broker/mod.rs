@@ -9,7 +9,7 @@
 //! | `seats` | when to ask for the addresses of the nodes, and which of them to keep |
 //! | `call`, `acquire` | when to send, repeat, withdraw and recall an acquire |
 //! | `release`, `release_attempts` | when to repeat a release, and what its answers mean |
-//! | `lead` | how a leader holds two keys hand over hand |
+//! | `lead` | when a standby asks again, and when a lead is extended |
 
 mod acquire;
 mod call;
@@ -29,7 +29,7 @@ use crate::clock::Millis;
 use crate::log::Level;
 use crate::terms::Terms;
 use acquire::Acquires;
-use call::{CallTerms, Grant};
+use call::{Call, CallTerms, Grant, Kind};
 use lead::{Lead, LeadResult};
 use release::{Releaser, Releases};
 use route::Routing;
@@ -175,7 +175,7 @@ impl Broker {
     /// Withdraws or releases a claim. Only one that is held gets another event.
     pub fn give_back(&mut self, id: u64, now: Millis) {
         if let Some(lock) = self.locks.remove(&id) {
-            self.start_release(lock.grant, Releaser::Lock(id), now);
+            self.start_release(lock.grant, Releaser::Holder(id), now);
         } else if let Some(grant) = self.releases.overruns.remove(&id) {
             self.send_late(&grant);
         } else if self.leads.contains_key(&id) {
@@ -270,9 +270,12 @@ impl Broker {
     }
 
     /// Tells the caller of a lock, or the lead, how its call has ended.
-    fn report_call(&mut self, id: u64, is_for_lead: bool, result: Result<Grant, crate::Error>) {
+    fn report_call(&mut self, id: u64, call: &Call, result: Result<Grant, crate::Error>) {
         match result {
-            _ if is_for_lead => self.lead_results.push_back((id, LeadResult::Acquired(result))),
+            _ if call.terms.kind != Kind::Lock => {
+                let answer = LeadResult { kind: call.terms.kind, asked_at: call.began.max(call.sent_at), result };
+                self.lead_results.push_back((id, answer));
+            }
             Ok(grant) => {
                 self.output.events.push((id, Event::Granted { token: grant.token, deadline: grant.deadline }));
                 self.schedule.sweep_by(grant.deadline);
@@ -290,8 +293,7 @@ impl Broker {
             } else {
                 self.output.events.push((*id, Event::Ended(Outcome::NotHeld)));
                 if !lock.is_left {
-                    let grant = Grant { key: lock.grant.key.clone(), attempts: None, ..lock.grant };
-                    self.releases.overruns.insert(*id, grant);
+                    self.releases.overruns.insert(*id, lock.grant.clone());
                 }
             }
             is_held

@@ -1,7 +1,7 @@
 //! Sees releases and recalls through, on whichever connection leads to the cluster leader.
 
 use super::call::Grant;
-use super::lead::{KeyRelease, LeadResult};
+use super::release_attempts::ReleaseAttempts;
 use super::session::SessionId;
 use super::wire::{append_release, Op, Reply, RECALL_TOKEN};
 use super::{ids, Broker, Table, LONG_AGO};
@@ -19,15 +19,16 @@ const MAX_RELEASES: usize = 1 << 16;
 
 /// Who hears the outcome of a release. Each number is the ID of a claim.
 pub enum Releaser {
-    Lock(u64),
-    Lead(u64, KeyRelease),
-    /// The grant has reached no holder. Its call, if it still has one, waits to ask again.
+    Holder(u64),
+    /// No holder waits for the outcome. The call of the grant, if it still has one, waits to ask again.
     Unattended(Option<u64>),
 }
 
 struct Release {
     grant: Grant,
     releaser: Releaser,
+    /// The earlier attempts, if any was left without an answer.
+    attempts: Option<Box<ReleaseAttempts>>,
     /// The session on which it waits for an answer.
     session: Option<SessionId>,
     retry_at: Millis,
@@ -38,12 +39,12 @@ impl Release {
     /// Stops expecting the answer on its session, and remembers that this answer may still come.
     fn leave_attempt(&mut self) {
         if let Some(session) = self.session.take() {
-            self.grant.attempts.get_or_insert_with(Box::default).add(session);
+            self.attempts.get_or_insert_with(Box::default).add(session);
         }
     }
 
     fn is_gone(&self) -> bool {
-        self.grant.attempts.as_ref().is_some_and(|attempts| attempts.is_gone)
+        self.attempts.as_ref().is_some_and(|attempts| attempts.is_gone)
     }
 }
 
@@ -64,7 +65,7 @@ impl Releases {
 }
 
 impl Broker {
-    /// Gives back a grant for its holder.
+    /// Gives back a grant that was held.
     pub(super) fn start_release(&mut self, grant: Grant, releaser: Releaser, now: Millis) {
         self.enlist(grant, releaser, now + RELEASE_PATIENCE);
     }
@@ -126,7 +127,7 @@ impl Broker {
             Op::Released => self.conclude(reply.owner, Outcome::Released),
             Op::NotHeld => self.not_held(reply.owner, session, now),
             _ => {
-                if release.grant.attempts.as_mut().is_some_and(|attempts| attempts.refused(session, is_busy)) {
+                if release.attempts.as_mut().is_some_and(|attempts| attempts.refused(session, is_busy)) {
                     return self.maybe_conclude(reply.owner, now);
                 }
                 if release.session != Some(session) {
@@ -134,7 +135,7 @@ impl Broker {
                 }
                 if !is_busy {
                     // B promises that this attempt had no effect, and E does not.
-                    let attempts = release.grant.attempts.get_or_insert_with(Box::default);
+                    let attempts = release.attempts.get_or_insert_with(Box::default);
                     attempts.add(session);
                     attempts.refused(session, false);
                 }
@@ -160,12 +161,12 @@ impl Broker {
 
     fn not_held(&mut self, owner: u64, session: SessionId, now: Millis) {
         let Some(release) = self.releases.running.get_mut(&owner) else { return };
-        if release.grant.attempts.is_none() || matches!(release.releaser, Releaser::Unattended(_)) {
+        if release.attempts.is_none() || matches!(release.releaser, Releaser::Unattended(_)) {
             return self.conclude(owner, Outcome::NotHeld);
         }
         release.leave_attempt();
         let is_running = now < release.grant.deadline && release.grant.domain == self.routing.domain;
-        let attempts = release.grant.attempts.get_or_insert_with(Box::default);
+        let attempts = release.attempts.get_or_insert_with(Box::default);
         attempts.not_held(session, is_running);
         if !attempts.is_excusable {
             release.give_up_at = release.give_up_at.min(now + OVERTAKE_PATIENCE);
@@ -176,7 +177,7 @@ impl Broker {
     /// Ends a release that was answered N, unless the answers to its other attempts are worth waiting for.
     fn maybe_conclude(&mut self, owner: u64, now: Millis) {
         let Some(release) = self.releases.running.get_mut(&owner) else { return };
-        let Some(attempts) = release.grant.attempts.as_mut().filter(|attempts| attempts.is_gone) else { return };
+        let Some(attempts) = release.attempts.as_mut().filter(|attempts| attempts.is_gone) else { return };
         let is_overdue = self.schedule.is_due(release.give_up_at, now);
         if let Some(outcome) = attempts.conclude(|session| !is_overdue && self.routing.session(session).is_some()) {
             self.conclude(owner, outcome);
@@ -186,20 +187,14 @@ impl Broker {
     fn enlist(&mut self, grant: Grant, releaser: Releaser, give_up_at: Millis) {
         self.schedule.sweep_by(give_up_at);
         self.releases.unsent.push(grant.owner);
-        let release = Release { grant, releaser, session: None, retry_at: LONG_AGO, give_up_at };
+        let release = Release { grant, releaser, attempts: None, session: None, retry_at: LONG_AGO, give_up_at };
         self.releases.running.insert(release.grant.owner, release);
     }
 
     fn conclude(&mut self, owner: u64, outcome: Outcome) {
-        let Some(mut release) = self.releases.running.remove(&owner) else { return };
-        if outcome == Outcome::Unconfirmed {
-            release.leave_attempt(); // A leader starts the release again.
-        }
+        let Some(release) = self.releases.running.remove(&owner) else { return };
         match release.releaser {
-            Releaser::Lock(id) => self.output.events.push((id, Event::Ended(outcome))),
-            Releaser::Lead(id, purpose) => {
-                self.lead_results.push_back((id, LeadResult::Released(release.grant, purpose, outcome)));
-            }
+            Releaser::Holder(id) => self.output.events.push((id, Event::Ended(outcome))),
             Releaser::Unattended(Some(id)) => self.acquires.recalled(id, owner, outcome),
             Releaser::Unattended(None) => {}
         }

@@ -2,7 +2,6 @@
 
 use super::handshake::Welcome;
 use super::wire::{append_ping, FEATURES_OWNER};
-use super::LONG_AGO;
 use crate::clock::{millis, Millis};
 use crate::terms::MAX_LEASE;
 
@@ -26,18 +25,17 @@ pub struct Session {
     pub out: Vec<u8>,
     /// The beginning of a reply whose end has not come.
     pub partial: Vec<u8>,
-    /// The acquires without an answer, and how many the server allows.
+    /// The acquires without an answer, and how many the server allows. Extensions do not count.
     pub in_flight: u32,
     pub max_in_flight: u32,
     /// The pings for features without an answer. No acquire is sent while there are any.
     pub feature_pings: u32,
     pub reads_age: bool,
     pub offers_nodes: bool,
+    pub knows_leads: bool,
     /// The term that the node has told with the addresses of the nodes.
     pub term: u64,
     pub longest_lease: Millis,
-    /// When the longest lease was last asked for on behalf of a standby.
-    limit_asked_at: Millis,
     pub opened_at: Millis,
     pub wrote_at: Millis,
     pub read_at: Millis,
@@ -60,9 +58,9 @@ impl Session {
             feature_pings: 0,
             reads_age: false,
             offers_nodes: false,
+            knows_leads: false,
             term: 0,
             longest_lease: millis(MAX_LEASE),
-            limit_asked_at: LONG_AGO,
             opened_at: now,
             wrote_at: now,
             read_at: now,
@@ -81,23 +79,11 @@ impl Session {
         append_ping(&mut self.out, FEATURES_OWNER);
     }
 
-    /// Asks for the longest lease again if it is too low for a standby, because it may have been raised.
-    /// Returns whether the call must wait for the answer.
-    pub fn maybe_ask_limit(&mut self, lead_lease: Millis, began: Millis, now: Millis) -> bool {
-        if lead_lease <= self.longest_lease {
-            return false;
-        }
-        if self.limit_asked_at < began {
-            self.limit_asked_at = now;
-            self.ask_features();
-        }
-        self.feature_pings > 0
-    }
-
     pub fn take_features(&mut self, features: u64) {
         self.feature_pings = self.feature_pings.saturating_sub(1);
         self.reads_age = features & 1 == 1;
         self.offers_nodes = features & 4 == 4;
+        self.knows_leads = features & 8 == 8;
         self.longest_lease = match features >> 32 {
             0 => millis(MAX_LEASE),
             longest => longest as Millis,

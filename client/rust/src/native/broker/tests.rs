@@ -17,6 +17,8 @@ struct Rig {
 #[derive(Debug)]
 struct Sent {
     op: u8,
+    /// The wait of an acquire, or the lease of an extension.
+    ms: u64,
     owner: u64,
     /// The lease and the age of an acquire, or the token of a release.
     last_word: u64,
@@ -36,7 +38,7 @@ impl Rig {
         let session = broker.connected("a:1", &welcome, false, 0.0).unwrap();
         let mut rig = Rig { broker, session };
         assert_eq!(rig.sent(0.0)[0].owner, FEATURES_OWNER);
-        rig.reply(b'P', 0, FEATURES_OWNER, longest_lease << 32 | 1, 0.0);
+        rig.reply(b'P', 0, FEATURES_OWNER, longest_lease << 32 | 0b1001, 0.0);
         rig
     }
 
@@ -53,11 +55,29 @@ impl Rig {
             while !bytes.is_empty() {
                 let (frame, rest) = bytes.split_at(24 + usize::from(bytes[1]));
                 let (owner, last_word) = (read_number(&frame[8..16]), read_number(&frame[16..24]));
-                sent.push(Sent { op: frame[0], owner, last_word, key: String::from_utf8_lossy(&frame[24..]).into() });
+                let (ms, key) = (read_number(&frame[4..8]), String::from_utf8_lossy(&frame[24..]).into());
+                sent.push(Sent { op: frame[0], ms, owner, last_word, key });
                 bytes = rest;
             }
         });
         sent
+    }
+
+    /// Sweeps on a connection that is alive, and returns the requests that are no pings.
+    fn sent_at(&mut self, now: Millis) -> Vec<Sent> {
+        self.reply(b'P', 0, 0, 0, now);
+        self.broker.sweep(now, 0.0);
+        self.sent(now).into_iter().filter(|sent| sent.op != b'P').collect()
+    }
+
+    /// Has the lead "a" granted to claim 1, with a lease of a minute and the token 7. Returns its owner.
+    fn lead(&mut self) -> u64 {
+        self.broker.start(1, &Terms::lead("a", MINUTE, MINUTE), 0.0);
+        let owner = self.sent(0.0)[0].owner;
+        self.reply(b'A', 0, owner, 7, 0.0);
+        assert!(self.sent(0.0).is_empty());
+        assert!(matches!(self.events()[..], [(1, Event::Granted { token: 7, .. })]));
+        owner
     }
 
     fn events(&mut self) -> Vec<(u64, Event)> {
@@ -209,4 +229,63 @@ fn a_standby_gives_up_only_if_every_node_refuses_it() {
         broker.settle(200_000.0);
         assert_eq!(!broker.output.events.is_empty(), gives_up, "{:?}", broker.output.events);
     }
+}
+
+#[test]
+fn a_standby_asks_again_after_ten_minutes_with_its_age() {
+    let mut rig = Rig::new(10, 0);
+    rig.broker.start(1, &Terms::lead("a", crate::FOREVER, MINUTE), 0.0);
+    for age in (0..=4_200_000).step_by(600_000) {
+        let sent = &rig.sent(age.into())[0];
+        assert_eq!((sent.op, sent.ms, sent.last_word as u32), (b'D', 600_000, age));
+        rig.reply(b'T', 0, sent.owner, 0, Millis::from(age) + 600_000.0);
+    }
+}
+
+#[test]
+fn a_wait_that_ends_between_two_requests_is_a_timeout() {
+    let mut rig = Rig::new(10, 0);
+    rig.broker.start(1, &Terms::lead("a", Duration::from_millis(50), MINUTE), 0.0);
+    let owner = rig.sent(0.0)[0].owner;
+    rig.reply(b'T', 0, owner, 0, 1.0);
+    assert!(rig.sent(1.0).is_empty() && rig.events().is_empty());
+    assert!(rig.sent_at(50.0).is_empty());
+    assert_eq!(rig.events(), [(1, Event::Refused(Error::Timeout(Duration::ZERO)))]);
+}
+
+#[test]
+fn an_extension_passes_a_full_connection_and_the_waiters_for_its_key() {
+    let mut rig = Rig::new(1, 0);
+    let lead_owner = rig.lead();
+    (2..=3).for_each(|id| rig.broker.start(id, &Terms::lock("a", MINUTE, MINUTE), 0.0));
+    assert_eq!(rig.sent(0.0).len(), 1);
+    let extension = &rig.sent_at(20_000.0)[0];
+    assert_eq!((extension.op, extension.ms, extension.last_word), (b'X', 60_000, lead_owner));
+    rig.reply(b'A', 0, extension.owner, 7, 21_000.0);
+    assert!(rig.sent(21_000.0).is_empty());
+    assert_eq!(rig.events(), [(1, Event::Extended { deadline: 20_000.0 + 60_000.0 - 650.0 })]);
+}
+
+#[test]
+fn an_unanswered_extension_is_repeated_and_never_taken_back() {
+    let mut rig = Rig::new(10, 0);
+    let lead_owner = rig.lead();
+    let sent: Vec<_> = (1..=70).flat_map(|second| rig.sent_at(Millis::from(second) * 1000.0)).collect();
+    assert!(sent.len() > 1 && sent.iter().all(|sent| sent.op == b'X'), "{sent:?}");
+    assert_eq!(rig.events(), [(1, Event::Ended(Outcome::NotHeld))]);
+
+    rig.reply(b'A', 0, sent[sent.len() - 1].owner, 7, 70_000.0);
+    assert!(rig.sent(70_000.0).is_empty() && rig.events().is_empty());
+    rig.broker.give_back(1, 70_000.0);
+    assert!(matches!(&rig.sent(70_000.0)[..], [Sent { op: b'R', owner, last_word: 7, .. }] if *owner == lead_owner));
+}
+
+#[test]
+fn the_lock_of_a_round_needs_a_server_that_knows_leads() {
+    let mut rig = Rig::new(10, 0);
+    rig.reply(b'P', 0, FEATURES_OWNER, 1, 0.0);
+    rig.broker.start(1, &Terms { is_for_round: true, ..Terms::lock("a", MINUTE, MINUTE) }, 0.0);
+    assert!(rig.sent(0.0).is_empty());
+    let events = rig.events();
+    assert!(matches!(&events[..], [(1, Event::Refused(Error::Invalid(reason)))] if reason.contains("upgrade all")));
 }

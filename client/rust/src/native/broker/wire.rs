@@ -10,12 +10,20 @@ const HEADER_BYTES: usize = 24;
 
 /// The names of the codes of B and E, from 1 on.
 const BUSY_NAMES: &str = "no_leader not_leader shutting_down too_many_keys too_many_waiters too_many_in_flight \
-    recovering overloaded";
+    recovering overloaded older_node";
 const ERROR_NAMES: &str = "malformed invalid_key invalid_wait invalid_lease invalid_owner auth_failed \
     unsupported_version indeterminate too_many_connections";
 
 pub fn append_acquire(out: &mut Vec<u8>, owner: u64, key: &str, wait_ms: u32, lease_ms: u32, age_ms: u32) {
     append(out, b'A', owner, key, wait_ms, u64::from(lease_ms) << 32 | u64::from(age_ms));
+}
+
+pub fn append_lead(out: &mut Vec<u8>, owner: u64, key: &str, wait_ms: u32, lease_ms: u32, age_ms: u32) {
+    append(out, b'D', owner, key, wait_ms, u64::from(lease_ms) << 32 | u64::from(age_ms));
+}
+
+pub fn append_extend(out: &mut Vec<u8>, owner: u64, key: &str, lease_ms: u32, lead_owner: u64) {
+    append(out, b'X', owner, key, lease_ms, lead_owner);
 }
 
 pub fn append_release(out: &mut Vec<u8>, owner: u64, key: &str, token: u64) {
