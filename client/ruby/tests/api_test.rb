@@ -26,7 +26,7 @@ class ApiTest < Case
 
   def test_only_a_lead_waits_forever
     error = assert_raises(Ticketing::Invalid) { locks.lock(key, wait: :forever) }
-    assert_match(/at most 3600 seconds.*lead.*do not exclude each other/, error.message)
+    assert_match(/at most 3600 seconds.*only `lead` waits forever/, error.message)
     [:forever, Float::INFINITY].each { |wait| assert locks.lead(key, wait: wait) { true } }
   end
 

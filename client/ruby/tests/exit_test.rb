@@ -20,19 +20,19 @@ class ExitTest < Case
     run_program(<<~RUBY) do |io|
       $pause = proc { p([$lock, $lead].all? { |lock| lock.left.positive? }) && $stdin.gets }
       ObjectSpace.define_finalizer($first = Object.new, $pause)
-      $lock, $lead = locks.lock(key, lease: 200), locks.lead(key, lease: 200)
+      $lock, $lead = locks.lock(key, lease: 200), locks.lead("\#{key}-lead", lease: 200)
       ObjectSpace.define_finalizer($last = [], proc { ObjectSpace.define_finalizer($late = [], $pause) })
     RUBY
       2.times do
         assert_equal "true\n", io.gets
         sleep 0.1
-        assert held? && held?(key, :lead)
+        assert held? && held?("#{key}-lead")
         io.puts
       end
       assert_empty io.read
     end
     assert_free
-    assert_free key, :lead
+    assert_free "#{key}-lead"
   end
 
   def test_finalizer_releases_and_takes_locks

@@ -99,6 +99,25 @@ class LoanTest < Case
     RUBY
   end
 
+  def test_borrowed_lead_is_extended_or_left_to_its_lease
+    assert_prints "true 0.0 ok\n", <<~'RUBY'
+      def borrowed_lead(locks, key)
+        loop do
+          borrowed = false
+          trace = TracePoint.new(:return) { |at| borrowed = true if at.method_id == :take_grant && at.return_value }
+          lead = trace.enable { locks.lead(key, wait: 60, lease: 3) }
+          return lead if borrowed
+
+          lead.release
+        end
+      end
+      kept = borrowed_lead(locks, key)
+      left = borrowed_lead(locks, "#{key}-left").tap(&:leave_to_lease)
+      locks.lock(left.key, wait: 60) { nil }
+      puts "#{kept.left.positive?} #{left.left} #{outcome { kept.release }}"
+    RUBY
+  end
+
   def test_borrower_meets_a_holder
     assert_prints "Timeout ok\n", <<~'RUBY', before: AT_EACH_LINE
       other = Ticketing::Locks.new.lock("#{key}-held")

@@ -7,14 +7,15 @@ require_relative "rig"
 class InsideAProcessTest < Case
   def test_fork
     assert_prints "0.0 0.0 0.0 ended NotHeld NotHeld ok\nparent: true true true ok ok\n", <<~'RUBY'
-      lock, lead, left = locks.lock(key), locks.lead(key), locks.lock("#{key}-left").tap(&:leave_to_lease)
+      lock, lead = locks.lock(key), locks.lead("#{key}-lead")
+      left = locks.lock("#{key}-left").tap(&:leave_to_lease)
       ended = Queue.new
       lead.on_end { ended << "ended" }
       Process.wait(fork do
         seen = [lock.left, lead.left, left.left, ended.pop, outcome { lock.release }, outcome { lead.release }]
         puts [*seen, outcome { locks.lock("#{key}-own") { nil } }].join(" ")
       end)
-      seen = [ended.empty?, held?(key), held?(key, :lead), outcome { lock.release }, outcome { lead.release }]
+      seen = [ended.empty?, held?(key), held?(lead.key), outcome { lock.release }, outcome { lead.release }]
       puts "parent: #{seen.join(" ")}"
     RUBY
   end
@@ -118,7 +119,7 @@ class InsideAProcessTest < Case
 
   def test_signals
     assert_prints "true\nok ok\nnil\n0.0\n", <<~'RUBY'
-      lock, lead = locks.lock(key), locks.lead(key)
+      lock, lead = locks.lock(key), locks.lead("#{key}-lead")
       done = Queue.new
       trap("INT") { done << lock.left.positive? }
       trap("TERM") { done << "#{outcome { lock.release }} #{outcome { locks.lock(key) { nil } }}" }
@@ -295,7 +296,7 @@ class InsideAProcessTest < Case
   def test_close
     assert_prints "0.0 0.0 ended NotHeld NotHeld Busy Misconfigured threads=1 files=0\nfalse false\n", <<~'RUBY'
       files = Dir.children("/proc/self/fd").size
-      lock, lead = locks.lock(key, lease: 200), locks.lead(key, lease: 200)
+      lock, lead = locks.lock(key, lease: 200), locks.lead("#{key}-lead", lease: 200)
       ended = Queue.new
       lead.on_end { ended << Thread.current }
       waiter = Thread.new { outcome { locks.lock(key, wait: 60) } }
@@ -304,21 +305,21 @@ class InsideAProcessTest < Case
       seen = [lock.left, lead.left, ended.pop.join && "ended", outcome { lock.release }, outcome { lead.release }]
       seen += [waiter.value, outcome { locks.lock(key) }, "threads=#{Thread.list.size}"]
       puts "#{seen.join(" ")} files=#{Dir.children("/proc/self/fd").size - files}"
-      puts "#{held?(key)} #{held?(key, :lead)}"
+      puts "#{held?(key)} #{held?(lead.key)}"
     RUBY
   end
 
   def test_blocked_runtime
     run_program(<<~'RUBY') do |output|
       locks.lock("#{key}-connect") { nil }
-      lead, lock = locks.lead(key, lease: 3), locks.lock(key, lease: 3)
+      lead, lock = locks.lead("#{key}-lead", lease: 3), locks.lock(key, lease: 3)
       puts "holding"
       Process.kill(:STOP, $$)
       puts "#{lock.left} #{outcome { lock.release }} #{lead.left}"
     RUBY
       output.gets
       assert_free
-      assert_free key, :lead
+      assert_free "#{key}-lead"
       Process.kill(:CONT, output.pid)
       assert_equal "0.0 NotHeld 0.0\n", output.read
     end

@@ -30,14 +30,14 @@ module Protection
   end
 
   def test_timeout_says_that_this_client_is_the_holder
-    %i[lock lead].each do |call|
-      error = locks.send(call, key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.send(call, key, wait: 0) } }
+    %i[lock lead].repeated_permutation(2) do |outer, inner|
+      error = locks.send(outer, key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.send(inner, key, wait: 0) } }
       assert_includes error.message, "this client holds the key itself, and locks are not reentrant"
     end
     return if in_memory?
 
     rival.lock(key, wait: 60) do
-      error = locks.lead(key, wait: 60) { assert_raises(Ticketing::Timeout) { locks.lock(key, wait: 0) } }
+      error = locks.lead("#{key}-lead", wait: 60) { assert_raises(Ticketing::Timeout) { locks.lock(key, wait: 0) } }
       assert_includes error.message, "somebody else"
     end
   end

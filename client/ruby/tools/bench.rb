@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 # Takes locks until its input ends, and answers each line with the locks and the seconds so far. Each caller is a thread
-# with a key of its own, and checks every reply.
+# with a key of its own, and checks every reply. With BENCH_LEAD=1, Ticketing takes leads in place of locks.
 require "ticketing_locks"
 
 # Runs the callers, and counts their locks.
@@ -38,6 +38,8 @@ class Bench
 
   def ticketing_call(key)
     locks = @locks ||= Ticketing::Locks.new
+    return -> { locks.lead(key, lease: LEASE).release } if ENV["BENCH_LEAD"] == "1"
+
     -> { locks.lock(key, lease: LEASE).release }
   end
 

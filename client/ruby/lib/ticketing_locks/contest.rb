@@ -32,12 +32,11 @@ module Ticketing
 
     private
 
-    # A short lease on a key of a lead may belong to a mere candidate.
     def proves_holder?(refusal)
-      refusal.is_a?(Timeout) && !@in_doubt && refusal.left > (@leads ? Limits::CANDIDATE_LEASE : 0)
+      refusal.is_a?(Timeout) && !@in_doubt && refusal.left.positive?
     end
 
-    # An attempt for a lead that ends as busy may have been granted a key too late, and failed to release it.
+    # An attempt for a lead that ends as busy may have been granted the key too late, and failed to release it.
     def note_doubt(refusal)
       @unknown = refusal if refusal.is_a?(Unknown)
       @in_doubt = true if refusal.is_a?(Unknown) || (@leads && refusal.is_a?(Busy))

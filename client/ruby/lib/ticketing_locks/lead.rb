@@ -10,6 +10,9 @@ module Ticketing
 
     private
 
+    # A late extension may have been granted, so the key protects the work until its release or the limit.
+    def keeps_key? = !at_limit?
+
     def report_end
       return if %w[closed forked].include?(@outcome) || @left_to_lease || (request.of_round && at_limit?)
 

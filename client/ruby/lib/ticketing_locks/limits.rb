@@ -4,7 +4,7 @@ module Ticketing
   # The limits of a request, in bytes and seconds.
   module Limits
     MAX_KEY_BYTES = 128
-    MAX_LEAD_NAME_BYTES = MAX_KEY_BYTES - "#lead.0".size
+    MAX_LEAD_NAME_BYTES = 121
     PLAIN_KEY = /\A[!-~]{1,#{MAX_KEY_BYTES}}\z/
     MAX_WAIT = 3600
     MIN_LEASE = 1
@@ -12,16 +12,14 @@ module Ticketing
     MAX_LEASE = 250
     MIN_LIMIT = 0.001
     MAX_LIMIT = 366 * 24 * 3600
-    CANDIDATE_LEASE = 1.0 # of the key that a candidate for a lead waits for
-    LONG_WORK_ADVICE = "For longer work use `lead`. A lock and a lead of the same name do not exclude each other, " \
-                       "so switch as docs/guides/recipes.md#switching-from-a-lock-to-a-lead describes"
+    LONG_WORK_ADVICE = "For longer work use `lead`"
 
     class << self
       # Raises Invalid if a server would refuse the request.
       def check(request)
         return if plain_lock?(request)
 
-        check_key(request.key, request.leads ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES)
+        check_key(request.key, request.leads && !request.of_round ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES)
         check_wait(request.wait, request.leads)
         check_lease(request.lease, request.leads)
         return if request.limit.nil? || within?(request.limit, MIN_LIMIT, MAX_LIMIT)

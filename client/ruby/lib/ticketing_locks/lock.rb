@@ -156,7 +156,7 @@ module Ticketing
       finish(outcome, detail, cause)
     end
 
-    # Takes a later deadline of a lead, with the monitor held. A lead that has ended stays lost.
+    # Takes a later deadline of a lead, with the monitor held. A lead that has ended stays lost, and returns nil.
     def extended(deadline) # :nodoc:
       @ends = deadline if expire
     end
@@ -172,7 +172,7 @@ module Ticketing
       return seconds if seconds.positive?
 
       finish("ended", nil)
-      @transport.release(@id) unless @left_to_lease
+      @transport.release(@id) unless @left_to_lease || keeps_key?
       nil
     end
 
@@ -246,6 +246,9 @@ module Ticketing
 
       Thread.new { Thread.handle_interrupt(ALLOW_INTERRUPTS) { block.call } }
     end
+
+    # A lock is released as soon as its deadline is seen.
+    def keeps_key? = false
 
     # The end of a lock's lease is not logged.
     def report_end; end

@@ -32,10 +32,7 @@ module Ticketing
     # +key+ is a String, a Symbol or an Integer. The default lease is 60 s, or the cluster's longest if that is shorter.
     def lock(key, wait: 10, lease: nil, **unknown, &work)
       refuse_keywords(unknown) unless unknown.empty?
-      if wait == :forever
-        raise Invalid, "wait: :forever: a lock waits at most 3600 seconds; only `lead` waits forever. " \
-                       "A lock and a lead of one name do not exclude each other"
-      end
+      raise Invalid, "wait: :forever: a lock waits at most 3600 seconds; only `lead` waits forever" if wait == :forever
 
       seconds = lease.nil? ? 60 : seconds_of(:lease, lease)
       request = Request.new(text_of(key), seconds_of(:wait, wait), seconds, lease.nil?)
@@ -43,6 +40,7 @@ module Ticketing
     end
 
     # Becomes the one leader of +name+, for work of any length, and otherwise behaves as #lock. +wait+ may be :forever.
+    # A lead and a lock of the same name exclude each other.
     # If this program dies, another leads within +lease+ seconds (3 to 250, by default 30). The work must stop when
     # Lock#left is 0, or when Lock#on_end tells that the lead is lost. With a +limit+ (0.001 seconds to 366 days), the
     # lead is lost that long after its grant, and is released even if the work still runs.

@@ -12,7 +12,7 @@ module Ticketing
 
       def initialize(request)
         @request = request
-        @place = [request.key.b, request.leads == true]
+        @place = request.key.b
         @due_at = Ticketing.now + request.wait
       end
 
@@ -26,7 +26,7 @@ module Ticketing
 
     def initialize(monitor, log)
       super
-      @queues = {} # by key and kind; the holder stands first
+      @queues = {} # by key; the holder stands first
       @last_token = 0
     end
 
@@ -61,8 +61,9 @@ module Ticketing
     end
 
     def end_lease(key)
-      holders = [false, true].filter_map { |leads| @queues[[key.b, leads]]&.first }
-      holders.each { |holder| remove(holder, "ended") }.any?
+      holder = @queues[key.b]&.first
+      remove(holder, "ended") if holder
+      !holder.nil?
     end
 
     def join

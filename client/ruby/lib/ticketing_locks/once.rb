@@ -38,6 +38,7 @@ module Ticketing
   class Once
     DEFAULT_WINDOW = 50
     LEAD_LEASE = 30
+    ROUND_LEAD_SUFFIX = "#lead.1" # The round key itself is taken by the lock of step 1.
 
     # The block takes a Request and a list. It appends the Lock to the list before it asks for it, so that no exception
     # can come between the grant and the duty to release it. It returns the Lock when it is granted.
@@ -98,7 +99,8 @@ module Ticketing
 
     def lead_round
       @round_lead = contest(leads: true) do
-        Request.new(@key, 0.0, LEAD_LEASE, true, true, @schedule.round_limit(@start, wall_millis), true)
+        limit = @schedule.round_limit(@start, wall_millis)
+        Request.new(@key + ROUND_LEAD_SUFFIX, 0.0, LEAD_LEASE, true, true, limit, true)
       end
       !@round_lead.nil?
     end

@@ -96,7 +96,7 @@ module Ticketing
     def holds?(request)
       key = request.key.b
       searched = @locks.values.first(MAX_SEARCHED)
-      searched.any? { |lock| lock.request.leads == request.leads && lock.key.b == key && lock.expire }
+      searched.any? { |lock| lock.key.b == key && lock.expire }
     end
 
     # The program is exiting, and nobody will answer a thread that already sleeps. The monitor is not held.

@@ -27,7 +27,7 @@ module Ticketing
       end
 
       def send_request(lock, hold, request)
-        ticket = @engine.loan&.acquire(hold, request) unless request.leads
+        ticket = @engine.loan&.acquire(hold, request)
         return lock.granted(ticket.token, ticket.deadline) if ticket
 
         @engine.post { |now| @engine.closing? ? hold.refuse : hold.start(now) }
@@ -70,6 +70,7 @@ module Ticketing
         @monitor.synchronize { @locks[hold]&.granted(token, deadline) }
       end
 
+      # Returns whether the lead still lasts.
       def extended(hold, deadline)
         @monitor.synchronize { @locks[hold]&.extended(deadline) }
       end

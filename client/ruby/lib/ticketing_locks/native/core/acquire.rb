@@ -21,10 +21,10 @@ module Ticketing
       attr_accessor :settled, :failure, :token, :deadline, :domain
       # If this is set, the lease is cut to the longest of the domain, but not below this.
       attr_writer :shortest_lease_millis
-      # A candidate of a lead tells no age, so that the leader gets ahead of it after a failover.
-      attr_writer :tells_age
-      # The lease with which a standby will lead. If it is too long, it is sent, so that it is refused now.
-      attr_accessor :lead_lease_millis
+      # How long a standby had waited before this request.
+      attr_writer :earlier_age
+      # Makes the request fail at a node that does not know leads.
+      attr_writer :needs_leads
 
       def self.millis_of(lease)
         ((lease * 1000) + 1e-6).to_i # 1.001 * 1000 is a little less than 1001.
@@ -43,13 +43,26 @@ module Ticketing
         @lease_millis = Acquire.millis_of(lease)
         @began = now
         @give_up_at = now + (wait.zero? ? TRY_FOR : wait)
-        @tells_age = true
-        @lead_lease_millis = 0
+        @earlier_age = 0.0
+        @needs_leads = false
         @ask_at = @hop_at = 0.0 # when the refuser may be asked again, and when another node may
         @pause = MIN_PAUSE
       end
 
       def waits? = @wait.positive?
+
+      def needs_leads? = @needs_leads
+
+      def short? = false
+
+      # The grant for which an Extension asks for a new lease.
+      def extends = nil
+
+      # When the last attempt was sent, or else when the request was made.
+      def asked_at = @sent_at || @began
+
+      # Returns whether an attempt may have been granted in spite of an error reply with this code.
+      def indeterminate?(code) = !Wire::INVALID_CODES.cover?(code)
 
       # Returns whether the attempt before may still hold the key.
       def recalling? = !@recall.nil? && !@recall.settled
@@ -67,19 +80,16 @@ module Ticketing
       def send_on(route, owner, now)
         if @shortest_lease_millis
           @lease_millis = [@lease_millis, [route.longest_lease_millis, @shortest_lease_millis].max].min
-        elsif @lead_lease_millis > route.longest_lease_millis
-          @lease_millis = @lead_lease_millis
         end
         age = now - @began
         wait_millis = waits? ? [((@wait - age) * 1000).ceil, 1].max : 0
-        age_millis = waits? && @tells_age && route.reads_age ? [(age * 1000).floor, Wire::MAX_AGE_MILLIS].min : 0
+        age_millis = waits? && route.reads_age ? [((age + @earlier_age) * 1000).floor, Wire::MAX_AGE_MILLIS].min : 0
         @hop_at = now + MIN_PAUSE if @owner # Two nodes that refuse must not be asked in turn without a pause.
         @owner = owner
         @connection = route
         @sent_at = route.wrote_at = now
         @due_at = now + (wait_millis / 1000.0) + REPLY_PATIENCE # That is after the next ping, which causes a sweep.
-        route.acquires[owner] = self
-        route.output << Wire.acquire(@key, owner, wait_millis, @lease_millis, age_millis)
+        write(route, wait_millis, age_millis)
       end
 
       # Ends the current attempt. +recall+ takes back what it may have been granted.
@@ -110,6 +120,15 @@ module Ticketing
       def may_stand(now)
         waiting = (@began + @wait - now).clamp(0, ORPHAN_WAIT)
         (waiting + (@lease_millis / 1000.0 * 1.01) + DEADLINE_MARGIN).round(3)
+      end
+
+      private
+
+      def operation = Wire::ACQUIRE
+
+      def write(route, wait_millis, age_millis)
+        route.acquires[@owner] = self
+        route.output << Wire.acquire(@key, @owner, wait_millis, @lease_millis, age_millis, operation)
       end
     end
   end

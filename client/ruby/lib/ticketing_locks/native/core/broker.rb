@@ -13,6 +13,8 @@ module Ticketing
       MANY_CLAIMS = 100
       SWEEP_PAUSE = 0.01
       CANCELLED = Failure.new("cancelled").freeze
+      OLDER_SERVER = Failure.new("invalid",
+                                 "a server is too old for the leads of this client: upgrade all servers first").freeze
 
       # The keys of +tickers+ are the listeners that have times of their own. Each sweep calls their +tick+.
       attr_reader :router, :wake_at, :tickers
@@ -34,13 +36,13 @@ module Ticketing
 
       # +owner+ is that of a first attempt which the caller has sent on #lendable_route.
       def acquire(acquire, now, owner = nil)
-        if @unsettled.size + @held.size >= MAX_CLAIMS
+        if @unsettled.size + @held.size >= MAX_CLAIMS && !acquire.extends
           return settle(acquire, Failure.new("busy", "this program waits for or holds #{MAX_CLAIMS} locks already"))
         end
 
         @unsettled[acquire] = true
         route = route_for(acquire, now) unless @any_parked
-        route ? acquire.send_on(route, owner || @new_owner.call(now), now) : park(now)
+        route ? attempt(acquire, route, now, owner) : park(now)
       end
 
       # Settles an acquire as cancelled, unless it is settled. A grant that still comes is given back.
@@ -118,10 +120,9 @@ module Ticketing
         @wake_at = NEVER
         wake_by(router.advance(now))
         while (ended = router.ended.shift)
-          ended.acquires.each_value { |acquire| lose(acquire, ended.peer.error&.message, now) }
-          ended.acquires.clear
+          ended.unanswered.each { |acquire| lose(ended.take(acquire.owner), ended.peer.error&.message, now) }
         end
-        router.connections.flat_map { |connection| connection.acquires.values }.each { |sent| watch_reply(sent, now) }
+        router.connections.flat_map(&:unanswered).each { |sent| watch_reply(sent, now) }
         wake_by(@releases.advance(now))
         unpark(now)
         tickers.dup.each_key { |ticker| wake_by(ticker.tick(now)) }
@@ -164,7 +165,7 @@ module Ticketing
         @unsettled.keys.reject(&:connection).each do |acquire|
           route = route_for(acquire, now) unless acquire.waits? && blocked_keys[acquire.key]
           give_up_at = give_up_time(acquire, connecting || (route && !acquire.refuser))
-          next acquire.send_on(route, @new_owner.call(now), now) if route && (now < give_up_at || !acquire.owner)
+          next attempt(acquire, route, now) if route && (now < give_up_at || !acquire.owner)
           next settle(acquire, failure_of_parked(acquire, now)) if now >= give_up_at || hopeless
 
           @any_parked = true
@@ -194,10 +195,15 @@ module Ticketing
 
         index = router.routes.index do |route|
           @lacks_room = true unless route.room?
-          route.maybe_ask_limit(acquire, now)
-          route.room? && route.longest_lease_millis && acquire.may_ask?(route, now)
+          (route.room? || acquire.extends) && route.longest_lease_millis && acquire.may_ask?(route, now)
         end
         router.routes[index] if index
+      end
+
+      def attempt(acquire, route, now, owner = nil)
+        return settle(acquire, OLDER_SERVER) if acquire.needs_leads? && !route.knows_leads
+
+        acquire.send_on(route, owner || @new_owner.call(now), now)
       end
 
       def handle_reply(connection, reply, now)
@@ -227,8 +233,9 @@ module Ticketing
       def handle_grant(connection, reply, now)
         raise ConnectError, "the server sends a malformed reply: a grant has the token 0" if reply.token.zero?
 
-        acquire = connection.acquires.delete(reply.owner)
+        acquire = connection.take(reply.owner)
         return unless acquire
+        return handle_extension(acquire, reply.token, now) if acquire.extends
 
         deadline = acquire.deadline_of_grant(reply.millis, now)
         if acquire.settled || now >= deadline
@@ -243,8 +250,20 @@ module Ticketing
         settle(acquire, nil)
       end
 
+      # Stores the new deadline in the grant, where a release and a change of domain look for it.
+      def handle_extension(extension, token, now)
+        grant = extension.extends
+        deadline = extension.deadline_of_grant(0, now)
+        return settle(extension, Failure.new("timeout", 0.0)) if token != grant.token
+        return settle(extension, Failure.new("unknown", extension.may_stand(now))) if now >= deadline
+
+        grant.deadline = [grant.deadline, deadline].max
+        @held[grant] = true
+        settle(extension, nil)
+      end
+
       def handle_refusal(connection, reply, now)
-        if (acquire = connection.acquires.delete(reply.owner))
+        if (acquire = connection.take(reply.owner))
           refuse(acquire, connection.peer.address, reply, now)
         elsif reply.op == Wire::ERROR && reply.owner.zero?
           raise ConnectError, complaint(reply)
@@ -255,17 +274,26 @@ module Ticketing
       end
 
       def refuse(acquire, address, reply, now)
-        if reply.op == Wire::ERROR && !Wire::INVALID_CODES.cover?(reply.code) # The attempt may have been granted.
+        if reply.op == Wire::ERROR && acquire.indeterminate?(reply.code)
           lose(acquire, "#{address}: #{complaint(reply)}", now)
           return acquire.pause(address, 0, @random.rand, now)
         end
         return if acquire.settled
-        return settle(acquire, Failure.new("timeout", reply.millis / 1000.0)) if reply.op == Wire::TIMEOUT
-        return settle(acquire, Failure.new("invalid", complaint(reply))) if reply.op == Wire::ERROR
+
+        failure = final_failure(acquire, reply)
+        return settle(acquire, failure) if failure
 
         acquire.retry_later("#{address}: #{Wire::BUSY_REASONS.fetch(reply.code) { "busy, code #{reply.code}" }}", nil)
         acquire.pause(address, reply.millis, @random.rand, now)
         park(now)
+      end
+
+      # Returns nil for a refusal after which the request is sent again.
+      def final_failure(acquire, reply)
+        return Failure.new("timeout", reply.millis / 1000.0) if reply.op == Wire::TIMEOUT
+        return Failure.new("invalid", complaint(reply)) if reply.op == Wire::ERROR
+
+        OLDER_SERVER if reply.code == Wire::OLDER_NODE && acquire.needs_leads?
       end
 
       def complaint(reply)
@@ -274,13 +302,14 @@ module Ticketing
 
       # Takes back what an attempt may have been granted. An unsettled acquire is sent again after that.
       def lose(acquire, reason, now, token = Wire::RECALL_TOKEN)
-        acquire.retry_later(reason, @releases.take_back(acquire, token, now))
+        acquire.retry_later(reason, acquire.extends ? nil : @releases.take_back(acquire, token, now))
         park(now)
       end
 
       def abandon(acquire, failure, now)
         settle(acquire, failure)
         return park(now) unless acquire.connection # Later acquires of its key may have waited for it.
+        return acquire.connection.take(acquire.owner) if acquire.extends
 
         acquire.connection.output << Wire.release(acquire.key, acquire.owner, Wire::WITHDRAWAL_TOKEN)
         acquire.due_at = now + WITHDRAWAL_PATIENCE

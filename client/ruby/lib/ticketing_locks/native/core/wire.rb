@@ -4,7 +4,7 @@ module Ticketing
   module Native
     # The frames of the client protocol, version 1. docs/internals/protocol.md has their layout.
     module Wire
-      ACQUIRE, RELEASE, RELEASE_AT_CLOSE, PING, NODES = "ARCPL".bytes
+      ACQUIRE, LEAD, EXTEND, RELEASE, RELEASE_AT_CLOSE, PING, NODES = "ADXRCPL".bytes
       GRANTED, TIMEOUT, RELEASED, NOT_HELD, NOTED, BUSY, ERROR, MOVED, PONG, NODE = "ATRNCBEMPL".bytes
 
       HEADER_BYTES = 24
@@ -14,14 +14,22 @@ module Ticketing
       FEATURE_AGE = 1
       FEATURE_RELEASE_AT_CLOSE = 2
       FEATURE_NODES = 4
-      MAX_AGE_MILLIS = 3_600_000
+      FEATURE_LEAD = 8
+      MAX_AGE_MILLIS = (2**32) - 1
       MAX_LEASE_MILLIS = 250_000
+
+      # A standby that has waited so long may have vanished, so the server grants it only the short lease.
+      LONG_WAIT_MILLIS = 1000
+      SHORT_LEASE_MILLIS = 3000
 
       # The codes of an error reply.
       INVALID_CODES = (2..5)
       AUTH_FAILED = 6
       UNSUPPORTED_VERSION = 7
+      INDETERMINATE = 8
 
+      # The codes of a busy reply.
+      OLDER_NODE = 9
       BUSY_REASONS = {
         1 => "no_leader: the node knows no cluster leader",
         2 => "not_leader: the node is not the cluster leader",
@@ -36,8 +44,12 @@ module Ticketing
       # One reply of a server. Only MOVED, NODE and ERROR have a text.
       Reply = Struct.new(:op, :code, :millis, :owner, :token, :text)
 
-      def self.acquire(key, owner, wait_millis, lease_millis, age_millis)
-        [ACQUIRE, key.bytesize, wait_millis, owner, lease_millis, age_millis, key].pack("CCxxNQ>NNa*")
+      def self.acquire(key, owner, wait_millis, lease_millis, age_millis, operation = ACQUIRE)
+        [operation, key.bytesize, wait_millis, owner, lease_millis, age_millis, key].pack("CCxxNQ>NNa*")
+      end
+
+      def self.extension(key, owner, lease_millis, owner_of_lead)
+        [EXTEND, key.bytesize, lease_millis, owner, owner_of_lead, key].pack("CCxxNQ>Q>a*")
       end
 
       def self.release(key, owner, token, operation = RELEASE)
