@@ -3,15 +3,17 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"runtime/debug"
+	"runtime/metrics"
 	"slices"
 	"testing"
 	"time"
 )
 
 // A pair of acquire and release allocates the Ticket, and nothing else. Do adds the context of its function, and
-// that of the release if its own can end.
+// that of the release if its own can end. A short lead also copies its name, and starts no goroutine either.
 func TestAllocations(t *testing.T) {
 	info, ok := debug.ReadBuildInfo()
 	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
@@ -47,6 +49,12 @@ func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, of
 		return ticket.Release(ctx)
 	}
 	checking := func(ctx context.Context, _ *Ticket) error { return ctx.Err() }
+	leading := func(ctx context.Context, _ *Leadership) error { return ctx.Err() }
+	selecting := func(ctx context.Context, _ *Leadership) error {
+		ctx.Done()
+		return nil
+	}
+	mutex := b.NewMutex(key, lease, func(error) {})
 	for _, tt := range []struct {
 		name string
 		want float64
@@ -56,8 +64,20 @@ func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, of
 		{"Lock", 1, func() error { return release(b.Lock(ctx, key, wait, lease)) }},
 		{"Do", 1, func() error { return b.Do(ctx, key, wait, lease, checking) }},
 		{"Do without an end", 1, func() error { return b.Do(context.Background(), key, wait, lease, checking) }},
+		{"Lead", 2, func() error { return b.Lead(ctx, key, wait, lease, leading) }},
+		{"Lead that calls Done", 5, func() error { return b.Lead(ctx, key, Forever, lease, selecting) }},
+		{"TakeLead", 3, func() error {
+			l, err := b.TakeLead(ctx, key, wait, lease)
+			if err != nil {
+				return err
+			}
+			return l.Release(ctx)
+		}},
+		{"Mutex", 3, func() error { return errors.Join(mutex.Lock(ctx), mutex.Unlock(ctx)) }},
 	} {
-		n := testing.AllocsPerRun(500, func() {
+		const pairs = 500
+		before := goroutinesCreated()
+		n := testing.AllocsPerRun(pairs, func() {
 			if err := tt.pair(); err != nil {
 				t.Fatal(err)
 			}
@@ -65,5 +85,15 @@ func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, of
 		if most := tt.want + ofTLS; n > most {
 			t.Errorf("%s: %v allocations a pair, want at most %v", tt.name, n, most)
 		}
+		// The count is that of the whole process, in which a timer may start a goroutine at any time.
+		if started := goroutinesCreated() - before; started > pairs/10 {
+			t.Errorf("%s: %d pairs have started %d goroutines", tt.name, pairs, started)
+		}
 	}
+}
+
+func goroutinesCreated() uint64 {
+	sample := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
 }

@@ -65,7 +65,7 @@ func (a *Acquires) expire(queue []*Call, now time.Duration, why func() error) []
 			return false
 		}
 		if c.session != nil {
-			delete(c.session.calls, c.Owner)
+			c.session.remove(c)
 		}
 		a.handBack(c, Unreached(c.Key, why()))
 		return true
