@@ -42,7 +42,8 @@ class World {
 
   ask(key, terms) {
     const caller = {}
-    caller.call = this.broker.acquires.start({ ...TERMS, key, ...terms }, this.now, result => { caller.result = result })
+    const whole = { ...TERMS, key, ...terms }
+    caller.call = this.broker.acquires.start(whole, this.now, result => { caller.result = result })
     return caller
   }
 
