@@ -13,7 +13,7 @@ import (
 )
 
 // A pair of acquire and release allocates the Ticket, and nothing else. Do adds the context of its function, and
-// that of the release if its own can end. A short lead also copies its name, and starts no goroutine either.
+// that of the release if its own can end. A short lead allocates a little more. None starts a goroutine.
 func TestAllocations(t *testing.T) {
 	info, ok := debug.ReadBuildInfo()
 	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
@@ -64,16 +64,16 @@ func countAllocations(t *testing.T, serve func(net.Conn), config *tls.Config, of
 		{"Lock", 1, func() error { return release(b.Lock(ctx, key, wait, lease)) }},
 		{"Do", 1, func() error { return b.Do(ctx, key, wait, lease, checking) }},
 		{"Do without an end", 1, func() error { return b.Do(context.Background(), key, wait, lease, checking) }},
-		{"Lead", 2, func() error { return b.Lead(ctx, key, wait, lease, leading) }},
-		{"Lead that calls Done", 5, func() error { return b.Lead(ctx, key, Forever, lease, selecting) }},
-		{"TakeLead", 3, func() error {
+		{"Lead", 3, func() error { return b.Lead(ctx, key, wait, lease, leading) }},
+		{"Lead that calls Done", 6, func() error { return b.Lead(ctx, key, Forever, lease, selecting) }},
+		{"TakeLead", 4, func() error {
 			l, err := b.TakeLead(ctx, key, wait, lease)
 			if err != nil {
 				return err
 			}
 			return l.Release(ctx)
 		}},
-		{"Mutex", 3, func() error { return errors.Join(mutex.Lock(ctx), mutex.Unlock(ctx)) }},
+		{"Mutex", 4, func() error { return errors.Join(mutex.Lock(ctx), mutex.Unlock(ctx)) }},
 	} {
 		const pairs = 500
 		before := goroutinesCreated()

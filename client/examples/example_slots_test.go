@@ -17,7 +17,7 @@ import (
 // lease is no longer counted, so more than three can then run. While instances disagree about the number of slots, the
 // larger number applies.
 //
-// For longer work, let all callers use Lead in place of Do, because callers of the two do not count each other.
+// For longer work, use Lead in place of Do.
 func withSlot(ctx context.Context, b *client.Broker, work func(context.Context) error) error {
 	const slots, lease = 3, 30 * time.Second
 	for {

@@ -20,7 +20,7 @@ const retryPause = time.Second
 // ErrNotLeader says that this instance does not lead at the moment, so it runs no job.
 var ErrNotLeader = errors.New("this instance is not the leader")
 
-// Elector lets one instance run all jobs of a scheduler. Give it to gocron.WithDistributedElector. It is a candidate
+// Elector lets one instance run all jobs of a scheduler. Give it to gocron.WithDistributedElector. It competes
 // for a lead from NewElector until Close, also after it has lost the lead. It is safe for concurrent use.
 type Elector struct {
 	// Immutable after NewElector.
@@ -29,14 +29,14 @@ type Elector struct {
 
 	// Guarded by mu.
 	mu      sync.Mutex
-	tenure  context.Context // tenure ends with the present tenure. It is nil while this instance is a candidate.
+	tenure  context.Context // tenure ends with the present tenure. It is nil while this instance is a standby.
 	problem error           // problem says how the latest call of Lead has ended.
 	refusal error           // refusal is set from a refused secret or certificate until a node serves again.
 }
 
 var _ gocron.Elector = (*Elector)(nil)
 
-// NewElector makes this instance a candidate for the lead of name, which is a key of at most 121 bytes. The lease is
+// NewElector lets this instance compete for the lead of name, which is a key of at most 121 bytes. The lease is
 // 3 s to 250 s: if the leader crashes, another instance takes over within that time.
 //
 // It returns after the first attempt, so that a job that starts immediately finds a leader. Its error is
