@@ -3,7 +3,7 @@ import { Busy, ClientOptions, Lock, LockError, LockOptions, Locks, MemoryLocks, 
 async function main(locks: Locks): Promise<string> {
   const options: LockOptions = { wait: 30, lease: 30, signal: new AbortController().signal }
   await using lock = await locks.acquire('typescript', options)
-  const answer: number = await locks.lead('typescript', { wait: Infinity }, (lead: Lock) => lead.left > 0 ? 42 : 0)
+  const answer: number = await locks.lead('ts-lead', { wait: Infinity }, (lead: Lock) => lead.left > 0 ? 42 : 0)
 
   const standIn = new MemoryLocks()
   const outcome = await standIn.request('k', () => standIn.expire('k')).catch((error: unknown) =>
