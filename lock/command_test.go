@@ -20,6 +20,10 @@ func TestCommandEncoding(t *testing.T) {
 			"0201" + "000100000000002a" + "0000000000000007" + "6b"},
 		{"expire", Command{Kind: KindExpire, Token: 42, Key: []byte("k")},
 			"0301" + "000000000000002a" + "6b"},
+		{"lead", Command{Kind: KindLead, Owner: 7, GrantedAt: 1_800_000_000_000, LeaseMillis: 30_000, Key: []byte("k")},
+			"0401" + "0000000000000007" + "000001a3185c5000" + "00007530" + "6b"},
+		{"extend", Command{Kind: KindExtend, Token: 42, LeaseMillis: 30_000, Key: []byte("k")},
+			"0501" + "000000000000002a" + "00007530" + "6b"},
 		{"longest key", Command{Kind: KindExpire, Token: 42, Key: []byte(strings.Repeat("k", 128))},
 			"0380" + "000000000000002a" + strings.Repeat("6b", 128)},
 	}
@@ -47,7 +51,7 @@ func TestCommandEncoding(t *testing.T) {
 			}
 		})
 	}
-	for _, bad := range []string{"", "00", "0001" + "000000000000002a6b", "0401" + "000000000000002a6b", "0300" + "000000000000002a",
+	for _, bad := range []string{"", "00", "0001" + "000000000000002a6b", "0601" + "000000000000002a6b", "0300" + "000000000000002a",
 		"0381" + "000000000000002a" + strings.Repeat("6b", 129)} {
 		b, err := hex.DecodeString(bad)
 		if err != nil {
@@ -65,7 +69,7 @@ func sameCommand(a, b *Command) bool {
 }
 
 func FuzzDecodeCommand(f *testing.F) {
-	for _, kind := range []Kind{KindGrant, KindRelease, KindExpire} {
+	for _, kind := range []Kind{KindGrant, KindRelease, KindExpire, KindLead, KindExtend} {
 		f.Add(AppendCommand(nil, &Command{Kind: kind, Owner: 7, Token: 8, GrantedAt: -9, LeaseMillis: 1000, Key: []byte("k")}))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

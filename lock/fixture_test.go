@@ -43,6 +43,7 @@ type recorder struct {
 	replies []Reply // as they were given, with keys of their own
 	foreign []string
 	late    []string
+	held    []int64 // held has the ms of each Ending.
 	wrong   []string
 }
 
@@ -84,6 +85,7 @@ func exactLine(s Session, p *Reply) string {
 }
 
 func (r *recorder) Ended(e *Ending) {
+	r.held = append(r.held, e.HeldMillis)
 	if e.Cause == Foreign {
 		r.foreign = append(r.foreign, fmt.Sprintf("%s %s owner=%d token=%d %s %s", e.By.Addr, e.Key, e.Owner, e.Token, e.Holder.Name, e.Holder.Addr))
 	}
@@ -245,6 +247,10 @@ func commandLine(c *Command) string {
 	switch c.Kind {
 	case KindGrant:
 		return fmt.Sprintf("Grant %s owner=%d", c.Key, c.Owner)
+	case KindLead:
+		return fmt.Sprintf("Lead %s owner=%d lease=%d", c.Key, c.Owner, c.LeaseMillis)
+	case KindExtend:
+		return fmt.Sprintf("Extend %s token=%d lease=%d", c.Key, c.Token, c.LeaseMillis)
 	case KindRelease:
 		return fmt.Sprintf("Release %s owner=%d token=%d", c.Key, c.Owner, c.Token)
 	}

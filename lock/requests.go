@@ -22,7 +22,7 @@ func (m *Manager) TakeFrames(now Time, s Session, frames []byte) (taken int) {
 	for {
 		count, size := m.lookAhead(frames[taken:])
 		for i := range count {
-			if r := &m.ahead.requests[i]; r.Op == wire.OpAcquire {
+			if r := &m.ahead.requests[i]; r.Op != wire.OpRelease {
 				m.acquire(now, s, r, m.ahead.hashes[i])
 			} else {
 				m.release(now, s, r, m.ahead.hashes[i])

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"os"
+	"slices"
 	"testing"
 )
 
@@ -45,12 +46,14 @@ type requestVector struct {
 	LeaseSeconds uint16 `json:"lease_s"`
 	Owner        uint64 `json:"owner,string"`
 	Token        uint64 `json:"token,string"`
+	LeadOwner    uint64 `json:"lead_owner,string"`
 	Hex          unhex  `json:"hex"`
 }
 
 func (v *requestVector) op() Op {
 	return map[string]Op{
 		"acquire": OpAcquire, "release": OpRelease, "ping": OpPing, "nodes": OpNodes, "keepalive": OpKeepAlive,
+		"lead": OpLead, "extend": OpExtend,
 	}[v.Op]
 }
 
@@ -71,6 +74,8 @@ type v1Vectors struct {
 	Replies       []replyVector   `json:"replies"`
 	NodesRequests []requestVector `json:"nodes_requests"`
 	NodesReplies  []replyVector   `json:"nodes_replies"`
+	LeadRequests  []requestVector `json:"lead_requests"`
+	LeadReplies   []replyVector   `json:"lead_replies"`
 
 	Malformed []struct {
 		Name string  `json:"name"`
@@ -94,11 +99,11 @@ func readV1(tb testing.TB) *v1Vectors {
 	readVectors(tb, "testdata/client-v1-frames.json", &v)
 	if len(v.Requests) == 0 || len(v.Replies) == 0 || len(v.Malformed) == 0 || len(v.Rejected) == 0 ||
 		len(v.RequestStreams) == 0 || len(v.ReplyStreams) == 0 ||
-		len(v.NodesRequests) == 0 || len(v.NodesReplies) == 0 {
+		len(v.NodesRequests) == 0 || len(v.NodesReplies) == 0 || len(v.LeadRequests) == 0 || len(v.LeadReplies) == 0 {
 		tb.Fatal("a list of the vectors is empty")
 	}
-	v.Requests = append(v.Requests, v.NodesRequests...)
-	v.Replies = append(v.Replies, v.NodesReplies...)
+	v.Requests = slices.Concat(v.Requests, v.NodesRequests, v.LeadRequests)
+	v.Replies = slices.Concat(v.Replies, v.NodesReplies, v.LeadReplies)
 	return &v
 }
 

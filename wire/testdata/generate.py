@@ -30,6 +30,7 @@ B_CODES = {
     7: "recovering",
     8: "overloaded",
 }
+LEAD_B_CODES = {9: "older_node"}
 E_CODES = {
     1: "malformed",
     2: "invalid_key",
@@ -48,6 +49,14 @@ E_CODES = {
 
 def acquire(key: bytes, wait: int, lease: int, owner: int, age: int = 0) -> bytes:
     return struct.pack(">BBHIQII", 0x41, len(key), 0, wait, owner, lease, age) + key
+
+
+def lead(key: bytes, wait: int, lease: int, owner: int, age: int = 0) -> bytes:
+    return struct.pack(">BBHIQII", 0x44, len(key), 0, wait, owner, lease, age) + key
+
+
+def extend(key: bytes, lease: int, owner: int, lead_owner: int) -> bytes:
+    return struct.pack(">BBHIQQ", 0x58, len(key), 0, lease, owner, lead_owner) + key
 
 
 def release(key: bytes, owner: int, token: int) -> bytes:
@@ -105,7 +114,7 @@ def rep(name: str, op: str, code: int = 0, ms: int = 0, owner: int = 0, token: i
         "hex": reply(op, code, ms, owner, token, text).hex(),
     }
     if op == "B":
-        d["code_name"] = B_CODES[code]
+        d["code_name"] = (B_CODES | LEAD_B_CODES)[code]
     if op == "E":
         d["code_name"] = E_CODES[code]
     return d
@@ -140,6 +149,38 @@ def nodes_frames() -> Vector:
             rep("node-ipv4", "L", code=1, token=5, text=b"10.0.0.1:5225"),
             rep("node-ipv6", "L", code=2, owner=7, token=0x0102030405060708, text=b"[2001:db8::2]:5225"),
             rep("node-longest", "L", code=5, owner=U64, token=U64, text=b"h" * 249 + b":65535"),
+        ],
+    }
+
+
+def req_lead(name: str, key: bytes, wait: int, lease: int, owner: int, age: int = 0) -> Vector:
+    frame = lead(key, wait, lease, owner, age)
+    return {**req_acquire(name, key, wait, lease, owner, age), "op": "lead", "hex": frame.hex()}
+
+
+def req_extend(name: str, key: bytes, lease: int, owner: int, lead_owner: int) -> Vector:
+    d = {"name": name, "op": "extend", **keyfields(key), "lease_ms": lease, "owner": str(owner)}
+    d["lead_owner"] = str(lead_owner)
+    d["hex"] = extend(key, lease, owner, lead_owner).hex()
+    return d
+
+
+def lead_frames() -> Vector:
+    """Returns the frames of leads. They have lists of their own, because a client need not offer leads."""
+    return {
+        "lead_requests": [
+            req_lead("lead", b"scheduler", 600000, 15000, 7),
+            req_lead("lead-wait-0", b"k", 0, 3000, 1),
+            req_lead("lead-everything-max", KEYS[2][1], 3600000, 250000, U64, 0xFFFFFFFF),
+            req_lead("lead-bytes-distinct", b"k", 0x00010203, 0x0003A0B1, 0x0102030405060708, 0x21222324),
+            req_extend("extend", b"scheduler", 15000, 8, 7),
+            req_extend("extend-lease-min", b"k", 1000, 1, 2),
+            req_extend("extend-everything-max", KEYS[2][1], 250000, U64, U64),
+            req_extend("extend-bytes-distinct", b"k", 0x0003A0B1, 0x0102030405060708, 0x1112131415161718),
+        ],
+        "lead_replies": [
+            rep("pong-feature-lead", "P", owner=U64, token=8),
+            *(rep("busy-" + n, "B", code=c, owner=7) for c, n in LEAD_B_CODES.items()),
         ],
     }
 
@@ -251,6 +292,12 @@ def v1_frames() -> Vector:
         bad(f"ping-reserved-byte-{off}", patch(p, off, 1))
     for off in range(16, 24):
         bad(f"ping-reserved-byte-{off}", patch(p, off, 1))
+    for length in (0, 129):
+        bad(f"lead-key-length-{length}", lead(b"k" * length, 5000, 30000, 7))
+        bad(f"extend-key-length-{length}", extend(b"k" * length, 30000, 8, 7))
+    for off in (2, 3):
+        bad(f"lead-reserved-byte-{off}", patch(lead(b"k", 5000, 30000, 7), off, 1))
+        bad(f"extend-reserved-byte-{off}", patch(extend(b"k", 30000, 8, 7), off, 1))
     bad("nodes-key-length-1", patch(nodes(7), 1, 1) + b"k")
     for off in (*range(2, 8), *range(16, 24)):
         bad(f"nodes-reserved-byte-{off}", patch(nodes(7), off, 1))
@@ -275,6 +322,14 @@ def v1_frames() -> Vector:
         over(f"lease-{lease}", acquire(b"k", 5000, lease, 7), INVALID_LEASE, 7)
     over("acquire-owner-0", acquire(b"k", 5000, 30000, 0), INVALID_OWNER, 0)
     over("release-owner-0", release(b"k", 0, 42), INVALID_OWNER, 0)
+    over("lead-wait-3600001", lead(b"k", 3600001, 30000, 7), INVALID_WAIT, 7)
+    for lease in (999, 250001):
+        over(f"lead-lease-{lease}", lead(b"k", 5000, lease, 7), INVALID_LEASE, 7)
+        over(f"extend-lease-{lease}", extend(b"k", lease, 8, 7), INVALID_LEASE, 8)
+    over("lead-owner-0", lead(b"k", 5000, 30000, 0), INVALID_OWNER, 0)
+    over("extend-owner-0", extend(b"k", 30000, 0, 7), INVALID_OWNER, 0)
+    over("lead-key-space", lead(b"a b", 5000, 30000, 7), INVALID_KEY, 7)
+    over("extend-key-space", extend(b"a b", 30000, 8, 7), INVALID_KEY, 8)
     bad_keys = [
         ("space", b"a b"),
         ("only-space", b" "),
@@ -339,6 +394,7 @@ def v1_frames() -> Vector:
         "requests": requests,
         "replies": replies,
         **nodes_frames(),
+        **lead_frames(),
         "malformed": malformed,
         "rejected": rejected,
         "request_streams": streams,

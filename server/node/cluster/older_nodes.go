@@ -13,15 +13,20 @@ import (
 const olderNodeText = "this cluster has granted leads, which this version cannot keep: start this node with the " +
 	"version that the others run"
 
-// noteOlder remembers a process that cannot keep leads. Its version stays the same for as long as it is a member.
-func (m *Node) noteOlder(in *peer.Introduction) {
-	if in.Version >= wire.PeerVersionLead || in.Role != wire.PeerRolePeer || slices.Contains(m.older, in.Sender) {
-		return
+// admitOlder refuses a node that cannot keep leads, if the domain has granted one. Otherwise it remembers that node,
+// whose version stays the same for as long as it is a member.
+func (m *Node) admitOlder(in *peer.Introduction) peer.Refusal {
+	switch {
+	case in.Version >= wire.PeerVersionLead:
+	case m.engine.Manager.HasLed():
+		return peer.Refusal{Reason: raft.RefuseVersion, Text: olderNodeText}
+	case in.Role == wire.PeerRolePeer && !slices.Contains(m.older, in.Sender):
+		if len(m.older) >= mostShown {
+			m.older = slices.DeleteFunc(m.older, m.isNoMember)
+		}
+		m.older = append(m.older, in.Sender)
 	}
-	if len(m.older) >= mostShown {
-		m.older = slices.DeleteFunc(m.older, m.isNoMember)
-	}
-	m.older = append(m.older, in.Sender)
+	return peer.Refusal{}
 }
 
 // allKeepLeads reports whether no member is known to be too old for the commands of a lead. A leader has met a
