@@ -17,8 +17,9 @@ import (
 // holdOnce takes a key, and gives it back at once.
 type holdOnce func() error
 
-// BenchmarkLeadBesideDo reports the rate of Do, and the rates of Lead, TakeLead and Mutex as fractions of it. The four
-// take turns in short slices, so that a change in the machine's load affects all alike. One op is a slice of each.
+// BenchmarkLeadBesideDo reports the rate of Do, and the rates of Lead, TakeLead and Mutex as fractions of it. With
+// SharedMutex, the callers of a key share one Mutex. The calls take turns in short slices, so that a change in the
+// machine's load affects all alike. One op is a slice of each.
 //
 //	go test ./client -run '^$' -bench LeadBesideDo -benchtime 10x
 func BenchmarkLeadBesideDo(b *testing.B) {
@@ -38,9 +39,11 @@ func BenchmarkLeadBesideDo(b *testing.B) {
 func compareWithDo(b *testing.B, broker *client.Broker, callers, keys int) {
 	ways := map[string][]holdOnce{}
 	for caller := range callers {
-		for way, hold := range waysToHold(b, broker, fmt.Sprintf("bench-%08d", caller%keys)) {
+		key := fmt.Sprintf("bench-%08d", caller%keys)
+		for way, hold := range waysToHold(b, broker, key) {
 			ways[way] = append(ways[way], hold)
 		}
+		ways["SharedMutex"] = append(ways["SharedMutex"], ways["Mutex"][caller%keys])
 	}
 	rates := map[string]float64{}
 	for b.Loop() {
@@ -50,13 +53,12 @@ func compareWithDo(b *testing.B, broker *client.Broker, callers, keys int) {
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(rates["Do"]/float64(b.N), "Do/s")
-	for _, way := range []string{"Lead", "TakeLead", "Mutex"} {
+	for _, way := range []string{"Lead", "TakeLead", "Mutex", "SharedMutex"} {
 		b.ReportMetric(rates[way]/rates["Do"], way+"/Do")
 	}
 }
 
-// waysToHold returns the calls of one caller. Each caller has its own Mutex, so that it queues on the server as the
-// others do. Goroutines that share a Mutex take turns in the process, and each turn then costs two round trips.
+// waysToHold returns the calls of one caller. It has a Mutex of its own, as a process has.
 func waysToHold(b *testing.B, broker *client.Broker, key string) map[string]holdOnce {
 	const wait, lease = time.Minute, 30 * time.Second
 	ctx := b.Context()

@@ -40,6 +40,7 @@ type campaign struct {
 	next      step
 	askedAt   time.Duration // The last acquire was made at this time.
 	restUntil time.Duration
+	wonAt     time.Duration
 
 	err          error // err says why the last attempt has failed.
 	isHopeless   bool  // No attempt follows the one that has failed with err.
@@ -72,7 +73,7 @@ func (c *campaign) granted(now, deadline time.Duration, isShort bool) {
 	case isShort:
 		c.next = stepExtend
 	default:
-		c.next = stepWon
+		c.next, c.wonAt = stepWon, now
 	}
 }
 

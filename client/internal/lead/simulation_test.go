@@ -150,7 +150,7 @@ func (s *simulation) answerCampaign(m *member, deadline time.Duration, isShort b
 	s.setAlarm(m)
 	s.wakeAt(m, s.now+m.work, func() {
 		if m.tenure.finish(s.now) {
-			s.release(m, func(err error) { m.tenure.released(s.now, err) })
+			s.release(m, func(err error) { m.tenure.releaseFailed(s.now, err) })
 		}
 	})
 }

@@ -120,7 +120,7 @@ func (t *tenure) finish(now time.Duration) (release bool) {
 	return false
 }
 
-// giveUp ends the tenure because its key is about to be released. The outcome of that goes to released.
+// giveUp ends the tenure because its key is about to be released. An error of that goes to releaseFailed.
 func (t *tenure) giveUp(now time.Duration) {
 	t.checkDeadline(now)
 	t.deadline = min(t.deadline, now)
@@ -131,8 +131,8 @@ func (t *tenure) giveUp(now time.Duration) {
 	}
 }
 
-// released takes the outcome of a release. "Not held" shows that the tenure had ended unnoticed.
-func (t *tenure) released(now time.Duration, err error) {
+// releaseFailed takes the error of a release. "Not held" shows that the tenure had ended unnoticed.
+func (t *tenure) releaseFailed(now time.Duration, err error) {
 	if t.phase != releasing || !errors.Is(err, failure.ErrNotHeld) {
 		return
 	}
