@@ -344,7 +344,8 @@ static void row_close(void) {
     int threads = count_entries("/proc/self/task"), descriptors = count_entries("/proc/self/fd"), ended = 0;
     char left_key[80];
     snprintf(left_key, sizeof left_key, "%s-left", key);
-    ticketing_lock *held = take(key), *left = take(left_key), *lead = granted(ticketing_lead(locks, other_key, 60, 200));
+    ticketing_lock *held = take(key), *left = take(left_key);
+    ticketing_lock *lead = granted(ticketing_lead(locks, other_key, 60, 200));
     ticketing_lock *asked = ticketing_ask(locks, key, 60, 200);
     pthread_t thread;
     void *result;

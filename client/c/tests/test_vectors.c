@@ -12,9 +12,11 @@ static bool holds(struct buffer *buffer, const char *name) {
 
 static bool encodes_request(void) {
     struct buffer out = {0};
-    if (is("op", "acquire"))
-        append_acquire(&out, OP_ACQUIRE, text("key_hex"), number("owner"), (uint32_t)number("wait_ms"),
-                       (uint32_t)number("lease_ms"), (uint32_t)number("age_ms"));
+    if (is("op", "acquire") || is("op", "lead"))
+        append_acquire(&out, is("op", "lead") ? OP_LEAD : OP_ACQUIRE, text("key_hex"), number("owner"),
+                       (uint32_t)number("wait_ms"), (uint32_t)number("lease_ms"), (uint32_t)number("age_ms"));
+    else if (is("op", "extend"))
+        append_extend(&out, text("key_hex"), number("owner"), (uint32_t)number("lease_ms"), number("lead_owner"));
     else if (is("op", "release"))
         append_release(&out, text("key_hex"), number("owner"), number("token"));
     else
@@ -245,6 +247,8 @@ int main(void) {
         {"requests", encodes_request},
         {"rejected", is_not_sent},
         {"replies", decodes_reply},
+        {"lead_requests", encodes_request},
+        {"lead_replies", decodes_reply},
         {"reply_streams", decodes_stream},
         {"cases", shakes_hands},
         {"wrong_server_proofs", refuses_server},

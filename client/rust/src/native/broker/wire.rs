@@ -126,12 +126,16 @@ mod tests {
 
     #[test]
     fn requests() {
-        for case in cases(FILE, "requests") {
+        for case in [cases(FILE, "requests"), cases(FILE, "lead_requests")].concat() {
             let (mut out, owner) = (Vec::new(), number(&case, "owner"));
             let ms = |field| number(&case, field) as u32;
             match text(&case, "op") {
                 "acquire" => {
                     append_acquire(&mut out, owner, text(&case, "key"), ms("wait_ms"), ms("lease_ms"), ms("age_ms"));
+                }
+                "lead" => append_lead(&mut out, owner, text(&case, "key"), ms("wait_ms"), ms("lease_ms"), ms("age_ms")),
+                "extend" => {
+                    append_extend(&mut out, owner, text(&case, "key"), ms("lease_ms"), number(&case, "lead_owner"))
                 }
                 "release" => append_release(&mut out, owner, text(&case, "key"), number(&case, "token")),
                 _ => append_ping(&mut out, owner),
@@ -142,7 +146,7 @@ mod tests {
 
     #[test]
     fn replies() {
-        for case in cases(FILE, "replies") {
+        for case in [cases(FILE, "replies"), cases(FILE, "lead_replies")].concat() {
             let frame = bytes(&case, "hex");
             assert!((0..frame.len()).all(|end| Reply::decode(&frame[..end]).unwrap().is_none()));
             let (reply, length) = Reply::decode(&frame).unwrap().unwrap();
