@@ -113,11 +113,21 @@ func goals() []bound {
 		{"lead contended", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
 		{"lead contended", "ticketing_max_ms/etcd_max_ms", atMost, 1},
 		{"lead working", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
+		{"lead free-delayed", "ticketing_per_s/etcd_per_s", atLeast, 1.1},
+		{"lead working-delayed", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1.4},
 		{"quiet paced 40", "ticketing_wakeups", atMost, 12},
 		{"quiet paced 40", "ticketing_cpu_us/valkey_cpu_us", atMost, 1.5},
 		{"quiet idle", "ticketing-3_wakeups", atMost, 500},
 		{"delay delayed", "ticketing_p50_ms/limit_p50_ms", atMost, 1.15},
 		{"delay delayed", "limit_per_s/ticketing-waiters_handed_per_s", atMost, 1.15},
+	}
+	for _, scenario := range leadCostScenarios() {
+		all = append(all, bound{"leadcost " + scenario, "lead/lock", atLeast, 0.6})
+	}
+	for _, scenario := range goLeadScenarios() {
+		for _, ratio := range []string{"mutex/lock", "lead-3/lock-3", "mutex-3/lock-3"} {
+			all = append(all, bound{"leadcost " + scenario, ratio, atLeast, 0.6})
+		}
 	}
 	// A client should at least tie with its fastest rival, on equal work.
 	for _, scenario := range goScenarios() {

@@ -45,6 +45,8 @@ func TestChoose(t *testing.T) {
 	for _, c := range []struct{ command, only, rows, want string }{
 		{"compare", "valkey,etcd-3", "", "valkey valkey-queue etcd-3"},
 		{"compare", "", "^goroutines", "go"},
+		{"compare", "", "^java 1", "languages"},
+		{"compare", "leadcost", "^java 1", "leadcost"},
 		{"bench", "", "", "speed memory pauses fleet"},
 		{"bench", "elections", "", "elections"},
 		{"bench", "", "elections", "elections"},

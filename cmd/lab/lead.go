@@ -4,16 +4,21 @@ package main
 
 import (
 	"context"
+	"slices"
+	"strings"
+	"sync"
 	"time"
+
+	"ticketing.internal/client"
 )
 
-// candidates are the clients that want to lead one name.
-const candidates = 32
+// leadCallers are the clients that want to lead one name.
+const leadCallers = 32
 
 // delayedLead is the scenario in which every link has a delay.
 const delayedLead = "lead-delayed"
 
-// playLead measures one set of clusters. A round of all candidates takes etcd 100 ms or more, so their slices are long.
+// playLead measures one set of clusters. A round of all callers takes etcd 100 ms or more, so their slices are long.
 func (l *lab) playLead() {
 	l.delayed = l.scenario == delayedLead
 	ours := l.openBeside(threeNodes, setup{})
@@ -40,9 +45,9 @@ func (l *lab) playLead() {
 		}
 		takePart(load{name: "free", clients: 1, keys: 1}, 100*time.Millisecond, "per_s")
 		if !l.delayed {
-			takePart(load{name: "contended", clients: candidates}, 500*time.Millisecond, "handed_per_s", "max_ms")
+			takePart(load{name: "contended", clients: leadCallers}, 500*time.Millisecond, "handed_per_s", "max_ms")
 		}
-		working := load{name: "working", clients: candidates, work: 5 * time.Millisecond}
+		working := load{name: "working", clients: leadCallers, work: 5 * time.Millisecond}
 		takePart(working, 500*time.Millisecond, "handed_per_s", "max_ms")
 	}
 	takeTurns(2, participants)
@@ -60,4 +65,77 @@ func (l *lab) dialLead(string) (locker, error) {
 		return release, watch(leadership.Context())
 	}
 	return &multiplexed{acquire: acquire, hangUp: func() { broker.Close() }}, err
+}
+
+// goOnOneKey is the scenario in which all goroutines want the same key.
+const goOnOneKey = "go-one-key"
+
+func goLeadScenarios() []string { return []string{"go 1", "go 64", goOnOneKey + " 64"} }
+
+func leadCostScenarios() []string { return slices.Concat(goLeadScenarios(), libraryScenarios()) }
+
+// playLeadCost measures one set of a client that takes leads, beside the same client that takes locks.
+func (l *lab) playLeadCost() {
+	c := l.cell()
+	if strings.HasPrefix(c.Name, "go") {
+		l.playGoLeadCost(c)
+		return
+	}
+	lib := libraryCalled(c.Name)
+	environ := l.openForClients(places{})
+	lib.compare(c, map[string]*caller{
+		"lock": lib.start(".", "ticketing", c.N, environ),
+		"lead": lib.start(".", "ticketing", c.N, append(environ, "BENCH_LEAD=1")),
+	})
+}
+
+// playGoLeadCost measures Do, Lead and Mutex, on a single server and on three nodes.
+func (l *lab) playGoLeadCost(c cell) {
+	var participants []participant
+	for suffix, s := range map[string]system{"": oneServer, "-3": threeNodes} {
+		servers := l.openBeside(s, setup{})
+		for _, way := range []string{"lock", "lead", "mutex"} {
+			participants = append(participants, servers.goParticipant(c, way+suffix, c.Name+"-"+way))
+		}
+	}
+	takeTurns(5, participants)
+}
+
+// leadCostLibraries are named after their scenario and their way. The work does nothing.
+func leadCostLibraries() map[string]goLibrary {
+	all := map[string]goLibrary{}
+	for scenario, nameOf := range map[string]func(key string) string{
+		"go":       func(key string) string { return key },
+		goOnOneKey: func(string) string { return "shared" },
+	} {
+		all[scenario+"-lock"] = withBroker(func(ctx context.Context, b *client.Broker, key string) error {
+			return b.Do(ctx, nameOf(key), goWait, lease, func(context.Context, *client.Ticket) error { return nil })
+		})
+		all[scenario+"-lead"] = withBroker(func(ctx context.Context, b *client.Broker, key string) error {
+			work := func(context.Context, *client.Leadership) error { return nil }
+			return b.Lead(ctx, nameOf(key), goWait, lease, work)
+		})
+		var mutexes sync.Map // Each goroutine has a Mutex of its own, so that all of them wait on the server.
+		all[scenario+"-mutex"] = withBroker(func(ctx context.Context, b *client.Broker, key string) error {
+			stored, exists := mutexes.Load(key)
+			if !exists {
+				stored = b.NewMutex(nameOf(key), lease, func(error) {}) // Unlock reports a loss.
+				mutexes.Store(key, stored)
+			}
+			mutex := stored.(*client.Mutex)
+			if err := mutex.Lock(ctx); err != nil {
+				return err
+			}
+			return mutex.Unlock(ctx)
+		})
+	}
+	return all
+}
+
+func withBroker(cycle func(ctx context.Context, broker *client.Broker, key string) error) goLibrary {
+	return func(l *lab) (sharedClient, error) {
+		broker, err := newBroker(l)
+		bound := func(ctx context.Context, key string) error { return cycle(ctx, broker, key) }
+		return sharedClient{bound, func() { broker.Close() }}, err
+	}
 }

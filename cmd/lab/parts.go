@@ -80,6 +80,7 @@ func parts() []part {
 		{"profile", "profile", "", []string{"profile"}, 1, (*lab).playProfile, long},
 		{"compare", "go", "ticketing valkey", goScenarios(), 9, (*lab).playGo, long},
 		{"compare", "lead", "ticketing etcd", []string{"lead", delayedLead}, fewestSets + 1, (*lab).playLead, usual},
+		{"compare", "leadcost", "ticketing", leadCostScenarios(), 3, (*lab).playLeadCost, long},
 		{"compare", "quiet", "ticketing valkey etcd", []string{"quiet"}, fewestSets + 1, (*lab).playQuiet, usual},
 		{"compare", "delay", "ticketing valkey etcd", []string{"delay"}, fewestSets + 1, (*lab).playDelay, usual},
 		{"compare", "languages", "ticketing valkey", libraryScenarios(), fewestSets, (*lab).playLibrary, long},
@@ -92,7 +93,7 @@ func parts() []part {
 }
 
 // choose returns the parts of a command that the list names, each with the scenarios that the pattern matches. The
-// elections take long, so they are measured only if the list or the pattern is their name.
+// elections and the cost of a lead are on no page, so they are measured only if the list or the pattern is their name.
 func choose(command, list, pattern string) (chosen []part, err error) {
 	matcher, err := regexp.Compile(pattern)
 	if err != nil {
@@ -117,7 +118,8 @@ func choose(command, list, pattern string) (chosen []part, err error) {
 	}
 	for _, p := range all {
 		named := slices.Contains(names, p.name) || slices.Contains(names, firstWord(p.name))
-		if named || list == "" && (p.name != "elections" || pattern == p.name) {
+		isUsual := p.name != "elections" && p.name != "leadcost"
+		if named || list == "" && (isUsual || pattern == p.name) {
 			scenarios = append(scenarios, p.scenarios...)
 			p.scenarios = slices.DeleteFunc(p.scenarios, func(name string) bool { return !matcher.MatchString(name) })
 			if len(p.scenarios) > 0 {
