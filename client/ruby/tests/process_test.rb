@@ -82,12 +82,12 @@ class InsideAProcessTest < Case
   def test_exit
     assert_prints "true\n", <<~'RUBY', before: "at_exit { p held?(ENV['KEY']) && $lock.left.positive? }"
       locks.lock("#{key}-left", lease: 200).leave_to_lease
-      locks.lead(key, lease: 200)
+      locks.lead("#{key}-lead", lease: 200)
       3.times { locks.lock(key) { nil } }
       $lock = locks.lock(key, lease: 200)
     RUBY
     assert_free
-    assert_free key, :lead
+    assert_free "#{key}-lead"
     assert held?("#{key}-left")
   end
 
@@ -201,10 +201,10 @@ class InsideAProcessTest < Case
 
   def test_garbage_collection
     assert_prints "true\n", <<~'RUBY'
-      Thread.new { Ticketing::Locks.new.lead(key) && nil }.join
+      Thread.new { Ticketing::Locks.new.lead("#{key}-lead") && nil }.join
       Thread.new { 10.times { Ticketing::Locks.new.lock(key) { nil } } }.join
       GC.start || sleep(0.05) until Thread.list.size < 7 # The collector may overlook some.
-      p held?(key, :lead)
+      p held?("#{key}-lead")
     RUBY
   end
 
