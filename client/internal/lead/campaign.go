@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// askEvery is the shortest time between two acquires of a campaign. A server may answer T long before the wait ends.
+	// askEvery is the shortest time between two acquires of a campaign. A server may answer T early.
 	askEvery = 100 * time.Millisecond
 
 	// maxWait bounds one acquire. A grant's deadline is early by a thousandth of the time in the queue, so after a much
