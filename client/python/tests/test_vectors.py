@@ -26,6 +26,15 @@ class FramesTest(unittest.TestCase):
                 frame = wire.encode_ping(owner)
             self.assertEqual(frame.hex(), case["hex"], case["name"])
 
+    def test_lead_requests(self):
+        for case in FRAMES["lead_requests"]:
+            key, owner = bytes.fromhex(case["key_hex"]), int(case["owner"])
+            if case["op"] == "lead":
+                frame = wire.encode_acquire(key, owner, case["wait_ms"], case["lease_ms"], case["age_ms"], wire.LEAD)
+            else:
+                frame = wire.encode_extend(key, owner, case["lease_ms"], int(case["lead_owner"]))
+            self.assertEqual(frame.hex(), case["hex"], case["name"])
+
     def test_what_a_server_rejects_is_not_sent(self):
         for case in FRAMES["rejected"]:
             frame = bytes.fromhex(case["hex"])

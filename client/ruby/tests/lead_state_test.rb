@@ -80,6 +80,20 @@ class LeadStateTest < Case
     assert_equal "R", sent_at(9.0)
   end
 
+  def test_obstacle_is_known_before_the_deadline
+    lead = stand_by
+    sent_at(0.0)
+    reply("A", 0.0)
+    @broker.router.failed(@node, Native::Refused.new("the secret was revoked"), 1.0)
+    sent_at(3.0)
+    lock = Ticketing::Lead.new(nil, Ticketing.const_get(:Request).new("k"), Monitor.new)
+    transport = Struct.new(:close_if_forked, :log) { def overdue(hold) = hold.overdue }
+    lock.asked(transport.new(nil, Case::Lines.new), lead)
+    lock.granted(7, Ticketing.now)
+    assert_equal 0, lock.left
+    assert_match(/before it was extended: .*authentication failed/, lock.send(:loss).message)
+  end
+
   def test_exit_keeps_a_grant_that_only_a_borrower_knows
     lead = stand_by
     sent_at(0.0)

@@ -8,6 +8,18 @@ class VectorsTest < Case
   HANDSHAKES = vectors("auth/testdata/client-v1-handshake.json")
   Wire = Native::Wire
 
+  def test_lead_requests
+    FRAMES.fetch("lead_requests").each do |row|
+      head = [bytes(row["key_hex"]), Integer(row["owner"])]
+      frame = if row["op"] == "lead"
+                Wire.acquire(*head, row["wait_ms"], row["lease_ms"], row["age_ms"], Wire::LEAD)
+              else
+                Wire.extension(*head, row["lease_ms"], Integer(row["lead_owner"]))
+              end
+      assert_equal row["hex"], frame.unpack1("H*"), row["name"]
+    end
+  end
+
   def test_requests
     FRAMES.fetch("requests").each do |row|
       key = bytes(row["key_hex"].to_s)

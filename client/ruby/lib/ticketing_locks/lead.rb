@@ -11,7 +11,11 @@ module Ticketing
     private
 
     # A late extension may have been granted, so the key protects the work until its release or the limit.
-    def keeps_key? = !at_limit?
+    def end_at_deadline
+      failure = @transport.overdue(@id) unless @left_to_lease
+      finish("ended", failure&.detail, failure&.cause)
+      @transport.release(@id) if at_limit? && !@left_to_lease
+    end
 
     def report_end
       return if %w[closed forked].include?(@outcome) || @left_to_lease || (request.of_round && at_limit?)

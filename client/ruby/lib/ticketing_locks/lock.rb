@@ -171,8 +171,7 @@ module Ticketing
       seconds = @ends - Ticketing.now
       return seconds if seconds.positive?
 
-      finish("ended", nil)
-      @transport.release(@id) unless @left_to_lease || keeps_key?
+      end_at_deadline
       nil
     end
 
@@ -247,8 +246,10 @@ module Ticketing
       Thread.new { Thread.handle_interrupt(ALLOW_INTERRUPTS) { block.call } }
     end
 
-    # A lock is released as soon as its deadline is seen.
-    def keeps_key? = false
+    def end_at_deadline
+      finish("ended", nil)
+      @transport.release(@id) unless @left_to_lease
+    end
 
     # The end of a lock's lease is not logged.
     def report_end; end

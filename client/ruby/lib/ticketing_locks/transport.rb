@@ -87,6 +87,9 @@ module Ticketing
     # Sends a request that #ask has only noted. The monitor is not held.
     def send_request(_lock, _id, _request); end
 
+    # Returns the Failure that says why a lead has not been extended, or nil.
+    def overdue(_id) = nil
+
     # Waits until +gate+ is closed. The monitor is not held.
     def wait_for(gate)
       gate.wait

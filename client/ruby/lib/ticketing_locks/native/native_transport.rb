@@ -52,6 +52,8 @@ module Ticketing
         order { |now| hold.leave_to_lease(now) }
       end
 
+      def overdue(hold) = hold.overdue
+
       def wait_for(gate)
         @engine.wait_for(gate)
       end

@@ -16,10 +16,14 @@ module Ticketing
       TAKEN_AWAY = "its key was released by force, or the server has lost it"
       NOT_EXTENDED = Failure.new("busy", "not granted: the grant ended before it was extended, and was given back")
 
+      # While an extension is outstanding, this is the Failure with which the deadline would end the lead. It is for a
+      # thread that sees the deadline before the engine does, and must not touch the broker.
+      attr_reader :overdue
+
       def initialize(broker, request, observer)
         super
         @phase = :standby
-        @began = @pending = @last_refusal = nil # +@pending+ is the request that is under way.
+        @began = @pending = @overdue = @last_refusal = nil # +@pending+ is the request that is under way.
         @ask_at = @deadline = @limit_at = NEVER
       end
 
@@ -46,6 +50,7 @@ module Ticketing
       def leave_to_lease(now)
         catch_up(now)
         super
+        @overdue = nil
         withdraw(now)
       end
 
@@ -71,6 +76,7 @@ module Ticketing
         return await_limit(now) if @phase == :lost
 
         ask_next(now) if now >= @ask_at
+        @overdue = Failure.new("ended", reason_for_deadline, @broker.router.cause) if @phase == :leading && @pending
         [@ask_at, @deadline].min
       end
 
@@ -136,6 +142,7 @@ module Ticketing
           return unless @observer.extended(self, deadline) # The work has seen the end, or has asked for the release.
 
           @deadline = deadline
+          @overdue = nil
         end
         ask_again(@acquire.deadline - (acquire.lease_millis / 1000.0 * 2 / 3))
       end
