@@ -36,7 +36,7 @@ func TestOverloadRefusesNoLeaderItsNextKey(t *testing.T) {
 	s := f.m.OpenSession(Client{})
 	f.m.Refuse(wire.BusyOverloaded)
 	f.waitsFor(s, 1, "plain", wire.MinLeadLeaseMillis, 0)
-	f.waitsFor(s, 2, "n#lead.0", wire.CandidateLeaseMillis, 0)
+	f.waitsFor(s, 2, "n#lead.0", olderStandbyLease, 0)
 	f.waitsFor(s, 3, "n#lead.1", wire.MinLeadLeaseMillis, 0)
 	f.m.Refuse(wire.BusyRecovering)
 	f.waitsFor(s, 4, "m#lead.1", wire.MinLeadLeaseMillis, 0)
@@ -46,7 +46,7 @@ func TestOverloadRefusesNoLeaderItsNextKey(t *testing.T) {
 	}
 }
 
-func TestLeadersStandBeforeCandidates(t *testing.T) {
+func TestOlderLeadersStandBeforeTheirStandbys(t *testing.T) {
 	leadersFirst, byAge := []uint64{1, 7, 5, 4, 6, 3, 2, 8}, []uint64{1, 3, 7, 5, 2, 4, 6, 8}
 	for _, test := range []struct {
 		key        string
@@ -78,7 +78,7 @@ func TestLeadersStandBeforeCandidates(t *testing.T) {
 	}
 }
 
-func TestCandidatesCannotFillTheQueueForTheirLeader(t *testing.T) {
+func TestOlderStandbysCannotFillTheQueueForTheirLeader(t *testing.T) {
 	const key = "n#lead.0"
 	f := newFixture(t, Limits{Keys: 10, Waiters: 10, WaitersPerKey: 2, InFlight: 10})
 	s := f.open("10.0.0.1:1")

@@ -55,7 +55,7 @@ func simMust() (names []string) {
 		names = append(names, f.name)
 	}
 	names = append(names, pausedInSnapshot, pausedInReboot, slotIsDamaged, returnBesideBlocked, returnBesideCopy,
-		simExitNoted, leadIsExtended, extendedByHeir, leadIsForced, standbyGetsShortLease)
+		simExitNoted, leadIsExtended, extendedByHeir, leadIsForced)
 	names = append(names, simCompatMust...)
 	return append(names, "a run aims at the steps of replacements", "a leader is elected by two majorities", "a rolling restart", "the clocks of nodes drift", "a cluster is lost and made anew", "a domain is not opened in time", "a first node restarts before the domain is open", "a disk refuses a write",
 		"a snapshot has several chunks", "a client hangs up", "a client withdraws a request", "a client recalls what it may have been granted",
