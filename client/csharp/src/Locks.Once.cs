@@ -141,6 +141,11 @@ public sealed partial class Locks
             Leave(held);
             ThrowIfStopped();
             if (nameLead is not null) ThrowIfLost(nameLead);
+            // After a pause of the process, another instance may have run this round.
+            if (held.Left == TimeSpan.Zero && roundLead!.Left == TimeSpan.Zero)
+            {
+                throw NotRun(Outcome.Busy, "the window ended before the job could start");
+            }
             keepsRound = !options.ReleaseOnFailure;
             var run = new OnceRun(name, round.Start, (nameLead ?? held).Token);
             await locks.Finish(job(run, stop)).ConfigureAwait(false);

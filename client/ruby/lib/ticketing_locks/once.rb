@@ -70,6 +70,7 @@ module Ticketing
       return false unless lock_round && lead_round
 
       may_run = !@no_overlap || lead_name
+      check_round if may_run
       keep_round # If an earlier run has not finished, all instances skip this round.
       if may_run
         run_job(&job)
@@ -112,6 +113,13 @@ module Ticketing
 
     def contest(leads:)
       Contest.new(leads: leads, patience: @patience, consequence: @consequence).enter { @take.call(yield, @attempts) }
+    end
+
+    # After a pause of the process, another instance may have run this round.
+    def check_round
+      return if @round_lock.left.positive? || @round_lead.left.positive?
+
+      raise Busy, "#{@consequence}: the window ended before the job could start"
     end
 
     def keep_round
