@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"testing"
 	"time"
 )
@@ -38,5 +39,26 @@ func TestShortWaitOutlastsALateFirstDial(t *testing.T) {
 		call.pending()
 		r.grant(r.acquire("k"), 1)
 		call.granted()
+	})
+}
+
+// A lead is sent only after the pong, which comes a round trip after the welcome.
+func TestShortWaitOfALeadOutlastsTheFirstPong(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.host("a:1", func(h *host) { h.hold = true })
+		b := w.open("a:1")
+		work := func(context.Context, *Leadership) error { return nil }
+		call := w.start(func() (*Ticket, error) {
+			return nil, b.Lead(w.Context(), "n", time.Millisecond, time.Minute, work)
+		})
+		r := w.next(h)
+		if err := r.shakeHands(h); err != nil {
+			w.Fatal(err)
+		}
+		w.pass(500 * time.Millisecond)
+		call.pending()
+		r.grant(r.lead("n"), 1)
+		r.released(r.release("n", 1))
+		call.succeeds()
 	})
 }

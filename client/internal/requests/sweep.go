@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"ticketing.internal/client/internal/route"
 	"time"
 )
 
@@ -26,11 +28,17 @@ func (a *Acquires) sweep(now time.Duration) {
 	}
 	a.sweepGroup(now)
 	// The first dial of a new client may take longer than a short wait, which must not fare worse than a wait of 0.
-	if len(a.parked) > 0 && now < a.created+a.TryFor && a.Router.AwaitsFirstDial() {
+	// For a lead, that includes the answer about the features.
+	if len(a.parked) > 0 && now < a.created+a.TryFor && (a.Router.AwaitsFirstDial() || a.awaitsPong()) {
 		a.Schedule.SweepBy(now + MinPause)
 	} else {
 		a.parked = a.expire(a.parked, now, a.Router.Obstacles)
 	}
+}
+
+// awaitsPong reports whether a serving node has yet to tell its features.
+func (a *Acquires) awaitsPong() bool {
+	return slices.ContainsFunc(a.Router.Routes(), func(link *route.Link) bool { return !SessionOf(link).features.known })
 }
 
 func (a *Acquires) sweepSession(s *Session, now time.Duration) {
