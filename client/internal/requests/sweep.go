@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"ticketing.internal/client/internal/route"
-	"time"
 )
 
 // sweepBusy is the longest time between two sweeps while acquires are under way, whose connection may get stuck.
