@@ -68,7 +68,7 @@ func TestATrialMeasuresRealServersAndWritesThePage(t *testing.T) {
 	root := t.TempDir()
 	for name, program := range map[string]string{
 		"bin/ticketing": rig.Binary(t), "bin/ticketing-server": rig.ServerBinary(t),
-		baseHome + "/bin/ticketing": rig.Binary(t),
+		baseHome + "/bin/ticketing": rig.Binary(t), baseHome + "/bin/ticketing-server": rig.ServerBinary(t),
 	} {
 		link := filepath.Join(root, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o755), os.Symlink(program, link)); err != nil {

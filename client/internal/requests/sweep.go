@@ -38,7 +38,8 @@ func (a *Acquires) sweep(now time.Duration) {
 
 // awaitsPong reports whether a serving node has yet to tell its features.
 func (a *Acquires) awaitsPong() bool {
-	return slices.ContainsFunc(a.Router.Routes(), func(link *route.Link) bool { return !SessionOf(link).features.known })
+	isSilent := func(link *route.Link) bool { return !SessionOf(link).features.known }
+	return slices.ContainsFunc(a.Router.Routes(), isSilent)
 }
 
 func (a *Acquires) sweepSession(s *Session, now time.Duration) {
