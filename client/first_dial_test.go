@@ -55,7 +55,7 @@ func TestShortWaitOfALeadOutlastsTheFirstPong(t *testing.T) {
 		if err := r.shakeHands(h); err != nil {
 			w.Fatal(err)
 		}
-		w.pass(500 * time.Millisecond)
+		w.pass(900 * time.Millisecond)
 		call.pending()
 		r.grant(r.lead("n"), 1)
 		r.released(r.release("n", 1))
