@@ -47,7 +47,7 @@ type stateSlots struct {
 // noteWritten counts a write that has succeeded, and reports whether the other slot needs one too.
 func (s *stateSlots) noteWritten() (again bool) {
 	s.written = [2]slotFacts{s.written[1], s.begun}
-	return s.written[0] != s.written[1] && (s.guarded || s.begun.changing != 0)
+	return s.written[0] != s.written[1]
 }
 
 // haveNote reports whether both slots have the note of k with its roster, and no write under way takes it away.

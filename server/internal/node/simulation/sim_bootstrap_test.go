@@ -65,7 +65,7 @@ func TestScheduleMarkerCannotBeWritten(t *testing.T) {
 		s.whole()
 
 		full.crashes()
-		full.disk.broken, full.disk.after = true, 1 // the first write, before it asks, still succeeds
+		full.disk.broken, full.disk.after = true, bothSlots // the writes before it asks still succeed
 		full.start()
 		s.pass(5 * sec)
 		s.check(full.says("the state file cannot be written"), "nothing is said of the disk")

@@ -18,7 +18,7 @@ func TestScheduleNewcomerIsDialledTooEarly(t *testing.T) {
 		leader := s.leading()
 		back := s.others(leader)[0]
 		back.crashes()
-		back.disk.hangs, back.disk.after = true, 1 // it can ask, and not use the NodeID that it gets
+		back.disk.hangs, back.disk.after = true, bothSlots // it can ask, and not use the NodeID that it gets
 		back.start()
 		s.until("it is admitted", func() bool {
 			r := leader.running.Member.Raft().Registry().Replacement

@@ -204,7 +204,7 @@ func TestScheduleBootstrapAfterAnUnopenedClusterHasGranted(t *testing.T) {
 	t.Parallel()
 	playSeeds(t, 3, 2, func(s *schedule) {
 		for _, h := range s.seated() {
-			h.disk.hangs, h.disk.after = true, 1
+			h.disk.hangs, h.disk.after = true, bothSlots
 		}
 		s.startsEmpty()
 		order := succession.Bootstrap{MaxLeaseMillis: 20_000, NoPause: true}
@@ -230,7 +230,7 @@ func TestScheduleBootstrapPassesTheOldLimitOn(t *testing.T) {
 		knows := s.hosts[2]
 		s.losesPower(knows)
 		s.comesBackEmpty(s.hosts[:2]...)
-		knows.disk.hangs, knows.disk.after = true, 1
+		knows.disk.hangs, knows.disk.after = true, bothSlots
 		first := s.bootstrap(succession.Bootstrap{AfterLoss: true, MaxLeaseMillis: 2000}, 5*sec)
 		s.until("two seats have accepted", func() bool {
 			return s.hosts[0].disk.marker != nil && s.hosts[1].disk.marker != nil

@@ -95,7 +95,7 @@ func TestScheduleAdmissionWaitsForTheDisk(t *testing.T) {
 			begin()
 			s.pass(5 * sec)
 			s.check(!h.running.link.promises.asked, "it asks for admission while its disk hangs")
-			h.disk.after = 1
+			h.disk.after = bothSlots
 			s.until("it asks", func() bool { return h.running.link.promises.asked })
 			s.pass(5 * sec)
 			s.check(s.leader().Member.Raft().Registry().Replacement.Admitted(), "it is not admitted")

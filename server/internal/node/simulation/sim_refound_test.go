@@ -40,6 +40,18 @@ func (s *schedule) opensAnew(before raft.Domain) *simHost {
 	return s.leader().h
 }
 
+// disksHangInRaft waits until the nodes of these machines take part in Raft. Each disk hangs from that moment on.
+func (s *schedule) disksHangInRaft(hosts ...*simHost) {
+	end := s.now + 60*sec
+	for slices.ContainsFunc(hosts, func(h *simHost) bool { return !h.disk.hangs }) {
+		s.check(s.now < end, "not all of these nodes take part in Raft: %s", s.describe())
+		s.pass(ms / 10)
+		for _, h := range hosts {
+			h.disk.hangs = h.running != nil && h.running.Member.Raft() != nil
+		}
+	}
+}
+
 // pauseLeft is for how long the leader still refuses acquires because of old leases, in ns.
 func (s *schedule) pauseLeft() int64 { return s.leading().running.Metrics().Recovery }
 
@@ -94,6 +106,28 @@ func TestScheduleRefoundedNodeIgnoresItsFirstCredential(t *testing.T) {
 		s.whole()
 		s.check(s.leading().says("restarted, and is back"), "the leader does not tell of the restart")
 		s.check(!s.leading().says("retired for good") && !s.leading().says("replacement"), "it tells of a replacement")
+	})
+}
+
+// A founder ends before it has written that the successor is open, and its newer slot is damaged. If the older slot
+// still named the lost domain, the node would look for that domain for ever.
+func TestScheduleFounderWithADamagedSlotRejoins(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.limitLeases(1000)
+		s.opens()
+		s.losesPower(s.others()...)
+		s.check(s.refounds(s.others()...) == "", "the command refuses")
+		founder, lost := s.hosts[2], s.domain
+		s.disksHangInRaft(founder)
+		s.opensAnew(lost)
+		s.pass(sec)
+
+		founder.crashes()
+		founder.disk.hangs = false
+		s.damagesNewerSlot(founder)
+		founder.start()
+		s.whole()
 	})
 }
 
@@ -343,14 +377,7 @@ func TestScheduleRefoundTwiceWithClocksSetBack(t *testing.T) {
 			h.skew += 86_400_000
 		}
 		s.losesPower(hosts...)
-		for hung := 0; hung < len(hosts); s.pass(ms / 10) {
-			hung = 0
-			for _, h := range hosts {
-				if h.disk.hangs = h.disk.marker.Domain != s.domain; h.disk.hangs {
-					hung++
-				}
-			}
-		}
+		s.disksHangInRaft(hosts...)
 		lock := s.gets(s.client(s.opensAnew(s.domain)), "job", 1000)
 		second := s.leader().Domain
 		s.losesPower(hosts...)

@@ -78,12 +78,16 @@ func TestScheduleOutdatedRosterAndADamagedSlot(t *testing.T) {
 	t.Parallel()
 	play(t, 3, func(s *schedule) {
 		outdated := s.outdates(false)
-		file := outdated[1].disk.files[system.StateName]
-		newest, err := restart.Open(file)
-		s.check(err == nil, "%v", err)
-		binary.BigEndian.PutUint64(file[newest.Index*restart.SlotSize+restart.HeaderSize:], 0xdead)
+		s.damagesNewerSlot(outdated[1])
 		s.foundsNothing(outdated)
 	})
+}
+
+func (s *schedule) damagesNewerSlot(h *simHost) {
+	file := h.disk.files[system.StateName]
+	newest, err := restart.Open(file)
+	s.check(err == nil, "%v", err)
+	binary.BigEndian.PutUint64(file[newest.Index*restart.SlotSize+restart.HeaderSize:], 0xdead)
 }
 
 // A directory that has come back by `cluster replace` is another home. It no longer stands for the one that it was.

@@ -56,6 +56,9 @@ func playSeeds(t *testing.T, nodes, n int, story func(s *schedule)) {
 	}
 }
 
+// bothSlots is the number of writes with which a node stores its first marker, or one of another domain.
+const bothSlots = 2
+
 // skipIfShort leaves a schedule out of `make test`. It is for those that take half a second of CPU or more.
 func skipIfShort(t *testing.T) {
 	t.Helper()
