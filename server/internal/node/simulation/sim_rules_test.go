@@ -59,7 +59,7 @@ type simRecord struct {
 	transfer  bool        // the present message carries a transfer
 	stoodTick uint64      // of its last request for votes
 
-	farthest, farthestTick uint64 // the longest round trip of late, in ticks, and when that was seen
+	pings map[uint64]uint64 // For each round trip in ticks, this is the tick at which it was last seen.
 
 	ledTick uint64 // of its last victory
 	acks    map[raft.Member]uint64
@@ -94,7 +94,7 @@ func (c *simRules) record(p *simProcess) *simRecord {
 	if r != nil {
 		c.w.fail("one life", "%v is %v, which %v was before", p, p.Member.Self, r.p)
 	}
-	r = &simRecord{member: p.Member.Self, p: p}
+	r = &simRecord{member: p.Member.Self, p: p, pings: map[uint64]uint64{}}
 	c.records[r.member] = r
 	if p.Member.Plan.Mode == cluster.Bootstrap {
 		c.accepts(p)
@@ -316,23 +316,29 @@ func (c *simRules) checkQuorum(r *simRecord, e *raft.Event, what string) {
 	}
 }
 
-// notePings remembers the longest round trip that the node has measured lately. Raft may go by one that is 1 s old.
+// notePings remembers the round trips that the node has measured. Raft may go by one that is 1 s old.
 func (r *simRecord) notePings() {
-	if r.tick-r.farthestTick > 200 {
-		r.farthest = 0
-	}
 	for _, m := range r.p.Member.Raft().Registry().Members {
-		roundTrip, _ := r.p.Member.Transport.RoundTrip(m.Member)
-		if ticks := uint64(int64(roundTrip) / (10 * ms)); ticks >= r.farthest {
-			r.farthest, r.farthestTick = ticks, r.tick
+		if roundTrip, _ := r.p.Member.Transport.RoundTrip(m.Member); int64(roundTrip) >= 10*ms {
+			r.pings[uint64(int64(roundTrip)/(10*ms))] = r.tick
 		}
 	}
+}
+
+// farthest returns the longest round trip of the last 2 s, in ticks.
+func (r *simRecord) farthest() (longest uint64) {
+	for ticks, seenAt := range r.pings {
+		if r.tick-seenAt <= 200 {
+			longest = max(longest, ticks)
+		}
+	}
+	return longest
 }
 
 // checkHeard checks, with some patience, that a leader still hears a quorum. It is more patient only after slow pings.
 func (c *simRules) checkHeard(r *simRecord) {
 	r.notePings()
-	patience := 2 * max(r.p.electionTicks, r.farthest+1)
+	patience := 2 * max(r.p.electionTicks, r.farthest()+1)
 	heard := func(m raft.Member) bool {
 		at, ok := r.acks[m]
 		return m == r.member || ok && r.tick-at <= patience
