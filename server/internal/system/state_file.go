@@ -136,8 +136,8 @@ func (f *StateFile) Recover() (kept cluster.Kept, last restart.Record, warning s
 		return kept, alone.AfterDamage(last), warning, nil
 	}
 	kept.Marker.NoteToken(kept.Marker.TokenMark) // the lost write may have moved the mark
-	// It may also have named a longer lease. A node with a marked roster writes both slots before it enters another
-	// cluster, and before it agrees to a higher limit.
+	// It may also have named a longer lease. A node writes both slots before it enters another cluster, and before it
+	// agrees to a higher limit. But 0.14.0, which may have written this file, did so only with a marked roster.
 	if !kept.Marker.Roster.Marked {
 		kept.Marker.LongestLeaseMillis = 0
 	}
