@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/raft"
 	"ticketing.internal/server/config"
 	"ticketing.internal/wire"
 )
@@ -126,6 +127,28 @@ func TestScheduleLeaderOutlastsAPauseOfTCPInASlowNetwork(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The first answer takes a round trip, and the pause comes on top of that.
+func TestScheduleNewLeaderOutlastsAPauseOfTCPInASlowNetwork(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.opensWithLag(800 * ms)
+		s.leading().crashes()
+		var candidate *simHost
+		s.until("a node stands for election", func() bool {
+			for _, h := range s.others() {
+				if h.running.Member.Raft().Status().State.Role == raft.RoleCandidate {
+					candidate = h
+				}
+			}
+			return candidate != nil
+		})
+		term := candidate.running.term()
+		s.pass(700 * ms) // The vote is about to arrive.
+		s.pausesLink(candidate, s.others(candidate)[0], 1400*ms)
+		s.check(s.leading() == candidate && candidate.running.term() == term, "the pause has caused another election")
+	})
 }
 
 func TestScheduleLeaderStepsDownInTimeAfterALag(t *testing.T) {

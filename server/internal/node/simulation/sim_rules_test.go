@@ -338,12 +338,14 @@ func (r *simRecord) farthest() (longest uint64) {
 // checkHeard checks, with some patience, that a leader still hears a quorum. It is more patient only after slow pings.
 func (c *simRules) checkHeard(r *simRecord) {
 	r.notePings()
-	patience := 2 * max(r.p.electionTicks, r.farthest()+1)
+	farthest := r.farthest()
+	patience := 2 * max(r.p.electionTicks, farthest+1)
 	heard := func(m raft.Member) bool {
 		at, ok := r.acks[m]
 		return m == r.member || ok && r.tick-at <= patience
 	}
-	if r.tick-r.ledTick >= patience && !majorities(r.config(), heard) {
+	firstAnswersAt := r.ledTick + farthest
+	if r.tick >= firstAnswersAt+patience && !majorities(r.config(), heard) {
 		c.w.fail("CheckQuorum", "%v leads and has not heard from a quorum for %d ticks", r.p, patience)
 	}
 }
