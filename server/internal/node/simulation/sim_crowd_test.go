@@ -224,7 +224,7 @@ func TestScheduleBusyCrowdDoesNotHideOtherNodes(t *testing.T) {
 		s.opens()
 		leader := s.leading()
 		term, c := leader.running.term(), s.client(leader)
-		crowd := s.crowd(leader, simMostReady, false)
+		crowd := s.crowd(leader, 2*simMostReady, false)
 		ping := wire.AppendRequest(nil, &wire.Request{Op: wire.OpPing, Owner: 7})
 		for _, k := range crowd {
 			k.c.mute = true

@@ -47,10 +47,12 @@ func (s *schedule) disksHangInRaft(hosts ...*simHost) {
 		s.check(s.now < end, "not all of these nodes take part in Raft: %s", s.describe())
 		s.pass(ms / 10)
 		for _, h := range hosts {
-			h.disk.hangs = h.running != nil && h.running.Member.Raft() != nil
+			h.disk.hangs = h.isInRaft()
 		}
 	}
 }
+
+func (h *simHost) isInRaft() bool { return h.running != nil && h.running.Member.Raft() != nil }
 
 // pauseLeft is for how long the leader still refuses acquires because of old leases, in ns.
 func (s *schedule) pauseLeft() int64 { return s.leading().running.Metrics().Recovery }
@@ -302,7 +304,7 @@ func TestScheduleRefoundIsInterrupted(t *testing.T) {
 		hosts, third := s.others(), s.hosts[2]
 		s.losesPower(hosts...)
 		s.check(s.refounds(hosts...) == "", "the command refuses")
-		for third.running == nil || third.running.Member.Raft() == nil {
+		for slices.ContainsFunc(hosts, func(h *simHost) bool { return !h.isInRaft() }) {
 			s.pass(ms / 10)
 		}
 		s.losesPower(third)
