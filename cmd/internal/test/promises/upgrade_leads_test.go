@@ -15,11 +15,7 @@ import (
 	"ticketing.internal/cmd/internal/test/rig"
 )
 
-const (
-	exitUsage     = 64
-	exitLeadLost  = 70
-	upgradeAdvice = "upgrade all servers first"
-)
+const exitLeadLost = 70
 
 // mixedFleet runs the commands of the last release and of this build against one cluster.
 type mixedFleet struct {
@@ -28,7 +24,7 @@ type mixedFleet struct {
 }
 
 // Commands of both versions contend for rounds while the servers are upgraded, and then for rounds and for one lead
-// through failovers. After that a node cannot go back.
+// through failovers. After that a node goes back.
 func TestCommandsOfBothVersionsContend(t *testing.T) {
 	old := os.Getenv("OLD_BINARY")
 	if old == "" {
@@ -37,11 +33,10 @@ func TestCommandsOfBothVersionsContend(t *testing.T) {
 	f := &mixedFleet{rig.NewClusterOf(t, old, 3), old, rig.Binary(t)}
 	f.Env = append(f.Env, "TICKETING_ADMIN_TOKEN="+adminSecret)
 	f.StartAll()
-	f.expectNoRoundIsTaken()
 
 	leader := f.Leader()
 	for _, n := range append(f.Others(leader), leader) { // The manual upgrades the cluster leader last.
-		f.expectOneRun(f.startRound(fmt.Sprint("before-seat-", n.Seat), "true"), exitUsage)
+		f.expectOneRun(f.startRound(fmt.Sprint("before-seat-", n.Seat), "true"))
 		f.restartWith(n, f.present)
 		f.AwaitReady(f.Nodes...)
 	}
@@ -53,11 +48,6 @@ func TestCommandsOfBothVersionsContend(t *testing.T) {
 
 	back := f.Others(f.Leader())[0]
 	f.restartWith(back, f.old)
-	back.Process.AwaitLog("granted leads")
-	if view, _ := f.View(back); view.Ready {
-		t.Error("a node of the last release has joined after a lead of this build")
-	}
-	f.restartWith(back, f.present)
 	f.AwaitReady(f.Nodes...)
 }
 
@@ -85,34 +75,19 @@ func (f *mixedFleet) startRound(job, script string) (machines []*rig.Running) {
 	return machines
 }
 
-// expectOneRun checks that one machine runs the job. The others exit with 0, or those of this build with presentCode.
-func (f *mixedFleet) expectOneRun(machines []*rig.Running, presentCode int) {
+// expectOneRun checks that one machine runs the job, and that all exit with 0.
+func (f *mixedFleet) expectOneRun(machines []*rig.Running) {
 	f.T.Helper()
 	var said string
 	for _, m := range machines {
 		got := m.Await()
 		said += got.Stdout
-		if got.Code != 0 && (m.Path != f.present || got.Code != presentCode) {
+		if got.Code != 0 {
 			f.T.Errorf("%s exits with %d: %s", m.Args, got.Code, got.Stderr)
 		}
 	}
 	if said != "ran\n" {
 		f.T.Errorf("the machines of %s print %q, want one run", machines[0].Args, said)
-	}
-}
-
-// expectNoRoundIsTaken checks that this build fails on older servers before it asks for a round. If it asked first, it
-// would skip a round that is taken, and say nothing.
-func (f *mixedFleet) expectNoRoundIsTaken() {
-	standby := f.start(f.present, "lead", "--wait", "forever", "n", "--", "true")
-	standby.Await().Said(f.T, "lead", exitUsage, upgradeAdvice)
-	f.startOnce(f.old, "early", "true").Await().Said(f.T, "the older once", 0, "ran")
-	f.startOnce(f.present, "early", "true").Await().Said(f.T, "once", exitUsage, upgradeAdvice)
-
-	library := startCaller(f.T, f.present, f.ClientEnv())
-	answer := strings.Join(library.ask("acquire 1 0 50 piped@1970-01-01T00:00:00Z"), " ")
-	if !strings.HasPrefix(answer, "invalid") || !strings.Contains(answer, upgradeAdvice) {
-		f.T.Errorf("the pipe answers the acquire of a round with %q", answer)
 	}
 }
 
@@ -151,7 +126,7 @@ func (f *mixedFleet) contendThroughAFailover(job, first string) {
 	})
 	f.Kill(killed)
 	late, fresh := f.startRound(job, "true"), f.startRound(job+"-next", "true")
-	f.expectOneRun(fresh, 0)
+	f.expectOneRun(fresh)
 	for _, m := range late {
 		if got := m.Await(); got.Code != 0 || got.Stdout != "" {
 			f.T.Errorf("a late machine does not skip the round: %+v", got)
@@ -178,6 +153,6 @@ func (f *mixedFleet) expectOlderLeadIsReleasedByForce() {
 	leader := f.start(f.old, "lead", "--lease", "15s", "stuck", "--", "sh", "-c", "echo began; exec sleep 1000")
 	leader.Line()
 	operator := append(f.ClientEnv(), "TICKETING_ADMIN_TOKEN="+adminSecret, "TICKETING_ADMIN_ADDRS="+f.Leader().Admin)
-	rig.Run(f.T, operator, "release", "--force", "--lead", "stuck").Said(f.T, "release", 0, `released "stuck#lead.`)
+	rig.Run(f.T, operator, "release", "--force", "--lead", "stuck").Said(f.T, "release", 0, `released "stuck"`)
 	leader.Await().Expect(f.T, exitLeadLost)
 }
