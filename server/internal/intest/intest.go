@@ -1,6 +1,7 @@
 // Package intest marks the context of a server that package servertest runs inside a test.
 //
 // For such a server the end of its context stands for a crash: it tells no client or node, and writes no last record.
+// A bootstrap with such a context does not pause between its surveys.
 package intest
 
 import "context"
