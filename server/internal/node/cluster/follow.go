@@ -108,7 +108,7 @@ func (m *Node) logReplacement(c *raft.Control, o *raft.Outcome) {
 	case raft.ControlPrepare:
 		message, cause = "a replacement is prepared", "ticketing cluster replace"
 	case raft.ControlAdmit:
-		message, cause = "the newcomer of a replacement is admitted", "its join credential"
+		message, cause = "the newcomer of a replacement is admitted", "an empty node takes the seat"
 	case raft.ControlRejoin:
 		if m.registry().IsRestart() {
 			m.engine.Log.Info(fmt.Sprintf("seat %d restarted, and catches up", o.Seat),
@@ -132,7 +132,7 @@ func (m *Node) logReplacement(c *raft.Control, o *raft.Outcome) {
 func abortText(c *raft.Control) string {
 	text := map[raft.AbortCause]string{
 		raft.AbortOperator: "ticketing cluster abort",
-		raft.AbortExpired:  "the join credential has expired unused",
+		raft.AbortExpired:  "the new node has not come in time",
 		raft.AbortSilent:   "the newcomer was silent for 60 s, or for 5 s while another node waited for its seat",
 		raft.AbortSlow:     "the newcomer did not catch up in 10 min",
 		raft.AbortReturn:   fmt.Sprintf("the new node had not started, and the node of seat %d wants to rejoin", c.Seat),

@@ -12,7 +12,7 @@ import (
 
 func TestCauseOfAnAbort(t *testing.T) {
 	for cause, want := range map[raft.AbortCause]string{
-		raft.AbortOperator: "cluster abort", raft.AbortExpired: "unused", raft.AbortSilent: "silent for 60 s", raft.AbortSlow: "10 min", raft.AbortReturn: "seat 2 wants to rejoin", 9: "cause 9",
+		raft.AbortOperator: "cluster abort", raft.AbortExpired: "in time", raft.AbortSilent: "silent for 60 s", raft.AbortSlow: "10 min", raft.AbortReturn: "seat 2 wants to rejoin", 9: "cause 9",
 	} {
 		var out bytes.Buffer
 		m := &Node{engine: &engine.Engine{Log: slog.New(slog.NewTextHandler(&out, nil))}}

@@ -112,9 +112,9 @@ func TestScheduleHalfOpenNodes(t *testing.T) {
 				s.opens()
 				old, spare := s.others(s.leading())[0], s.hosts[3]
 				old.retiring = true
-				credential := ""
+				var prepared *wire.ControlReply
 				if !many {
-					credential = s.prepares(old.seat, spare, 60_000)
+					prepared = s.prepares(old.seat, spare, 60_000)
 				} else {
 					old.crashes()
 				}
@@ -132,7 +132,7 @@ func TestScheduleHalfOpenNodes(t *testing.T) {
 				if many {
 					old.start()
 				} else {
-					spare.joins(credential)
+					spare.joins(prepared)
 				}
 				s.await("who wants to join is let in", 4*sec, func() string {
 					if !many && spare.unready() != "" || many && old.unready() != "" {

@@ -22,9 +22,6 @@ const (
 	resolverSlow                // The first of two servers is silent, so a lookup takes 5 s.
 )
 
-// simEverybody is a name that stands for all machines.
-const simEverybody = "nodes.example:5325"
-
 var errSimLookup = errors.New("lookup: no answer")
 
 // Resolve implements World.
@@ -50,13 +47,6 @@ func (n simNet) Resolve(
 // addressesOf is what a name stands for on this machine. It leads astray now and then.
 func (h *simHost) addressesOf(name string) []netip.AddrPort {
 	w := h.w
-	if name == simEverybody { // This machine comes first.
-		where := []netip.AddrPort{netip.MustParseAddrPort(h.peerAddr)}
-		for _, other := range w.hosts {
-			where = append(where, netip.MustParseAddrPort(other.peerAddr))
-		}
-		return where
-	}
 	where := []netip.AddrPort{netip.MustParseAddrPort(name)}
 	if h.astray > w.now && w.chance(500) {
 		where = slices.Insert(where, 0, netip.MustParseAddrPort(w.hosts[w.rng.IntN(len(w.hosts))].peerAddr))
