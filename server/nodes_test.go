@@ -28,6 +28,7 @@ func TestNodesAreToldIfTheCertificateHasTheAdvertisedHost(t *testing.T) {
 			for i := range cluster.nodes {
 				cluster.start(i, func(c *config.Config) { c.TLS.Cert, c.TLS.Key = files.Cert, files.Key })
 			}
+			cluster.bootstrap()
 			trust := &tls.Config{RootCAs: files.Pool(t), ServerName: hosts[0]}
 			c := cluster.leader().dialTLS(t, trust).login("", "test")
 			question := wire.AppendRequest(nil, &wire.Request{Op: wire.OpNodes, Owner: 7})

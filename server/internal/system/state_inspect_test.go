@@ -26,7 +26,7 @@ func TestInspect(t *testing.T) {
 		"a marker":            {whole, cluster.Kept{Marker: exampleMarker()}, ""},
 		"a standalone record": {fileOf(restart.EncodeRecord(exampleState())), cluster.Kept{Alone: true}, ""},
 		"an empty file":       {[]byte{}, cluster.Kept{}, "torn or damaged: 0 bytes; what it said is lost"},
-		"a torn marker":       {whole[:80], cluster.Kept{}, "ticketing cluster replace"},
+		"a torn marker":       {whole[:80], cluster.Kept{}, "start the node empty"},
 		"a foreign file":      {[]byte("some other file of 31 characters"), cluster.Kept{}, "not one of this program"},
 		"a later version":     {later, cluster.Kept{}, "start the version that wrote it"},
 	} {
