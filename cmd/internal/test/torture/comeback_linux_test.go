@@ -1,6 +1,6 @@
 package torture
 
-// The losses of a cluster whose nodes all have TICKETING_AFTER_LOSS=refound-majority. No operator helps it.
+// The losses from which a cluster recovers by itself. No operator helps it.
 
 import (
 	"slices"
@@ -16,6 +16,21 @@ func (t *torture) around(n *node) []*node {
 func (t *torture) split(n *node) (majority, rest []*node) {
 	seats, needed := t.around(n), len(t.seats)/2+1
 	return seats[:needed:needed], seats[needed:]
+}
+
+// killMajority leaves the rest running.
+func (t *torture) killMajority(n *node) (restart func()) {
+	t.loseLocks()
+	majority, _ := t.split(n)
+	return t.crash(majority...)
+}
+
+// killAllAndWipe has all nodes return, one of them with an empty disk.
+func (t *torture) killAllAndWipe(n *node) (restart func()) {
+	restart = t.crash(t.seats...)
+	t.wipe(n)
+	t.comeback = func() { t.awaitSuccessor(t.around(n)[1:]) }
+	return restart
 }
 
 // killAllForAMajority has a bare majority return. The others follow when the successor serves.
@@ -90,9 +105,13 @@ func (t *torture) returnLate(late []*node) {
 	}
 }
 
-// comeBack waits until a lost cluster has refounded itself.
+// comeBack waits until a lost cluster has a successor. It gets no help, unless its harm has set t.comeback.
 func (t *torture) comeBack() {
-	for _, n := range t.seats {
+	if t.pause(time.Second); t.leader() != nil {
+		t.Fatal("a cluster serves though a majority of its processes has ended")
+	}
+	t.paused = true
+	for _, n := range t.machines {
 		n.mayFail = true // Each restarts itself, to take part.
 	}
 	if rest := t.comeback; rest != nil {

@@ -1,5 +1,7 @@
 package torture
 
+// The losses after which an operator runs `ticketing cluster refound`.
+
 import (
 	"encoding/json"
 	"slices"
@@ -10,21 +12,18 @@ import (
 	"ticketing.internal/cmd/internal/test/fault"
 )
 
-const automatic = "TICKETING_AFTER_LOSS=refound"
-
-// killMajority leaves the rest running.
-func (t *torture) killMajority(n *node) (restart func()) {
-	t.loseLocks()
-	majority, _ := t.split(n)
-	return t.crash(majority...)
+// killAllForAnOperator has the nodes come back with TICKETING_AFTER_LOSS=wait.
+func (t *torture) killAllForAnOperator(*node) (restart func()) {
+	t.byHand = true
+	t.comeback = func() { t.refound(false) }
+	return t.crash(t.seats...)
 }
 
-// killAllToRefound has the nodes come back with the variable that lets them refound their cluster.
-func (t *torture) killAllToRefound(*node) (restart func()) {
-	for _, n := range t.seats {
-		n.credential, n.mayFail = append(n.credential, automatic), true
-	}
-	return t.crash(t.seats...)
+// killMajorityForAnOperator has a majority come back with TICKETING_AFTER_LOSS=wait, and leaves the rest running.
+func (t *torture) killMajorityForAnOperator(n *node) (restart func()) {
+	t.byHand = true
+	t.comeback = func() { t.refound(false) }
+	return t.killMajority(n)
 }
 
 // killAllInReplacement cuts the power while a machine is replaced, or just after. The old machine comes back too.
@@ -32,6 +31,14 @@ func (t *torture) killAllInReplacement(n *node) (restart func()) {
 	t.replace(n)
 	fault.Pause(upTo(t.random, 600*time.Millisecond))
 	t.loseLocks()
+	t.byHand = t.random.IntN(2) == 0
+	t.comeback = func() {
+		if !t.refound(true) {
+			t.kill(t.spare)
+			t.crash(t.seats...)()
+			t.runBootstrap("--after-loss")
+		}
+	}
 	return t.crash(t.machines...)
 }
 
@@ -45,25 +52,33 @@ type refounding struct {
 	}
 }
 
-// refound gets the same machines to found the next cluster: by themselves if they are set to, else by the command. It
-// reports false if a replacement of this round keeps them from it.
-func (t *torture) refound() (done bool) {
-	for _, n := range t.machines {
-		n.mayFail = true // Each node ends once, to take part.
+// hasLeader reports whether a node knows a cluster leader.
+func (r refounding) hasLeader() bool {
+	for _, n := range r.Nodes {
+		if n.State == "has_leader" {
+			return true
+		}
 	}
-	byItself := slices.Contains(t.seats[0].credential, automatic)
-	replacing := slices.ContainsFunc(t.seats, func(n *node) bool {
-		return slices.ContainsFunc(n.credential, func(v string) bool { return strings.HasPrefix(v, "TICKETING_JOIN=") })
-	})
+	return false
+}
+
+// refound gets the same machines to found the next cluster: by the command if t.byHand, else by themselves. It reports
+// false if the command advises --after-loss, which it may do only after a loss during a replacement.
+func (t *torture) refound(replacing bool) (done bool) {
 	interrupts := t.random.IntN(2) == 0
 	t.await("the cluster to be refounded", func() bool {
-		if done = t.all(func(s status) bool { return s.NotReadyCode == "recovering" }); done || byItself {
-			return done
+		if done = t.all(func(s status) bool { return s.NotReadyCode == "recovering" }); done {
+			return true
 		}
 		result := t.runRefound(1 + t.random.IntN(2))
+		if result.hasLeader() {
+			t.takeSeats(result)
+			return false
+		}
 		if result.Domain == "" {
 			return replacing && strings.Contains(result.Why, "--after-loss") && !t.waitsForASeat(result.Why)
 		}
+		t.done["(a founding that an operator has begun)"]++
 		t.takeSeats(result)
 		if interrupts {
 			interrupts = false
@@ -90,12 +105,17 @@ func (t *torture) waitsForASeat(why string) bool {
 }
 
 // runRefound has some operators run the command at once. It returns the result of one that has succeeded, or of any.
+// They only ask if the nodes are set to recover by themselves.
 func (t *torture) runRefound(operators int) refounding {
+	args := []string{"refound", "--json", "--timeout", "3s"}
+	if !t.byHand {
+		args = append(args, "--ask")
+	}
 	results := make([]refounding, operators)
 	var running sync.WaitGroup
 	for i := range results {
 		running.Go(func() {
-			out, _ := t.control("refound", "--json", "--timeout", "3s")
+			out, _ := t.control(args...)
 			json.Unmarshal([]byte(out), &results[i]) // A command that fails prints nothing, and is run again.
 			t.note("refound: %+v", results[i])
 		})
