@@ -11,15 +11,7 @@ from .support import Json, require, wait_for
 
 
 class Witness:
-    def __init__(
-        self,
-        release: Release,
-        name: str,
-        addresses: str,
-        copy: str = "",
-        image: str = WITNESS_IMAGE,
-        **settings: object,
-    ) -> None:
+    def __init__(self, release: Release, name: str, addresses: str, copy: str = "", **settings: object) -> None:
         """Mounts the clients' secret, or reads a copy of that Secret into a variable. Settings go into the pod."""
         self._name = name
         variables: list[Json] = [{"name": "TICKETING_ADDRS", "value": addresses}]
@@ -27,7 +19,7 @@ class Witness:
             variables.append({"name": "TICKETING_TOKEN", "valueFrom": {"secretKeyRef": {"name": copy, "key": "token"}}})
         else:
             variables.append({"name": "TICKETING_TOKEN_FILE", "value": "/secret/token"})
-        container: Json = {"name": "witness", "image": image, "args": [name], "env": variables}
+        container: Json = {"name": "witness", "image": WITNESS_IMAGE, "args": [name], "env": variables}
         container["securityContext"] = {
             "runAsNonRoot": True,
             "allowPrivilegeEscalation": False,
@@ -77,12 +69,12 @@ class Witness:
         require(not failures, f"{self._name} had {len(failures)} failures, beginning with {failures[:3]}")
 
 
-def start_witnesses(release: Release, image: str = WITNESS_IMAGE) -> list[Witness]:
+def start_witnesses(release: Release) -> list[Witness]:
     """Starts one client that knows only the clients' Service, and one that knows the Service of each pod."""
     domain = f".{release.namespace}.svc"
     witnesses = [
-        Witness(release, "one-address", "ticketing" + domain, image=image),
-        Witness(release, "all-addresses", ",".join(name + domain for name in release.server_names()), image=image),
+        Witness(release, "one-address", "ticketing" + domain),
+        Witness(release, "all-addresses", ",".join(name + domain for name in release.server_names())),
     ]
     require_undisturbed(witnesses)
     release.say("installed, and locks are granted")
