@@ -98,11 +98,10 @@ func (l *lab) playClient() {
 	lib.compare(c, callers)
 }
 
-// openForClients starts a server, and returns the environment of programs that use it. Without
-// TICKETING_TRANSPORT, a client of 0.14.0 would start `ticketing pipe` if that program is in the PATH.
+// openForClients starts a server, and returns the environment of programs that use it.
 func (l *lab) openForClients(where places) []string {
 	addr := l.openBeside(oneServer, setup{places: where}).addr()
-	return rig.CompilerEnviron("TICKETING_ADDRS="+addr, "TICKETING_TRANSPORT=native")
+	return rig.CompilerEnviron("TICKETING_ADDRS=" + addr)
 }
 
 // start runs the tools/bench of a tree. It takes locks without a pause, and its answers count from its start.
