@@ -9,7 +9,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/node/internal/entry"
+	"ticketing.internal/server/internal/node/internal/join"
 	"ticketing.internal/server/internal/node/peer"
 	"ticketing.internal/wire"
 )
@@ -48,11 +48,11 @@ func (m *Node) Control(now lock.Time, from *peer.Introduction, request *wire.Con
 	case wire.ControlMaxLease:
 		m.raiseMaxLease(now, request.WantedMillis, answer)
 	case wire.ControlFound:
-		m.handle(entry.SuccessorOffered{Request: request, Asker: answer})
+		m.handle(join.SuccessorOffered{Request: request, Asker: answer})
 	case wire.ControlBootstrap:
-		m.handle(entry.BootstrapOffered{Request: request, Asker: answer})
+		m.handle(join.BootstrapOffered{Request: request, Asker: answer})
 	case wire.ControlRestart, wire.ControlStartOver:
-		m.handle(entry.RestartAsked{Request: request, Asker: answer})
+		m.handle(join.RestartAsked{Request: request, Asker: answer})
 	default:
 		// Its connection may have been let in while this process was in another domain.
 		if from != nil && from.Role == wire.PeerRoleJoin && from.Domain != m.Plan.Domain {
@@ -88,7 +88,7 @@ func (m *Node) change(now lock.Time, request *wire.ControlRequest, answer func(*
 		return
 	}
 	if c.Kind == raft.ControlRejoin {
-		m.handle(entry.PeerRestarted{Seat: c.Seat})
+		m.handle(join.PeerRestarted{Seat: c.Seat})
 	}
 	m.replica.proposeControl(now, c, func(o raft.Outcome, err error) {
 		if reason, ok := errors.AsType[raft.Reason](err); ok && !reason.Retry() {
@@ -190,7 +190,7 @@ func (m *Node) refusalReply(err error) *wire.ControlReply {
 		reply.Code, reply.Reason = wire.ControlRejected, uint8(reason)
 	case errors.Is(err, raft.ErrNotLeader):
 		reply.Code, reply.Leader = wire.ControlNotLeader, m.leaderPeerAddr()
-		if k := m.entry.Marker; m.registry().Open || k != nil && k.Opened && k.Domain == m.Plan.Domain {
+		if k := m.join.Marker; m.registry().Open || k != nil && k.Opened && k.Domain == m.Plan.Domain {
 			reply.Reason = uint8(raft.ReasonAlreadyOpen) // for one that does not know whether its domain ever was
 		}
 	case errors.Is(err, errFateUnknown):

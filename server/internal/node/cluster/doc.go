@@ -6,7 +6,7 @@
 // nodes, slots for the disk, and the fate of the lock manager's commands.
 //
 //	plan.go                          what a process becomes
-//	entry.go                         events and actions of the way into a domain, which package entry decides
+//	join.go                          events and actions of the way into a domain, which package join decides
 //	node.go                          the order of things, and the marker's way to the disk
 //	replica.go, role.go, snapshot.go commands by way of Raft, who leads, and the lock table as one piece
 //	control.go, proposals.go         what operators and joiners ask for

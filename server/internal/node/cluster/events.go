@@ -11,13 +11,13 @@ import (
 
 // told is what the events of a node have said last, so that only changes become events.
 type told struct {
-	leading   bool
-	role      raft.Role                  // role is the one that was logged last.
-	term      uint64                     // whose leader was named
-	silent    map[raft.Member]slog.Level // those that do not answer this leader, with the level of their last event
-	markerAt  int64                      // mono ns at which to repeat that the marker cannot be written; 0: it can
-	slowDisk  bool                       // A process warns of that once.
-	longEntry bool                       // The process has looked whether its way to its seat takes long.
+	leading  bool
+	role     raft.Role                  // role is the one that was logged last.
+	term     uint64                     // whose leader was named
+	silent   map[raft.Member]slog.Level // those that do not answer this leader, with the level of their last event
+	markerAt int64                      // mono ns at which to repeat that the marker cannot be written; 0: it can
+	slowDisk bool                       // A process warns of that once.
+	longJoin bool                       // The process has looked whether its way to its seat takes long.
 }
 
 // markerReminder is how often that is repeated, in ns.

@@ -9,7 +9,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/engine"
-	"ticketing.internal/server/internal/node/internal/entry"
+	"ticketing.internal/server/internal/node/internal/join"
 	"ticketing.internal/server/internal/node/restart"
 	"ticketing.internal/wire"
 )
@@ -24,7 +24,7 @@ func (m *Node) followControl(now lock.Time, c *raft.Committed) {
 	}
 	m.followRegistry()
 	if c.Outcome.Retired == m.Self {
-		m.handle(entry.Retired{Voter: refusalOf(m.registry(), m.Self, raft.RefuseRetired).Voter})
+		m.handle(join.Retired{Voter: refusalOf(m.registry(), m.Self, raft.RefuseRetired).Voter})
 	} else if !c.Outcome.Retired.IsZero() {
 		m.dropRetired(now, c.Outcome.Retired)
 	}
@@ -50,7 +50,7 @@ func (m *Node) followRegistry() {
 	m.registryChanges++
 	m.connectToMembers()
 	m.watchLeader(m.engine.Now.Mono) // The leader counts once the domain is open, and clients must be let in then.
-	registry, k := m.registry(), m.entry.Marker
+	registry, k := m.registry(), m.join.Marker
 	var others []string
 	for _, info := range registry.Members {
 		if info.Member != m.Self {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ticketing.internal/server/internal/node/engine"
-	"ticketing.internal/server/internal/node/internal/entry"
+	"ticketing.internal/server/internal/node/internal/join"
 	"ticketing.internal/server/internal/node/peer"
 	"ticketing.internal/server/internal/node/restart"
 	"ticketing.internal/server/internal/succession"
@@ -15,7 +15,7 @@ import (
 func TestWaitForFoundersNeverShrinksAndHasALimit(t *testing.T) {
 	m := &Node{
 		engine: &engine.Engine{Log: slog.New(slog.DiscardHandler)},
-		entry:  &entry.Machine{Marker: new(restart.Marker)},
+		join:   &join.Machine{Marker: new(restart.Marker)},
 	}
 	for _, step := range []struct{ waited, want time.Duration }{
 		{15 * time.Second, 15 * time.Second},

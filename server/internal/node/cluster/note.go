@@ -43,11 +43,11 @@ func (k *rosterKeeper) Changing(newcomer raft.NodeID) (onDisk bool, err error) {
 // note has this node's disk say that newcomer may take a seat, and reports whether both slots do.
 func (k *rosterKeeper) note(newcomer raft.NodeID) bool {
 	m := k.node
-	if m.entry.Marker.Changing != newcomer {
-		m.entry.Marker.Changing = newcomer
+	if m.join.Marker.Changing != newcomer {
+		m.join.Marker.Changing = newcomer
 		m.writes.Wanted = true
 	}
-	return m.slots.haveNote(m.entry.Marker)
+	return m.slots.haveNote(m.join.Marker)
 }
 
 // othersHaveNoted asks the other voters to note the replacement under way, and reports whether those that have are a

@@ -7,7 +7,7 @@ import (
 
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/node/internal/entry"
+	"ticketing.internal/server/internal/node/internal/join"
 	"ticketing.internal/server/internal/node/peer"
 	"ticketing.internal/wire"
 )
@@ -191,7 +191,7 @@ func (m *Node) keepsLead(now lock.Time) bool {
 	if p.handedIn == 0 || p.handedIn == m.replica.state.Term {
 		return false
 	}
-	return now.Mono-p.followed < m.replica.electionPatience+2*int64(entry.AskPauseMax) || under != nil && under.Admitted()
+	return now.Mono-p.followed < m.replica.electionPatience+2*int64(join.AskPauseMax) || under != nil && under.Admitted()
 }
 
 // handedOver has a leader that ends let another one lead, if somebody can, and reports whether that is over.

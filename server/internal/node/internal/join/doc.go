@@ -1,4 +1,4 @@
-// Package entry is the way of a process into a cluster, and out of it, as one state machine. A [Machine] takes events
+// Package join is the way of a process into a cluster, and out of it, as one state machine. A [Machine] takes events
 // and returns actions. Package cluster carries the actions out, and reports what came of them as further events.
 //
 // # Theory of operation
@@ -31,11 +31,11 @@
 //	events.go, actions.go       what goes in, and what comes out
 //	route.go                    which domain and seat the process is heading for
 //	question.go                 asking one member after the other
-//	join.go                     Rejoining and Admitted
+//	rejoin.go                   Rejoining and Admitted
 //	seat.go                     Seeking, Preparing, Reserving and Claiming
 //	founding.go                 Founding and Opening
 //	offers.go                   taking the credential of a new domain, and Leaving
 //	copy.go                     a copy of a state directory
 //	excluded.go                 what a process does when its domain has no place for it
 //	report.go, advice.go        what it tells a survey, and its operator
-package entry
+package join

@@ -1,4 +1,4 @@
-package entry
+package join
 
 // A node that is in no domain never starts one. It looks for a leader, and replaces the
 // member in its seat when that member has fallen silent. If the seat is at another address, an operator must have

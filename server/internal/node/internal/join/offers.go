@@ -1,4 +1,4 @@
-package entry
+package join
 
 // How a running process takes the credential of a new domain. The side that makes the offer is in package succession.
 

@@ -1,4 +1,4 @@
-package entry
+package join
 
 import (
 	"encoding/binary"
@@ -154,7 +154,7 @@ func (m *Machine) isIn(phases Phase) bool { return m.state.phase&phases != 0 }
 // become enters a phase, or begins the present one again.
 func (m *Machine) become(next Phase) {
 	if m.allowed&next == 0 {
-		panic(fmt.Sprintf("entry: the table has no such transition from phase %#x to phase %#x", m.state.phase, next))
+		panic(fmt.Sprintf("join: the table has no such transition from phase %#x to phase %#x", m.state.phase, next))
 	}
 	m.state = state{phase: next, dueAt: engine.Never}
 }
