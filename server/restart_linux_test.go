@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ticketing.internal/server/config"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 )
 
 // notifications ends a server with the error why, and returns what it has told the service manager.
@@ -51,7 +51,7 @@ func notifications(t *testing.T, why error, onRestart func()) string {
 
 func TestOnlyANodeThatNeedsANewProcessIsRestarted(t *testing.T) {
 	t.Parallel()
-	refounding := fmt.Errorf("a refounding: %w", succession.ErrRestartAsNew)
+	refounding := fmt.Errorf("a refounding: %w", recovery.ErrRestartAsNew)
 	restarts := 0
 	restart := func() { restarts++ }
 	if told := notifications(t, refounding, nil); told != "READY=1 STOPPING=1" {

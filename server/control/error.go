@@ -9,7 +9,7 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/peer"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/tlsconf"
 	"ticketing.internal/wire"
 )
@@ -30,7 +30,7 @@ var (
 	// ErrOutcomeUnknown says that a request may or may not take effect.
 	ErrOutcomeUnknown = errors.New("it is not known whether the request took effect: look at `ticketing cluster status`")
 	// ErrRejected says that the leader rejected a request, which had no effect.
-	ErrRejected = succession.ErrRejected
+	ErrRejected = recovery.ErrRejected
 	// ErrUnknownSeat says that a request names a seat that the cluster does not have. It had no effect.
 	ErrUnknownSeat = errors.New("the cluster has no such seat")
 )

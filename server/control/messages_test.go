@@ -9,7 +9,7 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/peer"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 )
 
 func TestFailuresToConnectSayWhatToDo(t *testing.T) {
@@ -30,9 +30,9 @@ func TestFailuresToConnectSayWhatToDo(t *testing.T) {
 
 func TestBootstrapSaysHowTheRunningClusterDiffers(t *testing.T) {
 	var said string
-	b := &succession.Bootstrap{MaxLeaseMillis: 120_000, Progress: func(line string) { said += line + "\n" }}
+	b := &recovery.Bootstrap{MaxLeaseMillis: 120_000, Progress: func(line string) { said += line + "\n" }}
 	b.Peers = make([]string, 5)
-	b.Verdict.Member = &succession.Report{MaxLeaseMillis: 60_000}
+	b.Verdict.Member = &recovery.Report{MaxLeaseMillis: 60_000}
 	b.Verdict.Member.Roster.Seats = make([]raft.RosterSeat, 3)
 	bootstrapped(b)
 	for _, want := range []string{

@@ -9,7 +9,7 @@ import (
 	"ticketing.internal/server/internal/node/internal/join"
 	"ticketing.internal/server/internal/node/peer"
 	"ticketing.internal/server/internal/node/restart"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 )
 
 func TestWaitForFoundersNeverShrinksAndHasALimit(t *testing.T) {
@@ -23,8 +23,8 @@ func TestWaitForFoundersNeverShrinksAndHasALimit(t *testing.T) {
 		{47 * time.Second, 47 * time.Second},
 		{143 * time.Second, time.Minute},
 	} {
-		m.loss.attempt.Plan = succession.Plan{Failed: succession.SetOf(2), Err: peer.ErrRequestSent}
-		m.handOverFailed(succession.Time{Mono: int64(step.waited)})
+		m.loss.attempt.Plan = recovery.Plan{Failed: recovery.SetOf(2), Err: peer.ErrRequestSent}
+		m.handOverFailed(recovery.Time{Mono: int64(step.waited)})
 		if got := m.foundersWrite(); got != step.want {
 			t.Errorf("after a hand-over of %v, a write may take %v; want %v", step.waited, got, step.want)
 		}

@@ -6,7 +6,7 @@ import (
 	"ticketing.internal/lock"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/peer"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/wire"
 )
 
@@ -45,7 +45,7 @@ type (
 		Err   error
 	}
 	// Surveyed is a complete survey that this node has made, because it has no leader.
-	Surveyed struct{ Survey *succession.Survey }
+	Surveyed struct{ Survey *recovery.Survey }
 )
 
 // These events come from the connections to other nodes.

@@ -5,18 +5,18 @@ import (
 	"log/slog"
 
 	"ticketing.internal/raft"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 )
 
 // errGivenUp ends a learner that was given up. Its seat's voter is an earlier process of its own, so the next process
 // can ask again.
-var errGivenUp = fmt.Errorf("%w: it was given up before it became a voter", succession.ErrRestartAsNew)
+var errGivenUp = fmt.Errorf("%w: it was given up before it became a voter", recovery.ErrRestartAsNew)
 
 // errLatecomer ends a process that is still in the Raft of a lost domain. The next one joins the successor.
-var errLatecomer = fmt.Errorf("the cluster was refounded without this node: %w", succession.ErrRestartAsNew)
+var errLatecomer = fmt.Errorf("the cluster was refounded without this node: %w", recovery.ErrRestartAsNew)
 
 // restart ends this process, so that the next one can go on.
-func (m *Machine) restart(why string) { m.end(fmt.Errorf("%s: %w", why, succession.ErrRestartAsNew)) }
+func (m *Machine) restart(why string) { m.end(fmt.Errorf("%s: %w", why, recovery.ErrRestartAsNew)) }
 
 // exclude is called when this process has no place in its domain. It becomes an empty one that keeps its marker. If it
 // has been in a Raft, it ends instead, and the next process finds out the same.
@@ -70,7 +70,7 @@ func (m *Machine) refused(e Refused) {
 		m.exclude(fmt.Sprintf("another process has already used seat %d in this cluster", seat))
 	case reason == raft.RefuseRegressed:
 		m.end(fmt.Errorf("%w: member %v has seen it in a later term, so its memory was restored or copied, which is "+
-			"forbidden", succession.ErrRestartAsNew, e.By))
+			"forbidden", recovery.ErrRestartAsNew, e.By))
 	}
 }
 

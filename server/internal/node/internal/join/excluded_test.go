@@ -5,7 +5,7 @@ import (
 
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/peer"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/wire"
 )
 
@@ -47,19 +47,19 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestSurveyShowsThatTheClusterHasGoneOn(t *testing.T) {
-	survey := func(r *succession.Report) Surveyed {
-		s := new(succession.Survey)
+	survey := func(r *recovery.Report) Surveyed {
+		s := new(recovery.Survey)
 		s.Add(leaderAddr, &wire.ControlReply{Data: r.Encode()}, nil, 0)
 		return Surveyed{s}
 	}
-	elsewhere := survey(&succession.Report{Domain: raft.Domain{0xee}, HearsLeader: true})
+	elsewhere := survey(&recovery.Report{Domain: raft.Domain{0xee}, HearsLeader: true})
 	rejoining(t).on(elsewhere).comesTo(waitsAnew)
 	inRaft(t).on(elsewhere).comesTo(stays)
-	rejoining(t).on(survey(&succession.Report{Domain: ownDomain, HearsLeader: true})).comesTo(stays)
+	rejoining(t).on(survey(&recovery.Report{Domain: ownDomain, HearsLeader: true})).comesTo(stays)
 
 	later := memberMarker(ownDomain).Roster
 	later.Generation, later.Seats[1].Home = 2, raft.Home{9}
-	replaced := survey(&succession.Report{Seat: 1, Homes: []raft.Home{later.Seats[0].Home}, Roster: later})
+	replaced := survey(&recovery.Report{Seat: 1, Homes: []raft.Home{later.Seats[0].Home}, Roster: later})
 	rejoining(t).on(replaced).comesTo(waitsAnew)
 	seeking(t, withMarker(memberMarker(ownDomain))).on(replaced).comesTo(stays)
 	byCommand(t, withMarker(memberMarker(oldDomain))).on(replaced).comesTo(stays)

@@ -15,7 +15,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/engine"
 	"ticketing.internal/server/internal/node/restart"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/server/nodestatus"
 	"ticketing.internal/wire"
 )
@@ -122,7 +122,7 @@ func (p *process) answer(reply *wire.ControlReply) *process { p.t.Helper(); retu
 
 func (p *process) fails(err error) *process { p.t.Helper(); return p.hears(nil, err) }
 
-func (p *process) report() *succession.Report { return p.Report(p.view) }
+func (p *process) report() *recovery.Report { return p.Report(p.view) }
 
 func (p *process) why() string { return p.Waiting(p.view).Why }
 
@@ -158,7 +158,7 @@ func (p *process) comesTo(want outcome) {
 	p.t.Helper()
 	got := stays
 	switch {
-	case errors.Is(p.ended, succession.ErrRestartAsNew):
+	case errors.Is(p.ended, recovery.ErrRestartAsNew):
 		got = restarts
 	case p.ended != nil:
 		got = "ends for good"
@@ -183,7 +183,7 @@ func firstMarker(domain raft.Domain) *restart.Marker {
 // memberMarker is the marker of a member of an open domain with a roster.
 func memberMarker(domain raft.Domain) *restart.Marker {
 	k := firstMarker(domain)
-	k.Opened, k.Roster = true, succession.RosterOf(successorCredential())
+	k.Opened, k.Roster = true, recovery.RosterOf(successorCredential())
 	k.Home, k.MaxLeaseMillis, k.LongestLeaseMillis = k.Roster.Seats[1].Home, 30_000, 30_000
 	return k
 }

@@ -9,7 +9,7 @@ import (
 	"ticketing.internal/server/internal/node/engine"
 	"ticketing.internal/server/internal/node/peer"
 	"ticketing.internal/server/internal/node/restart"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/server/nodestatus"
 )
 
@@ -55,7 +55,7 @@ func (m *Machine) becomeFounding() {
 		Initial: raft.InitialConfig{
 			Domain: r.Domain, TokenBase: c.TokenBase, NotAfterMillis: c.NotAfterMillis, Credential: r.Credential,
 		},
-		AfterLoss: c.AfterLoss, Vacant: succession.SeatSet(c.VacantSeats).Seats(),
+		AfterLoss: c.AfterLoss, Vacant: recovery.SeatSet(c.VacantSeats).Seats(),
 		Self: raft.MemberInfo{Member: m.Self, Seat: r.Seat, PeerAddr: r.PeerAddr, ClientAddr: m.cfg.ClientAddr},
 	}
 	if k := r.Marker; k != nil { // The marker is of another domain.
@@ -145,7 +145,7 @@ func (m *Machine) firstMarker() *restart.Marker {
 	r, c := &m.Route, m.Route.Bootstrap
 	fresh, before := m.newMarker(), m.Marker
 	if before != nil {
-		fresh.Succession = before.Succeed(succession.RosterOf(c))
+		fresh.Succession = before.Succeed(recovery.RosterOf(c))
 	}
 	fresh.NoteToken(c.TokenBase) // There may be no pause in which to write the mark.
 	fresh.MaxLeaseMillis = c.MaxLeaseMillis
@@ -220,7 +220,7 @@ func (m *Machine) peerRestarted(e PeerRestarted) {
 // isTooLate reports whether a domain that is not open by now never will be.
 func (m *Machine) isTooLate(v View) bool {
 	if m.Route.IsHandedOver() {
-		return v.Now.Mono > m.state.founding.beganAt+int64(succession.OpeningLimit)
+		return v.Now.Mono > m.state.founding.beganAt+int64(recovery.OpeningLimit)
 	}
 	return v.Now.Wall > m.Route.CredentialEnd+burnGrace.Milliseconds()
 }

@@ -1,6 +1,6 @@
 package join
 
-// How a running process takes the credential of a new domain. The side that makes the offer is in package succession.
+// How a running process takes the credential of a new domain. The side that makes the offer is in package recovery.
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"ticketing.internal/auth"
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/restart"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/wire"
 )
 
@@ -21,9 +21,9 @@ const leaveDelay = 100 * time.Millisecond
 
 var (
 	// errRefounding ends a process that has taken the credential of a successor.
-	errRefounding = fmt.Errorf("the cluster is being refounded: %w", succession.ErrRestartAsNew)
+	errRefounding = fmt.Errorf("the cluster is being refounded: %w", recovery.ErrRestartAsNew)
 	// errMakesWay ends a process that `ticketing cluster bootstrap` has asked to restart.
-	errMakesWay = fmt.Errorf("a new cluster is being started: %w", succession.ErrRestartAsNew)
+	errMakesWay = fmt.Errorf("a new cluster is being started: %w", recovery.ErrRestartAsNew)
 )
 
 // leaving is the state of a process that ends, so that the next one can take part in another domain.
@@ -94,7 +94,7 @@ func (m *Machine) successorOffered(e SuccessorOffered) {
 	}
 	k := m.Marker
 	if !m.HasRoster() { // An existing roster stays for the next attempt, should this one fail.
-		k.AdoptRoster(succession.RosterOf(c), c.MaxLeaseMillis)
+		k.AdoptRoster(recovery.RosterOf(c), c.MaxLeaseMillis)
 	}
 	m.log(slog.LevelWarn, "the cluster is lost, and is being refounded: this process ends, and the next one takes part",
 		"domain", fmt.Sprintf("%x", c.Domain))
@@ -125,10 +125,10 @@ func (m *Machine) refusalToFound(e SuccessorOffered, c *auth.BootstrapCredential
 // SuccessorRefusal says why the directory with marker k, which may be nil, must not use c at nowMillis (Unix ms). It is
 // "" if it may.
 func SuccessorRefusal(k *restart.Marker, c *auth.BootstrapCredential, nowMillis int64) string {
-	switch why := markerReport(k).Refusal(succession.RosterOf(c)); {
+	switch why := markerReport(k).Refusal(recovery.RosterOf(c)); {
 	case why != "":
 		return why
-	case succession.SeatSet(c.VacantSeats).Has(k.Seat):
+	case recovery.SeatSet(c.VacantSeats).Has(k.Seat):
 		return "is no founder of that cluster"
 	case !k.Roster.IsZero() && OrLongest(c.MaxLeaseMillis) < OrLongest(k.MaxLeaseMillis):
 		return "knows of a higher longest lease: use the newest version of `ticketing`"

@@ -7,7 +7,7 @@ import (
 	"ticketing.internal/raft"
 	"ticketing.internal/server/internal/node/peer"
 	"ticketing.internal/server/internal/node/restart"
-	"ticketing.internal/server/internal/succession"
+	"ticketing.internal/server/internal/recovery"
 	"ticketing.internal/wire"
 )
 
@@ -27,7 +27,7 @@ func (m *Machine) becomeRejoining() {
 
 // becomeLatecomer makes the process head for its seat in another domain, whose roster names its home. member is the
 // report of a node of that domain.
-func (m *Machine) becomeLatecomer(member *succession.Report) {
+func (m *Machine) becomeLatecomer(member *recovery.Report) {
 	k := m.Marker
 	m.log(slog.LevelInfo, "the other nodes have started a new cluster, and this node takes its seat there",
 		"domain", fmt.Sprintf("%x", member.Domain))

@@ -1,8 +1,7 @@
 package join
 
-// A node that is in no domain never starts one. It looks for a leader, and replaces the
-// member in its seat when that member has fallen silent. If the seat is at another address, an operator must have
-// prepared the replacement.
+// A node that is in no domain never starts one. It looks for a leader, and replaces the member in its seat when that
+// member has fallen silent. If the seat is at another address, an operator must have prepared the replacement.
 
 import (
 	"encoding/json"

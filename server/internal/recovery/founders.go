@@ -1,4 +1,4 @@
-package succession
+package recovery
 
 // Which seats of a marked roster found its successor. Safety needs only that they are a majority, and that each of them
 // accepts the roster. The rest of this file chooses founders that will succeed, and spares a cluster that may go on.

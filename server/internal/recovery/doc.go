@@ -1,4 +1,4 @@
-// Package succession decides whether the machines of a lost domain may found a successor. Reports of nodes come in.
+// Package recovery decides whether the machines of a lost domain may found a successor. Reports of nodes come in.
 // An obstacle goes out, or the credential of the successor. `ticketing cluster refound` and the nodes drive the same
 // Attempt, and only carry its requests.
 //
@@ -24,4 +24,4 @@
 //	trigger.go        when a node founds a successor without an operator
 //	bootstrap.go      whether a new cluster may start on the seats, and with which credential
 //	bootstrap_run.go  the attempt of `ticketing cluster bootstrap`
-package succession
+package recovery
