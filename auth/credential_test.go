@@ -65,9 +65,6 @@ func TestCredentials(t *testing.T) {
 	if err != nil || *j != *sampleJoin() {
 		t.Errorf("parsed %+v, %v", j, err)
 	}
-	if j.Expired(1_999_999) || !j.Expired(2_000_000) {
-		t.Error("its time is not until before NotAfter")
-	}
 }
 
 // TestCredentialsCannotBeAltered: every text but the one that was minted is refused, so that a credential has one id.

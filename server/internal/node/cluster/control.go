@@ -16,8 +16,8 @@ import (
 
 // Bounds of how long a join credential may be valid.
 const (
-	LeastValid = time.Second
-	MostValid  = 24 * time.Hour
+	leastValid = time.Second
+	mostValid  = 24 * time.Hour
 )
 
 // Control implements peer.Driver: it answers operators and joiners.
@@ -144,8 +144,8 @@ func (m *Node) controlOf(now lock.Time, r *wire.ControlRequest) (*raft.Control, 
 	c := &raft.Control{Seat: raft.Seat(r.Seat), PeerAddr: r.PeerAddr, ClientAddr: r.ClientAddr}
 	switch r.Kind {
 	case wire.ControlPrepare:
-		valid := time.Duration(min(r.ValidMillis, uint64(MostValid.Milliseconds()))) * time.Millisecond
-		c.Kind, c.ExpiresMillis = raft.ControlPrepare, now.Wall+max(valid, LeastValid).Milliseconds()
+		valid := time.Duration(min(r.ValidMillis, uint64(mostValid.Milliseconds()))) * time.Millisecond
+		c.Kind, c.ExpiresMillis = raft.ControlPrepare, now.Wall+max(valid, leastValid).Milliseconds()
 	case wire.ControlAbort:
 		c.Kind, c.Cause = raft.ControlAbort, raft.AbortOperator
 	case wire.ControlAdmit:
