@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"slices"
 	"strings"
 
 	"ticketing.internal/server/internal/node/restart"
@@ -82,9 +83,17 @@ func (h *simHost) damageSlot() {
 }
 
 // checkPermission fails a random run in which a node stops without permission. That takes a crash that leaves no
-// majority, the whole patience, or a second signal, and a random run has none of them.
+// majority, the whole patience, or a second signal, and a random run has none of them. But a crash during a partition
+// can make the other nodes refound the cluster, and then nobody is left to ask.
 func (w *world) checkPermission(p *simProcess, message string) {
-	if w.random && strings.HasPrefix(message, "this node stops without permission") {
+	if !w.random || !strings.HasPrefix(message, "this node stops without permission") {
+		return
+	}
+	hasLeftForASuccessor := func(h *simHost) bool {
+		k := h.disk.marker
+		return k != nil && (k.Domain == p.Domain && k.Successor != "" || slices.Contains(k.Earlier, p.Domain))
+	}
+	if !slices.ContainsFunc(w.hosts, hasLeftForASuccessor) {
 		w.fail("permission", "%v stops without it", p)
 	}
 }
