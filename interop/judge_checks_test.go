@@ -14,9 +14,6 @@ var drawn sync.Map
 
 // check judges a request by what was asked before.
 func (c *visitor) check(r *wire.Request) {
-	if (isLead(r) || isExtension(r)) && c.features&wire.FeatureLead == 0 {
-		c.host.fault("the client sends %c to a server that has not said that it knows leads", r.Op)
-	}
 	switch r.Op {
 	case wire.OpAcquire, wire.OpLead:
 		c.checkAcquire(r)
@@ -57,7 +54,7 @@ func (c *visitor) checkAcquire(r *wire.Request) {
 	switch {
 	case !allowed:
 		tr.fault("the client sends an acquire that is not allowed: %v", f)
-	case r.Age != 0 && c.features&wire.FeatureAge == 0:
+	case r.Age != 0 && !isLead(r) && c.features&wire.FeatureAge == 0:
 		tr.fault("the client tells an age to a server that has not said that it reads one")
 	case again:
 		tr.fault("the client sends an acquire of %q twice", key)

@@ -12,7 +12,7 @@ func TestCodesAreErrors(t *testing.T) {
 		error
 		fmt.Stringer
 	}
-	for b := BusyNoLeader; b <= BusyOlderNode+1; b++ {
+	for b := BusyNoLeader; b <= BusyOverloaded+1; b++ {
 		codes = append(codes, b)
 	}
 	for f := Malformed; f <= NoCluster+1; f++ {

@@ -103,7 +103,7 @@ ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double 
 /* Asks to be the one leader of `name` (1 to 121 bytes), for work of any length, and is otherwise like ticketing_ask.
  * A lead is the lock on `name`, which the client keeps extending until ticketing_release. If this program dies, another
  * leads within `lease` seconds (3 to 250). The work must stop when ticketing_left is 0, or when ticketing_add_on_end
- * tells that the lead is lost. With a server that is older than 0.15.0, the outcome is TICKETING_INVALID. */
+ * tells that the lead is lost. */
 ticketing_lock *ticketing_lead(ticketing *, const char *name, double wait, double lease);
 
 /* Is ticketing_lead for work that may hang. The lead is lost `limit` seconds after its grant (0.001 s to 366 days),

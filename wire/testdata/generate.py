@@ -30,7 +30,6 @@ B_CODES = {
     7: "recovering",
     8: "overloaded",
 }
-LEAD_B_CODES = {9: "older_node"}
 E_CODES = {
     1: "malformed",
     2: "invalid_key",
@@ -114,7 +113,7 @@ def rep(name: str, op: str, code: int = 0, ms: int = 0, owner: int = 0, token: i
         "hex": reply(op, code, ms, owner, token, text).hex(),
     }
     if op == "B":
-        d["code_name"] = (B_CODES | LEAD_B_CODES)[code]
+        d["code_name"] = B_CODES[code]
     if op == "E":
         d["code_name"] = E_CODES[code]
     return d
@@ -180,7 +179,6 @@ def lead_frames() -> Vector:
         ],
         "lead_replies": [
             rep("pong-feature-lead", "P", owner=U64, token=8),
-            *(rep("busy-" + n, "B", code=c, owner=7) for c, n in LEAD_B_CODES.items()),
         ],
     }
 

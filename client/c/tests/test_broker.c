@@ -210,7 +210,7 @@ static void pass_connected(struct connection *connection, int seconds) {
 /* Starts a broker, and has a lead granted with the token 7. */
 static struct connection *start_leading(struct told *told) {
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_LEAD);
+    struct connection *connection = accept_connection(1, FEATURE_AGE);
     start_hold(told, lead_terms);
     answer(connection, OP_GRANTED, 0, 999, owner_of_next(connection, 'D'), 7);
     CHECK(told->token == 7 && connection->output.size == 0);
@@ -220,7 +220,7 @@ static struct connection *start_leading(struct told *told) {
 static void a_standby_asks_again_after_ten_minutes_with_its_age(void) {
     struct told told;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_LEAD);
+    struct connection *connection = accept_connection(1, FEATURE_AGE);
     start_hold(&told, lead_terms);
     for (uint64_t age = 0; age <= 4200000; age += 600000) {
         const char *request = expect_request(connection, 'D');
@@ -236,7 +236,7 @@ static void a_wait_that_ends_between_two_requests_is_a_timeout(void) {
     struct terms terms = lead_terms;
     terms.wait = 0.05;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_LEAD);
+    struct connection *connection = accept_connection(1, FEATURE_AGE);
     start_hold(&told, terms);
     answer(connection, OP_TIMEOUT, 0, 0, owner_of_next(connection, 'D'), 0);
     CHECK(told.outcome == -1);
@@ -269,17 +269,6 @@ static void an_unanswered_extension_is_repeated_and_never_taken_back(void) {
     expect_only_pings(connection);
     hold_release(told.hold, now);
     CHECK(read_big_endian(expect_request(connection, 'R') + 16, 8) == 7);
-    finish(&told);
-}
-
-static void the_lock_of_a_round_needs_a_server_that_knows_leads(void) {
-    struct told told;
-    struct terms terms = lock_terms;
-    terms.of_round = true;
-    start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_AGE);
-    start_hold(&told, terms);
-    CHECK(told.outcome == TICKETING_INVALID && connection->output.size == 0);
     finish(&told);
 }
 
@@ -388,7 +377,6 @@ int main(void) {
     RUN_AND_COUNT(passed, a_wait_that_ends_between_two_requests_is_a_timeout());
     RUN_AND_COUNT(passed, an_extension_passes_a_full_connection_and_the_waiters_for_its_key());
     RUN_AND_COUNT(passed, an_unanswered_extension_is_repeated_and_never_taken_back());
-    RUN_AND_COUNT(passed, the_lock_of_a_round_needs_a_server_that_knows_leads());
     RUN_AND_COUNT(passed, a_search_for_the_leader_logs_only_its_first_connection());
     RUN_AND_COUNT(passed, a_single_server_must_be_the_only_address());
     RUN_AND_COUNT(passed, a_stray_single_server_does_not_hide_a_revoked_secret());

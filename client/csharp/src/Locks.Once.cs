@@ -30,7 +30,7 @@ public sealed partial class Locks
         Func<OnceRun, CancellationToken, Task> job, CancellationToken cancellation)
     {
         /// <summary>
-        /// The lock has the round's key, so the lead needs another. This one also excludes the leads of 0.14.0.
+        /// The lock has the round's key, so the lead needs another.
         /// </summary>
         private const string RoundLeadSuffix = "#lead.1";
 

@@ -67,7 +67,7 @@ static class LeadTests
         {
             Broker.Sweep(Now, lateMs: 0);
             session = Broker.Routing.Connected(Broker.Dials.Dequeue(), new(true, 100, "d", ""), false, Now);
-            var terms = new CallTerms("k", Broker.Never, 30_000, 30_000) { IsLead = true, NeedsLeads = true };
+            var terms = new CallTerms("k", Broker.Never, 30_000, 30_000) { IsLead = true };
             new Lead(Broker, terms, limitMs: Broker.Never, this).Start(Now);
             Step();
             Step();

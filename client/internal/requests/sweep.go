@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"ticketing.internal/client/internal/route"
 )
 
 // sweepBusy is the longest time between two sweeps while acquires are under way, whose connection may get stuck.
@@ -29,19 +27,11 @@ func (a *Acquires) sweep(now time.Duration) {
 	a.sweepGroup(now)
 	// The first dial of a new client may take longer than a short wait, which must not fare worse than a wait of 0.
 	isFirstDial := now < a.created+a.TryFor && a.Router.AwaitsFirstDial()
-	if len(a.parked) > 0 && (isFirstDial || a.awaitsPong(now)) {
+	if len(a.parked) > 0 && isFirstDial {
 		a.Schedule.SweepBy(now + MinPause)
 	} else {
 		a.parked = a.expire(a.parked, now, a.Router.Obstacles)
 	}
-}
-
-// awaitsPong reports whether a serving node has yet to tell its features. A lock would have been sent by now, so a lead
-// gets TryFor beyond its wait for that answer.
-func (a *Acquires) awaitsPong(now time.Duration) bool {
-	isSilent := func(link *route.Link) bool { return !SessionOf(link).features.known }
-	isOverdue := func(c *Call) bool { return now >= c.waitUntil+a.TryFor }
-	return slices.ContainsFunc(a.Router.Routes(), isSilent) && !slices.ContainsFunc(a.parked, isOverdue)
 }
 
 func (a *Acquires) sweepSession(s *Session, now time.Duration) {

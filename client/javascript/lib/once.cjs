@@ -21,7 +21,7 @@ const timers = require('./timers.cjs')
 
 const DEFAULT_WINDOW_SECONDS = 50
 const RETRY_PAUSE_MS = 25
-/** The lock has the round's key, so the lead needs another. This one also excludes the leads of 0.14.0. */
+/** The lock has the round's key, so the lead needs another. */
 const ROUND_LEAD_SUFFIX = '#lead.1'
 
 const ignore = () => {}

@@ -11,7 +11,7 @@ import { RECALL_TOKEN } from '../lib/core/wire.cjs'
 import { readConfig } from '../lib/settings/config.cjs'
 
 const TERMS = {
-  key: 'k', waitMs: 60_000, leaseMs: 30_000, shortestLeaseMs: 30_000, isLead: false, needsLeads: false, ageMs: 0
+  key: 'k', waitMs: 60_000, leaseMs: 30_000, shortestLeaseMs: 30_000, isLead: false, ageMs: 0
 }
 
 /** World plays the sockets and the timer of a broker with the nodes a:1 and b:1, of which the first leads. */
@@ -51,7 +51,7 @@ class World {
   /** Starts a lead, and returns what its listener has heard. */
   lead(terms) {
     const heard = {}
-    heard.lead = new Lead(this.broker, { ...TERMS, isLead: true, needsLeads: true, ...terms }, {
+    heard.lead = new Lead(this.broker, { ...TERMS, isLead: true, ...terms }, {
       refused: error => { heard.refusal = error },
       granted: (token, deadline) => Object.assign(heard, { token, deadline }),
       extended: deadline => {
@@ -346,18 +346,6 @@ test('a lead that its holder has seen end is extended no further', () => {
   world.reply(world.a, 'A', { owner: world.expect('X').owner, token: 7n })
   world.idle(60_000)
   assert.equal(heard.outcome, 'not-held')
-})
-
-test('a lead fails at once where a server is too old', () => {
-  for (const knowsLeads of [false, true]) {
-    const world = new World()
-    world.a.knowsLeads = knowsLeads
-    const heard = world.lead({ waitMs: Infinity })
-    if (knowsLeads) world.reply(world.a, 'B', { owner: world.expect('D').owner, code: 9 })
-    world.idle(1)
-    assert(heard.refusal instanceof Invalid, heard.refusal)
-    assert.match(heard.refusal.message, /upgrade all servers first/)
-  }
 })
 
 test('a learned address whose dial fails slowly is logged only for debugging, and leaves the program time to exit', () => {

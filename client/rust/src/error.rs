@@ -13,7 +13,7 @@ pub enum Error {
     Busy(String),
     /// Perhaps granted, and the answer was lost or came too late. Stay out, and ask again after so long.
     Unknown(Duration),
-    /// The key, the wait or the lease is not allowed, or a server is too old for leads. The text says which.
+    /// The key, the wait or the lease is not allowed. The text says which.
     Invalid(String),
     /// The lease ended before the release. Somebody else may have been at work at the same time.
     NotHeld,

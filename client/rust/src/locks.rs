@@ -57,8 +57,7 @@ impl Locks {
     /// an hour, or [`FOREVER`](crate::FOREVER)). If this program dies, another leads within `lease` (3 s to 250 s).
     ///
     /// A lead is the lock on `name`, which the client extends until it is released or dropped. The work must stop when
-    /// [`Lock::left`] is zero, or when [`Lock::on_end`] or [`Lock::ended`] tells that the lead is lost. With a server
-    /// that is older than 0.15.0, the result is [`Error::Invalid`].
+    /// [`Lock::left`] is zero, or when [`Lock::on_end`] or [`Lock::ended`] tells that the lead is lost.
     pub fn lead(&self, name: &str, wait: Duration, lease: Duration) -> Result<Lock, Error> {
         self.ask(Terms::lead(name, wait, lease), Caller::Blocks).wait()
     }

@@ -81,15 +81,6 @@ static uint64_t draw_owner(const struct router *router, double now) {
     return owner ? owner : 1;
 }
 
-static void refuse_for_older_server(struct broker *broker, struct acquire *acquire, const char *address) {
-    char reason[MESSAGE_BYTES];
-    snprintf(reason, sizeof reason,
-             "the server at %s, or another node of its cluster, is older than 0.15.0, which a lead of this client "
-             "needs: upgrade all servers first",
-             address);
-    settle_acquire(broker, acquire, TICKETING_INVALID, reason);
-}
-
 static uint32_t age_of(const struct acquire *acquire, const struct connection *route, double now) {
     double millis = (acquire->waited + (now - acquire->began)) * 1000;
     if (acquire->operation == OP_LEAD) return (uint32_t)min_of(millis, UINT32_MAX);
@@ -97,10 +88,6 @@ static uint32_t age_of(const struct acquire *acquire, const struct connection *r
 }
 
 static void send_acquire(struct broker *broker, struct acquire *acquire, struct connection *route, double now) {
-    if (acquire->needs_leads && !route->knows_leads) {
-        refuse_for_older_server(broker, acquire, route->peer->address.text);
-        return;
-    }
     struct grant *grant = &acquire->grant;
     if (acquire->shortest_lease_millis) {
         double longest = max_of(route->longest_lease_millis, acquire->shortest_lease_millis);
@@ -135,8 +122,6 @@ static struct acquire *new_acquire(struct listener *listener, const struct terms
     memcpy(acquire->grant.key, terms->key, strnlen(terms->key, MAX_KEY_BYTES));
     acquire->grant.lease_millis = (uint32_t)millis_of(terms->lease);
     if (terms->default_lease) acquire->shortest_lease_millis = (terms->leads ? MIN_LEAD_LEASE : MIN_LEASE) * 1000;
-    /* The other instances would skip a round whose lock this client has taken, and whose lead it cannot take. */
-    acquire->needs_leads = terms->leads || terms->of_round;
     acquire->began = now;
     acquire->pause = min_pause;
     return acquire;
@@ -261,8 +246,6 @@ INTERNAL void acquire_answered(struct broker *broker, struct acquire *acquire, c
     } else if (!acquire->settled && reply->operation == OP_TIMEOUT) {
         acquire->result.left = reply->millis / 1000.0;
         settle_acquire(broker, acquire, TICKETING_TIMEOUT, NULL);
-    } else if (!acquire->settled && acquire->needs_leads && reply->code == BUSY_OLDER_NODE) {
-        refuse_for_older_server(broker, acquire, address);
     } else if (!acquire->settled) {
         char reason[MESSAGE_BYTES], left[32] = "";
         if (reply->code == BUSY_RECOVERING && reply->millis > 0)

@@ -55,7 +55,6 @@ struct acquire {
     struct grant grant;             /* Its owner is that of the current attempt. */
     uint32_t shortest_lease_millis; /* The lease may be cut to the domain's longest, but not below this. 0: never. */
     enum request operation;
-    bool needs_leads;    /* It is not sent to a server that knows no leads. */
     uint64_t lead_owner; /* of an extension: the owner of the lead */
     double waited;       /* for how long the caller had waited before `began` */
     double wait, began, give_up_at;

@@ -79,7 +79,6 @@ INTERNAL const char *busy_reason(unsigned code) {
         "too_many_in_flight: this connection has as many acquires as it may",
         recovering,
         "overloaded: too many requests wait to be recorded",
-        "older_node: a node of the cluster is too old for leads",
     };
     return reasons[code < COUNT_OF(reasons) ? code : 0];
 }

@@ -34,7 +34,7 @@ enum error_code {
     CODE_INDETERMINATE = 8,
 };
 
-enum { BUSY_RECOVERING = 7, BUSY_OLDER_NODE = 9 };
+enum { BUSY_RECOVERING = 7 };
 
 #define WITHDRAWAL_TOKEN UINT64_C(0)
 #define RECALL_TOKEN UINT64_MAX
@@ -42,7 +42,6 @@ enum { BUSY_RECOVERING = 7, BUSY_OLDER_NODE = 9 };
 #define FEATURE_AGE UINT64_C(1)
 #define FEATURE_RELEASE_AT_CLOSE UINT64_C(2)
 #define FEATURE_NODES UINT64_C(4)
-#define FEATURE_LEAD UINT64_C(8)
 
 struct reply {
     unsigned operation, code;

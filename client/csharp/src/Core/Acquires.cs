@@ -74,12 +74,6 @@ internal sealed class Acquires(Broker broker)
             var call = unsent[i];
             if (call.IsOver) continue;
             var mayLeave = isOpen && (!isPaused || call.IsExtension);
-            if (mayLeave && call.Terms.NeedsLeads && !route.KnowsLeads)
-            {
-                Fail(call, ServerTooOld(call.Terms.Key));
-                broker.SweepBy(now); // Results are delivered before a dispatch, so this one needs another step.
-                continue;
-            }
             var hasRoom = route.InFlight < route.MaxInFlight || call.IsExtension;
             var isBehind = call.KeepsPlace && stalledKeys?.Contains(call.Terms.Key) == true;
             if (mayLeave && !isBehind && hasRoom && MaySend(call, route, now))
@@ -110,8 +104,7 @@ internal sealed class Acquires(Broker broker)
         }
         else if (attempt.Call is { } call)
         {
-            if (reply is { Op: Op.Busy, CodeName: "older_node" }) Fail(call, ServerTooOld(attempt.Key));
-            else if (reply.Op == Op.Busy) Retry(call, reply.Reason, session.Peer.Address, reply.Ms, now);
+            if (reply.Op == Op.Busy) Retry(call, reply.Reason, session.Peer.Address, reply.Ms, now);
             else if (reply.Op == Op.Timeout) Fail(call, LockException.TimedOut(attempt.Key, Milliseconds(reply.Ms)));
             else Fail(call, new LockException(Outcome.Invalid, $"{Messages.Escape(attempt.Key)}: {reply.Reason}"));
         }
@@ -161,9 +154,6 @@ internal sealed class Acquires(Broker broker)
     }
 
     private static TimeSpan Milliseconds(double ms) => TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(ms)));
-
-    private static LockException ServerTooOld(string key) => new(Outcome.Invalid,
-        $"{Messages.Escape(key)}: a server is too old for the leads of this client: upgrade all servers first");
 
     /// <summary>Reports whether a request may be sent again after an E.</summary>
     private static bool IsWorthRepeating(Attempt attempt, string codeName) =>

@@ -6,9 +6,6 @@ internal readonly record struct CallTerms(string Key, double WaitMs, uint LeaseM
 {
     public bool IsLead { get; init; }
 
-    /// <summary>The call fails at a server that knows no leads.</summary>
-    public bool NeedsLeads { get; init; }
-
     /// <summary>How long a standby had waited before this call.</summary>
     public double AgeMs { get; init; }
 

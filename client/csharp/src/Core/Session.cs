@@ -92,8 +92,6 @@ internal sealed class Session
 
     public bool OffersNodes { get; private set; }
 
-    public bool KnowsLeads { get; private set; }
-
     /// <summary>The term that the node has told with the addresses of the nodes.</summary>
     public ulong Term { get; set; }
 
@@ -118,7 +116,6 @@ internal sealed class Session
         ReadsAge = (features & 1) == 1;
         ReleasesAtClose = (features & 2) == 2;
         OffersNodes = (features & 4) == 4;
-        KnowsLeads = (features & 8) == 8;
         var longest = (uint)(features >> 32);
         LongestLeaseMs = longest == 0 ? Wire.MaxLeaseMs : longest;
     }

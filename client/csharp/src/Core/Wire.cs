@@ -90,7 +90,7 @@ internal readonly record struct Reply(Op Op, ushort Code, uint Ms, ulong Owner, 
     private static readonly string[] BusyNames =
     [
         "no_leader", "not_leader", "shutting_down", "too_many_keys", "too_many_waiters", "too_many_in_flight",
-        "recovering", "overloaded", "older_node",
+        "recovering", "overloaded",
     ];
 
     private static readonly string[] ErrorNames =

@@ -76,12 +76,7 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
         var waitMs = terms.WaitsForever ? Broker.Never : Math.Ceiling(terms.Wait.TotalMilliseconds);
         var leaseMs = (uint)terms.Lease.TotalMilliseconds;
         var shortestMs = terms.IsDefaultLease ? (uint)Limits.ShortestLease(terms).TotalMilliseconds : leaseMs;
-        return new CallTerms(terms.Key, waitMs, leaseMs, shortestMs)
-        {
-            IsLead = terms.Leads,
-            // The other instances would skip a round that this one has locked and then cannot lead.
-            NeedsLeads = terms.Leads || terms.HoldsRound,
-        };
+        return new CallTerms(terms.Key, waitMs, leaseMs, shortestMs) { IsLead = terms.Leads };
     }
 
     protected void Flush(double now) => transport.Flush(now);

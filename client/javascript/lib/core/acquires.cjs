@@ -96,11 +96,6 @@ class Acquires {
     for (const call of calls) {
       if (call.isOver) continue
       const { key } = call.terms
-      if (isOpen && call.terms.needsLeads && !route.knowsLeads) {
-        this.#finish(call, serverTooOld(key))
-        this.#broker.sweepBy(now) // Results are delivered before a dispatch, so this one needs another step.
-        continue
-      }
       const isBehind = call.keepsPlace && stalledKeys?.has(key)
       const hasRoom = route.inFlight < route.maxInFlight || call.terms.extends
       if (isOpen && !isBehind && hasRoom && this.#maySend(call, route, now)) {
@@ -129,8 +124,6 @@ class Acquires {
       this.#granted(attempt, attempt.grant(reply.token, reply.ms, this.#broker.routing.domain, now), now)
     } else if (reply.op === Op.ERROR && isWorthRepeating(attempt, reply.codeName)) {
       this.#lose(attempt, reply.reason, now)
-    } else if (call && reply.op === Op.BUSY && reply.codeName === 'older_node') {
-      this.#finish(call, serverTooOld(key))
     } else if (call && reply.op === Op.BUSY) {
       const advice = reply.ms > MIN_PAUSE_MS ? ` (retry after ${reply.ms / 1000} s)` : ''
       this.#retry(call, reply.reason + advice, session.peer.address, reply.ms, now)
@@ -315,11 +308,6 @@ class Acquires {
  */
 function isWorthRepeating(attempt, codeName) {
   return attempt.isExtension ? codeName === 'indeterminate' : !codeName.startsWith('invalid_')
-}
-
-/** @param {string} key */
-function serverTooOld(key) {
-  return new Invalid(`${key}: a server is too old for the leads of this client: upgrade all servers first`)
 }
 
 /**

@@ -11,7 +11,6 @@ const { MAX_LEAD_AGE_MS, MAX_WAIT_MS, Op, RECALL_TOKEN } = require('./wire.cjs')
  * @property {number} leaseMs
  * @property {number} shortestLeaseMs to which the lease may be cut, if the domain grants no longer one
  * @property {boolean} isLead
- * @property {boolean} needsLeads it fails at a server that knows no leads
  * @property {number} ageMs how long a standby had waited before this call
  * @property {Grant} [extends] the lead to extend. An extension holds nothing, so it is never withdrawn or recalled.
  */

@@ -16,7 +16,6 @@ class Session {
   readsAge = false
   readsReleaseAtClose = false
   offersNodes = false
-  knowsLeads = false
   /** The term that the node has told with the addresses of the nodes. */
   term = 0n
   longestLeaseMs = MAX_LEASE_MS
@@ -58,7 +57,6 @@ class Session {
     this.readsAge = (features & 1n) === 1n
     this.readsReleaseAtClose = (features & 2n) === 2n
     this.offersNodes = (features & 4n) === 4n
-    this.knowsLeads = (features & 8n) === 8n
     this.longestLeaseMs = Number(features >> 32n) || MAX_LEASE_MS
   }
 

@@ -29,7 +29,7 @@ const Op = Object.freeze({
 
 /** The names of the codes of B and E. */
 const BUSY_NAMES = ['', 'no_leader', 'not_leader', 'shutting_down', 'too_many_keys', 'too_many_waiters',
-  'too_many_in_flight', 'recovering', 'overloaded', 'older_node']
+  'too_many_in_flight', 'recovering', 'overloaded']
 const ERROR_NAMES = ['', 'malformed', 'invalid_key', 'invalid_wait', 'invalid_lease', 'invalid_owner', 'auth_failed',
   'unsupported_version', 'indeterminate', 'too_many_connections']
 /** A B has no text. This is what its code `recovering` means. */

@@ -88,7 +88,6 @@ impl Broker {
         };
         // The keys of the waiters that stay behind.
         let mut stalled = HashSet::new();
-        let mut refused = Vec::new();
         let mut from = Place::default();
         while let Some((&place, &id)) = unsent.range(from..).next() {
             from = Place { number: place.number + 1, ..place };
@@ -96,10 +95,6 @@ impl Broker {
                 break;
             }
             let Some(call) = calls.get_mut(&id) else { continue };
-            if call.terms.needs_leads && !session.knows_leads {
-                refused.push((id, needs_newer_server(&call.terms.key, &session.address)));
-                continue;
-            }
             let is_behind = call.keeps_place() && stalled.contains(&call.terms.key);
             if !is_behind && self.schedule.is_due(call.sendable_at(&session.address, now), now) {
                 // Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
@@ -109,10 +104,6 @@ impl Broker {
             } else if call.keeps_place() {
                 stalled.insert(call.terms.key.clone());
             }
-        }
-        for (id, refusal) in refused {
-            self.finish(id, Err(refusal));
-            self.schedule.sweep_by(now); // No other input may come to have the refusal delivered.
         }
     }
 
@@ -139,9 +130,6 @@ impl Broker {
                 self.lose(&attempt, reply.reason(), &address(), now);
             }
             (_, None) => {}
-            (Op::Busy, Some(id)) if attempt.kind != Kind::Lock && reply.code_name() == "older_node" => {
-                self.finish(id, Err(needs_newer_server(&attempt.key, &address())));
-            }
             (Op::Busy, Some(id)) => self.retry(id, reply.reason(), &address(), ms, now),
             (Op::Timeout, Some(id)) => self.finish(id, Err(Error::Timeout(Duration::from_millis(reply.ms.into())))),
             (_, Some(id)) => {
@@ -264,12 +252,4 @@ impl Broker {
             self.report_call(id, &call, result);
         }
     }
-}
-
-fn needs_newer_server(key: &str, address: &str) -> Error {
-    Error::Invalid(format!(
-        "{}: the server at {address}, or another node of its cluster, is older than 0.15.0, which a lead of this \
-         client needs: upgrade all servers first",
-        escape(key)
-    ))
 }

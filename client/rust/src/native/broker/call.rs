@@ -61,9 +61,6 @@ pub struct CallTerms {
     pub lease: Millis,
     /// The lease may be cut down to this, if the domain grants no longer one.
     pub shortest_lease: Millis,
-    /// The call is not sent to a server that knows no leads. That includes the lock of a round: the other instances
-    /// would skip a round that this client cannot run.
-    pub needs_leads: bool,
 }
 
 impl CallTerms {
@@ -76,7 +73,6 @@ impl CallTerms {
             waited: 0.0,
             lease,
             shortest_lease: if terms.is_default_lease { millis(terms.shortest_lease()) } else { lease },
-            needs_leads: terms.is_lead || terms.is_for_round,
         }
     }
 }

@@ -32,7 +32,6 @@ pub struct Session {
     pub feature_pings: u32,
     pub reads_age: bool,
     pub offers_nodes: bool,
-    pub knows_leads: bool,
     /// The term that the node has told with the addresses of the nodes.
     pub term: u64,
     pub longest_lease: Millis,
@@ -58,7 +57,6 @@ impl Session {
             feature_pings: 0,
             reads_age: false,
             offers_nodes: false,
-            knows_leads: false,
             term: 0,
             longest_lease: millis(MAX_LEASE),
             opened_at: now,
@@ -83,7 +81,6 @@ impl Session {
         self.feature_pings = self.feature_pings.saturating_sub(1);
         self.reads_age = features & 1 == 1;
         self.offers_nodes = features & 4 == 4;
-        self.knows_leads = features & 8 == 8;
         self.longest_lease = match features >> 32 {
             0 => millis(MAX_LEASE),
             longest => longest as Millis,

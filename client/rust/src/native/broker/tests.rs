@@ -322,13 +322,3 @@ fn an_unanswered_extension_is_repeated_and_never_taken_back() {
     rig.broker.give_back(1, 70_000.0);
     assert!(matches!(&rig.sent(70_000.0)[..], [Sent { op: b'R', owner, last_word: 7, .. }] if *owner == lead_owner));
 }
-
-#[test]
-fn the_lock_of_a_round_needs_a_server_that_knows_leads() {
-    let mut rig = Rig::new(10, 0);
-    rig.reply(b'P', 0, FEATURES_OWNER, 1, 0.0);
-    rig.broker.start(1, &Terms { is_for_round: true, ..Terms::lock("a", MINUTE, MINUTE) }, 0.0);
-    assert!(rig.sent(0.0).is_empty());
-    let events = rig.events();
-    assert!(matches!(&events[..], [(1, Event::Refused(Error::Invalid(reason)))] if reason.contains("upgrade all")));
-}

@@ -10,7 +10,7 @@ const HEADER_BYTES: usize = 24;
 
 /// The names of the codes of B and E, from 1 on.
 const BUSY_NAMES: &str = "no_leader not_leader shutting_down too_many_keys too_many_waiters too_many_in_flight \
-    recovering overloaded older_node";
+    recovering overloaded";
 const ERROR_NAMES: &str = "malformed invalid_key invalid_wait invalid_lease invalid_owner auth_failed \
     unsupported_version indeterminate too_many_connections";
 

@@ -178,8 +178,6 @@ final class Acquires {
             askAgain(call, "the key was held", now);
         } else if (reply.op() == 'T') {
             refuse(call, Refusal.timeout(millis), now);
-        } else if (reply.isOlderNode() && call.terms.lead()) {
-            refuse(call, Refusal.OLDER_SERVER, now);
         } else if (reply.op() == 'B') {
             call.pauses.refused(attempt.session, reply, call.waitUntil, random, now);
             park(call, now);
@@ -214,10 +212,6 @@ final class Acquires {
     }
 
     private void send(Call call, Session session, long now) {
-        if (call.terms.needsLeads() && !session.offersLeads()) {
-            refuse(call, Refusal.OLDER_SERVER, now);
-            return;
-        }
         boolean lead = call.terms.lead();
         long wait = lead ? Math.min(call.waitUntil - now, MAX_LEAD_WAIT) : call.waitUntil - now;
         long waitMillis = call.waits ? Math.max(Clock.ceilMillis(wait), 1) : 0;

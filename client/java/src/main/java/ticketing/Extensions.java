@@ -89,8 +89,6 @@ final class Extensions {
             answers.add(() -> extension.listener.extended(extended, now));
         } else if (reply.op() == 'A' || reply.op() == 'T') {
             fail(extension, Claim.TAKEN_AWAY, now);
-        } else if (reply.isOlderNode()) {
-            fail(extension, Refusal.OLDER_SERVER.reason(), now);
         } else if (reply.op() == 'B') {
             extension.pauses.refused(session, reply, grant.deadline(), random, now);
         } else if (reply.code() == Wire.INDETERMINATE) {
@@ -124,10 +122,6 @@ final class Extensions {
     private void maybeSend(Extension extension, long now) {
         Session session = router.acquireRoute(extension.pauses.refuser());
         if (session == null || !alarm.isDue(extension.pauses.dueAt(session), now)) {
-            return;
-        }
-        if (!session.offersLeads()) {
-            fail(extension, Refusal.OLDER_SERVER.reason(), now);
             return;
         }
         long leaseMillis = extension.terms.leaseMillis(session.longestLeaseMillis());

@@ -62,7 +62,7 @@ public abstract sealed class LockException extends RuntimeException {
         }
     }
 
-    /** The key, the wait or the lease is not allowed, or the servers are too old for a lead. */
+    /** The key, the wait or the lease is not allowed. */
     public static final class Invalid extends LockException {
         Invalid(String message) {
             super(message, Duration.ZERO);

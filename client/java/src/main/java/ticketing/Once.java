@@ -9,7 +9,7 @@ import java.util.function.Supplier;
 final class Once {
     private static final int MAX_NAME_BYTES = 100;
     private static final Duration DEFAULT_WINDOW = Duration.ofSeconds(50);
-    /** The lead of a round needs another key than its lock. This one also excludes the leads of 0.14.0. */
+    /** The lead of a round needs another key than its lock. */
     private static final String ROUND_LEAD_SUFFIX = "#lead.1";
     private static final long PAUSE_MILLIS = 25;
 

@@ -7,8 +7,6 @@ record Refusal(Kind kind, String reason, long left) {
     static final Refusal CLOSED = busy("these Locks were closed");
     static final Refusal EXITING = busy("the JVM is exiting");
     static final Refusal CANCELLED = busy("the caller has given up");
-    static final Refusal OLDER_SERVER =
-            invalid("a server is too old for the leads of this client: upgrade all servers first");
 
     enum Kind {
         TIMEOUT,

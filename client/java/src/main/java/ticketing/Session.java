@@ -76,10 +76,6 @@ final class Session {
         return (features & 4) != 0;
     }
 
-    boolean offersLeads() {
-        return (features & 8) != 0;
-    }
-
     long longestLeaseMillis() {
         return features >>> 32 == 0 ? Wire.MAX_LEASE_MILLIS : features >>> 32;
     }

@@ -28,15 +28,13 @@ final class Wire {
     static final int AUTH_FAILED = 6;
     static final int UNSUPPORTED_VERSION = 7;
     static final int INDETERMINATE = 8;
-    /** The code of a B that refuses a lead because the cluster has a node of an older release. */
-    static final int OLDER_NODE = 9;
 
     private static final int RECOVERING = 7;
     private static final String RECOVERING_TEXT = "recovering: earlier leases may still run, or the server cannot "
             + "write its state file (ticketing status says which). A single server on a new machine or container "
             + "waits up to 250 s; in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes";
     private static final List<String> BUSY_NAMES = List.of("no_leader", "not_leader", "shutting_down", "too_many_keys",
-            "too_many_waiters", "too_many_in_flight", "recovering", "overloaded", "older_node");
+            "too_many_waiters", "too_many_in_flight", "recovering", "overloaded");
     private static final List<String> ERROR_NAMES = List.of("malformed", "invalid_key", "invalid_wait", "invalid_lease",
             "invalid_owner", "auth_failed", "unsupported_version", "indeterminate", "too_many_connections");
 
@@ -46,10 +44,6 @@ final class Wire {
         /** Reports whether this is an E that finds fault with the request itself. */
         boolean isInvalid() {
             return op == 'E' && code >= INVALID_KEY && code <= INVALID_OWNER;
-        }
-
-        boolean isOlderNode() {
-            return op == 'B' && code == OLDER_NODE;
         }
 
         /** Returns the name of the code of a B or an E. */

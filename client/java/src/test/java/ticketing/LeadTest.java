@@ -72,24 +72,6 @@ class LeadTest extends ScriptedCore {
     }
 
     @Test
-    void anOlderServerIsAskedForNeitherALeadNorARound() {
-        reply(a, 'P', Wire.FEATURES_OWNER, AGE_FEATURE, 0);
-        Claim lead = acquire("n", 10, true);
-        Claim round = acquire(new Terms("n@round", Duration.ZERO, LEASE, false, true, null, true));
-        pass(0);
-        assertEquals(Refusal.OLDER_SERVER, lead.acquired.getNow(null));
-        assertEquals(Refusal.OLDER_SERVER, round.acquired.getNow(null));
-        assertEquals(List.of(), sent(a));
-    }
-
-    @Test
-    void anOlderNodeEndsTheWaitAtOnce() {
-        Claim lead = acquire("n", 10, true);
-        reply(a, 'B', Wire.OLDER_NODE, 1, 0, 0);
-        assertEquals(Refusal.OLDER_SERVER, lead.acquired.getNow(null));
-    }
-
-    @Test
     void aStandbyAsksAgainAfterTenMinutesWithItsAge() {
         acquire(new Terms("n", Locks.FOREVER, LEASE, true, false));
         idle(a, 600);
@@ -172,10 +154,10 @@ class LeadTest extends ScriptedCore {
 
     @Test
     void aDefaultLeaseFollowsTheLimitButIsAtLeastThreeSeconds() {
-        reply(a, 'P', Wire.FEATURES_OWNER, 2000L << 32 | LEAD_FEATURE, 0);
+        reply(a, 'P', Wire.FEATURES_OWNER, 2000L << 32 | AGE_FEATURE, 0);
         acquire("n", 0, true);
         reply(a, 'A', 1, 7, 0);
-        reply(a, 'P', Wire.FEATURES_OWNER, 9000L << 32 | LEAD_FEATURE, 0);
+        reply(a, 'P', Wire.FEATURES_OWNER, 9000L << 32 | AGE_FEATURE, 0);
         pass(1000);
         assertEquals(List.of("lead n by 1 wait 0 lease 3000 age 0", "extend n by 2 lease 9000 of 1"), sent(a));
     }
@@ -212,7 +194,7 @@ class LeadTest extends ScriptedCore {
     }
 
     @ParameterizedTest
-    @CsvSource({"T, 0, 0, forced release", "A, 0, 8, forced release", "E, 4, 0, invalid_lease", "B, 9, 0, upgrade all"})
+    @CsvSource({"T, 0, 0, forced release", "A, 0, 8, forced release", "E, 4, 0, invalid_lease"})
     void aRefusedExtensionEndsTheLeadWhichIsReleasedAfterItsWork(char op, int code, long token, String reason) {
         Claim lead = leadAndExtend();
         reply(a, op, code, 2, token, 0);

@@ -113,8 +113,8 @@ class OnceRuleTest {
     }
 
     @Test
-    void aRoundWhoseLeadIsRefusedByAnOlderServerIsGivenBack() {
-        answers.addAll(List.of(GRANTED, claim -> claim.refuse(Refusal.OLDER_SERVER)));
+    void aRoundWhoseLeadIsInvalidIsGivenBack() {
+        answers.addAll(List.of(GRANTED, claim -> claim.refuse(Refusal.invalid("invalid_key"))));
         assertThrows(LockException.Invalid.class, () -> locks.once("n", HOURLY, run -> fail()));
         assertEquals("release " + KEY, calls.get(calls.size() - 1));
     }

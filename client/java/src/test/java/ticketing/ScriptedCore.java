@@ -10,7 +10,6 @@ import java.util.function.LongSupplier;
 /** Plays servers against the core, on a clock of its own. Owners are 1, 2, 3 and so on. */
 abstract class ScriptedCore {
     static final long AGE_FEATURE = 1;
-    static final long LEAD_FEATURE = 8;
 
     long now = Clock.SECOND;
     private long lastOwner;
@@ -29,7 +28,7 @@ abstract class ScriptedCore {
     }
 
     Session connect(String address) {
-        return connect(address, "one", AGE_FEATURE | LEAD_FEATURE);
+        return connect(address, "one", AGE_FEATURE);
     }
 
     Claim acquire(String key, long waitSeconds, boolean lead) {

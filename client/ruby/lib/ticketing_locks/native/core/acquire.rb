@@ -23,8 +23,6 @@ module Ticketing
       attr_writer :shortest_lease_millis
       # How long a standby had waited before this request.
       attr_writer :earlier_age
-      # Makes the request fail at a node that does not know leads.
-      attr_writer :needs_leads
 
       def self.millis_of(lease)
         ((lease * 1000) + 1e-6).to_i # 1.001 * 1000 is a little less than 1001.
@@ -44,14 +42,11 @@ module Ticketing
         @began = now
         @give_up_at = now + (wait.zero? ? TRY_FOR : wait)
         @earlier_age = 0.0
-        @needs_leads = false
         @ask_at = @hop_at = 0.0 # when the refuser may be asked again, and when another node may
         @pause = MIN_PAUSE
       end
 
       def waits? = @wait.positive?
-
-      def needs_leads? = @needs_leads
 
       def short? = false
 

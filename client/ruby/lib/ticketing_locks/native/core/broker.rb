@@ -13,8 +13,6 @@ module Ticketing
       MANY_CLAIMS = 100
       SWEEP_PAUSE = 0.01
       CANCELLED = Failure.new("cancelled").freeze
-      OLDER_SERVER = Failure.new("invalid",
-                                 "a server is too old for the leads of this client: upgrade all servers first").freeze
 
       # The keys of +tickers+ are the listeners that have times of their own. Each sweep calls their +tick+.
       attr_reader :router, :wake_at, :tickers
@@ -203,8 +201,6 @@ module Ticketing
       end
 
       def attempt(acquire, route, now, owner = nil)
-        return settle(acquire, OLDER_SERVER) if acquire.needs_leads? && !route.knows_leads
-
         acquire.send_on(route, owner || @new_owner.call(now), now)
       end
 
@@ -293,9 +289,8 @@ module Ticketing
       # Returns nil for a refusal after which the request is sent again.
       def final_failure(acquire, reply)
         return Failure.new("timeout", reply.millis / 1000.0) if reply.op == Wire::TIMEOUT
-        return Failure.new("invalid", complaint(reply)) if reply.op == Wire::ERROR
 
-        OLDER_SERVER if reply.code == Wire::OLDER_NODE && acquire.needs_leads?
+        Failure.new("invalid", complaint(reply)) if reply.op == Wire::ERROR
       end
 
       def complaint(reply)

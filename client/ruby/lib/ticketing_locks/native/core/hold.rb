@@ -23,8 +23,6 @@ module Ticketing
 
         @acquire = Acquire.new(self, @key, @request.wait, @request.lease, now)
         @acquire.shortest_lease_millis = Limits::MIN_LEASE * 1000 if @request.default_lease
-        # The other instances would skip a round that this one has locked, and cannot lead.
-        @acquire.needs_leads = true if @request.of_round
         @broker.acquire(@acquire, now, owner)
       end
 

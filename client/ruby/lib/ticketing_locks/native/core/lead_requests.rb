@@ -4,8 +4,6 @@ module Ticketing
   module Native
     # An acquire whose grant can be extended.
     class LeadAcquire < Acquire
-      def needs_leads? = true
-
       # Returns whether the grant has the short lease, and not the one that was asked for.
       def short? = @short
 
@@ -29,8 +27,6 @@ module Ticketing
         @extends = grant
         @give_up_at = give_up_at
       end
-
-      def needs_leads? = true
 
       def may_ask?(route, now) = now < give_up_at && super
 

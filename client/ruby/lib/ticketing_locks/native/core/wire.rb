@@ -14,7 +14,6 @@ module Ticketing
       FEATURE_AGE = 1
       FEATURE_RELEASE_AT_CLOSE = 2
       FEATURE_NODES = 4
-      FEATURE_LEAD = 8
       MAX_AGE_MILLIS = (2**32) - 1
       MAX_LEASE_MILLIS = 250_000
 
@@ -29,7 +28,6 @@ module Ticketing
       INDETERMINATE = 8
 
       # The codes of a busy reply.
-      OLDER_NODE = 9
       BUSY_REASONS = {
         1 => "no_leader: the node knows no cluster leader",
         2 => "not_leader: the node is not the cluster leader",
