@@ -129,7 +129,7 @@ func TestUnansweredWithdrawalIsRecalledElsewhere(t *testing.T) {
 				w.settled()
 				return
 			}
-			// An older server grants the acquire that its recall has overtaken.
+			// The server has forgotten the recall that overtook the acquire.
 			stuck.grant(q, 7)
 			other.notHeld(recall)
 			if len(stuck.requests) > 0 {

@@ -80,8 +80,6 @@ func (c *visitor) checkRelease(r *wire.Request) {
 	tr.mu.Unlock()
 	c.releasesAtClose = c.releasesAtClose || isReleaseAtClose(r)
 	switch {
-	case isReleaseAtClose(r) && c.features&wire.FeatureReleaseAtClose == 0:
-		tr.fault("the client sends a release at close to a server that has not said that it knows one")
 	case ofExtension:
 		tr.fault("the client withdraws or recalls an X")
 	case known && asked != key:

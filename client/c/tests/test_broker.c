@@ -160,19 +160,10 @@ static uint64_t exit_with_a_lock(struct told *told, struct connection *connectio
     return owner;
 }
 
-static void an_older_server_gets_no_release_at_close(void) {
-    struct told told;
-    start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_AGE);
-    exit_with_a_lock(&told, connection);
-    CHECK(connection->output.size == 0 && !broker_has_requests(&broker) && told.outcome == TICKETING_GRANTED);
-    finish(&told);
-}
-
 static void a_release_overtakes_a_release_at_close(void) {
     struct told told;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_RELEASE_AT_CLOSE);
+    struct connection *connection = accept_connection(1, FEATURE_AGE);
     uint64_t owner = exit_with_a_lock(&told, connection);
     hold_release(told.hold, now);
     CHECK(*next_request(connection) == 'C' && *next_request(connection) == 'R');
@@ -371,7 +362,6 @@ int main(void) {
     RUN_AND_COUNT(passed, a_held_lock_keeps_its_domain());
     RUN_AND_COUNT(passed, a_process_that_stood_still_hears_its_server_first());
     RUN_AND_COUNT(passed, a_standby_gives_up_only_if_every_node_refuses_it());
-    RUN_AND_COUNT(passed, an_older_server_gets_no_release_at_close());
     RUN_AND_COUNT(passed, a_release_overtakes_a_release_at_close());
     RUN_AND_COUNT(passed, a_standby_asks_again_after_ten_minutes_with_its_age());
     RUN_AND_COUNT(passed, a_wait_that_ends_between_two_requests_is_a_timeout());

@@ -162,7 +162,7 @@ INTERNAL void maybe_free_acquire(struct broker *, struct acquire *);
 /* Gives a grant back. The listener may be NULL. Returns NULL without memory, and then the lease ends the grant. */
 INTERNAL struct release *broker_release(struct broker *, const struct grant *, struct listener *, double now);
 
-/* Has the server release a grant when this process has ended. Under an older server, the lease ends the grant. */
+/* Has the server release a grant when this process has ended. */
 INTERNAL void broker_release_at_close(struct broker *, const struct grant *, double now);
 
 /* Releases or recalls an attempt of an acquire, until that is answered or a grant has ended by itself. */

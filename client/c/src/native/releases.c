@@ -37,11 +37,6 @@ static void send_release(struct broker *broker, struct release *release, double 
     leave_attempt(release);
     release->retry_at = now;
     if (!chosen) return;
-    if (release->at_close && !chosen->takes_notes) {
-        bool has_told_features = chosen->longest_lease_millis != 0;
-        if (has_told_features) settle_release(broker, release, TICKETING_UNCONFIRMED);
-        return;
-    }
     release->retry_at = now + resend_after;
     release->connection = chosen->id;
     chosen->wrote_at = now;

@@ -90,7 +90,6 @@ struct connection {
     bool is_route; /* It leads to the leader, or no leader is known and the node says that it serves. */
     bool reads_age;
     bool offers_nodes;
-    bool takes_notes; /* Its node knows the release at close. */
     bool has_notes;   /* Its end releases locks, so its socket must stay open until the process has ended. */
     uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Acquires wait for that. */
     uint64_t term;                 /* as the node has told it with the addresses of the nodes */

@@ -137,10 +137,10 @@ internal sealed class Releases(Broker broker)
         unsent.RemoveAll(release => release.Outcome is not null);
     }
 
-    /// <summary>Without a cluster leader that takes the request, the lease ends the grant.</summary>
+    /// <summary>Without a cluster leader, the lease ends the grant.</summary>
     private void MaybeReleaseAtClose(Grant grant)
     {
-        if (broker.Routing.Route is not { ReleasesAtClose: true } route) return;
+        if (broker.Routing.Route is not { } route) return;
         route.Out.ReleaseAtClose(grant.Owner, grant.Key, grant.Token);
         route.HasNotes = true;
         grant.IsNoted = true;

@@ -88,8 +88,6 @@ internal sealed class Session
 
     public bool ReadsAge { get; private set; }
 
-    public bool ReleasesAtClose { get; private set; }
-
     public bool OffersNodes { get; private set; }
 
     /// <summary>The term that the node has told with the addresses of the nodes.</summary>
@@ -114,7 +112,6 @@ internal sealed class Session
     {
         FeaturePings = Math.Max(0, FeaturePings - 1);
         ReadsAge = (features & 1) == 1;
-        ReleasesAtClose = (features & 2) == 2;
         OffersNodes = (features & 4) == 4;
         var longest = (uint)(features >> 32);
         LongestLeaseMs = longest == 0 ? Wire.MaxLeaseMs : longest;

@@ -116,14 +116,14 @@ class Releases {
   }
 
   /**
-   * Asks the server to release the grants when the connection ends, because the program ends. Without a server that
-   * can do that, they are left to their leases. Releases that wait for a retry become due.
+   * Asks the server to release the grants when the connection ends, because the program ends. Without a cluster
+   * leader, they are left to their leases. Releases that wait for a retry become due.
    * @param {number} now
    */
   releaseAllAtClose(now) {
     const { route } = this.#broker.routing
     for (const grant of this.#held.values()) {
-      if (route?.readsReleaseAtClose && !grant.isLeft) route.out.releaseAtClose(grant, grant.key, grant.token)
+      if (route && !grant.isLeft) route.out.releaseAtClose(grant, grant.key, grant.token)
     }
     for (const release of this.#unsent) release.retryAt = now
   }

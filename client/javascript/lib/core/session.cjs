@@ -14,7 +14,6 @@ class Session {
   /** Acquires without an answer. Extensions do not count. */
   inFlight = 0
   readsAge = false
-  readsReleaseAtClose = false
   offersNodes = false
   /** The term that the node has told with the addresses of the nodes. */
   term = 0n
@@ -55,7 +54,6 @@ class Session {
   takeFeatures(features) {
     this.featurePings = Math.max(0, this.featurePings - 1)
     this.readsAge = (features & 1n) === 1n
-    this.readsReleaseAtClose = (features & 2n) === 2n
     this.offersNodes = (features & 4n) === 4n
     this.longestLeaseMs = Number(features >> 32n) || MAX_LEASE_MS
   }

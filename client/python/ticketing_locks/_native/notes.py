@@ -21,12 +21,10 @@ class Notes:
 
     def advance(self) -> None:
         """Sends each note to the cluster leader, and again if another node takes its place."""
-        routes = [route for route in self._router.routes if route.longest_lease_millis]  # Their features are known.
+        routes = self._router.routes
         if not routes:
             return
         route = routes[0]
-        if not route.releases_at_close:  # The leases end the locks.
-            self.unanswered.clear()
         for owner, grant in self.unanswered.items():
             if self._sent_on.get(owner) not in routes:
                 self._sent_on[owner] = route

@@ -56,12 +56,9 @@ final class ReleasesAtClose {
         if (alarm.isDue(request.giveUpAt, now)) {
             return false;
         }
-        Session route = router.acquireRoute(null); // Only the features of this route are known.
+        Session route = router.acquireRoute(null);
         if (route == null || route == request.session) {
             return true;
-        }
-        if (!route.readsReleaseAtClose()) {
-            return false;
         }
         Grant grant = request.grant;
         Wire.putReleaseAtClose(route.nextFrame(now), grant.key(), grant.owner(), grant.token());

@@ -68,10 +68,6 @@ final class Session {
         return (features & 1) != 0;
     }
 
-    boolean readsReleaseAtClose() {
-        return (features & 2) != 0;
-    }
-
     boolean offersNodes() {
         return (features & 4) != 0;
     }

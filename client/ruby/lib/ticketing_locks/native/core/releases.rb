@@ -148,8 +148,6 @@ module Ticketing
         release.connection = route
         release.retry_at = route ? now + RESEND_AFTER : now
         return unless route
-        # With an older server, the lock is left to its lease.
-        return settle(release, nil) if release.at_close && !route.takes_notes
 
         route.has_notes = true if release.at_close
         operation = release.at_close ? Wire::RELEASE_AT_CLOSE : Wire::RELEASE
@@ -162,7 +160,7 @@ module Ticketing
       def choose_route(release)
         chosen = nil
         @router.routes.each do |route|
-          next if route.acquires.key?(release.owner) || (release.at_close && route.takes_notes.nil?)
+          next if route.acquires.key?(release.owner)
 
           chosen = route if chosen.nil? || chosen == release.connection
         end

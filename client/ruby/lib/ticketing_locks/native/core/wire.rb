@@ -12,7 +12,6 @@ module Ticketing
       RECALL_TOKEN = (2**64) - 1
       FEATURES_OWNER = (2**64) - 1
       FEATURE_AGE = 1
-      FEATURE_RELEASE_AT_CLOSE = 2
       FEATURE_NODES = 4
       MAX_AGE_MILLIS = (2**32) - 1
       MAX_LEASE_MILLIS = 250_000
