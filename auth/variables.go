@@ -9,37 +9,32 @@ import (
 
 const variablePrefix = "TICKETING_"
 
-// knownVariables are the names, without their prefix, that a server, a command or a client reads. One environment can
-// serve all of them.
-const knownVariables = `
-	ADDRS ADMIN_ADDRS NAME BINARY TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
-	LOCK_KEY LOCK_TOKEN LOCK_DEADLINE
-	TOKEN TOKEN_FILE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
-	BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
-	LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY
-	ALLOW_EMPTY_TOKEN ALLOW_PLAINTEXT ALLOW_ANONYMOUS_METRICS
-	TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
-	MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
-	IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-	NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
-	REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE SLOW_LEADER`
+// clientVariables are the names, without their prefix, that every client reads.
+const clientVariables = "ADDRS TOKEN TOKEN_FILE NAME TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY"
 
 // otherWordsForAddrs are what other systems call their list of servers. Each may end in S.
 const otherWordsForAddrs = "ADDR ADDRESS ADDRESSE HOST SERVER ENDPOINT URL NODE"
 
-// UnknownVariables returns a warning that names the TICKETING_ variables which nothing reads, or "" without any.
-func (e Environment) UnknownVariables() string {
-	names := slices.DeleteFunc(e.unknownNames(), func(name string) bool {
-		return !strings.HasPrefix(strings.ToUpper(name), variablePrefix)
-	})
+// UnknownVariables returns a warning that names the misspellings of a client's variables, or "" without any. alsoRead
+// has further variables that the caller reads. Other names pass, because one environment can serve a server too.
+func (e Environment) UnknownVariables(alsoRead ...string) string {
+	own := slices.Clone(alsoRead)
+	for word := range strings.FieldsSeq(clientVariables) {
+		own = append(own, variablePrefix+word)
+	}
+	var names []string
+	for _, name := range e.setNames() {
+		if !strings.HasPrefix(strings.ToUpper(name), variablePrefix) || slices.Contains(own, name) {
+			continue
+		}
+		if slices.ContainsFunc(own, func(right string) bool { return resembles(name, right) }) {
+			names = append(names, name)
+		}
+	}
 	if len(names) == 0 {
 		return ""
 	}
-	advice := "docs/reference/reference.md lists all variables"
-	if slices.ContainsFunc(names, AsksForNamespace) {
-		advice = NoNamespaces
-	}
-	return fmt.Sprintf("unknown variables are ignored: %q; %s", names, advice)
+	return fmt.Sprintf("unknown variables are ignored: %q; docs/reference/reference.md lists all variables", names)
 }
 
 // NoNamespaces is the advice for a setting that AsksForNamespace.
@@ -58,28 +53,28 @@ func (e Environment) CheckMisspelled(name string) error {
 	if CleanValue(e[name]) != "" {
 		return nil
 	}
-	others := e.unknownNames()
-	if nodes := variablePrefix + "NODES"; CleanValue(e[nodes]) != "" { // Clients do not read it.
-		others = append(others, nodes)
-	}
-	for _, other := range others {
+	for _, other := range e.setNames() {
 		upper := strings.ToUpper(other)
 		word, ok := strings.CutPrefix(upper, strings.TrimSuffix(name, "ADDRS"))
 		synonym := ok && slices.Contains(strings.Fields(otherWordsForAddrs), strings.TrimSuffix(word, "S"))
-		if synonym || ok && strings.HasPrefix(word, "ADDR") || len(upper) <= len(name)+2 && Distance(upper, name) <= 2 {
+		if synonym || ok && strings.HasPrefix(word, "ADDR") || resembles(other, name) {
 			return fmt.Errorf("%q is set, and %s is not: rename it to %[2]s, or set both", other, name)
 		}
 	}
 	return nil
 }
 
-// unknownNames returns the sorted names of the variables with a value that neither we nor Kubernetes define.
-func (e Environment) unknownNames() []string {
+// resembles reports whether name differs from right by at most two letters, ignoring the case of name.
+func resembles(name, right string) bool {
+	upper := strings.ToUpper(name)
+	return len(upper) <= len(right)+2 && Distance(upper, right) <= 2
+}
+
+// setNames returns the sorted names of the variables with a value. It leaves out those that Kubernetes defines,
+// because a service named ticketing-addresses would look like a misspelling of TICKETING_ADDRS.
+func (e Environment) setNames() []string {
 	rest := maps.Clone(e)
 	rest.TakeServiceLinks()
-	for name := range strings.FieldsSeq(knownVariables) {
-		delete(rest, variablePrefix+name)
-	}
 	maps.DeleteFunc(rest, func(_, text string) bool { return CleanValue(text) == "" })
 	return slices.Sorted(maps.Keys(rest))
 }

@@ -229,8 +229,8 @@ static void events_are_logged(void) {
 
 static void an_unknown_variable_is_logged(void) {
     if (in_memory()) return;
-    setenv("TICKETING_BINARY", "ticketing", 1);
-    CHECK(strstr(log_of_a_lost_lead(), "warning unknown variables are ignored: TICKETING_BINARY"));
+    setenv("TICKETING_TOKN", "x", 1);
+    CHECK(strstr(log_of_a_lost_lead(), "warning unknown variables are ignored: TICKETING_TOKN"));
 }
 
 /* Has a lead reach its limit, while standard error is the given descriptor. */

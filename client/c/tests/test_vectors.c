@@ -218,13 +218,6 @@ static void mistakes_name_the_variable_and_no_secret(void) {
     }
 }
 
-static void kubernetes_defines_no_unknown_names(void) {
-    char *environment[] = {"TICKETING_SERVER_SERVICE_HOST=192.0.2.1", "TICKETING_SERVER_PORT=tcp://192.0.2.1:1",
-                           "TICKETING_SERVER_PORT_1_TCP_ADDR=192.0.2.1", "TICKETING_PORT=1", NULL};
-    char unknown[MESSAGE_BYTES] = "", problem[MESSAGE_BYTES];
-    CHECK(check_names(environment, unknown, problem) && strcmp(unknown, "TICKETING_PORT") == 0);
-}
-
 static void a_pipe_is_read_once(void) {
     int ends[2];
     char path[32], problem[MESSAGE_BYTES];
@@ -269,7 +262,6 @@ int main(void) {
     };
     for (size_t i = 0; i < COUNT_OF(sections); i++) each_case(sections[i].name, sections[i].passes);
     mistakes_name_the_variable_and_no_secret();
-    kubernetes_defines_no_unknown_names();
     a_pipe_is_read_once();
     printf("%zu sections of vectors, %d cases failed\n", COUNT_OF(sections), failures);
     return failures > 0;

@@ -26,8 +26,8 @@ c_with_make() {
   readme c cpp >"$scratch/first.cpp"
   c++ -Wall -Wextra -Wpedantic -Werror -Ic -o "$scratch/first" "$scratch/first.cpp" "$build/libticketing.a" \
     -lssl -lcrypto -pthread
-  TICKETING_COLOUR=blue timeout 60 "$scratch/first" 2>"$scratch/errors" | grep '^holding'
-  grep 'unknown variables are ignored: TICKETING_COLOUR' "$scratch/errors"
+  TICKETING_TOKN=x timeout 60 "$scratch/first" 2>"$scratch/errors" | grep '^holding'
+  grep 'unknown variables are ignored: TICKETING_TOKN' "$scratch/errors"
 
   if getconf GNU_LIBC_VERSION >/dev/null 2>&1; then # Other C libraries may never unload a library.
     c++ -O2 -fPIC -shared -DPLUGIN -o "$scratch/plugin.so" c/tests/test_plugin.cpp "$build/libticketing.a" \

@@ -205,7 +205,6 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
     {
         if (unknownVariables.Length == 0) return;
         var warning = $"unknown variables are ignored: {Messages.Escape(string.Join(", ", unknownVariables))}";
-        if (unknownVariables.Any(Variables.NamesANamespace)) warning += $". {Variables.NoNamespaces}";
         if (log != LogQueue.StandardError || Interlocked.Exchange(ref hasWarnedOfVariables, 1) == 0)
             log.Add(TraceLevel.Warning, warning);
     }

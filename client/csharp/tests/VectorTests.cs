@@ -121,12 +121,6 @@ static class VectorTests
                 Contains(Variables.Addrs, Throws<FormatException>(() => Read()).Message);
             else Equal(row.Text("is") == "unknown" ? 1 : 0, Read().UnknownVariables.Length);
         });
-        Equal(0, ConfigOf(new()
-        {
-            ["TICKETING_SERVICE_HOST"] = "127.0.0.1",
-            ["TICKETING_PORT"] = "tcp://127.0.0.1:5225",
-            ["TICKETING_PORT_5225_TCP_ADDR"] = "127.0.0.1",
-        }).UnknownVariables.Length);
     }
 
     public static void KeysInErrorsAreEscaped()

@@ -148,8 +148,8 @@ class LossesTest < Case
   end
 
   # The program itself may read such a variable, and put it before its keys.
-  def test_variable_for_a_namespace_is_only_warned_of
+  def test_variable_for_a_namespace_is_accepted
     client = new_locks({ "TICKETING_KEY_PREFIX" => "staging/" })
-    assert_output("", /ignored: TICKETING_KEY_PREFIX. Ticketing has no namespaces/) { client.lock(key) { nil } }
+    assert_silent { client.lock(key) { nil } }
   end
 end

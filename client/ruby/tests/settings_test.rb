@@ -67,12 +67,6 @@ class SharedSettingsTest < Case
     end
   end
 
-  def test_variables_of_kubernetes_are_not_unknown
-    links = { "SERVICE_HOST" => "a", "SERVICE_PORT" => "1", "PORT" => "tcp://a:1", "PORT_1_TCP_ADDR" => "a" }
-    environment = links.merge("TOKN" => "x").transform_keys { |name| "TICKETING_#{name}" }
-    assert_equal ["TICKETING_TOKN"], Config.new(environment).unknown
-  end
-
   def test_mistakes_name_the_variable_and_no_secret
     {
       { ADDR: "other" } => /TICKETING_ADDR is set.*rename it/, { ADDRS: "me:s3cret@a:1" } => /TICKETING_ADDRS/,
@@ -176,12 +170,10 @@ class KeywordsTest < Case
     end
   end
 
-  def test_binary_is_refused_as_an_argument_and_warned_of_in_the_environment
+  def test_binary_is_refused_as_an_argument
     [{ binary: "ticketing" }, { TICKETING_BINARY: "ticketing" }].each do |keywords|
       assert_match(/remove this setting/, assert_raises(ArgumentError) { new_locks(**keywords) }.message)
     end
-    warning = "ticketing: unknown variables are ignored: TICKETING_BINARY\n"
-    assert_prints warning, "locks.lock(key, wait: 60) { nil }", environment: { "TICKETING_BINARY" => "ticketing" }
   end
 
   def test_addresses_are_no_settings

@@ -5,17 +5,8 @@ use crate::text::{clean_value, escape, parse_boolean};
 use std::ffi::{OsStr, OsString};
 
 /// The variables of a client, without their prefix TICKETING_.
-pub const NAMES: [&str; 9] = [
-    "ADDRS",
-    "TOKEN",
-    "TOKEN_FILE",
-    "NAME",
-    "TRANSPORT",
-    "TLS_CA",
-    "TLS_INSECURE",
-    "TLS_CLIENT_CERT",
-    "TLS_CLIENT_KEY",
-];
+pub const NAMES: [&str; 8] =
+    ["ADDRS", "TOKEN", "TOKEN_FILE", "NAME", "TLS_CA", "TLS_INSECURE", "TLS_CLIENT_CERT", "TLS_CLIENT_KEY"];
 
 /// The variables that protect a client, each with those that can take its place.
 const PROTECTIONS: [(&str, &[&str]); 6] = [

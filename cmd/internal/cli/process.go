@@ -67,12 +67,18 @@ func (p *Process) Run(commands Table, hidden HiddenTable, args []string) error {
 		err = UsageError("wrong number of arguments: want %d, got %q. Usage: %s", c.Takes, parsed, c.usage())
 	default:
 		// The server refuses unknown variables, and a command that lists none reads none.
-		if warning := p.Env().UnknownVariables(); warning != "" && len(c.Environ) > 0 && name != "server" {
+		warning := p.Env().UnknownVariables(adminVariables()...)
+		if warning != "" && len(c.Environ) > 0 && name != "server" {
 			WriteError(p.Stderr, name, warning)
 		}
 		err = c.Run(p, parsed)
 	}
 	return p.report(name, err)
+}
+
+// adminVariables are read by commands, and by no client.
+func adminVariables() []string {
+	return []string{"TICKETING_ADMIN_ADDRS", "TICKETING_ADMIN_TOKEN", "TICKETING_ADMIN_TOKEN_FILE"}
 }
 
 // missingSubcommand lists the commands of a group, such as cluster.

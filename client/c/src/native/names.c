@@ -7,18 +7,7 @@
 
 enum { VARIABLE_NAME_BYTES = 256 };
 
-/* The names that a server, a command or a client reads, as in auth/variables.go. One environment can serve them all. */
-static const char known_variables[] =
-    "ADDRS TOKEN TOKEN_FILE NAME TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY "
-    "ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE "
-    "BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE "
-    "LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY "
-    "ALLOW_EMPTY_TOKEN ALLOW_PLAINTEXT ALLOW_ANONYMOUS_METRICS "
-    "TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR "
-    "MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED "
-    "IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT "
-    "NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA "
-    "REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE SLOW_LEADER";
+static const char own_variables[] = "ADDRS TOKEN TOKEN_FILE NAME TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY";
 
 /* Reports whether a name is the prefix followed by one of the words. */
 static bool is_listed(struct span name, const char *words) {
@@ -68,6 +57,18 @@ static bool means_addrs(const char *upper) {
            is_listed(span_of(upper), "HOST HOSTS SERVER SERVERS ENDPOINT ENDPOINTS URL URLS NODE NODES");
 }
 
+/* Other names get no warning, because one environment can serve a server too. */
+static bool resembles_own(const char *upper) {
+    if (!starts_with(span_of(upper), NAME_PREFIX)) return false;
+    for (struct span rest = span_of(own_variables); rest.size > 0;) {
+        struct span word = cut(&rest, " ");
+        char own[VARIABLE_NAME_BYTES];
+        snprintf(own, sizeof own, NAME_PREFIX "%.*s", (int)word.size, word.bytes);
+        if (is_within(upper, own, 2)) return true;
+    }
+    return false;
+}
+
 INTERNAL bool check_names(char *const *environment, char unknown[MESSAGE_BYTES], char problem[MESSAGE_BYTES]) {
     bool has_addrs = clean_value(span_of(find_variable(environment, ADDRS_NAME))).size > 0;
     for (char *const *entry = environment; *entry; entry++) {
@@ -79,10 +80,9 @@ INTERNAL bool check_names(char *const *environment, char unknown[MESSAGE_BYTES],
             upper[i] = (char)(letter >= 'a' && letter <= 'z' ? letter - 'a' + 'A' : letter);
         }
         bool is_near_miss = !has_addrs && means_addrs(upper);
-        if (!is_near_miss && !starts_with(span_of(upper), NAME_PREFIX)) continue;
-        /* TICKETING_NODES is known, but clients do not read it, so it counts as a near miss too. */
-        bool is_known = !is_near_miss && is_listed(name, known_variables);
-        if (clean_value(value).size == 0 || is_known || is_service_link(environment, name)) continue;
+        if (!is_near_miss && !resembles_own(upper)) continue;
+        if (clean_value(value).size == 0 || is_listed(name, own_variables)) continue;
+        if (is_service_link(environment, name)) continue;
         escape(shown, sizeof shown, name, false);
         if (is_near_miss)
             return fail_with(problem, "%s is set, and %s is not: rename it to %s", shown, ADDRS_NAME, ADDRS_NAME);

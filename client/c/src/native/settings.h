@@ -31,7 +31,7 @@ INTERNAL bool parse_bool(struct span text, bool *value);
 
 /* names.c */
 
-/* Lists the TICKETING_ variables that nothing reads. It fails if a variable was meant to be TICKETING_ADDRS. */
+/* Lists the misspellings of our variables. It fails if a variable was meant to be TICKETING_ADDRS. */
 INTERNAL bool check_names(char *const *environment, char unknown[MESSAGE_BYTES], char problem[MESSAGE_BYTES]);
 
 #endif

@@ -22,21 +22,9 @@ internal sealed class Variables
         "\"staging/\", or run a separate server or cluster.";
 
     private const string Prefix = "TICKETING_";
-    private const string Nodes = "TICKETING_NODES";
 
-    /// <summary>One environment can serve clients, commands and a server. auth/variables.go has the list.</summary>
-    public static readonly string[] Known = """
-        ADDRS TOKEN TOKEN_FILE NAME TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY
-        ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
-        BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
-        LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY
-        ALLOW_EMPTY_TOKEN ALLOW_PLAINTEXT ALLOW_ANONYMOUS_METRICS
-        TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
-        MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
-        IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-        NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
-        REJOIN AFTER_LOSS WHEN_EMPTY HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE SLOW_LEADER
-        """.Split([' ', '\r', '\n'], StringSplitOptions.RemoveEmptyEntries).Select(word => Prefix + word).ToArray();
+    private static readonly string[] Own =
+        [Addrs, Token, TokenFile, Name, TlsCa, TlsInsecure, TlsClientCert, TlsClientKey];
 
     private readonly Dictionary<string, string> values = [];
 
@@ -57,26 +45,32 @@ internal sealed class Variables
     public string this[string name] => values.GetValueOrDefault(name, "");
 
     /// <summary>
-    /// Returns the TICKETING_ variables that nothing reads. Throws if one was meant to be the address.
+    /// Returns the misspellings of our variables. Other names pass, because one environment can serve a server too.
+    /// Throws if a name was meant to be the address.
     /// </summary>
     public string[] FindUnknown()
     {
         var unknown = values.Keys
-            .Where(name => !Known.Contains(name) && Values.Clean(this[name]) != "" && !IsServiceLink(name))
+            .Where(name => !Own.Contains(name) && Values.Clean(this[name]) != "" && !IsServiceLink(name))
             .Order(StringComparer.Ordinal)
             .ToList();
-        // Clients do not read TICKETING_NODES, so it counts as a near miss too.
-        var misspelled = unknown.Find(IsNearAddrs) ?? (Values.Clean(this[Nodes]) == "" ? null : Nodes);
+        var misspelled = unknown.Find(IsNearAddrs);
         if (Values.Clean(this[Addrs]) == "" && misspelled is not null)
         {
             throw new FormatException(
                 $"\"{Messages.Escape(misspelled)}\" is set, and {Addrs} is not: rename it to {Addrs}, or set both");
         }
-        return [.. unknown.Where(name => name.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase))];
+        return [.. unknown.Where(IsNearOwn)];
     }
 
     public static bool NamesANamespace(string name) =>
         Regex.IsMatch(name.ToUpperInvariant(), "^(TICKETING)?_?(KEY)?_?(NAME_?SPACE|PREFIX)$");
+
+    private static bool IsNearOwn(string name)
+    {
+        var upper = name.ToUpperInvariant();
+        return upper.StartsWith(Prefix, StringComparison.Ordinal) && Own.Any(own => IsWithin(2, upper, own));
+    }
 
     private static bool IsNearAddrs(string name)
     {

@@ -40,8 +40,6 @@ class Settings:
         self.tls_context = _read_tls(environ)
         if unknown := _names.unknown_variables(environ):
             names = escape(", ".join(unknown))
-            if advice := next(filter(None, map(_names.advise_namespace, unknown)), None):
-                names += f". {advice}"
             logging.getLogger("ticketing_locks").warning("unknown variables are ignored: %s", names)
 
     def name(self) -> bytes:

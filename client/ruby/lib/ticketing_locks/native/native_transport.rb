@@ -110,8 +110,7 @@ module Ticketing
       def report_unknown(names)
         return if names.empty?
 
-        advice = ". #{Settings::NO_NAMESPACES}" if names.any?(Settings::NAMESPACE)
-        warn "ticketing: unknown variables are ignored: #{Ticketing.escape(names.join(', '))}#{advice}"
+        warn "ticketing: unknown variables are ignored: #{Ticketing.escape(names.join(', '))}"
       end
 
       def disown

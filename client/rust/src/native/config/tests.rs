@@ -97,7 +97,5 @@ fn names_are_checked() {
         assert_eq!(verdict, case["is"], "{name}");
         assert!(variables(&[(name, "x"), ("TICKETING_ADDRS", "a")]).unknown_names().is_ok());
     }
-    let service = [("TICKETING_SERVICE_HOST", "10.0.0.1"), ("TICKETING_PORT", "tcp://10.0.0.1:5225")];
-    assert_eq!(variables(&service).unknown_names(), Ok(Vec::new()));
     assert_eq!(variables(&[("\u{feff}TICKETING_ADDRS", "a")]).text("TICKETING_ADDRS"), "a");
 }

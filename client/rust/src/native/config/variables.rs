@@ -8,18 +8,6 @@ use std::ffi::{OsStr, OsString};
 const PREFIX: &str = "TICKETING_";
 const ADDRS: &str = "TICKETING_ADDRS";
 
-/// One environment can serve clients, commands and a server. auth/variables.go has the same names.
-const NAMES_OF_OTHERS: &str = "
-    ADMIN_ADDRS LOCK_KEY LOCK_TOKEN LOCK_DEADLINE ADMIN_TOKEN ADMIN_TOKEN_FILE CLUSTER_SECRET CLUSTER_SECRET_FILE
-    BOOTSTRAP BOOTSTRAP_FILE JOIN JOIN_FILE
-    LISTEN ADVERTISE ADMIN_LISTEN COMPAT_LISTEN COMPAT_ADVERTISE COMPAT_FINGERPRINT LEGACY
-    ALLOW_EMPTY_TOKEN ALLOW_PLAINTEXT ALLOW_ANONYMOUS_METRICS
-    TLS_CERT TLS_KEY TLS_CLIENT_CA TLS_BINDING STATE_DIR ALLOW_VOLATILE_STATE_DIR TOKEN_FLOOR
-    MAX_CONNECTIONS MAX_KEYS MAX_WAITERS MAX_WAITERS_PER_KEY MAX_IN_FLIGHT MAX_BUFFERED
-    IDLE_TIMEOUT DRAIN_TIMEOUT LOG_LEVEL LOG_FORMAT
-    NODES SEAT PEERS PEER_LISTEN PEER_ADVERTISE PEER_TLS_CERT PEER_TLS_KEY PEER_TLS_CA
-    REJOIN WHEN_EMPTY AFTER_LOSS HEARTBEAT ELECTION_TIMEOUT LOG_MEMORY STOP_PATIENCE SLOW_LEADER";
-
 /// The environment, with the settings of the program over it.
 pub struct Variables(BTreeMap<String, OsString>);
 
@@ -45,17 +33,16 @@ impl Variables {
         self.get(name).to_string_lossy().into()
     }
 
-    /// Returns the TICKETING_ variables that nothing reads. It fails if one was meant to be TICKETING_ADDRS.
+    /// Returns the misspellings of our variables. Other names pass, because one environment can serve a server too.
+    /// It fails if a name was meant to be TICKETING_ADDRS.
     pub fn unknown_names(&self) -> Result<Vec<&str>, String> {
         let is_set = |name: &str| !clean_value(&self.text(name)).is_empty();
         let names = self.0.keys().map(String::as_str);
-        let unknown = names.filter(|name| !is_known(name) && is_set(name) && !self.is_service_link(name));
-        // Clients do not read TICKETING_NODES, so it counts as a near miss too.
-        let mut unread = unknown.clone().chain(is_set("TICKETING_NODES").then_some("TICKETING_NODES"));
-        if let Some(name) = unread.find(|name| !is_set(ADDRS) && means_addresses(name)) {
+        let unknown = names.filter(|name| !is_own(name) && is_set(name) && !self.is_service_link(name));
+        if let Some(name) = unknown.clone().find(|name| !is_set(ADDRS) && means_addresses(name)) {
             return Err(format!("{} is set, and {ADDRS} is not: rename it to {ADDRS}, or set both", quote(name)));
         }
-        Ok(unknown.filter(|name| name.to_ascii_uppercase().starts_with(PREFIX)).collect())
+        Ok(unknown.filter(|name| resembles_own(name)).collect())
     }
 
     /// Returns whether Kubernetes made the variable for a service whose name begins with "ticketing".
@@ -73,9 +60,14 @@ impl Variables {
     }
 }
 
-fn is_known(name: &str) -> bool {
-    let mut known = NAMES.into_iter().chain(NAMES_OF_OTHERS.split_whitespace());
-    name.strip_prefix(PREFIX).is_some_and(|word| known.any(|known| known == word))
+fn is_own(name: &str) -> bool {
+    name.strip_prefix(PREFIX).is_some_and(|word| NAMES.contains(&word))
+}
+
+fn resembles_own(name: &str) -> bool {
+    let name = name.to_ascii_uppercase();
+    let Some(word) = name.strip_prefix(PREFIX) else { return false };
+    NAMES.iter().any(|own| is_within(word.as_bytes(), own.as_bytes(), 2))
 }
 
 fn means_addresses(name: &str) -> bool {

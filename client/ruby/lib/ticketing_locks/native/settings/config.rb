@@ -59,7 +59,7 @@ module Ticketing
         SettingError.about(name) { yield variables.fetch(name, "") }
       end
 
-      # The programs in the docs of 0.14.0 choose "native", so it is accepted, and has no effect.
+      # The accepted values have no effect.
       def check_transport(text)
         return if ["", "auto", "native"].include?(text.downcase)
 
