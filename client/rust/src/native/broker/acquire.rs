@@ -1,6 +1,6 @@
 //! Sees calls through: sends their acquires, asks again within the wait, and leaves no acquire behind.
 
-use super::call::{Attempt, Call, CallTerms, Grant, Kind, Place, Recall, LATE_GRANT};
+use super::call::{Attempt, Call, CallTerms, Grant, Place, Recall, LATE_GRANT};
 use super::session::SessionId;
 use super::wire::{append_release, Op, Reply, FEATURES_OWNER, WITHDRAWAL_TOKEN};
 use super::{ids, Broker, Table, NEVER};
