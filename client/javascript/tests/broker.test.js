@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { test } from 'node:test'
-import { Busy, Invalid, Timeout, Unknown } from 'ticketing-locks'
+import { Busy, Timeout, Unknown } from 'ticketing-locks'
 import { Broker } from '../lib/core/broker.cjs'
 import { AuthError } from '../lib/core/handshake.cjs'
 import { Lead } from '../lib/core/lead.cjs'

@@ -278,7 +278,7 @@ module Ticketing
         end
         return if acquire.settled
 
-        failure = final_failure(acquire, reply)
+        failure = final_failure(reply)
         return settle(acquire, failure) if failure
 
         acquire.retry_later("#{address}: #{Wire.busy_reason(reply)}", nil)
@@ -287,7 +287,7 @@ module Ticketing
       end
 
       # Returns nil for a refusal after which the request is sent again.
-      def final_failure(acquire, reply)
+      def final_failure(reply)
         return Failure.new("timeout", reply.millis / 1000.0) if reply.op == Wire::TIMEOUT
 
         Failure.new("invalid", complaint(reply)) if reply.op == Wire::ERROR
