@@ -34,7 +34,11 @@ func (e Environment) UnknownVariables(alsoRead ...string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("unknown variables are ignored: %q; docs/reference/reference.md lists all variables", names)
+	advice := "docs/reference/reference.md lists all variables"
+	if slices.ContainsFunc(names, AsksForNamespace) {
+		advice = NoNamespaces
+	}
+	return fmt.Sprintf("unknown variables are ignored: %q; %s", names, advice)
 }
 
 // NoNamespaces is the advice for a setting that AsksForNamespace.
@@ -57,15 +61,23 @@ func (e Environment) CheckMisspelled(name string) error {
 		upper := strings.ToUpper(other)
 		word, ok := strings.CutPrefix(upper, strings.TrimSuffix(name, "ADDRS"))
 		synonym := ok && slices.Contains(strings.Fields(otherWordsForAddrs), strings.TrimSuffix(word, "S"))
-		if synonym || ok && strings.HasPrefix(word, "ADDR") || resembles(other, name) {
+		if synonym || ok && strings.HasPrefix(word, "ADDR") || isWithinTwoLetters(other, name) {
 			return fmt.Errorf("%q is set, and %s is not: rename it to %[2]s, or set both", other, name)
 		}
 	}
 	return nil
 }
 
-// resembles reports whether name differs from right by at most two letters, ignoring the case of name.
+// resembles reports whether name is within two letters of right, or one begins with the other, ignoring the case of
+// name. To begin with TICKETING_TOKEN is not enough, because the server has TICKETING_TOKEN_FLOOR.
 func resembles(name, right string) bool {
+	upper := strings.ToUpper(name)
+	isLonger := strings.HasPrefix(upper, right) && right != "TICKETING_TOKEN"
+	return isLonger || strings.HasPrefix(right, upper) || isWithinTwoLetters(name, right)
+}
+
+// isWithinTwoLetters reports whether name differs from right by at most two letters, ignoring the case of name.
+func isWithinTwoLetters(name, right string) bool {
 	upper := strings.ToUpper(name)
 	return len(upper) <= len(right)+2 && Distance(upper, right) <= 2
 }

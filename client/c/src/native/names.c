@@ -64,7 +64,9 @@ static bool resembles_own(const char *upper) {
         struct span word = cut(&rest, " ");
         char own[VARIABLE_NAME_BYTES];
         snprintf(own, sizeof own, NAME_PREFIX "%.*s", (int)word.size, word.bytes);
-        if (is_within(upper, own, 2)) return true;
+        /* To begin with TICKETING_TOKEN is not enough, because the server has TICKETING_TOKEN_FLOOR. */
+        bool is_longer = starts_with(span_of(upper), own) && strcmp(own, NAME_PREFIX "TOKEN") != 0;
+        if (is_longer || starts_with(span_of(own), upper) || is_within(upper, own, 2)) return true;
     }
     return false;
 }

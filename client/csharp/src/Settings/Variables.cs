@@ -69,7 +69,14 @@ internal sealed class Variables
     private static bool IsNearOwn(string name)
     {
         var upper = name.ToUpperInvariant();
-        return upper.StartsWith(Prefix, StringComparison.Ordinal) && Own.Any(own => IsWithin(2, upper, own));
+        return upper.StartsWith(Prefix, StringComparison.Ordinal) && Own.Any(own => Resembles(upper, own));
+    }
+
+    private static bool Resembles(string upper, string own)
+    {
+        // To begin with TICKETING_TOKEN is not enough, because the server has TICKETING_TOKEN_FLOOR.
+        var isLonger = upper.StartsWith(own, StringComparison.Ordinal) && own != Token;
+        return isLonger || own.StartsWith(upper, StringComparison.Ordinal) || IsWithin(2, upper, own);
     }
 
     private static bool IsNearAddrs(string name)

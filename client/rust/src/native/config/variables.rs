@@ -67,7 +67,11 @@ fn is_own(name: &str) -> bool {
 fn resembles_own(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
     let Some(word) = name.strip_prefix(PREFIX) else { return false };
-    NAMES.iter().any(|own| is_within(word.as_bytes(), own.as_bytes(), 2))
+    NAMES.into_iter().any(|own| {
+        // To begin with TICKETING_TOKEN is not enough, because the server has TICKETING_TOKEN_FLOOR.
+        let is_longer = word.starts_with(own) && own != "TOKEN";
+        is_longer || own.starts_with(word) || is_within(word.as_bytes(), own.as_bytes(), 2)
+    })
 }
 
 fn means_addresses(name: &str) -> bool {

@@ -34,7 +34,13 @@ module Ticketing
         end
 
         def resembles_own?(name)
-          name.start_with?(PREFIX) && OWN.any? { |own| within?(name, own, 2) }
+          name.start_with?(PREFIX) && OWN.any? { |own| resembles?(name, own) }
+        end
+
+        def resembles?(name, own)
+          # To begin with TICKETING_TOKEN is not enough, because the server has TICKETING_TOKEN_FLOOR.
+          longer = name.start_with?(own) && own != "TICKETING_TOKEN"
+          longer || own.start_with?(name) || within?(name, own, 2)
         end
 
         def means_addrs?(name)
