@@ -260,8 +260,7 @@ func stuckWithdrawal(tr *trial) {
 
 // orderOfWaiters has five waiters for one key when the cluster changes its leader. Their leases tell them apart.
 func orderOfWaiters(tr *trial) {
-	withAge := func(h *host) { h.features = wire.FeatureAge }
-	old, next := tr.host(withAge), tr.host(withAge)
+	old, next := tr.host(), tr.host()
 	acquires, retries := old.intercept(isAcquire), next.intercept(isAcquire)
 	tr.start(old)
 	var waiters []arrival

@@ -54,8 +54,6 @@ func (c *visitor) checkAcquire(r *wire.Request) {
 	switch {
 	case !allowed:
 		tr.fault("the client sends an acquire that is not allowed: %v", f)
-	case r.Age != 0 && !isLead(r) && c.features&wire.FeatureAge == 0:
-		tr.fault("the client tells an age to a server that has not said that it reads one")
 	case again:
 		tr.fault("the client sends an acquire of %q twice", key)
 	case known:

@@ -99,7 +99,7 @@ func reportFaults(t *testing.T, leftOut func(...any), command ...string) {
 		if len(faults[c]) == 0 {
 			t.Logf("right: %s", c)
 		}
-		isOptional := hasCase(balancerCases(), c) || hasCase(learnedNameCases, c)
+		isOptional := hasCase(balancerCases(), c) || hasCase(learnedNameCases, c) || hasCase(pongCases, c)
 		for _, f := range faults[c] {
 			if isOptional {
 				leftOut(fmt.Sprintf("optional for other clients: %s: %s", c, f))

@@ -163,7 +163,7 @@ static uint64_t exit_with_a_lock(struct told *told, struct connection *connectio
 static void a_release_overtakes_a_release_at_close(void) {
     struct told told;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_AGE);
+    struct connection *connection = accept_connection(1, 0);
     uint64_t owner = exit_with_a_lock(&told, connection);
     hold_release(told.hold, now);
     CHECK(*next_request(connection) == 'C' && *next_request(connection) == 'R');
@@ -201,7 +201,7 @@ static void pass_connected(struct connection *connection, int seconds) {
 /* Starts a broker, and has a lead granted with the token 7. */
 static struct connection *start_leading(struct told *told) {
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_AGE);
+    struct connection *connection = accept_connection(1, 0);
     start_hold(told, lead_terms);
     answer(connection, OP_GRANTED, 0, 999, owner_of_next(connection, 'D'), 7);
     CHECK(told->token == 7 && connection->output.size == 0);
@@ -211,7 +211,7 @@ static struct connection *start_leading(struct told *told) {
 static void a_standby_asks_again_after_ten_minutes_with_its_age(void) {
     struct told told;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_AGE);
+    struct connection *connection = accept_connection(1, 0);
     start_hold(&told, lead_terms);
     for (uint64_t age = 0; age <= 4200000; age += 600000) {
         const char *request = expect_request(connection, 'D');
@@ -227,7 +227,7 @@ static void a_wait_that_ends_between_two_requests_is_a_timeout(void) {
     struct terms terms = lead_terms;
     terms.wait = 0.05;
     start_broker("127.0.0.1");
-    struct connection *connection = accept_connection(1, FEATURE_AGE);
+    struct connection *connection = accept_connection(1, 0);
     start_hold(&told, terms);
     answer(connection, OP_TIMEOUT, 0, 0, owner_of_next(connection, 'D'), 0);
     CHECK(told.outcome == -1);

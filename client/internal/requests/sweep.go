@@ -12,9 +12,8 @@ const sweepBusy = time.Second
 
 // Why an acquire has failed on a connection that lives.
 var (
-	errSilence    = fmt.Errorf("no reply by %v after the end of the wait", replyPatience)
-	errStuck      = errors.New("the connection takes no more bytes")
-	errNoFeatures = errors.New("a ping has no answer")
+	errSilence = fmt.Errorf("no reply by %v after the end of the wait", replyPatience)
+	errStuck   = errors.New("the connection takes no more bytes")
 )
 
 // sweep ends the acquires whose time is up.
@@ -40,9 +39,6 @@ func (a *Acquires) sweepSession(s *Session, now time.Duration) {
 	}
 	if s.Stuck(now) {
 		s.acquireQueue = a.expire(s.acquireQueue, now, func() error { return errStuck })
-	} else if len(s.acquireQueue) > 0 && s.awaitsFeatures(s.acquireQueue[0]) {
-		s.acquireQueue = a.expire(s.acquireQueue, now, func() error { return errNoFeatures })
-		s.FlushSoon()
 	}
 	for _, c := range s.calls {
 		due := max(c.replyBy, s.Reprieve())

@@ -32,7 +32,7 @@ class LeadStateTest < Case
     @broker.router.welcomed(@node, Native::Welcome.new(true, 100, "d", ""))
     sent_at(0.0)
     @owner = Native::Wire::FEATURES_OWNER
-    reply("P", 0.0, token: Native::Wire::FEATURE_AGE)
+    reply("P", 0.0, token: 0)
     request = Ticketing.const_get(:Request).new("k", Float::INFINITY, 9, false, true)
     Native::LeadState.new(@broker, request, @observer = Observer.new).tap { |lead| lead.start(0.0) }
   end

@@ -68,8 +68,8 @@ static struct connection *choose_route(struct broker *broker, const struct acqui
         if (!route->is_route) continue;
         bool has_refused = acquire->refuser && acquire->refuser == hash_text(route->peer->address.text);
         bool has_room = acquire->operation == OP_EXTEND || route->in_flight < route->welcome.max_in_flight;
-        if (now >= (has_refused ? acquire->ask_at : acquire->hop_at) && route->longest_lease_millis && has_room)
-            return route;
+        bool knows_lease = !acquire->shortest_lease_millis || route->longest_lease_millis;
+        if (now >= (has_refused ? acquire->ask_at : acquire->hop_at) && knows_lease && has_room) return route;
         if (!has_room) broker->lacks_room = true;
     }
     return NULL;
@@ -81,10 +81,10 @@ static uint64_t draw_owner(const struct router *router, double now) {
     return owner ? owner : 1;
 }
 
-static uint32_t age_of(const struct acquire *acquire, const struct connection *route, double now) {
+static uint32_t age_of(const struct acquire *acquire, double now) {
     double millis = (acquire->waited + (now - acquire->began)) * 1000;
     if (acquire->operation == OP_LEAD) return (uint32_t)min_of(millis, UINT32_MAX);
-    return route->reads_age ? (uint32_t)min_of(millis, MAX_AGE_MILLIS) : 0;
+    return (uint32_t)min_of(millis, MAX_AGE_MILLIS);
 }
 
 static void send_acquire(struct broker *broker, struct acquire *acquire, struct connection *route, double now) {
@@ -96,7 +96,7 @@ static void send_acquire(struct broker *broker, struct acquire *acquire, struct 
     uint32_t wait_millis = 0, age_millis = 0;
     if (acquire->wait > 0) {
         wait_millis = millis_rounded_up(max_of(acquire->wait - (now - acquire->began), 0.001));
-        age_millis = age_of(acquire, route, now);
+        age_millis = age_of(acquire, now);
     }
     if (grant->owner) acquire->hop_at = now + min_pause;
     if (acquire->operation == OP_LEAD) acquire->hop_at = now + LEAD_ASK_EVERY;

@@ -4,7 +4,6 @@
 static const double stall = 1;
 
 static void take_features(struct connection *connection, uint64_t features) {
-    connection->reads_age = (features & FEATURE_AGE) != 0;
     connection->offers_nodes = (features & FEATURE_NODES) != 0;
     if (!connection->serves) return; /* A node that is still joining may not know the longest lease. */
     uint32_t longest = (uint32_t)(features >> 32);

@@ -88,10 +88,9 @@ struct connection {
     bool searches; /* The router was still searching for the leader after the welcome. */
     bool serves;   /* as the node has said last */
     bool is_route; /* It leads to the leader, or no leader is known and the node says that it serves. */
-    bool reads_age;
     bool offers_nodes;
     bool has_notes;   /* Its end releases locks, so its socket must stay open until the process has ended. */
-    uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Acquires wait for that. */
+    uint32_t longest_lease_millis; /* 0 until the node has told it while it served. Default leases wait for that. */
     uint64_t term;                 /* as the node has told it with the addresses of the nodes */
     size_t in_flight;              /* acquires without an answer; extensions do not count */
     bool discards_unsent;          /* It was closed with acquires in flight. */

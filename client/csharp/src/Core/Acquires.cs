@@ -66,7 +66,7 @@ internal sealed class Acquires(Broker broker)
         if (unsent.Count == 0) return;
         if (!isSorted) unsent.Sort((a, b) => a.Number.CompareTo(b.Number));
         isSorted = true;
-        var isOpen = route.FeaturePings == 0 && !broker.Routing.HasTwoDomains;
+        var isOpen = !broker.Routing.HasTwoDomains;
         HashSet<string>? stalledKeys = null; // of the waiters that stay behind
         var kept = 0;
         for (var i = 0; i < unsent.Count; i++)
@@ -161,6 +161,8 @@ internal sealed class Acquires(Broker broker)
 
     private bool MaySend(Call call, Session route, double now)
     {
+        var mayBeCut = call.Terms.ShortestLeaseMs < call.Terms.LeaseMs;
+        if (mayBeCut && route.FeaturePings > 0) return false;
         if (call.Refusal is null) return true;
         if (now >= call.WaitUntil || call.Recall is { Outcome: null }) return false;
         return broker.IsDue(call.NextAttemptAt(route.Peer.Address), now);

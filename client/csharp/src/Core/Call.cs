@@ -143,7 +143,7 @@ internal sealed class Attempt
         // An acquire that may wait is never sent as one that may not.
         var waitMs = call.KeepsPlace ? Math.Min(terms.WaitMs, Math.Max(1, Math.Ceiling(call.WaitUntil - now))) : 0;
         waitEnds = now + waitMs;
-        var ageMs = session.ReadsAge && call.KeepsPlace ? terms.AgeMs + now - call.Began : 0;
+        var ageMs = call.KeepsPlace ? terms.AgeMs + now - call.Began : 0;
         if (terms.Extends is { } lead) session.Out.Extend(owner, Key, leaseMs, lead.Owner);
         else if (isLead) session.Out.Lead(owner, Key, (uint)waitMs, leaseMs, (uint)Math.Min(ageMs, uint.MaxValue));
         else session.Out.Acquire(owner, Key, (uint)waitMs, leaseMs, (uint)Math.Min(ageMs, Wire.MaxWaitMs));

@@ -83,10 +83,8 @@ internal sealed class Session
     /// <summary>Written requests of all kinds without an answer. Only these can still fill the socket.</summary>
     public int Unanswered { get; set; }
 
-    /// <summary>Pings for features without an answer. No acquire is sent while there are any.</summary>
+    /// <summary>Pings for features without an answer. A default lease waits while there are any.</summary>
     public int FeaturePings { get; private set; }
-
-    public bool ReadsAge { get; private set; }
 
     public bool OffersNodes { get; private set; }
 
@@ -111,7 +109,6 @@ internal sealed class Session
     public void TakeFeatures(ulong features)
     {
         FeaturePings = Math.Max(0, FeaturePings - 1);
-        ReadsAge = (features & 1) == 1;
         OffersNodes = (features & 4) == 4;
         var longest = (uint)(features >> 32);
         LongestLeaseMs = longest == 0 ? Wire.MaxLeaseMs : longest;

@@ -88,7 +88,7 @@ class Acquires {
     if (this.#unsent.length === 0) return
     if (!this.#isSorted) this.#unsent.sort((a, b) => a.number - b.number)
     this.#isSorted = true
-    const isOpen = route.featurePings === 0 && !this.#broker.routing.hasTwoDomains
+    const isOpen = !this.#broker.routing.hasTwoDomains
     const calls = this.#unsent
     this.#unsent = []
     /** @type {Set<string> | undefined} The keys of the waiters that stay behind. */
@@ -185,6 +185,8 @@ class Acquires {
    * @param {number} now
    */
   #maySend(call, route, now) {
+    const mayBeCut = call.terms.shortestLeaseMs < call.terms.leaseMs
+    if (mayBeCut && route.featurePings > 0) return false
     if (!call.refusal) return true
     if (now >= call.waitUntil || (call.recall && !call.recall.outcome)) return false
     return this.#broker.isDue(route.peer.address === call.refuser ? call.retryAt : call.hopAt, now)

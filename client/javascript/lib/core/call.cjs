@@ -143,7 +143,7 @@ class Attempt {
       session.out.extend(this, this.key, this.leaseMs, terms.extends)
       return
     }
-    const waitedMs = session.readsAge && call.keepsPlace ? Math.floor(terms.ageMs + now - call.began) : 0
+    const waitedMs = call.keepsPlace ? Math.floor(terms.ageMs + now - call.began) : 0
     const ageMs = Math.min(waitedMs, terms.isLead ? MAX_LEAD_AGE_MS : MAX_WAIT_MS)
     session.out.acquire(terms.isLead ? Op.LEAD : Op.ACQUIRE, this, this.key, waitMs, this.leaseMs, ageMs)
   }

@@ -13,12 +13,11 @@ class Session {
   partial
   /** Acquires without an answer. Extensions do not count. */
   inFlight = 0
-  readsAge = false
   offersNodes = false
   /** The term that the node has told with the addresses of the nodes. */
   term = 0n
   longestLeaseMs = MAX_LEASE_MS
-  /** Pings for features without an answer. No acquire is sent while there are any. */
+  /** Pings for features without an answer. A default lease waits while there are any. */
   featurePings = 0
   /** The leader that the node has last named, or '' for none. */
   names = ''
@@ -53,7 +52,6 @@ class Session {
   /** @param {bigint} features */
   takeFeatures(features) {
     this.featurePings = Math.max(0, this.featurePings - 1)
-    this.readsAge = (features & 1n) === 1n
     this.offersNodes = (features & 4n) === 4n
     this.longestLeaseMs = Number(features >> 32n) || MAX_LEASE_MS
   }

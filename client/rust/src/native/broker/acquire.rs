@@ -83,9 +83,7 @@ impl Broker {
         if unsent.is_empty() || self.routing.has_two_domains() {
             return;
         }
-        let Some(session) = self.routing.session_mut(route).filter(|session| session.feature_pings == 0) else {
-            return;
-        };
+        let Some(session) = self.routing.session_mut(route) else { return };
         // The keys of the waiters that stay behind.
         let mut stalled = HashSet::new();
         let mut from = Place::default();
@@ -96,7 +94,8 @@ impl Broker {
             }
             let Some(call) = calls.get_mut(&id) else { continue };
             let is_behind = call.keeps_place() && stalled.contains(&call.terms.key);
-            if !is_behind && self.schedule.is_due(call.sendable_at(&session.address, now), now) {
+            let awaits_pong = call.terms.shortest_lease < call.terms.lease && session.feature_pings > 0;
+            if !is_behind && !awaits_pong && self.schedule.is_due(call.sendable_at(&session.address, now), now) {
                 // Clones of one memory snapshot have the same random numbers, so the clock is mixed in.
                 let owner = ((self.random)() ^ (now * 1e6) as u64).clamp(1, FEATURES_OWNER - 1);
                 attempts.insert(owner, Attempt::send(id, call, session, owner, now));

@@ -209,7 +209,7 @@ impl Attempt {
         let out = &mut session.out;
         match kind {
             Kind::Lock => {
-                let age = if session.reads_age { age.min(millis(MAX_WAIT)) } else { 0.0 };
+                let age = age.min(millis(MAX_WAIT));
                 append_acquire(out, owner, &key, wait as u32, lease as u32, age as u32);
             }
             Kind::Lead => append_lead(out, owner, &key, wait as u32, lease as u32, age as u32), // The cast saturates.

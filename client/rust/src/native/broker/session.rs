@@ -28,9 +28,8 @@ pub struct Session {
     /// The acquires without an answer, and how many the server allows. Extensions do not count.
     pub in_flight: u32,
     pub max_in_flight: u32,
-    /// The pings for features without an answer. No acquire is sent while there are any.
+    /// The pings for features without an answer. A default lease waits while there are any.
     pub feature_pings: u32,
-    pub reads_age: bool,
     pub offers_nodes: bool,
     /// The term that the node has told with the addresses of the nodes.
     pub term: u64,
@@ -55,7 +54,6 @@ impl Session {
             in_flight: 0,
             max_in_flight: welcome.max_in_flight,
             feature_pings: 0,
-            reads_age: false,
             offers_nodes: false,
             term: 0,
             longest_lease: millis(MAX_LEASE),
@@ -79,7 +77,6 @@ impl Session {
 
     pub fn take_features(&mut self, features: u64) {
         self.feature_pings = self.feature_pings.saturating_sub(1);
-        self.reads_age = features & 1 == 1;
         self.offers_nodes = features & 4 == 4;
         self.longest_lease = match features >> 32 {
             0 => millis(MAX_LEASE),

@@ -134,7 +134,7 @@ final class Acquires {
         } else {
             call.waitUntil = now + (call.waits ? call.terms.waitMillis() * Clock.MILLISECOND : TRY_FOR);
         }
-        Session session = router.acquireRoute(null);
+        Session session = router.acquireRoute(null, call.terms.defaultLease());
         if (session != null && !session.isFull() && !parkedPerKey.containsKey(call.key)) {
             send(call, session, now);
         } else {
@@ -226,7 +226,7 @@ final class Acquires {
             age = Math.min(age, Wire.MAX_LEAD_AGE_MILLIS);
             Wire.putLead(session.nextFrame(now), attempt.key, attempt.owner, waitMillis, leaseMillis, age);
         } else {
-            age = call.waits && session.readsAge() ? Math.min(age, Wire.MAX_WAIT_MILLIS) : 0;
+            age = call.waits ? Math.min(age, Wire.MAX_WAIT_MILLIS) : 0;
             Wire.putAcquire(session.nextFrame(now), attempt.key, attempt.owner, waitMillis, leaseMillis, age);
         }
         alarm.ringBy(attempt.waitEnds + REPLY_PATIENCE);
@@ -271,7 +271,7 @@ final class Acquires {
             return over;
         }
         boolean untried = call.pauses.failure() == null;
-        Session session = router.acquireRoute(call.pauses.refuser());
+        Session session = router.acquireRoute(call.pauses.refuser(), call.terms.defaultLease());
         if (session != null && !session.isFull() && (over ? untried : !behindAnother)
                 && alarm.isDue(Math.max(call.pauses.dueAt(session), call.notBefore), now)) {
             send(call, session, now);

@@ -120,7 +120,7 @@ final class Extensions {
 
     /** Without a route it does nothing. Each change of the routes brings a sweep. */
     private void maybeSend(Extension extension, long now) {
-        Session session = router.acquireRoute(extension.pauses.refuser());
+        Session session = router.acquireRoute(extension.pauses.refuser(), extension.terms.defaultLease());
         if (session == null || !alarm.isDue(extension.pauses.dueAt(session), now)) {
             return;
         }

@@ -56,7 +56,7 @@ final class ReleasesAtClose {
         if (alarm.isDue(request.giveUpAt, now)) {
             return false;
         }
-        Session route = router.acquireRoute(null);
+        Session route = router.acquireRoute(null, false);
         if (route == null || route == request.session) {
             return true;
         }

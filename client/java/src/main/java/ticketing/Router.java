@@ -141,10 +141,11 @@ final class Router {
     }
 
     /** Returns the session for an acquire, or null. The oldest keeps acquires in order, unless it has just refused. */
-    Session acquireRoute(String refuser) {
+    Session acquireRoute(String refuser, boolean defaultLease) {
         Session chosen = null;
         for (Session session : routes) {
-            if (session.takesAcquires() && (chosen == null || chosen.address.equals(refuser))) {
+            boolean isReady = defaultLease ? session.takesDefaultLeases() : session.serves();
+            if (isReady && (chosen == null || chosen.address.equals(refuser))) {
                 chosen = session;
             }
         }
@@ -338,7 +339,8 @@ final class Router {
     /** Reports whether a new client is still making its first connections. */
     boolean isStarting(long now) {
         return !alarm.isDue(created + FIRST_DIAL_PATIENCE, now) && needed().stream().anyMatch(peer ->
-                peer.session == null ? peer.problem == null : peer.session.serves() && !peer.session.takesAcquires());
+                peer.session == null ? peer.problem == null
+                        : peer.session.serves() && !peer.session.takesDefaultLeases());
     }
 
     /** Says for each address why it takes no acquire. */
@@ -355,7 +357,7 @@ final class Router {
             if (peer.session == null) {
                 obstacles.add(peer.problem != null ? peer.problem : "connect to " + peer.address + ": no answer yet "
                         + "(is it the client port? if the server speaks TLS, set TICKETING_TLS_CA)");
-            } else if (!peer.session.takesAcquires()) {
+            } else if (!peer.session.takesDefaultLeases()) {
                 String missing = peer.session.serves() ? "answer" : "serve";
                 obstacles.add(peer.address + ": connected, and does not " + missing);
             }

@@ -55,17 +55,13 @@ final class Session {
         return serves && endReason == null;
     }
 
-    /** Reports whether acquires can be sent here, with their age and within the longest lease. */
-    boolean takesAcquires() {
+    /** Reports whether the node serves, and has told the longest lease, to which a default lease is cut. */
+    boolean takesDefaultLeases() {
         return serves() && featuresKnown;
     }
 
     boolean isFull() {
         return attempts.size() >= maxInFlight;
-    }
-
-    boolean readsAge() {
-        return (features & 1) != 0;
     }
 
     boolean offersNodes() {

@@ -63,6 +63,8 @@ module Ticketing
       def recalling? = !@recall.nil? && !@recall.settled
 
       def may_ask?(route, now)
+        return false if @shortest_lease_millis && !route.longest_lease_millis
+
         now >= (route.peer.address == @refuser ? @ask_at : @hop_at)
       end
 
@@ -78,7 +80,7 @@ module Ticketing
         end
         age = now - @began
         wait_millis = waits? ? [((@wait - age) * 1000).ceil, 1].max : 0
-        age_millis = waits? && route.reads_age ? [((age + @earlier_age) * 1000).floor, Wire::MAX_AGE_MILLIS].min : 0
+        age_millis = waits? ? [((age + @earlier_age) * 1000).floor, Wire::MAX_AGE_MILLIS].min : 0
         @hop_at = now + MIN_PAUSE if @owner # Two nodes that refuse must not be asked in turn without a pause.
         @owner = owner
         @connection = route

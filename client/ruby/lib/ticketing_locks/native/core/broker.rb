@@ -195,7 +195,7 @@ module Ticketing
 
         index = router.routes.index do |route|
           @lacks_room = true unless route.room?
-          (route.room? || acquire.extends) && route.longest_lease_millis && acquire.may_ask?(route, now)
+          (route.room? || acquire.extends) && acquire.may_ask?(route, now)
         end
         router.routes[index] if index
       end

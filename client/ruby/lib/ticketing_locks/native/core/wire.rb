@@ -11,7 +11,6 @@ module Ticketing
       WITHDRAWAL_TOKEN = 0
       RECALL_TOKEN = (2**64) - 1
       FEATURES_OWNER = (2**64) - 1
-      FEATURE_AGE = 1
       FEATURE_NODES = 4
       MAX_AGE_MILLIS = (2**32) - 1
       MAX_LEASE_MILLIS = 250_000
