@@ -99,15 +99,16 @@ static inline void answer(struct connection *connection, char operation, unsigne
     receive(connection, make_span(frame, sizeof frame));
 }
 
-/* Has the oldest new connection reach a node that serves, and forgets what was written to it. */
+/* Has the oldest new connection reach a node that serves, and answers its ping for the features. */
 static inline struct connection *accept_connection(char domain, uint64_t features) {
     struct connection *connection = connection_in(CONNECTION_NEW);
     if (!connection) return NULL;
     dial_welcomed(&broker.router, connection,
                   &(struct welcome){.serves = true, .max_in_flight = 2, .domain = {domain}});
     step();
-    connection->output.size = 0;
-    if (connection->state == CONNECTION_OPEN) answer(connection, OP_PONG, 0, 0, FEATURES_OWNER, features);
+    if (connection->state != CONNECTION_OPEN) return connection;
+    buffer_consume(&connection->output, HEADER_BYTES);
+    answer(connection, OP_PONG, 0, 0, FEATURES_OWNER, features);
     return connection;
 }
 

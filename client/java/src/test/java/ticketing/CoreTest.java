@@ -141,7 +141,7 @@ class CoreTest extends ScriptedCore {
         pass(20_000);
         Session next = connect("b:1", "two", 5000L << 32);
         assertNotNull(next);
-        assertEquals(List.of("acquire other by 2 lease 5000 age 0"), sent(next));
+        assertEquals(List.of("acquire other by 2 lease 5000 age 20"), sent(next));
     }
 
     /** Returns a lock whose release was sent to the first session, and a second later to the other. */
