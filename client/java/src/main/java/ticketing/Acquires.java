@@ -272,7 +272,8 @@ final class Acquires {
         }
         boolean untried = call.pauses.failure() == null;
         Session session = router.acquireRoute(call.pauses.refuser(), call.terms.defaultLease());
-        if (session != null && !session.isFull() && (over ? untried : !behindAnother)
+        boolean othersAwaitPong = behindAnother && session != null && !session.takesDefaultLeases();
+        if (session != null && !session.isFull() && (over ? untried && !othersAwaitPong : !behindAnother)
                 && alarm.isDue(Math.max(call.pauses.dueAt(session), call.notBefore), now)) {
             send(call, session, now);
         } else if (session == null && router.isLockedOut()) {

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -127,6 +128,18 @@ class CoreTest extends ScriptedCore {
         core.disconnected(connect("a:1"), new IOException("killed"), now);
         connect("b:1");
         assertTrue(log.contains("the cluster leader is b:1"), log::toString);
+    }
+
+    @Test
+    void aShortWaitStaysBehindADefaultLeaseUntilThePong() {
+        acquire("k", 10, false);
+        acquire(new Terms("k", Duration.ofMillis(10), Duration.ofSeconds(5), false, false));
+        pass(50);
+        Session a = core.connected("a:1", new Handshake.Welcome(true, 100, "one", ""), false, now);
+        pass(2);
+        assertEquals(List.of(), sent(a));
+        reply(a, 'P', Wire.FEATURES_OWNER, 20_000L << 32, 0);
+        assertEquals(List.of("acquire k by 1 lease 20000 age 0", "acquire k by 2 lease 5000 age 0"), sent(a));
     }
 
     @Test
