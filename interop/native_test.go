@@ -37,6 +37,11 @@ func judgeAll(t *testing.T, command ...string) map[string][]string {
 		}
 	}, command...)
 	judge(t, func(tr *trial) { cases = append(cases, featureCases(askFeatures(tr))...) }, command...)
+	judge(t, func(tr *trial) {
+		if hasOnce(tr) {
+			cases = append(cases, markCases()...)
+		}
+	}, command...)
 	var all sync.WaitGroup
 	for _, c := range cases {
 		if !isChosen(t, c.name) || isLeftOut(c.isLong()) {

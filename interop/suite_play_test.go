@@ -144,7 +144,7 @@ func (p *play) waitUntilNear(words []string) {
 	p.endSetUp()
 	round := int64(p.seconds(words[0]).Seconds())
 	next := time.Unix((time.Now().Add(early).Unix()/round+1)*round, 0)
-	p.variables["next"], p.variables["date"] = fmt.Sprint(next.Unix()), next.UTC().Format(time.RFC3339)
+	p.variables["next"] = fmt.Sprint(next.Unix())
 	<-time.After(time.Until(next) - early)
 }
 

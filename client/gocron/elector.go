@@ -36,7 +36,7 @@ type Elector struct {
 
 var _ gocron.Elector = (*Elector)(nil)
 
-// NewElector lets this instance compete for the lead of name, which is a key of at most 121 bytes. The lease is
+// NewElector lets this instance compete for the lead of name, which is any key. The lease is
 // 3 s to 250 s: if the leader crashes, another instance takes over within that time.
 //
 // It returns after the first attempt, so that a job that starts immediately finds a leader. Its error is
