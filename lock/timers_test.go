@@ -178,7 +178,7 @@ func TestTimersAreNeverEarly(t *testing.T) {
 			continue
 		}
 		// Behind a lock that another leader granted, and that nothing ends.
-		f.m.Apply(f.now, &Command{Kind: KindGrant, Key: []byte(key), Owner: 1, LeaseMillis: 1 << 31})
+		f.m.Apply(f.now, &Command{Kind: KindLead, Key: []byte(key), Owner: 1, LeaseMillis: wire.MaxMarkMillis})
 		f.acquireFor(s, owner, key, wait, 1000)
 		ends[owner] = f.now.Mono + int64(wait)*nanosPerMilli
 	}

@@ -22,7 +22,7 @@ func TestALockThatCrossedASignalIsNotCalledGivenBackInVain(t *testing.T) {
 		if want != "was given back" {
 			broker.Close() // Now no release can succeed.
 		}
-		if err := giveBack(ticket); !strings.Contains(err.Error(), want) {
+		if err := giveBack(ticket.Release); !strings.Contains(err.Error(), want) {
 			t.Errorf("the message is %q, want %q", err, want)
 		}
 	}

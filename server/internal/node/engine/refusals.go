@@ -20,6 +20,7 @@ const (
 	limitInFlight
 	limitBuffered
 	limitProposals
+	limitMarks
 )
 
 // limitTexts has the name of each limit in /status and in /metrics, and what is said when it begins to refuse.
@@ -32,6 +33,9 @@ var limitTexts = [...]struct{ name, label, began string }{
 	limitInFlight:      {"in_flight", "in_flight", "acquires are refused: too many of one connection are unanswered (TICKETING_MAX_IN_FLIGHT)"},
 	limitBuffered:      {"buffered_bytes", "buffered_bytes", "connections are closed: clients leave too many replies unread (TICKETING_MAX_BUFFERED)"},
 	limitProposals:     {"proposals", "proposals", "requests are refused: they come faster than they can be recorded"},
+	limitMarks: {
+		"marks", "marks", "rounds are not marked as done: marks have filled their half of TICKETING_MAX_KEYS",
+	},
 }
 
 // refusals is what a limit has refused since it began to. Guarded by the engine's lock.
@@ -47,6 +51,8 @@ const refusalsEnd = int64(5 * time.Second)
 // noteBusy counts a B reply to c, if a limit is its reason.
 func (e *Engine) noteBusy(c *Conn, r *lock.Reply) {
 	switch code := wire.Busy(r.Code); {
+	case code == wire.BusyTooManyKeys && e.Manager.Holder(r.Key).Token != 0: // An acquire gets it only for a free key.
+		e.noteRefusal(limitMarks, c, r.Key)
 	case code == wire.BusyTooManyKeys:
 		e.noteRefusal(limitKeys, c, r.Key)
 	case code == wire.BusyTooManyWaiters && e.Manager.Queued() >= e.cfg.Limits.Waiters:
