@@ -153,6 +153,6 @@ func (f *mixedFleet) expectOlderLeadIsReleasedByForce() {
 	leader := f.start(f.old, "lead", "--lease", "15s", "stuck", "--", "sh", "-c", "echo began; exec sleep 1000")
 	leader.Line()
 	operator := append(f.ClientEnv(), "TICKETING_ADMIN_TOKEN="+adminSecret, "TICKETING_ADMIN_ADDRS="+f.Leader().Admin)
-	rig.Run(f.T, operator, "release", "--force", "--lead", "stuck").Said(f.T, "release", 0, `released "stuck"`)
+	rig.Run(f.T, operator, "release", "--force", "stuck").Said(f.T, "release", 0, `released "stuck"`)
 	leader.Await().Expect(f.T, exitLeadLost)
 }
