@@ -122,7 +122,7 @@ func interrupted(reason, err error) error {
 		refusal.Cause, refusal.GaveUp, refusal.Cancelled = reason, nil, true
 		return refusal
 	case refusal.Refuser != "":
-		return fmt.Errorf("%w: the server's last refusal was %s", reason, refusal.Code.Error())
+		return fmt.Errorf("%w: the server's last refusal was %w", reason, refusal.Code)
 	}
 	return reason
 }

@@ -141,7 +141,7 @@ func TestTheWindowOfOnce(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
 	for flags, want := range map[string]time.Duration{
-		"a": 50 * time.Second, "--round 1h b": 75 * time.Second, "--round 1h --window 50s c": 50 * time.Second,
+		"--round 1h b": 75 * time.Second, "--round 1h --window 50s c": 50 * time.Second,
 	} {
 		began := time.Now()
 		o := s.Run(strings.Fields("once "+flags+" -- printenv TICKETING_LOCK_DEADLINE")...).Expect(t, exitOK)

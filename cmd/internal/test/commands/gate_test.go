@@ -42,8 +42,7 @@ func (g *gate) requests(server, client net.Conn) {
 		if err != nil {
 			return
 		}
-		const acquireSize = wire.HeaderSize + len("k")
-		if n >= acquireSize && wire.Op(buffer[n-acquireSize]) == wire.OpAcquire && buffer[n-1] == 'k' {
+		if endsWith(buffer[:n], wire.OpAcquire, "k") || endsWith(buffer[:n], wire.OpLead, "k"+centuryRound) {
 			if held := g.held.Swap(nil); held != nil {
 				*held <- func() { server.Write(buffer[:n]) }
 				continue
@@ -51,4 +50,10 @@ func (g *gate) requests(server, client net.Conn) {
 		}
 		server.Write(buffer[:n])
 	}
+}
+
+// endsWith reports whether the last of the frames is that request.
+func endsWith(frames []byte, op wire.Op, key string) bool {
+	start := len(frames) - wire.HeaderSize - len(key)
+	return start >= 0 && wire.Op(frames[start]) == op && string(frames[start+wire.HeaderSize:]) == key
 }

@@ -23,7 +23,7 @@ func ExitCode(err error) int {
 		code = cli.ExitIndeterminate
 	case cli.IsAny(err, wire.BusyNoLeader, wire.BusyNotLeader):
 		code = cli.ExitUnreachable
-	case cli.IsAny(err, client.ErrTimeout, client.ErrBusy):
+	case cli.IsAny(err, client.ErrTimeout, client.ErrBusy), errors.As(err, new(wire.Busy)):
 		code = cli.ExitNotGranted
 	case cli.IsAny(err, client.ErrInvalid, control.ErrUnknownSeat):
 		code = cli.ExitUsage
