@@ -3,6 +3,7 @@
 import contextvars
 import importlib
 import os
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 from ticketing_locks import Busy, Locks, Run
@@ -13,16 +14,16 @@ app = importlib.import_module("celery").Celery("once_tasks")
 locks = Locks()
 
 
-def run_job(name: str, dies: bool = False) -> bool:
+def run_job(name: str, death: signal.Signals | None = None, release_on_failure: bool = False) -> bool:
     def job(run: Run) -> None:
         print(f"the job {name} begins")
         if not os.path.exists(name):
             os.mkdir(name)
-            if dies:
-                os.kill(os.getpid(), 9)
+            if death:
+                os.kill(os.getpid(), death)
             raise OSError
 
-    return locks.once(name, job, round=YEAR)
+    return locks.once(name, job, round=YEAR, release_on_failure=release_on_failure)
 
 
 def fail_once() -> bool:
@@ -40,10 +41,15 @@ def fail_once_without_the_context() -> bool:
 
 
 def die_once() -> bool:
-    return run_job("die_once", dies=True)
+    return run_job("die_once", signal.SIGKILL)
+
+
+def terminate_once() -> bool:
+    return run_job("terminate_once", signal.SIGTERM, release_on_failure=True)
 
 
 for function in fail_once, fail_once_in_a_pool, fail_once_without_the_context:
     app.task(function, autoretry_for=(OSError,), default_retry_delay=0)
 redelivery = {"acks_late": True, "reject_on_worker_lost": True}
-app.task(die_once, autoretry_for=(Busy,), default_retry_delay=5, max_retries=20, **redelivery)
+for function in die_once, terminate_once:
+    app.task(function, autoretry_for=(Busy,), default_retry_delay=5, max_retries=20, **redelivery)

@@ -148,7 +148,7 @@ class OptionsTest(CeleryCase):
         for name, values in {
             "lock_lease": ["30s", 3600, 0, float("nan"), [30]],
             "lock_retry_delay": ["10s", None, 3601],
-            "lock_key": ["import feed", "", "k" * 122, 7, lambda task, order, amount=0: "k", lambda order: "k"],
+            "lock_key": ["import feed", "", "k" * 129, 7, lambda task, order, amount=0: "k", lambda order: "k"],
             "locks": [tl.Locks, "10.0.0.1"],
         }.items():
             for value in values:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _names
-from ._claim import MAX_LEASE, MAX_NAME_BYTES, MAX_WAIT, MIN_LEAD_LEASE, check_key
+from ._claim import MAX_KEY_BYTES, MAX_LEASE, MAX_WAIT, MIN_LEAD_LEASE, check_key
 from ._decorator import looks_like_template
 from ._errors import Invalid
 from ._lock import to_seconds
@@ -85,7 +85,7 @@ def _check_lock_key(task: Any, gets_call_unchanged: bool) -> None:
         if looks_like_template(key):
             raise Invalid("lock_key is not a template: give a function of the task's arguments")
         try:
-            check_key(key, MAX_NAME_BYTES)
+            check_key(key, MAX_KEY_BYTES)
         except Invalid as error:
             raise Invalid(f"lock_key: {error}") from None
     elif key is not None:

@@ -13,6 +13,7 @@ These modules decide. They have no socket, clock or thread: the time and the byt
     notes       the releases at close, which an exit sends
     attempts    what "not held" means after a release was repeated
     hold, lead  one claim, from its acquire to its release
+    round_lead  the lead of a round of once(), and its mark
 
 These read settings and wait.
 
