@@ -6,7 +6,7 @@ const { timedOut } = require('./errors.cjs')
 const timers = require('./timers.cjs')
 
 /**
- * @typedef {object} Entry A holder or a waiter.
+ * @typedef {object} Entry A holder, a waiter or a mark.
  * @property {import('./transport.cjs').Request} request
  * @property {import('./transport.cjs').Listener} listener
  * @property {number} deadline of a holder
@@ -25,6 +25,7 @@ class Memory {
   /**
    * @param {import('./transport.cjs').Request} request
    * @param {import('./transport.cjs').Listener} listener
+   * @returns {import('./transport.cjs').Handle}
    */
   start(request, listener) {
     /** @type {Entry} */
@@ -36,14 +37,20 @@ class Memory {
     if (queue.length === 1) this.#grant(entry)
     else if (request.wait === 0) timeOut()
     else if (request.wait < Infinity) entry.timer = timers.after(request.wait * 1000, timeOut)
+    const leave = () => {
+      if (request.isLead && queue[0] === entry) this.#startLease(entry)
+    }
     return {
       cancel: () => void this.#remove(entry),
       release: () => {
         const held = this.#remove(entry)
         soon(() => listener.ended(held ? 'released' : 'not-held'))
       },
-      leave: () => {
-        if (request.isLead && queue[0] === entry) this.#startLease(entry)
+      leave,
+      forget: leave,
+      mark: async seconds => {
+        entry.request = { ...request, lease: seconds }
+        leave()
       }
     }
   }
@@ -55,7 +62,7 @@ class Memory {
     return holder !== undefined
   }
 
-  /** Only what was left to its lease is still here. */
+  /** Only marks and what was left to its lease are still here. */
   async close() {
     for (const [holder] of this.#queues.values()) holder.timer?.cancel()
     this.#queues.clear()
@@ -74,6 +81,7 @@ class Memory {
   #startLease(holder) {
     const leaseMs = holder.request.lease * 1000
     holder.deadline = clock.now() + leaseMs
+    holder.timer?.cancel()
     holder.timer = timers.after(leaseMs, () => this.#endLease(holder))
   }
 

@@ -1,12 +1,12 @@
-// Runs a scheduled job on one instance, by the steps of docs/internals/protocol-once.md. It is built from locks and
-// leads, so the stand-in runs the same code.
+// Runs a scheduled job on one instance, by the steps of docs/internals/protocol-once.md. It is built from leads, so
+// the stand-in runs the same code.
 'use strict'
 
 const clock = require('./clock.cjs')
-const { Busy, Misconfigured, NotHeld, Timeout, Unknown } = require('./errors.cjs')
+const { Busy, Invalid, Misconfigured, Timeout, Unknown, messageOf } = require('./errors.cjs')
 const { Lock, checkResult } = require('./lock.cjs')
-const { makeRequest } = require('./request.cjs')
-const { Round, limitUntil } = require('./round.cjs')
+const { MIN_LEAD_LEASE_SECONDS, makeRequest } = require('./request.cjs')
+const { Round } = require('./round.cjs')
 const timers = require('./timers.cjs')
 
 /** @typedef {import('./transport.cjs').Request} Request */
@@ -21,8 +21,6 @@ const timers = require('./timers.cjs')
 
 const DEFAULT_WINDOW_SECONDS = 50
 const RETRY_PAUSE_MS = 25
-/** The lock has the round's key, so the lead needs another. */
-const ROUND_LEAD_SUFFIX = '#lead.1'
 
 const ignore = () => {}
 
@@ -38,7 +36,7 @@ async function runOnce(name, options, job, client) {
   try {
     return await call.takeSteps()
   } finally {
-    await call.maybeGiveBack()
+    await call.endRound()
   }
 }
 
@@ -50,12 +48,10 @@ class OnceCall {
   #round
   /** In seconds. The default becomes shorter if the cluster grants no lease that long. */
   #window
-  /** @type {Lock | undefined} The lock of the round's key, once it is granted. */
-  #roundLock
-  /** @type {Lock | undefined} The lead of the round, once it is won. */
+  /** @type {Lock | undefined} The lead of the round's key, once it is granted. */
   #roundLead
-  /** The round stays taken when the call ends. */
-  #keepsRound = false
+  /** The round is to be marked as done, and not given back. */
+  #isDone = false
 
   /**
    * @param {string} name
@@ -78,41 +74,38 @@ class OnceCall {
   get #patienceMs() { return this.#window * 1000 / 4 }
 
   async takeSteps() {
-    const lock = await this.#lockRound()
-    if (!lock) return false
-
-    this.#roundLead = await this.#retry(() => {
-      const limit = limitUntil(this.#round.end, Date.now())
-      const request = makeRequest(this.#round.key, { wait: 0, limit }, true)
-      return { ...request, key: request.key + ROUND_LEAD_SUFFIX, isBackground: true }
-    })
-    if (!this.#roundLead) return false
-
-    if (this.#options.noOverlap) return this.#runAlone(lock)
-    await this.#runJob(lock, undefined)
+    const roundLead = await this.#leadRound()
+    if (!roundLead) return false
+    if (this.#options.noOverlap) return this.#runAlone(roundLead)
+    await this.#runJob(roundLead, undefined)
     return true
   }
 
-  /**
-   * Releases the round unless it is to stay taken. The lead goes first: otherwise the next instance could lock the key,
-   * find the lead still held, and skip the run. What cannot be released ends with its lease.
-   */
-  async maybeGiveBack() {
-    if (this.#keepsRound) return
-    await this.#roundLead?.release().catch(ignore)
-    await this.#roundLock?.release().catch(ignore)
+  /** Marks the round as done, or gives it back. If that fails, the lead of the round ends with its lease. */
+  async endRound() {
+    if (!this.#roundLead) return
+    if (!this.#isDone) return this.#roundLead.release().catch(ignore)
+    try {
+      await Lock.mark(this.#roundLead, this.#round.markSeconds)
+    } catch (error) {
+      const isOlderServer = error instanceof Invalid && error.message.includes(': invalid_lease')
+      const reason = isOlderServer ? 'marks need servers of 0.16.0: upgrade all servers' : messageOf(error)
+      const warning = 'the round was not marked as done, so a late call may run the job again'
+      this.#client.warn(`${this.#name}: ${warning}: ${reason}`)
+    }
   }
 
-  /** Locks the round's key for the window. Returns undefined if another client holds it. */
-  async #lockRound() {
+  /** Leads the round's key. Returns undefined if another client holds it. */
+  async #leadRound() {
     const began = clock.now()
     const isDefaultLease = this.#options.window === undefined
-    const request = makeRequest(this.#round.key, { wait: 0, lease: this.#window }, false)
-    const lock = await this.#retry(() => ({ ...request, isDefaultLease, isWindow: true }))
-    if (!lock) return undefined
-    this.#roundLock = lock
-    if (isDefaultLease) this.#window = lock.left
-    if (clock.now() - began <= this.#patienceMs) return lock
+    const lease = Math.max(this.#window, MIN_LEAD_LEASE_SECONDS)
+    const request = makeRequest(this.#round.key, { wait: 0, lease }, true)
+    const roundLead = await this.#retry({ ...request, isDefaultLease, isOfRound: true })
+    if (!roundLead) return undefined
+    this.#roundLead = roundLead
+    if (isDefaultLease) this.#window = roundLead.left
+    if (clock.now() - began <= this.#patienceMs) return roundLead
     this.#client.throwIfClosed()
     // The window of another instance may have ended unnoticed in the meantime.
     throw new Busy(this.#describeFailure('the round was not granted within a quarter of the window'))
@@ -120,59 +113,57 @@ class OnceCall {
 
   /**
    * Runs the job as the leader of its name. If an earlier run still leads, all instances are to skip this round.
-   * @param {Lock} lock
+   * @param {Lock} roundLead
    */
-  async #runAlone(lock) {
-    const lead = await this.#retry(() => makeRequest(this.#name, { wait: 0 }, true))
+  async #runAlone(roundLead) {
+    const lead = await this.#retry(makeRequest(this.#name, { wait: 0 }, true))
     if (lead) {
-      await Lock.run(lead, () => this.#runJob(lock, lead))
+      await Lock.run(lead, () => this.#runJob(roundLead, lead))
       return true
     }
-    await leave(lock)
-    this.#keepsRound = true
+    this.#isDone = true
     this.#client.warn(`the job ${this.#name} was skipped, because an earlier run has not finished`)
     return false
   }
 
   /**
-   * @param {Lock} lock of the round's key
+   * @param {Lock} roundLead
    * @param {Lock | undefined} lead of the name
    */
-  async #runJob(lock, lead) {
-    await leave(lock)
+  async #runJob(roundLead, lead) {
     this.#options.signal?.throwIfAborted()
     this.#client.throwIfClosed()
-    if (lock.left === 0 && this.#roundLead?.left === 0) { // Another instance may have the round by now.
-      throw new Busy(this.#describeFailure('the window ended before it could start'))
+    if (roundLead.left === 0) { // Another instance may have the round by now.
+      throw new Busy(this.#describeFailure('the lead of its round was lost before it could start'))
     }
     if (lead?.left === 0) throw new Busy(this.#describeFailure('the lead of its name was lost before it could start'))
+    Lock.keep(roundLead)
     const job = this.#job
-    this.#keepsRound = !this.#options.releaseOnFailure
-    checkResult(await job(makeRun(this.#name, this.#round, lock, lead)))
-    this.#keepsRound = true
+    this.#isDone = !this.#options.releaseOnFailure
+    checkResult(await job(makeRun(this.#name, this.#round, roundLead, lead)))
+    this.#isDone = true
   }
 
   /**
    * Repeats the attempt of one step until it is granted, or the patience is over. Returns undefined if a refusal proves
    * that another client holds the key.
-   * @param {() => Request} nextRequest
+   * @param {Request} request
    */
-  async #retry(nextRequest) {
+  async #retry(request) {
     const giveUpAt = clock.now() + this.#patienceMs
-    /** The holder may be an earlier attempt of this call, so skipping could mean that no instance runs the job. */
-    let isInDoubt = false
-    /** @type {Unknown | undefined} */
+    /**
+     * After it the holder may be an earlier attempt of this call, so skipping could mean that no instance runs the job.
+     * @type {Unknown | undefined}
+     */
     let lostAnswer
     for (;;) {
-      const request = nextRequest()
       try {
         return await this.#client.take(request, this.#options.signal)
       } catch (error) {
         this.#options.signal?.throwIfAborted()
         if (!isTemporary(error)) throw error
-        if (!isInDoubt && error instanceof Timeout && error.left > 0) return undefined
+        if (!lostAnswer && error instanceof Timeout && error.left > 0) return undefined
         if (error instanceof Unknown) lostAnswer = error
-        isInDoubt ||= error instanceof Unknown || (error instanceof Busy && request.isLead)
         await pause()
         if (clock.now() >= giveUpAt) throw this.#errorOfStep(lostAnswer ?? error)
       }
@@ -199,30 +190,18 @@ class OnceCall {
 /**
  * @param {string} name
  * @param {Round} round
- * @param {Lock} lock
+ * @param {Lock} roundLead
  * @param {Lock | undefined} lead
  * @returns {import('../index.cjs').Run}
  */
-function makeRun(name, round, lock, lead) {
+function makeRun(name, round, roundLead, lead) {
   const neverAborted = new AbortController().signal
   return {
     name,
     round: new Date(round.start),
-    token: (lead ?? lock).token,
+    token: (lead ?? roundLead).token,
     get left() { return lead ? lead.left : Infinity },
     get signal() { return lead ? lead.signal : neverAborted }
-  }
-}
-
-/**
- * If the window has already ended, the lead of the round still protects it.
- * @param {Lock} lock
- */
-async function leave(lock) {
-  try {
-    await lock.leaveToLease()
-  } catch (error) {
-    if (!(error instanceof NotHeld)) throw error
   }
 }
 

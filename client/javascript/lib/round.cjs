@@ -8,10 +8,14 @@ const { MAX_LIMIT_SECONDS, checkKey, checkOptions } = require('./request.cjs')
 
 /** @typedef {import('../index.cjs').OnceOptions} OnceOptions */
 
-const MAX_NAME_BYTES = 100
+const MAX_NAME_BYTES = 107
 const START_OF_YEAR_10000_MS = 253_402_300_800_000
 /** A timer can fire slightly early, and would then name the previous round. */
 const MAX_ALLOWANCE_MS = 1000
+/** A mark is so much longer than its round, which covers clocks that differ. */
+const MARK_AFTER_ROUND_SECONDS = 300
+/** 24 days. That also fits into the 31 bits of milliseconds that a timer of the stand-in has. */
+const MAX_MARK_SECONDS = 24 * 86_400
 /** What date libraries give for a month. Twelve of them are their year. */
 const AVERAGE_MONTH_SECONDS = 2_629_746
 
@@ -25,7 +29,7 @@ const OTHER_WORDS = {
   signal: /signal|abort|cancel/i
 }
 
-/** Round is one interval of a job. Its times are milliseconds since 1970. */
+/** Round is one interval of a job. Its start is in milliseconds since 1970. */
 class Round {
   /**
    * Throws unless the name and all options are allowed.
@@ -39,18 +43,9 @@ class Round {
     const lengthMs = options.round * 1000
     const time = options.scheduled?.getTime() ?? wallTime + Math.min(MAX_ALLOWANCE_MS, lengthMs / 10)
     this.start = time - time % lengthMs
-    this.end = this.start + lengthMs
+    this.markSeconds = Math.min(options.round + MARK_AFTER_ROUND_SECONDS, MAX_MARK_SECONDS)
     this.key = `${name}@${new Date(this.start).toISOString().replace('.000Z', 'Z')}`
   }
-}
-
-/**
- * Returns the limit, in seconds, of a lead that is to last until the end of a round.
- * @param {number} end
- * @param {number} wallTime
- */
-function limitUntil(end, wallTime) {
-  return Math.min(Math.max((end - wallTime) / 1000, 1), MAX_LIMIT_SECONDS)
 }
 
 /** @param {OnceOptions} options */
@@ -93,4 +88,4 @@ function checkType(option, value, type) {
   throw new TypeError(`the option ${option} is a ${type}, not of type ${typeof value}`)
 }
 
-module.exports = { Round, limitUntil }
+module.exports = { Round }

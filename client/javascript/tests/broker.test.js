@@ -287,6 +287,24 @@ test('a standby that is refused early asks once in 100 ms, until its wait ends',
   assert(heard.refusal instanceof Timeout, heard.refusal)
 })
 
+test('a mark without an answer fails after 5 s, or when the client has closed, and leaves nothing behind', () => {
+  for (const end of [world => world.idle(1), world => world.broker.acquires.giveUpAll()]) {
+    const world = new World()
+    const { lead } = world.lead({ waitMs: 0 })
+    world.reply(world.a, 'A', { owner: world.expect('D').owner, token: 7n })
+    const errors = []
+    lead.forget(world.now)
+    lead.mark(360_000, world.now, error => errors.push(error.name))
+    assert.equal(world.expect('X').wait, 360_000)
+    world.idle(4999)
+    assert.deepEqual([errors, world.broker.isSettled], [[], false])
+    end(world)
+    world.idle(1)
+    assert.deepEqual([errors, world.broker.isSettled], [['Busy'], true])
+    assert.deepEqual([world.broker.leads.size, world.broker.releases.holdsAny(world.now)], [0, false])
+  }
+})
+
 test('a standby leads only after it has extended a short lease, even if its wait has ended', () => {
   for (const [answer, leads] of [['A', true], ['T', false], ['', false]]) {
     const world = new World()

@@ -1,10 +1,8 @@
 // The shared vectors of `once`, and what is special to it in JavaScript. The shared suite has the rest.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Invalid, Locks, MemoryLocks, Misconfigured } from 'ticketing-locks'
-import { runOnce } from '../lib/once.cjs'
-import { limitUntil } from '../lib/round.cjs'
+import { Claim } from '../lib/claim.cjs'
 import { readJson } from './rig.js'
 import { ALL, REAL, address, on, open, rivalOf } from './transports.js'
 
@@ -43,12 +41,6 @@ describe('the shared vectors', () => {
       else await assert.rejects(result, Invalid, JSON.stringify([name, options]))
     }
   })
-
-  test('limits', () => {
-    for (const { round_ms, start_ms, now_ms, limit_ms } of vectors.limits) {
-      assert.equal(limitUntil(start_ms + round_ms, now_ms), limit_ms / 1000)
-    }
-  })
 })
 
 test('a wrong type or an unknown option is a TypeError that says what to do', async () => {
@@ -66,14 +58,29 @@ test('a wrong type or an unknown option is a TypeError that says what to do', as
 
 // Starting a process blocks the event loop. Too many at a time would use up the patience of a call on a busy machine.
 describe('once', { concurrency: 6 }, () => {
-  on(ALL, 'the lead ends with the round, and is not reported', async ({ transport, key }) => {
+  on(ALL, 'a call that is cancelled during its job marks the round', async ({ transport, key }) => {
+    const locks = open(transport)
+    const stop = new AbortController()
+    assert(await locks.once(key, { ...FIRST, signal: stop.signal }, () => stop.abort()))
+    await assert.rejects(rivalOf(locks).acquire(firstKey(key), { wait: 0 }), error => error.left > 250)
+  })
+
+  on(ALL, 'the longest mark lasts, and does not keep the program running', async ({ run }) => {
+    const output = await run(`
+      const client = transport === 'memory' ? new (await import('ticketing-locks')).MemoryLocks() : locks
+      const once = () => client.once(key, { round: 366 * 86400, scheduled: new Date(0) }, () => {})
+      console.log(await once())
+      await new Promise(resolve => setTimeout(resolve, 50))
+      console.log(await once())`)
+    assert.equal(output, 'true\nfalse')
+  })
+
+  on(REAL, 'close waits for a mark that is under way', async ({ key }) => {
     const warnings = []
     const logger = { debug() {}, info() {}, warn: line => warnings.push(line) }
-    const locks = transport === 'memory' ? open(transport) : new Locks({ addrs: address, logger })
-    assert(await locks.once(key, { round: 1, scheduled: new Date(0) }, async run => {
-      await rivalOf(locks).request(`${key}@1970-01-01T00:00:00Z#lead.1`, { wait: 20 }, () => sleep(300))
-      assert(!run.signal.aborted)
-    }))
+    const locks = new Locks({ addrs: address, logger })
+    assert(await locks.once(key, FIRST, () => void setImmediate(() => locks.close())))
+    await assert.rejects(rivalOf(locks).acquire(firstKey(key), { wait: 0 }), error => error.left > 250)
     assert.deepEqual(warnings, [])
   })
 
@@ -100,15 +107,14 @@ describe('once', { concurrency: 6 }, () => {
   })
 })
 
-test('a cancellation just before the job gives the round back', async () => {
+test('a cancellation just before the job gives the round back', async t => {
+  const locks = new MemoryLocks()
   const stop = new AbortController()
-  const events = []
-  async function take({ isLead }) {
-    if (isLead) stop.abort()
-    const record = event => async () => { events.push(`${event} ${isLead ? 'lead' : 'lock'}`) }
-    return { token: 1n, left: 50, release: record('release'), leaveToLease: record('leave') }
-  }
-  const call = runOnce('k', { ...FIRST, signal: stop.signal }, never, { take, throwIfClosed: nothing })
-  await assert.rejects(call, { name: 'AbortError' })
-  assert.deepEqual(events, ['leave lock', 'release lead', 'release lock'])
+  const { granted } = Claim.prototype
+  t.mock.method(Claim.prototype, 'granted', function (...grant) {
+    granted.apply(this, grant)
+    stop.abort()
+  })
+  await assert.rejects(locks.once('k', { ...FIRST, signal: stop.signal }, never), { name: 'AbortError' })
+  assert(await locks.once('k', FIRST, nothing))
 })

@@ -79,6 +79,14 @@ class Acquires {
     }
   }
 
+  /** Fails the calls that are still open when the client has closed. They ask for marks. */
+  giveUpAll() {
+    const sent = this.#attempts.values().map(attempt => attempt.call)
+    for (const call of [...this.#unsent, ...sent]) {
+      if (call && !call.isOver) this.#finish(call, new Busy(`${call.terms.key}: the client is closed`))
+    }
+  }
+
   /**
    * Encodes the acquires that are due. Waiters for one key leave in the order of their calls.
    * @param {Session} route

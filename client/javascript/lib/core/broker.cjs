@@ -60,7 +60,10 @@ class Broker {
   get needsConnection() { return !this.routing.route && !(this.acquires.isIdle && this.releases.isIdle) }
 
   /** Every request has been answered, so closing the connections leaves nothing behind at a server. */
-  get isSettled() { return this.releases.isIdle && this.routing.sessions.every(session => session.inFlight === 0) }
+  get isSettled() {
+    const { acquires, releases, routing } = this
+    return acquires.isIdle && releases.isIdle && routing.sessions.every(session => session.inFlight === 0)
+  }
 
   /**
    * Takes bytes that a session has read. It does not keep the buffer.

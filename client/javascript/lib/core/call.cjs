@@ -148,7 +148,11 @@ class Attempt {
     session.out.acquire(terms.isLead ? Op.LEAD : Op.ACQUIRE, this, this.key, waitMs, this.leaseMs, ageMs)
   }
 
-  get replyBy() { return this.waitEnds + REPLY_PATIENCE_MS }
+  /** An extension holds nothing, so nobody needs its answer after the end of its call. */
+  get replyBy() {
+    const replyBy = this.waitEnds + REPLY_PATIENCE_MS
+    return this.isExtension && this.call ? Math.min(replyBy, this.call.waitUntil) : replyBy
+  }
 
   /**
    * Returns the grant of an A. Its lease cannot end before the deadline: the node read the request after sentAt, and

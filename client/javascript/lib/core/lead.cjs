@@ -7,6 +7,8 @@ const { Busy, Invalid, Misconfigured, Timeout } = require('../errors.cjs')
 
 /** The longest wait of one request. A deadline is early by a thousandth of the wait, which a short lease must cover. */
 const MAX_STANDBY_WAIT_MS = 600_000
+/** How long the client asks for a mark. */
+const MARK_PATIENCE_MS = 5000
 
 /** Lead is a standby, and then a leader. At most one of its calls is under way. */
 class Lead {
@@ -78,8 +80,37 @@ class Lead {
    * @param {number} now
    */
   leave(now) {
-    if (this.#grant) this.#grant.isLeft = true
+    this.keep()
     this.#stopAsking(now)
+  }
+
+  /** Keeps the end of the program from releasing the lead. */
+  keep() {
+    if (this.#grant) this.#grant.isLeft = true
+  }
+
+  /**
+   * Ends the lead without a release. The broker keeps nothing of it.
+   * @param {number} now
+   */
+  forget(now) {
+    this.#stop('ending', now)
+    if (this.#grant) this.#broker.releases.forget(this.#grant)
+  }
+
+  /**
+   * Asks for the mark of a lead that has been forgotten. The longest lease of the cluster does not apply to a mark.
+   * @param {number} leaseMs
+   * @param {number} now
+   * @param {(error?: Error) => void} done
+   */
+  mark(leaseMs, now, done) {
+    const grant = /** @type {Grant} */ (this.#grant)
+    const terms = { ...this.#terms, waitMs: MARK_PATIENCE_MS, leaseMs, shortestLeaseMs: leaseMs, extends: grant }
+    this.#broker.acquires.start(terms, now, result => {
+      if ('token' in result) done()
+      else done(result instanceof Timeout ? takenAway() : result)
+    })
   }
 
   /** Says why the deadline has not moved on. */

@@ -85,6 +85,9 @@ class Releases {
   /** @param {Grant} grant */
   hold(grant) { this.#held.add(grant) }
 
+  /** @param {Grant} grant is left to its lease */
+  forget(grant) { this.#held.delete(grant) }
+
   /** @param {number} now */
   holdsAny(now) { return this.#held.values().some(grant => now < grant.deadline) }
 
