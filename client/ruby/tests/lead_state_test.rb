@@ -80,6 +80,16 @@ class LeadStateTest < Case
     assert_equal "R", sent_at(9.0)
   end
 
+  def test_mark_without_an_answer_fails_after_five_seconds_and_leaves_nothing_behind
+    lead = stand_by
+    sent_at(0.0)
+    reply("A", 0.0)
+    lead.mark(360, 1.0)
+    assert_equal ["X", "", nil], [sent_at(1.0), sent_at(5.9), @observer.failure]
+    assert_equal ["", "the server did not answer"], [sent_at(6.0), @observer.failure.detail]
+    assert_empty @broker.send(:listeners)
+  end
+
   def test_obstacle_is_known_before_the_deadline
     lead = stand_by
     sent_at(0.0)

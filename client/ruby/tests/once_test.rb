@@ -37,6 +37,17 @@ module OnceSteps
     assert(rival.once(key, **ROUND) { nil })
   end
 
+  def test_killed_job_is_marked
+    Thread.new { locks.once(key, **ROUND) { Thread.exit } }.join
+    assert_marked
+  end
+
+  def test_exception_after_the_job_leaves_the_mark_to_be_asked_for
+    cancel = TracePoint.new(:call) { |point| raise Interrupt if point.method_id == :mark_round }
+    assert_raises(Interrupt) { cancel.enable { locks.once(key, release_on_failure: true, **ROUND) { nil } } }
+    assert_marked
+  end
+
   def test_break_is_no_failure
     locks.once(key, release_on_failure: true, **ROUND) do
       Timeout.timeout(0.01) { sleep }
@@ -51,6 +62,10 @@ module OnceSteps
   end
 
   private
+
+  def assert_marked
+    eventually { assert_raises(Ticketing::Timeout) { rival.lock("#{key}@2100-01-01T00:00:00Z", wait: 0) }.left > 250 }
+  end
 
   # Lets a timeout strike inside the job, and not before it.
   def time_out(&work)
@@ -81,11 +96,15 @@ class OnceRulesTest < Case
     end
   end
 
-  def test_limits
-    VECTORS.fetch("limits").each do |row|
-      schedule = Schedule.new("job", round: row["round_ms"] / 1000.0, window: nil, scheduled: nil)
-      assert_equal row["limit_ms"], (schedule.round_limit(time_of(row["start_ms"]), row["now_ms"]) * 1000).round
-    end
+  def test_mark_needs_no_thread_and_ends_in_time
+    before = Thread.list
+    assert(locks.once(key, round: 60, scheduled: Time.at(0)) { nil })
+    (Thread.list - before).each { |thread| assert thread.join(PATIENCE) }
+    refute(locks.once(key, round: 60, scheduled: Time.at(0)) { nil })
+    (Thread.list - before).each { |thread| assert thread.join(PATIENCE) }
+    mark = locks.instance_variable_get(:@transport).instance_variable_get(:@queues).values.flatten.first
+    mark.due_at -= 360
+    assert(locks.once(key, round: 60, scheduled: Time.at(0)) { nil })
   end
 
   def test_arguments

@@ -7,12 +7,10 @@ module Ticketing
     PAUSE = 0.025 # seconds between two attempts
 
     # +consequence+ says what it means to the program if the contest has no result.
-    def initialize(leads:, patience:, consequence:)
-      @leads = leads
+    def initialize(patience:, consequence:)
       @give_up_at = Ticketing.now + patience
       @consequence = consequence
-      @in_doubt = false # The holder may be an earlier attempt of this contest.
-      @unknown = nil
+      @unknown = nil # After a lost answer, the holder may be an earlier attempt of this contest.
     end
 
     # Calls the block for each attempt. Returns the block's lock, or nil if another client holds the key. Raises Busy
@@ -24,7 +22,7 @@ module Ticketing
     rescue Timeout, Busy, Unknown => e
       return if proves_holder?(e)
 
-      note_doubt(e)
+      @unknown = e if e.is_a?(Unknown)
       sleep PAUSE
       retry if Ticketing.now <= @give_up_at
       give_up(e)
@@ -33,13 +31,7 @@ module Ticketing
     private
 
     def proves_holder?(refusal)
-      refusal.is_a?(Timeout) && !@in_doubt && refusal.left.positive?
-    end
-
-    # An attempt for a lead that ends as busy may have been granted the key too late, and failed to release it.
-    def note_doubt(refusal)
-      @unknown = refusal if refusal.is_a?(Unknown)
-      @in_doubt = true if refusal.is_a?(Unknown) || (@leads && refusal.is_a?(Busy))
+      refusal.is_a?(Timeout) && !@unknown && refusal.left.positive?
     end
 
     def give_up(refusal)

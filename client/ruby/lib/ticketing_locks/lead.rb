@@ -18,7 +18,7 @@ module Ticketing
     end
 
     def report_end
-      return if %w[closed forked].include?(@outcome) || @left_to_lease || (request.of_round && at_limit?)
+      return if %w[closed forked].include?(@outcome) || @left_to_lease
 
       @transport.log.warn("#{Ticketing.escape(key)}: #{reason_of_end}")
     end

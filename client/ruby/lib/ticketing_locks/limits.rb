@@ -4,7 +4,6 @@ module Ticketing
   # The limits of a request, in bytes and seconds.
   module Limits
     MAX_KEY_BYTES = 128
-    MAX_LEAD_NAME_BYTES = 121
     PLAIN_KEY = /\A[!-~]{1,#{MAX_KEY_BYTES}}\z/
     MAX_WAIT = 3600
     MIN_LEASE = 1
@@ -19,7 +18,7 @@ module Ticketing
       def check(request)
         return if plain_lock?(request)
 
-        check_key(request.key, request.leads && !request.of_round ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES)
+        check_key(request.key, MAX_KEY_BYTES)
         check_wait(request.wait, request.leads)
         check_lease(request.lease, request.leads)
         return if request.limit.nil? || within?(request.limit, MIN_LIMIT, MAX_LIMIT)

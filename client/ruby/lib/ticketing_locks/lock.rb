@@ -142,7 +142,7 @@ module Ticketing
       give_back if @abandoned
     end
 
-    # Takes the confirmation of the release. It needs no monitor, because the lock is over already.
+    # Takes the confirmation of the release, or of a mark. It needs no monitor, because the lock is over already.
     def released # :nodoc:
       @outcome ||= "released"
       @finished.close
@@ -173,11 +173,6 @@ module Ticketing
 
       end_at_deadline
       nil
-    end
-
-    # Returns whether the lock has ended for another reason than its lease.
-    def cut_short? # :nodoc:
-      left.zero? && @outcome != "ended"
     end
 
     # Returns whether somebody may sleep until the transport's thread has an answer about this lock.
@@ -277,7 +272,7 @@ module Ticketing
     end
 
     def lease_too_long?
-      return false if request.leads || request.of_round
+      return false if request.leads
 
       request.lease > 1 && @detail.b.include?("invalid_lease: ")
     end

@@ -57,9 +57,12 @@ module Ticketing
 
     # Runs a scheduled job on one instance of many. It yields a Run unless another instance has the current +round+,
     # which is whole seconds from 1 s to 366 days. It returns whether the job ran here. If it raises Busy or Unknown,
-    # perhaps no instance has run the job.
+    # perhaps no instance has run the job. +name+ has at most 107 bytes.
     #
-    # +window+:: how long the round stays taken if this process ends: 1 to 250 seconds, by default 50
+    # When the job has ended, the servers mark the round as done, so later calls skip it even after this process has
+    # exited. If that fails within 5 s, the logger gets a warning.
+    #
+    # +window+:: how long the round stays taken if this process dies in the job: 1 to 250 seconds, by default 50
     # +no_overlap+:: skips the round if an earlier run has not finished
     # +release_on_failure+:: lets the next call in this round run the job again if the block raises or is cancelled
     # +scheduled+:: a Time that selects the round in place of the clock
@@ -72,9 +75,9 @@ module Ticketing
       window = seconds_of(:window, window) unless window.nil?
       schedule = Schedule.new(text_of(name), round: seconds_of(:round, round), window: window, scheduled: scheduled)
       options = { no_overlap: no_overlap, release_on_failure: release_on_failure }
-      call = Once.new(schedule, @log, **options) do |request, locks|
-        locks << (request.leads ? Lead : Lock).new(self, request, @monitor)
-        hold(locks.last)
+      call = Once.new(schedule, @log, **options) do |kind, request, leads|
+        leads << kind.new(self, request, @monitor)
+        hold(leads.last)
       end
       call.run(&job)
     end

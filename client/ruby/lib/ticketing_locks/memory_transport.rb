@@ -1,14 +1,15 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The queues of a MemoryLocks. While any queue has an entry, one thread ends the waits and the leases that are over.
+  # The queues of a MemoryLocks. While anybody holds a key or waits, one thread ends the waits and the leases that are
+  # over. A mark needs no thread, because the next request for its key looks at its end.
   class MemoryTransport < Transport
     TICK = 0.01 # seconds
 
-    # A waiter, or with a +limit_at+, the holder. +due_at+ is the end of its wait or of its lease.
+    # A waiter, or with a +limit_at+, the holder or a mark. +due_at+ is the end of its wait or of its lease.
     class Entry
       attr_reader :request, :place
-      attr_accessor :due_at, :limit_at, :left_to_lease
+      attr_accessor :due_at, :limit_at, :left_to_lease, :marked
 
       def initialize(request)
         @request = request
@@ -32,6 +33,7 @@ module Ticketing
 
     def ask(lock, request)
       Limits.check(request)
+      expire_mark(request.key)
       entry = Entry.new(request)
       lock.asked(self, entry)
       @locks[entry] = lock
@@ -60,7 +62,17 @@ module Ticketing
       entry.left_to_lease = true
     end
 
+    def mark(entry, seconds)
+      return false if @over || Ticketing.now >= entry.due_at
+
+      entry.marked = entry.left_to_lease = true
+      entry.due_at = Ticketing.now + seconds
+      @locks.delete(entry)&.released
+      true
+    end
+
     def end_lease(key)
+      expire_mark(key)
       holder = @queues[key.b]&.first
       remove(holder, "ended") if holder
       !holder.nil?
@@ -72,6 +84,11 @@ module Ticketing
 
     private
 
+    def expire_mark(key)
+      holder = @queues[key.b]&.first
+      advance(holder, Ticketing.now) if holder&.marked
+    end
+
     def keep_time
       sleep TICK while Thread.handle_interrupt(DEFER_INTERRUPTS) { @monitor.synchronize { tick } }
     end
@@ -79,7 +96,7 @@ module Ticketing
     # Returns whether the timer is still needed.
     def tick
       @queues.values.flatten.each { |entry| advance(entry, Ticketing.now) } unless @over
-      @timer = nil if @queues.empty? && !@over
+      @timer = nil if @locks.empty? && !@over
       !@timer.nil? && !@over
     end
 

@@ -2,6 +2,7 @@
 
 require_relative "schedule"
 require_relative "contest"
+require_relative "round_lead"
 require_relative "thrown_timeouts"
 
 module Ticketing
@@ -38,10 +39,9 @@ module Ticketing
   class Once
     DEFAULT_WINDOW = 50
     LEAD_LEASE = 30
-    ROUND_LEAD_SUFFIX = "#lead.1" # The round key itself is taken by the lock of step 1.
 
-    # The block takes a Request and a list. It appends the Lock to the list before it asks for it, so that no exception
-    # can come between the grant and the duty to release it. It returns the Lock when it is granted.
+    # The block takes a class of Lead, a Request and a list. It appends the lead to the list before it asks for it, so
+    # that no exception can come between the grant and the duty to release it. It returns the lead when it is granted.
     def initialize(schedule, log, no_overlap:, release_on_failure:, &take)
       @schedule = schedule
       @log = log
@@ -54,43 +54,44 @@ module Ticketing
       @patience = (schedule.window || DEFAULT_WINDOW) / 4.0
       @consequence = "the job #{Ticketing.escape(schedule.name)} was not run here, and perhaps on no instance"
       @attempts = [] # of all steps, in their order
-      @keeps_round = false # The grants of steps 1 and 2 outlast the call.
+      @ending = :release # what becomes of the lead of the round: :release, :mark, or :leave it to its lease
     end
 
-    # Returns whether the job ran. If an exception interrupts the releases, the rest of them is sent without waiting.
+    # Returns whether the job ran. If an exception interrupts the releases or the mark, the rest of them is sent without
+    # waiting.
     def run(&job)
       take_steps(&job)
     ensure
-      Thread.handle_interrupt(DEFER_INTERRUPTS) { unwanted.each(&:abandon) }
+      Thread.handle_interrupt(DEFER_INTERRUPTS) do
+        unwanted.each(&:abandon)
+        @round_lead.mark(@schedule.mark_seconds) if @ending == :mark
+      end
     end
 
     private
 
     def take_steps(&job)
-      return false unless lock_round && lead_round
+      return false unless lead_round
 
-      may_run = !@no_overlap || lead_name
-      check_round if may_run
-      keep_round # If an earlier run has not finished, all instances skip this round.
-      if may_run
-        run_job(&job)
-      else
-        @log.warn("the job #{Ticketing.escape(@schedule.name)} was skipped, because an earlier run has not finished")
-        @log.join # A program that cron has started ends now.
+      if @no_overlap && !lead_name
+        skip_round
+        return false
       end
-      may_run
+      keep_round
+      run_job(&job)
+      true
     ensure
       give_back
+      mark_round if @ending == :mark
     end
 
-    def lock_round
+    def lead_round
       window = @schedule.window
-      @round_lock = contest(leads: false) do
-        Request.new(@key, 0.0, window || DEFAULT_WINDOW, window.nil?, false, nil, true)
-      end
-      return false unless @round_lock
+      lease = [window || DEFAULT_WINDOW, Limits::MIN_LEAD_LEASE].max
+      @round_lead = contest(RoundLead, Request.new(@key, 0.0, lease, window.nil?, true))
+      return false unless @round_lead
 
-      @patience = @round_lock.left / 4 unless window # The default may have been cut to the cluster's longest lease.
+      @patience = @round_lead.left / 4 unless window # The default may have been cut to the cluster's longest lease.
       return true if Ticketing.now <= @began + @patience
 
       # The window of another instance may have ended unnoticed meanwhile.
@@ -98,59 +99,55 @@ module Ticketing
                   "quarter of the window"
     end
 
-    def lead_round
-      @round_lead = contest(leads: true) do
-        limit = @schedule.round_limit(@start, wall_millis)
-        Request.new(@key + ROUND_LEAD_SUFFIX, 0.0, LEAD_LEASE, true, true, limit, true)
-      end
-      !@round_lead.nil?
-    end
-
     def lead_name
-      @name_lead = contest(leads: true) { Request.new(@schedule.name, 0.0, LEAD_LEASE, true, true) }
+      @name_lead = contest(Lead, Request.new(@schedule.name, 0.0, LEAD_LEASE, true, true))
       !@name_lead.nil?
     end
 
-    def contest(leads:)
-      Contest.new(leads: leads, patience: @patience, consequence: @consequence).enter { @take.call(yield, @attempts) }
+    def contest(kind, request)
+      Contest.new(patience: @patience, consequence: @consequence).enter { @take.call(kind, request, @attempts) }
+    end
+
+    # An earlier run has not finished, so all instances skip this round.
+    def skip_round
+      @ending = :mark
+      @log.warn("the job #{Ticketing.escape(@schedule.name)} was skipped, because an earlier run has not finished")
+      @log.join # A program that cron has started ends next.
     end
 
     # After a pause of the process, another instance may have run this round.
-    def check_round
-      return if @round_lock.left.positive? || @round_lead.left.positive?
-
-      raise Busy, "#{@consequence}: the window ended before the job could start"
-    end
-
     def keep_round
-      @round_lock.leave_to_lease
-      raise Busy, "#{@consequence}: the Locks were closed, or their thread has ended" if @round_lock.cut_short?
+      return if @round_lead.keep
 
-      @keeps_round = true
+      raise Busy, "#{@consequence}: the lead of the round was lost, or the Locks were closed"
     end
 
     # A job that returns a lazy enumerator has not done its work, so it gives the round back.
     def run_job
       ThrownTimeouts.watch if @release_on_failure
+      run = Run.new(@schedule.name, @start, (@name_lead || @round_lead).token, @name_lead)
       Work.run(method(:finish_job)) do
-        result = yield Run.new(@schedule.name, @start, (@name_lead || @round_lock).token, @name_lead)
-        @keeps_round = false if Enumerator::Lazy === result # rubocop:disable Style/CaseEquality -- for a BasicObject
+        @ending = :mark unless @release_on_failure
+        result = yield run
+        @ending = Enumerator::Lazy === result ? :release : :mark # rubocop:disable Style/CaseEquality -- a BasicObject
         Work.check_finished(@schedule.name, result)
       end
     end
 
+    # The exit of the program kills its threads. Their jobs have neither failed nor finished.
     def finish_job(succeeded)
-      if @release_on_failure && (!succeeded || ThrownTimeouts.under_way?)
-        @keeps_round = false
-      elsif succeeded
+      if !succeeded
+        @ending = :leave if Work.killed? && !Thread.main.alive?
+      elsif !(@release_on_failure && ThrownTimeouts.under_way?)
+        @ending = :mark
         @name_lead&.end_block(true)
       end
     end
 
-    # The last grant goes first. If the lock went before the lead of the round, the next instance could take the lock,
-    # find the lead held, and skip.
+    # The last grant goes first. If the round went before the name, the next instance could take the round, find the
+    # name held, and skip.
     def unwanted
-      kept = @keeps_round ? [@round_lock, @round_lead] : []
+      kept = @ending == :release ? [] : [@round_lead]
       (@attempts - kept).reverse
     end
 
@@ -160,6 +157,11 @@ module Ticketing
       rescue Error
         next # A failed release never replaces the result of the call.
       end
+    end
+
+    def mark_round
+      @round_lead.mark(@schedule.mark_seconds)
+      @round_lead.await_mark
     end
 
     # A test may fake this clock, because no lease depends on it.

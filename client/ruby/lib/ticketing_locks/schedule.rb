@@ -4,10 +4,11 @@ module Ticketing
   # The arguments of Locks#once, and the arithmetic of rounds. docs/internals/protocol-once.md has the rule. Times on
   # the wall clock are milliseconds since 1970.
   class Schedule
-    MAX_NAME_BYTES = 100
+    MAX_NAME_BYTES = 107
     MAX_ALLOWANCE_MILLIS = 1000 # for a timer that fires early
     LATEST_MILLIS = 253_402_300_799_999 # the end of the year 9999
-    MIN_ROUND_LIMIT = 1.0
+    MARK_AFTER_ROUND = 300 # seconds by which a mark is longer than its round, for clocks that differ
+    MAX_MARK = 24 * 24 * 3600 # seconds
     AVERAGE_MONTH = 2_629_746 # seconds; 1.month and 1.year of Rails are multiples of it
 
     # +window+ is nil for the default.
@@ -41,9 +42,8 @@ module Ticketing
       "#{name}@#{start.strftime('%Y-%m-%dT%H:%M:%SZ')}"
     end
 
-    # Returns the limit, in seconds, of the lead that keeps a round taken.
-    def round_limit(start, now_millis)
-      ((Schedule.millis_of(start) + @round_millis - now_millis) / 1000.0).clamp(MIN_ROUND_LIMIT, Limits::MAX_LIMIT.to_f)
+    def mark_seconds
+      [(@round_millis / 1000) + MARK_AFTER_ROUND, MAX_MARK].min
     end
 
     private

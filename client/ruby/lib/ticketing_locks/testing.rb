@@ -10,7 +10,7 @@ module Ticketing
   #   locks = Ticketing::MemoryLocks.new
   #   assert_raises(Ticketing::NotHeld) { locks.lock("order-1234") { locks.end_lease("order-1234") } }
   class MemoryLocks < Locks
-    # Ends the lock or the lead on +key+ as if its lease had run out. The holder's +left+ is 0, its
+    # Ends the lock, the lead or the mark on +key+ as if its lease had run out. The holder's +left+ is 0, its
     # release raises NotHeld, and the next waiter gets its turn. Returns whether anything was held.
     def end_lease(key)
       key = text_of(key)

@@ -9,6 +9,7 @@ module Ticketing
   #   release(id)             gives a grant back; returns false if no answer will come
   #   cancel(id)              withdraws a request
   #   leave(id)               leaves a grant to its lease
+  #   mark(id, seconds)       forgets a lead, and asks for its mark if it lasts; returns false if no answer will come
   #   join                    waits until the transport has stopped; the monitor is not held
   #   shut_down               releases what is held and stops, without waiting for that
   #   release_at_close        has what is held released when this process has ended; the monitor is not held
@@ -86,6 +87,9 @@ module Ticketing
 
     # Sends a request that #ask has only noted. The monitor is not held.
     def send_request(_lock, _id, _request); end
+
+    # Has #shut_down and #release_at_close leave a lead to its lease.
+    def keep(_id); end
 
     # Returns the Failure that says why a lead has not been extended, or nil.
     def overdue(_id) = nil

@@ -52,6 +52,14 @@ module Ticketing
         order { |now| hold.leave_to_lease(now) }
       end
 
+      def keep(hold)
+        order { hold.keep }
+      end
+
+      def mark(hold, seconds)
+        order { |now| hold.mark(seconds, now) }
+      end
+
       def overdue(hold) = hold.overdue
 
       def wait_for(gate)

@@ -58,6 +58,11 @@ module Ticketing
         release
       end
 
+      # Leaves a grant to its lease, and keeps nothing of it.
+      def forget(grant)
+        @held.delete(grant)
+      end
+
       # Has all listeners give back what they have asked for.
       def close(now)
         listeners.each { |listener| listener.close(now) }

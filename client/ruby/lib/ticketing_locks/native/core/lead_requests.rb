@@ -40,5 +40,15 @@ module Ticketing
         route.output << Wire.extension(key, owner, lease_millis, extends.owner)
       end
     end
+
+    # An extension that turns its lead into a mark. Its caller waits, so even its last attempt ends at +give_up_at+.
+    class Mark < Extension
+      PATIENCE = 5.0
+
+      def send_on(route, owner, now)
+        super
+        @due_at = give_up_at
+      end
+    end
   end
 end

@@ -9,11 +9,13 @@ module Ticketing
     #   standby  nothing, or a short lease          the key, or at once the extension of that lease
     #   leading  the key                            an extension when two thirds of the lease are left
     #   lost     the key, since work may still run  nothing
-    #   ending   nothing: the key is being released nothing
+    #   marking  the key, until its lease ends      a mark
+    #   ending   nothing: the key is given up       nothing
     class LeadState < Hold
       ASK_EVERY = 0.1 # the shortest time from a request that has failed to the next
       MAX_STANDBY_WAIT = 600.0 # in one request, because the margin of a deadline grows with the wait
       TAKEN_AWAY = "its key was released by force, or the server has lost it"
+      OLDER_SERVERS = "marks need servers of 0.16.0: upgrade all servers"
       NOT_EXTENDED = Failure.new("busy", "not granted: the grant ended before it was extended, and was given back")
 
       # While an extension is outstanding, this is the Failure with which the deadline would end the lead. It is for a
@@ -25,6 +27,7 @@ module Ticketing
         @phase = :standby
         @began = @pending = @overdue = @last_refusal = nil # +@pending+ is the request that is under way.
         @ask_at = @deadline = @limit_at = NEVER
+        @kept = false
       end
 
       def start(now, owner = nil)
@@ -40,7 +43,7 @@ module Ticketing
       end
 
       def release(now)
-        return if @phase == :ending
+        return if given_up?
 
         check_deadline(now)
         stop_asking(:ending, now)
@@ -54,8 +57,28 @@ module Ticketing
         withdraw(now)
       end
 
+      # Has #close and the exit leave the lead to its lease. Until then it is still extended.
+      def keep
+        @kept = true
+      end
+
+      # Ends the lead without a release, and asks for a mark unless the lead is lost. A second call has no effect.
+      def mark(seconds, now)
+        catch_up(now)
+        check_deadline(now)
+        return if given_up?
+        return forget(now) if @phase == :lost
+
+        stop_asking(:marking, now)
+        @pending = Mark.new(self, @acquire, seconds, now + Mark::PATIENCE, now)
+        @broker.acquire(@pending, now)
+        @broker.wake_by(@pending.give_up_at)
+      end
+
+      # A mark that is under way still gets its answer.
       def close(now)
-        return if @left_to_lease
+        return if @left_to_lease || @phase == :marking
+        return forget(now) if @kept
 
         @phase == :standby ? cancel(now) : release(now)
       end
@@ -64,10 +87,10 @@ module Ticketing
       def stop_at_exit(now)
         catch_up(now)
         cancel(now)
-        return if @left_to_lease || @phase == :ending
+        return if @left_to_lease || given_up?
 
         leave_to_lease(now)
-        @acquire
+        @acquire unless @kept
       end
 
       # Does what is due, and returns when to call it again.
@@ -85,6 +108,7 @@ module Ticketing
         return unless acquire.equal?(@pending)
 
         @pending = nil
+        return mark_settled(acquire, now) if @phase == :marking
         return granted(acquire, now) unless acquire.failure
 
         @phase == :standby ? standby_refused(acquire, now) : extension_failed(acquire, now)
@@ -101,6 +125,8 @@ module Ticketing
       end
 
       private
+
+      def given_up? = %i[marking ending].include?(@phase)
 
       # A borrower knows of its grant before the broker has told this object.
       def catch_up(now)
@@ -159,6 +185,21 @@ module Ticketing
         when "timeout" then lose(TAKEN_AWAY, now)
         when "invalid" then lose(extension.failure.detail, now)
         else ask_again(extension.asked_at + ASK_EVERY)
+        end
+      end
+
+      def mark_settled(mark, now)
+        forget(now)
+        failure = mark.failure
+        finish(failure && Failure.new("ended", reason_for_missing_mark(failure), failure.cause))
+      end
+
+      def reason_for_missing_mark(failure)
+        case failure.outcome
+        when "timeout" then TAKEN_AWAY
+        when "unknown" then "the server did not answer"
+        when "invalid" then failure.detail.b.include?("invalid_lease") ? OLDER_SERVERS : failure.detail
+        else failure.detail
         end
       end
 
@@ -223,9 +264,15 @@ module Ticketing
         @acquire = nil
       end
 
+      # Leaves the key to its lease, and keeps nothing of it.
+      def forget(now)
+        stop_asking(:ending, now)
+        @broker.forget(@acquire)
+      end
+
       def stop_asking(phase, now)
         @phase = phase
-        @broker.tickers.delete(self) if phase == :ending
+        @broker.tickers.delete(self) if given_up?
         withdraw(now)
       end
 
