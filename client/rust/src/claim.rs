@@ -15,6 +15,7 @@ use std::time::Duration;
 /// How a granted claim has ended.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Outcome {
+    /// The server has confirmed the release, or the mark.
     Released,
     NotHeld,
     Unconfirmed,
@@ -23,10 +24,17 @@ pub enum Outcome {
 /// What a backend has learned about a claim.
 #[derive(Debug, PartialEq)]
 pub enum Event {
-    Granted { token: u64, deadline: Millis },
+    Granted {
+        token: u64,
+        deadline: Millis,
+    },
     Refused(Error),
-    Extended { deadline: Millis },
+    Extended {
+        deadline: Millis,
+    },
     Ended(Outcome),
+    /// The lead of a round has ended without a mark, for this reason.
+    Unmarked(String),
 }
 
 /// What a caller waits for.
@@ -51,6 +59,8 @@ struct State {
     answer: Option<Result<u64, Error>>,
     deadline: Millis,
     outcome: Option<Outcome>,
+    /// The reason of `Event::Unmarked`.
+    why_unmarked: Option<String>,
     /// The caller has dropped or released the claim.
     is_unwanted: bool,
     is_left: bool,
@@ -160,6 +170,10 @@ impl Claim {
                 state.outcome.get_or_insert(outcome);
                 wakeup = state.take_watchers();
             }
+            Event::Unmarked(reason) => {
+                state.outcome = Some(Outcome::NotHeld);
+                state.why_unmarked = Some(reason);
+            }
         }
         Wakeup { thread: state.parked.take(), waker: state.waker.take(), is_unwanted: state.is_unwanted, ..wakeup }
     }
@@ -208,6 +222,18 @@ impl Claim {
         }
     }
 
+    /// Returns the result of a request for a mark. The error is the reason why there is no mark.
+    pub fn mark_outcome(&self) -> Result<(), String> {
+        if self.is_inherited() {
+            return Err("its lead belongs to the parent of this forked process".into());
+        }
+        let state = locked(&self.state);
+        if state.outcome == Some(Outcome::Released) {
+            return Ok(());
+        }
+        Err(state.why_unmarked.clone().unwrap_or_else(|| "its lead has ended".into()))
+    }
+
     pub fn left(&self) -> Duration {
         if self.is_inherited() {
             self.tell_fork();
@@ -229,7 +255,7 @@ impl Claim {
         !self.is_inherited() && locked(&self.state).is_left
     }
 
-    pub fn mark_as_left(&self) {
+    pub fn set_left(&self) {
         locked(&self.state).is_left = true;
     }
 

@@ -53,7 +53,7 @@ impl Locks {
         self.ask(Terms::lock(key, wait, lease), Caller::Awaits)
     }
 
-    /// Becomes the one leader of `name` (1 to 121 bytes), for work of any length. It waits at most for `wait` (zero to
+    /// Becomes the one leader of `name` (1 to 128 bytes), for work of any length. It waits at most for `wait` (zero to
     /// an hour, or [`FOREVER`](crate::FOREVER)). If this program dies, another leads within `lease` (3 s to 250 s).
     ///
     /// A lead is the lock on `name`, which the client extends until it is released or dropped. The work must stop when

@@ -48,7 +48,7 @@ impl MemoryLocks {
         self.locks.clone()
     }
 
-    /// Ends the lock or the lead on `key` as if its lease had expired. Returns whether the key was held.
+    /// Ends the lock, the lead or the mark on `key` as if its lease had expired. Returns whether the key was held.
     pub fn expire(&self, key: &str) -> bool {
         self.memory.change(|table| table.end_holder(key, Outcome::NotHeld))
     }
@@ -145,10 +145,18 @@ impl Backend for Memory {
         });
     }
 
+    fn mark(&self, claim: &Claim, lease: Duration) {
+        self.change(|table| {
+            let Some(holder) = table.entry_of_holder(claim) else { return };
+            holder.is_extended = false;
+            holder.until = clock::now() + millis(lease);
+            table.wakeups.push(claim.hear(Event::Ended(Outcome::Released)));
+        });
+    }
+
     fn leave(&self, claim: &Claim) -> Result<(), Error> {
         self.change(|table| {
-            let holder = table.queues.get_mut(&claim.terms.key).map(|queue| &mut queue[0]);
-            holder.filter(|holder| holder.claim.id == claim.id).ok_or(Error::NotHeld)?.is_extended = false;
+            table.entry_of_holder(claim).ok_or(Error::NotHeld)?.is_extended = false;
             Ok(())
         })
     }
@@ -159,6 +167,12 @@ impl Backend for Memory {
 }
 
 impl Table {
+    /// Returns None unless the claim holds its key.
+    fn entry_of_holder(&mut self, claim: &Claim) -> Option<&mut Entry> {
+        let holder = self.queues.get_mut(&claim.terms.key)?.front_mut()?;
+        (holder.claim.id == claim.id).then_some(holder)
+    }
+
     /// Grants a key to the first in its queue.
     fn grant(&mut self, key: &str) {
         let Some(holder) = self.queues.get_mut(key).and_then(VecDeque::front_mut) else {
@@ -215,7 +229,7 @@ impl Table {
 }
 
 impl Drop for Table {
-    /// Only what was left to its lease, or kept for a round, is still here.
+    /// Only marks, and what was left to its lease, are still here.
     fn drop(&mut self) {
         self.queues.values().flatten().for_each(|entry| entry.claim.hear(Event::Ended(Outcome::NotHeld)).run());
     }

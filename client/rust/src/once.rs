@@ -1,11 +1,12 @@
-//! Runs a scheduled job on one instance, by the steps of protocol-once.md. It is built from locks and leads, so it is
-//! the same on the stand-in.
+//! Runs a scheduled job on one instance, by the steps of protocol-once.md. It is built from leads, so it is the same
+//! on the stand-in.
 
 use crate::backend::Caller;
 use crate::claim::Claim;
 use crate::clock::{self, millis, Millis};
+use crate::native::Closing;
 use crate::round::{OnceOptions, Round};
-use crate::terms::Terms;
+use crate::terms::{Terms, MIN_LEAD_LEASE};
 use crate::waiting::{block_on, sleep, spawn};
 use crate::{Ended, Error, Lock, Locks, FOREVER};
 use std::fmt;
@@ -16,6 +17,8 @@ use std::time::{Duration, SystemTime};
 const DEFAULT_WINDOW: Duration = Duration::from_secs(50);
 const LEAD_LEASE: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
+
+const NOT_MARKED: &str = "the round was not marked as done, so a late call may run the job again";
 
 /// What [`Locks::once`] tells its job.
 #[derive(Clone)]
@@ -64,8 +67,9 @@ impl fmt::Debug for Run {
 impl Locks {
     /// Runs `job` unless another instance has run it in this round. Returns whether the job ran here.
     ///
-    /// Call it from the timer of every instance. `name` has 1 to 100 bytes. The client keeps the round in the
-    /// background until the round ends, so keep the `Locks` alive.
+    /// Call it from the timer of every instance. `name` has 1 to 107 bytes. When the job has ended, the call marks the
+    /// round as done on the servers, so later calls skip it even after this program has exited. If that fails within
+    /// 5 s, the log gets a warning.
     ///
     /// ```
     /// use std::time::Duration;
@@ -106,99 +110,89 @@ impl Locks {
     ) -> Result<bool, E> {
         let round = Round::new(name, &options, SystemTime::now())?;
         let window = options.window.unwrap_or(DEFAULT_WINDOW);
-        let mut call =
-            OnceCall { locks: self, name, options, round, window, held: Held::default(), keeps_round: false };
+        let held = Held {
+            locks: self.clone(),
+            name: name.into(),
+            mark_lease: round.mark_lease,
+            round_lead: None,
+            name_lead: None,
+            keeps_round: false,
+        };
+        let mut call = OnceCall { options, round, window, held };
         let run = match call.take_round().await {
             Ok(Some(run)) => run,
             not_run => {
-                call.finish().await;
+                call.held.finish().await;
                 return Ok(not_run.map(|_| false)?);
             }
         };
 
-        call.keeps_round = !options.release_on_failure;
+        call.held.keeps_round = !options.release_on_failure;
         if let Err(failure) = job(run).await {
-            call.finish().await;
+            call.held.finish().await;
             return Err(failure);
         }
-        call.keeps_round = true;
-        if call.finish().await {
+        call.held.keeps_round = true;
+        if call.held.finish().await {
             return Err(Error::NotHeld.into());
         }
         Ok(true)
     }
 }
 
-struct OnceCall<'a> {
-    locks: &'a Locks,
-    name: &'a str,
+struct OnceCall {
     options: OnceOptions,
     round: Round,
     /// The default becomes shorter if the cluster grants no lease that long.
     window: Duration,
     held: Held,
-    /// The round stays taken when the call ends.
+}
+
+/// The leads that a call has taken, and what it needs to end them. This outlives a call that is dropped.
+struct Held {
+    locks: Locks,
+    name: String,
+    mark_lease: Duration,
+    round_lead: Option<Lock>,
+    name_lead: Option<Lock>,
+    /// The round is to be marked as done, and not given back.
     keeps_round: bool,
 }
 
-/// What the steps have taken.
-#[derive(Default)]
-struct Held {
-    round_lock: Option<Lock>,
-    round_lead: Option<Lock>,
-    name_lead: Option<Lock>,
-}
-
-impl OnceCall<'_> {
-    /// Takes steps 1 to 3. Returns None if the run is skipped.
+impl OnceCall {
+    /// Takes steps 1 and 2. Returns None if the run is skipped.
     async fn take_round(&mut self) -> Result<Option<Run>, Error> {
-        let Some(mut token) = self.lock_round().await? else { return Ok(None) };
-
-        // The lead needs a key of its own, because this client holds the lock on the round key.
-        let lead_key = format!("{}#lead.1", self.round.key);
-        let until_round_ends =
-            || Terms { limit: Some(self.round.limit(SystemTime::now())), is_for_round: true, ..lead_terms(&lead_key) };
-        self.held.round_lead = self.retry(until_round_ends).await?;
-        if self.held.round_lead.is_none() {
-            return Ok(None);
-        }
-
+        let Some(mut token) = self.lead_round().await? else { return Ok(None) };
+        let name = self.held.name.clone();
         if self.options.no_overlap {
-            self.held.name_lead = self.retry(|| lead_terms(self.name)).await?;
-        }
-        if let Some(lock) = &self.held.round_lock {
-            // If the window has already ended, the lead of the round key still protects the round.
-            let _ = lock.leave_to_lease();
-        }
-        match &self.held.name_lead {
-            Some(lead) if lead.left().is_zero() => return Err(self.busy("its lead was lost before it could start")),
-            Some(lead) => token = lead.token(),
-            None if self.options.no_overlap => {
-                self.keeps_round = true; // An earlier run still leads, so all instances are to skip this round.
-                self.locks.warn(format!("the job {} was skipped, because an earlier run has not finished", self.name));
+            let terms = Terms { is_default_lease: true, ..Terms::lead(&name, Duration::ZERO, LEAD_LEASE) };
+            let Some(lead) = self.retry(terms).await? else {
+                self.held.keeps_round = true; // An earlier run still leads, so all instances are to skip this round.
+                self.held.locks.warn(format!("the job {name} was skipped, because an earlier run has not finished"));
                 return Ok(None);
-            }
-            None => {}
+            };
+            token = lead.token();
+            self.held.name_lead = Some(lead);
         }
-        if self.held.round_lock.iter().chain(&self.held.round_lead).all(|lock| lock.left().is_zero()) {
-            // Another instance may have taken the round meanwhile.
-            return Err(self.busy("the window ended before the job could start"));
+        if self.held.round_lead.iter().chain(&self.held.name_lead).any(|lead| lead.left().is_zero()) {
+            // Another instance may have taken the round or the name meanwhile.
+            return Err(self.busy("its lead was lost before it could start"));
         }
         let lead = self.held.name_lead.as_ref().map(|lead| lead.claim.clone());
-        Ok(Some(Run { name: self.name.into(), round: self.round.start, token, lead }))
+        Ok(Some(Run { name, round: self.round.start, token, lead }))
     }
 
-    /// Locks the round key for the window. Returns the fencing token, or None if another client holds the key.
-    async fn lock_round(&mut self) -> Result<Option<u64>, Error> {
+    /// Leads the round key. Returns the fencing token, or None if another client holds the key.
+    async fn lead_round(&mut self) -> Result<Option<u64>, Error> {
         let began = clock::now();
         let is_default_lease = self.options.window.is_none();
-        let terms = Terms::lock(&self.round.key, Duration::ZERO, self.window);
+        let terms = Terms::lead(&self.round.key, Duration::ZERO, self.window.max(MIN_LEAD_LEASE));
         let terms = Terms { is_default_lease, is_for_round: true, ..terms };
-        let Some(lock) = self.retry(|| terms.clone()).await? else { return Ok(None) };
+        let Some(lead) = self.retry(terms).await? else { return Ok(None) };
         if is_default_lease {
-            self.window = lock.left();
+            self.window = lead.left();
         }
-        let token = self.held.round_lock.insert(lock).token();
+        let token = self.held.round_lead.insert(lead).token();
         if clock::now() - began > self.patience() {
             // The window of another instance may have ended unnoticed in the meantime.
             return Err(self.busy("the round was not granted within a quarter of the window"));
@@ -208,26 +202,17 @@ impl OnceCall<'_> {
 
     /// Repeats the attempt of one step until it is granted, or the patience is over. Returns None if a refusal proves
     /// that another client holds the key.
-    async fn retry(&self, next_terms: impl Fn() -> Terms) -> Result<Option<Lock>, Error> {
+    async fn retry(&self, terms: Terms) -> Result<Option<Lock>, Error> {
         let give_up_at = clock::now() + self.patience();
-        // In doubt, the holder may be an earlier attempt of this call. A skip could then mean that no job runs.
-        let mut is_in_doubt = false;
+        // After a lost answer, the holder may be an earlier attempt of this call. A skip could mean that no job runs.
         let mut lost_answer = None;
         loop {
-            let terms = next_terms();
-            let is_lead = terms.is_lead;
-            let reason = match self.locks.ask(terms, Caller::Awaits).await {
+            let reason = match self.held.locks.ask(terms.clone(), Caller::Awaits).await {
                 Ok(lock) => return Ok(Some(lock)),
-                Err(Error::Timeout(left)) if !left.is_zero() && !is_in_doubt => return Ok(None),
+                Err(Error::Timeout(left)) if !left.is_zero() && lost_answer.is_none() => return Ok(None),
                 Err(Error::Timeout(_)) => "its key is held, but perhaps not by another instance".into(),
-                Err(error @ Error::Unknown(_)) => {
-                    is_in_doubt = true;
-                    lost_answer.insert(error).to_string()
-                }
-                Err(error @ Error::Busy(_)) if !error.is_misconfigured() => {
-                    is_in_doubt |= is_lead;
-                    error.to_string()
-                }
+                Err(error @ Error::Unknown(_)) => lost_answer.insert(error).to_string(),
+                Err(error @ Error::Busy(_)) if !error.is_misconfigured() => error.to_string(),
                 Err(error) => return Err(error),
             };
             sleep(RETRY_PAUSE).await?;
@@ -243,45 +228,56 @@ impl OnceCall<'_> {
     }
 
     fn busy(&self, reason: &str) -> Error {
-        let name = crate::text::escape(self.name);
+        let name = crate::text::escape(&self.held.name);
         Error::Busy(format!("{name}: the job was not run here, and perhaps on no instance: {reason}"))
     }
+}
 
-    /// Releases what is not to be kept. Returns whether the lead of the name had been lost.
+impl Drop for OnceCall {
+    /// After a panic or a cancellation, this has a thread finish the call, so that the task is not blocked.
+    fn drop(&mut self) {
+        let Some(round_lead) = self.held.round_lead.take() else { return };
+        if self.held.keeps_round {
+            let _ = round_lead.leave_to_lease(); // The round must stay taken even if no thread can be started.
+        }
+        let mut held = Held {
+            locks: self.held.locks.clone(),
+            name: self.held.name.clone(),
+            round_lead: Some(round_lead),
+            name_lead: self.held.name_lead.take(),
+            ..self.held
+        };
+        let closing = Closing::begin();
+        let _ = spawn("ticketing-once", move || {
+            block_on(held.finish());
+            drop(held);
+            drop(closing);
+        });
+    }
+}
+
+impl Held {
+    /// Marks the round or gives it back. Returns whether the lead of the name had been lost. If the future is dropped,
+    /// another call goes on from the same point.
     ///
-    /// The lead of the round goes before its lock. Otherwise the next instance could lock the key, find the lead still
-    /// held, and skip the run. What cannot be released ends with its lease.
+    /// The name is released first. Otherwise the next instance could take the round, find the name still held, and
+    /// skip the run. What cannot be released ends with its lease.
     async fn finish(&mut self) -> bool {
         let mut was_lost = false;
-        if let Some(lead) = self.held.name_lead.take() {
-            was_lost = lead.release_async().await == Err(Error::NotHeld);
+        if let Some(lead) = &self.name_lead {
+            was_lost = lead.release_in_place().await == Err(Error::NotHeld);
         }
+        self.name_lead = None;
+
+        let Some(lead) = &self.round_lead else { return was_lost };
         if !self.keeps_round {
-            for slot in [&mut self.held.round_lead, &mut self.held.round_lock] {
-                if let Some(lock) = slot.take() {
-                    let _ = lock.release_async().await;
-                }
-            }
+            let _ = lead.release_in_place().await;
+        } else if let Err(reason) = lead.mark(self.mark_lease).await {
+            self.locks.warn(format!("{}: {NOT_MARKED}: {reason}", self.name));
         }
+        self.round_lead = None;
         was_lost
     }
-}
-
-impl Drop for OnceCall<'_> {
-    /// Keeps the round. Or, after a panic or a cancellation, does the work of `finish` without blocking the task.
-    fn drop(&mut self) {
-        let Held { round_lock, round_lead, name_lead } = std::mem::take(&mut self.held);
-        if self.keeps_round {
-            round_lead.into_iter().for_each(Lock::detach);
-        } else if round_lock.is_some() {
-            let locks = [name_lead, round_lead, round_lock];
-            let _ = spawn("ticketing-once", || locks.into_iter().flatten().for_each(|lock| drop(lock.release())));
-        }
-    }
-}
-
-fn lead_terms(name: &str) -> Terms {
-    Terms { is_default_lease: true, ..Terms::lead(name, Duration::ZERO, LEAD_LEASE) }
 }
 
 #[cfg(test)]
@@ -290,31 +286,22 @@ mod tests {
     use crate::backend::Backend;
     use crate::claim::{Event, Outcome};
     use crate::client::Client;
-    use std::sync::Mutex;
 
-    /// Each lead has ended when the program reads its grant, as after a pause. For the job "late", so has the lock of
-    /// the round by then.
-    #[derive(Default)]
-    struct Paused {
-        round_lock: Mutex<Option<Arc<Claim>>>,
-    }
+    /// Each lead has ended when the program reads its grant, as after a pause.
+    struct Paused;
 
     impl Backend for Paused {
         fn start(&self, claim: &Arc<Claim>, _: Caller) -> Result<(), Error> {
-            let mut round_lock = self.round_lock.lock().unwrap();
-            let mut deadline = clock::now();
-            if !claim.terms.is_lead {
-                deadline += millis(claim.terms.lease);
-                *round_lock = Some(claim.clone());
-            } else if claim.terms.key.starts_with("late") {
-                round_lock.take().unwrap().hear(Event::Ended(Outcome::NotHeld)).run();
-            }
-            claim.hear(Event::Granted { token: 7, deadline }).run();
+            claim.hear(Event::Granted { token: 7, deadline: clock::now() }).run();
             Ok(())
         }
 
         fn give_back(&self, claim: &Claim, _: bool, _: Caller) {
             claim.hear(Event::Ended(Outcome::Released)).run();
+        }
+
+        fn mark(&self, _: &Claim, _: Duration) {
+            unreachable!("no job has run");
         }
 
         fn leave(&self, _: &Claim) -> Result<(), Error> {
@@ -327,11 +314,10 @@ mod tests {
     }
 
     #[test]
-    fn a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too() {
-        let locks = Locks::from_client(Client::with_backend(Arc::new(Paused::default()), |_| unreachable!()));
-        let options = OnceOptions::new(Duration::from_secs(60));
-        assert_eq!(locks.once("job", options, |_| Ok::<(), Error>(())), Ok(true));
-        let error = locks.once("late", options, |_| Ok::<(), Error>(())).unwrap_err();
-        assert!(error.to_string().contains("the window ended"), "{error}");
+    fn a_job_does_not_start_after_the_lead_of_its_round() {
+        let locks = Locks::from_client(Client::with_backend(Arc::new(Paused), |_| unreachable!()));
+        let options = OnceOptions::new(Duration::from_secs(60)).window(Duration::from_secs(200));
+        let result = locks.once("job", options, |_| Ok::<(), Error>(()));
+        assert!(matches!(&result, Err(Error::Busy(reason)) if reason.contains("its lead was lost")), "{result:?}");
     }
 }

@@ -4,8 +4,10 @@ use crate::terms::{check_key, MAX_LEASE, MAX_LIMIT};
 use crate::Error;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-const MAX_NAME_BYTES: usize = 100;
+const MAX_NAME_BYTES: usize = 107;
 const SECOND: Duration = Duration::from_secs(1);
+const MARK_BEYOND_ROUND: Duration = Duration::from_mins(5);
+const MAX_MARK: Duration = Duration::from_hours(24 * 24);
 const START_OF_YEAR_10000: Duration = Duration::from_secs(253_402_300_800);
 
 /// Says how often [`Locks::once`](crate::Locks::once) may run a job.
@@ -21,13 +23,14 @@ pub struct OnceOptions {
 
 impl OnceOptions {
     /// Calls in one `round` are the same run: whole seconds, from 1 s to 366 days. Rounds count from the start of
-    /// 1970 in UTC, so a round of 15 minutes is a quarter of an hour on the clock.
+    /// 1970 in UTC, so a round of 15 minutes is a quarter of an hour on the clock. A round that is done stays so for
+    /// its length plus 5 minutes, but for at most 24 days.
     pub fn new(round: Duration) -> OnceOptions {
         OnceOptions { round, scheduled: None, window: None, no_overlap: false, release_on_failure: false }
     }
 
-    /// Sets how long the round stays taken even if this program exits: 1 s to 250 s. The default is 50 s, cut to the
-    /// longest lease of the cluster.
+    /// Sets how long the round stays taken if this program dies in the job: 1 s to 250 s. The default is 50 s, cut to
+    /// the longest lease of the cluster.
     pub fn window(self, window: Duration) -> OnceOptions {
         OnceOptions { window: Some(window), ..self }
     }
@@ -51,8 +54,9 @@ impl OnceOptions {
 /// One interval of a job.
 pub struct Round {
     pub start: SystemTime,
-    end: SystemTime,
     pub key: String,
+    /// How long the mark of this round lasts. It is longer than the round, because clocks differ.
+    pub mark_lease: Duration,
 }
 
 impl Round {
@@ -73,12 +77,8 @@ impl Round {
         };
         let seconds = since_1970.as_secs() - since_1970.as_secs() % length.as_secs();
         let start = UNIX_EPOCH + Duration::from_secs(seconds);
-        Ok(Round { start, end: start + length, key: format!("{name}@{}", format_utc(seconds)) })
-    }
-
-    /// Returns the limit of a lead that is to last until the end of the round.
-    pub fn limit(&self, now: SystemTime) -> Duration {
-        self.end.duration_since(now).unwrap_or_default().clamp(SECOND, MAX_LIMIT)
+        let mark_lease = MAX_MARK.min(length + MARK_BEYOND_ROUND);
+        Ok(Round { start, key: format!("{name}@{}", format_utc(seconds)), mark_lease })
     }
 }
 
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_and_limits() {
+    fn keys() {
         for case in cases(FILE, "keys") {
             let (options, at) = (OnceOptions::new(span(&case, "round_ms")), time(&case, "time_ms"));
             let round = match case["scheduled"] == true {
@@ -134,11 +134,6 @@ mod tests {
             };
             let round = round.unwrap();
             assert_eq!((round.key.as_str(), round.start), (text(&case, "key"), time(&case, "start_ms")));
-        }
-        for case in cases(FILE, "limits") {
-            let start = time(&case, "start_ms");
-            let round = Round { start, end: start + span(&case, "round_ms"), key: String::new() };
-            assert_eq!(round.limit(time(&case, "now_ms")), span(&case, "limit_ms"), "{case}");
         }
     }
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub const MAX_WAIT: Duration = Duration::from_secs(3600);
+pub const MIN_LEAD_LEASE: Duration = Duration::from_secs(3);
 pub const MAX_LEASE: Duration = Duration::from_secs(250);
 pub const MAX_LIMIT: Duration = Duration::from_secs(366 * 24 * 3600);
 
 const MAX_KEY_BYTES: usize = 128;
-const MAX_LEAD_NAME_BYTES: usize = 121;
 
 #[derive(Clone)]
 pub struct Terms {
@@ -23,7 +23,7 @@ pub struct Terms {
     pub limit: Option<Duration>,
     /// The lease is cut to the longest one that the cluster grants.
     pub is_default_lease: bool,
-    /// `once` asks for this, to keep its round. Reaching its limit is no reason for a warning.
+    /// This is the lead of a round of `once`. Its loss gets no warning of its own.
     pub is_for_round: bool,
 }
 
@@ -42,12 +42,15 @@ impl Terms {
     }
 
     pub fn shortest_lease(&self) -> Duration {
-        Duration::from_secs(if self.is_lead { 3 } else { 1 })
+        if self.is_lead {
+            MIN_LEAD_LEASE
+        } else {
+            Duration::from_secs(1)
+        }
     }
 
     pub fn check(&self) -> Result<(), Error> {
-        let is_lead_name = self.is_lead && !self.is_for_round;
-        check_key(&self.key, if is_lead_name { MAX_LEAD_NAME_BYTES } else { MAX_KEY_BYTES })?;
+        check_key(&self.key, MAX_KEY_BYTES)?;
         match self.limit {
             Some(limit) if limit < Duration::from_millis(1) || limit > MAX_LIMIT => {
                 Err(Error::Invalid(format!("a limit of {limit:?}: want 1 ms to 366 days")))
@@ -73,7 +76,7 @@ impl Terms {
     pub fn advise(&self, refusal: Error) -> Error {
         let Error::Invalid(reason) = &refusal else { return refusal };
         let is_too_long = self.lease > MAX_LEASE || reason.contains("invalid_lease: ");
-        if !is_too_long || self.is_lead || self.is_for_round {
+        if !is_too_long || self.is_lead {
             return refusal;
         }
         Error::Invalid(format!("{reason}. For longer work use `lead`"))

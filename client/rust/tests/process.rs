@@ -3,7 +3,7 @@
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 
 use std::ffi::{c_char, c_void};
-use std::future::Future;
+use std::future::{pending, Future};
 use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::pin::pin;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{mpsc, Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use std::{fs, mem, panic};
 use ticketing_locks::{Error, Lock, Locks, OnceOptions, FOREVER};
 
@@ -268,6 +268,21 @@ fn close() {
         drop((locks.request_lead(key, FOREVER, LEASE), lead, locks));
         assert_eq!(run(ended, WAIT), Some(()));
         eventually(|| count("/proc/self/task") == 1 && count("/proc/self/fd") == files);
+    });
+}
+
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn exit_after_a_dropped_job() {
+    in_own_process(|locks, name| {
+        let options = OnceOptions::new(60 * SECOND).scheduled(UNIX_EPOCH);
+        forked(|| {
+            let hang = |_| pending::<Result<(), Error>>();
+            assert!(run(locks.once_async(name, options.no_overlap(true), hang), 2 * SECOND).is_none());
+            process::exit(0);
+        });
+        let refusal = locks.acquire(&format!("{name}@1970-01-01T00:00:00Z"), SECOND, LEASE);
+        assert!(matches!(refusal, Err(Error::Timeout(left)) if left > 250 * SECOND), "{refusal:?}");
     });
 }
 

@@ -19,3 +19,4 @@ mod tls;
 mod woken_tasks;
 
 pub use engine::Native;
+pub use system::Closing;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::Once;
 use std::time::Duration;
 
-/// How long the exit of the program waits for the last releases of the clients that it has dropped.
+/// How long the exit of the program waits for the last requests of what it has dropped.
 const EXIT_PATIENCE: Millis = 1000.0;
 
 /// Writes what fits into the socket's buffer. It does not wait, and does not raise SIGPIPE.
@@ -67,11 +67,11 @@ impl Bell {
 
 /// The generation of forks in which `CLOSING` was last changed.
 static CLOSING_GENERATION: AtomicU32 = AtomicU32::new(0);
-/// How many clients are closing.
+/// How many values of `Closing` exist.
 static CLOSING: AtomicU32 = AtomicU32::new(0);
 
-/// Stands for a client that has been dropped, and still sends its last releases. Dropping a client must not block a
-/// task, so the exit of the program waits for these releases instead.
+/// Stands for a client or a call of `once` that has been dropped, and still sends its last requests. A drop must not
+/// block a task, so the exit of the program waits for these requests instead.
 pub struct Closing(());
 
 impl Closing {

@@ -12,6 +12,10 @@ use crate::Error;
 
 /// The longest wait of one request. The margin of a deadline grows with the wait, and could use up a short lease.
 const MAX_LEAD_WAIT: Millis = 600_000.0;
+/// How long the client asks for a mark.
+const MARK_TIMEOUT: Millis = 5000.0;
+
+const TAKEN_AWAY: &str = "the server no longer had its key, as after a forced release";
 
 /// How a call of a lead has ended.
 pub struct LeadResult {
@@ -29,6 +33,8 @@ enum Phase {
     Leading,
     /// The work has been told to stop. The key is kept until the work has stopped, or until the limit.
     Lost,
+    /// It asks for a mark until `limit_at`, and then ends without a release.
+    Marking,
     Ended,
 }
 
@@ -97,6 +103,10 @@ impl Lead {
         if self.phase == Phase::Lost && broker.schedule.is_due(self.limit_at, now) {
             return self.end(broker, now);
         }
+        if self.phase == Phase::Marking && broker.schedule.is_due(self.limit_at, now) {
+            let reason = self.obstacle(broker);
+            return self.end_marking(broker, Event::Unmarked(reason), now);
+        }
         if !broker.schedule.is_due(self.ask_at, now) {
             return;
         }
@@ -125,6 +135,38 @@ impl Lead {
         true
     }
 
+    /// Stops extending, and asks for a mark. A lead that was lost is only forgotten.
+    pub fn mark(&mut self, broker: &mut Broker, lease: Millis, now: Millis) {
+        let is_leading = self.leave(broker, now);
+        let Some(held) = self.held.as_ref().filter(|_| is_leading) else {
+            self.phase = Phase::Ended;
+            return;
+        };
+        let kind = Kind::Extension { lead_owner: held.owner };
+        let terms = CallTerms { kind, wait: MARK_TIMEOUT, lease, shortest_lease: lease, ..self.terms.clone() };
+        self.phase = Phase::Marking;
+        self.limit_at = now + MARK_TIMEOUT;
+        broker.start_call(self.id, terms, now);
+    }
+
+    fn take_mark(&mut self, broker: &mut Broker, result: Result<Grant, Error>, now: Millis) {
+        let event = match result {
+            Ok(_) => Event::Ended(Outcome::Released),
+            Err(Error::Invalid(reason)) if reason.contains(": invalid_lease") => {
+                Event::Unmarked("marks need servers of 0.16.0: upgrade all servers".into())
+            }
+            Err(Error::Timeout(_)) => Event::Unmarked(TAKEN_AWAY.into()),
+            Err(error) => Event::Unmarked(error.to_string()),
+        };
+        self.end_marking(broker, event, now);
+    }
+
+    fn end_marking(&mut self, broker: &mut Broker, event: Event, now: Millis) {
+        self.stop_asking(broker, now);
+        self.phase = Phase::Ended;
+        broker.output.events.push((self.id, event));
+    }
+
     /// Asks for the key, or for an extension if the key is held.
     fn ask(&mut self, broker: &mut Broker, now: Millis) {
         let mut terms = self.terms.clone();
@@ -140,6 +182,9 @@ impl Lead {
     }
 
     fn take_answer(&mut self, broker: &mut Broker, answer: LeadResult, now: Millis) {
+        if self.phase == Phase::Marking {
+            return self.take_mark(broker, answer.result, now);
+        }
         self.check_deadline(broker, now);
         if self.is_left || matches!(self.phase, Phase::Lost | Phase::Ended) {
             return;
@@ -168,7 +213,7 @@ impl Lead {
             (_, Err(Error::Invalid(reason) | Error::Busy(reason))) => {
                 self.lose(broker, &format!("was lost: {reason}"), now);
             }
-            _ => self.lose(broker, "was lost: the server no longer had its key, as after a forced release", now),
+            _ => self.lose(broker, &format!("was lost: {TAKEN_AWAY}"), now),
         }
     }
 
@@ -226,9 +271,14 @@ impl Lead {
         if self.limit_at <= held.deadline {
             return self.lose(broker, "has reached its limit", now);
         }
-        let obstacle = broker.routing.obstacles().or_else(|| broker.acquires.last_refusal(self.id));
-        let obstacle = obstacle.as_deref().unwrap_or("this process was paused, or the server was silent");
+        let obstacle = self.obstacle(broker);
         self.lose(broker, &format!("was lost: its lease ended before it could be extended: {obstacle}"), now);
+    }
+
+    /// Returns why the call that is under way has not been granted.
+    fn obstacle(&self, broker: &Broker) -> String {
+        let obstacle = broker.routing.obstacles().or_else(|| broker.acquires.last_refusal(self.id));
+        obstacle.unwrap_or_else(|| "this process was paused, or the server was silent".into())
     }
 
     /// Ends the lead for good, and tells the work to stop.
@@ -241,9 +291,12 @@ impl Lead {
             broker.schedule.sweep_by(self.limit_at);
         }
         self.stop_asking(broker, now);
+        if self.is_for_round {
+            broker.output.events.push((self.id, Event::Unmarked(format!("its lead {what_happened}"))));
+            return;
+        }
         broker.output.events.push((self.id, Event::Ended(Outcome::NotHeld)));
-        let is_expected = self.is_left || (self.is_for_round && now >= self.limit_at);
-        if !is_expected {
+        if !self.is_left {
             broker.note(Level::Warn, format!("the lead {} {what_happened}", self.terms.key));
         }
     }

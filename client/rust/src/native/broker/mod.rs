@@ -9,7 +9,7 @@
 //! | `seats` | when to ask for the addresses of the nodes, and which of them to keep |
 //! | `call`, `acquire` | when to send, repeat, withdraw and recall an acquire |
 //! | `release`, `release_attempts` | when to repeat a release, and what its answers mean |
-//! | `lead` | when a standby asks again, and when a lead is extended |
+//! | `lead` | when a standby asks again, when a lead is extended, and how it becomes a mark |
 
 mod acquire;
 mod call;
@@ -191,6 +191,11 @@ impl Broker {
         } else {
             self.cancel_call(id, now);
         }
+    }
+
+    /// Turns a lead into a mark. A lead that has not yet ended gets one more event.
+    pub fn mark(&mut self, id: u64, lease: Millis, now: Millis) {
+        self.with_lead(id, |lead, broker| lead.mark(broker, lease, now));
     }
 
     /// Leaves a claim to its lease. Returns false if it is not held.

@@ -94,6 +94,19 @@ fn only_a_default_lease_is_cut() {
 }
 
 #[test]
+fn a_mark_without_an_answer_is_forgotten_after_5_s() {
+    let mut rig = Rig::new(10, 60_000);
+    let owner = rig.lead();
+    rig.broker.mark(1, 360_000.0, 0.0);
+    let sent = rig.sent(0.0);
+    assert_eq!((sent[0].op, sent[0].ms, sent[0].last_word), (b'X', 360_000, owner));
+    assert!(rig.sent_at(4999.0).is_empty() && rig.events().is_empty());
+    assert!(rig.sent_at(5000.0).is_empty());
+    assert!(matches!(rig.events()[..], [(1, Event::Unmarked(_))]));
+    assert!(rig.broker.is_idle() && rig.broker.leads.is_empty());
+}
+
+#[test]
 fn a_search_for_the_leader_logs_only_its_first_connection() {
     let mut broker = Broker::new(&["a:1".into()], Box::new(|| 1));
     let welcome = Welcome { serves: false, max_in_flight: 10, domain: 1, leader: "hidden:1".into() };
