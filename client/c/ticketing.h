@@ -55,7 +55,8 @@ typedef enum { TICKETING_AUTO, TICKETING_NATIVE } ticketing_transport;
 
 typedef enum {
     TICKETING_LOG_INFO,   /* a connection starts or ends, or the cluster leader changes */
-    TICKETING_LOG_WARNING /* a lost lead, a refused secret or certificate, an overlap, or an ignored variable */
+    TICKETING_LOG_WARNING /* a lost lead, a refused secret or certificate, an overlap, a missing mark, or an
+                             ignored variable */
 } ticketing_log_level;
 
 /* Settings that override the environment. Fill the struct with zeros first: a zero field leaves its variable in force.
@@ -100,7 +101,7 @@ ticketing_lock *ticketing_ask(ticketing *, const char *key, double wait, double 
 /* A wait without a limit, for ticketing_lead. */
 #define TICKETING_FOREVER 1e30
 
-/* Asks to be the one leader of `name` (1 to 121 bytes), for work of any length, and is otherwise like ticketing_ask.
+/* Asks to be the one leader of `name` (1 to 128 bytes), for work of any length, and is otherwise like ticketing_ask.
  * A lead is the lock on `name`, which the client keeps extending until ticketing_release. If this program dies, another
  * leads within `lease` seconds (3 to 250). The work must stop when ticketing_left is 0, or when ticketing_add_on_end
  * tells that the lead is lost. */
@@ -163,7 +164,7 @@ int ticketing_is_never_unloaded(void *variable);
 /* How ticketing_once runs a job. Fill the struct with zeros first. */
 typedef struct {
     double round;           /* required: calls in so many whole seconds are the same run (1 s to 366 days) */
-    double window;          /* how long the round stays taken if this program dies (1 to 250); 0 stands for 50 */
+    double window;          /* how long the round stays taken if the job crashes (1 to 250); 0 stands for 50 */
     int no_overlap;         /* 1: skip the round if an earlier run has not finished */
     int release_on_failure; /* 1: if the job fails, the next call in this round runs it again */
     const int64_t *scheduled; /* seconds since 1970, which select the round instead of the clock */
@@ -199,15 +200,19 @@ typedef struct {
 } ticketing_once_result;
 
 /* Runs a scheduled job on one instance of many: `job` is called in this thread, unless another instance has the round.
- * `name` has 1 to 100 bytes. The job returns 0 if it has succeeded. */
+ * `name` has 1 to 107 bytes. The job returns 0 if it has succeeded.
+ *
+ * When the job has ended, the call marks the round as done on the servers, so later calls skip it even after this
+ * program has exited. If that fails within 5 s, the log gets a warning. A mark lasts for the length of the round plus
+ * 5 minutes, but for at most 24 days. An exit during the job leaves the round taken for at most the window. */
 ticketing_once_result ticketing_once(ticketing *, const char *name, const ticketing_once_options *,
                                      int (*job)(const ticketing_run *, void *argument), void *argument);
 
 /* For unit tests: is ticketing_open without a server. Its locks exclude only each other. Time is real. */
 ticketing *ticketing_open_memory(void);
 
-/* For unit tests: ends the lock or the lead on `key`, as if its lease had run out. Returns 1 if the key was held.
- * It has no effect unless ticketing_open_memory has made the client. */
+/* For unit tests: ends the lock, the lead or the mark on `key`, as if its lease had run out. Returns 1 if the key was
+ * held. It has no effect unless ticketing_open_memory has made the client. */
 int ticketing_end_lease(ticketing *, const char *key);
 
 #ifdef __cplusplus

@@ -28,7 +28,6 @@
 /* The limits of the protocol. Times are seconds. */
 enum {
     MAX_KEY_BYTES = 128,
-    MAX_LEAD_NAME_BYTES = 121,
     MAX_WAIT = 3600,
     MIN_LEASE = 1,
     MIN_LEAD_LEASE = 3,
@@ -45,7 +44,7 @@ struct terms {
     double limit; /* of a lead; TICKETING_FOREVER if it has none */
     bool leads;
     bool default_lease; /* The lease may be cut to the longest lease of the cluster. */
-    bool of_round;      /* It is the lock or the lead that keeps a round of ticketing_once. */
+    bool of_round;      /* It is the lead of a round of ticketing_once. Its loss gets no warning of its own. */
 };
 
 static inline double min_of(double a, double b) { return a < b ? a : b; }

@@ -135,6 +135,8 @@ static void close_transport(ticketing *client) {
     client->state = NULL;
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
         if (lock->releasing) end_lock(lock, TICKETING_UNCONFIRMED, NULL);
+        if (lock->keeps_round && lock->outcome != TICKETING_RELEASED)
+            warn_of_missing_mark(lock, "ticketing_close was called");
     }
 }
 
@@ -146,6 +148,7 @@ void ticketing_close(ticketing *client) {
         close_inherited_sockets();
     else if (client->transport)
         close_transport(client);
+    client->log = NULL; /* The program may free the argument of its log function, although a job still runs. */
     collect_garbage(client);
     leave_for_good(client, cancel_state);
 }

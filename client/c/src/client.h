@@ -8,6 +8,8 @@
  *     WAITING   ->  GRANTED, or a refusal: TIMEOUT, BUSY, UNKNOWN, INVALID, CANCELLED
  *     GRANTED   ->  RELEASED, NOT_HELD, UNCONFIRMED
  *
+ * The lead of a round is RELEASED too when its mark is confirmed.
+ *
  * The transport moves it with grant_lock(), refuse_lock() and end_lock(). The clock and a fork end a lock without the
  * transport, so each question about a lock looks at them too. */
 #ifndef TICKETING_CLIENT_H
@@ -44,8 +46,9 @@ struct ticketing_lock {
     char *detail; /* the memory of a reason that is no constant */
 
     /* The program changes these. */
-    bool releasing;
+    bool releasing; /* Its release or its mark has been asked for. */
     bool left_to_lease;
+    bool keeps_round; /* It is the lead of a round whose job has begun. Neither a close nor an exit releases it. */
     bool abandoned; /* The thread that waited for it was cancelled. */
     bool detached;  /* The program no longer has it. The client frees it after it has ended. */
     bool kept;      /* An exit has destroyed its C++ object. It stays held until the process has ended. */
@@ -62,6 +65,7 @@ struct transport {
     void (*cancel)(ticketing_lock *);                /* a lock that is WAITING */
     void (*release)(ticketing_lock *, double now);   /* a lock that was granted, and may have ended */
     void (*leave)(ticketing_lock *);                 /* a lock that is held, and has just been left to its lease */
+    void (*mark)(ticketing_lock *, double lease);    /* a lead that is GRANTED; it ends whatever the answer is */
     void (*forget)(ticketing_lock *);                /* a lock that is about to be freed */
     void (*close)(ticketing *);                      /* It unlocks the mutex while it waits, and frees the state. */
     void (*before_sleep)(ticketing_lock *, int old); /* It may wait briefly for another outcome than `old`. */
@@ -70,7 +74,7 @@ struct transport {
 };
 
 struct ticketing {
-    /* These do not change after ticketing_open, except that a fork clears `process`. */
+    /* These do not change after ticketing_open, except that a fork clears `process`, and a close clears `log`. */
     pid_t process;
     bool in_memory;
     char *overrides[MAX_OVERRIDES]; /* the options as NAME=VALUE, with NULL behind the last one */
@@ -183,6 +187,9 @@ INTERNAL void end_lock(ticketing_lock *, ticketing_outcome, const char *detail);
 /* Refuses a lock with the client's `problem`. */
 INTERNAL void refuse_for_problem(ticketing_lock *);
 
+/* Logs that the lead of a round has ended without a mark. */
+INTERNAL void warn_of_missing_mark(const ticketing_lock *, const char *reason);
+
 /* Calls the callbacks of a lock that has ended, once. */
 INTERNAL void tell_end(ticketing_lock *);
 INTERNAL void forget_callbacks(ticketing_lock *);
@@ -203,8 +210,11 @@ INTERNAL ticketing_lock *request_lock(ticketing *, const char *key, const struct
 
 /* lock.c. The mutex is not held. */
 
-/* Hands a lock over to its client, which frees it after it has ended. */
-INTERNAL void detach_lock(ticketing_lock *);
+/* Sets `keeps_round`. Returns false if the lead has ended, or if the exit has already asked for its release. */
+INTERNAL bool keep_round(ticketing_lock *);
+
+/* Turns the lead of a round into a mark, or logs why that has failed. It frees the lead without a release. */
+INTERNAL void mark_round(ticketing_lock *, double lease);
 
 /* The transports. Each sets `transport` and `state`, or notes the problem. */
 

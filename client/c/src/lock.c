@@ -148,17 +148,22 @@ static bool is_held_by_own_client(const ticketing_lock *lock) {
     return false;
 }
 
+/* Returns the words for current_outcome(). */
+static const char *current_reason(const ticketing_lock *lock) {
+    if (current_outcome(lock) != lock->outcome)
+        return is_inherited(lock->client) ? "the lock belongs to the parent of this forked process"
+                                          : "the lease ended before the release";
+    if (lock->outcome == TICKETING_TIMEOUT && is_held_by_own_client(lock))
+        return "the key is held in this process, probably by another thread "
+               "(if this call is nested in the holder's work: "
+               "this client holds the key itself, and locks are not reentrant)";
+    return lock->reason;
+}
+
 const char *ticketing_reason(const ticketing_lock *lock) {
     if (!lock) return "no memory";
     int cancel_state = enter(lock->client);
-    const char *reason = lock->reason;
-    if (current_outcome(lock) != lock->outcome)
-        reason = is_inherited(lock->client) ? "the lock belongs to the parent of this forked process"
-                                            : "the lease ended before the release";
-    else if (lock->outcome == TICKETING_TIMEOUT && is_held_by_own_client(lock))
-        reason = "the key is held in this process, probably by another thread "
-                 "(if this call is nested in the holder's work: "
-                 "this client holds the key itself, and locks are not reentrant)";
+    const char *reason = current_reason(lock);
     leave(lock->client, cancel_state);
     return reason;
 }
@@ -204,7 +209,31 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
     return outcome;
 }
 
-INTERNAL void detach_lock(ticketing_lock *lock) {
+INTERNAL bool keep_round(ticketing_lock *lock) {
+    ticketing *client = lock->client;
+    int cancel_state = enter(client);
+    bool is_kept = is_held(lock) && !lock->releases_at_close && !client->closed_at_exit;
+    lock->keeps_round = is_kept;
+    leave(client, cancel_state);
+    return is_kept;
+}
+
+INTERNAL void mark_round(ticketing_lock *lock, double lease) {
+    ticketing *client = lock->client;
+    int cancel_state = enter(client);
+    lock->left_to_lease = true;
+    if (is_held(lock)) {
+        lock->releasing = true;
+        client->transport->mark(lock, lease);
+        await_change(lock, TICKETING_GRANTED, false);
+    }
+    if (lock->outcome != TICKETING_RELEASED) warn_of_missing_mark(lock, current_reason(lock));
+    free_lock(lock);
+    leave_for_good(client, cancel_state);
+}
+
+/* Hands a lock over to its client, which frees it after it has ended. */
+static void detach_lock(ticketing_lock *lock) {
     ticketing *client = lock->client;
     int cancel_state = enter(client);
     forget_callbacks(lock);

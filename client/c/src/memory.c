@@ -5,7 +5,7 @@
 enum { MEMORY_TICK_MILLIS = 5 };
 
 struct place {
-    ticketing_lock *lock; /* NULL once a lead that was left to its lease has ended at its limit */
+    ticketing_lock *lock; /* NULL for a mark, and once a lead that was left to its lease has ended at its limit */
     double limit_at;
     double lease_end; /* It is later than the end of the lock if the limit comes first. */
     struct place *next;
@@ -71,11 +71,19 @@ static void advance_memory(ticketing *client) {
     }
 }
 
+/* A place without a lock needs no timer, because each request first drops the places that have ended. */
+static bool needs_timer(const struct memory *memory) {
+    for (const struct place *place = memory->queue; place; place = place->next) {
+        if (place->lock) return true;
+    }
+    return false;
+}
+
 static void *run_memory_timer(void *argument) {
     ticketing *client = (ticketing *)argument;
     pthread_mutex_lock(&client->mutex);
     while (!client->closed) {
-        if (!memory_of(client)->queue) {
+        if (!needs_timer(memory_of(client))) {
             pthread_cond_wait(&client->changed, &client->mutex);
             continue;
         }
@@ -115,6 +123,14 @@ static void release_in_memory(ticketing_lock *lock, double now) {
     advance_memory(lock->client);
 }
 
+static void mark_in_memory(ticketing_lock *lock, double lease) {
+    struct place *place = (struct place *)lock->state;
+    place->lock = NULL;
+    place->lease_end = read_clock() + lease;
+    lock->state = NULL;
+    end_lock(lock, TICKETING_RELEASED, NULL);
+}
+
 static void update_memory(ticketing_lock *lock) { advance_memory(lock->client); }
 
 static void close_memory(ticketing *client) {
@@ -133,6 +149,7 @@ INTERNAL bool open_memory(ticketing *client) {
         .cancel = cancel_in_memory,
         .release = release_in_memory,
         .leave = update_memory,
+        .mark = mark_in_memory,
         .forget = update_memory,
         .close = close_memory,
     };
@@ -151,6 +168,7 @@ int ticketing_end_lease(ticketing *client, const char *key) {
     int cancel_state = enter(client);
     bool was_held = false;
     if (start_transport(client)) {
+        advance_memory(client);
         for (struct place *place = memory_of(client)->queue; place; place = place->next) {
             if (strcmp(place->key, key) != 0 || (place->lock && place->lock->outcome != TICKETING_GRANTED)) continue;
             if (place->lock) end_lock(place->lock, TICKETING_NOT_HELD, NULL);

@@ -84,8 +84,7 @@ INTERNAL void refuse_lock(ticketing_lock *lock, ticketing_outcome outcome, const
         detail = "ticketing_close was called";
     }
     char advised[MESSAGE_BYTES];
-    bool is_plain_lock = !lock->terms.leads && !lock->terms.of_round;
-    if (outcome == TICKETING_INVALID && is_plain_lock && detail && strstr(detail, "invalid_lease")) {
+    if (outcome == TICKETING_INVALID && !lock->terms.leads && detail && strstr(detail, "invalid_lease")) {
         snprintf(advised, sizeof advised, "%s. " LONG_WORK_ADVICE, detail);
         detail = advised;
     }
@@ -99,9 +98,8 @@ INTERNAL void refuse_for_problem(ticketing_lock *lock) {
 
 /* Reports whether the end of a lead is worth a warning. */
 static bool is_loss(const ticketing_lock *lock, ticketing_outcome outcome) {
-    if (!lock->terms.leads || lock->left_to_lease || lock->client->closed) return false;
-    if (lock->releasing) return outcome == TICKETING_NOT_HELD;
-    return !lock->terms.of_round || read_clock() < lock->began + lock->terms.limit;
+    if (!lock->terms.leads || lock->terms.of_round || lock->left_to_lease || lock->client->closed) return false;
+    return !lock->releasing || outcome == TICKETING_NOT_HELD;
 }
 
 INTERNAL void end_lock(ticketing_lock *lock, ticketing_outcome outcome, const char *detail) {
@@ -112,6 +110,14 @@ INTERNAL void end_lock(ticketing_lock *lock, ticketing_outcome outcome, const ch
     tell_end(lock);
     if (is_loss(lock, outcome))
         log_line(lock->client, TICKETING_LOG_WARNING, "the lead of %s was lost: %s", lock->terms.key, lock->reason);
+}
+
+INTERNAL void warn_of_missing_mark(const ticketing_lock *lock, const char *reason) {
+    const char *key = lock->terms.key;
+    int name_size = (int)(strlen(key) - strlen("@2026-12-25T03:00:00Z"));
+    log_line(lock->client, TICKETING_LOG_WARNING,
+             "%.*s: the round was not marked as done, so a late call may run the job again: %s", name_size, key,
+             reason);
 }
 
 INTERNAL void tell_end(ticketing_lock *lock) {

@@ -85,7 +85,7 @@ INTERNAL void release_kept(const struct terms *terms) {
     for (ticketing *client = all_clients; client; client = client->next) {
         if (is_inherited(client) || !lock_at_exit(&client->mutex)) continue;
         for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
-            if (lock->left_to_lease || !has_key(lock, terms)) continue;
+            if (lock->left_to_lease || lock->keeps_round || !has_key(lock, terms)) continue;
             if (lock->kept && !unowned) {
                 lock->kept = false;
                 unowned = lock;

@@ -48,8 +48,7 @@ INTERNAL ticketing_lock *request_lock(ticketing *client, const char *key, const 
     lock->outcome = WAITING;
     lock->reason = "not answered yet";
     char problem[MESSAGE_BYTES];
-    size_t longest = terms->leads && !terms->of_round ? MAX_LEAD_NAME_BYTES : MAX_KEY_BYTES;
-    bool valid = take_key(lock->terms.key, key, longest, problem) && check_times(terms, problem);
+    bool valid = take_key(lock->terms.key, key, MAX_KEY_BYTES, problem) && check_times(terms, problem);
 
     release_kept(&lock->terms);
     int cancel_state = enter(client);

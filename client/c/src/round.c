@@ -4,7 +4,10 @@
 
 #include <time.h>
 
-enum { MAX_JOB_NAME_BYTES = 100, MAX_ALLOWANCE_MILLIS = 1000 };
+enum { MAX_JOB_NAME_BYTES = 107, MAX_ALLOWANCE_MILLIS = 1000 };
+
+/* These are seconds. A mark is longer than its round, because clocks differ. */
+enum { MARK_BEYOND_ROUND = 5 * 60, MAX_MARK = 24 * 24 * 3600 };
 
 static const int64_t average_month = 2629746;         /* the seconds of std::chrono::months, and a twelfth of years */
 static const int64_t latest_scheduled = 253402300799; /* the last second of the year 9999 */
@@ -38,7 +41,7 @@ INTERNAL bool find_round(struct round *round, const char *name, const ticketing_
     int64_t allowance = length / 10 < MAX_ALLOWANCE_MILLIS ? length / 10 : (int64_t)MAX_ALLOWANCE_MILLIS;
     int64_t millis = options->scheduled ? *options->scheduled * 1000 : now_millis + allowance;
     round->start_millis = millis - millis % length;
-    round->end_millis = round->start_millis + length;
+    round->mark_lease = min_of(options->round + (double)MARK_BEYOND_ROUND, MAX_MARK);
 
     time_t start = (time_t)(round->start_millis / 1000);
     struct tm utc;
@@ -47,8 +50,4 @@ INTERNAL bool find_round(struct round *round, const char *name, const ticketing_
     size_t used = strlen(round->key);
     strftime(round->key + used, sizeof round->key - used, "@%Y-%m-%dT%H:%M:%SZ", &utc);
     return true;
-}
-
-INTERNAL double round_limit(const struct round *round, int64_t now_millis) {
-    return min_of(max_of((double)(round->end_millis - now_millis) / 1000, 1), MAX_LIMIT);
 }

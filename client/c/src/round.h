@@ -6,14 +6,12 @@
 
 struct round {
     char key[MAX_KEY_BYTES + 1]; /* NAME@START */
-    int64_t start_millis, end_millis;
+    int64_t start_millis;
+    double mark_lease; /* for how many seconds the mark of this round lasts */
 };
 
 /* Checks the arguments, and finds the round that they and the clock select. Otherwise it writes what is wrong. */
 INTERNAL bool find_round(struct round *, const char *name, const ticketing_once_options *, int64_t now_millis,
                          char problem[MESSAGE_BYTES]);
-
-/* Returns the limit, in seconds, of the lead that keeps a round taken. */
-INTERNAL double round_limit(const struct round *, int64_t now_millis);
 
 #endif

@@ -268,6 +268,25 @@ static void keep_line(void *lines, bool is_warning, const char *line) {
     append_part(lines, MESSAGE_BYTES, "\n", line);
 }
 
+static void an_unanswered_mark_is_given_up_after_5_s_without_a_release(void) {
+    struct told told;
+    start_broker("127.0.0.1");
+    struct connection *connection = accept_connection(1, 0);
+    start_hold(&told, lead_terms);
+    uint64_t owner = next_owner(connection);
+    answer(connection, OP_GRANTED, 0, 0, owner, 7);
+    lead_mark(told.hold, 360, now);
+    const char *mark = next_request(connection);
+    CHECK(mark[0] == OP_EXTEND && read_big_endian(mark + 4, 4) == 360000 && read_big_endian(mark + 16, 8) == owner);
+    pass(4.5);
+    CHECK(told.outcome != TICKETING_NOT_HELD);
+    pass(0.5);
+    CHECK(told.outcome == TICKETING_NOT_HELD);
+    free_hold(&told);
+    CHECK(!broker_has_requests(&broker));
+    broker_free(&broker);
+}
+
 static void a_search_for_the_leader_logs_only_its_first_connection(void) {
     static char lines[MESSAGE_BYTES];
     struct told told = {0};
@@ -367,6 +386,7 @@ int main(void) {
     RUN_AND_COUNT(passed, a_wait_that_ends_between_two_requests_is_a_timeout());
     RUN_AND_COUNT(passed, an_extension_passes_a_full_connection_and_the_waiters_for_its_key());
     RUN_AND_COUNT(passed, an_unanswered_extension_is_repeated_and_never_taken_back());
+    RUN_AND_COUNT(passed, an_unanswered_mark_is_given_up_after_5_s_without_a_release());
     RUN_AND_COUNT(passed, a_search_for_the_leader_logs_only_its_first_connection());
     RUN_AND_COUNT(passed, a_single_server_must_be_the_only_address());
     RUN_AND_COUNT(passed, a_stray_single_server_does_not_hide_a_revoked_secret());

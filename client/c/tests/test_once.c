@@ -42,22 +42,43 @@ static void a_lost_lead_is_reported(void) {
     CHECK(ticketing_once(client, key, &options, close_client, client).outcome == TICKETING_ONCE_LEAD_LOST);
 }
 
-static const struct transport *stand_in;
-static bool ends_window;
-
-/* Stands for a pause of the program: each lead has ended when its grant is read, and perhaps the window has too. */
-static void ask_and_pause(ticketing_lock *lock) {
-    static ticketing_lock *round_lock;
-    stand_in->ask(lock);
-    if (!lock->terms.leads) {
-        round_lock = lock;
-        return;
-    }
-    lock->end = read_clock();
-    if (ends_window) round_lock->end = read_clock();
+/* Returns for how long the round of a job stays taken. */
+static double round_left(const char *name) {
+    char round_key[MAX_KEY_BYTES + 1];
+    snprintf(round_key, sizeof round_key, "%s@2100-01-01T00:00:00Z", name);
+    ticketing_lock *lock = ticketing_ask(rival, round_key, 1, 30);
+    CHECK(ticketing_wait(lock) == TICKETING_TIMEOUT);
+    double left = ticketing_holder_left(lock);
+    ticketing_release(lock);
+    return left;
 }
 
-static void a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too(void) {
+static void count_missing_mark(void *count, ticketing_log_level level, const char *line) {
+    if (level != TICKETING_LOG_WARNING || !strstr(line, "the round was not marked as done")) return;
+    CHECK(strncmp(line, key, strlen(key)) == 0);
+    ++*(int *)count;
+}
+
+static void a_close_in_the_job_keeps_the_window_and_warns(void) {
+    if (in_memory()) return;
+    int warnings = 0;
+    ticketing *client = ticketing_open_with(&(ticketing_options){.log = count_missing_mark, .log_argument = &warnings});
+    options.no_overlap = 1;
+    options.window = 200;
+    ticketing_once(client, key, &options, close_client, client);
+    double left = round_left(key);
+    CHECK(warnings == 1 && left > 100 && left < 251);
+}
+
+static const struct transport *stand_in;
+
+/* Stands for a pause of the program: each lead has ended when its grant is read. */
+static void ask_and_pause(ticketing_lock *lock) {
+    stand_in->ask(lock);
+    lock->end = read_clock();
+}
+
+static void a_job_does_not_start_after_the_lead_of_its_round(void) {
     if (!in_memory()) return;
     static struct transport pausing;
     int cancel_state = enter(locks);
@@ -69,9 +90,8 @@ static void a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_to
     leave(locks, cancel_state);
 
     options.window = 200;
-    CHECK(run_on(locks) == TICKETING_ONCE_RAN);
-    ends_window = true;
-    CHECK(strstr(ticketing_once(locks, "late", &options, count_run, NULL).reason, "the window ended"));
+    ticketing_once_result result = ticketing_once(locks, key, &options, count_run, NULL);
+    CHECK(result.outcome == TICKETING_ONCE_BUSY && strstr(result.reason, "its lead was lost") && runs == 0);
 }
 
 static int hang(const ticketing_run *run, void *started) {
@@ -93,15 +113,21 @@ static void *run_hanging_job(void *started) {
     return NULL;
 }
 
-static void a_cancelled_job_counts_as_failed(void) {
+static void cancel_a_job(void) {
     int started = 0;
     pthread_t thread;
-    options.no_overlap = options.release_on_failure = 1;
     pthread_create(&thread, NULL, run_hanging_job, &started);
     await_note(&started);
     pthread_cancel(thread);
     pthread_join(thread, NULL);
-    CHECK(run_on(rival) == TICKETING_ONCE_RAN);
+}
+
+static void a_cancelled_job_counts_as_failed(void) {
+    options.no_overlap = options.release_on_failure = 1;
+    cancel_a_job();
+    options.release_on_failure = 0;
+    cancel_a_job(); /* This job starts only if the round was given back. */
+    CHECK(round_left(key) > MAX_LEASE);
 }
 
 static int succeed(const ticketing_run *run, void *unused) {
@@ -109,13 +135,15 @@ static int succeed(const ticketing_run *run, void *unused) {
     return run->token == 0;
 }
 
-static void the_longest_name_leaves_room_for_the_lead_of_its_round(void) {
-    char name[101] = "", lead_key[129];
-    memset(name, 'x', 100);
+static void a_mark_leaves_nothing_in_the_client(void) {
+    char name[108] = "";
+    memset(name, 'x', 107);
     memcpy(name, key, strlen(key));
     CHECK(ticketing_once(locks, name, &options, succeed, NULL).outcome == TICKETING_ONCE_RAN);
-    snprintf(lead_key, sizeof lead_key, "%s@2100-01-01T00:00:00Z#lead.1", name);
-    CHECK(is_taken(ticketing_ask, lead_key));
+    int cancel_state = enter(locks);
+    CHECK(!next_lock(locks, NULL));
+    leave(locks, cancel_state);
+    CHECK(round_left(name) > MAX_LEASE);
 }
 
 static void errors_are_no_skips(void) {
@@ -134,9 +162,10 @@ int main(void) {
     const struct test tests[] = {
         TEST(a_failed_job),
         TEST(a_lost_lead_is_reported),
-        TEST(a_job_starts_after_the_lead_of_its_round_but_not_after_its_window_too),
+        TEST(a_close_in_the_job_keeps_the_window_and_warns),
+        TEST(a_job_does_not_start_after_the_lead_of_its_round),
         TEST(a_cancelled_job_counts_as_failed),
-        TEST(the_longest_name_leaves_room_for_the_lead_of_its_round),
+        TEST(a_mark_leaves_nothing_in_the_client),
         TEST(errors_are_no_skips),
     };
     return RUN(tests);

@@ -193,11 +193,6 @@ static bool finds_round(void) {
     return is_valid && is("key", round.key) && (uint64_t)round.start_millis == number("start_ms");
 }
 
-static bool limits_round(void) {
-    struct round round = {.end_millis = (int64_t)(number("start_ms") + number("round_ms"))};
-    return round_limit(&round, (int64_t)number("now_ms")) == seconds_of("limit_ms");
-}
-
 static void mistakes_name_the_variable_and_no_secret(void) {
     const char *const cases[][6] = {
         {"TICKETING_ADDRS: ***@", "TICKETING_ADDRS", "me:s3cret@a:1"},
@@ -258,7 +253,6 @@ int main(void) {
         {"names", judges_name},
         {"limits", has_limits},
         {"once_keys", finds_round},
-        {"once_limits", limits_round},
     };
     for (size_t i = 0; i < COUNT_OF(sections); i++) each_case(sections[i].name, sections[i].passes);
     mistakes_name_the_variable_and_no_secret();

@@ -151,12 +151,12 @@ INTERNAL struct acquire *broker_acquire(struct broker *broker, struct listener *
 
 /* An extension has no wait, so it stands behind no parked acquire of its key. */
 INTERNAL struct acquire *broker_extend(struct broker *broker, struct listener *listener, const struct terms *terms,
-                                       const struct grant *lead, double now) {
+                                       uint64_t lead_owner, double give_up_at, double now) {
     struct acquire *extension = new_acquire(listener, terms, now);
     if (!extension) return NULL;
     extension->operation = OP_EXTEND;
-    extension->lead_owner = lead->owner;
-    extension->give_up_at = lead->deadline;
+    extension->lead_owner = lead_owner;
+    extension->give_up_at = give_up_at;
     start_acquire(broker, extension, now);
     return extension;
 }
@@ -226,6 +226,9 @@ static void handle_error(struct broker *broker, struct acquire *acquire, const c
                          double now) {
     char reason[MESSAGE_BYTES];
     snprintf(reason, sizeof reason, "%s says: %.*s", address, (int)reply->text.size, reply->text.bytes);
+    bool is_mark = acquire->grant.lease_millis > MAX_LEASE * 1000;
+    if (is_mark && reply->code == CODE_INVALID_LEASE)
+        snprintf(reason, sizeof reason, "marks need servers of 0.16.0: upgrade all servers");
     bool is_final = reply->code >= CODE_INVALID_KEY && reply->code <= CODE_INVALID_OWNER;
     if (acquire->operation == OP_EXTEND) is_final = reply->code != CODE_INDETERMINATE;
     if (!is_final) { /* Nothing is known of an acquire after a new code. */

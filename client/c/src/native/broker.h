@@ -136,9 +136,9 @@ INTERNAL void broker_free(struct broker *);
 INTERNAL struct acquire *broker_acquire(struct broker *, struct listener *, const struct terms *, double wait,
                                         double waited, double now);
 
-/* Asks for a new lease of a lead, until the deadline of its grant. Returns NULL without memory. */
-INTERNAL struct acquire *broker_extend(struct broker *, struct listener *, const struct terms *,
-                                       const struct grant *lead, double now);
+/* Asks for a new lease of a lead, until `give_up_at`. Returns NULL without memory. */
+INTERNAL struct acquire *broker_extend(struct broker *, struct listener *, const struct terms *, uint64_t lead_owner,
+                                       double give_up_at, double now);
 
 /* Gives up an acquire without telling its listener. A grant that still comes is given back. */
 INTERNAL void broker_cancel(struct broker *, struct acquire *, double now);

@@ -6,16 +6,20 @@
  *               a refusal, or the caller gives up             DONE
  *     HOLDING   the deadline passes, or an extension fails    LOST
  *               the caller releases                           RELEASING
+ *               the caller asks for a mark                    MARKING
  *     LOST      the caller releases                           DONE
  *     RELEASING the release is settled                        DONE
+ *     MARKING   the mark is granted                           DONE
+ *               the mark is refused, or 5 s have passed       LOST
  *
- * A lost lead keeps its key until the caller releases it or the limit comes, because the work may still run. */
+ * A lost lead keeps its key until the caller releases it or the limit comes, because the work may still run.
+ * A lead that has asked for a mark is never released. */
 #ifndef TICKETING_HOLD_H
 #define TICKETING_HOLD_H
 
 #include "broker.h"
 
-enum phase { ASKING, HOLDING, LOST, RELEASING, DONE };
+enum phase { ASKING, HOLDING, LOST, RELEASING, MARKING, DONE };
 
 /* How a hold tells its holder what happens. None of these may call the hold or the broker. */
 struct holder {
@@ -35,7 +39,7 @@ struct hold {
     struct acquire *acquire; /* At most one is under way. */
     struct grant held;       /* Its token is 0 if no key is held. */
     struct release *release; /* whose answer a hold that is RELEASING waits for */
-    double deadline;
+    double deadline;         /* of the grant; a hold that is MARKING gives up then */
 
     /* Of a lead. */
     double began, wait_until;
@@ -77,6 +81,9 @@ INTERNAL void hold_drop_key(struct hold *, double now);
 INTERNAL void lead_ask(struct hold *, double now);
 INTERNAL double lead_tick(struct hold *, double now);
 INTERNAL void lead_acquire_settled(struct hold *, const struct acquire *, double now);
+
+/* Stops extending a lead that is HOLDING, and asks for a mark. The holder hears RELEASED if the mark is granted. */
+INTERNAL void lead_mark(struct hold *, double lease, double now);
 
 /* Ends a lead whose deadline has passed. */
 INTERNAL void lead_check_deadline(struct hold *, double now);

@@ -3,6 +3,9 @@
 
 /* The longest wait of one request. The margin of a deadline grows with the wait, and could use up a short lease. */
 static const double max_lead_wait = 600;
+static const double mark_timeout = 5; /* for how long the client asks for a mark */
+
+static const char taken_away[] = "its key was released by force, or the server has lost it";
 
 static void lose_at_deadline(struct hold *hold, double now) {
     char reason[MESSAGE_BYTES] = "it was left to its lease, and the lease has ended";
@@ -34,11 +37,47 @@ INTERNAL void lead_ask(struct hold *hold, double now) {
     hold_await(hold, broker_acquire(hold->broker, &hold->listener, hold->terms, wait, now - hold->began, now), now);
 }
 
+static void extend(struct hold *hold, const struct terms *terms, double give_up_at, double now) {
+    hold_await(hold, broker_extend(hold->broker, &hold->listener, terms, hold->held.owner, give_up_at, now), now);
+}
+
+INTERNAL void lead_mark(struct hold *hold, double lease, double now) {
+    hold_leave_to_lease(hold, now);
+    hold->phase = MARKING;
+    hold->deadline = now + mark_timeout;
+    broker_wake_by(hold->broker, hold->deadline);
+
+    struct terms terms = *hold->terms;
+    terms.lease = lease;
+    terms.default_lease = false;
+    extend(hold, &terms, hold->deadline, now);
+}
+
+static void give_up_mark(struct hold *hold, double now) {
+    const char *refusal = hold->acquire->result.reason;
+    char reason[MESSAGE_BYTES]; /* The refusal is freed with its request. */
+    snprintf(reason, sizeof reason, "%s", refusal ? refusal : "the server did not answer");
+    hold_lose(hold, reason, now);
+}
+
+static void take_mark(struct hold *hold, const struct result *result, double now) {
+    if (result->outcome != TICKETING_GRANTED) {
+        hold_lose(hold, result->reason ? result->reason : taken_away, now);
+        return;
+    }
+    hold->phase = DONE;
+    hold->holder->ended(hold->context, TICKETING_RELEASED, NULL);
+}
+
 INTERNAL double lead_tick(struct hold *hold, double now) {
+    if (hold->phase == MARKING) {
+        if (now < hold->deadline) return hold->deadline;
+        give_up_mark(hold, now);
+    }
     lead_check_deadline(hold, now);
     if (now >= hold->ask_at) {
         if (hold->held.token)
-            hold_await(hold, broker_extend(hold->broker, &hold->listener, hold->terms, &hold->held, now), now);
+            extend(hold, hold->terms, hold->held.deadline, now);
         else if (now >= hold->wait_until)
             hold_refuse(hold, &hold->refusal, now);
         else
@@ -82,8 +121,7 @@ static void take_extension(struct hold *hold, const struct acquire *extension, d
     if (is_same_lead && now < granted->deadline) {
         lead_on(hold, granted, now);
     } else if (hold->phase == HOLDING) {
-        const char *usual = "its key was released by force, or the server has lost it";
-        hold_lose(hold, result->reason ? result->reason : usual, now);
+        hold_lose(hold, result->reason ? result->reason : taken_away, now);
     } else {
         struct result late = {.outcome = TICKETING_BUSY, .reason = LATE_GRANT};
         retry_standby(hold, result->outcome == TICKETING_INVALID ? result : &late, extension->sent_at, now);
@@ -93,7 +131,9 @@ static void take_extension(struct hold *hold, const struct acquire *extension, d
 INTERNAL void lead_acquire_settled(struct hold *hold, const struct acquire *acquire, double now) {
     lead_check_deadline(hold, now);
     if (hold->phase == LOST) return;
-    if (acquire->operation == OP_EXTEND) {
+    if (hold->phase == MARKING) {
+        take_mark(hold, &acquire->result, now);
+    } else if (acquire->operation == OP_EXTEND) {
         take_extension(hold, acquire, now);
     } else if (acquire->result.outcome != TICKETING_GRANTED) {
         retry_standby(hold, &acquire->result, max_of(acquire->began, acquire->sent_at), now);

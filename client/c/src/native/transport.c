@@ -53,8 +53,16 @@ static void release_native(ticketing_lock *lock, double now) { step_hold(lock, h
 
 static void leave_native(ticketing_lock *lock) { step_hold(lock, hold_leave_to_lease, read_clock()); }
 
+static void mark_native(ticketing_lock *lock, double lease) {
+    double now = read_clock();
+    lead_mark(lock->state, lease, now);
+    finish_step(engine_of(lock->client), now);
+}
+
 static void drop_hold(ticketing_lock *lock, double now) {
-    if (lock->state) hold_free(lock->state, now);
+    if (!lock->state) return;
+    if (lock->left_to_lease || lock->keeps_round) hold_leave_to_lease(lock->state, now);
+    hold_free(lock->state, now);
     lock->state = NULL;
 }
 
@@ -147,7 +155,7 @@ static void release_native_at_exit(ticketing *client, bool only_over_tls) {
     drop_waits(client, now);
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
         refuse_lock(lock, TICKETING_BUSY, exit_reason);
-        if (!lock->state || lock->releasing || lock->left_to_lease) continue;
+        if (!lock->state || lock->releasing || lock->left_to_lease || lock->keeps_round) continue;
         lock->releases_at_close = true;
         hold_release_at_close(lock->state, now);
     }
@@ -233,6 +241,7 @@ INTERNAL bool open_native(ticketing *client, char *const *environment) {
         .cancel = cancel_native,
         .release = release_native,
         .leave = leave_native,
+        .mark = mark_native,
         .forget = forget_native,
         .close = close_native,
         .before_sleep = read_own_reply,
