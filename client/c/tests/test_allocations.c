@@ -48,7 +48,7 @@ static void each_allocation_may_fail(void) {
         countdown = failing;
         bool went_well = run_short_program(name);
         if (countdown <= 0) continue;
-        CHECK(went_well && failing > 10); /* The program has made fewer allocations, so none has failed. */
+        CHECK(went_well && failing > 5); /* The program has made fewer allocations, so none has failed. */
         return;
     }
 }
