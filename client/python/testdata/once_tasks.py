@@ -14,7 +14,7 @@ app = importlib.import_module("celery").Celery("once_tasks")
 locks = Locks()
 
 
-def run_job(name: str, death: signal.Signals | None = None, release_on_failure: bool = False) -> bool:
+def run_job(name: str, death: signal.Signals | None = None) -> bool:
     def job(run: Run) -> None:
         print(f"the job {name} begins")
         if not os.path.exists(name):
@@ -23,7 +23,7 @@ def run_job(name: str, death: signal.Signals | None = None, release_on_failure: 
                 os.kill(os.getpid(), death)
             raise OSError
 
-    return locks.once(name, job, round=YEAR, release_on_failure=release_on_failure)
+    return locks.once(name, job, round=YEAR)
 
 
 def fail_once() -> bool:
@@ -45,7 +45,7 @@ def die_once() -> bool:
 
 
 def terminate_once() -> bool:
-    return run_job("terminate_once", signal.SIGTERM, release_on_failure=True)
+    return run_job("terminate_once", signal.SIGTERM)
 
 
 for function in fail_once, fail_once_in_a_pool, fail_once_without_the_context:

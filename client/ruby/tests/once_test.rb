@@ -42,6 +42,12 @@ module OnceSteps
     assert_marked
   end
 
+  def test_exit_in_the_job_keeps_only_the_window
+    assert_raises(SystemExit) { locks.once(key, **ROUND) { exit } }
+    refusal = assert_raises(Ticketing::Timeout) { rival.lock("#{key}@2100-01-01T00:00:00Z", wait: 0) }
+    assert_operator refusal.left, :<, 251
+  end
+
   def test_exception_after_the_job_leaves_the_mark_to_be_asked_for
     cancel = TracePoint.new(:call) { |point| raise Interrupt if point.method_id == :mark_round }
     assert_raises(Interrupt) { cancel.enable { locks.once(key, release_on_failure: true, **ROUND) { nil } } }

@@ -65,6 +65,7 @@ module Ticketing
       Thread.handle_interrupt(DEFER_INTERRUPTS) do
         unwanted.each(&:abandon)
         @round_lead.mark(@schedule.mark_seconds) if @ending == :mark
+        @round_lead.leave_to_lease if @ending == :leave
       end
     end
 
@@ -131,6 +132,9 @@ module Ticketing
         result = yield run
         @ending = Enumerator::Lazy === result ? :release : :mark # rubocop:disable Style/CaseEquality -- a BasicObject
         Work.check_finished(@schedule.name, result)
+      rescue SystemExit, SignalException # The program is ending. That counts as a crash, so no mark is made.
+        @ending = :leave if @ending == :mark
+        raise
       end
     end
 

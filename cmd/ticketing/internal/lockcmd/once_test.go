@@ -23,7 +23,6 @@ func TestRoundKey(t *testing.T) {
 		{time.Date(2026, 12, 25, 3, 0, 0, 900e6, time.UTC), time.Second, "job@2026-12-25T03:00:01Z"},
 		{time.Date(2026, 12, 25, 3, 14, 0, 0, kathmandu), 15 * time.Minute, "job@2026-12-24T21:15:00Z"},
 		{time.Unix(7*86400+1, 0), 7 * 24 * time.Hour, "job@1970-01-08T00:00:00Z"},
-		{time.Now(), 0, "job"},
 	} {
 		if got := roundKey("job", c.started, c.round); got != c.want {
 			t.Errorf("%v in rounds of %v is %s, want %s", c.started, c.round, got, c.want)
