@@ -83,6 +83,9 @@ class ShedLockProviderTest {
             public void leaveToLease(Claim claim) {}
 
             @Override
+            public void mark(Claim claim, Duration lease) {}
+
+            @Override
             public void close() {}
         }, new Background()));
     }

@@ -9,7 +9,7 @@ import java.util.Set;
 import java.util.random.RandomGenerator;
 
 /**
- * Sends the extension of a lead until a server decides it, or the lead's deadline passes.
+ * Sends the extension of a lead until a server decides it, or its time is over.
  *
  * <p>An extension holds nothing of its own. So it is never withdrawn or recalled, it does not count towards a session's
  * requests in flight, and a late answer is ignored.
@@ -37,6 +37,7 @@ final class Extensions {
         private final Listener listener;
         private final Grant grant;
         private final Terms terms;
+        private final long giveUpAt;
         private final Pauses pauses = new Pauses();
 
         /** The session of the attempt that is under way, or null. The other fields describe that attempt. */
@@ -45,10 +46,16 @@ final class Extensions {
         private long sentAt;
         private long lease;
 
-        private Extension(Listener listener, Grant grant, Terms terms) {
+        private Extension(Listener listener, Grant grant, Terms terms, long giveUpAt) {
             this.listener = listener;
             this.grant = grant;
             this.terms = terms;
+            this.giveUpAt = giveUpAt;
+        }
+
+        /** Returns why the last attempt has failed, or null. */
+        String lastFailure() {
+            return pauses.failure();
         }
     }
 
@@ -60,11 +67,11 @@ final class Extensions {
         this.random = random;
     }
 
-    /** The first attempt is made even after the deadline, because the server may still hold a standby's grant. */
-    Extension start(Listener listener, Grant grant, Terms terms, long now) {
-        Extension extension = new Extension(listener, grant, terms);
+    /** The first attempt is made even after giveUpAt, because the server may still hold a standby's grant. */
+    Extension start(Listener listener, Grant grant, Terms terms, long giveUpAt, long now) {
+        Extension extension = new Extension(listener, grant, terms, giveUpAt);
         undecided.add(extension);
-        alarm.ringBy(grant.deadline());
+        alarm.ringBy(giveUpAt);
         maybeSend(extension, now);
         return extension;
     }
@@ -90,9 +97,11 @@ final class Extensions {
         } else if (reply.op() == 'A' || reply.op() == 'T') {
             fail(extension, Claim.TAKEN_AWAY, now);
         } else if (reply.op() == 'B') {
-            extension.pauses.refused(session, reply, grant.deadline(), random, now);
+            extension.pauses.refused(session, reply, extension.giveUpAt, random, now);
         } else if (reply.code() == Wire.INDETERMINATE) {
             extension.pauses.failed(session.address + " says: " + reply.reason(), now);
+        } else if (reply.code() == Wire.INVALID_LEASE && extension.terms.isMark()) {
+            fail(extension, Mark.OLDER_SERVERS, now);
         } else {
             fail(extension, "the server says: " + reply.reason(), now);
         }
@@ -110,7 +119,7 @@ final class Extensions {
                 forgetAttempt(extension);
                 extension.pauses.failed("the answer of " + session.address + " was lost", now);
             }
-            if (alarm.isDue(extension.grant.deadline(), now)) {
+            if (alarm.isDue(extension.giveUpAt, now)) {
                 fail(extension, Claim.NOT_EXTENDED, now);
             } else {
                 maybeSend(extension, now);

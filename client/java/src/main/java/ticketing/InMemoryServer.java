@@ -1,10 +1,13 @@
 package ticketing;
 
+import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedSet;
+import java.util.TreeSet;
 import java.util.concurrent.Future;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
@@ -23,8 +26,9 @@ public final class InMemoryServer {
     private final ReentrantLock mutex = new ReentrantLock(); // guards what follows, and the clients
     /** The first entry of a queue holds the key. No queue is empty. */
     private final Map<String, Set<Entry>> queues = new HashMap<>();
-    /** Holders whose claims have ended, and whose keys were left to their leases. Their clients may be closed. */
-    private final Set<Entry> lingering = new LinkedHashSet<>();
+    /** Marks, and other holders whose claims have ended before their leases. Their clients may be closed. */
+    private final SortedSet<Entry> lingering = new TreeSet<>(
+            Comparator.<Entry>comparingLong(entry -> entry.leaseEnds).thenComparingLong(entry -> entry.claim.token()));
     private long lastToken;
 
     private static final class Entry {
@@ -52,13 +56,14 @@ public final class InMemoryServer {
         return new Locks(client, client.background);
     }
 
-    /** {@return whether a client holds this key, as a lock or as a lead} */
+    /** {@return whether this key is held: as a lock, as a lead, or as the mark of a round that is done} */
     public boolean isHeld(String key) {
         return ask(() -> queues.containsKey(key));
     }
 
     /**
      * Ends the lease on a key at once, as if its holder had been too slow. The next waiter gets the key.
+     * It also ends the mark of a round, whose key looks like {@code report@2026-12-25T03:00:00Z}.
      *
      * @return whether the key was held
      */
@@ -127,7 +132,7 @@ public final class InMemoryServer {
         Claim claim = entry.claim;
         if (claim.left(now) == 0) {
             endClaim(entry, Outcome.NOT_HELD);
-        } else if (claim.isLeftToLease()) {
+        } else if (claim.isInLastLease()) {
             schedule(entry, claim.left(now), () -> extend(entry));
         } else {
             entry.leaseEnds = now + lease;
@@ -159,10 +164,8 @@ public final class InMemoryServer {
     }
 
     private void freeLingeringKeys() {
-        for (Entry holder : List.copyOf(lingering)) {
-            if (Clock.now() >= holder.leaseEnds) {
-                finish(holder, null, Outcome.NOT_HELD);
-            }
+        while (!lingering.isEmpty() && Clock.now() >= lingering.first().leaseEnds) {
+            finish(lingering.first(), null, Outcome.NOT_HELD);
         }
     }
 
@@ -251,6 +254,24 @@ public final class InMemoryServer {
         @Override
         public void leaveToLease(Claim claim) {
             locked(() -> claim.leaveToLease(Clock.now()));
+        }
+
+        @Override
+        public void mark(Claim claim, Duration lease) {
+            locked(() -> {
+                Entry holder = entries.get(claim);
+                if (holder == null) {
+                    return;
+                }
+                long now = Clock.now();
+                if (claim.left(now) == 0) {
+                    endClaim(holder, Outcome.NOT_HELD);
+                    return;
+                }
+                claim.leaveToLease(now);
+                holder.leaseEnds = now + lease.toNanos();
+                endClaim(holder, Outcome.MARKED);
+            });
         }
 
         @Override

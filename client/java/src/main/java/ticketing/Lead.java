@@ -114,7 +114,7 @@ final class Lead extends Hold implements Extensions.Listener {
 
     private void extend(long now) {
         extendAt = Clock.NEVER;
-        extension = core.extensions.start(this, held, claim.terms, now);
+        extension = core.extensions.start(this, held, claim.terms, held.deadline(), now);
     }
 
     /** Releases a grant that the caller has not got. An extension may have given it the full lease. */

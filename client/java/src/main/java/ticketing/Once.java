@@ -3,14 +3,11 @@ package ticketing;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Objects;
-import java.util.function.Supplier;
 
 /** One call of {@code once}. docs/internals/protocol-once.md has the rule and numbers its steps. */
 final class Once {
-    private static final int MAX_NAME_BYTES = 100;
+    private static final int MAX_NAME_BYTES = 107;
     private static final Duration DEFAULT_WINDOW = Duration.ofSeconds(50);
-    /** The lead of a round needs another key than its lock. */
-    private static final String ROUND_LEAD_SUFFIX = "#lead.1";
     private static final long PAUSE_MILLIS = 25;
 
     private final Locks locks;
@@ -22,11 +19,10 @@ final class Once {
 
     private Duration window;
     // Each is null until its step has got it.
-    private Locks.Lock roundLock;
     private Locks.Lock roundLead;
     private Locks.Lock nameLead;
-    /** The round stays taken when the call ends. */
-    private boolean keepsRound;
+    /** The round is marked as done when the call ends. Otherwise it is given back. */
+    private boolean isDone;
 
     Once(Locks locks, String name, OnceOptions options) {
         Terms.checkKey(Objects.requireNonNull(name, "name"), "the name of a job", MAX_NAME_BYTES);
@@ -46,34 +42,35 @@ final class Once {
     <E extends Exception> boolean run(OnceJob<E> job) throws E, InterruptedException {
         Objects.requireNonNull(job, "job");
         try {
-            if (!lockRound() || !leadRound()) {
+            if (!leadRound()) {
                 return false;
             }
             if (options.noOverlap && !leadName()) {
-                roundLock.leaveToLease();
-                keepsRound = true; // An earlier run has not finished, so all instances skip this round.
+                roundLead.leaveToLease();
+                isDone = true; // An earlier run has not finished, so all instances skip this round.
                 locks.warn("the job " + name + " was skipped, because an earlier run has not finished");
                 return false;
             }
             runJob(job);
             return true;
         } finally {
-            releaseQuietly(nameLead);
-            if (!keepsRound) { // If the lock went first, the next instance could take it, meet the lead, and skip.
+            releaseQuietly(nameLead); // Otherwise the next instance could take the round, find the name held, and skip.
+            if (isDone) {
+                markRound();
+            } else {
                 releaseQuietly(roundLead);
-                releaseQuietly(roundLock);
             }
         }
     }
 
-    private boolean lockRound() throws InterruptedException {
+    private boolean leadRound() throws InterruptedException {
         boolean defaultWindow = options.window == null;
-        roundLock = claim(began, () -> new Terms(key, Duration.ZERO, window, false, defaultWindow, null, true));
-        if (roundLock == null) {
+        roundLead = claim(began, Terms.ofRound(key, window, defaultWindow));
+        if (roundLead == null) {
             return false;
         }
         if (defaultWindow) {
-            window = roundLock.left(); // The servers may have cut it.
+            window = roundLead.left(); // The servers may have cut it.
         }
         if (Clock.now() - began > patience()) { // The window of another instance may have ended meanwhile.
             throw new LockException.Busy(describeFailure("the round was granted too late"));
@@ -81,37 +78,37 @@ final class Once {
         return true;
     }
 
-    private boolean leadRound() throws InterruptedException {
-        String leadKey = key + ROUND_LEAD_SUFFIX;
-        roundLead = claim(Clock.now(), () -> new Terms(leadKey, Duration.ZERO, Locks.DEFAULT_LEAD_LEASE, true, true,
-                options.restOfRound(start, Instant.now()), true));
-        return roundLead != null;
-    }
-
     private boolean leadName() throws InterruptedException {
-        nameLead = claim(Clock.now(), () -> new Terms(name, Duration.ZERO, Locks.DEFAULT_LEAD_LEASE, true, true));
+        nameLead = claim(Clock.now(), new Terms(name, Duration.ZERO, Locks.DEFAULT_LEAD_LEASE, true, true));
         return nameLead != null;
     }
 
     private <E extends Exception> void runJob(OnceJob<E> job) throws E, InterruptedException {
-        roundLock.leaveToLease();
+        roundLead.leaveToLease(); // It is still extended, but neither close nor the exit releases it.
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        if (roundLock.left().isZero() && roundLead.left().isZero()) { // Another instance may have the round by now.
-            throw new LockException.Busy(describeFailure("the window ended before it could start"));
+        if (roundLead.left().isZero()) { // Another instance may have the round by now.
+            throw new LockException.Busy(describeFailure("the lead of its round was lost before it could start"));
         }
         if (nameLead != null && nameLead.left().isZero()) {
             throw new LockException.Busy(describeFailure("the lead of its name was lost before it could start"));
         }
-        keepsRound = !options.releaseOnFailure;
-        job.run(new Run(name, start, (nameLead != null ? nameLead : roundLock).token(), nameLead));
-        keepsRound = true;
+        isDone = !options.releaseOnFailure;
+        job.run(new Run(name, start, (nameLead != null ? nameLead : roundLead).token(), nameLead));
+        isDone = true;
         if (nameLead != null && nameLead.left().isZero()) {
             throw nameLead.notHeld("the job ran here, but lost its lead, so another run may overlap it");
         }
         if (nameLead != null) {
             nameLead.close(); // The servers may report only now that the lead was taken away.
+        }
+    }
+
+    private void markRound() {
+        String reason = roundLead.mark(options.round);
+        if (reason != null) {
+            locks.warn(name + ": the round was not marked as done, so a late call may run the job again: " + reason);
         }
     }
 
@@ -121,25 +118,21 @@ final class Once {
     }
 
     /** Repeats the attempts of one step. Returns null if another client surely holds the key. */
-    private Locks.Lock claim(long stepBegan, Supplier<Terms> nextTerms) throws InterruptedException {
-        boolean inDoubt = false; // The holder may be an earlier attempt of this very call.
-        LockException.Unknown unknown = null;
+    private Locks.Lock claim(long stepBegan, Terms terms) throws InterruptedException {
+        LockException.Unknown unknown = null; // After a lost answer, the holder may be an attempt of this very call.
         LockException last = null;
         do {
-            Terms terms = nextTerms.get();
             try {
                 return locks.take(terms);
             } catch (LockException.Timeout e) {
-                if (!inDoubt && !e.left().isZero()) {
+                if (unknown == null && !e.left().isZero()) {
                     return null;
                 }
             } catch (LockException.Misconfigured e) {
                 throw e;
             } catch (LockException.Busy e) {
-                inDoubt |= terms.lead();
                 last = e;
             } catch (LockException.Unknown e) {
-                inDoubt = true;
                 unknown = e;
             }
             Thread.sleep(PAUSE_MILLIS);

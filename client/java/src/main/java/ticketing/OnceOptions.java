@@ -52,8 +52,8 @@ public final class OnceOptions {
     }
 
     /**
-     * Sets for how long the round stays taken if the instance that took it exits or dies. While no server answers,
-     * the call retries for a quarter of the window.
+     * Sets for how long the round stays taken if the process dies during the job. While no server answers, the call
+     * retries for a quarter of the window.
      *
      * @param window 1 s to 250 s. The default is 50 s, or the longest lease of the servers if that is less
      */
@@ -93,11 +93,5 @@ public final class OnceOptions {
         Instant time = scheduled != null ? scheduled : now.plusMillis(Math.min(1000, round.toMillis() / 10));
         long seconds = time.getEpochSecond();
         return Instant.ofEpochSecond(seconds - Math.floorMod(seconds, round.getSeconds()));
-    }
-
-    /** Returns the limit of the lead that keeps a round taken until its end. */
-    Duration restOfRound(Instant start, Instant now) {
-        long millis = start.plus(round).toEpochMilli() - now.toEpochMilli();
-        return Duration.ofMillis(Math.min(Math.max(millis, SECOND.toMillis()), Terms.MAX_LIMIT.toMillis()));
     }
 }

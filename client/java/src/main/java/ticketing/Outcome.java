@@ -1,8 +1,9 @@
 package ticketing;
 
-/** How a release ends. */
+/** How a release, or the request for a mark, ends. */
 enum Outcome {
     RELEASED,
+    MARKED,
     NOT_HELD,
     UNCONFIRMED
 }

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -141,16 +142,26 @@ abstract class Behaviour {
     }
 
     @Test
-    void theEndOfARoundIsNotLogged() throws Exception {
+    void anInterruptedJobStillMarksItsRound() throws Exception {
+        var options = new OnceOptions(Duration.ofHours(1)).scheduled(Instant.EPOCH);
+        assertTrue(locks.once(key, options, run -> Thread.currentThread().interrupt()));
+        assertTrue(Thread.interrupted());
+        locks.close();
+        String roundKey = Once.key(key, Instant.EPOCH);
+        var timeout = assertThrows(LockException.Timeout.class, () -> other.acquire(roundKey, Duration.ZERO));
+        assertTrue(timeout.left().compareTo(Duration.ofHours(1)) > 0, timeout::getMessage);
+    }
+
+    @Test
+    void aRoundWhoseClientIsClosedInTheJobGetsOneWarning() throws Exception {
+        var options = new OnceOptions(Duration.ofHours(1)).scheduled(Instant.EPOCH);
         try (var log = new LogRecords()) {
-            List<Run> runs = new ArrayList<>();
-            assertTrue(locks.once(key, Duration.ofSeconds(1), runs::add));
-            String roundKey = Once.key(key, runs.get(0).round());
-            other.acquire(roundKey + "#lead.1", WAIT, LEASE);
-            locks.lead(key + "-last", WAIT, LEASE, Duration.ofMillis(1));
-            log.await("lost the lead of " + key + "-last: it has reached its limit");
-            assertFalse(log.records.stream().anyMatch(record -> record.getMessage().contains(roundKey)));
+            assertTrue(locks.once(key, options, run -> locks.close()));
+            log.await(key + ": the round was not marked as done, so a late call may run the job again: "
+                    + "the client was closed");
+            assertEquals(1, log.records.stream().filter(record -> record.getMessage().contains(key)).count());
         }
+        assertFalse(other.once(key, options, run -> {}));
     }
 
     @Test
@@ -182,7 +193,7 @@ abstract class Behaviour {
 
     @Test
     void aJobMayHaveTheLongestName() throws Exception {
-        String name = key + "x".repeat(100 - key.length());
+        String name = key + "x".repeat(107 - key.length());
         assertTrue(locks.once(name, new OnceOptions(Duration.ofDays(1)).noOverlap(true), run -> {}));
     }
 

@@ -58,6 +58,40 @@ class LeadTest extends ScriptedCore {
         return standby;
     }
 
+    /** Returns the lead of a round whose job has begun. */
+    private Claim leadRound() {
+        Claim round = acquire(Terms.ofRound("n", LEASE, false));
+        reply(a, 'A', 1, 7, 0);
+        core.leaveToLease(round, now);
+        sent(a);
+        return round;
+    }
+
+    @Test
+    void aMarkWithoutAnAnswerIsForgottenAfterFiveSeconds() {
+        Claim round = leadRound();
+        core.mark(round, Duration.ofDays(24), now);
+        idle(a, 4);
+        assertFalse(round.released.isDone());
+        idle(a, 1);
+        assertEquals(Outcome.UNCONFIRMED, round.released.getNow(null));
+        assertTrue(core.isIdle());
+        idle(a, 60);
+        assertEquals(List.of("extend n by 2 lease 2073600000 of 1"), sent(a));
+    }
+
+    @Test
+    void aLostRoundIsForgottenWithoutARequest() {
+        Claim round = leadRound();
+        idle(a, 10);
+        assertEquals(extension(2), sent(a));
+        reply(a, 'T', 2, 0, 0);
+        core.mark(round, Duration.ofHours(1), now);
+        assertTrue(core.isIdle());
+        assertEquals(List.of(), sent(a));
+        assertEquals(Claim.TAKEN_AWAY, round.describeEnd());
+    }
+
     @Test
     void aShortLeadCostsTwoRequestsAndStaysReleased() {
         Claim lead = acquire("n", 10, true);

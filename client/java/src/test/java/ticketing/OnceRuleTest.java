@@ -2,7 +2,6 @@ package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
 import java.io.IOException;
@@ -26,10 +25,8 @@ class OnceRuleTest {
     private static final String VECTORS = "client/testdata/once.json";
     private static final OnceOptions HOURLY = new OnceOptions(Duration.ofHours(1)).scheduled(Instant.EPOCH);
     private static final String KEY = "n@1970-01-01T00:00:00Z";
-    private static final String LEAD = KEY + "#lead.1";
 
     private static final Consumer<Claim> GRANTED = claim -> claim.grant(1, Clock.now() + 50 * Clock.SECOND);
-    private static final Consumer<Claim> ENDED = claim -> claim.grant(1, Clock.now());
 
     private final Queue<Consumer<Claim>> answers = new ArrayDeque<>();
     private final List<String> calls = new ArrayList<>();
@@ -48,7 +45,7 @@ class OnceRuleTest {
         public void release(Claim claim, boolean blocking) {
             if (!claim.isReleasing()) {
                 claim.beginRelease(Clock.now());
-                calls.add("release " + (claim.terms.lead() ? "lead " : "") + claim.terms.key());
+                calls.add("release " + claim.terms.key());
                 claim.end(Outcome.UNCONFIRMED);
                 claim.publish();
             }
@@ -57,6 +54,13 @@ class OnceRuleTest {
         @Override
         public void leaveToLease(Claim claim) {
             calls.add("leave " + claim.terms.key());
+        }
+
+        @Override
+        public void mark(Claim claim, Duration lease) {
+            calls.add("mark " + claim.terms.key() + " " + lease);
+            claim.end(Outcome.MARKED);
+            claim.publish();
         }
 
         @Override
@@ -82,7 +86,7 @@ class OnceRuleTest {
     }
 
     @Test
-    void vectorsOfKeysAndLimits() throws IOException {
+    void vectorsOfKeys() throws IOException {
         for (Vector vector : Vector.read(VECTORS, "keys")) {
             var options = new OnceOptions(duration(vector, "round_ms"));
             Instant time = instant(vector, "time_ms");
@@ -92,31 +96,6 @@ class OnceRuleTest {
             assertEquals(instant(vector, "start_ms"), start, vector::toString);
             assertEquals(vector.text("key"), Once.key(vector.text("name"), start));
         }
-        for (Vector vector : Vector.read(VECTORS, "limits")) {
-            assertEquals(duration(vector, "limit_ms"), new OnceOptions(duration(vector, "round_ms"))
-                    .restOfRound(instant(vector, "start_ms"), instant(vector, "now_ms")));
-        }
-    }
-
-    @Test
-    void aJobStartsIfOnlyTheLeadOfItsRoundHasEnded() throws Exception {
-        answers.addAll(List.of(GRANTED, ENDED));
-        assertTrue(locks.once("n", HOURLY, run -> {}));
-    }
-
-    @Test
-    void noJobStartsIfItsWindowHasEndedToo() {
-        List<Claim> claims = new ArrayList<>();
-        answers.add(GRANTED.andThen(claims::add));
-        answers.add(ENDED.andThen(lead -> ENDED.accept(claims.get(0))));
-        assertThrows(LockException.Busy.class, () -> locks.once("n", HOURLY, run -> fail()));
-    }
-
-    @Test
-    void aRoundWhoseLeadIsInvalidIsGivenBack() {
-        answers.addAll(List.of(GRANTED, claim -> claim.refuse(Refusal.invalid("invalid_key"))));
-        assertThrows(LockException.Invalid.class, () -> locks.once("n", HOURLY, run -> fail()));
-        assertEquals("release " + KEY, calls.get(calls.size() - 1));
     }
 
     @Test
@@ -135,14 +114,24 @@ class OnceRuleTest {
             calls.add("job");
             throw new StackOverflowError();
         }));
-        assertEquals(List.of("leave " + KEY, "job", "release lead n", "release lead " + LEAD, "release " + KEY),
-                calls);
+        assertEquals(List.of("leave " + KEY, "job", "release n", "release " + KEY), calls);
     }
 
     @Test
     void anInterruptBeforeTheJobGivesTheRoundBack() {
-        answers.addAll(List.of(GRANTED, GRANTED.andThen(claim -> Thread.currentThread().interrupt())));
-        assertThrows(InterruptedException.class, () -> locks.once("n", HOURLY, run -> fail("the job has run")));
-        assertEquals(List.of("release lead " + LEAD, "release " + KEY), calls.subList(calls.size() - 2, calls.size()));
+        answers.add(GRANTED);
+        answers.add(GRANTED.andThen(claim -> Thread.currentThread().interrupt()));
+        var options = HOURLY.noOverlap(true);
+        assertThrows(InterruptedException.class, () -> locks.once("n", options, run -> fail("the job has run")));
+        assertEquals(List.of("release n", "release " + KEY), calls.subList(calls.size() - 2, calls.size()));
+    }
+
+    @Test
+    void aJobThatThrowsForAnInterruptMarksItsRound() {
+        answers.add(GRANTED);
+        assertThrows(InterruptedException.class, () -> locks.once("n", HOURLY.noOverlap(true), run -> {
+            throw new InterruptedException();
+        }));
+        assertEquals(List.of("leave " + KEY, "release n", "mark " + KEY + " PT1H5M"), calls);
     }
 }
