@@ -28,7 +28,7 @@ public interface ILocks
     /// Becomes the one leader of a name, but only until a limit, so that work that hangs does not lead for ever. At the
     /// limit the work is told, and the lead is released even if the work still runs. So the work must fence its writes.
     /// </summary>
-    /// <param name="name">What to lead: 1 to 121 bytes without spaces.</param>
+    /// <param name="name">What to lead: 1 to 128 bytes without spaces.</param>
     /// <param name="wait">How long to wait at most: zero to an hour, or Timeout.InfiniteTimeSpan.</param>
     /// <param name="lease">If this program dies, another leads within this time: 3 s to 250 s.</param>
     /// <param name="limit">How long the lead lasts at most, counted from its grant: 1 ms to 366 days.</param>
@@ -55,9 +55,10 @@ public interface ILocks
 
     /// <summary>
     /// Runs a scheduled job on one instance of many. Every instance calls this when its timer fires. The first to ask
-    /// in a round runs the job, and the others skip it.
+    /// in a round runs the job, and the others skip it. When the job has ended, the servers mark the round as done, so
+    /// later calls skip it even after this program has exited. If that fails within 5 s, the client logs a warning.
     /// </summary>
-    /// <param name="name">The name of the job: 1 to 100 bytes without spaces.</param>
+    /// <param name="name">The name of the job: 1 to 107 bytes without spaces.</param>
     /// <param name="options">The round, and the other options.</param>
     /// <param name="job">Gets the run, and a token that is cancelled when the caller cancels. With
     /// <see cref="OnceOptions.NoOverlap"/>, the token is also cancelled if the lead of the name is lost.</param>

@@ -18,14 +18,14 @@ public sealed class InMemoryServer
     /// <summary>Returns a new client. Several clients play several instances of your program.</summary>
     public Locks CreateLocks() => new(mutex, new Client(this));
 
-    /// <summary>Reports whether a client holds a key, as a lock or as a lead.</summary>
+    /// <summary>Reports whether a key is held: as a lock, as a lead, or as the mark of a round that is done.</summary>
     public bool IsHeld(string key)
     {
         lock (mutex) return queues.ContainsKey(key);
     }
 
-    /// <summary>Ends the lock or lead that holds a key, as if its lease had run out.</summary>
-    /// <returns>Whether a client held the key.</returns>
+    /// <summary>Ends the lock, lead or mark that holds a key, as if its lease had run out.</summary>
+    /// <returns>Whether the key was held.</returns>
     public bool Expire(string key)
     {
         lock (mutex)
@@ -38,6 +38,8 @@ public sealed class InMemoryServer
 
     private sealed class Client(InMemoryServer server) : Transport
     {
+        public bool IsClosed { get; private set; }
+
         internal override void Start(Locks.Lock asked)
         {
             var entry = new Entry(server, this, asked);
@@ -47,6 +49,7 @@ public sealed class InMemoryServer
 
         internal override void Close()
         {
+            IsClosed = true;
             // The waiters go first, so that none of them is granted the key of a holder that goes too.
             var own = server.queues.Values.SelectMany(queue => queue).Where(entry => entry.Client == this);
             foreach (var entry in own.Reverse().ToList()) entry.Close();
@@ -59,7 +62,7 @@ public sealed class InMemoryServer
     }
 
     /// <summary>A waiter or a holder.</summary>
-    private sealed class Entry(InMemoryServer server, Client client, Locks.Lock asked) : Claim
+    private sealed class Entry(InMemoryServer server, Client client, Locks.Lock asked) : Claim, IRoundClaim
     {
         private readonly double began = Clock.Now();
         private List<Entry> queue = [];
@@ -67,7 +70,7 @@ public sealed class InMemoryServer
         private TimeSpan limitAt = TimeSpan.MaxValue; // These three count as Passed does.
         private TimeSpan deadline;
         private TimeSpan leaseEnd; // It is later than the deadline if the limit comes first.
-        private bool isLeft;
+        private bool isLeft; // The end of its client does not free the key.
 
         public Client Client => client;
 
@@ -86,6 +89,7 @@ public sealed class InMemoryServer
         {
             asked.OnClosed();
             if (!isLeft) Remove();
+            else if (asked.Terms.HoldsRound) After(leaseEnd - Passed, Remove);
         }
 
         public void End(Ending ending)
@@ -94,9 +98,23 @@ public sealed class InMemoryServer
             Remove();
         }
 
+        void IRoundClaim.KeepAtClose() => isLeft = true;
+
+        void IRoundClaim.Mark(TimeSpan lease)
+        {
+            if (asked.Left == TimeSpan.Zero) return;
+            isLeft = true;
+            leaseEnd = Passed + lease;
+            After(lease, Remove);
+            asked.OnEnded(Ending.Marked);
+        }
+
         internal override void Cancel() => Remove();
 
-        internal override void Release() => End(Ending.Released);
+        internal override void Release()
+        {
+            if (!client.IsClosed) End(Ending.Released);
+        }
 
         internal override void Leave()
         {

@@ -14,13 +14,11 @@ internal static class Limits
 
     public const string AdviceToLead = ". For longer work use RunLeadAsync";
 
-    private const int MaxLeadNameBytes = 121;
-
     public static TimeSpan ShortestLease(in Terms terms) => TimeSpan.FromSeconds(terms.Leads ? 3 : 1);
 
     public static void Check(in Terms terms)
     {
-        CheckKey(terms.Key, terms.Leads && !terms.HoldsRound ? MaxLeadNameBytes : Wire.MaxKeyBytes);
+        CheckKey(terms.Key, Wire.MaxKeyBytes);
         if (!terms.WaitsForever && terms.Wait.TotalMilliseconds is < 0 or > Wire.MaxWaitMs)
         {
             var forever = terms.Leads ? ", or Timeout.InfiniteTimeSpan" : "";

@@ -161,6 +161,23 @@ public sealed partial class Locks
             }
         }
 
+        /// <inheritdoc cref="IRoundClaim.KeepAtClose"/>
+        internal void KeepAtClose()
+        {
+            lock (mutex)
+            {
+                if (StillHeld()) ((IRoundClaim)Claim).KeepAtClose();
+            }
+        }
+
+        /// <summary>Turns the lead of a round into a mark. Returns why that has failed, or null.</summary>
+        internal async Task<string?> MarkAsync(TimeSpan lease)
+        {
+            lock (mutex) ((IRoundClaim)Claim).Mark(lease);
+            var ending = await released.Task.ConfigureAwait(false);
+            return ending == Ending.Marked ? null : reason ?? "its lease had ended";
+        }
+
         private void GiveBack()
         {
             lock (mutex)
@@ -253,7 +270,7 @@ public sealed partial class Locks
                 refusal = new LockException(Outcome.Timeout, message, refusal.Left);
             }
             var isTooLong = refusal.Message.Contains("invalid_lease: ");
-            if (refusal.Outcome == Outcome.Invalid && isTooLong && !Terms.Leads && !Terms.HoldsRound)
+            if (refusal.Outcome == Outcome.Invalid && isTooLong && !Terms.Leads)
                 refusal = new LockException(Outcome.Invalid, refusal.Message + Limits.AdviceToLead);
             owner = null;
             Acquired.TrySetException(refusal);
@@ -286,8 +303,8 @@ public sealed partial class Locks
             var atLimit = lost && ending == Ending.NotHeld && HasReachedLimit();
             reason = atLimit ? "the lead has reached its limit" : why;
             released.SetResult(ending);
-            if (!lost) return;
-            if (ending != Ending.Disposed && !isLeft && !(atLimit && Terms.HoldsRound))
+            if (!lost || Terms.HoldsRound) return; // A lost round is reported when its mark is missing.
+            if (ending != Ending.Disposed && !isLeft)
                 log?.Add(TraceLevel.Warning, (Terms.Leads ? "lost the lead of " : "") + NotHeld(null).Message);
             if (ended == null) return;
             // In a thread of its own, for all of the pool may wait for locks.

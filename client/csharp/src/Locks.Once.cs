@@ -4,7 +4,7 @@ using Ticketing.Native;
 
 namespace Ticketing;
 
-// Scheduled jobs. They are built from locks and leads.
+// Scheduled jobs. They are built from leads.
 public sealed partial class Locks
 {
     /// <inheritdoc/>
@@ -21,7 +21,7 @@ public sealed partial class Locks
         }
         finally
         {
-            await call.MaybeGiveBackAsync().ConfigureAwait(false);
+            await call.EndRoundAsync().ConfigureAwait(false);
         }
     }
 
@@ -29,99 +29,70 @@ public sealed partial class Locks
     private sealed class OnceCall(Locks locks, string name, OnceOptions options,
         Func<OnceRun, CancellationToken, Task> job, CancellationToken cancellation)
     {
-        /// <summary>
-        /// The lock has the round's key, so the lead needs another.
-        /// </summary>
-        private const string RoundLeadSuffix = "#lead.1";
-
         private static readonly TimeSpan DefaultWindow = TimeSpan.FromSeconds(50);
         private static readonly TimeSpan LeadLease = TimeSpan.FromSeconds(30);
         private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(25);
 
         private readonly Round round = Round.Select(name, options, DateTimeOffset.UtcNow);
         private TimeSpan window = options.Window ?? DefaultWindow;
-        private Lock? roundLock;
         private Lock? roundLead;
-        private bool keepsRound; // The round stays taken when the call ends.
+        private bool isDone; // The round is marked as done when the call ends. Otherwise it is given back.
 
         /// <summary>How long one step keeps asking.</summary>
         private double PatienceMs => window.TotalMilliseconds / 4;
 
         public async Task<bool> TakeStepsAsync()
         {
-            var held = await LockRoundAsync().ConfigureAwait(false);
+            var held = await LeadRoundAsync().ConfigureAwait(false);
             if (held is null) return false;
-
-            roundLead = await RetryAsync(LeadOfRound).ConfigureAwait(false);
-            if (roundLead is null) return false;
 
             if (!options.NoOverlap)
             {
                 await RunJobAsync(held, nameLead: null, cancellation).ConfigureAwait(false);
                 return true;
             }
-            var nameLead = await RetryAsync(() => LeadOf(name)).ConfigureAwait(false);
+            var terms = Terms.OfLead(name, wait: TimeSpan.Zero, LeadLease) with { IsDefaultLease = true };
+            var nameLead = await RetryAsync(terms).ConfigureAwait(false);
             if (nameLead is null) // An earlier run has not finished, so all instances are to skip this round.
             {
-                Leave(held);
-                keepsRound = true;
-                var warning = $"the job {Messages.Escape(name)} was skipped, because an earlier run has not finished";
-                locks.log.Add(TraceLevel.Warning, warning);
-                locks.log.Flush(); // A program that cron has started ends now.
+                held.KeepAtClose();
+                isDone = true;
+                Warn($"the job {Messages.Escape(name)} was skipped, because an earlier run has not finished");
                 return false;
             }
             await RunAloneAsync(held, nameLead).ConfigureAwait(false);
             return true;
         }
 
-        /// <summary>
-        /// Releases the round unless it is to stay taken. The lead goes first: otherwise the next instance could lock
-        /// the key, find the lead still held, and skip the run.
-        /// </summary>
-        public async Task MaybeGiveBackAsync()
+        /// <summary>Marks the round as done, or gives it back. If that fails, the lead ends with its lease.</summary>
+        public async Task EndRoundAsync()
         {
-            if (keepsRound) return;
-            foreach (var held in new[] { roundLead, roundLock }.OfType<Lock>())
+            if (roundLead is null) return;
+            if (!isDone)
             {
-                // What cannot be released ends with its lease.
-                await held.ReleaseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await roundLead.ReleaseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                return;
             }
+            var reason = await roundLead.MarkAsync(round.MarkLease).ConfigureAwait(false);
+            if (reason is null) return;
+            const string NotMarked = "the round was not marked as done, so a late call may run the job again";
+            Warn($"{Messages.Escape(name)}: {NotMarked}: {reason}");
         }
-
-        private static Terms LeadOf(string key) =>
-            Terms.OfLead(key, wait: TimeSpan.Zero, LeadLease) with { IsDefaultLease = true };
 
         private static bool IsTemporary(LockException error) =>
             error is not MisconfiguredException && error.Outcome is Outcome.Timeout or Outcome.Busy or Outcome.Unknown;
 
-        private static void Leave(Lock held)
-        {
-            try
-            {
-                held.LeaveToLease();
-            }
-            catch (LockException error) when (error.Outcome == Outcome.NotHeld)
-            {
-                // The window is over, but the lead of the round still protects it.
-            }
-        }
-
-        private Terms LeadOfRound() => LeadOf(round.Key + RoundLeadSuffix) with
-        {
-            Limit = round.LimitAt(DateTimeOffset.UtcNow),
-            HoldsRound = true,
-        };
-
-        /// <summary>Locks the round's key for the window. Returns null if another client holds it.</summary>
-        private async Task<Lock?> LockRoundAsync()
+        /// <summary>Leads the round's key. Returns null if another client holds it.</summary>
+        private async Task<Lock?> LeadRoundAsync()
         {
             var began = Clock.Now();
-            var terms = Terms.OfLock(round.Key, wait: TimeSpan.Zero, window);
+            var terms = Terms.OfLead(round.Key, wait: TimeSpan.Zero, window);
             terms = terms with { IsDefaultLease = options.Window is null, HoldsRound = true };
-            roundLock = await RetryAsync(() => terms).ConfigureAwait(false);
-            if (roundLock is null) return null;
-            if (terms.IsDefaultLease) window = roundLock.Left;
-            if (Clock.Now() - began <= PatienceMs) return roundLock;
+            if (window < Limits.ShortestLease(terms)) terms = terms with { Lease = Limits.ShortestLease(terms) };
+            roundLead = await RetryAsync(terms).ConfigureAwait(false);
+            if (roundLead is null) return null;
+            if (terms.IsDefaultLease) window = roundLead.Left;
+            if (Clock.Now() - began <= PatienceMs) return roundLead;
             ThrowIfStopped();
             // The window of another instance may have ended unnoticed in the meantime.
             throw NotRun(Outcome.Busy, "the round was not granted within a quarter of the window");
@@ -138,41 +109,36 @@ public sealed partial class Locks
 
         private async Task RunJobAsync(Lock held, Lock? nameLead, CancellationToken stop)
         {
-            Leave(held);
+            held.KeepAtClose();
             ThrowIfStopped();
             if (nameLead is not null) ThrowIfLost(nameLead);
-            // After a pause of the process, another instance may have run this round.
-            if (held.Left == TimeSpan.Zero && roundLead!.Left == TimeSpan.Zero)
-            {
-                throw NotRun(Outcome.Busy, "the window ended before the job could start");
-            }
-            keepsRound = !options.ReleaseOnFailure;
+            // Another instance may have run this round.
+            if (held.Left == TimeSpan.Zero) throw NotRun(Outcome.Busy, "the lead of its round was lost too early");
+            isDone = !options.ReleaseOnFailure;
             var run = new OnceRun(name, round.Start, (nameLead ?? held).Token);
             await locks.Finish(job(run, stop)).ConfigureAwait(false);
-            keepsRound = true;
+            isDone = true;
         }
 
         /// <summary>
         /// Repeats the attempt of one step until it is granted or the patience is over. Returns null if a refusal
         /// proves that another client holds the key.
         /// </summary>
-        private async Task<Lock?> RetryAsync(Func<Terms> nextTerms)
+        private async Task<Lock?> RetryAsync(Terms terms)
         {
             var giveUpAt = Clock.Now() + PatienceMs;
-            var isInDoubt = false; // The holder may be an earlier attempt of this call.
-            LockException? lostAnswer = null;
+            LockException? lostAnswer = null; // After a lost answer, the holder may be an attempt of this call.
             while (true)
             {
-                var terms = nextTerms();
                 try
                 {
                     return await locks.TakeAsync(terms, cancellation, mayHaveExpired: true).ConfigureAwait(false);
                 }
                 catch (LockException error) when (IsTemporary(error))
                 {
-                    if (!isInDoubt && error.Outcome == Outcome.Timeout && error.Left > TimeSpan.Zero) return null;
+                    var showsHolder = error.Outcome == Outcome.Timeout && error.Left > TimeSpan.Zero;
+                    if (showsHolder && lostAnswer is null) return null;
                     if (error.Outcome == Outcome.Unknown) lostAnswer = error;
-                    isInDoubt |= lostAnswer is not null || (error.Outcome == Outcome.Busy && terms.Leads);
                     await Task.Delay(RetryPause, cancellation).ConfigureAwait(false);
                     if (Clock.Now() < giveUpAt) continue;
                     if (lostAnswer is not null) throw NotRun(Outcome.Unknown, lostAnswer.Message, lostAnswer);
@@ -181,6 +147,12 @@ public sealed partial class Locks
                     throw NotRun(Outcome.Busy, error.Outcome == Outcome.Timeout ? held : error.Message, error);
                 }
             }
+        }
+
+        private void Warn(string warning)
+        {
+            locks.log.Add(TraceLevel.Warning, warning);
+            locks.log.Flush(); // A program that cron has started ends now.
         }
 
         private void ThrowIfStopped()

@@ -85,7 +85,7 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
     /// released. The work must stop when <see cref="Lock.Ended"/> is cancelled. A lead is the lock on the key
     /// <paramref name="name"/>, so locks and leads of one name wait for each other.
     /// </summary>
-    /// <param name="name">What to lead: 1 to 121 bytes without spaces.</param>
+    /// <param name="name">What to lead: 1 to 128 bytes without spaces.</param>
     /// <param name="wait">How long to wait at most: zero to an hour, or Timeout.InfiniteTimeSpan.</param>
     /// <param name="lease">If this program dies, another leads within this time: 3 s to 250 s.</param>
     /// <param name="cancellation">Ends the wait, but not the lead.</param>

@@ -6,8 +6,8 @@ namespace Ticketing;
 public sealed record OnceOptions(TimeSpan Round)
 {
     /// <summary>
-    /// For how long the round stays locked even if this program exits: 1 s to 250 s. The default is 50 s, or the
-    /// longest lease of the cluster if that is shorter.
+    /// For how long the round stays taken if this program dies during the job: 1 s to 250 s. The default is 50 s, or
+    /// the longest lease of the cluster if that is shorter.
     /// </summary>
     public TimeSpan? Window { get; init; }
 

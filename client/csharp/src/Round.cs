@@ -6,9 +6,16 @@ namespace Ticketing;
 /// <summary>One interval of a scheduled job: see "Arguments" and "The round key" in "The rule of once".</summary>
 internal sealed record Round(string Key, DateTimeOffset Start, TimeSpan Length)
 {
-    private const int MaxNameBytes = 100;
+    private const int MaxNameBytes = 107;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LongestMark = TimeSpan.FromDays(24);
+
+    /// <summary>A mark is longer than its round by this much, which covers clocks that differ.</summary>
+    private static readonly TimeSpan MarkAfterRound = TimeSpan.FromMinutes(5);
+
+    /// <summary>For how long the servers remember that the round is done.</summary>
+    public TimeSpan MarkLease => TimeSpan.FromTicks(Math.Min((Length + MarkAfterRound).Ticks, LongestMark.Ticks));
 
     /// <summary>Returns the round that the arguments select, or throws if one of them is not allowed.</summary>
     public static Round Select(string name, OnceOptions options, DateTimeOffset now)
@@ -28,8 +35,4 @@ internal sealed record Round(string Key, DateTimeOffset Start, TimeSpan Length)
         var start = time.AddTicks(-((time - DateTimeOffset.UnixEpoch).Ticks % length.Ticks));
         return new Round($"{name}@{start.ToString("s", CultureInfo.InvariantCulture)}Z", start, length);
     }
-
-    /// <summary>Returns the limit of a lead that is to last until the end of the round.</summary>
-    public TimeSpan LimitAt(DateTimeOffset now) =>
-        TimeSpan.FromTicks(Math.Clamp((Start - now + Length).Ticks, Second.Ticks, Limits.LongestLimit.Ticks));
 }

@@ -10,7 +10,7 @@ internal readonly record struct Terms(string Key, TimeSpan Wait, TimeSpan Lease,
     /// <summary>The lease is a default, which is cut to the longest lease of the cluster.</summary>
     public bool IsDefaultLease { get; init; }
 
-    /// <summary>The lock or lead holds the round of a scheduled job.</summary>
+    /// <summary>The lead holds the round of a scheduled job.</summary>
     public bool HoldsRound { get; init; }
 
     public bool WaitsForever => Leads && Wait == Timeout.InfiniteTimeSpan;

@@ -37,5 +37,16 @@ internal abstract class Claim
     internal abstract void Leave();
 }
 
+/// <summary>The claim of a lead that may hold the round of a scheduled job.</summary>
+internal interface IRoundClaim
+{
+    /// <summary>Keeps the end of the client or the program from releasing the lead, which is still extended.</summary>
+    /// <exception cref="LockException">Busy: the exit of the program will release the lead.</exception>
+    void KeepAtClose();
+
+    /// <summary>Turns the lead into a mark. Its lock ends within 5 s, and the lead is never released.</summary>
+    void Mark(TimeSpan lease);
+}
+
 /// <summary>How a lock that was granted has ended.</summary>
-internal enum Ending { Released, NotHeld, Unconfirmed, Disposed }
+internal enum Ending { Released, Marked, NotHeld, Unconfirmed, Disposed }

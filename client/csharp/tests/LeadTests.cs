@@ -56,6 +56,19 @@ static class LeadTests
         Equal("CX", string.Concat(world.Requests.Select(request => request.Op)));
     }
 
+    public static void AMarkWithoutAnAnswerIsForgottenAfterFiveSeconds()
+    {
+        var world = new World();
+        world.Answer('A', world.Expect('D').Owner);
+        world.Lead.Mark(leaseMs: 2_073_600_000, world.Now);
+        world.Pass(4999);
+        Equal(2_073_600_000U, world.Expect('X').Ms);
+        Contains("within 5 s", Throws<InvalidOperationException>(() => world.Pass(1)).Message);
+        True(world.Broker.Leads.Count == 0 && !world.Broker.Releases.HoldsAny(world.Now));
+        world.Pass(60_000);
+        Equal(0, world.Requests.Count);
+    }
+
     /// <summary>A lead with a lease of 30 s, and one node that answers pings, on a simulated clock.</summary>
     sealed class World : ILeadListener
     {
@@ -68,12 +81,15 @@ static class LeadTests
             Broker.Sweep(Now, lateMs: 0);
             session = Broker.Routing.Connected(Broker.Dials.Dequeue(), new(true, 100, "d", ""), false, Now);
             var terms = new CallTerms("k", Broker.Never, 30_000, 30_000) { IsLead = true };
-            new Lead(Broker, terms, limitMs: Broker.Never, this).Start(Now);
+            Lead = new Lead(Broker, terms, limitMs: Broker.Never, this);
+            Lead.Start(Now);
             Step();
             Step();
         }
 
         public Broker Broker { get; } = new(["a:1"], new SecureRandom(), (_, _) => { });
+
+        public Lead Lead { get; }
 
         public Queue<(char Op, uint Ms, ulong Owner, ulong LastWord)> Requests { get; } = new();
 

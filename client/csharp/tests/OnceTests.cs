@@ -1,6 +1,6 @@
 namespace Ticketing.Tests;
 
-/// <summary>What `once` does with the exception of a job.</summary>
+/// <summary>What `once` does when its job throws or is cancelled.</summary>
 static class OnceTests
 {
     static readonly OnceOptions Hourly =
@@ -32,11 +32,42 @@ static class OnceTests
         True(await locks.OnceAsync(rig.Key, options, (_, _) => Task.CompletedTask));
     }
 
+    public static async Task ACancelledJobStillMarksItsRound(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        using var source = new CancellationTokenSource();
+        await ThrowsAsync<OperationCanceledException>(() => locks.OnceAsync(rig.Key, Hourly, (_, stop) =>
+        {
+            source.Cancel();
+            return Task.Delay(Wait, stop);
+        }, source.Token));
+        locks.Dispose();
+        True(await LeftOfRound(rig) > Hourly.Round);
+    }
+
+    public static async Task AJobThatDisposesItsClientLeavesItsRoundToTheWindow(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        await ThrowsAsync<IOException>(() => locks.OnceAsync(rig.Key, Hourly with { ReleaseOnFailure = true }, (_, _) =>
+        {
+            locks.Dispose();
+            throw new IOException();
+        }));
+        True(await LeftOfRound(rig) < Seconds(51));
+    }
+
     public static async Task AJobThatThrowsBeforeItsFirstAwaitHasFailed(Rig rig)
     {
         ILocks locks = rig.NewLocks();
         var options = Hourly with { ReleaseOnFailure = true };
         await ThrowsAsync<IOException>(() => locks.OnceAsync(rig.Key, options, (_, _) => throw new IOException()));
         True(await locks.OnceAsync(rig.Key, options, (run, _) => Task.Run(() => True(run.TokenAsLong > 0))));
+    }
+
+    static async Task<TimeSpan> LeftOfRound(Rig rig)
+    {
+        var key = $"{rig.Key}@2100-01-01T00:00:00Z";
+        var refusal = await Fails(Outcome.Timeout, () => rig.NewLocks().AcquireAsync(key, TimeSpan.Zero, Lease));
+        return refusal.Left;
     }
 }

@@ -146,11 +146,6 @@ static class VectorTests
             var round = Round.Select(row.Text("name"), options, options.Scheduled is null ? time : now);
             Equal((row.Text("key"), row.Time("start_ms")), (round.Key, round.Start));
         });
-        Each(Once, "limits", row =>
-        {
-            var round = new Round("", row.Time("start_ms"), row.Span("round_ms"));
-            Equal(row.Span("limit_ms"), round.LimitAt(row.Time("now_ms")));
-        });
     }
 
     internal static Config ConfigOf(Dictionary<string, string> variables) =>

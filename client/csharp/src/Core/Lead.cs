@@ -25,6 +25,8 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     /// </summary>
     private const double MaxStandbyWaitMs = 600_000;
 
+    private const double MarkTimeoutMs = 5000;
+
     private const string TakenAway = "the server no longer had its key, as after a forced release";
 
     private Phase phase;
@@ -36,10 +38,11 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     private double limitAt = Broker.Never;
     private double giveBackAt = Broker.Never; // of a lost lead
     private LockException? refusal; // why the last call of a standby failed
-    private string? loss; // why the lead was lost
+    private string? loss; // why the lead was lost, or was not turned into a mark
+    private bool isInLastLease; // Its holder has stopped the extensions.
 
     /// <summary>The phase only moves forward.</summary>
-    private enum Phase { Standby, Leading, Lost, Ending }
+    private enum Phase { Standby, Leading, Lost, Marking, Ending }
 
     public bool IsLeft => held is { IsLeft: true };
 
@@ -59,6 +62,8 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     {
         CheckDeadline(now);
         if (broker.IsDue(giveBackAt, now)) End(now);
+        if (phase == Phase.Marking && broker.IsDue(call!.WaitUntil, now))
+            NotMarked($"no server has confirmed the mark within 5 s: {Obstacle()}", now);
         if (!broker.IsDue(askAt, now)) return;
         askAt = Broker.Never;
         if (held is not null) Extend(held, now);
@@ -71,9 +76,7 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     {
         if (phase == Phase.Leading) CheckDeadline(now);
         if (phase == Phase.Ending) return;
-        phase = Phase.Ending;
-        broker.Leads.Remove(this);
-        StopAsking(now);
+        Forget(now);
         if (held is not null) broker.Releases.Start(held, Released, now);
     }
 
@@ -81,16 +84,48 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     public void Expire(double now)
     {
         if (phase >= Phase.Lost) return;
-        var obstacle = broker.Routing.Obstacles() ?? call?.Refusal ?? "the process was paused, or the server silent";
-        var why = IsLeft ? "it was left to its lease" : $"its lease ended before it could be extended: {obstacle}";
+        var why = "it was left to its lease";
+        if (!isInLastLease) why = $"its lease ended before it could be extended: {Obstacle()}";
         NotExtended(why, cause: null, now);
     }
 
     /// <summary>Leaves the lead to its lease. It goes on until its deadline, which no longer moves.</summary>
     public void Leave(double now)
     {
-        if (held is not null) held.IsLeft = true;
+        KeepAtClose();
+        isInLastLease = true;
         StopAsking(now);
+    }
+
+    /// <summary>Keeps the end of the client or the program from releasing the lead.</summary>
+    public void KeepAtClose()
+    {
+        if (held is not null) held.IsLeft = true;
+    }
+
+    /// <summary>Turns the lead of a round into a mark. A lead that is lost is only forgotten.</summary>
+    public void Mark(uint leaseMs, double now)
+    {
+        CheckDeadline(now);
+        if (phase != Phase.Leading)
+        {
+            NotMarked("the lead had ended", now);
+            return;
+        }
+        Leave(now);
+        phase = Phase.Marking;
+        var mark = terms with { WaitMs = MarkTimeoutMs, LeaseMs = leaseMs, ShortestLeaseMs = leaseMs, Extends = held };
+        call = broker.Acquires.Start(mark, this, now);
+        broker.SweepBy(call.WaitUntil);
+    }
+
+    /// <summary>Drops the lead without a release.</summary>
+    public void Forget(double now)
+    {
+        phase = Phase.Ending;
+        broker.Leads.Remove(this);
+        StopAsking(now);
+        if (held is not null) broker.Releases.Forget(held);
     }
 
     void ICaller.Granted(Grant grant, double now)
@@ -101,6 +136,12 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
             return;
         }
         if (!TakeResult(now)) return;
+        if (phase == Phase.Marking)
+        {
+            Forget(now);
+            listener.Ended(Ending.Marked, reason: null);
+            return;
+        }
         if (held is null) held = grant;
         else held.Extend(grant);
         if (grant.IsShort) Extend(grant, now);
@@ -110,8 +151,10 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     void ICaller.Refused(LockException error, double now)
     {
         if (!TakeResult(now)) return;
+        var why = error.Outcome == Outcome.Timeout ? TakenAway : error.Message;
         if (held is null) Retry(error, now);
-        else NotExtended(error.Outcome == Outcome.Timeout ? TakenAway : error.Message, error, now);
+        else if (phase == Phase.Marking) NotMarked(why, now);
+        else NotExtended(why, error, now);
     }
 
     void IResult.Deliver(double now)
@@ -186,6 +229,16 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
         else giveBackAt = Math.Min(now + terms.LeaseMs, limitAt);
         broker.SweepBy(giveBackAt);
     }
+
+    private void NotMarked(string why, double now)
+    {
+        loss ??= why;
+        Forget(now);
+        broker.Results.Enqueue(this);
+    }
+
+    private string Obstacle() =>
+        broker.Routing.Obstacles() ?? call?.Refusal ?? "the process was paused, or the server silent";
 
     /// <summary>Has a standby ask again, or give up.</summary>
     private void Retry(LockException error, double now)

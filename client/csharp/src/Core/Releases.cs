@@ -26,6 +26,9 @@ internal sealed class Releases(Broker broker)
         broker.SweepBy(grant.Deadline);
     }
 
+    /// <summary>Drops a grant without a release.</summary>
+    public void Forget(Grant grant) => held.Remove(grant.Owner);
+
     public bool HoldsAny(double now) => held.Values.Any(grant => now < grant.Deadline);
 
     /// <summary>Gives back a grant for its holder.</summary>

@@ -21,7 +21,8 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
     {
         asked.OnClosed();
         if (!asked.IsGranted) Cancel();
-        else if (!IsLeft) Release();
+        else if (IsLeft) Forget();
+        else Release();
     }
 
     public void Refused(LockException error)
@@ -59,16 +60,19 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
 
     internal override void Leave()
     {
-        if (IsNoted)
-        {
-            transport.AwaitEndOfPause(); // An exception in a thread could change the exit code.
-            var message = $"{Messages.Escape(asked.Key)}: the program is exiting, and its end will release the lock";
-            throw new LockException(Outcome.Busy, message);
-        }
+        ThrowIfNoted();
         var now = Clock.Now();
         LeaveToLease(now);
         asked.OnLeft();
         transport.Flush(now);
+    }
+
+    protected void ThrowIfNoted()
+    {
+        if (!IsNoted) return;
+        transport.AwaitEndOfPause(); // An exception in a thread could change the exit code.
+        var message = $"{Messages.Escape(asked.Key)}: the program is exiting, and its end will release the lock";
+        throw new LockException(Outcome.Busy, message);
     }
 
     protected static CallTerms ToCallTerms(in Terms terms)
@@ -85,6 +89,9 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
     protected abstract void End(double now);
 
     protected abstract void LeaveToLease(double now);
+
+    /// <summary>Sends nothing more for a claim that outlasts its client.</summary>
+    protected virtual void Forget() { }
 
     /// <summary>Tells the lock how it has ended. A claim that keeps its key stays until it has given it back.</summary>
     protected void Finish(Ending ending, string? reason, bool keepsKey)
@@ -137,7 +144,7 @@ internal sealed class LockClaim : NativeClaim, ICaller
 }
 
 /// <summary>The claim of a lead.</summary>
-internal sealed class LeadClaim : NativeClaim, ILeadListener
+internal sealed class LeadClaim : NativeClaim, ILeadListener, IRoundClaim
 {
     private readonly Lead lead;
 
@@ -155,6 +162,19 @@ internal sealed class LeadClaim : NativeClaim, ILeadListener
 
     void ILeadListener.Ended(Ending ending, string? reason) => Finish(ending, reason, Broker.Leads.Contains(lead));
 
+    void IRoundClaim.KeepAtClose()
+    {
+        ThrowIfNoted();
+        lead.KeepAtClose();
+    }
+
+    void IRoundClaim.Mark(TimeSpan lease)
+    {
+        var now = Clock.Now();
+        lead.Mark((uint)lease.TotalMilliseconds, now);
+        Flush(now);
+    }
+
     internal override void Expire()
     {
         var now = Clock.Now();
@@ -165,4 +185,6 @@ internal sealed class LeadClaim : NativeClaim, ILeadListener
     protected override void End(double now) => lead.End(now);
 
     protected override void LeaveToLease(double now) => lead.Leave(now);
+
+    protected override void Forget() => lead.Forget(Clock.Now());
 }
