@@ -4,7 +4,7 @@ import "math/bits"
 
 const (
 	tickShift = 22 // a tick is 2^22 ns, 4.2 ms
-	turnBits  = 16 // a turn of the wheel is 2^16 ticks, 274 s: longer than any lease
+	turnBits  = 16 // a turn of the wheel is 2^16 ticks, 274 s: longer than any lease, but shorter than a mark
 	turnLen   = 1 << turnBits
 	turnMask  = turnLen - 1
 )
@@ -115,6 +115,27 @@ func (w *wheel) advance(tick uint64) (first uint64) {
 	first = w.next()
 	w.now = max(w.now, min(first, tick))
 	return first
+}
+
+// carryBudget is how many timers one call of carry moves at most. A restored snapshot has all its marks in one slot.
+const carryBudget = 4096
+
+// carry is advance for a caller that never pops, as on a follower. It moves on the timers that are due in a later turn.
+// Otherwise they would hold back the wheel's time, from which due counts.
+func (w *wheel) carry(tick uint64) {
+	for range carryBudget {
+		first := w.advance(tick)
+		if first >= tick {
+			return
+		}
+		id := w.slots[first&turnMask]
+		due := w.due(id)
+		if due <= tick {
+			return
+		}
+		w.clear(id)
+		w.set(id, due, tick)
+	}
 }
 
 // pop takes out and returns a timer that is due at tick or before, or 0. It looks at as many as budget has left.

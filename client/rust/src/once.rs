@@ -239,6 +239,9 @@ impl Drop for OnceCall {
         let Some(round_lead) = self.held.round_lead.take() else { return };
         if self.held.keeps_round {
             let _ = round_lead.leave_to_lease(); // The round must stay taken even if no thread can be started.
+            if std::thread::panicking() {
+                return; // A panic is a crash, so a later call may finish the job.
+            }
         }
         let mut held = Held {
             locks: self.held.locks.clone(),
