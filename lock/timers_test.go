@@ -178,7 +178,8 @@ func TestTimersAreNeverEarly(t *testing.T) {
 			continue
 		}
 		// Behind a lock that another leader granted, and that nothing ends.
-		f.m.Apply(f.now, &Command{Kind: KindLead, Key: []byte(key), Owner: 1, LeaseMillis: wire.MaxMarkMillis})
+		f.m.Apply(f.now, &Command{Kind: KindLead, Key: []byte(key), Owner: 1, LeaseMillis: 1000})
+		f.m.Apply(f.now, &Command{Kind: KindExtend, Key: []byte(key), Token: f.m.counter, LeaseMillis: wire.MaxMarkMillis})
 		f.acquireFor(s, owner, key, wait, 1000)
 		ends[owner] = f.now.Mono + int64(wait)*nanosPerMilli
 	}
