@@ -323,6 +323,7 @@ def v1_frames() -> Vector:
     over("lead-wait-3600001", lead(b"k", 3600001, 30000, 7), INVALID_WAIT, 7)
     for lease in (999, 250001):
         over(f"lead-lease-{lease}", lead(b"k", 5000, lease, 7), INVALID_LEASE, 7)
+    for lease in (999, 2073600001):  # An extension above 250 s, and of at most 24 days, asks for a mark.
         over(f"extend-lease-{lease}", extend(b"k", lease, 8, 7), INVALID_LEASE, 8)
     over("lead-owner-0", lead(b"k", 5000, 30000, 0), INVALID_OWNER, 0)
     over("extend-owner-0", extend(b"k", 30000, 0, 7), INVALID_OWNER, 0)
