@@ -222,12 +222,15 @@ INTERNAL void mark_round(ticketing_lock *lock, double lease) {
     ticketing *client = lock->client;
     int cancel_state = enter(client);
     lock->left_to_lease = true;
-    if (is_held(lock)) {
+    bool is_cut_off = is_held(lock) && client->closed_at_exit; /* The exit has told the job to stop. */
+    if (is_cut_off) {
+        client->transport->leave(lock);
+    } else if (is_held(lock)) {
         lock->releasing = true;
         client->transport->mark(lock, lease);
         await_change(lock, TICKETING_GRANTED, false);
     }
-    if (lock->outcome != TICKETING_RELEASED) warn_of_missing_mark(lock, current_reason(lock));
+    if (!is_cut_off && lock->outcome != TICKETING_RELEASED) warn_of_missing_mark(lock, current_reason(lock));
     free_lock(lock);
     leave_for_good(client, cancel_state);
 }

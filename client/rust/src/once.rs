@@ -99,9 +99,10 @@ impl Locks {
 
     /// Does what [`Locks::once`] does, for async code.
     ///
-    /// If the future is dropped before the job has started, the round is given back. After that, dropping the future
-    /// counts as a failure of the job, and ends the protection of [`OnceOptions::no_overlap`] even if a thread that the
-    /// job has spawned still works. For blocking work, call [`Locks::once`] inside `spawn_blocking` instead.
+    /// If the future is dropped before the job has started, the round is given back. A drop during the job counts as a
+    /// crash, as a panic does: the round is not marked as done, and is free again within the window. It also ends the
+    /// protection of [`OnceOptions::no_overlap`] even if a thread that the job has spawned still works. For blocking
+    /// work, call [`Locks::once`] inside `spawn_blocking` instead.
     pub async fn once_async<E: From<Error>, Job: Future<Output = Result<(), E>>>(
         &self,
         name: &str,
@@ -118,7 +119,7 @@ impl Locks {
             name_lead: None,
             keeps_round: false,
         };
-        let mut call = OnceCall { options, round, window, held };
+        let mut call = OnceCall { options, round, window, held, is_in_job: false };
         let run = match call.take_round().await {
             Ok(Some(run)) => run,
             not_run => {
@@ -128,7 +129,10 @@ impl Locks {
         };
 
         call.held.keeps_round = !options.release_on_failure;
-        if let Err(failure) = job(run).await {
+        call.is_in_job = true;
+        let result = job(run).await;
+        call.is_in_job = false;
+        if let Err(failure) = result {
             call.held.finish().await;
             return Err(failure);
         }
@@ -146,6 +150,8 @@ struct OnceCall {
     /// The default becomes shorter if the cluster grants no lease that long.
     window: Duration,
     held: Held,
+    /// The job has begun, and has not returned.
+    is_in_job: bool,
 }
 
 /// The leads that a call has taken, and what it needs to end them. This outlives a call that is dropped.
@@ -239,8 +245,8 @@ impl Drop for OnceCall {
         let Some(round_lead) = self.held.round_lead.take() else { return };
         if self.held.keeps_round {
             let _ = round_lead.leave_to_lease(); // The round must stay taken even if no thread can be started.
-            if std::thread::panicking() {
-                return; // A panic is a crash, so a later call may finish the job.
+            if self.is_in_job {
+                return; // That counts as a crash, so a later call may finish the job.
             }
         }
         let mut held = Held {

@@ -282,7 +282,7 @@ fn exit_after_a_dropped_job() {
             process::exit(0);
         });
         let refusal = locks.acquire(&format!("{name}@1970-01-01T00:00:00Z"), SECOND, LEASE);
-        assert!(matches!(refusal, Err(Error::Timeout(left)) if left > 250 * SECOND), "{refusal:?}");
+        assert!(matches!(refusal, Err(Error::Timeout(left)) if left < 51 * SECOND), "{refusal:?}");
     });
 }
 

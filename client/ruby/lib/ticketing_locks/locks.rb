@@ -60,7 +60,8 @@ module Ticketing
     # perhaps no instance has run the job. +name+ has at most 107 bytes.
     #
     # When the job has ended, the servers mark the round as done, so later calls skip it even after this process has
-    # exited. If that fails within 5 s, the logger gets a warning.
+    # exited. If that fails within 5 s, the logger gets a warning. An +exit+ or a signal in the job counts as a crash,
+    # and makes no mark.
     #
     # +window+:: how long the round stays taken if this process dies in the job: 1 to 250 seconds, by default 50
     # +no_overlap+:: skips the round if an earlier run has not finished
