@@ -34,7 +34,8 @@ func sendReport(context.Context, time.Time) error {
 func invoiceDaily(ctx context.Context, broker *client.Broker) {
 	options := client.OnceOptions{Round: 24 * time.Hour, ReleaseOnFailure: true}
 	for ctx.Err() == nil {
-		if _, err := broker.Once(ctx, "billing/invoices", options, sendInvoices); err != nil {
+		_, err := broker.Once(ctx, "billing/invoices", options, sendInvoices)
+		if err != nil && ctx.Err() == nil {
 			slog.Warn("the invoices are not finished", "error", err)
 		}
 		select {

@@ -28,7 +28,7 @@ func TestAnOperatorSeesAndFreesARoundThatIsDone(t *testing.T) {
 		t.Errorf("with --taken, a late machine ends with %+v", got)
 	}
 
-	s.Run("keys").Said(t, "keys", exitOK, `round "job`+centuryRound+`"`, "done, began", "kept for 2")
+	s.Run("keys").Said(t, "keys", exitOK, `round "job`+centuryRound+`"`, "done, began", "days left")
 	s.Run("keys", "--json").Said(t, "JSON", exitOK, `"is_mark"`)
 	s.Run("status").Said(t, "status", exitOK, "rounds done")
 	s.Run("release", "--force", "job"+centuryRound).Expect(t, exitOK)
