@@ -26,7 +26,7 @@ func TestALostLeadIsNoShutdown(t *testing.T) {
 		call := leadUntilTheEnd(w.Context(), w, r)
 		r.heldFor(r.extension("n"), 0)
 		r.released(r.release("n", 2))
-		if err := call.fails(ErrLeadLost).err; errors.Is(err, context.Canceled) {
+		if err := call.fails(ErrLeadLost, ErrNotHeld).err; errors.Is(err, context.Canceled) {
 			w.Errorf("a worker would take %v for its shutdown", err)
 		}
 	})
@@ -49,7 +49,7 @@ func TestALostJobIsNoShutdown(t *testing.T) {
 		r.heldFor(r.extension("n"), 0)
 		r.released(r.release("n", 2))
 		r.grant(r.extension(scriptedRound), 1)
-		if err := call.fails(ErrLeadLost).err; errors.Is(err, context.Canceled) {
+		if err := call.fails(ErrLeadLost, ErrNotHeld).err; errors.Is(err, context.Canceled) {
 			w.Errorf("a worker would take %v for its shutdown", err)
 		}
 	})
