@@ -432,3 +432,22 @@ test('a server that recovers says what to set, and how long is left', () => {
   world.pass(3000)
   assert.match(caller.result.message, /recovering: .*STATE_DIR=yes \(retry after 243 s\)$/)
 })
+
+test('an outage is logged once, if a call waits through 15 s of it', () => {
+  const world = new World()
+  const warnings = () => world.broker.output.notes.filter(note => note.level === 'warn').map(note => note.message)
+  world.ask('k', { waitMs: 10_000 })
+  world.expect('A')
+  for (const session of [world.a, world.b]) world.broker.endSession(session, new Error('reset'), world.now)
+  world.pass(20_000)
+  assert.deepEqual(warnings(), [], 'the recall of a call that has given up is no waiting call')
+
+  world.lead({ waitMs: Infinity })
+  world.pass(14_999)
+  assert.deepEqual(warnings(), [])
+  world.pass(5001)
+  const line = 'still waiting, but no server that grants locks is reachable: connect to a:1, b:1: reset'
+  assert.deepEqual(warnings(), [line])
+  world.pass(700_000)
+  assert.deepEqual(warnings(), [line])
+})

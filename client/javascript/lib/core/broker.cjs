@@ -27,6 +27,8 @@ const STALL_MS = 250
 /** How long no time limit is enforced after that, and how many times in a row. */
 const REPRIEVE_MS = 1000
 const MAX_REPRIEVES = 5
+/** How long calls wait for a serving node before that is logged. No failover takes so long. */
+const QUIET_OUTAGE_MS = 15_000
 
 class Broker {
   /** @type {Output} */
@@ -41,6 +43,10 @@ class Broker {
   #reply = new Reply()
   #reprieveUntil = -Infinity
   #reprieves = 0
+  /** @type {number | undefined} When an outage is logged. It is undefined while a node serves or no call waits. */
+  #warnAt
+  /** An outage has been logged since a node last served. */
+  #warnedOfOutage = false
 
   /**
    * @param {string[]} addresses
@@ -131,6 +137,7 @@ class Broker {
     for (const lead of this.leads) lead.tick(now)
     this.dispatch(now) // A call is sent at least once if it can be, however short its wait.
     if (mayJudge) this.acquires.sweep(now)
+    this.#maybeWarnOfOutage(now)
   }
 
   /**
@@ -167,6 +174,27 @@ class Broker {
     this.sweepBy(time)
     return false
   }
+
+  /**
+   * Logs once in each outage that calls have been waiting for a serving node.
+   * @param {number} now
+   */
+  #maybeWarnOfOutage(now) {
+    const { routing } = this
+    const isServed = routing.route !== undefined && !routing.hasTwoDomains
+    if (isServed) this.#warnedOfOutage = false
+    if (isServed || this.#warnedOfOutage || routing.warnedOfRefusal || !this.#hasWaitingCall) {
+      this.#warnAt = undefined
+      return
+    }
+    this.#warnAt ??= now + QUIET_OUTAGE_MS
+    if (!this.isDue(this.#warnAt, now)) return
+    this.#warnedOfOutage = true
+    this.note('warn', `still waiting, but no server that grants locks is reachable: ${routing.obstacles()}`)
+  }
+
+  /** A standby also waits between two of its requests. */
+  get #hasWaitingCall() { return !this.acquires.isIdle || this.leads.values().some(lead => lead.isStandby) }
 
   /**
    * Throws if the stream cannot be trusted any more.

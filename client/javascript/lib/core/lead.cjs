@@ -44,6 +44,8 @@ class Lead {
     this.#ask(now)
   }
 
+  get isStandby() { return this.#phase === 'standby' }
+
   get #waitUntil() { return this.#began + this.#terms.waitMs }
 
   /**
