@@ -111,6 +111,25 @@ class LeadStateTest < Case
     assert_equal [7, ""], [lead.stop_at_exit(0.0).token, sent_at(4.0)]
   end
 
+  def test_outage_is_logged_once_if_a_call_waits_through_15_seconds_of_it
+    lead = stand_by
+    sent_at(0.0)
+    @broker.router.failed(@node, Native::ConnectError.new("reset"), 0.0)
+    11.times { |now| sent_at(now) }
+    lead.cancel(10.0)
+    (10..30).each { |now| sent_at(now) }
+    assert_empty @broker.router.warnings, "the recall of a call that has given up is no waiting call"
+
+    request = Ticketing.const_get(:Request).new("k", Float::INFINITY, 9, false, true)
+    Native::LeadState.new(@broker, request, Observer.new).start(30.0)
+    (30..44).each { |now| sent_at(now) }
+    assert_empty @broker.router.warnings
+    sent_at(45)
+    assert_match(/\Astill waiting, but no server .* is reachable: 10\.0\.0\.1:1: ./, @broker.router.warnings.shift)
+    (45..700).each { |now| sent_at(now) }
+    assert_empty @broker.router.warnings
+  end
+
   # Returns whether a standby gives up within five minutes, while the two nodes answer its dials with these errors.
   def gives_up?(*errors)
     broker = Native::Broker.new(ADDRESSES, Random.new(1)) { 1 }

@@ -8,6 +8,7 @@ module Ticketing
     class Broker
       WITHDRAWAL_PATIENCE = 1.0 # before the acquire is recalled on another connection
       STALL = 1.0 # A sweep that is so late shows that the process stood still. The servers get as long to be heard.
+      QUIET_OUTAGE = 15.0 # of waiting for a serving node, before that is logged. No failover takes so long.
       MAX_CLAIMS = 65_536 # that wait or are held
       # A sweep looks at all claims. With more than so many, sweeps that can wait are at least so many seconds apart.
       MANY_CLAIMS = 100
@@ -32,6 +33,8 @@ module Ticketing
         @held = {}.compare_by_identity # grants, until their release or deadline
         @any_parked = false
         @lacks_room = false # A parked acquire waits for another one to be answered.
+        @warn_at = nil # when an outage is logged; nil while a node serves or no call waits
+        @warned_of_outage = false # An outage has been logged since a node last served.
       end
 
       # +owner+ is that of a first attempt which the caller has sent on #lendable_route.
@@ -132,7 +135,27 @@ module Ticketing
         unpark(now)
         tickers.dup.each_key { |ticker| wake_by(ticker.tick(now)) }
         expire_grants(now)
+        maybe_warn_of_outage(now)
       end
+
+      # Logs once in each outage that calls have been waiting for a serving node.
+      def maybe_warn_of_outage(now)
+        served = router.routes.any? && !router.two_domains?
+        @warned_of_outage = false if served
+        if served || @warned_of_outage || router.warned_of_refusal? || !call_waits?
+          @warn_at = nil
+          return
+        end
+
+        @warn_at ||= now + QUIET_OUTAGE
+        return wake_by(@warn_at) if now < @warn_at
+
+        @warned_of_outage = true
+        router.warnings << "still waiting, but no server that grants locks is reachable: #{router.obstacles}"
+      end
+
+      # A standby also waits between two of its requests.
+      def call_waits? = @unsettled.any? || tickers.each_key.any?(&:standby?)
 
       def watch_reply(acquire, now)
         due = [acquire.due_at, router.reprieve_until].max

@@ -30,6 +30,8 @@ module Ticketing
         @kept = false
       end
 
+      def standby? = @phase == :standby
+
       def start(now, owner = nil)
         return if @began || @finished
 
