@@ -16,12 +16,14 @@ module Ticketing
 
     # Calls the block, in a thread of its own, if the lock ends before the release: with its lease, by Locks#close,
     # or by a fork. A forked process calls it after a second, or in #left if that comes first. Each call adds a block.
+    # If the process is at its limit of threads, the block is called as soon as a thread can start.
     def on_end(&block)
       return unless block
 
       @monitor.synchronize do
         expire
-        @ended ? in_thread(&block) : (@on_end ||= []) << block
+        (@on_end ||= []) << block
+        tell_end
         watch_alone if @alone
       end
       nil
@@ -231,14 +233,22 @@ module Ticketing
     def tell_end
       return unless @ended && @on_end
 
-      @on_end.each { |block| in_thread(&block) }
+      blocks = @on_end
       @on_end = nil
+      waiting = blocks.reject { |block| in_thread(&block) }
+      return if waiting.empty?
+
+      @on_end = waiting
+      @transport.tell_end_later(self)
     end
 
+    # Returns nil if no thread can start.
     def in_thread(&block)
       return unless Thread.main.alive? # An exiting program can start no thread.
 
       Thread.new { Thread.handle_interrupt(ALLOW_INTERRUPTS) { block.call } }
+    rescue ThreadError
+      nil
     end
 
     def end_at_deadline

@@ -59,7 +59,14 @@ module Ticketing
       end
       @threads << thread
     rescue ThreadError
-      nil # A program that has too many threads loses the line, and keeps its locks.
+      warn_without_thread(line) if level == :warn
+    end
+
+    # The program's logger may block, so a program that has too many threads gets its warnings on standard error.
+    def warn_without_thread(line)
+      Default.warn("ticketing: #{line}")
+    rescue StandardError
+      nil # The program loses the line, and keeps its locks.
     end
   end
   private_constant :Log

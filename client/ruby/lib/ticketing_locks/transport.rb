@@ -91,6 +91,9 @@ module Ticketing
     # Has #shut_down and #release_at_close leave a lead to its lease.
     def keep(_id); end
 
+    # Has a lock try again to call the blocks of Lock#on_end, for which no thread could start.
+    def tell_end_later(_lock); end
+
     # Returns the Failure that says why a lead has not been extended, or nil.
     def overdue(_id) = nil
 

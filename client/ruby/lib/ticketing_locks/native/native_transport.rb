@@ -10,6 +10,7 @@ module Ticketing
         super(monitor, log)
         @locks.compare_by_identity
         @stopped = false
+        @untold = {}.compare_by_identity # The keys are locks whose blocks of on_end wait for a thread.
         report_unknown(config.unknown)
         @engine.start
       rescue SettingError => e
@@ -60,6 +61,10 @@ module Ticketing
         order { |now| hold.mark(seconds, now) }
       end
 
+      def tell_end_later(lock)
+        @untold[lock] = true
+      end
+
       def overdue(hold) = hold.overdue
 
       def wait_for(gate)
@@ -91,6 +96,16 @@ module Ticketing
           next unless lock
 
           failure ? lock.hear(failure.outcome, explain(failure, lock), failure.cause) : lock.released
+        end
+      end
+
+      def tell_ends
+        return if @untold.empty?
+
+        @monitor.synchronize do
+          locks = @untold.keys
+          @untold.clear
+          locks.each(&:left) # That calls the blocks, or puts the lock back.
         end
       end
 
