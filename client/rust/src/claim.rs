@@ -92,12 +92,17 @@ impl Wakeup {
 
     pub fn run(self) {
         self.thread.iter().for_each(Thread::unpark);
-        self.waker.into_iter().for_each(Waker::wake);
-        self.watchers.into_iter().for_each(|(_, waker)| waker.wake());
+        self.waker.into_iter().for_each(wake);
+        self.watchers.into_iter().for_each(|(_, waker)| wake(waker));
         if !self.is_unwanted {
             self.callbacks.into_iter().for_each(call_back);
         }
     }
+}
+
+/// A waker may panic, as when its executor has stopped. That must not end the thread that serves all other claims.
+fn wake(waker: Waker) {
+    let _ = catch_unwind(|| waker.wake());
 }
 
 /// A callback may panic or take long, so it gets a thread of its own.

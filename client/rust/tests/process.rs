@@ -234,8 +234,7 @@ fn garbage_collection() {
     in_own_process(|locks, key| {
         let lead = locks.lead(key, WAIT, 3 * SECOND).unwrap();
         drop(locks);
-        let first_deadline = Instant::now() + lead.left();
-        eventually(|| Instant::now() + lead.left() > first_deadline + SECOND / 2);
+        await_extension(&lead);
         lead.release().unwrap();
     });
 }
@@ -283,6 +282,41 @@ fn exit_after_a_dropped_job() {
         });
         let refusal = locks.acquire(&format!("{name}@1970-01-01T00:00:00Z"), SECOND, LEASE);
         assert!(matches!(refusal, Err(Error::Timeout(left)) if left < 51 * SECOND), "{refusal:?}");
+    });
+}
+
+struct Panics;
+
+impl Wake for Panics {
+    fn wake(self: Arc<Self>) {
+        panic::resume_unwind(Box::new("the executor has stopped"));
+    }
+}
+
+fn await_extension(lead: &Lock) {
+    let deadline = Instant::now() + lead.left();
+    while Instant::now() + lead.left() < deadline + SECOND / 2 {
+        assert!(!lead.left().is_zero());
+        thread::sleep(Duration::from_millis(5));
+    }
+}
+
+/// The reader thread calls the waker of the request, and the timer thread calls that of the lease's end.
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_waker_that_panics_ends_no_thread() {
+    in_own_process(|locks, key| {
+        let waker = Waker::from(Arc::new(Panics));
+        let mut context = Context::from_waker(&waker);
+        let lead = locks.lead(&format!("{key}-lead"), WAIT, 3 * SECOND).unwrap();
+        let lock = acquire_briefly(&locks, key);
+        let mut request = pin!(locks.request(key, SECOND / 2, LEASE));
+        let mut ended = pin!(lock.ended());
+        assert!(request.as_mut().poll(&mut context).is_pending());
+        assert!(ended.as_mut().poll(&mut context).is_pending());
+        expect_loss(lock);
+        await_extension(&lead);
+        lead.release().unwrap();
     });
 }
 
