@@ -17,8 +17,8 @@ pub enum Level {
     Debug,
     /// A connection begins, ends or fails, or the cluster leader changes.
     Info,
-    /// A lost lead, a refused secret or certificate, a single server beside other addresses, an overlap of a job, a
-    /// round that was not marked as done, or a variable that is ignored.
+    /// A lost lead, calls that have waited 15 s for a server, a refused secret or certificate, a single server beside
+    /// other addresses, an overlap of a job, a round that was not marked as done, or a variable that is ignored.
     Warn,
 }
 

@@ -33,6 +33,11 @@ impl Acquires {
         self.calls.is_empty() && self.attempts.is_empty()
     }
 
+    /// Returns whether the program waits for a lock or a lead. Extensions do not count.
+    pub fn has_waiting_caller(&self) -> bool {
+        self.calls.values().any(|call| call.place.is_acquire)
+    }
+
     pub fn is_in_flight(&self, owner: u64, session: SessionId) -> bool {
         self.attempts.get(&owner).is_some_and(|attempt| attempt.session == session)
     }

@@ -276,6 +276,7 @@ impl Broker {
             self.with_lead(id, |lead, broker| lead.tick(broker, now));
         }
         self.dispatch(now); // A call is sent at least once if it can be, however short its wait.
+        self.maybe_warn_of_outage(now); // It comes before calls end, because a standby asks again at once.
         if may_judge {
             self.sweep_releases(now);
             self.sweep_calls(now);

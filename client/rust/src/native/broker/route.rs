@@ -29,6 +29,8 @@ const DEPOSED_PATIENCE: Millis = 250.0;
 const LEADERLESS_PATIENCE: Millis = 5000.0;
 /// How long a connected domain must have had no serving node before another may take its place.
 const DOMAIN_QUIET: Millis = 250_000.0;
+/// How long calls wait for a serving node before that is logged. No failover takes so long.
+const QUIET_OUTAGE: Millis = 15_000.0;
 
 /// An address that is dialled again whenever it has no session.
 struct Peer {
@@ -112,6 +114,10 @@ pub struct Routing {
     warned_of_refusal: bool,
     /// A single server beside other addresses was logged. It must not hide a secret that is revoked later.
     warned_of_single: bool,
+    /// An outage was logged since a node last served.
+    warned_of_outage: bool,
+    /// When an outage is to be logged. It is NEVER while a node serves or no call waits.
+    warn_at: Millis,
     /// No address is configured.
     has_default_address: bool,
 }
@@ -136,6 +142,8 @@ impl Routing {
             is_direct: false,
             warned_of_refusal: false,
             warned_of_single: false,
+            warned_of_outage: false,
+            warn_at: NEVER,
             has_default_address: false,
         }
     }
@@ -502,6 +510,26 @@ impl Broker {
                 peer.dial_at = NEVER;
                 self.output.dials.push(peer.address.clone());
             }
+        }
+    }
+
+    /// Logs once in each outage that calls have been waiting for a serving node.
+    pub(super) fn maybe_warn_of_outage(&mut self, now: Millis) {
+        let routing = &mut self.routing;
+        let serves = routing.route.is_some() && !routing.has_two_domains();
+        if serves {
+            routing.warned_of_outage = false;
+        }
+        if serves || routing.warned_of_outage || routing.warned_of_refusal || !self.acquires.has_waiting_caller() {
+            routing.warn_at = NEVER;
+            return;
+        }
+        routing.warn_at = routing.warn_at.min(now + QUIET_OUTAGE);
+        if self.schedule.is_due(routing.warn_at, now) {
+            routing.warned_of_outage = true;
+            let obstacles = routing.obstacles().unwrap_or_default();
+            let message = format!("still waiting, but no server that grants locks is reachable: {obstacles}");
+            self.note(Level::Warn, message);
         }
     }
 

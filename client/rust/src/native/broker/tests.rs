@@ -121,6 +121,30 @@ fn a_search_for_the_leader_logs_only_its_first_connection() {
     assert_eq!(broker.output.notes, [(Level::Info, "connected to a:1".into()), (Level::Info, ended.into())]);
 }
 
+/// Ends the session, lets a minute pass, and returns the seconds at which the outage was logged.
+fn outage_warnings(mut rig: Rig) -> Vec<u32> {
+    rig.broker.end_session(rig.session, Failure::Other("gone".into()), 0.0);
+    let warning = "still waiting, but no server that grants locks is reachable: a:1: gone";
+    let mut seconds = Vec::new();
+    for second in 0..60 {
+        rig.sent_at(Millis::from(second) * 1000.0);
+        let warnings = rig.broker.output.notes.drain(..).filter(|note| *note == (Level::Warn, warning.into()));
+        seconds.extend(warnings.map(|_| second));
+    }
+    seconds
+}
+
+#[test]
+fn an_outage_is_logged_only_while_a_caller_waits() {
+    for (wait, expected) in [(MINUTE, vec![15]), (Duration::from_secs(5), vec![])] {
+        let mut rig = Rig::new(10, 0);
+        rig.lead(); // Its extension waits from the 20th second on.
+        rig.broker.start(2, &Terms::lock("b", wait, MINUTE), 0.0);
+        rig.sent(0.0); // The recall of this acquire outlasts its call.
+        assert_eq!(outage_warnings(rig), expected);
+    }
+}
+
 #[test]
 fn the_deadline_counts_from_before_the_request() {
     let mut rig = Rig::new(10, 0);
