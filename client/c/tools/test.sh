@@ -28,6 +28,9 @@ c_with_make() {
     -lssl -lcrypto -pthread
   TICKETING_TOKN=x timeout 60 "$scratch/first" 2>"$scratch/errors" | grep '^holding'
   grep 'unknown variables are ignored: TICKETING_TOKN' "$scratch/errors"
+  c++ -std=c++23 -Wall -Wextra -Werror -o "$scratch/cut-off" c/tests/test_cut_off.cpp "$build/libticketing.a" \
+    -lssl -lcrypto -pthread
+  "$scratch/cut-off"
 
   if getconf GNU_LIBC_VERSION >/dev/null 2>&1; then # Other C libraries may never unload a library.
     c++ -O2 -fPIC -shared -DPLUGIN -o "$scratch/plugin.so" c/tests/test_plugin.cpp "$build/libticketing.a" \
