@@ -55,8 +55,8 @@ typedef enum { TICKETING_AUTO, TICKETING_NATIVE } ticketing_transport;
 
 typedef enum {
     TICKETING_LOG_INFO,   /* a connection starts or ends, or the cluster leader changes */
-    TICKETING_LOG_WARNING /* a lost lead, a refused secret or certificate, an overlap, a missing mark, or an
-                             ignored variable */
+    TICKETING_LOG_WARNING /* a lost lead, calls that have waited 15 s for a server, a refused secret or certificate,
+                             an overlap, a missing mark, or an ignored variable */
 } ticketing_log_level;
 
 /* Settings that override the environment. Fill the struct with zeros first: a zero field leaves its variable in force.
@@ -73,8 +73,8 @@ typedef struct {
     const char *binary;            /* must be NULL */
     int tls_insecure;              /* 1: use TLS, and do not check the server's certificate */
     ticketing_transport transport; /* leave it zero */
-    /* Gets each line of the log. It may run in any thread. It must be short, and use nothing of this header.
-     * With NULL, warnings go to standard error, unless that write would block. */
+    /* Gets each line of the log. It may run in any thread. It must not block, because all locks of the client wait for
+     * it, and must use nothing of this header. With NULL, warnings go to standard error, unless that would block. */
     void (*log)(void *log_argument, ticketing_log_level level, const char *line);
     void *log_argument;
     void *reserved[8]; /* for later versions; must be zero */

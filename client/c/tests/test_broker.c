@@ -344,6 +344,29 @@ static void a_stray_single_server_does_not_hide_a_revoked_secret(void) {
     finish(&told);
 }
 
+/* Neither the recall of the acquire, which outlasts a short wait, nor the extension of the lead is a caller. */
+static void an_outage_is_logged_only_while_a_caller_waits(double wait) {
+    char lines[MESSAGE_BYTES] = "";
+    struct told leader, waiter;
+    start_broker("127.0.0.1");
+    broker.router.surroundings = (struct surroundings){lines, count_up, keep_warning};
+    struct connection *connection = accept_connection(1, 0);
+    start_hold(&leader, lead_terms);
+    answer(connection, OP_GRANTED, 0, 0, next_owner(connection), 7);
+    start_hold(&waiter, (struct terms){.key = "other", .wait = wait, .lease = 60, .limit = NEVER});
+    fail_connection(connection);
+    pass(14.9);
+    CHECK(!*lines);
+    pass(0.2);
+    const char *warning = "still waiting, but no server that grants locks is reachable: 127.0.0.1:5225: no answer";
+    CHECK(starts_with(span_of(lines), warning) == (wait > 15));
+    *lines = '\0';
+    pass(60);
+    CHECK(!*lines);
+    free_hold(&waiter);
+    finish(&leader);
+}
+
 static void a_recovering_server_tells_the_time_left(void) {
     struct told told;
     start_broker("127.0.0.1");
@@ -390,6 +413,8 @@ int main(void) {
     RUN_AND_COUNT(passed, a_search_for_the_leader_logs_only_its_first_connection());
     RUN_AND_COUNT(passed, a_single_server_must_be_the_only_address());
     RUN_AND_COUNT(passed, a_stray_single_server_does_not_hide_a_revoked_secret());
+    RUN_AND_COUNT(passed, an_outage_is_logged_only_while_a_caller_waits(5));
+    RUN_AND_COUNT(passed, an_outage_is_logged_only_while_a_caller_waits(100));
     RUN_AND_COUNT(passed, a_recovering_server_tells_the_time_left());
     RUN_AND_COUNT(passed, only_an_address_that_nobody_has_set_is_called_the_default());
     printf("%d passed, 0 failed\n", passed);

@@ -3,6 +3,9 @@
 /* A sweep that is so late shows that the process stood still. The servers then get as long to be heard. */
 static const double stall = 1;
 
+/* How long callers wait for a serving node before that is logged. No failover takes so long. */
+static const double quiet_outage = 15;
+
 static void take_features(struct connection *connection, uint64_t features) {
     connection->offers_nodes = (features & FEATURE_NODES) != 0;
     if (!connection->serves) return; /* A node that is still joining may not know the longest lease. */
@@ -59,6 +62,36 @@ INTERNAL void broker_received(struct broker *broker, struct connection *connecti
     if (broker->lacks_room) park(broker, now);
 }
 
+/* An acquire that has just been settled still counts, because a standby asks again at once. */
+static bool has_waiting_caller(const struct broker *broker) {
+    EACH (struct acquire, acquire, &broker->acquires, node) {
+        if (acquire->listener && acquire->operation != OP_EXTEND) return true;
+    }
+    return false;
+}
+
+/* Logs once in each outage that callers have been waiting for a serving node. */
+static void maybe_warn_of_outage(struct broker *broker, double now) {
+    const struct router *router = &broker->router;
+    bool serves = router->routes > 0 && !router->two_domains;
+    if (serves) broker->warned_of_outage = false;
+    if (serves || broker->warned_of_outage || router->warned_of_refusal || !has_waiting_caller(broker)) {
+        broker->warn_at = 0;
+        return;
+    }
+    if (broker->warn_at == 0) broker->warn_at = now + quiet_outage;
+    if (now < broker->warn_at) {
+        broker_wake_by(broker, broker->warn_at);
+        return;
+    }
+    broker->warned_of_outage = true;
+    char obstacles[MESSAGE_BYTES] = "";
+    router_append_obstacles(router, obstacles);
+    char line[MESSAGE_BYTES] = "still waiting, but no server that grants locks is reachable";
+    append_part(line, sizeof line, ": ", obstacles);
+    router->surroundings.log(router->surroundings.context, true, line);
+}
+
 static void sweep(struct broker *broker, double now) {
     struct router *router = &broker->router;
     if (now > broker->wake_at + stall) router->reprieve_until = now + stall;
@@ -71,6 +104,7 @@ static void sweep(struct broker *broker, double now) {
     advance_releases(broker, now);
     unpark(broker, now);
     EACH (struct listener, listener, &broker->listeners, node) broker_wake_by(broker, listener->tick(listener, now));
+    maybe_warn_of_outage(broker, now);
 }
 
 static void tell_acquire(struct broker *broker, struct acquire *acquire, double now) {

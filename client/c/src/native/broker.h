@@ -112,6 +112,9 @@ struct broker {
     size_t release_count;
     struct table releases_by_owner;
     struct list settled_acquires, settled_releases; /* the news for the listeners */
+
+    double warn_at;        /* when an outage is to be logged; 0 while a node serves or no caller waits */
+    bool warned_of_outage; /* since a node last served */
 };
 
 static inline void broker_wake_by(struct broker *broker, double at) { broker->wake_at = min_of(broker->wake_at, at); }
