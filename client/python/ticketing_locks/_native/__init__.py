@@ -7,6 +7,8 @@ These modules decide. They have no socket, clock or thread: the time and the byt
     connection  a node's address, and one connection to it
     dial        one attempt to reach a node, over all addresses of its name
     router      which node gets the requests
+    warned      which warnings have been given
+    outage      the warning that calls wait while no node serves
     requests    an acquire, an extension and a release
     broker      the retries and withdrawals of acquires
     releases    the retries of releases and recalls

@@ -20,11 +20,12 @@ from .engine import SHORT_POLL, Engine
 from .settings import Settings
 from .stepper import Action
 from .waiters import Waiter
+from .warned import Warned
 
 
 class LoopEngine(Engine):
-    def __init__(self, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
-        super().__init__(settings)
+    def __init__(self, settings: Settings, warned: Warned, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(settings, warned)
         self.loop: asyncio.AbstractEventLoop | None = loop  # None once it has ended
 
         # Guarded by the mutex. Only the loop's thread tells the loop of them.

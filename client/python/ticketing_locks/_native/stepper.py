@@ -17,6 +17,7 @@ from .randomness import Randomness
 from .releases import RELEASE_TIME
 from .settings import Settings
 from .threads import WakeupSocket, let_go
+from .warned import Warned
 
 STALE_AFTER = 0.5  # Sockets that were not read for so long may have been closed by the server.
 
@@ -29,10 +30,11 @@ class Stepper:
     def __init__(
         self,
         settings: Settings,
+        warned: Warned,
         start_lookup: Callable[[Peer], None],
         close_socket: Callable[[_socket.socket], None],
     ) -> None:
-        self.broker = Broker(settings.addresses, Randomness(), is_default=settings.has_default_address)
+        self.broker = Broker(settings.addresses, Randomness(), is_default=settings.has_default_address, warned=warned)
         self.network = Network(self.broker, settings, start_lookup, close_socket)
         self.wakeup = WakeupSocket()
         self.deferred: collections.deque[Action] = collections.deque()  # Any thread may append, without the mutex.
