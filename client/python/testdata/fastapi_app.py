@@ -39,5 +39,14 @@ async def visit() -> object:
         return fastapi.Response(f"{lock.token} {began} {time.monotonic_ns()} {os.getpid()}")
 
 
+async def block_under_lead() -> int:
+    """Blocks the event loop for two leases. If the lead is lost, its block raises, and the answer is a 500."""
+    async with locks.lead(KEY, lease=3) as lead:
+        print("leading", flush=True)
+        time.sleep(6)  # noqa: ASYNC251
+        return lead.token
+
+
 app = fastapi.FastAPI(lifespan=lifespan)
 app.get("/", dependencies=[fastapi.Depends(blocking_dependency), fastapi.Depends(decorated_dependency)])(visit)
+app.get("/block")(block_under_lead)

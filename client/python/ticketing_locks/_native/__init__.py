@@ -27,6 +27,7 @@ These read settings and wait.
     stepper     one step of an engine: it reads, lets the broker decide, and writes
     engine      waits in threads; it has the theory of operation
     loop        waits in an event loop
+    loop_watch  the warning that an event loop is blocked under a lead
     exit        tells the engines that the process is about to end
-    transport   an engine for the threads, and one for each loop
+    transport   an engine for the threads and all leads, and one for the locks of each loop
 """

@@ -1,6 +1,7 @@
 """Runs a broker in an event loop, which polls in the place of the background thread.
 
-Its claims may outlive the loop, or be released by a blocking call. Then it works as any other engine.
+It gets only locks, because a blocked loop would extend no lead.
+Its locks may outlive the loop, or be released by a blocking call. Then it works as any other engine.
 """
 
 from __future__ import annotations
@@ -123,7 +124,7 @@ class LoopEngine(Engine):
         if self._timer:
             self._timer.cancel()
         now = clock()
-        longest = RECHECK if self.broker.tickers or self._stepper.stop_at else STALL
+        longest = RECHECK if self._stepper.stop_at else STALL
         delay = min(self.broker.wake_at - now, longest)
         self._timer_at = now + delay
         self._timer_clock = time.monotonic
