@@ -43,7 +43,7 @@ async def block_under_lead() -> int:
     """Blocks the event loop for two leases. If the lead is lost, its block raises, and the answer is a 500."""
     async with locks.lead(KEY, lease=3) as lead:
         print("leading", flush=True)
-        time.sleep(6)  # noqa: ASYNC251
+        time.sleep(6)
         return lead.token
 
 
