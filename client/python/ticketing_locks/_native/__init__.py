@@ -24,6 +24,7 @@ These read settings and wait.
     randomness  where owners come from
     threads     the means of waiting
     waiters     the order in which threads are woken
+    task_batch  the writes and wake-ups that the tasks of a loop share
     stepper     one step of an engine: it reads, lets the broker decide, and writes
     engine      waits in threads; it has the theory of operation
     loop        waits in an event loop
