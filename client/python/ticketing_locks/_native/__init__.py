@@ -7,6 +7,8 @@ These modules decide. They have no socket, clock or thread: the time and the byt
     connection  a node's address, and one connection to it
     dial        one attempt to reach a node, over all addresses of its name
     router      which node gets the requests
+    warned      which warnings have been given
+    outage      the warning that calls wait while no node serves
     requests    an acquire, an extension and a release
     broker      the retries and withdrawals of acquires
     releases    the retries of releases and recalls
@@ -22,9 +24,11 @@ These read settings and wait.
     randomness  where owners come from
     threads     the means of waiting
     waiters     the order in which threads are woken
+    task_batch  the writes and wake-ups that the tasks of a loop share
     stepper     one step of an engine: it reads, lets the broker decide, and writes
     engine      waits in threads; it has the theory of operation
     loop        waits in an event loop
+    loop_watch  the warning that an event loop is blocked under a lead
     exit        tells the engines that the process is about to end
-    transport   an engine for the threads, and one for each loop
+    transport   an engine for the threads and all leads, and one for the locks of each loop
 """

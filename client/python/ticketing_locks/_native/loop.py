@@ -1,6 +1,7 @@
 """Runs a broker in an event loop, which polls in the place of the background thread.
 
-Its claims may outlive the loop, or be released by a blocking call. Then it works as any other engine.
+It gets only locks, because a blocked loop would extend no lead.
+Its locks may outlive the loop, or be released by a blocking call. Then it works as any other engine.
 """
 
 from __future__ import annotations
@@ -20,11 +21,12 @@ from .engine import SHORT_POLL, Engine
 from .settings import Settings
 from .stepper import Action
 from .waiters import Waiter
+from .warned import Warned
 
 
 class LoopEngine(Engine):
-    def __init__(self, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
-        super().__init__(settings)
+    def __init__(self, settings: Settings, warned: Warned, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(settings, warned)
         self.loop: asyncio.AbstractEventLoop | None = loop  # None once it has ended
 
         # Guarded by the mutex. Only the loop's thread tells the loop of them.
@@ -122,7 +124,7 @@ class LoopEngine(Engine):
         if self._timer:
             self._timer.cancel()
         now = clock()
-        longest = RECHECK if self.broker.tickers or self._stepper.stop_at else STALL
+        longest = RECHECK if self._stepper.stop_at else STALL
         delay = min(self.broker.wake_at - now, longest)
         self._timer_at = now + delay
         self._timer_clock = time.monotonic
