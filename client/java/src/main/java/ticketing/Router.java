@@ -7,6 +7,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.random.RandomGenerator;
 
@@ -35,6 +36,8 @@ final class Router {
     private static final long LEADERLESS_PATIENCE = 5 * Clock.SECOND;
     /** How long a connected domain must have had no serving node before another may take its place. */
     private static final long DOMAIN_QUIET = Wire.MAX_LEASE_MILLIS * Clock.MILLISECOND;
+    /** How long calls wait for a serving node before that is logged. No failover takes so long. */
+    private static final long QUIET_OUTAGE = 15 * Clock.SECOND;
 
     private final Alarm alarm;
     private final RandomGenerator random;
@@ -57,6 +60,10 @@ final class Router {
     private boolean warnedOfRefusal;
     /** A single server was logged. This is a flag of its own, so that a stray server hides no revoked secret. */
     private boolean warnedOfSingle;
+    /** An outage was logged since a node last served. */
+    private boolean warnedOfOutage;
+    /** When the outage is logged. It is NEVER unless calls wait in one. */
+    private long warnAt = Clock.NEVER;
     private long lastServed;
     /** A node of the domain has served since this client entered it. */
     private boolean domainHasServed;
@@ -309,6 +316,23 @@ final class Router {
         }
     }
 
+    /** Logs once in each outage that calls have been waiting for a serving node. */
+    void maybeWarnOfOutage(BooleanSupplier callsWait, long now) {
+        if (isServed() || warnedOfOutage || warnedOfRefusal || !callsWait.getAsBoolean()) {
+            warnAt = Clock.NEVER;
+            return;
+        }
+        warnAt = Math.min(warnAt, now + QUIET_OUTAGE);
+        if (alarm.isDue(warnAt, now)) {
+            warnedOfOutage = true;
+            warn.accept("still waiting, but no server that grants locks is reachable: " + obstacles());
+        }
+    }
+
+    private boolean isServed() {
+        return !routes.isEmpty() && !twoDomains;
+    }
+
     /** Reports whether some address has refused our secret or certificate. */
     boolean rejectedSomewhere() {
         return needed().stream().anyMatch(peer -> peer.rejected);
@@ -529,6 +553,10 @@ final class Router {
             domainHasServed = true;
             sought = "";
             searching = false;
+        }
+        if (isServed()) {
+            warnedOfOutage = false;
+            warnAt = Clock.NEVER;
         }
         everServed |= domainHasServed;
         logRoute();
