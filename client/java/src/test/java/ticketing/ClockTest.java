@@ -5,20 +5,29 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Plays the two clocks of a machine. Times in the tests are milliseconds. */
+/** Plays the clocks of a machine. Times in the tests are milliseconds. */
 class ClockTest {
     private final SplittableRandom random = new SplittableRandom(1);
     private long steadyNanos = -123_456_789;
     private long wallNanos = 1_700_000_000_123_456_789L;
     private long stepNanos = 1;
+    private long suspendedMillis;
+    private boolean hasUptime;
     private Clock clock;
 
     private void start(double step) {
         stepNanos = (long) (step * Clock.MILLISECOND);
-        clock = new Clock(() -> steadyNanos, () -> wallNanos / stepNanos * stepNanos / Clock.MILLISECOND);
+        clock = new Clock(() -> steadyNanos, () -> wallNanos / stepNanos * stepNanos / Clock.MILLISECOND, this::uptime);
+    }
+
+    private long uptime() {
+        long millis = 5_000_000 + steadyNanos / Clock.MILLISECOND + suspendedMillis;
+        return hasUptime ? millis / 10 * 10 : Clock.NO_UPTIME;
     }
 
     /** Lets time pass, and reads the clock at random intervals of up to {@code gap}. */
@@ -34,7 +43,7 @@ class ClockTest {
         }
     }
 
-    /** A suspension looks the same as a wall clock that is set forward. */
+    /** Without an uptime, a suspension looks the same as a wall clock that is set forward. */
     private void moveWall(long millis) {
         wallNanos += millis * Clock.MILLISECOND;
     }
@@ -69,6 +78,42 @@ class ClockTest {
             run(1000, 5);
             assertEquals(3200, elapsed(), 2 * step + 3);
         }
+    }
+
+    @Test
+    void theUptimeTellsASuspensionFromAClockThatIsSetForward() {
+        hasUptime = true;
+        start(0.001);
+        run(1003, 5);
+        moveWall(40_000);
+        assertEquals(1003, elapsed(), 20);
+
+        run(1004, 5);
+        double before = elapsed();
+        suspendedMillis += 30_005;
+        moveWall(30_005 + 40_000);
+        assertEquals(30_015, elapsed() - before, 10);
+
+        moveWall(40_000);
+        assertEquals(30_025, elapsed() - before, 20);
+    }
+
+    @Test
+    void aJumpCountsInFullWhileTheUptimeCannotBeRead() {
+        hasUptime = true;
+        start(0.001);
+        hasUptime = false;
+        moveWall(40_000);
+        assertEquals(40_000, elapsed(), 2);
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void theUptimeIsInMilliseconds() throws InterruptedException {
+        long before = Clock.readUptime();
+        Thread.sleep(100);
+        long passed = Clock.readUptime() - before;
+        assertTrue(passed >= 90 && passed < 60_000, () -> passed + " ms have passed");
     }
 
     @Test
