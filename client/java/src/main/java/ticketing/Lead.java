@@ -62,7 +62,7 @@ final class Lead extends Hold implements Extensions.Listener {
     @Override
     void sweep(long now) {
         checkDeadline(now);
-        if (core.alarm.isDue(extendAt, now)) {
+        if (!claim.isInLastLease() && core.alarm.isDue(extendAt, now)) {
             extend(now);
         }
         if (phase != Phase.LOST) {

@@ -21,7 +21,7 @@ final class Once {
     // Each is null until its step has got it.
     private Locks.Lock roundLead;
     private Locks.Lock nameLead;
-    /** The round is marked as done when the call ends. Otherwise it is given back. */
+    /** The round is not given back when the call ends. Unless the job has crashed, it is marked as done. */
     private boolean isDone;
 
     Once(Locks locks, String name, OnceOptions options) {
@@ -41,6 +41,7 @@ final class Once {
     /** Returns whether the job ran here. */
     <E extends Exception> boolean run(OnceJob<E> job) throws E, InterruptedException {
         Objects.requireNonNull(job, "job");
+        boolean crashed = false;
         try {
             if (!leadRound()) {
                 return false;
@@ -53,12 +54,18 @@ final class Once {
             }
             runJob(job);
             return true;
+        } catch (Error e) { // This counts as a crash, so a later call may finish the job.
+            crashed = true;
+            if (roundLead != null) {
+                roundLead.abandon();
+            }
+            throw e;
         } finally {
             releaseQuietly(nameLead); // Otherwise the next instance could take the round, find the name held, and skip.
-            if (isDone) {
-                markRound();
-            } else {
+            if (!isDone) {
                 releaseQuietly(roundLead);
+            } else if (!crashed) {
+                markRound();
             }
         }
     }

@@ -10,6 +10,7 @@ import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AutoClose;
@@ -107,7 +108,7 @@ class OnceRuleTest {
     }
 
     @Test
-    void anErrorOfTheJobIsAFailureToo() {
+    void releaseOnFailureCoversAnErrorOfTheJob() {
         answers.add(GRANTED);
         var options = HOURLY.noOverlap(true).releaseOnFailure(true);
         assertThrows(StackOverflowError.class, () -> locks.once("n", options, run -> {
@@ -115,6 +116,19 @@ class OnceRuleTest {
             throw new StackOverflowError();
         }));
         assertEquals(List.of("leave " + KEY, "job", "release n", "release " + KEY), calls);
+    }
+
+    @Test
+    void anErrorOfTheJobLeavesTheRoundToItsLease() throws Exception {
+        try (var server = new Server(Map.of()); var client = new Locks(server.address)) {
+            client.acquire("k", Behaviour.WAIT).release(); // The short window need not outlast the start of the client.
+            var options = HOURLY.window(Duration.ofSeconds(4));
+            assertThrows(OutOfMemoryError.class, () -> client.once("n", options, run -> {
+                throw new OutOfMemoryError();
+            }));
+            assertThrows(LockException.Timeout.class, () -> client.acquire(KEY, Duration.ZERO));
+            client.acquire(KEY, Behaviour.WAIT).release();
+        }
     }
 
     @Test
