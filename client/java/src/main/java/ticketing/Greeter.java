@@ -52,7 +52,7 @@ final class Greeter {
         } catch (SSLException e) {
             channel.close();
             throw Dialer.withCause(Tls.explain(e), e);
-        } catch (IOException | RuntimeException e) {
+        } catch (IOException | RuntimeException | Error e) {
             channel.close();
             throw e;
         }
