@@ -15,6 +15,9 @@ internal sealed class Acquires(Broker broker)
     private long made;
     private int open;
 
+    /// <summary>An acquire waits to be sent. Extensions do not count.</summary>
+    public bool HasUnsent => unsent.Exists(call => !call.IsOver && !call.IsExtension);
+
     public bool IsInFlight(ulong owner, Session session) =>
         attempts.TryGetValue(owner, out var attempt) && attempt.Session == session;
 

@@ -82,6 +82,9 @@ internal sealed class Broker
     /// <summary>Every request has its answer, so closing the connections leaves nothing behind at a server.</summary>
     public bool IsSettled => Releases.IsIdle && Routing.Sessions.All(session => session.InFlight == 0);
 
+    /// <summary>A caller waits for a lock or a lead. A standby waits also between two of its calls.</summary>
+    public bool HasWaiters => Acquires.HasUnsent || Leads.Any(lead => lead.IsStandby);
+
     /// <summary>Takes the whole replies at the start of the bytes, and returns how many bytes it has used.</summary>
     public int Receive(Session session, ReadOnlySpan<byte> bytes, double now)
     {
@@ -135,6 +138,7 @@ internal sealed class Broker
         foreach (var lead in Leads.ToArray()) lead.Tick(now);
         Dispatch(now); // A call is sent at least once if it can be, however short its wait.
         if (mayJudge) Acquires.Sweep(now);
+        Routing.MaybeWarnOfOutage(now);
     }
 
     /// <summary>

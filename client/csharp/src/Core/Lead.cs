@@ -44,6 +44,8 @@ internal sealed class Lead(Broker broker, CallTerms terms, double limitMs, ILead
     /// <summary>The phase only moves forward.</summary>
     private enum Phase { Standby, Leading, Lost, Marking, Ending }
 
+    public bool IsStandby => phase == Phase.Standby;
+
     public bool IsLeft => held is { IsLeft: true };
 
     public bool IsNoted => held is { IsNoted: true };

@@ -35,6 +35,9 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses, bool
     /// <summary>How long a connected domain must have had no serving node before another may take its place.</summary>
     private const double DomainQuietMs = 250_000;
 
+    /// <summary>How long calls wait for a serving node before that is logged. No failover takes so long.</summary>
+    private const double QuietOutageMs = 15_000;
+
     private readonly List<Peer> peers = addresses.Select(address => new Peer(address, isHinted: false)).ToList();
     private readonly Seats seats = new(addresses.Count());
     private readonly bool hasSeveralAddresses = addresses.Count() > 1;
@@ -44,6 +47,12 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses, bool
 
     /// <summary>A single server was logged. It has its own flag, so that it hides no revoked secret.</summary>
     private bool warnedOfSingle;
+
+    /// <summary>An outage was logged since a node last served.</summary>
+    private bool warnedOfOutage;
+
+    /// <summary>When the outage is logged. It is Never unless calls wait in one.</summary>
+    private double warnAt = Broker.Never;
 
     // The address and the term of the newest hint, and when it came.
     private string leader = "";
@@ -84,6 +93,8 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses, bool
 
     /// <summary>While no node serves, the error that best says why.</summary>
     public Exception? LastError => Route is not null ? null : BestOf(Needed.Select(peer => peer.Error));
+
+    private bool IsServed => Route is not null && !HasTwoDomains;
 
     /// <summary>The peers whose failures are reported.</summary>
     private List<Peer> Needed => peers.FindAll(peer => !IsOptional(peer));
@@ -246,6 +257,21 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses, bool
             peer.DialAt = Broker.Never;
             broker.Dials.Enqueue(peer);
         }
+    }
+
+    /// <summary>Logs once in each outage that calls have been waiting for a serving node.</summary>
+    public void MaybeWarnOfOutage(double now)
+    {
+        if (IsServed) warnedOfOutage = false;
+        if (IsServed || warnedOfOutage || warnedOfRefusal || !broker.HasWaiters)
+        {
+            warnAt = Broker.Never;
+            return;
+        }
+        warnAt = Math.Min(warnAt, now + QuietOutageMs);
+        if (!broker.IsDue(warnAt, now)) return;
+        warnedOfOutage = true;
+        broker.Log(TraceLevel.Warning, $"still waiting, but no server that grants locks is reachable: {Obstacles()}");
     }
 
     private string ObstacleAt(Peer peer)
