@@ -1,5 +1,6 @@
 #nullable enable
 using System.Diagnostics;
+using Ticketing.Native;
 
 namespace Ticketing;
 
@@ -308,8 +309,8 @@ public sealed partial class Locks
                 log?.Add(TraceLevel.Warning, (Terms.Leads ? "lost the lead of " : "") + NotHeld(null).Message);
             if (ended == null) return;
             // In a thread of its own, for all of the pool may wait for locks.
-            Task.Factory.StartNew(ended.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning,
-                TaskScheduler.Default);
+            var cancel = new Task(ended.Cancel); // A task keeps the exception of a callback from ending the program.
+            if (!Background.TryRun("end", () => cancel.RunSynchronously(TaskScheduler.Default))) ended.CancelAsync();
         }
 
         // The deadline has passed, and it was the limit. The transport counts that from a slightly earlier moment.

@@ -122,11 +122,12 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
         GC.SuppressFinalize(this);
         Close();
         var joined = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Background.Start("dispose", () =>
+        void Finish()
         {
             Join();
             joined.SetResult();
-        });
+        }
+        if (!Background.TryRun("dispose", Finish)) Finish();
         return new ValueTask(joined.Task);
     }
 
@@ -193,7 +194,7 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
         {
             var config = new Config(new Variables(Environment.GetEnvironmentVariables(), settings));
             WarnOf(config.UnknownVariables);
-            return new NativeTransport(mutex, config, log.Add);
+            return NativeTransport.Open(mutex, config, log.Add);
         }
         catch (Exception error) when (error is FormatException or CryptographicException)
         {

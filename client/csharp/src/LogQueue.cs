@@ -25,8 +25,7 @@ internal sealed class LogQueue(Action<TraceLevel, string> logger, TraceLevel mos
         lock (lines)
         {
             if (lines.Count < MaxLines) lines.Enqueue((level, message));
-            if (!isRunning) Background.Start("log", Deliver);
-            isRunning = true;
+            if (!isRunning) isRunning = Background.TryRun("log", Deliver);
         }
     }
 
@@ -56,6 +55,10 @@ internal sealed class LogQueue(Action<TraceLevel, string> logger, TraceLevel mos
             try
             {
                 logger(line.Level, line.Message);
+            }
+            catch (OutOfMemoryException)
+            {
+                // There is no memory to report this.
             }
             catch (Exception error) // An exception in this thread would end the program.
             {

@@ -113,7 +113,7 @@ internal sealed class Dialer(string address, Config config)
         {
             found = [.. Dns.GetHostAddresses(target.Host).Distinct()];
         }
-        catch (Exception error) when (error is SocketException or ArgumentException)
+        catch (Exception error) when (error is SocketException or ArgumentException or OutOfMemoryException)
         {
             failure = error;
         }
@@ -146,7 +146,7 @@ internal sealed class Dialer(string address, Config config)
                 var port = int.Parse(target.Port, CultureInfo.InvariantCulture);
                 var attempt = new Attempt(new IPEndPoint(ips[attempts.Count], port));
                 attempts.Add(attempt);
-                attempt.Thread = Background.Start("dial", () => Run(attempt));
+                Start(attempt);
                 nextAt = now + StaggerMs;
             }
             else if (!attempts.Exists(attempt => attempt.IsRunning) || (any is not null && now >= nextAt))
@@ -156,6 +156,18 @@ internal sealed class Dialer(string address, Config config)
             Monitor.Wait(gate, Clock.WaitFor(now < nextAt ? nextAt : now + StaggerMs));
         }
         return null;
+    }
+
+    private void Start(Attempt attempt)
+    {
+        try
+        {
+            attempt.Thread = Background.Start("dial", () => Run(attempt));
+        }
+        catch (IOException error)
+        {
+            attempt.Error = error;
+        }
     }
 
     private void Run(Attempt attempt)

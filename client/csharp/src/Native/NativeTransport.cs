@@ -36,12 +36,21 @@ internal sealed class NativeTransport : Transport
     private bool isFlushing;
     private bool isShutDown;
 
-    public NativeTransport(object mutex, Config config, Action<TraceLevel, string> log)
+    private NativeTransport(object mutex, Config config, Action<TraceLevel, string> log)
     {
         this.mutex = mutex;
         this.config = config;
         Broker = new Broker(config.Addresses, new SecureRandom(), log, config.HasDefaultAddress);
-        timer = Background.Start("timer", KeepTime);
+        Background.KeepSpare();
+        try
+        {
+            timer = Background.Start("timer", KeepTime);
+        }
+        catch (IOException)
+        {
+            Background.ReleaseSpare();
+            throw;
+        }
         ExitHook.Add(this);
     }
 
@@ -49,6 +58,19 @@ internal sealed class NativeTransport : Transport
 
     /// <summary>The claims whose locks wait, are held, or are being released.</summary>
     public HashSet<NativeClaim> Claims { get; } = [];
+
+    /// <exception cref="LockException">Busy: its threads cannot be started.</exception>
+    public static NativeTransport Open(object mutex, Config config, Action<TraceLevel, string> log)
+    {
+        try
+        {
+            return new NativeTransport(mutex, config, log);
+        }
+        catch (IOException error)
+        {
+            throw new LockException(Outcome.Busy, error.Message, cause: error);
+        }
+    }
 
     /// <summary>Does everything that the broker wants done. It follows each input.</summary>
     public void Flush(double now)
@@ -63,7 +85,7 @@ internal sealed class NativeTransport : Transport
             {
                 if (links.Remove(close.Session, out var link)) link.Connection.Close(close.Discard);
             }
-            while (Broker.Dials.TryDequeue(out var peer)) StartDial(peer);
+            while (Broker.Dials.TryDequeue(out var peer)) StartDial(peer, now);
             Broker.Dispatch(now);
             Write(now);
             if (closeAt < Broker.Never && (Broker.IsSettled || now >= closeAt)) ShutDown(now);
@@ -196,10 +218,17 @@ internal sealed class NativeTransport : Transport
         }
     }
 
-    private void StartDial(Peer peer)
+    private void StartDial(Peer peer, double now)
     {
         var dialer = dialers.GetValue(peer, _ => new Dialer(peer.Address, config));
-        readers.Add(Background.Start("read", () => DialAndRead(peer, dialer)), dialer);
+        try
+        {
+            readers.Add(Background.Start("read", () => DialAndRead(peer, dialer)), dialer);
+        }
+        catch (IOException error)
+        {
+            Broker.Routing.Failed(peer, error, now);
+        }
     }
 
     private void DialAndRead(Peer peer, Dialer dialer)
@@ -207,7 +236,17 @@ internal sealed class NativeTransport : Transport
         try
         {
             var dialed = dialer.Dial();
-            using (dialed.Connection) Read(peer, dialed);
+            using var connection = dialed.Connection;
+            var writer = new Writer(connection);
+            try
+            {
+                Read(peer, dialed, writer);
+            }
+            finally
+            {
+                connection.Close(discard: false);
+                writer.Stop();
+            }
         }
         catch (Exception error) when (Connection.IsFailure(error))
         {
@@ -216,10 +255,9 @@ internal sealed class NativeTransport : Transport
         lock (mutex) readers.Remove(Thread.CurrentThread);
     }
 
-    private void Read(Peer peer, Dialed dialed)
+    private void Read(Peer peer, Dialed dialed, Writer writer)
     {
         var connection = dialed.Connection;
-        var writer = new Writer(connection);
         Session? session = null;
         Step(now =>
         {
@@ -239,7 +277,6 @@ internal sealed class NativeTransport : Transport
         {
             Step(now => Broker.EndSession(session, writer.Failure ?? error, now));
         }
-        writer.Stop();
     }
 
     private void Step(Action<double> input)
@@ -267,6 +304,7 @@ internal sealed class NativeTransport : Transport
         }
         foreach (var (session, link) in links) link.Connection.Close(discard: session.InFlight > 0);
         links.Clear();
+        Background.ReleaseSpare();
         WakeTimer(now);
     }
 }

@@ -7,13 +7,23 @@ namespace Ticketing.Native;
 /// Writes to a connection without making a caller wait. A caller that is nearly alone writes by itself, which saves a
 /// change of threads. Otherwise a thread sends what has gathered in one write.
 /// </summary>
-internal sealed class Writer(Connection connection)
+internal sealed class Writer
 {
+    private readonly Connection connection;
+    private readonly Thread thread;
+    private ArrayBufferWriter<byte> batch = new(); // owned by the thread
     private readonly object gate = new(); // guards what follows
     private ArrayBufferWriter<byte> queued = new();
-    private Thread? thread;
     private bool isBusy; // Bytes are queued, or the thread is writing.
     private bool isClosed;
+
+    /// <summary>Starts the thread at once, so that a limit of threads cannot end a working connection.</summary>
+    /// <exception cref="IOException">The thread cannot be started.</exception>
+    public Writer(Connection connection)
+    {
+        this.connection = connection;
+        thread = Background.Start("write", WriteQueued);
+    }
 
     /// <summary>The reason why a write has failed. The reader reports it.</summary>
     public Exception? Failure { get; private set; }
@@ -31,7 +41,6 @@ internal sealed class Writer(Connection connection)
             queued.Write(bytes);
             if (isBusy) return;
             isBusy = true;
-            thread ??= Background.Start("write", WriteQueued);
             Monitor.PulseAll(gate);
         }
     }
@@ -44,12 +53,11 @@ internal sealed class Writer(Connection connection)
             isClosed = true;
             Monitor.PulseAll(gate);
         }
-        thread?.Join();
+        thread.Join();
     }
 
     private void WriteQueued()
     {
-        var batch = new ArrayBufferWriter<byte>();
         while (WaitForBytes())
         {
             Thread.Yield(); // The caller that woke this thread often has more to send, and may need this processor.
@@ -79,7 +87,7 @@ internal sealed class Writer(Connection connection)
         {
             connection.Write(bytes);
         }
-        catch (Exception error) when (Connection.IsFailure(error))
+        catch (Exception error) when (Connection.IsFailure(error) || error is OutOfMemoryException)
         {
             Failure ??= error;
             connection.Close(discard: true);
