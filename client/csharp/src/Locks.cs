@@ -182,7 +182,7 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
         lock (mutex)
         {
             ObjectDisposedException.ThrowIf(disposed, this);
-            transport ??= StartTransport();
+            if (transport is null or { HasFailed: true }) transport = StartTransport();
             transport.Start(asked);
         }
         return asked;

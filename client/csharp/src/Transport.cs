@@ -6,6 +6,9 @@ namespace Ticketing;
 /// </summary>
 internal abstract class Transport
 {
+    /// <summary>It ends its locks and shuts down by itself. Later calls need a new transport.</summary>
+    internal virtual bool HasFailed => false;
+
     /// <summary>Sets the lock's claim and asks for it.</summary>
     internal abstract void Start(Locks.Lock asked);
 

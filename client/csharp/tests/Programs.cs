@@ -27,6 +27,8 @@ static class Programs
             "collect" => Collect,
             "close" => Close,
             "full-pool" => FillPool,
+            "full-heap" => ShortageTests.FillHeaps,
+            "no-threads" => ShortageTests.ReconnectWithoutThreads,
             _ => OutliveLease,
         };
         program();

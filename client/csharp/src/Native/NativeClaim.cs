@@ -25,6 +25,14 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
         else Release();
     }
 
+    /// <summary>Ends the lock or its wait without the broker, which an exception may have left in any state.</summary>
+    public void Fail(Exception cause)
+    {
+        var reason = $"the client was restarted after {cause.GetType()}";
+        if (asked.IsGranted) Finish(isEnding ? Ending.Unconfirmed : Ending.NotHeld, reason, keepsKey: false);
+        else Refused(LockException.AnswerLost(asked.Key, asked.Terms.Lease, cause));
+    }
+
     public void Refused(LockException error)
     {
         transport.Claims.Remove(this);
@@ -45,8 +53,16 @@ internal abstract class NativeClaim(NativeTransport transport, Locks.Lock asked,
     {
         if (isEnding) return;
         isEnding = true;
+        if (transport.HasFailed) return;
         var now = Clock.Now();
-        End(now);
+        try
+        {
+            End(now);
+        }
+        catch (OutOfMemoryException error)
+        {
+            transport.Fail(error);
+        }
         transport.Flush(now);
     }
 

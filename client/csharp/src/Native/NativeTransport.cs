@@ -14,6 +14,8 @@ namespace Ticketing.Native;
 /// <item>Each dial has a thread, which goes on to read the connection until the connection ends.</item>
 /// <item>One thread waits for the broker's next sweep, until the transport has shut down.</item>
 /// </list>
+/// An unexpected exception, as from a full heap, can strike in the middle of any step, and the broker cannot be trusted
+/// after that. The transport has then <i>failed</i>: its timer ends all claims, and shuts it down.
 /// </summary>
 internal sealed class NativeTransport : Transport
 {
@@ -22,6 +24,12 @@ internal sealed class NativeTransport : Transport
     /// send soon, and a write of its own for each request would take most of the time.
     /// </summary>
     private const int Few = 4;
+
+    /// <summary>A failed transport waits for so many free bytes, so that it can tell all its callers.</summary>
+    private const int CleanUpBytes = 256 << 10;
+
+    /// <summary>Each try with a full heap costs the program a whole garbage collection.</summary>
+    private const int CleanUpPauseMs = 500;
 
     private readonly object mutex; // of the Locks, to which there is no reference while no lock is taken or held
     private readonly Config config;
@@ -35,6 +43,7 @@ internal sealed class NativeTransport : Transport
     private double closeAt = Broker.Never; // when a closed transport stops waiting for answers
     private bool isFlushing;
     private bool isShutDown;
+    private volatile Exception? failure;
 
     private NativeTransport(object mutex, Config config, Action<TraceLevel, string> log)
     {
@@ -59,6 +68,8 @@ internal sealed class NativeTransport : Transport
     /// <summary>The claims whose locks wait, are held, or are being released.</summary>
     public HashSet<NativeClaim> Claims { get; } = [];
 
+    internal override bool HasFailed => failure is not null;
+
     /// <exception cref="LockException">Busy: its threads cannot be started.</exception>
     public static NativeTransport Open(object mutex, Config config, Action<TraceLevel, string> log)
     {
@@ -72,10 +83,14 @@ internal sealed class NativeTransport : Transport
         }
     }
 
+    /// <summary>Has the timer end all claims within a second. Any thread may call it, with a full heap too.</summary>
+    public void Fail(Exception error) => failure ??= error;
+
     /// <summary>Does everything that the broker wants done. It follows each input.</summary>
     public void Flush(double now)
     {
-        if (isFlushing || isShutDown) return; // A receiver of a result has called, and the outer Flush goes on.
+        if (isShutDown || HasFailed) return;
+        if (isFlushing) return; // A receiver of a result has called, and the outer Flush goes on.
         isFlushing = true;
         try
         {
@@ -90,6 +105,10 @@ internal sealed class NativeTransport : Transport
             Write(now);
             if (closeAt < Broker.Never && (Broker.IsSettled || now >= closeAt)) ShutDown(now);
             else if (Broker.SweepAt < timerAt) WakeTimer(now);
+        }
+        catch (Exception error)
+        {
+            Fail(error);
         }
         finally
         {
@@ -123,9 +142,17 @@ internal sealed class NativeTransport : Transport
     {
         ObjectDisposedException.ThrowIf(closeAt < Broker.Never, typeof(Locks));
         var now = Clock.Now();
-        NativeClaim claim = asked.Terms.Leads ? new LeadClaim(this, asked, now) : new LockClaim(this, asked, now);
-        asked.Claim = claim;
-        Claims.Add(claim);
+        try
+        {
+            NativeClaim claim = asked.Terms.Leads ? new LeadClaim(this, asked, now) : new LockClaim(this, asked, now);
+            asked.Claim = claim;
+            Claims.Add(claim);
+        }
+        catch (OutOfMemoryException error)
+        {
+            Fail(error);
+            throw;
+        }
         Flush(now);
     }
 
@@ -193,28 +220,50 @@ internal sealed class NativeTransport : Transport
             lock (mutex)
             {
                 Tick();
-                if (isShutDown) return;
-                waitMs = Clock.WaitFor(Math.Min(Broker.SweepAt, closeAt));
+                if (isShutDown) break;
+                waitMs = HasFailed ? CleanUpPauseMs : Clock.WaitFor(Math.Min(Broker.SweepAt, closeAt));
                 timerAt = Clock.Now() + waitMs;
                 Monitor.Enter(alarm); // before the mutex is free, so that no WakeTimer is missed
             }
             Monitor.Wait(alarm, waitMs);
             Monitor.Exit(alarm);
         }
+        Background.ReleaseSpare();
     }
 
     // Tick and Receive are not inlined, because the stack of a waiting thread could keep a lock from the collector.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private void Tick() => Flush(Clock.Now());
+    private void Tick()
+    {
+        Flush(Clock.Now());
+        if (failure is not null && !isShutDown) TryCleanUp(failure);
+    }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void Receive(Session session, Connection connection)
     {
         lock (mutex)
         {
+            if (HasFailed) throw new IOException("the client restarts");
             var now = Clock.Now();
             connection.Consume(Broker.Receive(session, connection.Received, now));
             Flush(now);
+        }
+    }
+
+    private void TryCleanUp(Exception cause)
+    {
+        try
+        {
+            GC.KeepAlive(new byte[CleanUpBytes]);
+            foreach (var claim in Claims.ToArray()) claim.Fail(cause);
+            var warning = $"the client restarts, which ends its locks and waiting calls, after {cause}";
+            Broker.Log(TraceLevel.Warning, warning);
+            Disconnect();
+        }
+        catch (OutOfMemoryException)
+        {
+            // The timer tries again.
         }
     }
 
@@ -223,12 +272,25 @@ internal sealed class NativeTransport : Transport
         var dialer = dialers.GetValue(peer, _ => new Dialer(peer.Address, config));
         try
         {
-            readers.Add(Background.Start("read", () => DialAndRead(peer, dialer)), dialer);
+            readers.Add(Background.Start("read", () => RunReader(peer, dialer)), dialer);
         }
         catch (IOException error)
         {
             Broker.Routing.Failed(peer, error, now);
         }
+    }
+
+    private void RunReader(Peer peer, Dialer dialer)
+    {
+        try
+        {
+            DialAndRead(peer, dialer);
+        }
+        catch (Exception error) // An exception in this thread would end the program.
+        {
+            Fail(error);
+        }
+        lock (mutex) readers.Remove(Thread.CurrentThread);
     }
 
     private void DialAndRead(Peer peer, Dialer dialer)
@@ -252,7 +314,6 @@ internal sealed class NativeTransport : Transport
         {
             Step(now => Broker.Routing.Failed(peer, error, now));
         }
-        lock (mutex) readers.Remove(Thread.CurrentThread);
     }
 
     private void Read(Peer peer, Dialed dialed, Writer writer)
@@ -283,7 +344,7 @@ internal sealed class NativeTransport : Transport
     {
         lock (mutex)
         {
-            if (isShutDown) return;
+            if (isShutDown || HasFailed) return;
             var now = Clock.Now();
             input(now);
             Flush(now);
@@ -292,10 +353,15 @@ internal sealed class NativeTransport : Transport
 
     private void ShutDown(double now)
     {
-        isShutDown = true;
-        ExitHook.Remove(this);
         Broker.Releases.GiveUpAll();
         DeliverResults(now);
+        Disconnect();
+        WakeTimer(now);
+    }
+
+    private void Disconnect()
+    {
+        ExitHook.Remove(this);
         foreach (var dialer in readers.Values) dialer.Cancel();
         foreach (var connection in kept) // The program has closed the client, which releases its locks at once.
         {
@@ -304,7 +370,6 @@ internal sealed class NativeTransport : Transport
         }
         foreach (var (session, link) in links) link.Connection.Close(discard: session.InFlight > 0);
         links.Clear();
-        Background.ReleaseSpare();
-        WakeTimer(now);
+        isShutDown = true;
     }
 }
