@@ -33,7 +33,7 @@ final class EndSignals {
 
     static EndSignals of(Claim claim, Executor callbacks) {
         EndSignals signals = new EndSignals(claim, callbacks);
-        claim.ended.thenRunAsync(signals::completeAll, callbacks);
+        claim.ended.thenRunAsync(Background.retryOnFullHeap(signals::completeAll), callbacks);
         return signals;
     }
 
