@@ -28,7 +28,8 @@ class ShortageTest {
     void locksAndLeadsWorkAfterEightFullHeaps() throws Exception {
         try (var server = new Server(Map.of())) {
             var program = server.program("fills-heap", "k");
-            program.command().add(1, "-Xmx32m");
+            // On a busy machine, the overhead limit refuses memory even after the program has emptied its heap.
+            program.command().addAll(1, List.of("-Xmx32m", "-XX:-UseGCOverheadLimit"));
             String output = Server.run(program);
             assertTrue(output.contains("standby: ticketing.LockException$Unknown"), output);
             for (int i = 0; i < 8; i++) {
