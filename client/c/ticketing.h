@@ -204,7 +204,8 @@ typedef struct {
  *
  * When the job has ended, the call marks the round as done on the servers, so later calls skip it even after this
  * program has exited. If that fails within 5 s, the log gets a warning. A mark lasts for the length of the round plus
- * 5 minutes, but for at most 24 days. An exit during the job leaves the round taken for at most the window. */
+ * 5 minutes, but for at most 24 days. An exit during the job leaves the round taken for at most the window.
+ * A job whose thread is cancelled counts as failed, so its round is marked unless release_on_failure is set. */
 ticketing_once_result ticketing_once(ticketing *, const char *name, const ticketing_once_options *,
                                      int (*job)(const ticketing_run *, void *argument), void *argument);
 
