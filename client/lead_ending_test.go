@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,4 +95,30 @@ func TestNoWorkStartsAfterAHookThatOutlastsTheLease(t *testing.T) {
 			call.fails(ErrLeadLost)
 		})
 	}
+}
+
+func TestAStandbyWithoutAServerWarnsAfter15Seconds(t *testing.T) {
+	inWorld(t, func(w *world) {
+		log := make(logLines, 8)
+		warnings := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		b := w.openWith(Config{Addrs: []string{"down:1"}, Logger: warnings}, nil)
+		w.pass(100 * time.Millisecond)
+		w.start(func() (*Ticket, error) { return nil, b.Lead(w.Context(), "n", Forever, time.Minute, nil) })
+		for _, step := range []struct {
+			pass     time.Duration
+			warnings int
+		}{{14900 * time.Millisecond, 0}, {2 * time.Second, 1}, {time.Hour, 1}} {
+			if w.pass(step.pass); len(log) != step.warnings {
+				w.Errorf("after %v more, there are %d warnings", step.pass, len(log))
+			}
+		}
+	})
+}
+
+// logLines gets each line of a log.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
 }
