@@ -143,19 +143,13 @@ func TestALostOrRefusedLeadIsLogged(t *testing.T) {
 	log.SetOutput(lines)
 	expect := func(name string) {
 		t.Helper()
-		for {
-			select {
-			case line := <-lines:
-				if strings.Contains(line, "closed before the work of a lead") { // The Broker says that itself.
-					continue
-				}
-				if !strings.Contains(line, "WARN") || !strings.Contains(line, name) {
-					t.Errorf("the log says %q, want a warning about %q", line, name)
-				}
-			case <-time.After(time.Minute):
-				t.Errorf("the log says nothing about %q", name)
+		select {
+		case line := <-lines:
+			if !strings.Contains(line, "WARN") || !strings.Contains(line, name) {
+				t.Errorf("the log says %q, want a warning about %q", line, name)
 			}
-			return
+		case <-time.After(time.Minute):
+			t.Errorf("the log says nothing about %q", name)
 		}
 	}
 	server := servertest.Start(t)
