@@ -107,8 +107,9 @@ func goals() []bound {
 		{"memory idle", "whole_peak_mb", under, 20},
 		{"memory held", "whole_peak_mb", under, 140},
 
-		{"go goroutines 512", "acquire/frames", atLeast, 0.3},
+		{"go goroutines 512", "lock/frames", atLeast, 0.3},
 		{"go goroutines 512", "watched-3/watched", atLeast, 0.55},
+		{"go " + handlerScenario, "watched/" + fastest(""), atLeast, 1.2},
 		{"lead free", "ticketing_per_s/etcd_per_s", atLeast, 1},
 		{"lead contended", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
 		{"lead contended", "ticketing_max_ms/etcd_max_ms", atMost, 1},
@@ -121,20 +122,21 @@ func goals() []bound {
 		{"delay delayed", "ticketing_p50_ms/limit_p50_ms", atMost, 1.15},
 		{"delay delayed", "limit_per_s/ticketing-waiters_handed_per_s", atMost, 1.15},
 	}
-	for _, scenario := range leadCostScenarios() {
+	for _, scenario := range libraryScenarios() {
 		all = append(all, bound{"leadcost " + scenario, "lead/lock", atLeast, 0.6})
 	}
 	for _, scenario := range goLeadScenarios() {
-		for _, ratio := range []string{"mutex/lock", "lead-3/lock-3", "mutex-3/lock-3"} {
-			all = append(all, bound{"leadcost " + scenario, ratio, atLeast, 0.6})
+		for _, ratio := range []string{"lead/lock", "mutex/lock", "lead-3/lock-3", "mutex-3/lock-3"} {
+			all = append(all, bound{"leadcost " + scenario, ratio, atLeast, 0.85})
 		}
 	}
 	// A client should at least tie with its fastest rival, on equal work.
-	for _, scenario := range goScenarios() {
+	for _, n := range goroutines {
+		scenario := fmt.Sprint("goroutines ", n)
 		all = append(all,
-			bound{"go " + scenario, "watched/" + fastest("leased-"), atLeast, 1},
+			bound{"go " + scenario, "watched/" + fastest(""), atLeast, 1},
 			bound{"go " + scenario, "tls-watched/" + fastest("tls-leased-"), atLeast, 1},
-			bound{"go " + scenario, "acquire/" + fastest(""), atLeast, 1},
+			bound{"go " + scenario, "lock/" + fastest(""), atLeast, 1},
 			bound{"go " + scenario, "watched-3/" + fastest("redlock-"), atLeast, 1})
 	}
 	for _, lib := range libraries {

@@ -70,7 +70,12 @@ func (l *lab) dialLead(string) (locker, error) {
 // goOnOneKey is the scenario in which all goroutines want the same key.
 const goOnOneKey = "go-one-key"
 
-func goLeadScenarios() []string { return []string{"go 1", "go 64", goOnOneKey + " 64"} }
+// goInNewGoroutines is the scenario in which each call has a new goroutine, whose stack may have to grow.
+const goInNewGoroutines = "go-new"
+
+func goLeadScenarios() []string {
+	return []string{"go 1", "go 64", goOnOneKey + " 64", goInNewGoroutines + " 1", goInNewGoroutines + " 64"}
+}
 
 func leadCostScenarios() []string { return slices.Concat(goLeadScenarios(), libraryScenarios()) }
 
@@ -129,7 +134,22 @@ func leadCostLibraries() map[string]goLibrary {
 			return mutex.Unlock(ctx)
 		})
 	}
+	for _, way := range []string{"lock", "lead", "mutex"} {
+		all[goInNewGoroutines+"-"+way] = inNewGoroutines(all["go-"+way])
+	}
 	return all
+}
+
+func inNewGoroutines(library goLibrary) goLibrary {
+	return func(l *lab) (sharedClient, error) {
+		c, err := library(l)
+		cycle := func(ctx context.Context, key string) error {
+			done := make(chan error)
+			go func() { done <- c.cycle(ctx, key) }()
+			return <-done
+		}
+		return sharedClient{cycle, c.close}, err
+	}
 }
 
 func withBroker(cycle func(ctx context.Context, broker *client.Broker, key string) error) goLibrary {

@@ -43,8 +43,8 @@ func main() {
 		err = serveRelays(flag.Args()[1:])
 	case "echo":
 		err = serveEcho(flag.Arg(1))
-	case "caller":
-		err = serveGoCaller(flag.Arg(1), flag.Arg(2), flag.Arg(3), flag.Arg(4))
+	case "caller", "handler":
+		err = serveGo(flag.Arg(0), flag.Arg(1), flag.Arg(2), flag.Arg(3), flag.Arg(4))
 	case "play":
 		play(flag.Arg(1), flag.Arg(2), flag.Arg(3))
 	default:
