@@ -2,30 +2,23 @@ package lease
 
 import (
 	"context"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// relay is a context with exactly one child, to which it passes the error and the cause of any other context.
+// relay is a Context as its inner context sees it: a parent with exactly one child, to which it passes the error and
+// the cause of any other context. It has the values of the Context's parent, whose end it does not pass on by itself.
 //
 // Package context has no other way to end a context with DeadlineExceeded at a moment that we choose. Its own deadlines
 // do not serve, because its timers stand still while the machine is suspended.
-type relay struct {
-	parent context.Context // It gives the values. Its end is not passed on by itself.
-	open   <-chan struct{} // It is never closed, because the only child is told through notify.
-	notify func()          // notify ends the child.
+type relay Context
 
-	once  sync.Once
-	model atomic.Pointer[context.Context] // model is the argument of endAs.
-}
-
-// endAs ends the relay and its child as model has ended. model must have the values of the parent.
+// endAs ends the relay and its child as model has ended. model must have the values of the parent. The first call
+// counts, and each returns only when the child has ended.
 func (r *relay) endAs(model context.Context) {
-	r.once.Do(func() {
-		r.model.Store(new(model))
-		r.notify()
-	})
+	if r.model.Load() == nil {
+		r.model.CompareAndSwap(nil, new(model))
+	}
+	r.notify()
 }
 
 // AfterFunc is how package context attaches the child without a goroutine.
@@ -36,7 +29,8 @@ func (r *relay) AfterFunc(notify func()) (stop func() bool) {
 
 func (r *relay) Deadline() (time.Time, bool) { return r.parent.Deadline() }
 
-func (r *relay) Done() <-chan struct{} { return r.open }
+// Done is never closed, because the only child is told through notify.
+func (r *relay) Done() <-chan struct{} { return r.lease.table.open }
 
 func (r *relay) Err() error {
 	if model := r.model.Load(); model != nil {

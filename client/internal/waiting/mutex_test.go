@@ -9,7 +9,7 @@ func TestWakingAndCallsWaitUntilTheMutexIsFree(t *testing.T) {
 	var m Mutex
 	w, calls := NewWaiter(), 0
 	m.Lock()
-	m.Wake(&w)
+	m.Wake(w)
 	m.AfterUnlock(func() {
 		m.Lock() // This would hang under the mutex.
 		defer m.Unlock()
