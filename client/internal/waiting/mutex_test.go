@@ -2,6 +2,8 @@ package waiting
 
 import (
 	"context"
+	"runtime"
+	"sync"
 	"testing"
 )
 
@@ -40,5 +42,36 @@ func TestListRemovesOnlyItsOwn(t *testing.T) {
 	}
 	if list.Take() != &third || list.Take() != &first || list.Take() != nil {
 		t.Error("the others have not stayed in order")
+	}
+}
+
+// A caller that stayed in the crowd would stop the writer for ever.
+func TestTheCrowdEmptiesWhenWakingRacesWithTheEndOfContexts(t *testing.T) {
+	var m Mutex
+	for range 200 {
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		waiters := make([]*Waiter, 100)
+		for i := range waiters {
+			waiters[i] = NewWaiter()
+			all.Go(func() {
+				if !waiters[i].Sleep(ctx) {
+					waiters[i].Sleep(context.Background())
+				}
+			})
+		}
+		runtime.Gosched()
+		all.Go(cancel)
+		m.Lock()
+		for _, w := range waiters {
+			m.Wake(w)
+		}
+		m.Unlock()
+		for m.AwaitWoken() {
+		}
+		all.Wait()
+		if n := m.crowd.size.Load(); n != 0 {
+			t.Fatalf("the crowd has %d members left", n)
+		}
 	}
 }
