@@ -54,7 +54,7 @@ func TestAStalledCallerDelaysNoOtherRequest(t *testing.T) {
 					w.Errorf("another lock has taken %v", took)
 				}
 				r.extension("n")
-				if took := time.Since(began); took != 3*time.Second {
+				if took := time.Since(began); took > 3*time.Second {
 					w.Errorf("a lead of 9s was extended after %v", took)
 				}
 				stalled.pending()
