@@ -50,7 +50,7 @@ static class BrokerTests
     public static void ARecoveringServerIsExplained()
     {
         var reply = new Reply(Op.Busy, Code: 7, Ms: 243_500, Owner: 1, Token: 0, Text: "");
-        Contains("TICKETING_ALLOW_VOLATILE_STATE_DIR=yes (retry after 243.5 s)", reply.Reason);
+        Contains("says why (retry after 243.5 s)", reply.Reason);
     }
 
     public static void ClonesOfOneSnapshotHaveTheirOwnOwners()

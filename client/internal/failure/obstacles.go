@@ -1,6 +1,7 @@
 package failure
 
 import (
+	"errors"
 	"slices"
 	"strings"
 )
@@ -25,6 +26,17 @@ func (o Obstacles) Error() string {
 		texts[same] = earlier + ", " + strings.TrimPrefix(where, "connect to ") + ": " + why
 	}
 	return strings.Join(texts, "; ")
+}
+
+// PutRefusalsFirst moves each ErrAuth ahead of the other errors, because it says more than a node that is down.
+func (o Obstacles) PutRefusalsFirst() {
+	rank := func(err error) int {
+		if errors.Is(err, ErrAuth) {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(o, func(a, b error) int { return rank(a) - rank(b) })
 }
 
 // Unwrap returns the errors.

@@ -62,8 +62,16 @@ INTERNAL void router_append_obstacles(const struct router *router, char message[
         /* Even at an optional address, another domain may be the only sign of a refounding. */
         bool is_reported = !is_optional(router, peer) || (peer->other_domain && !is_connected);
         if (count == MAX_NAMED_PEERS || !is_reported) continue;
-        addresses[count] = peer->address.text;
-        obstacles[count++] = obstacle_of(router, peer);
+
+        /* A refused secret or certificate comes first. */
+        struct failure obstacle = obstacle_of(router, peer);
+        size_t place = count++;
+        for (; obstacle.refused && place > 0 && !obstacles[place - 1].refused; place--) {
+            addresses[place] = addresses[place - 1];
+            obstacles[place] = obstacles[place - 1];
+        }
+        addresses[place] = peer->address.text;
+        obstacles[place] = obstacle;
     }
 
     /* Addresses that have the same obstacle are named together. */

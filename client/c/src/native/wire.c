@@ -66,9 +66,8 @@ INTERNAL enum decoded decode_reply(struct span *rest, struct reply *reply) {
 
 INTERNAL const char *busy_reason(unsigned code) {
     static const char recovering[] =
-        "recovering: earlier leases may still run, or the server cannot write its state file "
-        "(ticketing status says which). A single server on a new machine or container waits up to 250 s; "
-        "in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes";
+        "recovering: earlier leases may still run, or a single server cannot write its state file; "
+        "`ticketing status` says why";
     static const char *const reasons[] = {
         "busy, for a reason that this client does not know",
         "no_leader: the node knows no leader",

@@ -110,7 +110,8 @@ internal sealed class Routing(Broker broker, IEnumerable<string> addresses, bool
         if (Route is not null) return Route.FeaturePings > 0 ? $"{Route.Peer.Address}: a ping has no answer" : null;
         // Even at an optional address, a stranger may be the only sign of a refounding.
         var reported = peers.Where(peer => !IsOptional(peer) || (peer.IsStranger && Sessions.Count == 0));
-        var groups = reported.GroupBy(ObstacleAt, peer => peer.Address);
+        var refusedFirst = reported.OrderBy(peer => peer.Error is not AuthException);
+        var groups = refusedFirst.GroupBy(ObstacleAt, peer => peer.Address);
         var obstacles = string.Join("; ", groups.Select(group => $"{string.Join(", ", group)}: {group.Key}"));
         if (!isDefault || Sessions.Count > 0 || IsRefusedWhereAnswered) return obstacles;
         return $"{obstacles}; that is the default, because {Variables.Addrs} is not set";

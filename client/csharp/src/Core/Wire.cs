@@ -83,9 +83,8 @@ internal sealed class Requests
 /// <summary>One frame from a server.</summary>
 internal readonly record struct Reply(Op Op, ushort Code, uint Ms, ulong Owner, ulong Token, string Text)
 {
-    private const string Recovering = "recovering: earlier leases may still run, or the server cannot write its " +
-        "state file (ticketing status says which). A single server on a new machine or container waits up to 250 s; " +
-        "in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes";
+    private const string Recovering = "recovering: earlier leases may still run, or a single server cannot write " +
+        "its state file; `ticketing status` says why";
 
     private static readonly string[] BusyNames =
     [

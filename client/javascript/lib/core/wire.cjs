@@ -33,9 +33,8 @@ const BUSY_NAMES = ['', 'no_leader', 'not_leader', 'shutting_down', 'too_many_ke
 const ERROR_NAMES = ['', 'malformed', 'invalid_key', 'invalid_wait', 'invalid_lease', 'invalid_owner', 'auth_failed',
   'unsupported_version', 'indeterminate', 'too_many_connections']
 /** A B has no text. This is what its code `recovering` means. */
-const RECOVERING = 'earlier leases may still run, or the server cannot write its state file ' +
-  '(ticketing status says which). A single server on a new machine or container waits up to 250 s; ' +
-  'in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes'
+const RECOVERING = 'earlier leases may still run, or a single server cannot write its state file; ' +
+  '`ticketing status` says why'
 
 /**
  * A DataView reads and writes a BigInt several times faster than a Buffer does.

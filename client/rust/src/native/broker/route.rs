@@ -200,7 +200,8 @@ impl Routing {
         let mut problems: Vec<(String, Vec<&str>)> = Vec::new();
         // Even at an optional address, a stranger may be the only sign of a refounding.
         let is_reported = |peer: &&Peer| self.is_needed(peer) || (peer.is_stranger && self.sessions.is_empty());
-        for peer in self.peers.iter().filter(is_reported) {
+        let (refused, others): (Vec<_>, Vec<_>) = self.peers.iter().filter(is_reported).partition(|p| p.is_refused());
+        for peer in refused.into_iter().chain(others) {
             let mut problem = match &peer.failure {
                 Some(failure) => failure.to_string(),
                 None if self.is_connected(peer) => "connected, but it is not the cluster leader".into(),

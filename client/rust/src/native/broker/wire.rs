@@ -14,9 +14,8 @@ const BUSY_NAMES: &str = "no_leader not_leader shutting_down too_many_keys too_m
 const ERROR_NAMES: &str = "malformed invalid_key invalid_wait invalid_lease invalid_owner auth_failed \
     unsupported_version indeterminate too_many_connections";
 
-const RECOVERING: &str = "recovering: earlier leases may still run, or the server cannot write its state file \
-    (ticketing status says which). A single server on a new machine or container waits up to 250 s; \
-    in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes";
+const RECOVERING: &str = "recovering: earlier leases may still run, or a single server cannot write its state file; \
+    `ticketing status` says why";
 
 pub fn append_acquire(out: &mut Vec<u8>, owner: u64, key: &str, wait_ms: u32, lease_ms: u32, age_ms: u32) {
     append(out, b'A', owner, key, wait_ms, u64::from(lease_ms) << 32 | u64::from(age_ms));
@@ -136,7 +135,7 @@ mod tests {
     #[test]
     fn a_recovering_server_tells_the_time_left() {
         let reason = Reply { op: Op::Busy, code: 7, ms: 242_001, owner: 1, token: 0, text: b"" }.reason();
-        assert!(reason.ends_with("TICKETING_ALLOW_VOLATILE_STATE_DIR=yes (retry after 243 s)"), "{reason}");
+        assert!(reason.ends_with("says why (retry after 243 s)"), "{reason}");
     }
 
     #[test]

@@ -2,6 +2,7 @@ package ticketing;
 
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -373,7 +374,9 @@ final class Router {
         if (twoDomains) {
             obstacles.add("two domains serve at once: some addresses lead to another server or cluster; correct them");
         }
-        for (Peer peer : peers.values()) {
+        List<Peer> rejectedFirst = new ArrayList<>(peers.values());
+        rejectedFirst.sort(Comparator.comparing(peer -> !peer.rejected));
+        for (Peer peer : rejectedFirst) {
             // Even at an optional address, a stranger may be the only sign of a refounding.
             if (isOptional(peer) && !(peer.stranger && sessions.isEmpty())) {
                 continue;

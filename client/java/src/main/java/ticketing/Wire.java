@@ -31,9 +31,8 @@ final class Wire {
     static final int INDETERMINATE = 8;
 
     private static final int RECOVERING = 7;
-    private static final String RECOVERING_TEXT = "recovering: earlier leases may still run, or the server cannot "
-            + "write its state file (ticketing status says which). A single server on a new machine or container "
-            + "waits up to 250 s; in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes";
+    private static final String RECOVERING_TEXT = "recovering: earlier leases may still run, or a single server "
+            + "cannot write its state file; `ticketing status` says why";
     private static final List<String> BUSY_NAMES = List.of("no_leader", "not_leader", "shutting_down", "too_many_keys",
             "too_many_waiters", "too_many_in_flight", "recovering", "overloaded");
     private static final List<String> ERROR_NAMES = List.of("malformed", "invalid_key", "invalid_wait", "invalid_lease",

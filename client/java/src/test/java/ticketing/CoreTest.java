@@ -57,7 +57,7 @@ class CoreTest extends ScriptedCore {
         reply(a, 'B', 7, 1, 0, 243_500);
         pass(2000);
         String reason = claim.acquired.getNow(null).reason();
-        assertTrue(reason.endsWith("TICKETING_ALLOW_VOLATILE_STATE_DIR=yes (retry after 243.5 s)"), reason);
+        assertTrue(reason.endsWith("says why (retry after 243.5 s)"), reason);
     }
 
     @Test

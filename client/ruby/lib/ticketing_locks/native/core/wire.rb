@@ -33,9 +33,8 @@ module Ticketing
         4 => "too_many_keys: the server holds as many keys as it may",
         5 => "too_many_waiters: the queue is full",
         6 => "too_many_in_flight: this connection has as many acquires as it may",
-        7 => "recovering: earlier leases may still run, or the server cannot write its state file " \
-             "(ticketing status says which). A single server on a new machine or container waits up to 250 s; " \
-             "in tests, start it with TICKETING_ALLOW_VOLATILE_STATE_DIR=yes",
+        7 => "recovering: earlier leases may still run, or a single server cannot write its state file; " \
+             "`ticketing status` says why",
         8 => "overloaded: too many requests wait to be recorded"
       }.freeze
 
