@@ -45,6 +45,7 @@ func NewClient(o ClientOptions) (*tls.Config, error) {
 		if _, c.RootCAs, err = parseCA("TLS CA", o.CA, text); err != nil {
 			return nil, err
 		}
+		explainSkipped(c.RootCAs, text)
 	}
 	if (o.Cert == "") != (o.Key == "") {
 		return nil, errors.New("TLS: a client certificate and its key are needed together; give both or neither")

@@ -7,6 +7,7 @@ import (
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -52,6 +53,9 @@ func parseCA(what, path string, text []byte) (cas []*x509.Certificate, pool *x50
 	pool = x509.NewCertPool()
 	why := cmp.Or(whyNotPEM(text), "it must be PEM")
 	for b, rest := pem.Decode(text); b != nil; b, rest = pem.Decode(rest) {
+		if b.Type == trustedType {
+			why = trustedAdvice
+		}
 		if b.Type != "CERTIFICATE" || len(b.Headers) > 0 {
 			continue
 		}
@@ -67,6 +71,34 @@ func parseCA(what, path string, text []byte) (cas []*x509.Certificate, pool *x50
 		err = fmt.Errorf("%s %s: no usable CERTIFICATE in it; %s", what, path, why)
 	}
 	return cas, pool, err
+}
+
+// OpenSSL gives this type to a certificate with its own settings of trust, which may also say not to trust it.
+const (
+	trustedType   = "TRUSTED CERTIFICATE"
+	trustedAdvice = "a TRUSTED CERTIFICATE block is skipped: use a bundle of plain CERTIFICATE blocks, " +
+		"or convert a single CA with `openssl x509 -in OLD -out NEW`"
+)
+
+// explainSkipped adds the CAs of the TRUSTED CERTIFICATE blocks in text to pool, with a constraint that refuses every
+// chain. So they stay untrusted, but the error about an unknown authority says why.
+func explainSkipped(pool *x509.CertPool, text []byte) {
+	for b, rest := pem.Decode(text); b != nil; b, rest = pem.Decode(rest) {
+		if b.Type != trustedType {
+			continue
+		}
+		var first asn1.RawValue // The settings of trust follow the certificate.
+		if _, err := asn1.Unmarshal(b.Bytes, &first); err != nil {
+			continue
+		}
+		c, err := x509.ParseCertificate(first.FullBytes)
+		if err != nil {
+			continue
+		}
+		// x509 asks no constraint about a server that shows the very bytes of a root, so Raw must not be a certificate.
+		c.Raw = pem.EncodeToMemory(b)
+		pool.AddCertWithConstraint(c, func([]*x509.Certificate) error { return errors.New(trustedAdvice) })
+	}
 }
 
 // whyUnusable says why every handshake with the key of c would fail, and what to do. Otherwise it returns "".
