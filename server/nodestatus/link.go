@@ -24,6 +24,7 @@ const (
 	LinkTLS         LinkCode = "tls"
 	LinkCertificate LinkCode = "certificate"
 	LinkSecret      LinkCode = "secret"
+	LinkVersion     LinkCode = "version"
 	LinkOtherNode   LinkCode = "other_node"
 )
 
@@ -46,6 +47,8 @@ func (c LinkCode) Describe() string {
 		return "a certificate that is not accepted"
 	case LinkSecret:
 		return "another cluster secret"
+	case LinkVersion:
+		return "an incompatible version"
 	case LinkOtherNode:
 		return "a node of another seat or cluster"
 	}

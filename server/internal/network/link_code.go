@@ -33,8 +33,9 @@ func LinkCodeOf(err error, connected bool) nodestatus.LinkCode {
 		return nodestatus.LinkCertificate
 	case reason == raft.RefuseTLS, errors.Is(err, ports.ErrPlaintext), errors.As(err, new(tls.RecordHeaderError)):
 		return nodestatus.LinkTLS
-	case reason == raft.RefuseSelf, reason == raft.RefuseVersion, errors.Is(err, peer.ErrVersion),
-		errors.As(err, new(wire.PeerFault)):
+	case reason == raft.RefuseVersion, errors.Is(err, peer.ErrVersion):
+		return nodestatus.LinkVersion
+	case reason == raft.RefuseSelf, errors.As(err, new(wire.PeerFault)):
 		return nodestatus.LinkOtherNode
 	case connected:
 		return nodestatus.LinkStalls

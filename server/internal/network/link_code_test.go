@@ -44,6 +44,8 @@ func TestLinkCodeGoesByTheTypeOfTheError(t *testing.T) {
 		{&tls.CertificateVerificationError{Err: io.EOF}, true, nodestatus.LinkCertificate},
 		{alert, true, nodestatus.LinkCertificate},
 		{peer.ErrSecret, true, nodestatus.LinkSecret},
+		{refusal(raft.RefuseVersion), true, nodestatus.LinkVersion},
+		{peer.ErrVersion, true, nodestatus.LinkVersion},
 		{refusal(raft.RefuseSelf), true, nodestatus.LinkOtherNode},
 		{wire.PeerMalformed, true, nodestatus.LinkOtherNode},
 		{errors.Join(noRoute, closed), false, nodestatus.LinkRefused},

@@ -70,8 +70,9 @@ func withCode(seen []sighting, code nodestatus.LinkCode) []sighting {
 // codesOf returns each code of the sightings once, the most telling one first.
 func codesOf(seen []sighting) (codes []nodestatus.LinkCode) {
 	order := []nodestatus.LinkCode{
-		nodestatus.LinkSecret, nodestatus.LinkTLS, nodestatus.LinkCertificate, nodestatus.LinkOtherNode,
-		nodestatus.LinkStalls, nodestatus.LinkRefused, nodestatus.LinkNoAnswer, nodestatus.LinkNoName,
+		nodestatus.LinkSecret, nodestatus.LinkTLS, nodestatus.LinkCertificate, nodestatus.LinkVersion,
+		nodestatus.LinkOtherNode, nodestatus.LinkStalls, nodestatus.LinkRefused, nodestatus.LinkNoAnswer,
+		nodestatus.LinkNoName,
 	}
 	for _, s := range seen {
 		codes = append(codes, s.Code)
@@ -182,6 +183,8 @@ func (c *cluster) findIncoming(n *node) {
 			"The two differ, and no third node shows which one is right. Compare "+c.settingOf(code)+"\n"+
 			"on both with the other machines, and correct the one that differs, unless it is in another cluster.",
 			first.from, n)
+	case code == nodestatus.LinkVersion:
+		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\n"+c.remedy(first, "that node", false), n)
 	default:
 		c.add(code, "Connections to "+n.name()+" fail.\n"+sightings+"\nRead that node's log.\n"+
 			c.remedy(first, "that node", false), n)
@@ -248,6 +251,8 @@ func (c *cluster) remedy(s sighting, culprit string, dials bool) string {
 		return "Check the clock of " + culprit + ": a wrong one makes good certificates fail.\n" + ifOurs +
 			"copy the current certificates, their keys and the CAs' certificates to " + culprit + reload +
 			"\nIf those have expired, and all clocks are right, `ticketing cluster renew` makes new ones."
+	case nodestatus.LinkVersion:
+		return "Upgrade " + culprit + " to the version that the others run, or downgrade it if it is newer."
 	case nodestatus.LinkOtherNode:
 		if inOtherClusters(s.from, s.to) {
 			return "If the cluster was refounded a moment ago, wait: the node rejoins by itself.\n" +
