@@ -44,7 +44,7 @@ func (r *renewal) planNewCAs(from string, now time.Time) error {
 	if len(r.changes) == 0 {
 		return fmt.Errorf("--from %s: the folder has neither %s nor %s", from, serverCAFile, nodeCAFile)
 	}
-	r.report.WriteString("Give the CA files to all nodes and clients. " +
+	r.report.WriteString("Give the CA files to all nodes and clients, and update the copy in each team's folder. " +
 		"Only then run `ticketing cluster renew` without a flag.\n")
 	return nil
 }
