@@ -98,8 +98,11 @@ func TestATeamListsItsOwnKeys(t *testing.T) {
 		}
 	}
 
-	rig.Run(t, team, "status").Said(t, "status", exitAuth, "TICKETING_ADMIN_TOKEN")
-	rig.Run(t, team, "release", "--force", "billing/1").Said(t, "release", exitConfig, "TICKETING_ADMIN_TOKEN")
+	rig.Run(t, team, "status").Said(t, "status", exitAuth, "ask an operator")
+	forced := rig.Run(t, team, "release", "--force", "billing/1").Expect(t, exitConfig)
+	if !strings.HasSuffix(forced.Stderr, ": ask an operator to run this command\n") {
+		t.Errorf("release --force gives a team other advice: %s", forced.Stderr)
+	}
 	s.Run("keys").Said(t, "a secret without prefixes", exitAuth, "TICKETING_ADMIN_TOKEN")
 }
 
