@@ -33,6 +33,30 @@ func TestALostLeadIsNoShutdown(t *testing.T) {
 	})
 }
 
+func TestTheErrorOfALostLeadBeginsWithTheLoss(t *testing.T) {
+	const loss = `lead "n": the lead was lost: its key was released by force, or the server has lost it, ` +
+		`or it expired while this machine and its clock were paused`
+	for want, errorOfWork := range map[string]func(context.Context) error{
+		loss + "; the work returned: context canceled": context.Context.Err,
+		loss: context.Cause,
+	} {
+		inWorld(t, func(w *world) {
+			b, r := w.one()
+			work := func(ctx context.Context, _ *Leadership) error {
+				<-ctx.Done()
+				return errorOfWork(ctx)
+			}
+			call := w.start(func() (*Ticket, error) { return nil, b.Lead(w.Context(), "n", 0, 9*time.Second, work) })
+			r.grant(r.lead("n"), 2)
+			r.heldFor(r.extension("n"), 0)
+			r.released(r.release("n", 2))
+			if err := call.fails(ErrLeadLost, ErrNotHeld, ErrLockLost).err; err.Error() != want {
+				w.Errorf("got %q, want %q", err, want)
+			}
+		})
+	}
+}
+
 func TestALostJobIsNoShutdown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		b, r := w.one()

@@ -8,7 +8,7 @@ var (
 	ErrTimeout       = errors.New("not granted within the wait: the key is held by somebody else")
 	ErrBusy          = errors.New("busy")
 	ErrIndeterminate = errors.New("indeterminate")
-	ErrNotHeld       = error(&lockLoss{"not held: the lease ended or the lock was released before"})
+	ErrNotHeld       = error(&lockLoss{"not held: the lease ended, or the lock was released before, perhaps by force"})
 	ErrUnconfirmed   = errors.New("release not confirmed: the lock is free at the end of its lease at the latest")
 	ErrClosed        = errors.New("broker is closed")
 	ErrInvalid       = errors.New("invalid")

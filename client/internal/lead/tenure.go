@@ -14,8 +14,8 @@ var (
 	errNotExtended = errors.New("the lease ended before the next one was granted")
 	errOtherDomain = errors.New("the server has restarted, or another one has taken its place")
 	errLeftToLease = errors.New("it was left to its lease, and the lease has ended")
-	errTakenAway   = fmt.Errorf("its key was released by force, or the server has lost it, "+
-		"or it expired while this machine and its clock were paused: %w", failure.ErrNotHeld)
+	errTakenAway   = failure.Reword(failure.ErrNotHeld, "its key was released by force, or the server has lost it, "+
+		"or it expired while this machine and its clock were paused")
 )
 
 // phase only moves forward.
@@ -138,7 +138,7 @@ func (t *tenure) releaseFailed(now time.Duration, err error) {
 	}
 	t.phase, t.loss = over, errTakenAway
 	if now >= t.heldUntil {
-		t.loss = fmt.Errorf("the server did not answer until the lease had ended: %w", err)
+		t.loss = failure.Reword(err, "the server did not answer until the lease had ended")
 	}
 }
 

@@ -53,7 +53,7 @@ class Releases:
             return False
         grant, attempts = release.acquire, release.earlier
         if not attempts or not release.listener:
-            self._settle(release, _errors.not_held(grant.key))
+            self._settle(release, _not_held(grant, now))
             return False
         _leave_attempt(release)
         attempts.not_held(connection, lease_runs=now < grant.deadline and grant.domain == self._router.domain)
@@ -106,7 +106,7 @@ class Releases:
         if attempts.any_lost() and attempts.excusable:
             self._settle(release, None)
         else:
-            self._settle(release, _errors.not_held(release.acquire.key))
+            self._settle(release, _not_held(release.acquire, now))
 
     def _send(self, release: Release, now: float) -> None:
         last, chosen = release.connection, None
@@ -128,6 +128,13 @@ class Releases:
         release.error, release.settled = error, True
         self._on_settled(release)
         del self.by_owner[release.owner]
+
+
+def _not_held(grant: Acquire, now: float) -> Error:
+    if now >= grant.deadline:
+        return _errors.not_held(grant.key)
+    reason = "the lock was gone before the end of its lease: it was released by force, or the server has lost it"
+    return _errors.not_held(grant.key, reason)
 
 
 def _leave_attempt(release: Release) -> None:

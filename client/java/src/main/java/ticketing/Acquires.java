@@ -293,7 +293,7 @@ final class Acquires {
     private String whyBusy(Call call, Session session) {
         String failure = call.pauses.failure();
         if (session == null) {
-            return (failure == null ? "no server serves" : failure) + "; " + router.obstacles();
+            return (failure == null ? "not granted: " : failure + "; ") + router.obstacles();
         }
         return failure != null ? failure : "too_many_in_flight on the connection to " + session.address;
     }
