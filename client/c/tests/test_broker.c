@@ -375,7 +375,7 @@ static void a_recovering_server_tells_the_time_left(void) {
     answer(connection, OP_BUSY, BUSY_RECOVERING, 242001, next_owner(connection), 0);
     fail_connection(connection);
     pass(lock_terms.wait + 10);
-    CHECK(told.outcome == TICKETING_BUSY && strstr(told.reason, "VOLATILE_STATE_DIR=yes (retry after 243 s)"));
+    CHECK(told.outcome == TICKETING_BUSY && strstr(told.reason, "says why (retry after 243 s)"));
     finish(&told);
 }
 

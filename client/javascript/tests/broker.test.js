@@ -425,12 +425,12 @@ test('a default address that cannot be reached is named as the default', () => {
   }
 })
 
-test('a server that recovers says what to set, and how long is left', () => {
+test('a server that recovers says how long is left', () => {
   const world = new World()
   const caller = world.ask('k', { waitMs: 1000 })
   world.reply(world.a, 'B', { owner: world.expect('A').owner, code: 7, ms: 243_000 })
   world.pass(3000)
-  assert.match(caller.result.message, /recovering: .*STATE_DIR=yes \(retry after 243 s\)$/)
+  assert.match(caller.result.message, /recovering: .*says why \(retry after 243 s\)$/)
 })
 
 test('an outage is logged once, if a call waits through 15 s of it', () => {

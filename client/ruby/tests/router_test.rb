@@ -45,8 +45,8 @@ class RouterTest < Case
     end
   end
 
-  def test_recovering_says_what_to_set_and_how_long_is_left
+  def test_recovering_says_how_long_is_left
     reply = Native::Wire::Reply.new(Native::Wire::BUSY, 7, 243_000)
-    assert_match(/\Arecovering: .*STATE_DIR=yes \(retry after 243 s\)\z/, Native::Wire.busy_reason(reply))
+    assert_match(/\Arecovering: .*says why \(retry after 243 s\)\z/, Native::Wire.busy_reason(reply))
   end
 end

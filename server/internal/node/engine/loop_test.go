@@ -31,7 +31,8 @@ func TestLimitsOfAConnection(t *testing.T) {
 			t.Fatal("guessing is fast")
 		}
 		h.pass(time.Millisecond)
-		expect(t, c.replies(), "E0 auth_failed: client and server do not have the same secret, or a proxy between them ends TLS")
+		expect(t, c.replies(),
+			"E0 auth_failed: client and server do not have the same secret, or a proxy between them ends TLS")
 		if h.pass(time.Second); !c.ended {
 			t.Error("it stays open")
 		}
