@@ -21,7 +21,7 @@ const between = (from, to) => duration(Date.parse(to) - Date.parse(from))
 const instant = time => `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`
 
 // Clients choose keys and names. Spell out what is invisible, or turns the text around.
-const visible = text => text.replace(/\p{C}/gu, c => `\\u{${c.codePointAt(0).toString(16)}}`)
+const visible = text => text.replace(/(?! )[\p{C}\p{Z}]/gu, c => `\\u{${c.codePointAt(0).toString(16)}}`)
 
 // The address is null where another node granted the lock.
 const clientName = client => visible(client.name || client.addr || 'not known here')

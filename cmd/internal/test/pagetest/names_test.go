@@ -1,6 +1,11 @@
 package pagetest
 
-import "github.com/go-rod/rod/lib/input"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/go-rod/rod/lib/input"
+)
 
 func testRightToLeft(l *lab) {
 	s := l.start(l.newServer())
@@ -16,9 +21,20 @@ func testRightToLeft(l *lab) {
 }
 
 func testPastedKey(l *lab) {
-	_, p := l.payroll()
+	s, p := l.payroll()
 	p.MustElement("#prefix").MustInput(" payroll ")
 	p.shows("holders", `^Key Holder Held for Time left payroll anna \S+ m?s \d+ s$`)
 	p.MustElement("#prefix").MustType(input.Enter)
 	p.shows("key-view", `^Key “payroll” .*Time left anna `)
+
+	longest := strings.Repeat("k", 128)
+	for _, c := range []struct{ key, shown, holder string }{
+		{"\ufeffpayroll", `\u{feff}payroll`, "dora"},
+		{"payroll\u3000", `payroll\u{3000}`, "emil"},
+		{longest, longest, "finn"},
+	} {
+		s.hold(c.holder, long, c.key)
+		p.MustElement("#prefix").MustSelectAllText().MustInput(" " + c.key + "\t").MustType(input.Enter)
+		p.shows("key-view", "^Key “"+regexp.QuoteMeta(c.shown)+"” .*Time left "+c.holder)
+	}
 }
