@@ -14,7 +14,7 @@ func TestKeysSaysThatAHoldersConnectionHasClosed(t *testing.T) {
 	stand(t, s.ClientEnv).leads()
 	for _, typed := range []string{"keys", "keys --json"} {
 		got := s.Run(strings.Fields(typed)...).Expect(t, exitOK)
-		if regexp.MustCompile("NOTE|closed").MatchString(got.Stdout) {
+		if strings.Contains(got.Stdout, "closed") {
 			t.Errorf("with a connected holder, %s ends with %+v", typed, got)
 		}
 	}
@@ -23,7 +23,7 @@ func TestKeysSaysThatAHoldersConnectionHasClosed(t *testing.T) {
 	var table rig.Outcome
 	rig.Eventually(t, "the row has the note", func() bool {
 		table = s.Run("keys").Expect(t, exitOK)
-		return regexp.MustCompile(`(?m)^"left" .* connection closed$`).MatchString(table.Stdout)
+		return regexp.MustCompile(`(?m)^"left" .* \(connection closed\) `).MatchString(table.Stdout)
 	})
 	if strings.Count(table.Stdout, "closed") != 1 {
 		t.Errorf("the connected holder has the note too:\n%s", table.Stdout)

@@ -10,7 +10,7 @@ import (
 	"ticketing.internal/server/servertest/freeport"
 )
 
-// startWithUsualPorts starts three nodes whose admin ports are 200 above their client ports, as the page's links assume.
+// startWithUsualPorts starts three nodes whose admin ports are 200 above their client ports, as the links assume.
 func (l *lab) startWithUsualPorts() *rig.Cluster {
 	const host = "127.0.0.1"
 	c := rig.NewCluster(l, 3)
