@@ -26,7 +26,7 @@ func TestRecipeOfSlotsAdmitsThree(t *testing.T) {
 		broker := server.Broker()
 		brokers = append(brokers, broker)
 		go func() {
-			results <- withSlot(ctx, broker, func(context.Context) error {
+			results <- withSlot(ctx, broker, "billing/export", 3, func(context.Context) error {
 				entered <- true
 				<-leave
 				return nil
@@ -66,7 +66,7 @@ func TestRecipeOfSlotsAdmitsThree(t *testing.T) {
 	recipetest.ExpectError(t, <-results, nil)
 	admit()
 	expectFull(2)
-	server.EndLease("export-slot-0") // Its holder is paused, and is no longer counted.
+	server.EndLease("billing/export-0") // Its holder is paused, and is no longer counted.
 	admit()
 	expectFull(1)
 
@@ -85,12 +85,12 @@ func TestRecipeOfSlotsAdmitsThree(t *testing.T) {
 
 func TestRecipeOfSlotsEnds(t *testing.T) {
 	t.Parallel()
-	server := servertest.Start(t)
+	server := servertest.Start(t, servertest.Env("TICKETING_TOKEN=tk-only:billing/@0123456789abcdef"))
 	broker := server.Broker()
 
 	// The work may time out on a lock of its own. That must not look like a slot that is held.
 	runs := 0
-	recipetest.ExpectError(t, withSlot(t.Context(), broker, func(context.Context) error {
+	recipetest.ExpectError(t, withSlot(t.Context(), broker, "billing/export", 3, func(context.Context) error {
 		if runs++; runs > 1 {
 			return recipetest.ErrOnPurpose
 		}
@@ -99,7 +99,7 @@ func TestRecipeOfSlotsEnds(t *testing.T) {
 
 	// The work gets the context of the lock, which ends with the lease or, as here, with the Broker.
 	closing := server.Broker()
-	withSlot(t.Context(), closing, func(ctx context.Context) error {
+	withSlot(t.Context(), closing, "billing/export", 3, func(ctx context.Context) error {
 		closing.Close()
 		select {
 		case <-ctx.Done():
@@ -111,12 +111,12 @@ func TestRecipeOfSlotsEnds(t *testing.T) {
 
 	// A caller gives up with its context.
 	for slot := range 3 {
-		broker.Lock(t.Context(), fmt.Sprint("export-slot-", slot), 0, time.Minute) // One is held already.
+		broker.Lock(t.Context(), fmt.Sprint("billing/export-", slot), 0, time.Minute) // One is held already.
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	recipetest.ExpectError(t, withSlot(ctx, broker, func(context.Context) error { return nil }),
-		context.DeadlineExceeded)
+	err := withSlot(ctx, broker, "billing/export", 3, func(context.Context) error { return nil })
+	recipetest.ExpectError(t, err, context.DeadlineExceeded)
 }
 
 func TestRecipeWithAMargin(t *testing.T) {
@@ -161,7 +161,9 @@ func TestRecipeOfSeveralKeys(t *testing.T) {
 			if len(tickets) != 2 || tickets[0].Key() != "account-1" || tickets[1].Key() != "account-2" {
 				t.Errorf("the job gets the tickets %v", tickets)
 			}
-			recipetest.ExpectHeld(t, broker, "account-1")
+			if left := recipetest.ExpectHeld(t, broker, "account-1"); left > 4*time.Second {
+				t.Errorf("a crash would block the account for %v", left)
+			}
 			recipetest.ExpectHeld(t, broker, "account-2")
 			return nil
 		}), nil)
