@@ -110,10 +110,10 @@ const drainingStep = `
 type Item struct{}
 
 func step(ctx context.Context, leader *client.Leadership) error {
-	return drain(leader, make([]Item, 500))
+	return drain(leader, make([]Item, 500), handle)
 }
 
-func handle(context.Context, *client.Leadership, Item) error {
+func handle(context.Context, Item) error {
 	slog.Info("item", "at", time.Now().UnixNano())
 	time.Sleep(200 * time.Millisecond)
 	slog.Info("item", "at", time.Now().UnixNano())
@@ -123,7 +123,8 @@ func handle(context.Context, *client.Leadership, Item) error {
 
 func TestAWorkerThatIsCutOffWhileItDrainsStopsBeforeItsStandbyBegins(t *testing.T) {
 	t.Parallel()
-	program := buildWorker(t, recipe(t, isDrain)+drainingStep, "time.Hour")
+	_, drain, _ := strings.Cut(readPage(t, "client/examples/example_drain_test.go"), "\n)\n") // after the imports
+	program := buildWorker(t, drain+drainingStep, "time.Hour")
 	server := startSharedServer(t)
 	var cutOff atomic.Bool
 	network := func(dst, src net.Conn) {
