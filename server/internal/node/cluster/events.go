@@ -42,7 +42,7 @@ func (m *Node) noteRole(e *raft.Event) {
 	if leader := m.registry().Member(e.Peer); leader != nil {
 		attrs = append(attrs, "leader_seat", leader.Seat)
 	}
-	m.engine.Note(engine.EventElection, slog.LevelInfo, "a leader was elected", attrs...)
+	m.engine.Note(engine.EventElection, slog.LevelInfo, "a cluster leader was elected", attrs...)
 }
 
 // noteRoster says that the domain has got its roster, and that it has opened as the successor of a lost one.
@@ -95,7 +95,7 @@ func (m *Node) noteSilence() {
 		silence := int64(p.HeardTicks) * int64(raftTick)
 		if silence < m.replica.electionPatience {
 			if wasSilent {
-				note(engine.EventMemberCame, slog.LevelInfo, "a member answers the leader again")
+				note(engine.EventMemberCame, slog.LevelInfo, "a member answers the cluster leader again")
 			}
 			continue
 		}
@@ -105,7 +105,7 @@ func (m *Node) noteSilence() {
 		}
 		m.told.silent[p.Member] = level
 		if !wasSilent || level > toldAs {
-			note(engine.EventMemberWent, level, "a member does not answer the leader: it is down, or cut off")
+			note(engine.EventMemberWent, level, "a member does not answer the cluster leader: it is down, or cut off")
 		}
 	}
 }

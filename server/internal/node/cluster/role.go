@@ -116,9 +116,9 @@ func (r *replica) unready(now int64) engine.NotReady {
 	case !r.raft.Registry().Open:
 		return engine.NotReady{Code: nodestatus.NotReadyBootstrap, Why: "the new cluster has not formed yet: all of its nodes must run and reach each other"}
 	case !leads && r.state.Leader.IsZero() && r.leaderless(now): // before the pause: that ends by itself, but the loss of a majority does not
-		return engine.NotReady{Code: nodestatus.NotReadyWithoutMajority, Why: "no leader is known: without a majority of the nodes nothing is granted"}
+		return engine.NotReady{Code: nodestatus.NotReadyWithoutMajority, Why: "no cluster leader is known: without a majority of the nodes nothing is granted"}
 	case !leads && r.state.Leader.IsZero():
-		return engine.NotReady{Code: nodestatus.NotReadyElecting, Why: "no leader is known yet: an election is under way"}
+		return engine.NotReady{Code: nodestatus.NotReadyElecting, Why: "no cluster leader is known yet: an election is under way"}
 	case now < r.pauseEnd:
 		return engine.Recovering("of an earlier cluster", r.pauseEnd-now)
 	case leads && !r.state.Serving:

@@ -62,7 +62,7 @@ func TestScheduleEventsOfAMember(t *testing.T) {
 		h := s.others(leader)[0]
 		h.pauses(6 * sec)
 		s.recordsAlone(leader, "member_went", "does not answer")
-		s.recordsAlone(leader, "member_came", "answers the leader again")
+		s.recordsAlone(leader, "member_came", "answers the cluster leader again")
 		s.recordsAlone(h, "stall", "did not run")
 
 		h.crashes()
