@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ticketing.internal/wire"
 )
 
 // stallingContext blocks in Done, which the client calls between the sending of a request and the wait for its answer.
@@ -45,11 +47,16 @@ func TestAStalledCallerDelaysNoOtherRequest(t *testing.T) {
 				began := time.Now()
 				elect(w.Context(), w, r)
 				resume := make(chan struct{})
-				stalled := w.start(func() (*Ticket, error) { return nil, stall(w.Context(), b, resume) })
-				r.grant(r.acquire("stalled"), 3)
+				var stalled []*running
+				var grants []wire.Reply
+				for i := range uint64(16) { // The writer would not wait for only a few.
+					stalled = append(stalled, w.start(func() (*Ticket, error) { return nil, stall(w.Context(), b, resume) }))
+					grants = append(grants, wire.Reply{Op: wire.OpGranted, Owner: r.acquire("stalled").Owner, Token: 3 + i})
+				}
+				r.send(grants...)
 				synctest.Wait()
 
-				w.ticket(r, "other", 4)
+				w.ticket(r, "other", 100)
 				if took := time.Since(began); took != 0 {
 					w.Errorf("another lock has taken %v", took)
 				}
@@ -57,9 +64,10 @@ func TestAStalledCallerDelaysNoOtherRequest(t *testing.T) {
 				if took := time.Since(began); took > 3*time.Second {
 					w.Errorf("a lead of 9s was extended after %v", took)
 				}
-				stalled.pending()
 				close(resume)
-				stalled.succeeds()
+				for _, call := range stalled {
+					call.succeeds()
+				}
 			})
 		})
 	}

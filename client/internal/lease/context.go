@@ -124,9 +124,10 @@ func (c *Context) makeInner() {
 	c.isMade.Store(true)
 }
 
-// followParent ends the inner context if the parent has ended.
+// followParent ends the inner context if the parent has ended. That asks the parent several times, so it must not be
+// repeated: nested calls would take exponential time.
 func (c *Context) followParent() {
-	if c.parent.Err() != nil {
+	if c.inner.Err() == nil && c.parent.Err() != nil {
 		(*relay)(c).endAs(c.parent)
 	}
 }
