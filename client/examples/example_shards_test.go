@@ -18,21 +18,27 @@ type consumeFunc func(ctx context.Context, shard int, key string, l *client.Lead
 // leadShards spreads the shards 0 to shards-1 over the workers that call it. A shard is a lead on the key name-NUMBER.
 // leadShards returns when ctx has ended and all calls of consume have returned. Close the Broker only after that.
 //
-// Every worker stands by for every shard. A worker keeps its share, such as 6 of 16 shards with three workers. It works
-// on any further shard for only one turn, and then passes that shard to the next worker in the queue. So the shards of
-// a missing worker are still served, and they move to its replacement within workers-1 turns.
+// Every worker stands by for every shard. A worker keeps its share, such as 5 or 6 of 16 shards with three workers. It
+// works on any further shard for only one turn, and then passes that shard to the next worker in the queue. So the
+// shards of a missing worker are still served, and they move to its replacement within workers-1 turns.
 //
 // workers is the number of workers that normally run. If more run, some may stay idle. While fewer run, the end of each
 // turn interrupts consume, so choose a turn that is much longer than the slowest message needs, such as 10 s.
 func leadShards(ctx context.Context, b *client.Broker, name string, shards, workers int, turn time.Duration,
 	consume consumeFunc) {
 	const lease = 30 * time.Second // The shards of a worker that crashes stand still for this long.
-	share := (shards + workers - 1) / workers
-	kept := make(chan struct{}, share) // It has an element for each shard that this worker keeps.
+
+	// Each worker keeps share of the shards that divide evenly, and at most one of the rest. These channels have an
+	// element for each shard that this worker keeps.
+	share := shards / workers
+	keptOfEven, keptOfRest := make(chan struct{}, share), make(chan struct{}, 1)
 
 	// leadShard waits for a shard, and works on it. It returns true if the turn is over.
 	leadShard := func(shard int) (turnIsOver bool) {
-		key := fmt.Sprint(name, "-", shard)
+		key, kept := fmt.Sprint(name, "-", shard), keptOfEven
+		if shard >= share*workers {
+			kept = keptOfRest
+		}
 		err := b.Lead(ctx, key, client.Forever, lease, func(ctx context.Context, l *client.Leadership) error {
 			select {
 			case kept <- struct{}{}:

@@ -2,6 +2,7 @@ package examples
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 type fleet struct {
 	*testing.T
 	server *servertest.Server
+	size   int // how many workers normally run
 
 	mu      sync.Mutex
 	holders [16]*worker
@@ -41,7 +43,7 @@ func (f *fleet) start() *worker {
 		f.handOver(shard, w, nil)
 		return ctx.Err()
 	}
-	running.Go(func() { leadShards(ctx, broker, "billing/shard", len(f.holders), 3, shortTurn, consume) })
+	running.Go(func() { leadShards(ctx, broker, "billing/shard", len(f.holders), f.size, shortTurn, consume) })
 	f.Cleanup(w.stop)
 	return w
 }
@@ -75,15 +77,15 @@ func (f *fleet) loads(workers []*worker) (loads []int, starts int) {
 	return loads, f.starts
 }
 
-// awaitBalance waits until three workers have 4 to 6 shards each, and no shard has moved for five turns.
-func (f *fleet) awaitBalance(workers []*worker) {
+// awaitBalance waits until the workers have these numbers of shards, and no shard has moved for five turns.
+func (f *fleet) awaitBalance(workers []*worker, want []int) {
 	f.Helper()
 	deadline := time.Now().Add(patience)
 	for {
 		_, before := f.loads(workers)
 		<-time.After(5 * shortTurn)
 		loads, after := f.loads(workers)
-		if before == after && (slices.Equal(loads, []int{4, 6, 6}) || slices.Equal(loads, []int{5, 5, 6})) {
+		if before == after && slices.Equal(loads, want) {
 			return
 		}
 		if time.Now().After(deadline) {
@@ -110,28 +112,41 @@ func (f *fleet) awaitAllShards(w *worker) {
 
 func TestRecipeOfShardsIsBalancedAfterARollingDeploy(t *testing.T) {
 	t.Parallel()
-	f := &fleet{T: t, server: servertest.Start(t)}
+	for _, loads := range [][]int{{5, 5, 6}, {4, 4, 4, 4}, {3, 3, 3, 3, 4}, {2, 2, 3, 3, 3, 3}} {
+		t.Run(fmt.Sprint(len(loads), " workers"), func(t *testing.T) {
+			t.Parallel()
+			deployWorkers(t, loads)
+		})
+	}
+}
+
+func deployWorkers(t *testing.T, loads []int) {
+	f := &fleet{T: t, server: servertest.Start(t), size: len(loads)}
 	first := f.start()
 	f.awaitAllShards(first)
-	workers := []*worker{first, f.start(), f.start()}
-	f.awaitBalance(workers)
+	workers := []*worker{first}
+	for len(workers) < f.size {
+		workers = append(workers, f.start())
+	}
+	f.awaitBalance(workers, loads)
 
 	for i, old := range workers {
 		old.stop()
 		workers[i] = f.start()
 	}
-	f.awaitBalance(workers)
+	f.awaitBalance(workers, loads)
 
 	// This deploy starts each new worker before it stops the old one.
 	for i, old := range workers {
 		workers[i] = f.start()
 		old.stop()
 	}
-	f.awaitBalance(workers)
+	f.awaitBalance(workers, loads)
 
-	workers[0].stop()
-	workers[1].stop()
-	f.awaitAllShards(workers[2])
+	for _, w := range workers[1:] {
+		w.stop()
+	}
+	f.awaitAllShards(workers[0])
 }
 
 func TestRecipeOfShardsPausesAfterAFailure(t *testing.T) {

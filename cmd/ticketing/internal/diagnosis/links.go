@@ -132,7 +132,7 @@ func (c *cluster) findOutgoing(witness *node) {
 		subject, culprit = witness.name(), "that node"
 	}
 	readLog := ""
-	if witness != nil {
+	if witness != nil && seen[0].Code != nodestatus.LinkVersion {
 		readLog = "Read " + culprit + "'s log.\n"
 	}
 	text := subject + " has " + describe(seen, "the peer port of "+seatsText(targets)) + "\n" +
