@@ -16,7 +16,7 @@ import (
 // of locks that it has taken, and the seconds that this took. It ends with the scenario.
 type caller struct {
 	cmd       *exec.Cmd
-	questions io.Writer
+	questions io.WriteCloser
 	answers   *bufio.Reader
 }
 

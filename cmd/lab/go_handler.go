@@ -30,8 +30,11 @@ func (l *lab) playHandler() {
 	}
 	var participants []participant
 	for _, way := range ways {
+		handler := startCaller(way.servers.goCommand("handler", way.library, 0))
+		defer handler.questions.Close() // Otherwise the garbage collector would close it, and so end the process.
+		port, _ := handler.ask("")
 		keys := newKeys(c.N)
-		web := dialHandler(way.servers.startHandler(way.library), keys)
+		web := dialHandler("127.0.0.1:"+strconv.Itoa(int(port)), keys)
 		_, _, err := web.run(keys, span(goWarmUp))
 		must(err)
 		participants = append(participants, participant{c, func() figures {
@@ -41,12 +44,6 @@ func (l *lab) playHandler() {
 		}})
 	}
 	takeTurns(5, participants)
-}
-
-// startHandler starts this program as serveHandler, and returns the address of that web server.
-func (l *lab) startHandler(library string) string {
-	port, _ := startCaller(l.goCommand("handler", library, 0)).ask("")
-	return "127.0.0.1:" + strconv.Itoa(int(port))
 }
 
 // serveHandler is the process of a web server. It answers a line of its input with its port, and ends with that input.

@@ -154,7 +154,7 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 	for file, wants := range map[string][]string{
 		"docs/reference/comparison.md": {
 			"| Valkey | 100,000 |", "| etcd, 3 nodes | 4,000 |", "| 70 at 5,500 |", "| failed |",
-			"| 512 | 250,000 | 70,000 |",
+			"| 512 | 70,000 | 250,000 |",
 			"etcd-3, failover: no grant", "stores no holder", "| 512 | 800 | 200 | 4 (too few runs) |\n", "| not run |",
 		},
 		"docs/reference/comparison/held-mb.svg": {"etcd, 3 nodes", ">10,000<"},

@@ -192,8 +192,8 @@ func (h *Handshake) readHello(body []byte, kept *[]byte) (*wire.PeerHello, error
 		return nil, err
 	}
 	if hello.Version < wire.PeerVersionLowest || hello.Lowest > wire.PeerVersion {
-		err := fmt.Errorf("%w: here %d to %d, there %d to %d; upgrade the older one", ErrVersion,
-			wire.PeerVersionLowest, wire.PeerVersion, hello.Lowest, hello.Version)
+		err := fmt.Errorf("%w: the refusing side has %d to %d, the other %d to %d; upgrade the older one",
+			ErrVersion, wire.PeerVersionLowest, wire.PeerVersion, hello.Lowest, hello.Version)
 		h.refuse(Refusal{Reason: raft.RefuseVersion, Text: err.Error()})
 		return nil, err
 	}

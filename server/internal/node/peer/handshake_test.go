@@ -154,7 +154,7 @@ func TestNoVersionInCommon(t *testing.T) {
 	for _, test := range []struct {
 		lowest, highest uint16
 		says            string
-	}{{9, 10, "here 8 to 8, there 9 to 10"}, {7, 7, "here 8 to 8, there 7 to 7"}} {
+	}{{9, 10, "refusing side has 8 to 8, the other 9 to 10"}, {7, 7, "refusing side has 8 to 8, the other 7 to 7"}} {
 		hello.Lowest, hello.Version = test.lowest, test.highest
 		h := p.connect(member(2))
 		h.say(wire.PeerTypeHello, string(wire.AppendPeerHello(nil, &hello)))
