@@ -122,7 +122,7 @@ func TestTheStoredFiguresBearOutTheReadme(t *testing.T) {
 	check("over a million requests a second", "speed deep", "server_per_s", 1e6, math.Inf(1))
 	check("over 50,000 locks a second", "go goroutines 512", "watched", 50_000, math.Inf(1))
 	for _, scenario := range goScenarios() {
-		check("about as fast as Valkey", "go "+scenario, "watched/"+fastest(""), 0.8, 1.5)
+		check("1.0 to 1.3 times the rate of Valkey", "go "+scenario, "watched/"+fastest(""), 0.95, 1.35)
 	}
 }
 
