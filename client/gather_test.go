@@ -50,8 +50,9 @@ func TestAStalledCallerDelaysNoOtherRequest(t *testing.T) {
 				var stalled []*running
 				var grants []wire.Reply
 				for i := range uint64(16) { // The writer would not wait for only a few.
-					stalled = append(stalled, w.start(func() (*Ticket, error) { return nil, stall(w.Context(), b, resume) }))
-					grants = append(grants, wire.Reply{Op: wire.OpGranted, Owner: r.acquire("stalled").Owner, Token: 3 + i})
+					call := w.start(func() (*Ticket, error) { return nil, stall(w.Context(), b, resume) })
+					grant := wire.Reply{Op: wire.OpGranted, Owner: r.acquire("stalled").Owner, Token: 3 + i}
+					stalled, grants = append(stalled, call), append(grants, grant)
 				}
 				r.send(grants...)
 				synctest.Wait()
