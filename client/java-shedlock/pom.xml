@@ -17,8 +17,8 @@
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <shedlock.version>7.12.0</shedlock.version>
-    <spring-boot.version>4.2.0</spring-boot.version>
-    <hibernate.version>7.4.15.Final</hibernate.version>
+    <spring-boot.version>4.2.1</spring-boot.version>
+    <hibernate.version>7.4.18.Final</hibernate.version>
   </properties>
 
   <profiles>
@@ -94,7 +94,7 @@
     <dependency>
       <groupId>org.xerial</groupId>
       <artifactId>sqlite-jdbc</artifactId>
-      <version>3.54.1.0</version>
+      <version>3.55.0.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -143,7 +143,7 @@
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.6.1</version>
+        <version>3.7.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
