@@ -63,7 +63,7 @@ func TestSchedulePatienceCountsAnew(t *testing.T) {
 	t.Parallel()
 	play(t, 5, func(s *schedule) {
 		for _, h := range s.hosts {
-			h.patience = 3 * time.Second
+			h.patience = 4 * time.Second // A node asks every second, and takes up to 2 s to restart before it rejoins.
 		}
 		s.opens()
 		before, began := map[*simHost]int{}, s.now
@@ -72,7 +72,7 @@ func TestSchedulePatienceCountsAnew(t *testing.T) {
 			h.stops(true)
 		}
 		s.nextLives(before)
-		s.check(s.now-began > 3*sec, "all are back after %d ms: then this says nothing", (s.now-began)/ms)
+		s.check(s.now-began > 4*sec, "all are back after %d ms: then this says nothing", (s.now-began)/ms)
 		for h := range before {
 			s.check(!h.says("stops without permission"), "machine %d has lost its patience", h.index+1)
 		}
