@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 
@@ -28,7 +29,9 @@ static class SlowProcessTests
     public static void AFirstCallOverTlsGetsItsLock()
     {
         if (!Rig.IsLong) return;
-        var program = Rig.StartProgram("lock", new(Rig.StartTlsServer()) { ["WAIT"] = "5" });
+        var variables = Rig.StartTlsServer();
+        var clock = Stopwatch.StartNew();
+        var program = Rig.StartProgram("lock", new(variables) { ["WAIT"] = "5" });
         while (!program.HasExited)
         {
             Rig.Signal(program.Id, Rig.Stop);
@@ -36,7 +39,14 @@ static class SlowProcessTests
             Rig.Signal(program.Id, Rig.Continue);
             Thread.Sleep(5);
         }
-        Rig.Finish(program, "granted");
+
+        // On a slow processor the call waits for 15 s, of which every client warns once. No dial may have failed.
+        var warning = "still waiting, but no server that grants locks is reachable: " +
+            $"{variables["TICKETING_ADDRS"]}: no answer yet";
+        var line = program.StandardOutput.ReadLine();
+        if (clock.Elapsed >= Seconds(15) && line?.StartsWith(warning) == true) line = program.StandardOutput.ReadLine();
+        Equal("granted", line);
+        Rig.Finish(program);
     }
 
     static async Task ForwardAsync(TcpListener relay)
