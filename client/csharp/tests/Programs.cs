@@ -40,7 +40,7 @@ static class Programs
         try
         {
             var wait = Environment.GetEnvironmentVariable("WAIT") is { } seconds ? Seconds(int.Parse(seconds)) : Wait;
-            Locks.Create(new LocksOptions { Log = PrintWarning }).Acquire(Key, wait, Lease);
+            Locks.Create(new LocksOptions { Log = PrintTrouble }).Acquire(Key, wait, Lease);
             Console.WriteLine("granted");
         }
         catch (LockException error)
@@ -49,9 +49,9 @@ static class Programs
         }
     }
 
-    static void PrintWarning(TraceLevel level, string message)
+    static void PrintTrouble(TraceLevel level, string message)
     {
-        if (level == TraceLevel.Warning) Console.WriteLine(message);
+        if (level == TraceLevel.Warning || message.StartsWith("cannot connect to")) Console.WriteLine(message);
     }
 
     static void StartChild()
