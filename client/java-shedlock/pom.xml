@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>ticketing</groupId>
   <artifactId>ticketing-shedlock</artifactId>
-  <version>0.16.0</version>
+  <version>0.17.0-SNAPSHOT</version>
   <name>Ticketing for ShedLock</name>
   <description>A ShedLock provider that keeps the locks of scheduled tasks on Ticketing servers</description>
   <licenses>

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>ticketing</groupId>
   <artifactId>ticketing-locks</artifactId>
-  <version>0.16.0</version>
+  <version>0.17.0-SNAPSHOT</version>
   <name>Ticketing locks</name>
   <description>Locks that one program at a time can hold, on any machine, from Ticketing servers</description>
   <licenses>

@@ -2,7 +2,7 @@
 
 Gem::Specification.new do |gem|
   gem.name = "ticketing_locks"
-  gem.version = "0.16.0"
+  gem.version = "0.17.0.dev"
   gem.summary = "Locks that one program at a time can hold, on any machine, from Ticketing servers"
   gem.authors = ["The Ticketing authors"]
   gem.license = "Apache-2.0"

@@ -13,7 +13,7 @@ import (
 
 // releaseNumber is the version of this source, and of all packages that are built from it. It ends in "-dev" on
 // every commit but a release. Change it with `make version TO=NUMBER`, which also writes the clients' manifests.
-const releaseNumber = "0.16.0"
+const releaseNumber = "0.17.0-dev"
 
 // newestStateFormat is the highest format of docs/internals/state-file.md. A build reads every format up to its newest.
 const newestStateFormat = 4
