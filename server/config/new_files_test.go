@@ -45,7 +45,7 @@ func TestNewFilesThatWouldCutANodeOffAreRefused(t *testing.T) {
 
 	check := func(inUse, fresh string) error {
 		c, err := FromEnv([]string{
-			"TICKETING_PEER_LISTEN=:5325", "TICKETING_PEERS=n1,n2,n3", "TICKETING_SEAT=1", "TICKETING_WHEN_EMPTY=wait",
+			"TICKETING_PEER_LISTEN=:5325", "TICKETING_PEERS=n1,n2,n3", "TICKETING_SEAT=1",
 			"TICKETING_ADVERTISE=n1:5225", "TICKETING_STATE_DIR=/state", "TICKETING_CLUSTER_SECRET=" + clusterSecret,
 			"TICKETING_TOKEN_FILE=" + inUse + "/token", "TICKETING_PEER_TLS_CA=" + inUse + "/node-ca.crt",
 			"TICKETING_PEER_TLS_CERT=" + inUse + "/node.crt", "TICKETING_PEER_TLS_KEY=" + inUse + "/node.key",

@@ -171,3 +171,15 @@ func FuzzDecodeReport(f *testing.F) {
 		}
 	})
 }
+
+// `cluster bootstrap --start-over` of 0.16.0 refuses a node whose report lacks bit 0 of the standing's flags.
+func TestReportSaysThatTheNodeWaits(t *testing.T) {
+	empty, withState := new(Report).Encode(), (&Report{Standing: Standing{HasState: true}}).Encode()
+	flags := 0
+	for empty[flags] == withState[flags] {
+		flags++
+	}
+	if empty[flags] != 0b01 || withState[flags] != 0b11 {
+		t.Errorf("the flags are %#b, and %#b with a state file", empty[flags], withState[flags])
+	}
+}

@@ -17,7 +17,7 @@ func TestGenTokenPutsThePrefixesIntoTheSecret(t *testing.T) {
 	if !regexp.MustCompile(`^tk-only:a/\+b\+c-@[\w-]{43}\n$`).MatchString(secret) {
 		t.Errorf("gen-token prints %q", secret)
 	}
-	for _, wrong := range []string{"", "a/,", "a/*", "a b", "a+b", "a@b", "a#lead.0", "é/"} {
+	for _, wrong := range []string{"", "a/,", "a/*", "a b", "a+b", "a@b", "a#b", "é/"} {
 		rig.Run(t, nil, "gen-token", "--prefix", wrong).Said(t, wrong, exitUsage, "is not a prefix")
 	}
 }

@@ -71,7 +71,6 @@ def nodes(binary: Path, cluster: Path, *seats: int) -> Iterator[str]:
             env = CLUSTER | {
                 "TICKETING_SEAT": str(seat),
                 "TICKETING_PEER_LISTEN": PEERS[seat],
-                "TICKETING_WHEN_EMPTY": "wait",
                 "TICKETING_AFTER_LOSS": "refound-majority",
                 "TICKETING_ALLOW_VOLATILE_STATE_DIR": "yes",
             }

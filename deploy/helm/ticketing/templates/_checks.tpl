@@ -39,8 +39,7 @@ ticketing/maxLease: {{ .Values.maxLease | quote }}
   {{- fail "tlsCA.configMapName has no effect without TLS. Set tls.secretName too" }}
 {{- end }}
 
-{{- /* The server would refuse BOOTSTRAP, JOIN and REJOIN too, but only after a rollout has stopped a pod. */}}
-{{- $reserved := print "^TICKETING_(ADDRS|ADVERTISE|LISTEN|STATE_DIR|SEAT|BOOTSTRAP|JOIN|WHEN_EMPTY|AFTER_LOSS|REJOIN|"
+{{- $reserved := print "^TICKETING_(ADDRS|ADVERTISE|LISTEN|STATE_DIR|SEAT|AFTER_LOSS|"
     "STOP_PATIENCE|TOKEN|CLUSTER_SECRET|PEERS|PEER_.*|ADMIN_.*|TLS_(CA|CERT|KEY|CLIENT_.*))(_FILE)?$" }}
 {{- $reason := ". The chart manages addresses, secrets, TLS, and how nodes start and stop" }}
 {{- range $variable, $_ := .Values.env }}

@@ -279,6 +279,20 @@ func TestProofsOfAnotherRoleSideOrSession(t *testing.T) {
 	}
 }
 
+// A cluster leader of 0.16.0 marks the roster only if every voter has sent this flag. With an unmarked roster, two
+// nodes of three do not recover from a power cut.
+func TestProofSaysThatTheNodeRefoundsByMajority(t *testing.T) {
+	h := newNetwork(t).node(1).connect(member(2))
+	h.Dial(wire.PeerRolePeer, raft.Member{}, nil)
+	if err := h.shakeHands(); err != nil {
+		t.Fatal(err)
+	}
+	var proof wire.PeerProof
+	if _, _, err := wire.DecodePeerProof(h.proof(), &proof); err != nil || !proof.RefoundsByMajority {
+		t.Errorf("the proof is %+v: %v", proof, err)
+	}
+}
+
 // A refusal whose text is its reason again, as an older node sends it, is said once.
 func TestRefusalInWords(t *testing.T) {
 	for _, test := range []struct {

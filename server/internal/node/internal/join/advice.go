@@ -19,8 +19,8 @@ func (m *Machine) Waiting(v View) engine.NotReady {
 		return engine.NotReady{Code: nodestatus.NotReadyBootstrap, Why: text}
 	case m.wasInRaft && v.Running:
 		return engine.NotReady{}
-	case m.isIn(Rejoining):
-		return m.waitingToRejoin(v, m.waiting)
+	case m.isIn(Rejoining) && m.isCopy(v):
+		return engine.NotReady{Code: nodestatus.NotReadyJoining, Why: m.copyText()}
 	}
 	return m.waiting
 }
