@@ -329,6 +329,11 @@ func (p *play) actOnProcess(words []string) {
 		p.startProcess(words[1:])
 		return
 	}
+	if words[0] == "starts-again" {
+		p.client, p.isClosed = nil, false
+		p.startProcess(nil)
+		return
+	}
 	if p.process == p.suite.process {
 		p.fail("the shared driver must stay: begin the scenario with `process starts`")
 	}
@@ -340,8 +345,8 @@ func (p *play) actOnProcess(words []string) {
 		p.process.input.Close()
 	} else if signal := signals[words[0]]; signal != nil {
 		p.must(p.process.cmd.Process.Signal(signal))
-	} else {
-		p.fail("want process starts, exits, stops, continues, is-killed or is-terminated")
+	} else if words[0] != "has-exited" {
+		p.fail("want process starts, starts-again, exits, has-exited, stops, continues, is-killed or is-terminated")
 	}
 	if words[0] == "stops" || words[0] == "continues" {
 		return
@@ -352,7 +357,7 @@ func (p *play) actOnProcess(words []string) {
 	case <-time.After(suitePatience):
 		p.fail("the process goes on")
 	}
-	if state := p.process.cmd.ProcessState; state.Success() != (words[0] == "exits") {
+	if state := p.process.cmd.ProcessState; state.Success() != (signals[words[0]] == nil) {
 		p.fail("the process ends with %v", state)
 	}
 }

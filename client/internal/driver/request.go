@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -96,13 +97,27 @@ func (r *request) once(broker *client.Broker, words []string) {
 	if _, err := fmt.Sscan(words[2], &scheduled); err == nil {
 		options.Scheduled = time.Unix(scheduled, 0)
 	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			err, _ := cause.(error)
+			r.say(describe(err, "crashed"))
+		}
+	}()
 	ran, err := broker.Once(r.waiting, decode(words[4]), options, func(ctx context.Context, run *client.Run) error {
 		var lead grant
 		if run.Lead != nil {
 			lead = run.Lead
 		}
-		if r.hold(ctx, lead, nil, "running", run.Token, run.Round.Unix(), run.Name) == "fail" {
+		switch r.hold(ctx, lead, nil, "running", run.Token, run.Round.Unix(), run.Name) {
+		case "fail":
 			return errJobFailed
+		case "panic":
+			panic(errJobFailed)
+		case "interrupt":
+			r.cancel()
+			return r.waiting.Err()
+		case "exit":
+			os.Exit(0)
 		}
 		return nil
 	})
