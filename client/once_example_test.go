@@ -32,8 +32,8 @@ func sendReport(context.Context, time.Time) error {
 
 // docs/guides/jobs.md shows this function too.
 func invoiceDaily(ctx context.Context, broker *client.Broker) {
-	options := client.OnceOptions{Round: 24 * time.Hour, ReleaseOnFailure: true}
 	for ctx.Err() == nil {
+		options := client.OnceOptions{Round: 24 * time.Hour, Scheduled: time.Now(), ReleaseOnFailure: true}
 		_, err := broker.Once(ctx, "billing/invoices", options, sendInvoices)
 		if err != nil && ctx.Err() == nil {
 			slog.Warn("the invoices are not finished", "error", err)

@@ -78,7 +78,8 @@ func runInstance(way string) error {
 			return err
 		}
 		timed := &timedLocker{Locker: locker}
-		schedulerOptions = append(schedulerOptions, gocron.WithDistributedLocker(timed))
+		schedulerOptions = append(schedulerOptions, gocron.WithDistributedLocker(timed),
+			gocron.WithMonitorStatus(locker))
 		task = func() error { return printTick(timed.asked.Load()) }
 	case "Elector":
 		elector, err := gocronlock.NewElector(broker, "scheduler", 15*time.Second)

@@ -108,7 +108,7 @@ func TestASuccessAfterAForcedReleaseIsNoSuccess(t *testing.T) {
 		finish()
 		job.Await().Said(t, command[0], exitLeaseOver, "released by force")
 		if command[0] == "once" {
-			s.Run(args...).Said(t, "the same round", 9)
+			s.Run(append(command, "k", "--", "true")...).Said(t, "a retry in the same round", exitOK)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestAnOperatorSeesAndFreesARoundThatIsDone(t *testing.T) {
 	}
 	late := onceArgs("--window", "1s", "job", "--", "false")
 	rig.Eventually(t, "a late machine says that the round is done", func() bool {
-		return strings.Contains(s.Run(late...).Expect(t, exitOK).Stderr, "`ticketing release --force job"+centuryRound)
+		return strings.Contains(s.Run(late...).Expect(t, exitOK).Stderr, "`ticketing lead --wait 0s job -- CMD`")
 	})
 	if got := s.Run(onceArgs("--window", "1s", "--taken", "0", "job", "--", "false")...); got != (rig.Outcome{}) {
 		t.Errorf("with --taken, a late machine ends with %+v", got)
@@ -54,7 +54,7 @@ func TestTheManualsJobThatMustFinish(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	line := regexp.MustCompile(`(?m)^\*/5 .* ticketing once --round \w+ (.* --) `).FindSubmatch(page)
+	line := regexp.MustCompile(`(?m)^\*/5 .* ticketing once --schedule '[^']*' (.* --) `).FindSubmatch(page)
 	if line == nil {
 		t.Fatal("jobs.md has no line for a crontab that calls every 5 minutes")
 	}
