@@ -176,6 +176,17 @@ func TestNothingIsAllocated(t *testing.T) {
 			q.m.Tick(q.now, 10_000)
 			decide()
 		}},
+		{"a lead that is no round", applyNow{}, func(q *quick) {
+			for owner := range uint64(2) { // The second one is refused.
+				q.r = wire.Request{Op: wire.OpLead, Owner: 1 + owner, Key: long, Lease: 3000}
+				q.m.Acquire(q.now, q.s, &q.r)
+			}
+			q.endBatch()
+			q.r = wire.Request{Op: wire.OpExtend, Owner: 3, Token: 1, Key: long, Lease: 3000}
+			q.m.Extend(q.now, q.s, &q.r)
+			q.endBatch()
+			q.release(1, long)
+		}},
 		{"a follower", applyNow{}, func(q *quick) {
 			q.m.StepDown(q.now)
 			c := Command{Kind: KindGrant, Owner: 5, LeaseMillis: 1000, Key: q.keys[0]}

@@ -34,7 +34,8 @@ var limitTexts = [...]struct{ name, label, began string }{
 	limitBuffered:      {"buffered_bytes", "buffered_bytes", "connections are closed: clients leave too many replies unread (TICKETING_MAX_BUFFERED)"},
 	limitProposals:     {"proposals", "proposals", "requests are refused: they come faster than they can be recorded"},
 	limitMarks: {
-		"marks", "marks", "rounds are not marked as done: marks have filled their half of TICKETING_MAX_KEYS",
+		"marks", "marks",
+		"rounds are not marked as done: the group of this key has filled its share of marks (TICKETING_MAX_KEYS)",
 	},
 }
 
