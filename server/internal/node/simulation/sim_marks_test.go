@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"fmt"
 	"testing"
 
 	"ticketing.internal/server/config"
@@ -11,9 +12,7 @@ import (
 
 // asksForMark has c win the lead of key, and ask for a mark of so many ms. It returns the answer.
 func (s *schedule) asksForMark(c *simClient, key string, millis uint32) *wire.Reply {
-	c.conn.send(c.ask(nil, wire.OpLead, key, 0, 3000, 0))
-	s.check(s.answer(c.conn.asks[len(c.conn.asks)-1]).Op == wire.OpGranted, "the lead of %s is not granted", key)
-	c.conn.send(c.extend(nil, c.holds[len(c.holds)-1], millis))
+	c.conn.send(c.extend(nil, s.leadsRound(c, key, 3000), millis))
 	return s.answer(c.conn.asks[len(c.conn.asks)-1])
 }
 
@@ -133,5 +132,35 @@ func TestScheduleMarksLeaveHalfOfTheKeysToLocks(t *testing.T) {
 		s.check(s.leading().says("rounds are not marked as done"), "the log does not name the limit of marks")
 		s.pass(4 * sec)
 		s.gets(c, simLead, 1000)
+	})
+}
+
+// The leak asks for all of its marks at once, so none of them is decided when the last one is judged.
+func TestScheduleALeakOfMarksFailsAlone(t *testing.T) {
+	t.Parallel()
+	play(t, 3, func(s *schedule) {
+		s.set(func(c *config.Config) { c.MaxKeys = 200 })
+		s.opens()
+		first := s.leading()
+		leak := s.client(first)
+		for i := range 120 {
+			s.leadsRound(leak, fmt.Sprint("leak/", i, simRound), 3000)
+		}
+		var requests []byte
+		for _, h := range leak.holds {
+			requests = leak.extend(requests, h, 86_400_000)
+		}
+		leak.conn.send(requests)
+		s.until("the marks are answered", func() bool { return len(leak.conn.asks) == 0 })
+		marks := first.running.Engine.Manager.Stats().Marks
+		s.check(marks == 90, "the leak has got %d of 100 marks", marks)
+		s.check(first.says("the group of this key has filled its share"), "the log does not name the share")
+
+		first.crashes()
+		c := s.client(s.leading())
+		r := s.asksForMark(c, "leak/more"+simRound, 86_400_000)
+		s.check(r.Op == wire.OpBusy, "after a failover, a mark of the leak is answered %v", r.Op)
+		r = s.asksForMark(c, "billing/backup"+simRound, 86_400_000)
+		s.check(r.Op == wire.OpGranted, "the mark of another group is answered %v", r.Op)
 	})
 }
