@@ -95,3 +95,14 @@ func TestACertificateThatExpiresIsANotice(t *testing.T) {
 		}
 	}
 }
+
+func TestMarksAreReportedFromWhereAGroupIsRefused(t *testing.T) {
+	s := admin.Status{}
+	s.Limits.Marks = 2000
+	for marks, want := range map[int]int{1799: 0, 1800: 1} {
+		s.Marks = marks
+		if got := reachedLimits(s); len(got) != want {
+			t.Errorf("with %d marks: %q", marks, got)
+		}
+	}
+}
