@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ticketing.internal/lock"
 	"ticketing.internal/server/internal/node/engine"
 	"ticketing.internal/server/internal/reference"
 	"ticketing.internal/server/nodestatus"
@@ -26,6 +27,7 @@ func busySource() *quietSource {
 		Certificates: []Certificate{{"client", 90 * time.Second, time.Hour}, {"peer", -time.Second, time.Minute}},
 		Authorities:  []Authority{{Certificate{"peer", time.Minute, time.Hour}, "Our \"CA\"\x01\u202e", "00ff"}},
 	}}
+	s.jobs.Jobs = []lock.Job{{Name: oddJobName, LastSuccess: lock.Run{Began: testsBegin}}}
 	m := &s.metrics
 	m.Domain, m.SessionsOf, m.Recovery = "00ff", []int{1, 2, 3}, second/4
 	m.Locks.Replies.Busy[wire.BusyNotLeader], m.Locks.Grants = 7, 1_000_000

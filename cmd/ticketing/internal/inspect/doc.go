@@ -1,3 +1,3 @@
-// Package inspect has the commands that read the admin endpoint of a server: status, keys and events. Other commands
-// use its client of that endpoint (admin.go) and its tables.
+// Package inspect has the commands that read the admin endpoint of a server: status, keys, jobs and events. Other
+// commands use its client of that endpoint (admin.go) and its tables.
 package inspect
