@@ -50,9 +50,6 @@ typedef struct ticketing_lock ticketing_lock;
  * also after daemon(3). */
 ticketing *ticketing_open(void);
 
-/* Neither value has an effect. */
-typedef enum { TICKETING_AUTO, TICKETING_NATIVE } ticketing_transport;
-
 typedef enum {
     TICKETING_LOG_INFO,   /* a connection starts or ends, or the cluster leader changes */
     TICKETING_LOG_WARNING /* a lost lead, calls that have waited 15 s for a server, a refused secret or certificate,
@@ -70,9 +67,9 @@ typedef struct {
     const char *tls_ca;
     const char *tls_client_cert;
     const char *tls_client_key;
-    const char *binary;            /* must be NULL */
-    int tls_insecure;              /* 1: use TLS, and do not check the server's certificate */
-    ticketing_transport transport; /* leave it zero */
+    const void *reserved_pointer; /* leave it zero */
+    int tls_insecure;             /* 1: use TLS, and do not check the server's certificate */
+    int reserved_int;             /* leave it zero */
     /* Gets each line of the log. It may run in any thread. It must not block, because all locks of the client wait for
      * it, and must use nothing of this header. With NULL, warnings go to standard error, unless that would block. */
     void (*log)(void *log_argument, ticketing_log_level level, const char *line);

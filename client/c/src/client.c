@@ -84,8 +84,7 @@ INTERNAL bool start_transport(ticketing *client) {
 
     char **environment = merge_environment(client);
     if (!environment) return note_problem(client, false, "no memory");
-    bool started = check_empty_options(client, environment) && check_transport_variable(client, environment) &&
-                   open_native(client, environment);
+    bool started = check_empty_options(client, environment) && open_native(client, environment);
     free((void *)environment);
     return started;
 }

@@ -147,9 +147,6 @@ INTERNAL const char *find_variable(char *const *environment, const char *name);
 /* Notes a problem if an empty option would turn off the TLS or the secret that a variable has set. */
 INTERNAL bool check_empty_options(ticketing *, char *const *environment);
 
-/* Notes a problem if TICKETING_TRANSPORT asks for anything but a connection to the servers. */
-INTERNAL bool check_transport_variable(ticketing *, char *const *environment);
-
 /* process.c. The mutex is not held. */
 
 INTERNAL void register_client(ticketing *);

@@ -1,8 +1,6 @@
 /* Lays the options over the environment. */
 #include "client.h"
 
-#define REMOVE_SETTING "remove this setting, because the client now always connects to the servers itself"
-
 extern char **environ;
 
 static bool add_override(ticketing *client, const char *name, const char *value) {
@@ -20,8 +18,6 @@ static const char *check_options(const ticketing_options *options) {
     if (options->addrs && !next_entry(&addresses, &first))
         return "there is no address in the option addrs: give host:port, or NULL to use TICKETING_ADDRS";
     if (options->token && options->token_file) return "the options token and token_file are both set: set only one";
-    if ((unsigned)options->transport > TICKETING_NATIVE) return "the option transport: " REMOVE_SETTING;
-    if (options->binary) return "the option binary: " REMOVE_SETTING;
     for (size_t i = 0; i < COUNT_OF(options->reserved); i++) {
         if (options->reserved[i]) return "the options have a reserved field that is set: fill them with zeros first";
     }
@@ -102,12 +98,4 @@ INTERNAL bool check_empty_options(ticketing *client, char *const *environment) {
                             protections[i].option, variable);
     }
     return true;
-}
-
-INTERNAL bool check_transport_variable(ticketing *client, char *const *environment) {
-    struct span word = clean_value(span_of(find_variable(environment, "TICKETING_TRANSPORT")));
-    if (word.size == 0 || is_word(word, "auto") || is_word(word, "native")) return true;
-    char shown[48];
-    escape(shown, sizeof shown, word, false);
-    return note_problem(client, true, "TICKETING_TRANSPORT=%s: " REMOVE_SETTING, shown);
 }

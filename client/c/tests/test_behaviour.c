@@ -168,21 +168,6 @@ static void options_override_the_environment(void) {
     ticketing_close(client);
 }
 
-static void only_a_connection_to_the_servers_can_be_chosen(void) {
-    if (in_memory()) return;
-    expect_misconfigured((ticketing_options){.transport = TICKETING_NATIVE + 1}, "transport: remove this setting");
-    expect_misconfigured((ticketing_options){.binary = "ticketing"}, "binary: remove this setting");
-    setenv("TICKETING_TRANSPORT", "pipe", 1);
-    expect_misconfigured((ticketing_options){0}, "TICKETING_TRANSPORT=pipe: remove this setting");
-
-    setenv("TICKETING_TRANSPORT", " 'Auto' ", 1);
-    ticketing_release(take(key));
-    setenv("TICKETING_TRANSPORT", "NATIVE", 1);
-    ticketing *client = ticketing_open_with(&(ticketing_options){.transport = TICKETING_NATIVE});
-    ticketing_release(granted(ticketing_ask(client, key, 60, 30)));
-    ticketing_close(client);
-}
-
 static void an_empty_option_turns_nothing_off(void) {
     if (in_memory()) return;
     setenv("TICKETING_TOKEN_FILE", "/dev/null/secret", 1);
@@ -301,7 +286,6 @@ int main(void) {
         TEST(every_callback_is_called_once),
         TEST(a_callback_that_calls_the_library_aborts),
         TEST(options_override_the_environment),
-        TEST(only_a_connection_to_the_servers_can_be_chosen),
         TEST(an_empty_option_turns_nothing_off),
         TEST(events_are_logged),
         TEST(an_unknown_variable_is_logged),

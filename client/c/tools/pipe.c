@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #ifndef CLOCK_BOOTTIME
@@ -217,23 +216,14 @@ static const char *setting(char **words, const char *name_and_sign) {
     return NULL;
 }
 
-/* A word without a constant becomes a number that the library must refuse. */
-static ticketing_transport parse_transport(const char *word) {
-    if (!word || strcasecmp(word, "auto") == 0) return TICKETING_AUTO;
-    if (strcasecmp(word, "native") == 0) return TICKETING_NATIVE;
-    return (ticketing_transport)(TICKETING_NATIVE + 1); /* NOLINT(*EnumCastOutOfRange) */
-}
-
 static ticketing *open_client(char **words) {
-    const char *transport = setting(words, "TICKETING_TRANSPORT=");
-    if (transport && is(transport, "memory")) return ticketing_open_memory();
+    const char *stand_in = setting(words, "STAND_IN=");
+    if (stand_in && is(stand_in, "yes")) return ticketing_open_memory();
     return ticketing_open_with(&(ticketing_options){
-        .transport = parse_transport(transport),
         .addrs = setting(words, "TICKETING_ADDRS="),
         .token = setting(words, "TICKETING_TOKEN="),
         .name = setting(words, "TICKETING_NAME="),
         .tls_ca = setting(words, "TICKETING_TLS_CA="),
-        .binary = setting(words, "TICKETING_BINARY="),
     });
 }
 

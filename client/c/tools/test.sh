@@ -19,8 +19,7 @@ c_headers_work_in_older_standards() {
 # What the Makefile builds: the static library in a C++ program, in a plugin, and in the example.
 c_with_make() {
   local build=$scratch/c-build warnings='-Wall -Wextra -Werror' how
-  (make -s -C c OPENSSL=no 2>&1 || true) | grep 'OPENSSL=no: remove this setting'
-  make -s -C c BUILD="$build" OPENSSL=yes CFLAGS="$warnings" CXXFLAGS="$warnings" test example
+  make -s -C c BUILD="$build" CFLAGS="$warnings" CXXFLAGS="$warnings" test example
   example c/example
   rm c/example
   readme c cpp >"$scratch/first.cpp"

@@ -1,20 +1,8 @@
 #nullable enable
-using System.ComponentModel;
 using System.Diagnostics;
 using Ticketing.Settings;
 
 namespace Ticketing;
-
-/// <summary>The values of <see cref="LocksOptions.Transport"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum LocksTransport
-{
-    /// <summary>Has no effect.</summary>
-    Auto,
-
-    /// <summary>Has no effect.</summary>
-    Native,
-}
 
 /// <summary>
 /// The settings for <see cref="Locks.Create"/>. A property that is null leaves the setting to the environment variable
@@ -48,10 +36,6 @@ public sealed class LocksOptions
     /// <summary>The name under which operators see this client: at most 64 bytes. TICKETING_NAME.</summary>
     public string? Name { get; set; }
 
-    /// <summary>Has no effect, because the client always connects to the servers itself.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public LocksTransport? Transport { get; set; }
-
     /// <summary>
     /// Receives the client's log, one line at a time and in a thread of its own. A line never contains a secret.
     /// While 1,000 lines wait for it, further lines are dropped. If it is null, warnings go to standard error.
@@ -64,8 +48,6 @@ public sealed class LocksOptions
         var variables = new Dictionary<string, string>();
         if (Secret is not null && SecretFile is not null)
             throw new ArgumentException($"set {nameof(Secret)} or {nameof(SecretFile)}, but not both");
-        if (Transport is { } transport && !Enum.IsDefined(transport))
-            throw new ArgumentException($"{nameof(Transport)}: {Variables.NoPipe}");
         if ((Secret ?? SecretFile) is not null) variables[Variables.Token] = variables[Variables.TokenFile] = "";
         Add(Variables.Addrs, Addresses, nameof(Addresses));
         Add(Variables.Token, Secret, nameof(Secret));
@@ -75,7 +57,6 @@ public sealed class LocksOptions
         Add(Variables.TlsClientKey, TlsClientKeyFile, nameof(TlsClientKeyFile));
         Add(Variables.TlsInsecure, TlsInsecure?.ToString(), nameof(TlsInsecure));
         Add(Variables.Name, Name, nameof(Name));
-        Add(Variables.Transport, Transport?.ToString(), nameof(Transport));
         try
         {
             if (Addresses is not null) Settings.Addresses.ParseList(Addresses);

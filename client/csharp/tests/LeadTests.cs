@@ -72,8 +72,6 @@ static class LeadTests
     /// <summary>A lead with a lease of 30 s, and one node that answers pings, on a simulated clock.</summary>
     sealed class World : ILeadListener
     {
-        const ulong Features = 0b1011;
-
         readonly Session session;
 
         public World()
@@ -138,7 +136,7 @@ static class LeadTests
                 session.WroteAt = Now;
                 var ms = BinaryPrimitives.ReadUInt32BigEndian(rest[4..]);
                 var owner = BinaryPrimitives.ReadUInt64BigEndian(rest[8..]);
-                if (rest[0] == 'P') Receive('P', owner, Features, ms: 0);
+                if (rest[0] == 'P') Receive('P', owner, 0, ms: 0);
                 else Requests.Enqueue(((char)rest[0], ms, owner, BinaryPrimitives.ReadUInt64BigEndian(rest[16..])));
             }
             session.Out.Clear();

@@ -102,7 +102,7 @@ static class ServerTests
         LocksOptions[] wrong =
         [
             new() { Secret = "" }, new() { TlsCaFile = " " }, new() { Secret = "a", SecretFile = "b" },
-            new() { Addresses = "127.1" }, new() { Transport = (LocksTransport)2 },
+            new() { Addresses = "127.1" },
         ];
         foreach (var options in wrong) Throws<ArgumentException>(() => Locks.Create(options));
         LocksOptions[] unusable =

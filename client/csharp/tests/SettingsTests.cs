@@ -3,8 +3,6 @@ namespace Ticketing.Tests;
 /// <summary>The settings that a program gives to the constructor.</summary>
 static class SettingsTests
 {
-    const string Remove = "remove this setting, because the client now always connects to the servers itself";
-
     public static void AWrongNameIsRefusedWithAdvice()
     {
         const string NoNamespaces = "no namespaces. Put a prefix in the key";
@@ -13,7 +11,6 @@ static class SettingsTests
             ("addrs", "TICKETING_ADDRS"), ("HOSTS", "TICKETING_ADDRS"), ("TICKETING_ADDR", "TICKETING_ADDRS"),
             ("adress", "TICKETING_ADDRS"), ("Password", "TICKETING_TOKEN"), ("TlsCa", "TICKETING_TLS_CA"),
             ("namespace", NoNamespaces), ("Prefix", NoNamespaces), ("key_prefix", NoNamespaces),
-            ("TICKETING_BINARY", Remove),
         ];
         foreach (var (name, advice) in cases)
         {
@@ -24,22 +21,6 @@ static class SettingsTests
         // The program itself may read a variable with a prefix, and put that before its keys.
         Open(new() { ["https_proxy"] = "", ["TICKETING_TOKEN_FILE"] = "f", ["TICKETING_KEY_PREFIX"] = "staging/" });
         new Locks(null).Dispose(); // It compiles only while no other constructor takes a null.
-    }
-
-    public static void OnlyTheTransportsNativeAndAutoAreAccepted()
-    {
-        static void Take(Locks locks)
-        {
-            using (locks) locks.Acquire($"{Guid.NewGuid()}", Wait, Lease).Release();
-        }
-        static Locks With(string transport) => new(
-            new Dictionary<string, string> { ["TICKETING_ADDRS"] = Rig.Address, ["TICKETING_TRANSPORT"] = transport });
-
-        foreach (var transport in new[] { " Native\r", "auto", "" }) Take(With(transport));
-        foreach (var transport in Enum.GetValues<LocksTransport>())
-            Take(Locks.Create(new() { Addresses = Rig.Address, Transport = transport }));
-        Equal($"TICKETING_TRANSPORT=pipe: {Remove}", Throws<MisconfiguredException>(() => Take(With("Pipe"))).Message);
-        Equal($"TICKETING_TRANSPORT: {Remove}", Throws<MisconfiguredException>(() => Take(With("tcp"))).Message);
     }
 
     // The test changes the environment, so it needs a process of its own.

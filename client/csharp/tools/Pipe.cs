@@ -89,7 +89,7 @@ internal static class Pipe
 
     private static Locks Open(Dictionary<string, string> settings)
     {
-        if (settings.GetValueOrDefault("TICKETING_TRANSPORT") == "memory") return StandIn.CreateLocks();
+        if (settings.GetValueOrDefault("STAND_IN") == "yes") return StandIn.CreateLocks();
         return new Locks(settings);
     }
 

@@ -3,7 +3,7 @@
 'use strict'
 
 const clock = require('./clock.cjs')
-const { Busy, Invalid, Misconfigured, Timeout, Unknown, messageOf } = require('./errors.cjs')
+const { Busy, Misconfigured, Timeout, Unknown, messageOf } = require('./errors.cjs')
 const { Lock, checkResult } = require('./lock.cjs')
 const { MIN_LEAD_LEASE_SECONDS, makeRequest } = require('./request.cjs')
 const { Round } = require('./round.cjs')
@@ -88,10 +88,8 @@ class OnceCall {
     try {
       await Lock.mark(this.#roundLead, this.#round.markSeconds)
     } catch (error) {
-      const isOlderServer = error instanceof Invalid && error.message.includes(': invalid_lease')
-      const reason = isOlderServer ? 'marks need servers of 0.16.0: upgrade all servers' : messageOf(error)
       const warning = 'the round was not marked as done, so a late call may run the job again'
-      this.#client.warn(`${this.#name}: ${warning}: ${reason}`)
+      this.#client.warn(`${this.#name}: ${warning}: ${messageOf(error)}`)
     }
   }
 

@@ -86,7 +86,7 @@ class World {
         op: String.fromCharCode(bytes[0]), wait: bytes.readUInt32BE(4), owner: bytes.readBigUInt64BE(8),
         lease: bytes.readUInt32BE(16), age: bytes.readUInt32BE(20), token: bytes.readBigUInt64BE(16)
       }
-      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: 0b1001n })
+      if (request.op === 'P') this.reply(session, 'P', { owner: request.owner, token: 0n })
       else requests.push(request)
     }
     return session.out.isEmpty ? requests : [...requests, ...this.read(session)]

@@ -142,8 +142,8 @@ class KeywordsTest < Case
   end
 
   def test_wrong_types_do_not_show_the_value
-    [{ addrs: [1] }, { token: :s3cret }, { token_file: 1 }, { tls_insecure: "no" }, { logger: "s3cret" },
-     { transport: 1 }].each do |keywords|
+    [{ addrs: [1] }, { token: :s3cret }, { token_file: 1 }, { tls_insecure: "no" },
+     { logger: "s3cret" }].each do |keywords|
       message = assert_raises(TypeError) { Ticketing::Locks.new(**keywords) }.message
       assert_match(/\A#{keywords.keys.first}: is /, message)
       refute_includes message, "s3cret"
@@ -155,25 +155,6 @@ class KeywordsTest < Case
   def test_inspect_shows_no_secret
     client = Ticketing::MemoryLocks.new(token: "s3cret")
     client.lock(key) { |lock| refute_includes [client, lock].inspect, "s3cret" }
-  end
-
-  def test_transports_without_effect
-    [{ transport: :native }, { transport: :auto }, { TICKETING_TRANSPORT: %( "Native"\r) }].each do |keywords|
-      assert_silent { new_locks(**keywords).lock(key, wait: PATIENCE) { nil } }
-    end
-  end
-
-  def test_other_transports_are_refused
-    %i[pipe tcp].each do |transport|
-      error = assert_raises(Ticketing::Misconfigured) { new_locks(transport: transport).lock(key) }
-      assert_match(/TICKETING_TRANSPORT=#{transport}: remove this setting/, error.message)
-    end
-  end
-
-  def test_binary_is_refused_as_an_argument
-    [{ binary: "ticketing" }, { TICKETING_BINARY: "ticketing" }].each do |keywords|
-      assert_match(/remove this setting/, assert_raises(ArgumentError) { new_locks(**keywords) }.message)
-    end
   end
 
   def test_addresses_are_no_settings

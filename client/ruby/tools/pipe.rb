@@ -174,7 +174,7 @@ class Driver
   end
 
   def open_client(name, settings)
-    in_memory = settings["TICKETING_TRANSPORT"] == "memory"
+    in_memory = settings["STAND_IN"] == "yes"
     @clients[name] = in_memory ? Ticketing::MemoryLocks.new : Ticketing::Locks.new(settings)
     "opened"
   rescue ArgumentError => e

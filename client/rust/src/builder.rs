@@ -10,16 +10,6 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The argument of `Builder::transport`, which has no effect.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Transport {
-    #[default]
-    Auto,
-    Native,
-}
-
 /// Makes a [`Locks`] with typed settings. Whatever is not set here comes from the environment.
 ///
 /// ```no_run
@@ -88,12 +78,6 @@ impl Builder {
     /// With `true`, turns TLS on without checking the server's certificate (TICKETING_TLS_INSECURE).
     pub fn tls_insecure(self, is_insecure: bool) -> Builder {
         self.set("TICKETING_TLS_INSECURE", if is_insecure { "yes" } else { "no" })
-    }
-
-    /// Has no effect, because the client always connects to the servers itself.
-    #[doc(hidden)]
-    pub fn transport(self, _: Transport) -> Builder {
-        self
     }
 
     /// Has `logger` called for each message of the client, in a thread of its own. No message contains a secret.

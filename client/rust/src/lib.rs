@@ -49,7 +49,7 @@ mod text;
 mod vectors;
 mod waiting;
 
-pub use builder::{Builder, Transport};
+pub use builder::Builder;
 pub use error::Error;
 pub use lock::{Ended, Lock, Request};
 pub use locks::Locks;

@@ -1,7 +1,7 @@
 //! The settings that a program has given. They go before the environment variables of the same names.
 
 use crate::log::Logger;
-use crate::text::{clean_value, escape, parse_boolean};
+use crate::text::{clean_value, parse_boolean};
 use std::ffi::{OsStr, OsString};
 
 /// The variables of a client, without their prefix TICKETING_.
@@ -19,8 +19,6 @@ const PROTECTIONS: [(&str, &[&str]); 6] = [
 ];
 
 const INSECURE: &str = "TICKETING_TLS_INSECURE";
-
-const ALWAYS_CONNECTS: &str = "remove this setting, because the client now always connects to the servers itself";
 
 const NO_NAMESPACES: &str =
     "Ticketing has no namespaces. Put a prefix in the key, such as \"staging/\", or run a separate server or cluster.";
@@ -41,16 +39,7 @@ impl Settings {
 
     pub fn check(&self) -> Result<(), String> {
         self.variables.iter().try_for_each(|(name, value)| check_name(name, value))?;
-        self.check_empty_values()?;
-        self.check_transport()
-    }
-
-    fn check_transport(&self) -> Result<(), String> {
-        let transport = self.get("TICKETING_TRANSPORT").to_string_lossy().to_lowercase();
-        match clean_value(&transport) {
-            "" | "auto" | "native" => Ok(()),
-            other => Err(format!("TICKETING_TRANSPORT={}: {ALWAYS_CONNECTS}", escape(other))),
-        }
+        self.check_empty_values()
     }
 
     /// Refuses an empty setting that would turn off the TLS or the secret that the environment has set.
@@ -84,7 +73,6 @@ fn check_name(name: &str, value: &OsStr) -> Result<(), String> {
     let advice = match meant(word) {
         Some(right) if name == format!("TICKETING_{right}") => return Ok(()),
         Some(right) => format!("use TICKETING_{right}"),
-        None if word == "BINARY" => ALWAYS_CONNECTS.into(),
         None if name == upper || name.ends_with("_proxy") => return Ok(()),
         None if matches!(word.trim_start_matches("KEY"), "NAMESPACE" | "PREFIX") => NO_NAMESPACES.into(),
         None => "use a variable such as TICKETING_ADDRS or TICKETING_TOKEN".into(),

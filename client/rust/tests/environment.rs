@@ -2,7 +2,7 @@
 
 use std::env;
 use std::time::Duration;
-use ticketing_locks::{Error, Locks, Transport};
+use ticketing_locks::{Error, Locks};
 
 fn set_var(name: &str, value: &str) {
     // SAFETY: this is the only test of its program. No client has a host name, whose lookup would read the environment.
@@ -24,22 +24,6 @@ fn refusal(settings: &[(&str, &str)]) -> Error {
 
 fn is_accepted(settings: &[(&str, &str)]) -> bool {
     refusal(settings).to_string().starts_with("TICKETING_ADDRS: ")
-}
-
-fn there_is_no_transport_to_choose() {
-    for transport in ["", "auto", "native", " \"Native\"\r"] {
-        assert!(is_accepted(&[("TICKETING_TRANSPORT", transport)]));
-    }
-    for (name, value) in [("TICKETING_TRANSPORT", "pipe"), ("TICKETING_TRANSPORT", "tcp"), ("TICKETING_BINARY", "t")] {
-        let text = refusal(&[(name, value)]).to_string();
-        assert!(text.contains(name) && text.contains("remove this setting"), "{text}");
-    }
-    for transport in [Transport::Auto, Transport::Native] {
-        Locks::builder().transport(transport).build().unwrap();
-    }
-    set_var("TICKETING_TRANSPORT", "pipe");
-    assert!(Locks::builder().build().unwrap_err().is_misconfigured());
-    remove_var("TICKETING_TRANSPORT");
 }
 
 fn a_wrong_name_is_answered_with_the_right_one() {
@@ -86,7 +70,6 @@ fn only_the_program_may_trade_the_ca_for_no_check() {
 
 #[test]
 fn surroundings() {
-    there_is_no_transport_to_choose();
     a_wrong_name_is_answered_with_the_right_one();
     an_empty_setting_turns_nothing_off();
     only_the_program_may_trade_the_ca_for_no_check();

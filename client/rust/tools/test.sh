@@ -13,9 +13,7 @@ rust_cargo() {
 # rust_libraries builds the client and what its tests need, and sets the options with which rustc finds them.
 rust_libraries() {
   local name library
-  # Programs may have these features in their Cargo.toml, so they must exist.
-  rust_cargo build --quiet --lib --example stock --features default,native \
-    --message-format json-render-diagnostics >"$scratch/rust-artifacts"
+  rust_cargo build --quiet --lib --example stock --message-format json-render-diagnostics >"$scratch/rust-artifacts"
   rust_options=(--edition 2024)
   # Cargo gives each dependency a folder of its own.
   while read -r library; do

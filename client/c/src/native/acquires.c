@@ -226,9 +226,6 @@ static void handle_error(struct broker *broker, struct acquire *acquire, const c
                          double now) {
     char reason[MESSAGE_BYTES];
     snprintf(reason, sizeof reason, "%s says: %.*s", address, (int)reply->text.size, reply->text.bytes);
-    bool is_mark = acquire->grant.lease_millis > MAX_LEASE * 1000;
-    if (is_mark && reply->code == CODE_INVALID_LEASE)
-        snprintf(reason, sizeof reason, "marks need servers of 0.16.0: upgrade all servers");
     bool is_final = reply->code >= CODE_INVALID_KEY && reply->code <= CODE_INVALID_OWNER;
     if (acquire->operation == OP_EXTEND) is_final = reply->code != CODE_INDETERMINATE;
     if (!is_final) { /* Nothing is known of an acquire after a new code. */

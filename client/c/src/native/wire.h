@@ -27,7 +27,6 @@ enum operation {
 
 enum error_code {
     CODE_INVALID_KEY = 2,
-    CODE_INVALID_LEASE = 4,
     CODE_INVALID_OWNER = 5,
     CODE_AUTH_FAILED = 6,
     CODE_UNSUPPORTED_VERSION = 7,

@@ -109,7 +109,7 @@ internal sealed class Acquires(Broker broker)
         {
             if (reply.Op == Op.Busy) Retry(call, reply.Reason, session.Peer.Address, reply.Ms, now);
             else if (reply.Op == Op.Timeout) Fail(call, LockException.TimedOut(attempt.Key, Milliseconds(reply.Ms)));
-            else Fail(call, new LockException(Outcome.Invalid, WhyInvalid(call, reply)));
+            else Fail(call, new LockException(Outcome.Invalid, $"{Messages.Escape(call.Terms.Key)}: {reply.Reason}"));
         }
         return true;
     }
@@ -157,13 +157,6 @@ internal sealed class Acquires(Broker broker)
     }
 
     private static TimeSpan Milliseconds(double ms) => TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(ms)));
-
-    private static string WhyInvalid(Call call, in Reply reply)
-    {
-        if (call.IsMark && reply.CodeName == "invalid_lease")
-            return "marks need servers of 0.16.0: upgrade all servers";
-        return $"{Messages.Escape(call.Terms.Key)}: {reply.Reason}";
-    }
 
     /// <summary>Reports whether a request may be sent again after an E.</summary>
     private static bool IsWorthRepeating(Attempt attempt, string codeName) =>

@@ -56,8 +56,6 @@ internal sealed class Call(CallTerms terms, long number, double began, ICaller c
 
     public bool IsExtension => terms.Extends is not null;
 
-    public bool IsMark => terms.LeaseMs > Wire.MaxLeaseMs;
-
     public bool KeepsPlace => terms.WaitMs > 0 && !IsExtension;
 
     public Attempt? Attempt { get; set; }

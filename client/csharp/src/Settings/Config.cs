@@ -12,7 +12,6 @@ internal sealed class Config
 
     public Config(Variables variables)
     {
-        CheckTransport(variables[Variables.Transport]);
         UnknownVariables = variables.FindUnknown();
         HasDefaultAddress = Values.Clean(variables[Variables.Addrs]) == "";
         var list = HasDefaultAddress ? "127.0.0.1" : variables[Variables.Addrs];
@@ -37,14 +36,6 @@ internal sealed class Config
 
     /// <summary>Returns null for plaintext. Otherwise it reads the files again.</summary>
     public Func<TlsFiles?> ReadTls { get; }
-
-    private static void CheckTransport(string text)
-    {
-        var value = Values.Clean(text).ToLowerInvariant();
-        if (value is "" or "native" or "auto") return;
-        var shown = value == "pipe" ? "=pipe" : ""; // Any other value could be a misplaced secret.
-        throw new FormatException($"{Variables.Transport}{shown}: {Variables.NoPipe}");
-    }
 
     private static byte[] NameOf(string name)
     {

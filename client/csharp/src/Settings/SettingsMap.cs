@@ -33,7 +33,6 @@ internal static class SettingsMap
     {
         var upper = name.ToUpperInvariant();
         var word = Regex.Replace(upper, "^TICKETING|[^A-Z]", "");
-        if (word == "BINARY") return Variables.NoPipe;
         if (Regex.IsMatch(word, "^(ADDR(ESS)?|HOST|SERVER|ENDPOINT|URL)E?S?$")) word = "ADDRS";
         if (word is "SECRET" or "PASSWORD") word = "TOKEN";
         if (Array.Find(ClientWords, known => known.Replace("_", "") == word) is { } right)

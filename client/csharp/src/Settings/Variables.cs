@@ -11,13 +11,11 @@ internal sealed class Variables
     public const string Token = "TICKETING_TOKEN";
     public const string TokenFile = "TICKETING_TOKEN_FILE";
     public const string Name = "TICKETING_NAME";
-    public const string Transport = "TICKETING_TRANSPORT";
     public const string TlsCa = "TICKETING_TLS_CA";
     public const string TlsInsecure = "TICKETING_TLS_INSECURE";
     public const string TlsClientCert = "TICKETING_TLS_CLIENT_CERT";
     public const string TlsClientKey = "TICKETING_TLS_CLIENT_KEY";
 
-    public const string NoPipe = "remove this setting, because the client now always connects to the servers itself";
     public const string NoNamespaces = "Ticketing has no namespaces. Put a prefix in the key, such as " +
         "\"staging/\", or run a separate server or cluster.";
 

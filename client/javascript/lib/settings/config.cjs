@@ -10,7 +10,7 @@ const { readAuthorities, readChain, readKey } = require('./pem.cjs')
 const { escapeText } = require('./quoting.cjs')
 const { secretsOfFile, secretsOfVariable } = require('./secrets.cjs')
 const { DEFAULT_PORT, cleanValue, parseAddresses, parseBoolean, trim } = require('./values.cjs')
-const { ADVICE_TO_REMOVE, checkVariableNames, isAcceptedTransport, trimNames } = require('./variables.cjs')
+const { checkVariableNames, trimNames } = require('./variables.cjs')
 
 /** @typedef {import('../transport.cjs').Environment} Environment */
 /**
@@ -32,7 +32,6 @@ const MAX_NAME_BYTES = 64
 function readConfig(variables) {
   const environment = trimNames(variables)
   try {
-    checkTransport(environment)
     const given = cleanValue(environment.TICKETING_ADDRS)
     const list = given || `127.0.0.1:${DEFAULT_PORT}`
     return {
@@ -60,12 +59,6 @@ function naming(variable, read) {
   } catch (error) {
     throw new Error(`${variable}: ${messageOf(error)}`, { cause: error })
   }
-}
-
-/** @param {Environment} environment */
-function checkTransport({ TICKETING_TRANSPORT = '' }) {
-  if (isAcceptedTransport(TICKETING_TRANSPORT)) return
-  throw new Error(`TICKETING_TRANSPORT=${cleanValue(TICKETING_TRANSPORT)}: ${ADVICE_TO_REMOVE}`)
 }
 
 /** @param {Environment} environment */

@@ -23,9 +23,7 @@ export const forms = () => [
     (run): [string, Date, bigint, number, boolean] => [run.name, run.round, run.token, run.left, run.signal.aborted]),
   // @ts-expect-error The round is required.
   (locks: Locks) => locks.once('k', {}, () => {}),
-  { transport: 'native' } satisfies ClientOptions,
-  // @ts-expect-error There is no such transport.
-  { transport: 'pipe' } satisfies ClientOptions,
+  { tlsInsecure: true } satisfies ClientOptions,
   // @ts-expect-error The option is called tlsInsecure.
   new Locks({ insecure: true })
 ]

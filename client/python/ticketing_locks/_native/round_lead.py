@@ -6,7 +6,6 @@ import logging
 
 from .. import _errors
 from .._errors import Cancelled, Timeout
-from . import wire
 from .connection import NEVER
 from .lead import TAKEN_AWAY, Lead
 from .requests import Acquire, Extension
@@ -80,8 +79,6 @@ class RoundLead(Lead):
 def _why_not_marked(mark: Acquire) -> str | None:
     if not mark.error:
         return None
-    if mark.error_code == wire.INVALID_LEASE:
-        return "marks need servers of 0.16.0: upgrade all servers"
     if isinstance(mark.error, Timeout):
         return f"the lead was lost: {TAKEN_AWAY}"
     if isinstance(mark.error, Cancelled):

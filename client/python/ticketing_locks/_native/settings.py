@@ -30,9 +30,6 @@ class Settings:
         environ = {trim(name): environ.get(trim(name), text) for name, text in environ.items()}
         if misspelled := _names.misspelled_addrs(environ):
             raise ValueError(f"{misspelled} is set, and {_names.ADDRS} is not: rename it to {_names.ADDRS}")
-        transport = clean_value(environ.get("TICKETING_TRANSPORT", ""))
-        if transport.lower() not in ("", "auto", "native"):
-            raise ValueError(f"TICKETING_TRANSPORT={transport}: {_names.CONNECTS_ITSELF}")
         self.addresses = _parse(environ, _names.ADDRS, _addresses)
         self.has_default_address = not clean_value(environ.get(_names.ADDRS, ""))
         self._name = _parse(environ, "TICKETING_NAME", _name)

@@ -8,7 +8,7 @@ module Ticketing
     # +settings+ has variables by their full names, as in <tt>Locks.new("TICKETING_TOKEN" => secret)</tt>.
     # Keywords override +settings+, and both override the environment.
     # +logger+ is a Logger, and nil logs nothing. By default, warnings go to standard error through Kernel#warn.
-    def initialize(settings = {}, addrs: nil, token: nil, token_file: nil, name: nil, transport: nil,
+    def initialize(settings = {}, addrs: nil, token: nil, token_file: nil, name: nil,
                    tls_ca: nil, tls_client_cert: nil, tls_client_key: nil, tls_insecure: nil,
                    logger: Log::Default, **variables)
       unless settings.respond_to?(:transform_keys)
@@ -19,7 +19,7 @@ module Ticketing
       @settings = settings.transform_keys(&:to_s).merge(variables.transform_keys(&:to_s))
       @settings.each { |variable, value| Settings.check(variable, value) }
       keywords = {
-        addrs: addrs, token: token, token_file: token_file, name: name, transport: transport,
+        addrs: addrs, token: token, token_file: token_file, name: name,
         tls_ca: tls_ca, tls_client_cert: tls_client_cert, tls_client_key: tls_client_key, tls_insecure: tls_insecure
       }
       @settings = Settings.combine(@settings, keywords.compact)

@@ -3,7 +3,7 @@
 module Ticketing
   # Settings are environment variables. The client would ignore one with a wrong name.
   module Settings # :nodoc:
-    OTHER_NAMES = %w[TOKEN_FILE NAME TRANSPORT TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY].freeze
+    OTHER_NAMES = %w[TOKEN_FILE NAME TLS_CA TLS_INSECURE TLS_CLIENT_CERT TLS_CLIENT_KEY].freeze
     # For each name, the words that are meant to be it.
     NAMES = {
       "ADDRS" => /\A(ADDR(ESS)?|HOST|SERVER|ENDPOINT|URL)E?S?\z/,
@@ -15,13 +15,11 @@ module Ticketing
     NAMESPACE = /(?:name_?space|prefix)\z/i
     NO_NAMESPACES = 'Ticketing has no namespaces. Put a prefix in the key, such as "staging/", or run a separate ' \
                     "server or cluster."
-    NO_TRANSPORTS = "remove this setting, because the client now always connects to the servers itself"
 
     # Raises for a name that was meant to be one of ours. Other variables, such as PATH, pass.
     def self.check(name, value)
       return if ENV[name] == value
 
-      refuse_binary(name) unless value.nil?
       word = name.upcase.delete("^A-Z").delete_prefix("TICKETING")
       right, = NAMES.find { |_, pattern| pattern.match?(word) }
       return if right ? name == "TICKETING_#{right}" : name == name.upcase || name.end_with?("_proxy")
@@ -30,12 +28,6 @@ module Ticketing
       advice = right ? "TICKETING_#{right}" : "a variable such as TICKETING_ADDRS or TICKETING_TOKEN"
       advice += ", or the keyword #{right.downcase}:" if right
       raise ArgumentError, "unknown setting #{name.inspect}: use #{advice}"
-    end
-
-    def self.refuse_binary(name)
-      return unless %w[binary TICKETING_BINARY].include?(name)
-
-      raise ArgumentError, "unknown setting #{name.inspect}: #{NO_TRANSPORTS}"
     end
 
     def self.refuse_namespace(name)
@@ -65,7 +57,6 @@ module Ticketing
         case keyword
         when :addrs then ["a String or an Array of Strings", addresses(value)]
         when :token, :name then ["a String", String.try_convert(value)]
-        when :transport then ["a Symbol or a String", value.is_a?(Symbol) ? value.name : String.try_convert(value)]
         when :tls_insecure then ["true or false", { true => "yes", false => "no" }[value]]
         else ["a String or a Pathname", value.respond_to?(:to_path) ? value.to_path : String.try_convert(value)]
         end
@@ -97,7 +88,7 @@ module Ticketing
       word = text.dup.force_encoding(Encoding::UTF_8).scrub.delete(" \t\r\n\v\f\u00a0\u200b\ufeff").downcase
       word[/\A(["'])(.*)\1\z/, 2] || word
     end
-    private_class_method :refuse_binary, :text_of, :addresses, :refuse_empty, :filled?, :word_of
+    private_class_method :text_of, :addresses, :refuse_empty, :filled?, :word_of
   end
   private_constant :Settings
 end

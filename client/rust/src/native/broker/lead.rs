@@ -152,9 +152,6 @@ impl Lead {
     fn take_mark(&mut self, broker: &mut Broker, result: Result<Grant, Error>, now: Millis) {
         let event = match result {
             Ok(_) => Event::Ended(Outcome::Released),
-            Err(Error::Invalid(reason)) if reason.contains(": invalid_lease") => {
-                Event::Unmarked("marks need servers of 0.16.0: upgrade all servers".into())
-            }
             Err(Error::Timeout(_)) => Event::Unmarked(TAKEN_AWAY.into()),
             Err(error) => Event::Unmarked(error.to_string()),
         };

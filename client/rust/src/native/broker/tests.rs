@@ -38,7 +38,7 @@ impl Rig {
         let session = broker.connected("a:1", &welcome, false, 0.0).unwrap();
         let mut rig = Rig { broker, session };
         assert_eq!(rig.sent(0.0)[0].owner, FEATURES_OWNER);
-        rig.reply(b'P', 0, FEATURES_OWNER, longest_lease << 32 | 0b1001, 0.0);
+        rig.reply(b'P', 0, FEATURES_OWNER, longest_lease << 32, 0.0);
         rig
     }
 

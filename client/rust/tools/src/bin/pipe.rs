@@ -86,7 +86,7 @@ impl Driver {
             ("features", []) => say!("{id} features leave limit"),
             ("open", _) => {
                 let settings: Vec<_> = words.iter().filter_map(|word| word.split_once('=')).collect();
-                let in_memory = words.contains(&"TICKETING_TRANSPORT=memory");
+                let in_memory = words.contains(&"STAND_IN=yes");
                 let locks = if in_memory { self.stand_in.locks() } else { Locks::with_settings(&settings) };
                 self.clients.insert(client.into(), locks);
                 say!("{id} opened");

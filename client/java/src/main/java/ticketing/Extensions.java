@@ -100,8 +100,6 @@ final class Extensions {
             extension.pauses.refused(session, reply, extension.giveUpAt, random, now);
         } else if (reply.code() == Wire.INDETERMINATE) {
             extension.pauses.failed(session.address + " says: " + reply.reason(), now);
-        } else if (reply.code() == Wire.INVALID_LEASE && extension.terms.isMark()) {
-            fail(extension, Mark.OLDER_SERVERS, now);
         } else {
             fail(extension, "the server says: " + reply.reason(), now);
         }

@@ -5,8 +5,6 @@ import java.util.Objects;
 
 /** Turns the lead of a round into a mark. It takes the place of that {@link Lead} in the core, and never releases. */
 final class Mark extends Hold implements Extensions.Listener {
-    static final String OLDER_SERVERS = "marks need servers of 0.16.0: upgrade all servers";
-
     private static final Duration MAX_LEASE = Duration.ofDays(24);
     /** A mark is longer than its round by this much, which covers clocks that differ. */
     private static final Duration AFTER_ROUND = Duration.ofMinutes(5);

@@ -11,7 +11,6 @@ import java.util.function.Supplier;
 record Settings(List<String> addresses, boolean isDefault, byte[] name, Supplier<byte[]> secret, Supplier<Tls> tls) {
     /** Throws an IllegalArgumentException that names the wrong variable. */
     static Settings read(Environment environment) {
-        Variables.checkTransport(environment);
         Variables.checkMisspelled(environment);
         String list = environment.value(Variables.ADDRS);
         List<String> addresses = about(Variables.ADDRS, () -> Address.parseList(list.isEmpty() ? "127.0.0.1" : list));

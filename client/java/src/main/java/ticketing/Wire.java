@@ -24,7 +24,6 @@ final class Wire {
     static final long FEATURES_OWNER = -1;
 
     static final int INVALID_KEY = 2;
-    static final int INVALID_LEASE = 4;
     static final int INVALID_OWNER = 5;
     static final int AUTH_FAILED = 6;
     static final int UNSUPPORTED_VERSION = 7;

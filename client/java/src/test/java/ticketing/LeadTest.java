@@ -188,10 +188,10 @@ class LeadTest extends ScriptedCore {
 
     @Test
     void aDefaultLeaseFollowsTheLimitButIsAtLeastThreeSeconds() {
-        reply(a, 'P', Wire.FEATURES_OWNER, 2000L << 32 | AGE_FEATURE, 0);
+        reply(a, 'P', Wire.FEATURES_OWNER, 2000L << 32, 0);
         acquire("n", 0, true);
         reply(a, 'A', 1, 7, 0);
-        reply(a, 'P', Wire.FEATURES_OWNER, 9000L << 32 | AGE_FEATURE, 0);
+        reply(a, 'P', Wire.FEATURES_OWNER, 9000L << 32, 0);
         pass(1000);
         assertEquals(List.of("lead n by 1 wait 0 lease 3000 age 0", "extend n by 2 lease 9000 of 1"), sent(a));
     }

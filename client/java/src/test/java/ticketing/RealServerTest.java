@@ -48,13 +48,4 @@ class RealServerTest extends Behaviour {
         lock.close();
         assertThrows(LockException.Unconfirmed.class, lock::release);
     }
-
-    @Test
-    void theBuilderAcceptsEachTransport() throws Exception {
-        for (var transport : LocksBuilder.Transport.values()) {
-            try (var built = Locks.builder().addrs(server.address).transport(transport).build()) {
-                built.acquire(key, WAIT, LEASE).release();
-            }
-        }
-    }
 }

@@ -9,8 +9,6 @@ import java.util.function.LongSupplier;
 
 /** Plays servers against the core, on a clock of its own. Owners are 1, 2, 3 and so on. */
 abstract class ScriptedCore {
-    static final long AGE_FEATURE = 1;
-
     long now = Clock.SECOND;
     private long lastOwner;
     final List<String> log = new ArrayList<>();
@@ -28,7 +26,7 @@ abstract class ScriptedCore {
     }
 
     Session connect(String address) {
-        return connect(address, "one", AGE_FEATURE);
+        return connect(address, "one", 0);
     }
 
     Claim acquire(String key, long waitSeconds, boolean lead) {

@@ -15,7 +15,6 @@ module Ticketing
       ASK_EVERY = 0.1 # the shortest time from a request that has failed to the next
       MAX_STANDBY_WAIT = 600.0 # in one request, because the margin of a deadline grows with the wait
       TAKEN_AWAY = "its key was released by force, or the server has lost it"
-      OLDER_SERVERS = "marks need servers of 0.16.0: upgrade all servers"
       NOT_EXTENDED = Failure.new("busy", "not granted: the grant ended before it was extended, and was given back")
 
       # While an extension is outstanding, this is the Failure with which the deadline would end the lead. It is for a
@@ -200,7 +199,6 @@ module Ticketing
         case failure.outcome
         when "timeout" then TAKEN_AWAY
         when "unknown" then "the server did not answer"
-        when "invalid" then failure.detail.b.include?("invalid_lease") ? OLDER_SERVERS : failure.detail
         else failure.detail
         end
       end

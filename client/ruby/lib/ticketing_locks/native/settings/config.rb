@@ -17,7 +17,6 @@ module Ticketing
                               "TICKETING_ADDRS"
         end
 
-        check_transport(Values.clean(variables.fetch("TICKETING_TRANSPORT", "")))
         @addresses = parse(variables, "TICKETING_ADDRS") { |text| parse_addresses(Values.clean(text)) }
         @default_address = Values.clean(variables.fetch("TICKETING_ADDRS", "")).empty?
         @name = parse(variables, "TICKETING_NAME") { |text| parse_name(Values.utf8(Values.trim(text))) }
@@ -57,13 +56,6 @@ module Ticketing
 
       def parse(variables, name)
         SettingError.about(name) { yield variables.fetch(name, "") }
-      end
-
-      # The accepted values have no effect.
-      def check_transport(text)
-        return if ["", "auto", "native"].include?(text.downcase)
-
-        raise SettingError, "TICKETING_TRANSPORT=#{Ticketing.escape(text[0, 40])}: #{Settings::NO_TRANSPORTS}"
       end
 
       def parse_addresses(text)
