@@ -39,6 +39,9 @@ func TestAJobStaysDoneBesideALeakOfMarks(t *testing.T) {
 		})
 	}
 	c.Leader().Process.AwaitLog("the group of this key has filled its share of marks")
+	if v, _ := c.View(c.Leader()); !slices.Contains(v.Refusing, "marks") {
+		t.Errorf("these limits refuse: %q", v.Refusing)
+	}
 
 	for _, want := range []bool{true, false} {
 		if ran, err := billing.Once(t.Context(), "billing/invoices", daily, job); ran != want || err != nil {
@@ -51,7 +54,7 @@ func TestAJobStaysDoneBesideALeakOfMarks(t *testing.T) {
 	if len(page.Keys) != 1 || !page.Keys[0].IsMark {
 		t.Errorf("the round is not done: %+v", page.Keys)
 	}
-	if v, _ := c.View(c.Leader()); v.Marks > 1801 || !slices.Contains(v.Refusing, "marks") {
-		t.Errorf("there are %d marks, want at most 1,801; these limits refuse: %q", v.Marks, v.Refusing)
+	if v, _ := c.View(c.Leader()); v.Marks > 1801 {
+		t.Errorf("there are %d marks, want at most 1,801", v.Marks)
 	}
 }

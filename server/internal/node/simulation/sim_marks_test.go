@@ -144,7 +144,7 @@ func TestScheduleALeakOfMarksFailsAlone(t *testing.T) {
 		first := s.leading()
 		leak := s.client(first)
 		for i := range 120 {
-			s.leadsRound(leak, fmt.Sprint("leak/", i, simRound), 3000)
+			s.leadsRound(leak, fmt.Sprint("leak/", i, simRound), 50_000)
 		}
 		var requests []byte
 		for _, h := range leak.holds {
