@@ -238,7 +238,7 @@ func (p *play) perform(c *drivenClient, words []string) {
 	p.owners[request[1]] = c
 	p.isClosed = p.isClosed || request[0] == "close"
 	c.write(request[0], request[1], request[2:]...)
-	if len(p.owners) == 1 { // The first request of a cold client starts its threads.
+	if len(p.owners) == 1 && request[0] != "exit" { // The first request of a cold client starts its threads.
 		p.demand(c, []string{"features", "o"}, "features")
 	}
 	p.endSetUp()
