@@ -36,7 +36,7 @@ func TestBootstrapSaysHowTheRunningClusterDiffers(t *testing.T) {
 	b.Verdict.Member.Roster.Seats = make([]raft.RosterSeat, 3)
 	bootstrapped(b)
 	for _, want := range []string{
-		"is 60s, not 120s", "`ticketing cluster bootstrap --start-over --max-lease 120s`", "has 3 seats, not 5",
+		"is 60s, not 120s", "`ticketing cluster max-lease --to 120s`", "has 3 seats, not 5",
 	} {
 		if !strings.Contains(said, want) {
 			t.Errorf("want %q in %q", want, said)
@@ -49,7 +49,7 @@ func TestBootstrapAdvisesNoStartOverWhereALimitCanRise(t *testing.T) {
 		60_000:  "Give this command --max-lease 120s",
 		200_000: "`ticketing cluster max-lease --to 200s`",
 	} {
-		said := otherLimitWarning(120_000, given, true)
+		said := otherLimitWarning(120_000, given)
 		if !strings.Contains(said, want) || strings.Contains(said, "--start-over") || strings.Contains(said, "%") {
 			t.Errorf("want %q in %q", want, said)
 		}
