@@ -1,16 +1,14 @@
 """once() in Celery tasks that are retried or redelivered."""
 
-import contextlib
 import contextvars
 import multiprocessing
-import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import ticketing_locks as tl
-from ticketing_locks import _celery_retries
+from ticketing_locks import _celery_retries, _once
 
 from .test_celery_setups import HAS_FRAMEWORKS, CeleryCase
 
@@ -18,16 +16,56 @@ if HAS_FRAMEWORKS:
     import celery.signals
     from asgiref.sync import async_to_sync
     from celery.app.trace import build_tracer
+    from celery.exceptions import SoftTimeLimitExceeded
 
     from ticketing_locks.celery import LockedTask
 
 YEAR = 366 * 24 * 3600
 
 
+class PauseTest(CeleryCase):
+    def test_retry_that_the_job_sends_waits_for_the_pause_of_its_first_attempt(self):
+        def job(task, run):
+            runs.append(run)
+            if not task.request.retries:
+                raise task.retry()
+
+        def deliver_at_once(*_, **sent):
+            self.assertIs(pool.submit(self.deliver, task).result()[0], False)  # the message of another beat
+            retries.append(pool.submit(self.deliver, task, sent))
+
+        runs, retries = [], []
+        task = self.task(self.locks.once(self.key, round=YEAR, window=10, no_overlap=True)(job))
+        with ThreadPoolExecutor() as pool, mock.patch.object(type(task), "apply_async", deliver_at_once):
+            self.assertEqual(build_tracer(task.name, task, app=self.app)("id", (), {}, {"id": "id"}).info.state, "RETRY")
+        self.assertEqual((retries[0].result(), len(runs)), ((True, None), 2))
+
+    def test_soft_time_limit_gets_no_pause(self):
+        def job(task):
+            raise SoftTimeLimitExceeded
+
+        task = self.task(self.locks.once(self.key, round=YEAR, window=250)(job))
+        began = time.monotonic()
+        self.assertEqual([self.deliver(task)[0] for _ in range(2)], ["FAILURE", "FAILURE"])
+        self.assertLess(time.monotonic() - began, 20)
+
+
 class OnceTest(CeleryCase):
+    """Calls make no pause here, and their patience is short."""
+
     def setUp(self):
         super().setUp()
         self.runs = []
+        self.enterContext(mock.patch.object(_once, "DEFAULT_WINDOW", 1))
+        self.enterContext(mock.patch.object(_once.OnceCall, "_pause_left", return_value=0))
+
+    def round_key(self):
+        schedule = _once.Schedule(self.key, YEAR, None, False, False, None)
+        return schedule.round_key(schedule.round_start(time.time_ns() // 10**6))
+
+    def hold_round(self):
+        """Takes the round as a worker does that runs the job, or that was killed in it."""
+        return self.locks.lead(self.round_key()).acquire()
 
     def fail_twice(self, run):
         self.runs.append(run)
@@ -64,13 +102,39 @@ class OnceTest(CeleryCase):
         for task in self.report_tasks():
             self.runs.clear()
             state, sent = self.deliver(task)
-            self.assertEqual((state, self.deliver(task)), ("RETRY", (False, None)))  # The other message is skipped.
+            self.assertEqual(state, "RETRY")
             with mock.patch("time.time_ns", return_value=4 * 10**18):
                 state, sent = self.deliver(task, sent)
             self.assertEqual((state, self.deliver(task, sent)), ("RETRY", (True, None)))
             self.assertEqual(len({run.round for run in self.runs}), 1)
             self.assertEqual(sorted({run.token for run in self.runs}), [run.token for run in self.runs])
-            self.assertEqual(self.deliver(task, sent)[0], "FAILURE")  # The broker has repeated the message.
+            self.assertEqual(self.deliver(task, sent)[0], False)  # The broker has repeated the message.
+
+    def test_retry_skips_only_a_mark(self):
+        task = next(self.report_tasks())
+        _, sent = self.deliver(task)
+        holder = self.hold_round()
+        self.assertEqual([self.deliver(task)[0], self.deliver(task, sent)[0]], [False, "FAILURE"])
+        holder.release()
+        self.assertTrue(self.locks.once(self.key, id, round=YEAR))
+        with self.assertLogs("ticketing_locks", "WARNING") as logs:
+            self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), (False, 1))
+        [warning] = logs.output
+        self.assertIn(f"skips {self.round_key()}, because that round is done", warning)
+
+    def test_mark_of_a_task_lasts_an_hour_longer(self):
+        def once(name):
+            runs = []
+            self.locks.once(name, runs.append, round=60)
+            with self.assertRaises(tl.Timeout) as refusal:
+                self.locks.lock(f"{name}@{runs[0].round:%Y-%m-%dT%H:%M:%SZ}", wait=0).acquire()
+            return round(refusal.exception.left / 60)
+
+        def work(task):
+            with ThreadPoolExecutor() as pool:
+                return [once("task"), pool.submit(once, "pool").result()]
+
+        self.assertEqual((once("plain"), self.deliver(self.task(work))[0]), (6, [66, 66]))
 
     def test_eager_retry_runs(self):
         for number, options in enumerate([{}, {"release_on_failure": True}, {"no_overlap": True}]):
@@ -105,22 +169,13 @@ class OnceTest(CeleryCase):
         other = self.task(bystander, name="other", autoretry_for=(OSError,))
         self.assertEqual((publish(other, id="other"), sent["other"]), ("RETRY", {}))
         beside_another = self.task(lambda task: publish(report, retries=1, headers=sent["id"]), name="third")
+        holder = self.hold_round()
         self.assertEqual(publish(beside_another, id="third"), "FAILURE")
-        first_retry = sent["id"]
-        self.assertEqual(publish(report, retries=1, headers=first_retry), "RETRY")
-        self.assertEqual(publish(report, retries=2, headers=first_retry), "FAILURE")  # the retry of a redelivered copy
-        self.assertEqual((publish(report, retries=2, headers=sent["id"]), publish(report)), (True, False))
-        self.assertEqual(len(self.runs), 3)
-
-    def test_failure_in_a_pool_that_no_retry_takes_along_is_logged(self):
-        def work(task):
-            with contextlib.suppress(OSError):
-                return self.once_in_a_pool()
-
-        with mock.patch.dict(sys.modules, {"celery.worker.worker": mock.Mock()}):
-            with self.assertLogs("ticketing_locks", "WARNING") as logs:
-                self.task(work).apply().get()
-        self.assertIn("release_on_failure=True", logs.output[0])
+        holder.release()
+        with mock.patch("time.time_ns", return_value=4 * 10**18):
+            self.assertEqual(publish(report, retries=1, headers=sent["id"]), "RETRY")
+            self.assertIs(publish(report, retries=2, headers=sent["id"]), True)
+        self.assertEqual((publish(report), len(self.runs)), (False, 3))
 
     def test_pool_does_not_resume_a_job_that_a_retry_runs_for_the_first_time(self):
         def job(run):
@@ -179,18 +234,31 @@ class OnceTest(CeleryCase):
             finish.set()
             self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), (False, 1))
 
-    def test_job_that_fails_after_the_retry_was_sent_is_logged(self):
-        def work(task):
-            retry = task.retry(throw=False)
-            with ThreadPoolExecutor() as pool:
-                pool.submit(contextvars.copy_context().run, self.locks.once, self.key, self.fail_twice, round=YEAR)
-            raise retry
+    def test_retry_runs_a_job_that_fails_after_the_retry_was_sent(self):
+        begun, may_fail = threading.Event(), threading.Event()
 
-        task = self.task(work)
-        with mock.patch.dict(sys.modules, {"celery.worker.worker": mock.Mock()}):
-            with self.assertLogs("ticketing_locks", "WARNING") as logs:
-                build_tracer(task.name, task, app=self.app)("id", (), {}, {"id": "id"})
-        self.assertRegex(logs.output[0], f"the job {self.key}@.*wait for all jobs")
+        def job(run):
+            begun.set()
+            may_fail.wait(60)
+            self.fail_twice(run)
+
+        def work(task):
+            call = pool.submit(contextvars.copy_context().run, self.locks.once, self.key, job, round=YEAR)
+            calls.append(call)
+            if task.request.retries:
+                return call.result()
+            begun.wait(60)
+            raise TimeoutError
+
+        calls = []
+        self.runs.append(None)
+        with ThreadPoolExecutor() as pool:
+            task = self.task(work, autoretry_for=(TimeoutError, tl.Busy))
+            _, sent = self.deliver(task)
+            state, sent = self.deliver(task, sent)  # The job still runs.
+            may_fail.set()
+            self.assertIsInstance(calls[0].exception(), OSError)
+            self.assertEqual((state, self.deliver(task, sent)[0]), ("RETRY", True))
 
     def test_retry_resumes_all_jobs_that_have_failed_at_the_same_time(self):
         def read_slowly(*args):
@@ -223,7 +291,7 @@ class OnceTest(CeleryCase):
 
         def work(task):
             attempt = _celery_retries.current_attempt(None)
-            child = multiprocessing.get_context("fork").Process(target=attempt.note_begun, args=[self.key])
+            child = multiprocessing.get_context("fork").Process(target=attempt.set_unfinished, args=[self.key, True])
             with ThreadPoolExecutor() as pool:
                 pool.submit(change_slowly)
                 is_changing.wait()
@@ -249,28 +317,14 @@ class OnceTest(CeleryCase):
             )
             self.assertEqual((task.apply().get(), len(self.runs)), (True, 2))
 
-    def test_round_that_is_given_back_stays_in_no_header(self):
-        state, sent = self.deliver(next(self.report_tasks(release_on_failure=True)))
-        self.assertEqual(state, "RETRY")
-        self.assertNotIn(self.key, str(sent["headers"]))
-
-    def test_retry_passes_its_round_on_only_when_its_call_in_another_thread_has_failed(self):
-        def work(task):
-            with ThreadPoolExecutor() as pool:
-                in_context = contextvars.copy_context().run
-                return pool.submit(in_context, self.locks.once, self.key, self.fail_twice, round=YEAR).result()
-
-        def fail_contest(_):
-            during_contest.extend(_celery_retries.current_attempt(None)._unfinished())
-            raise OSError
-
-        during_contest = []
-        task = self.task(work, autoretry_for=(OSError,))
+    def test_retry_that_fails_before_its_job_passes_the_round_on(self):
+        task = next(self.report_tasks(release_on_failure=True))
         _, sent = self.deliver(task)
-        with mock.patch("ticketing_locks._contest.Contest.enter", fail_contest):
+        with mock.patch("ticketing_locks._contest.Contest.enter", side_effect=OSError):
             _, sent = self.deliver(task, sent)
-        self.assertEqual(during_contest, [])
-        self.assertEqual((self.deliver(task, sent)[0], len(self.runs)), ("RETRY", 2))
+        with mock.patch("time.time_ns", return_value=4 * 10**18):
+            self.deliver(task, sent)
+        self.assertEqual([run.round for run in self.runs], [self.runs[0].round] * 2)
 
     def test_context_that_outlasts_its_task_belongs_to_no_task(self):
         contexts = []
@@ -300,8 +354,12 @@ class OnceTest(CeleryCase):
 
     def test_message_of_a_killed_worker_is_not_skipped(self):
         task = self.task(self.locks.once(self.key, round=YEAR)(lambda task: None), acks_late=True)
-        self.assertEqual([self.deliver(task)[0], self.deliver(task)[0]], [True, False])
+        holder = self.hold_round()
+        self.assertIs(self.deliver(task)[0], False)
         self.assertEqual(self.deliver(task, delivery_info={"redelivered": True})[0], "FAILURE")
+        holder.release()
+        results = [self.deliver(task, delivery_info={"redelivered": True})[0] for _ in range(2)]
+        self.assertEqual(results, [True, False])  # Only a mark proves that the job is done.
 
     def test_retry_of_a_killed_workers_message_is_not_skipped(self):
         def work(task):
@@ -312,7 +370,7 @@ class OnceTest(CeleryCase):
                 raise OSError
             return work(task)
 
-        self.locks.once(self.key, self.runs.append, round=YEAR)
+        self.hold_round()
         for function in work, fails_before_the_job:
             task = self.task(function, acks_late=True, autoretry_for=(tl.Busy, OSError), max_retries=2)
             first, sent = self.deliver(task, delivery_info={"redelivered": True})
@@ -322,7 +380,7 @@ class OnceTest(CeleryCase):
     def test_killed_workers_message_is_not_skipped_after_it_has_waited_for_its_lead(self):
         job = self.locks.once(self.key, round=YEAR)(lambda task: None)
         task = self.task(job, base=LockedTask, lock_key=self.key + "-task", acks_late=True)
-        self.assertIs(self.deliver(task)[0], True)
+        self.hold_round()
         with self.locks.lead(self.key + "-task"):
             state, sent = self.deliver(task, delivery_info={"redelivered": True})
         self.assertEqual((state, self.deliver(task, sent)[0]), ("RETRY", "FAILURE"))
@@ -343,10 +401,10 @@ class OnceTest(CeleryCase):
                 raise OSError
             return self.locks.once(self.key, self.runs.append, round=YEAR)
 
-        self.locks.once(self.key, self.runs.append, round=YEAR)
+        self.hold_round()
         task = self.task(work, acks_late=True, autoretry_for=(OSError,))
         state, sent = self.deliver(task, delivery_info={"redelivered": True})
-        self.assertEqual((state, self.deliver(task, sent)[0], len(self.runs)), ("RETRY", "FAILURE", 2))
+        self.assertEqual((state, self.deliver(task, sent)[0], len(self.runs)), ("RETRY", "FAILURE", 1))
 
     def test_redelivered_retry_skips_a_job_that_an_earlier_attempt_has_run(self):
         def work(task):
@@ -367,7 +425,7 @@ class OnceTest(CeleryCase):
         task = self.task(work, acks_late=True, autoretry_for=(OSError,))
         _, sent = self.deliver(task, delivery_info={"redelivered": True})
         with mock.patch("time.time_ns", return_value=time.time_ns() + YEAR * 10**9):
-            self.locks.once(self.key, self.runs.append, round=YEAR)
+            self.hold_round()
             self.assertIs(self.deliver(task, sent)[0], False)
             self.assertEqual(self.deliver(task, sent, delivery_info={"redelivered": True})[0], "FAILURE")
 
@@ -383,51 +441,31 @@ class OnceTest(CeleryCase):
         with mock.patch("time.time_ns", return_value=time.time_ns() + 2 * YEAR * 10**9):
             self.assertIs(self.deliver(task, sent)[0], True)
 
-    def test_copy_of_a_retry_does_not_run_the_job_again_in_its_own_retry(self):
+    def test_copy_of_a_retry_does_not_repeat_a_success(self):
         job = self.locks.once(self.key, round=YEAR)(lambda task, run: self.fail_twice(run))
-        task = self.task(job, acks_late=True, autoretry_for=(OSError, tl.Busy), max_retries=5)
+        task = self.task(job, acks_late=True, autoretry_for=(OSError,))
         _, first_retry = self.deliver(task)
         _, second_retry = self.deliver(task, first_retry)
-        _, retry_of_copy = self.deliver(task, first_retry, delivery_info={"redelivered": True})
-        self.assertEqual((self.deliver(task, retry_of_copy)[0], len(self.runs)), ("RETRY", 2))
-        self.assertIs(self.deliver(task, second_retry)[0], True)
-
-    def test_copy_of_a_retry_does_not_repeat_a_job_that_has_overlapped_another(self):
-        @self.locks.once(self.key, round=YEAR)
-        async def job(run):
-            await self.locks.once_async(self.key + "-inner", lambda run: None, round=YEAR)
-            self.fail_twice(run)
-
-        task = self.task(lambda task: async_to_sync(job)(), acks_late=True, autoretry_for=(OSError, tl.Busy))
-        _, first_retry = self.deliver(task)
-        self.assertEqual(len(first_retry["headers"]["ticketing_begun_rounds"]), 1)  # The inner job has finished.
-        self.deliver(task, first_retry)
-        _, retry_of_copy = self.deliver(task, first_retry, delivery_info={"redelivered": True})
-        self.assertEqual((self.deliver(task, retry_of_copy)[0], len(self.runs)), ("RETRY", 2))
+        self.assertIs(self.deliver(task, first_retry, delivery_info={"redelivered": True})[0], True)
+        self.assertEqual((self.deliver(task, second_retry)[0], len(self.runs)), (False, 3))
 
     def test_task_that_inherits_the_headers_of_a_redelivered_one_skips_a_taken_round(self):
-        self.locks.once(self.key, self.runs.append, round=YEAR)
+        self.hold_round()
         parent = self.task(lambda task: task.request.headers, acks_late=True)
         headers, _ = self.deliver(parent, delivery_info={"redelivered": True})
         child = self.task(lambda task: self.locks.once(self.key, self.runs.append, round=YEAR), acks_late=True)
         self.assertIs(self.deliver(child, id="child", headers=headers)[0], False)
 
-    def test_eager_subtask_of_a_redelivered_task_skips_only_a_job_that_it_has_run(self):
+    def test_eager_subtask_of_a_redelivered_task_skips_only_a_mark(self):
         subtask = self.task(lambda task: self.locks.once(self.key, self.runs.append, round=YEAR), name="subtask")
         task = self.task(lambda task: [subtask.apply().result for _ in range(2)], acks_late=True)
-        self.assertEqual(self.deliver(task, delivery_info={"redelivered": True})[0], [True, False])
+        holder = self.hold_round()
         self.assertIsInstance(self.deliver(task, delivery_info={"redelivered": True})[0][0], tl.Busy)
-
-    def test_header_of_finished_rounds_has_a_limit(self):
-        def work(task):
-            for number in range(60):
-                self.locks.once(f"{self.key}-{number}", self.runs.append, round=YEAR)
-            return task.request.headers["ticketing_finished_rounds"]
-
-        self.assertEqual(len(self.deliver(self.task(work, acks_late=True))[0]), 50)
+        holder.release()
+        self.assertEqual(self.deliver(task, delivery_info={"redelivered": True})[0], [True, False])
 
     def test_pool_that_skips_the_job_of_a_killed_worker_warns(self):
-        self.locks.once(self.key, self.runs.append, round=YEAR)
+        self.hold_round()
         task = self.task(lambda task: self.once_in_a_pool(), acks_late=True)
         with self.assertLogs("ticketing_locks", "WARNING") as logs:
             self.deliver(task, delivery_info={"redelivered": True})

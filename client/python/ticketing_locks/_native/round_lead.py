@@ -17,10 +17,12 @@ class RoundLead(Lead):
     """A mark takes the place of the release: it sets `releasing`, and then `finished`. A close does not stop it."""
 
     _is_kept_at_close = False
+    _is_kept_at_exit = False
     _mark: Extension | None = None  # the request that is under way
 
-    def keep_at_close(self, now: float) -> None:
+    def keep_at_close(self, also_at_exit: bool, now: float) -> None:
         self._is_kept_at_close = True
+        self._is_kept_at_exit = also_at_exit
 
     def mark(self, seconds: float, now: float) -> None:
         if self._mark or self.finished:
@@ -47,7 +49,7 @@ class RoundLead(Lead):
         super().close(now)
 
     def prepare_exit(self, now: float) -> None:
-        if self._is_kept_at_close:
+        if self._is_kept_at_exit:
             self.leave_to_lease(now)
         super().prepare_exit(now)
 
