@@ -22,6 +22,9 @@ const timers = require('./timers.cjs')
 const DEFAULT_WINDOW_SECONDS = 50
 const RETRY_PAUSE_MS = 25
 
+const STILL_TAKEN = 'the key is still taken, probably by an earlier call on this machine that has crashed or exited: ' +
+  'try again when its lease has ended'
+
 const ignore = () => {}
 
 /**
@@ -46,12 +49,14 @@ class OnceCall {
   #job
   #client
   #round
+  #began = clock.now()
   /** In seconds. The default becomes shorter if the cluster grants no lease that long. */
   #window
   /** @type {Lock | undefined} The lead of the round's key, once it is granted. */
   #roundLead
-  /** The round is to be marked as done, and not given back. */
-  #isDone = false
+  #hasStarted = false
+  /** The job has returned, and the lead of its name, if it has one, has lasted until then. */
+  #hasSucceeded = false
 
   /**
    * @param {string} name
@@ -76,26 +81,43 @@ class OnceCall {
   async takeSteps() {
     const roundLead = await this.#leadRound()
     if (!roundLead) return false
-    if (this.#options.noOverlap) return this.#runAlone(roundLead)
-    await this.#runJob(roundLead, undefined)
-    return true
+    if (this.#options.noOverlap) await this.#runAlone(roundLead)
+    else await this.#runJob(roundLead, undefined)
+    this.#hasSucceeded = this.#hasStarted
+    return this.#hasSucceeded
   }
 
   /** Marks the round as done, or gives it back. If that fails, the lead of the round ends with its lease. */
   async endRound() {
     if (!this.#roundLead) return
-    if (!this.#isDone) return this.#roundLead.release().catch(ignore)
+    if (this.#hasSucceeded) return this.#markRound(this.#roundLead)
+    if (this.#hasStarted && !this.#options.releaseOnFailure) await this.#pauseAfterFailure(this.#roundLead)
+    await this.#roundLead.release().catch(ignore)
+  }
+
+  /** @param {Lock} roundLead */
+  async #markRound(roundLead) {
     try {
-      await Lock.mark(this.#roundLead, this.#round.markSeconds)
+      await Lock.mark(roundLead, this.#round.markSeconds)
     } catch (error) {
       const warning = 'the round was not marked as done, so a late call may run the job again'
       this.#client.warn(`${this.#name}: ${warning}: ${messageOf(error)}`)
     }
   }
 
+  /**
+   * Keeps the round until the instances that are on time have asked, so that they skip a job that fails at once.
+   * Closing the client aborts the signal of the lead too.
+   * @param {Lock} roundLead
+   */
+  #pauseAfterFailure(roundLead) {
+    const endAt = this.#began + Math.min(this.#window / 10, this.#options.round / 2) * 1000
+    const { signal } = this.#options
+    return pause(endAt - clock.now(), signal ? [roundLead.signal, signal] : [roundLead.signal])
+  }
+
   /** Leads the round's key. Returns undefined if another client holds it. */
   async #leadRound() {
-    const began = clock.now()
     const isDefaultLease = this.#options.window === undefined
     const lease = Math.max(this.#window, MIN_LEAD_LEASE_SECONDS)
     const request = makeRequest(this.#round.key, { wait: 0, lease }, true)
@@ -103,25 +125,20 @@ class OnceCall {
     if (!roundLead) return undefined
     this.#roundLead = roundLead
     if (isDefaultLease) this.#window = roundLead.left
-    if (clock.now() - began <= this.#patienceMs) return roundLead
+    if (clock.now() - this.#began <= this.#patienceMs) return roundLead
     this.#client.throwIfClosed()
     // The window of another instance may have ended unnoticed in the meantime.
     throw new Busy(this.#describeFailure('the round was not granted within a quarter of the window'))
   }
 
   /**
-   * Runs the job as the leader of its name. If an earlier run still leads, all instances are to skip this round.
+   * Runs the job as the leader of its name. If an earlier run still leads, the job is skipped.
    * @param {Lock} roundLead
    */
   async #runAlone(roundLead) {
     const lead = await this.#retry(makeRequest(this.#name, { wait: 0 }, true))
-    if (lead) {
-      await Lock.run(lead, () => this.#runJob(roundLead, lead))
-      return true
-    }
-    this.#isDone = true
-    this.#client.warn(`the job ${this.#name} was skipped, because an earlier run has not finished`)
-    return false
+    if (lead) await Lock.run(lead, () => this.#runJob(roundLead, lead))
+    else this.#client.warn(`the job ${this.#name} was skipped, because an earlier run has not finished`)
   }
 
   /**
@@ -135,11 +152,10 @@ class OnceCall {
       throw new Busy(this.#describeFailure('the lead of its round was lost before it could start'))
     }
     if (lead?.left === 0) throw new Busy(this.#describeFailure('the lead of its name was lost before it could start'))
-    Lock.keep(roundLead)
+    Lock.keep(roundLead, { atExit: !this.#options.releaseOnFailure })
     const job = this.#job
-    this.#isDone = !this.#options.releaseOnFailure
+    this.#hasStarted = true
     checkResult(await job(makeRun(this.#name, this.#round, roundLead, lead)))
-    this.#isDone = true
   }
 
   /**
@@ -162,7 +178,7 @@ class OnceCall {
         if (!isTemporary(error)) throw error
         if (!lostAnswer && error instanceof Timeout && error.left > 0) return undefined
         if (error instanceof Unknown) lostAnswer = error
-        await pause()
+        await pause(RETRY_PAUSE_MS, [])
         if (clock.now() >= giveUpAt) throw this.#errorOfStep(lostAnswer ?? error)
       }
     }
@@ -173,7 +189,7 @@ class OnceCall {
    * @param {Timeout | Busy | Unknown} cause
    */
   #errorOfStep(cause) {
-    const reason = cause instanceof Timeout ? 'its key is held, but perhaps not by another instance' : cause.message
+    const reason = cause instanceof Timeout ? STILL_TAKEN : cause.message
     const message = this.#describeFailure(reason)
     if (cause instanceof Unknown) return Object.assign(new Unknown(message, { cause }), { left: cause.left })
     return new Busy(message, { cause })
@@ -212,10 +228,22 @@ function isTemporary(error) {
   return error instanceof Timeout || error instanceof Unknown
 }
 
-async function pause() {
+/**
+ * Waits until the time has passed or one of the signals is aborted, and keeps the program running meanwhile.
+ * @param {number} delayMs
+ * @param {AbortSignal[]} signals
+ */
+async function pause(delayMs, signals) {
+  if (delayMs <= 0 || signals.some(signal => signal.aborted)) return
+  let end = ignore
+  const ended = new Promise(resolve => { end = () => resolve(undefined) })
+  const timer = timers.after(delayMs, end)
+  for (const signal of signals) signal.addEventListener('abort', end)
   timers.keepAlive(1)
-  await new Promise(resolve => timers.after(RETRY_PAUSE_MS, () => resolve(undefined)))
+  await ended
   timers.keepAlive(-1)
+  for (const signal of signals) signal.removeEventListener('abort', end)
+  timer.cancel()
 }
 
 module.exports = { runOnce }
