@@ -6,6 +6,7 @@ require "ticketing_locks/testing"
 
 Cancelled = Class.new(StandardError)
 JobError = Class.new(StandardError)
+JobBug = Class.new(ScriptError)
 
 # Writes the answers.
 module Answers
@@ -24,7 +25,9 @@ module Answers
     when Ticketing::Invalid then "invalid #{error.message}"
     when Ticketing::Misconfigured then "busy misconfigured #{error.message}"
     when Ticketing::Busy then "busy temporary #{error.message}"
-    else { Cancelled => "cancelled", JobError => "failed" }.fetch(error.class) { "crashed #{error.inspect}" }
+    when Cancelled, Interrupt then "cancelled"
+    when JobError, JobBug then "failed"
+    else "crashed #{error.inspect}"
     end
   end
 end
@@ -64,10 +67,18 @@ class Request
 
   def finish = conclude(:finish)
   def fail = conclude(:fail)
+  def panic = conclude(:panic)
+  def exit = conclude(:exit)
   def time = @lock ? "time #{@lock.left}" : "not-held"
 
   def cancel
     @thread.raise(Cancelled) unless @held
+  end
+
+  def interrupt
+    @held = nil
+    @thread.raise(Interrupt)
+    nil
   end
 
   def release
@@ -107,7 +118,11 @@ class Request
     @lock = @held = run
     Answers.say(@id, "running", run.token, run.round.to_i, run.name)
     run.on_end { Answers.say(@id, "ended") if @held }
-    raise JobError if @verdicts.pop == :fail
+    case @verdicts.pop
+    when :fail then raise JobError
+    when :panic then raise JobBug
+    when :exit then Kernel.exit
+    end
   end
 
   def conclude(verdict)
@@ -150,7 +165,7 @@ class Driver
   def answer(verb, id, *arguments)
     text = perform(verb, id, id.rpartition("/").first, arguments)
     Answers.say(id, text) if text
-  rescue StandardError => e
+  rescue StandardError, JobBug, Interrupt => e
     Answers.say(id, Answers.describe(e))
   end
 
@@ -168,7 +183,7 @@ class Driver
   def perform_on_request(verb, id)
     case verb
     when "release", "leave" then @requests.key?(id) ? @requests[id].public_send(verb) : "not-held"
-    when "cancel", "finish", "fail", "time" then @requests[id]&.public_send(verb)
+    when "cancel", "finish", "fail", "panic", "interrupt", "exit", "time" then @requests[id]&.public_send(verb)
     else "invalid unknown verb"
     end
   end

@@ -38,7 +38,8 @@ module Ticketing
       raise Unknown.new("#{@consequence}: #{@unknown.message}", @unknown.left), cause: @unknown if @unknown
       raise Busy, "#{@consequence}: #{refusal.message}" if refusal.is_a?(Busy)
 
-      raise Busy, "#{@consequence}: the key was not free, and no refusal proved another holder"
+      raise Busy, "#{@consequence}: the key is still taken, probably by an earlier call on this machine that has " \
+                  "crashed or exited: try again when its lease has ended"
     end
   end
   private_constant :Contest

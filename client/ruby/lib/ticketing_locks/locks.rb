@@ -59,17 +59,23 @@ module Ticketing
     # which is whole seconds from 1 s to 366 days. It returns whether the job ran here. If it raises Busy or Unknown,
     # perhaps no instance has run the job. +name+ has at most 107 bytes.
     #
-    # When the job has ended, the servers mark the round as done, so later calls skip it even after this process has
-    # exited. If that fails within 5 s, the logger gets a warning. An +exit+ or a signal in the job counts as a crash,
-    # and makes no mark.
+    # Only a job that returns is done, also by +next+, +break+, +return+ or +throw+. The servers then mark the round, so
+    # later calls skip it even after this process has exited. If that fails within 5 s, the logger gets a warning.
     #
+    # After an exception the round is released, so the next call runs the job again. The call first waits until a tenth
+    # of the window has passed since its start, or half the round if that is less, so that instances that are on time
+    # skip a job that fails at once. There is no pause after a signal, a kill of the thread or fiber, Async::Stop, or a
+    # <tt>Timeout.timeout</tt> around the call. A timeout that raises an ordinary exception in the job, as under a fiber
+    # scheduler, gets the pause. If the process exits in the job, the round is free within the window.
+    #
+    # +round+:: the shortest time between two runs, at most 15 minutes, with +scheduled+ if that time is known
     # +window+:: how long the round stays taken if this process dies in the job: 1 to 250 seconds, by default 50
-    # +no_overlap+:: skips the round if an earlier run has not finished
-    # +release_on_failure+:: lets the next call in this round run the job again if the block raises or is cancelled
+    # +no_overlap+:: skips the job, with a warning, while an earlier run has not finished
+    # +release_on_failure+:: releases without a pause, and after an exit too: for supervisors, polling and unit tests
     # +scheduled+:: a Time that selects the round in place of the clock
     #
-    # A round of <tt>1.month</tt> or <tt>1.year</tt> is refused. +break+ and +return+ are no failures. Before Ruby 3.3,
-    # +release_on_failure+ prepends two methods to Timeout::Error, which only watch, to tell a timeout from a +break+.
+    # A round of <tt>1.month</tt> or <tt>1.year</tt> is refused. Before Ruby 3.3, the call prepends two methods to
+    # Timeout::Error, which only watch, to tell a timeout from a +break+.
     def once(name, round:, window: nil, no_overlap: false, release_on_failure: false, scheduled: nil, &job)
       raise ArgumentError, "once needs the job as a block" unless job
 

@@ -39,6 +39,7 @@ module Ticketing
   class Once
     DEFAULT_WINDOW = 50
     LEAD_LEASE = 30
+    RECHECK = 0.02 # seconds after which the pause notices its end, a lost lead or closed Locks
 
     # The block takes a class of Lead, a Request and a list. It appends the lead to the list before it asks for it, so
     # that no exception can come between the grant and the duty to release it. It returns the lead when it is granted.
@@ -51,10 +52,12 @@ module Ticketing
       @began = Ticketing.now
       @start = schedule.round_start(wall_millis)
       @key = schedule.round_key(@start)
-      @patience = (schedule.window || DEFAULT_WINDOW) / 4.0
+      @window = schedule.window || DEFAULT_WINDOW
       @consequence = "the job #{Ticketing.escape(schedule.name)} was not run here, and perhaps on no instance"
       @attempts = [] # of all steps, in their order
-      @ending = :release # what becomes of the lead of the round: :release, :mark, or :leave it to its lease
+      @returned = false # The job has reached its end, or +next+.
+      # What becomes of the lead of the round: :mark, :release, :pause and then release, or :leave it to its lease.
+      @ending = :release
     end
 
     # Returns whether the job ran. If an exception interrupts the releases or the mark, the rest of them is sent without
@@ -75,28 +78,30 @@ module Ticketing
       return false unless lead_round
 
       if @no_overlap && !lead_name
-        skip_round
+        warn_of_overlap
         return false
       end
       keep_round
       run_job(&job)
       true
     ensure
-      give_back
-      mark_round if @ending == :mark
+      end_round
     end
 
+    # How long one step keeps asking.
+    def patience = @window / 4.0
+
     def lead_round
-      window = @schedule.window
-      lease = [window || DEFAULT_WINDOW, Limits::MIN_LEAD_LEASE].max
-      @round_lead = contest(RoundLead, Request.new(@key, 0.0, lease, window.nil?, true))
+      default = @schedule.window.nil?
+      lease = [@window, Limits::MIN_LEAD_LEASE].max
+      @round_lead = contest(RoundLead, Request.new(@key, 0.0, lease, default, true))
       return false unless @round_lead
 
-      @patience = @round_lead.left / 4 unless window # The default may have been cut to the cluster's longest lease.
-      return true if Ticketing.now <= @began + @patience
+      @window = @round_lead.left if default # The default may have been cut to the cluster's longest lease.
+      return true if Ticketing.now <= @began + patience
 
       # The window of another instance may have ended unnoticed meanwhile.
-      raise Busy, "#{@consequence}: #{Ticketing.escape(@key)} was not granted within #{@patience.round(3)} s, a " \
+      raise Busy, "#{@consequence}: #{Ticketing.escape(@key)} was not granted within #{patience.round(3)} s, a " \
                   "quarter of the window"
     end
 
@@ -106,61 +111,94 @@ module Ticketing
     end
 
     def contest(kind, request)
-      Contest.new(patience: @patience, consequence: @consequence).enter { @take.call(kind, request, @attempts) }
+      Contest.new(patience: patience, consequence: @consequence).enter { @take.call(kind, request, @attempts) }
     end
 
-    # An earlier run has not finished, so all instances skip this round.
-    def skip_round
-      @ending = :mark
+    def warn_of_overlap
       @log.warn("the job #{Ticketing.escape(@schedule.name)} was skipped, because an earlier run has not finished")
       @log.join # A program that cron has started ends next.
     end
 
     # After a pause of the process, another instance may have run this round.
     def keep_round
-      return if @round_lead.keep
+      return if @round_lead.keep(at_exit: !@release_on_failure)
 
       raise Busy, "#{@consequence}: the lead of the round was lost, or the Locks were closed"
     end
 
-    # A job that returns a lazy enumerator has not done its work, so it gives the round back.
     def run_job
-      ThrownTimeouts.watch if @release_on_failure
       run = Run.new(@schedule.name, @start, (@name_lead || @round_lead).token, @name_lead)
-      Work.run(method(:finish_job)) do
-        @ending = :mark unless @release_on_failure
-        result = yield run
-        @ending = Enumerator::Lazy === result ? :release : :mark # rubocop:disable Style/CaseEquality -- a BasicObject
-        Work.check_finished(@schedule.name, result)
-      rescue SystemExit, SignalException # The program is ending. That counts as a crash, so no mark is made.
-        @ending = :leave if @ending == :mark
-        raise
+      ThrownTimeouts.watch do
+        Work.run(method(:finish_job)) do
+          Work.check_finished(@schedule.name, yield(run))
+          @returned = true
+        end
       end
+    rescue Exception => e # rubocop:disable Lint/RescueException -- it is raised again
+      @ending = ending_after(e)
+      raise
     end
 
-    # The exit of the program kills its threads. Their jobs have neither failed nor finished.
+    # +succeeded+ says that the job has not raised, and that its thread was not killed. That includes +break+, +return+
+    # and +throw+, which an ensure clause cannot tell apart.
     def finish_job(succeeded)
-      if !succeeded
-        @ending = :leave if Work.killed? && !Thread.main.alive?
-      elsif !(@release_on_failure && ThrownTimeouts.under_way?)
-        @ending = :mark
+      if succeeded && (@returned || !cut_off?)
         @name_lead&.end_block(true)
+        @ending = :mark
+      elsif Work.killed? && !Thread.main.alive? && !@release_on_failure # The exit of the program kills its threads.
+        @ending = :leave
       end
     end
 
-    # The last grant goes first. If the round went before the name, the next instance could take the round, find the
-    # name held, and skip.
+    # An old Timeout and Fiber#kill leave the job as +break+ does. Ruby has no way to ask whether a fiber was killed,
+    # but it kills the fiber again when control comes back to it. So in such a fiber this method does not return.
+    def cut_off?
+      Fiber.new { nil }.resume if Fiber.method_defined?(:kill)
+      ThrownTimeouts.under_way?
+    end
+
+    # After SystemExit the job has run its ensure clauses, so release on failure need not wait for the process to end.
+    def ending_after(error)
+      return :release if @release_on_failure
+
+      case error
+      when SystemExit then :leave
+      when SignalException, *Ticketing.find_class(:Timeout, :ExitException), *Ticketing.find_class(:Async, :Stop)
+        :release
+      else :pause
+      end
+    end
+
+    # The name goes first. If the round went before it, the next instance could take the round, find the name held, and
+    # skip. An exception that ends the pause still waits for the release of the round.
+    def end_round
+      give_back(@name_lead)
+      begin
+        pause_after_failure if @ending == :pause
+      ensure
+        give_back(@round_lead) if releases_round?
+      end
+      mark_round if @ending == :mark
+    end
+
+    def releases_round? = %i[release pause].include?(@ending)
+
+    # Returns the attempts that are to be released, the last one first.
     def unwanted
-      kept = @ending == :release ? [] : [@round_lead]
+      kept = releases_round? ? [] : [@round_lead]
       (@attempts - kept).reverse
     end
 
-    def give_back
-      unwanted.select(&:token).each do |lock|
-        lock.release
-      rescue Error
-        next # A failed release never replaces the result of the call.
-      end
+    def give_back(lead)
+      lead&.release
+    rescue Error
+      nil # A failed release never replaces the result of the call.
+    end
+
+    # Keeps the round until the instances that are on time have asked, so that they skip a job that fails at once.
+    def pause_after_failure
+      end_at = @began + [@window / 10.0, @schedule.round / 2.0].min
+      sleep RECHECK while Ticketing.now < end_at && @round_lead.left.positive?
     end
 
     def mark_round

@@ -5,11 +5,11 @@ module Ticketing
   class RoundLead < Lead
     NOT_MARKED = "the round was not marked as done, so a late call may run the job again"
 
-    # Has Locks#close and the exit leave the lead to its lease. Until then it is still extended. Returns whether the
-    # lead still lasts.
-    def keep
+    # Has Locks#close leave the lead to its lease, and with +at_exit+ the exit too. Until then it is still extended.
+    # Returns whether the lead still lasts.
+    def keep(at_exit:)
       @monitor.synchronize do
-        @transport.keep(@id)
+        @transport.keep(@id, at_exit: at_exit)
         !expire.nil?
       end
     end

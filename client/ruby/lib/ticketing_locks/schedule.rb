@@ -11,8 +11,8 @@ module Ticketing
     MAX_MARK = 24 * 24 * 3600 # seconds
     AVERAGE_MONTH = 2_629_746 # seconds; 1.month and 1.year of Rails are multiples of it
 
-    # +window+ is nil for the default.
-    attr_reader :name, :window
+    # +round+ and +window+ are seconds, and +window+ is nil for the default.
+    attr_reader :name, :round, :window
 
     def self.millis_of(time)
       (time.to_r * 1000).floor
@@ -27,7 +27,8 @@ module Ticketing
       end
 
       @name = name
-      @round_millis = round.floor * 1000
+      @round = round.floor
+      @round_millis = @round * 1000
       @window = window
       @scheduled_millis = scheduled_millis(scheduled) unless scheduled.nil?
     end
@@ -43,7 +44,7 @@ module Ticketing
     end
 
     def mark_seconds
-      [(@round_millis / 1000) + MARK_AFTER_ROUND, MAX_MARK].min
+      [round + MARK_AFTER_ROUND, MAX_MARK].min
     end
 
     private

@@ -22,8 +22,17 @@ module Ticketing
       end
     end
 
+    # Runs a job. It may itself be the clean-up of another job that a timeout is ending, whose mark must last.
     def self.watch
+      earlier = under_way?
       mark(false)
+      add_hooks
+      yield
+    ensure
+      mark(true) if earlier
+    end
+
+    def self.add_hooks
       error = Ticketing.find_class(:Timeout, :Error)
       return unless error.respond_to?(:catch)
 

@@ -88,8 +88,8 @@ module Ticketing
     # Sends a request that #ask has only noted. The monitor is not held.
     def send_request(_lock, _id, _request); end
 
-    # Has #shut_down and #release_at_close leave a lead to its lease.
-    def keep(_id); end
+    # Has #shut_down leave a lead to its lease, and with +at_exit+ #release_at_close too.
+    def keep(_id, at_exit:); end
 
     # Has a lock try again to call the blocks of Lock#on_end, for which no thread could start.
     def tell_end_later(_lock); end

@@ -53,8 +53,8 @@ module Ticketing
         order { |now| hold.leave_to_lease(now) }
       end
 
-      def keep(hold)
-        order { hold.keep }
+      def keep(hold, at_exit:)
+        order { hold.keep(at_exit: at_exit) }
       end
 
       def mark(hold, seconds)

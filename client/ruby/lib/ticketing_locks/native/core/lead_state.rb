@@ -26,7 +26,7 @@ module Ticketing
         @phase = :standby
         @began = @pending = @overdue = @last_refusal = nil # +@pending+ is the request that is under way.
         @ask_at = @deadline = @limit_at = NEVER
-        @kept = false
+        @kept = @kept_at_exit = false
       end
 
       def standby? = @phase == :standby
@@ -58,9 +58,10 @@ module Ticketing
         withdraw(now)
       end
 
-      # Has #close and the exit leave the lead to its lease. Until then it is still extended.
-      def keep
+      # Has #close leave the lead to its lease, and with +at_exit+ the exit too. Until then it is still extended.
+      def keep(at_exit:)
         @kept = true
+        @kept_at_exit = at_exit
       end
 
       # Ends the lead without a release, and asks for a mark unless the lead is lost. A second call has no effect.
@@ -91,7 +92,7 @@ module Ticketing
         return if @left_to_lease || given_up?
 
         leave_to_lease(now)
-        @acquire unless @kept
+        @acquire unless @kept_at_exit
       end
 
       # Does what is due, and returns when to call it again.
