@@ -37,7 +37,8 @@ class PauseTest(CeleryCase):
         runs, retries = [], []
         task = self.task(self.locks.once(self.key, round=YEAR, window=10, no_overlap=True)(job))
         with ThreadPoolExecutor() as pool, mock.patch.object(type(task), "apply_async", deliver_at_once):
-            self.assertEqual(build_tracer(task.name, task, app=self.app)("id", (), {}, {"id": "id"}).info.state, "RETRY")
+            outcome = build_tracer(task.name, task, app=self.app)("id", (), {}, {"id": "id"})
+        self.assertEqual(outcome.info.state, "RETRY")
         self.assertEqual((retries[0].result(), len(runs)), ((True, None), 2))
 
     def test_soft_time_limit_gets_no_pause(self):
