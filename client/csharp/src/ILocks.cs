@@ -55,14 +55,21 @@ public interface ILocks
 
     /// <summary>
     /// Runs a scheduled job on one instance of many. Every instance calls this when its timer fires. The first to ask
-    /// in a round runs the job, and the others skip it. When the job has ended, the servers mark the round as done, so
-    /// later calls skip it even after this program has exited. If that fails within 5 s, the client logs a warning.
+    /// in a round runs the job, and the others skip it. Only a job whose task succeeds is done. The servers then mark
+    /// the round, so later calls skip it even after this program has exited. If that fails within 5 s, the client logs
+    /// a warning.
     /// </summary>
+    /// <remarks>
+    /// After an exception the round is released, so the next call runs the job again. The call first waits until a
+    /// tenth of the window has passed since its start, or half the round if that is less, so that instances that are on
+    /// time skip a job that fails at once. If the program exits in the job, the round is free within the window.
+    /// </remarks>
     /// <param name="name">The name of the job: 1 to 107 bytes without spaces.</param>
     /// <param name="options">The round, and the other options.</param>
     /// <param name="job">Gets the run, and a token that is cancelled when the caller cancels. With
     /// <see cref="OnceOptions.NoOverlap"/>, the token is also cancelled if the lead of the name is lost.</param>
-    /// <param name="cancellation">Ends the call, or asks the job to stop.</param>
+    /// <param name="cancellation">Ends the call or its pause, or asks the job to stop. A job that stops must throw,
+    /// because one that returns is done. The cancellation of any other token is an ordinary error.</param>
     /// <returns>Whether the job ran here.</returns>
     /// <exception cref="LockException">Busy or Unknown: perhaps no instance has run the job. Invalid: an argument is
     /// not allowed. NotHeld: the lead of the name was lost during the job. The job's own exception passes.</exception>

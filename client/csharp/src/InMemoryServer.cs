@@ -98,7 +98,7 @@ public sealed class InMemoryServer
             Remove();
         }
 
-        void IRoundClaim.KeepAtClose() => isLeft = true;
+        void IRoundClaim.KeepAtClose(bool alsoAtExit) => isLeft = true;
 
         void IRoundClaim.Mark(TimeSpan lease)
         {

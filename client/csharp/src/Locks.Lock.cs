@@ -82,6 +82,9 @@ public sealed partial class Locks
 
         internal bool IsGranted => granted;
 
+        /// <summary>Completes when the lock is released or lost, or its client is disposed.</summary>
+        internal Task WhenOver => released.Task;
+
         internal bool IsLeftToLease
         {
             get { lock (mutex) return isLeft; }
@@ -163,11 +166,11 @@ public sealed partial class Locks
         }
 
         /// <inheritdoc cref="IRoundClaim.KeepAtClose"/>
-        internal void KeepAtClose()
+        internal void KeepAtClose(bool alsoAtExit)
         {
             lock (mutex)
             {
-                if (StillHeld()) ((IRoundClaim)Claim).KeepAtClose();
+                if (StillHeld()) ((IRoundClaim)Claim).KeepAtClose(alsoAtExit);
             }
         }
 

@@ -19,6 +19,11 @@ public sealed partial class Locks
         {
             return await call.TakeStepsAsync().ConfigureAwait(false);
         }
+        catch (Exception error) when (error is not ThreadInterruptedException) // An interrupt is a cancellation.
+        {
+            await call.PauseAfterFailureAsync().ConfigureAwait(false);
+            throw;
+        }
         finally
         {
             await call.EndRoundAsync().ConfigureAwait(false);
@@ -29,14 +34,19 @@ public sealed partial class Locks
     private sealed class OnceCall(Locks locks, string name, OnceOptions options,
         Func<OnceRun, CancellationToken, Task> job, CancellationToken cancellation)
     {
+        private const string StillTaken = "the key is still taken, probably by an earlier call on this machine " +
+            "that has crashed or exited: try again when its lease has ended";
+
         private static readonly TimeSpan DefaultWindow = TimeSpan.FromSeconds(50);
         private static readonly TimeSpan LeadLease = TimeSpan.FromSeconds(30);
         private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(25);
 
         private readonly Round round = Round.Select(name, options, DateTimeOffset.UtcNow);
+        private readonly double began = Clock.Now();
         private TimeSpan window = options.Window ?? DefaultWindow;
         private Lock? roundLead;
-        private bool isDone; // The round is marked as done when the call ends. Otherwise it is given back.
+        private bool hasStarted;
+        private bool hasSucceeded; // The job has returned, and the lead of its name, if any, has lasted until then.
 
         /// <summary>How long one step keeps asking.</summary>
         private double PatienceMs => window.TotalMilliseconds / 4;
@@ -46,29 +56,30 @@ public sealed partial class Locks
             var held = await LeadRoundAsync().ConfigureAwait(false);
             if (held is null) return false;
 
-            if (!options.NoOverlap)
-            {
-                await RunJobAsync(held, nameLead: null, cancellation).ConfigureAwait(false);
-                return true;
-            }
-            var terms = Terms.OfLead(name, wait: TimeSpan.Zero, LeadLease) with { IsDefaultLease = true };
-            var nameLead = await RetryAsync(terms).ConfigureAwait(false);
-            if (nameLead is null) // An earlier run has not finished, so all instances are to skip this round.
-            {
-                held.KeepAtClose();
-                isDone = true;
-                Warn($"the job {Messages.Escape(name)} was skipped, because an earlier run has not finished");
-                return false;
-            }
-            await RunAloneAsync(held, nameLead).ConfigureAwait(false);
-            return true;
+            if (options.NoOverlap) await RunAloneAsync(held).ConfigureAwait(false);
+            else await RunJobAsync(held, nameLead: null, cancellation).ConfigureAwait(false);
+            hasSucceeded = hasStarted;
+            return hasSucceeded;
+        }
+
+        /// <summary>
+        /// Keeps the round until the instances that are on time have asked, so that they skip a job that fails at once.
+        /// A cancellation ends the pause, and so does the end of the lead or of the client.
+        /// </summary>
+        public async Task PauseAfterFailureAsync()
+        {
+            if (roundLead is null || !hasStarted || options.ReleaseOnFailure) return;
+            var endAt = began + Math.Min(window.TotalMilliseconds / 10, options.Round.TotalMilliseconds / 2);
+            var pause = TimeSpan.FromMilliseconds(Math.Max(0, endAt - Clock.Now()));
+            await roundLead.WhenOver.WaitAsync(pause, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         /// <summary>Marks the round as done, or gives it back. If that fails, the lead ends with its lease.</summary>
         public async Task EndRoundAsync()
         {
             if (roundLead is null) return;
-            if (!isDone)
+            if (!hasSucceeded)
             {
                 await roundLead.ReleaseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 return;
@@ -85,7 +96,6 @@ public sealed partial class Locks
         /// <summary>Leads the round's key. Returns null if another client holds it.</summary>
         private async Task<Lock?> LeadRoundAsync()
         {
-            var began = Clock.Now();
             var terms = Terms.OfLead(round.Key, wait: TimeSpan.Zero, window);
             terms = terms with { IsDefaultLease = options.Window is null, HoldsRound = true };
             if (window < Limits.ShortestLease(terms)) terms = terms with { Lease = Limits.ShortestLease(terms) };
@@ -98,8 +108,16 @@ public sealed partial class Locks
             throw NotRun(Outcome.Busy, "the round was not granted within a quarter of the window");
         }
 
-        private async Task RunAloneAsync(Lock held, Lock nameLead)
+        /// <summary>Runs the job as the leader of its name, or skips it if an earlier run still leads.</summary>
+        private async Task RunAloneAsync(Lock held)
         {
+            var terms = Terms.OfLead(name, wait: TimeSpan.Zero, LeadLease) with { IsDefaultLease = true };
+            var nameLead = await RetryAsync(terms).ConfigureAwait(false);
+            if (nameLead is null)
+            {
+                Warn($"the job {Messages.Escape(name)} was skipped, because an earlier run has not finished");
+                return;
+            }
             // The release of the lead is awaited also after a failure, because it goes before that of the round.
             await using var release = nameLead.ConfigureAwait(false);
             ThrowIfLost(nameLead);
@@ -109,15 +127,14 @@ public sealed partial class Locks
 
         private async Task RunJobAsync(Lock held, Lock? nameLead, CancellationToken stop)
         {
-            held.KeepAtClose();
+            held.KeepAtClose(alsoAtExit: !options.ReleaseOnFailure);
             ThrowIfStopped();
             if (nameLead is not null) ThrowIfLost(nameLead);
             // Another instance may have run this round.
             if (held.Left == TimeSpan.Zero) throw NotRun(Outcome.Busy, "the lead of its round was lost too early");
-            isDone = !options.ReleaseOnFailure;
+            hasStarted = true;
             var run = new OnceRun(name, round.Start, (nameLead ?? held).Token);
             await locks.Finish(job(run, stop)).ConfigureAwait(false);
-            isDone = true;
         }
 
         /// <summary>
@@ -143,8 +160,7 @@ public sealed partial class Locks
                     if (Clock.Now() < giveUpAt) continue;
                     if (lostAnswer is not null) throw NotRun(Outcome.Unknown, lostAnswer.Message, lostAnswer);
                     // The outcome is never Timeout, which would say that another instance has the round.
-                    var held = "its key is held, but perhaps not by another instance";
-                    throw NotRun(Outcome.Busy, error.Outcome == Outcome.Timeout ? held : error.Message, error);
+                    throw NotRun(Outcome.Busy, error.Outcome == Outcome.Timeout ? StillTaken : error.Message, error);
                 }
             }
         }

@@ -2,7 +2,8 @@
 namespace Ticketing;
 
 /// <summary>The options of <see cref="Locks.OnceAsync"/>.</summary>
-/// <param name="Round">The interval whose calls count as the same run: whole seconds, from 1 s to 366 days.</param>
+/// <param name="Round">The interval whose calls count as the same run: whole seconds, from 1 s to 366 days. Give the
+/// shortest time between two runs, at most 15 minutes, with <see cref="Scheduled"/> if that time is known.</param>
 public sealed record OnceOptions(TimeSpan Round)
 {
     /// <summary>
@@ -11,10 +12,13 @@ public sealed record OnceOptions(TimeSpan Round)
     /// </summary>
     public TimeSpan? Window { get; init; }
 
-    /// <summary>Skips the round if the job of an earlier round is still running on any instance.</summary>
+    /// <summary>Skips the job, with a warning, while an earlier run has not finished on any instance.</summary>
     public bool NoOverlap { get; init; }
 
-    /// <summary>Gives the round back if the job throws, so that an instance that asks later can run it.</summary>
+    /// <summary>
+    /// Releases the round of a failed job without a pause, and also if the program exits in the job. Use it under a
+    /// supervisor, in a polling loop and in unit tests.
+    /// </summary>
     public bool ReleaseOnFailure { get; init; }
 
     /// <summary>The time for which the run was scheduled, which selects the round. The default is the clock.</summary>

@@ -43,9 +43,10 @@ internal abstract class Claim
 /// <summary>The claim of a lead that may hold the round of a scheduled job.</summary>
 internal interface IRoundClaim
 {
-    /// <summary>Keeps the end of the client or the program from releasing the lead, which is still extended.</summary>
+    /// <summary>Keeps the end of the client from releasing the lead, which is still extended.</summary>
+    /// <param name="alsoAtExit">The exit of the program does not release it either.</param>
     /// <exception cref="LockException">Busy: the exit of the program will release the lead.</exception>
-    void KeepAtClose();
+    void KeepAtClose(bool alsoAtExit);
 
     /// <summary>Turns the lead into a mark. Its lock ends within 5 s, and the lead is never released.</summary>
     void Mark(TimeSpan lease);

@@ -68,7 +68,7 @@ internal static class Pipe
                 return null;
             case "once":
                 return await OnceAsync(Clients[client], id, words) ? "ran" : "skipped";
-            case "finish" or "fail" when Verdicts.TryRemove(id, out var verdict):
+            case "finish" or "fail" or "panic" or "interrupt" or "exit" when Verdicts.TryRemove(id, out var verdict):
                 verdict.SetResult(verb);
                 return null;
             case "cancel":
@@ -134,7 +134,20 @@ internal static class Pipe
             var verdict = Verdicts[id] = new(TaskCreationOptions.RunContinuationsAsynchronously);
             Say(id, $"running {run.Token} {run.Round.ToUnixTimeSeconds()} {run.Name}");
             ended.Register(() => TellEnd(id));
-            if (await verdict.Task == "fail") throw new JobException();
+            switch (await verdict.Task)
+            {
+                case "fail":
+                    throw new JobException();
+                case "panic":
+                    throw new UnreachableException();
+                case "interrupt":
+                    Waits[id].Cancel();
+                    ended.ThrowIfCancellationRequested();
+                    break;
+                case "exit":
+                    Environment.Exit(0);
+                    break;
+            }
         }
     }
 
@@ -154,7 +167,7 @@ internal static class Pipe
         LockException { Outcome: Outcome.Invalid } => $"invalid {error.Message}",
         ArgumentException => $"invalid {error.Message}",
         OperationCanceledException => "cancelled",
-        JobException => "failed",
+        JobException or UnreachableException => "failed",
         _ => $"crashed {error}",
     };
 

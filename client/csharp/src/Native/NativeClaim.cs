@@ -163,6 +163,7 @@ internal sealed class LockClaim : NativeClaim, ICaller
 internal sealed class LeadClaim : NativeClaim, ILeadListener, IRoundClaim
 {
     private readonly Lead lead;
+    private bool isKeptAtClose;
 
     public LeadClaim(NativeTransport transport, Locks.Lock asked, double now)
         : base(transport, asked, now)
@@ -172,16 +173,17 @@ internal sealed class LeadClaim : NativeClaim, ILeadListener, IRoundClaim
         lead.Start(now);
     }
 
-    protected override bool IsLeft => lead.IsLeft;
+    protected override bool IsLeft => isKeptAtClose || lead.IsLeft;
 
     protected override bool IsNoted => lead.IsNoted;
 
     void ILeadListener.Ended(Ending ending, string? reason) => Finish(ending, reason, Broker.Leads.Contains(lead));
 
-    void IRoundClaim.KeepAtClose()
+    void IRoundClaim.KeepAtClose(bool alsoAtExit)
     {
         ThrowIfNoted();
-        lead.KeepAtClose();
+        isKeptAtClose = true;
+        if (alsoAtExit) lead.KeepAtClose();
     }
 
     void IRoundClaim.Mark(TimeSpan lease)
