@@ -25,7 +25,8 @@ const (
 func jobsSource() *quietSource {
 	client := lock.Client{Name: "db1[7]", Addr: "10.0.0.9:4000"}
 	success := lock.Run{
-		Outcome: lock.Succeeded, Round: "2026-12-25T03:00:00Z", Began: someNight, Ended: someNight + 61_500, Client: client,
+		Outcome: lock.Succeeded, Round: "2026-12-25T03:00:00Z", Client: client,
+		Began: someNight, Ended: someNight + 61_500,
 	}
 	failure := lock.Run{Outcome: lock.Failed, Round: "2026-12-26T03:00:00Z", Began: someNight + 86400_000}
 	mark := lock.Run{Outcome: lock.Succeeded, Round: success.Round, Began: someNight}

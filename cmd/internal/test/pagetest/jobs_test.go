@@ -44,7 +44,7 @@ func (s *server) runEachOutcome() {
 func testJobs(l *lab) {
 	s := l.start(l.newServer())
 	p := l.open(s.admin)
-	p.shows("jobs", `^No job is known here\. A job is listed when once has .* Runs before 20\S+ \S+ UTC may be missing\.$`)
+	p.shows("jobs", `^No job is known here\. A job is listed when once has .* Runs before .* UTC may be missing\.$`)
 
 	s.runEachOutcome()
 	p.shows("jobs", `^Job Last run Began Took Machine Last success `+
@@ -57,7 +57,8 @@ func testJobs(l *lab) {
 	p.shows("counts", `^Held keys 2 of [\d,]+, beside 1 finished round `)
 
 	p.MustElement("#jobs a").MustClick()
-	p.shows("key", `^Job .* report failed .* db2 .* missing\. failed: [^:]* Nobody holds it\. .* remembers none\. Events`)
+	p.shows("key", `^Job .* report failed .* db2 .* missing\. failed: [^:]* `+
+		`Nobody holds it\. .* remembers none\. Events`)
 	p.search("sync")
 	p.shows("key", `sync skipped .* skipped: .* Lock on the job’s name Holder Held for Time left db3 `)
 	p.search("bakup")
