@@ -3,12 +3,22 @@ package ticketing;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Objects;
+import java.util.concurrent.CancellationException;
 
 /** One call of {@code once}. docs/internals/protocol-once.md has the rule and numbers its steps. */
 final class Once {
     private static final int MAX_NAME_BYTES = 107;
     private static final Duration DEFAULT_WINDOW = Duration.ofSeconds(50);
     private static final long PAUSE_MILLIS = 25;
+    private static final String NO_HOLDER_SHOWN = "the key is still taken, probably by an earlier call on this machine "
+            + "that has crashed or exited: try again when its lease has ended";
+
+    private enum Ending {
+        NOT_BEGUN,
+        SUCCEEDED,
+        FAILED,
+        CANCELLED
+    }
 
     private final Locks locks;
     private final String name;
@@ -21,8 +31,7 @@ final class Once {
     // Each is null until its step has got it.
     private Locks.Lock roundLead;
     private Locks.Lock nameLead;
-    /** The round is not given back when the call ends. Unless the job has crashed, it is marked as done. */
-    private boolean isDone;
+    private Ending ending = Ending.NOT_BEGUN;
 
     Once(Locks locks, String name, OnceOptions options) {
         Terms.checkKey(Objects.requireNonNull(name, "name"), "the name of a job", MAX_NAME_BYTES);
@@ -41,32 +50,18 @@ final class Once {
     /** Returns whether the job ran here. */
     <E extends Exception> boolean run(OnceJob<E> job) throws E, InterruptedException {
         Objects.requireNonNull(job, "job");
-        boolean crashed = false;
         try {
             if (!leadRound()) {
                 return false;
             }
             if (options.noOverlap && !leadName()) {
-                roundLead.leaveToLease();
-                isDone = true; // An earlier run has not finished, so all instances skip this round.
                 locks.warn("the job " + name + " was skipped, because an earlier run has not finished");
                 return false;
             }
             runJob(job);
             return true;
-        } catch (Error e) { // This counts as a crash, so a later call may finish the job.
-            crashed = true;
-            if (roundLead != null) {
-                roundLead.abandon();
-            }
-            throw e;
         } finally {
-            releaseQuietly(nameLead); // Otherwise the next instance could take the round, find the name held, and skip.
-            if (!isDone) {
-                releaseQuietly(roundLead);
-            } else if (!crashed) {
-                markRound();
-            }
+            finish();
         }
     }
 
@@ -91,7 +86,7 @@ final class Once {
     }
 
     private <E extends Exception> void runJob(OnceJob<E> job) throws E, InterruptedException {
-        roundLead.leaveToLease(); // It is still extended, but neither close nor the exit releases it.
+        roundLead.keepRound(options.releaseOnFailure);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
@@ -101,14 +96,53 @@ final class Once {
         if (nameLead != null && nameLead.left().isZero()) {
             throw new LockException.Busy(describeFailure("the lead of its name was lost before it could start"));
         }
-        isDone = !options.releaseOnFailure;
-        job.run(new Run(name, start, (nameLead != null ? nameLead : roundLead).token(), nameLead));
-        isDone = true;
+        ending = Ending.FAILED;
+        try {
+            job.run(new Run(name, start, (nameLead != null ? nameLead : roundLead).token(), nameLead));
+        } catch (Exception e) {
+            if (e instanceof InterruptedException || e instanceof CancellationException) {
+                ending = Ending.CANCELLED;
+            }
+            throw e;
+        }
         if (nameLead != null && nameLead.left().isZero()) {
             throw nameLead.notHeld("the job ran here, but lost its lead, so another run may overlap it");
         }
         if (nameLead != null) {
             nameLead.close(); // The servers may report only now that the lead was taken away.
+        }
+        ending = Ending.SUCCEEDED;
+    }
+
+    /** Marks the round as done, or releases it. */
+    private void finish() {
+        if (roundLead == null) {
+            return;
+        }
+        try {
+            releaseQuietly(nameLead); // Otherwise the next instance could take the round, find the name held, and skip.
+            if (ending == Ending.SUCCEEDED) {
+                markRound();
+                return;
+            }
+            roundLead.stopKeepingRound();
+            if (ending == Ending.FAILED && !options.releaseOnFailure) {
+                pause();
+            }
+            releaseQuietly(roundLead);
+        } catch (Error e) {
+            roundLead.abandon(); // Otherwise a full heap could leave the round to be extended for ever.
+            throw e;
+        }
+    }
+
+    /** Holds the round a little longer, so that the instances that are on time skip a job that fails at once. */
+    private void pause() {
+        long endsAt = began + Math.min(window.toNanos() / 10, options.round.toNanos() / 2);
+        try {
+            roundLead.awaitEnd(endsAt - Clock.now());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt(); // The caller gets the failure of the job, and keeps its interrupt.
         }
     }
 
@@ -127,7 +161,7 @@ final class Once {
     /** Repeats the attempts of one step. Returns null if another client surely holds the key. */
     private Locks.Lock claim(long stepBegan, Terms terms) throws InterruptedException {
         LockException.Unknown unknown = null; // After a lost answer, the holder may be an attempt of this very call.
-        LockException last = null;
+        LockException last = null; // It is null if the last refusal was a timeout.
         do {
             try {
                 return locks.take(terms);
@@ -135,6 +169,7 @@ final class Once {
                 if (unknown == null && !e.left().isZero()) {
                     return null;
                 }
+                last = null;
             } catch (LockException.Misconfigured e) {
                 throw e;
             } catch (LockException.Busy e) {
@@ -147,7 +182,7 @@ final class Once {
         if (unknown != null) {
             throw new LockException.Unknown(describeFailure(unknown.getMessage()), unknown).causedBy(unknown);
         }
-        String reason = last != null ? last.getMessage() : "the key was neither free nor shown to be held";
+        String reason = last != null ? last.getMessage() : NO_HOLDER_SHOWN;
         throw new LockException.Busy(describeFailure(reason)).causedBy(last);
     }
 

@@ -28,7 +28,9 @@ public final class OnceOptions {
     /**
      * Takes the defaults for all other options.
      *
-     * @param round the interval whose calls count as the same run: whole seconds, from 1 s to 366 days
+     * @param round the interval whose calls count as the same run: whole seconds, from 1 s to 366 days. Use the
+     *     shortest time between two runs, but at most 15 minutes, and give the {@link #scheduled(Instant) scheduled}
+     *     time if it is known
      */
     public OnceOptions(Duration round) {
         this(Objects.requireNonNull(round, "round"), null, false, false, null);
@@ -52,8 +54,8 @@ public final class OnceOptions {
     }
 
     /**
-     * Sets for how long the round stays taken if the process dies during the job. While no server answers, the call
-     * retries for a quarter of the window.
+     * Sets for how long the round stays taken if the process exits or dies during the job. While no server answers, the
+     * call retries for a quarter of the window. After a failure, it pauses until a tenth of the window has passed.
      *
      * @param window 1 s to 250 s. The default is 50 s, or the longest lease of the servers if that is less
      */
@@ -64,12 +66,16 @@ public final class OnceOptions {
         return new OnceOptions(round, window, noOverlap, releaseOnFailure, scheduled);
     }
 
-    /** Sets whether all instances skip a round if an earlier run has not finished. The job then leads its name. */
+    /** Sets whether the call skips the job while an earlier run has not finished. The job then leads its name. */
     public OnceOptions noOverlap(boolean noOverlap) {
         return new OnceOptions(round, window, noOverlap, releaseOnFailure, scheduled);
     }
 
-    /** Sets whether the round is given back if the job throws, so that the next call in this round runs the job. */
+    /**
+     * Sets whether a failed job releases its round at once, without the pause. If the JVM exits during the job, the
+     * round is then released too, when the process has ended. Use it under a supervisor, in a polling loop, and in unit
+     * tests.
+     */
     public OnceOptions releaseOnFailure(boolean releaseOnFailure) {
         return new OnceOptions(round, window, noOverlap, releaseOnFailure, scheduled);
     }

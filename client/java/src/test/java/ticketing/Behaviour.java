@@ -3,9 +3,11 @@ package ticketing;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.nio.channels.ClosedByInterruptException;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -14,10 +16,14 @@ import java.util.Collections;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -150,6 +156,74 @@ abstract class Behaviour {
         String roundKey = Once.key(key, Instant.EPOCH);
         var timeout = assertThrows(LockException.Timeout.class, () -> other.acquire(roundKey, Duration.ZERO));
         assertTrue(timeout.left().compareTo(Duration.ofHours(1)) > 0, timeout::getMessage);
+    }
+
+    /** The pause after a failure would last for 25 s. */
+    private static final OnceOptions LONG_PAUSE =
+            new OnceOptions(Duration.ofHours(1)).window(Duration.ofSeconds(250)).scheduled(Instant.EPOCH);
+
+    /** Starts a call whose job throws, and returns when that job has begun. The call returns its interrupt flag. */
+    private Future<Boolean> startFailingCall(ExecutorService threads, OnceJob<Exception> job, Exception thrown)
+            throws InterruptedException {
+        var begun = new CountDownLatch(1);
+        Future<Boolean> call = threads.submit(() -> {
+            assertSame(thrown, assertThrows(Exception.class, () -> locks.once(key, LONG_PAUSE, run -> {
+                job.run(run);
+                begun.countDown();
+                throw thrown;
+            })));
+            return Thread.interrupted();
+        });
+        begun.await();
+        return call;
+    }
+
+    private void assertRoundIsFree() throws InterruptedException {
+        other.acquire(Once.key(key, Instant.EPOCH), Duration.ofSeconds(1)).release();
+    }
+
+    @Test
+    void aCancelledJobReleasesItsRoundWithoutAPause() throws Exception {
+        try (var threads = Executors.newCachedThreadPool()) {
+            for (Exception thrown : List.of(new InterruptedException(), new CancellationException())) {
+                assertFalse(startFailingCall(threads, run -> {}, thrown).get(15, TimeUnit.SECONDS));
+                assertRoundIsFree();
+            }
+            OnceJob<Exception> keepsInterrupt = run -> Thread.currentThread().interrupt();
+            var call = startFailingCall(threads, keepsInterrupt, new ClosedByInterruptException());
+            assertTrue(call.get(15, TimeUnit.SECONDS));
+            assertRoundIsFree();
+        }
+    }
+
+    @Test
+    void anInterruptEndsThePauseAndIsKept() throws Exception {
+        try (var threads = Executors.newCachedThreadPool()) {
+            var call = startFailingCall(threads, run -> {}, new IllegalStateException());
+            assertThrows(LockException.Timeout.class, this::assertRoundIsFree);
+            threads.shutdownNow();
+            assertTrue(call.get(15, TimeUnit.SECONDS));
+            assertRoundIsFree();
+        }
+    }
+
+    @Test
+    void closingTheClientEndsThePauseAndReleasesTheRound() throws Exception {
+        try (var threads = Executors.newCachedThreadPool()) {
+            var call = startFailingCall(threads, run -> {}, new IllegalStateException());
+            assertThrows(LockException.Timeout.class, this::assertRoundIsFree);
+            locks.close();
+            assertFalse(call.get(15, TimeUnit.SECONDS));
+            assertRoundIsFree();
+        }
+    }
+
+    @Test
+    void aJobThatFailsAfterTheCloseLeavesItsRoundToItsLeaseWithoutAPause() throws Exception {
+        try (var threads = Executors.newCachedThreadPool()) {
+            startFailingCall(threads, run -> locks.close(), new IllegalStateException()).get(15, TimeUnit.SECONDS);
+            assertThrows(LockException.Timeout.class, this::assertRoundIsFree);
+        }
     }
 
     @Test

@@ -10,7 +10,6 @@ import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Queue;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AutoClose;
@@ -119,19 +118,6 @@ class OnceRuleTest {
     }
 
     @Test
-    void anErrorOfTheJobLeavesTheRoundToItsLease() throws Exception {
-        try (var server = new Server(Map.of()); var client = new Locks(server.address)) {
-            client.acquire("k", Behaviour.WAIT).release(); // The short window need not outlast the start of the client.
-            var options = HOURLY.window(Duration.ofSeconds(4));
-            assertThrows(OutOfMemoryError.class, () -> client.once("n", options, run -> {
-                throw new OutOfMemoryError();
-            }));
-            assertThrows(LockException.Timeout.class, () -> client.acquire(KEY, Duration.ZERO));
-            client.acquire(KEY, Behaviour.WAIT).release();
-        }
-    }
-
-    @Test
     void anInterruptBeforeTheJobGivesTheRoundBack() {
         answers.add(GRANTED);
         answers.add(GRANTED.andThen(claim -> Thread.currentThread().interrupt()));
@@ -141,11 +127,11 @@ class OnceRuleTest {
     }
 
     @Test
-    void aJobThatThrowsForAnInterruptMarksItsRound() {
+    void aJobThatThrowsForAnInterruptReleasesItsRound() {
         answers.add(GRANTED);
         assertThrows(InterruptedException.class, () -> locks.once("n", HOURLY.noOverlap(true), run -> {
             throw new InterruptedException();
         }));
-        assertEquals(List.of("leave " + KEY, "release n", "mark " + KEY + " PT1H5M"), calls);
+        assertEquals(List.of("leave " + KEY, "release n", "release " + KEY), calls);
     }
 }
