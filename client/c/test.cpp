@@ -59,6 +59,16 @@ static void an_exception_fails_the_job(const Locks &locks) {
     CHECK(!locks.once("job", options, fail));
 }
 
+// With glibc, pthread_exit unwinds the stack, and the wrapper must not take that for an exception.
+static void the_end_of_its_thread_releases_the_round_of_a_job(const Locks &locks) {
+    const int64_t scheduled = 4102444800;
+    ticketing_once_options options = {};
+    options.round = 60;
+    options.scheduled = &scheduled;
+    std::thread([&] { locks.once("cut", options, [](const ticketing_run &) { pthread_exit(nullptr); }); }).join();
+    CHECK(locks.once("cut", options, [](const ticketing_run &) {}));
+}
+
 static void the_destructor_of_the_client_ends_its_locks() {
     Lock lock = Locks(ticketing_open_memory()).lock("f", seconds(0));
     CHECK(lock.left() == seconds(0));
@@ -138,5 +148,6 @@ int main() {
     RUN_AND_COUNT(passed, the_destructor_releases(locks));
     RUN_AND_COUNT(passed, a_loss_is_reported(locks));
     RUN_AND_COUNT(passed, an_exception_fails_the_job(locks));
+    RUN_AND_COUNT(passed, the_end_of_its_thread_releases_the_round_of_a_job(locks));
     printf("%d passed, 0 failed\n", passed);
 }

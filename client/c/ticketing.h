@@ -158,12 +158,14 @@ void ticketing_close_at_exit(ticketing *);
 /* Only for ticketing.hpp. Says whether a variable belongs to a file that no dlclose can unload. */
 int ticketing_is_never_unloaded(void *variable);
 
-/* How ticketing_once runs a job. Fill the struct with zeros first. */
+/* How ticketing_once runs a job. Fill the struct with zeros first. As the round, use the shortest time between two
+ * runs, but at most 15 minutes, and give the scheduled time if it is known. Set release_on_failure under a supervisor,
+ * in a polling loop, and in unit tests. */
 typedef struct {
     double round;           /* required: calls in so many whole seconds are the same run (1 s to 366 days) */
     double window;          /* how long the round stays taken if the job crashes (1 to 250); 0 stands for 50 */
-    int no_overlap;         /* 1: skip the round if an earlier run has not finished */
-    int release_on_failure; /* 1: if the job fails, the next call in this round runs it again */
+    int no_overlap;         /* 1: skip the job while an earlier run has not finished */
+    int release_on_failure; /* 1: a failed job releases its round without a pause, and so does an exit in the job */
     const int64_t *scheduled; /* seconds since 1970, which select the round instead of the clock */
     void *reserved[4];        /* for later versions; must be zero */
 } ticketing_once_options;
@@ -199,10 +201,17 @@ typedef struct {
 /* Runs a scheduled job on one instance of many: `job` is called in this thread, unless another instance has the round.
  * `name` has 1 to 107 bytes. The job returns 0 if it has succeeded.
  *
- * When the job has ended, the call marks the round as done on the servers, so later calls skip it even after this
- * program has exited. If that fails within 5 s, the log gets a warning. A mark lasts for the length of the round plus
- * 5 minutes, but for at most 24 days. An exit during the job leaves the round taken for at most the window.
- * A job whose thread is cancelled counts as failed, so its round is marked unless release_on_failure is set. */
+ * Only TICKETING_ONCE_RAN marks the round as done on the servers, so that later calls skip it even after this program
+ * has exited. If that fails within 5 s, the log gets a warning. A mark lasts for the length of the round plus
+ * 5 minutes, but for at most 24 days.
+ *
+ * After a failure or a lost lead, the call releases the round, so the next call runs the job again. It first pauses
+ * until a tenth of the window has passed since the call, or half the round, so that the instances that are on time skip
+ * a job that fails at once. pthread_exit in the job, and pthread_cancel in the job or the pause, release the round at
+ * once. An exit during the job leaves the round taken for at most the window.
+ *
+ * The job must not be left by longjmp or a C++ exception, because the call could not end its leads. ticketing.hpp
+ * catches exceptions. docs/guides/jobs.md says when a run is missed or repeated. */
 ticketing_once_result ticketing_once(ticketing *, const char *name, const ticketing_once_options *,
                                      int (*job)(const ticketing_run *, void *argument), void *argument);
 

@@ -224,9 +224,9 @@ class Locks {
     }
 
     // Runs a scheduled job on one instance of many, and returns whether it ran here. An exception of the job counts as
-    // its failure, and passes through. After an Error with TICKETING_BUSY or TICKETING_UNKNOWN, perhaps no instance has
-    // run the job. TICKETING_NOT_HELD says that the job ran, and lost the lead of no_overlap. A coroutine or a future
-    // that the job returns is not awaited.
+    // its failure, and passes through after the pause and the release that ticketing_once describes. After an Error
+    // with TICKETING_BUSY or TICKETING_UNKNOWN, perhaps no instance has run the job. TICKETING_NOT_HELD says that the
+    // job ran, and lost the lead of no_overlap. A coroutine or a future that the job returns is not awaited.
     bool once(const std::string &name, const ticketing_once_options &options,
               const std::function<void(const ticketing_run &)> &job) const {
         Call call{job, nullptr};

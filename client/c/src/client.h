@@ -48,7 +48,8 @@ struct ticketing_lock {
     /* The program changes these. */
     bool releasing; /* Its release or its mark has been asked for. */
     bool left_to_lease;
-    bool keeps_round; /* It is the lead of a round whose job has begun. Neither a close nor an exit releases it. */
+    bool keeps_round; /* It is the lead of a round whose job runs or has succeeded. A close does not release it. */
+    bool exit_keeps_round; /* An exit does not release it either, because release on failure is not set. */
     bool abandoned; /* The thread that waited for it was cancelled. */
     bool detached;  /* The program no longer has it. The client frees it after it has ended. */
     bool kept;      /* An exit has destroyed its C++ object. It stays held until the process has ended. */
@@ -208,7 +209,11 @@ INTERNAL ticketing_lock *request_lock(ticketing *, const char *key, const struct
 /* lock.c. The mutex is not held. */
 
 /* Sets `keeps_round`. Returns false if the lead has ended, or if the exit has already asked for its release. */
-INTERNAL bool keep_round(ticketing_lock *);
+INTERNAL bool keep_round(ticketing_lock *, bool release_on_failure);
+
+/* Lets a close or an exit release the round of a job that has not succeeded. But if an exit has cut the job off, and
+ * is to keep the round, this leaves the round to its lease. */
+INTERNAL void stop_keeping_round(ticketing_lock *);
 
 /* Turns the lead of a round into a mark, or logs why that has failed. It frees the lead without a release. */
 INTERNAL void mark_round(ticketing_lock *, double lease);

@@ -209,13 +209,26 @@ ticketing_outcome ticketing_leave_to_lease(ticketing_lock *lock) {
     return outcome;
 }
 
-INTERNAL bool keep_round(ticketing_lock *lock) {
+INTERNAL bool keep_round(ticketing_lock *lock, bool release_on_failure) {
     ticketing *client = lock->client;
     int cancel_state = enter(client);
     bool is_kept = is_held(lock) && !lock->releases_at_close && !client->closed_at_exit;
     lock->keeps_round = is_kept;
+    lock->exit_keeps_round = is_kept && !release_on_failure;
     leave(client, cancel_state);
     return is_kept;
+}
+
+INTERNAL void stop_keeping_round(ticketing_lock *lock) {
+    ticketing *client = lock->client;
+    int cancel_state = enter(client);
+    if (lock->exit_keeps_round && client->closed_at_exit && is_held(lock)) {
+        lock->left_to_lease = true;
+        client->transport->leave(lock);
+    }
+    lock->keeps_round = false;
+    lock->exit_keeps_round = false;
+    leave(client, cancel_state);
 }
 
 INTERNAL void mark_round(ticketing_lock *lock, double lease) {

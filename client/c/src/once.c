@@ -15,11 +15,11 @@ struct once {
     ticketing_once_options options;
     struct round round;
     double began;
-    double patience;             /* for how long one step keeps asking */
+    double window;               /* The default is cut to the longest lease of the cluster. */
     ticketing_lock *held[STEPS]; /* the grant of each step */
     bool in_doubt;               /* An answer of this step was lost, so the holder may be an earlier attempt. */
-    bool marks_round;            /* The round is to be marked as done, and not given back. */
-    int cancel_state;            /* of the caller; only the job can be cancelled */
+    bool succeeded;              /* The job has returned 0, and has not lost the lead of its name. */
+    int cancel_state;            /* of the caller; only the job and the pause after its failure can be cancelled */
     ticketing_once_result result;
 };
 
@@ -29,6 +29,9 @@ static int64_t wall_millis(void) {
     clock_gettime(CLOCK_REALTIME, &time);
     return (int64_t)time.tv_sec * 1000 + time.tv_nsec / 1000000;
 }
+
+/* Returns for how long one step keeps asking. */
+static double patience_of(const struct once *once) { return once->window / 4; }
 
 /* Sets the result, and returns false. */
 static bool conclude(struct once *once, ticketing_once_outcome outcome, const char *reason) {
@@ -72,7 +75,8 @@ static bool judge_refusal(struct once *once, enum step step, ticketing_lock *loc
         if (shows_holder && !once->in_doubt)
             return conclude(once, TICKETING_ONCE_SKIPPED,
                             step == NAME_LEAD ? "an earlier run has not finished" : "another instance has this round");
-        reason = "the key was not free, and no refusal proved another holder";
+        reason = "the key is still taken, probably by an earlier call on this machine that has crashed or exited: "
+                 "try again when its lease has ended";
     } else if (outcome == TICKETING_UNKNOWN) {
         once->in_doubt = true;
         conclude(once, TICKETING_ONCE_UNKNOWN, reason);
@@ -83,7 +87,7 @@ static bool judge_refusal(struct once *once, enum step step, ticketing_lock *loc
 
 /* Asks until the step is granted, a refusal proves another holder, or the patience is over. */
 static bool take_step(struct once *once, enum step step) {
-    double give_up_at = (step == ROUND_LEAD ? once->began : read_clock()) + once->patience;
+    double give_up_at = (step == ROUND_LEAD ? once->began : read_clock()) + patience_of(once);
     once->in_doubt = false;
     while (check_client(once)) {
         ticketing_lock *lock = attempt_step(once, step);
@@ -111,39 +115,62 @@ static void warn_of_overlap(const struct once *once) {
 /* Takes the steps before the job, and reports whether the job may start. */
 static bool take_round(struct once *once) {
     if (!take_step(once, ROUND_LEAD)) return false;
-    if (once->options.window == 0) once->patience = ticketing_left(once->held[ROUND_LEAD]) / 4; /* It may be cut. */
-    if (read_clock() > once->began + once->patience) /* The window of another instance may have ended meanwhile. */
+    if (once->options.window == 0) once->window = ticketing_left(once->held[ROUND_LEAD]); /* It may be cut. */
+    if (read_clock() > once->began + patience_of(once)) /* The window of another instance may have ended meanwhile. */
         return conclude(once, TICKETING_ONCE_BUSY, "the round was not granted within a quarter of the window");
 
     if (once->options.no_overlap && !take_step(once, NAME_LEAD)) {
-        once->marks_round = once->result.outcome == TICKETING_ONCE_SKIPPED; /* All instances skip this round. */
-        if (once->marks_round) warn_of_overlap(once);
+        if (once->result.outcome == TICKETING_ONCE_SKIPPED) warn_of_overlap(once);
         return false;
     }
     bool has_lost_name = once->held[NAME_LEAD] && ticketing_left(once->held[NAME_LEAD]) == 0;
-    if (has_lost_name || !keep_round(once->held[ROUND_LEAD]))
+    if (has_lost_name || !keep_round(once->held[ROUND_LEAD], once->options.release_on_failure != 0))
         return conclude(once, TICKETING_ONCE_BUSY, "its lead was lost before it began, or the program is exiting");
-    once->marks_round = !once->options.release_on_failure;
     return true;
 }
 
-/* Marks the round or gives it back. The name is released first. Otherwise the next instance could take the round, find
- * the name still held, and skip the run. */
+/* Releases the lead of the name, if the call has it. Its loss turns a job that has returned 0 into a failure. */
+static void release_name(struct once *once) {
+    ticketing_lock *lead = once->held[NAME_LEAD];
+    if (!lead) return;
+    once->held[NAME_LEAD] = NULL;
+    /* An exit may have told the job to stop, although the release still succeeds. */
+    bool was_stopped = ticketing_left(lead) == 0;
+    char reason[MESSAGE_BYTES];
+    snprintf(reason, sizeof reason, "the job ran, but its lead was lost before it returned%s%s",
+             was_stopped ? ": " : "", was_stopped ? ticketing_reason(lead) : "");
+    bool lost = ticketing_release(lead) == TICKETING_NOT_HELD || was_stopped;
+    if (lost && once->succeeded) {
+        once->succeeded = false;
+        conclude(once, TICKETING_ONCE_LEAD_LOST, reason);
+    }
+}
+
+/* Holds the round a little longer, so that the instances that are on time skip a job that fails at once. */
+static void pause_after_failure(struct once *once) {
+    double ends_at = once->began + min_of(once->window / 10, once->options.round / 2);
+    stop_keeping_round(once->held[ROUND_LEAD]);
+    while (read_clock() < ends_at && ticketing_left(once->held[ROUND_LEAD]) > 0) {
+        int ignored;
+        pthread_setcancelstate(once->cancel_state, &ignored);
+        pthread_testcancel();
+        pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &ignored);
+        sleep_millis(ONCE_PAUSE_MILLIS);
+    }
+}
+
+/* Marks the round or gives it back. It also runs after pthread_cancel and pthread_exit. The name is released first.
+ * Otherwise the next instance could take the round, find the name still held, and skip the run. */
 static void finish_once(void *argument) {
     struct once *once = (struct once *)argument;
-    if (once->held[NAME_LEAD]) {
-        /* An exit may have told the job to stop, although the release still succeeds. */
-        bool was_stopped = ticketing_left(once->held[NAME_LEAD]) == 0;
-        char reason[MESSAGE_BYTES];
-        snprintf(reason, sizeof reason, "the job ran, but its lead was lost before it returned%s%s",
-                 was_stopped ? ": " : "", was_stopped ? ticketing_reason(once->held[NAME_LEAD]) : "");
-        bool lost = ticketing_release(once->held[NAME_LEAD]) == TICKETING_NOT_HELD || was_stopped;
-        if (lost && once->result.outcome == TICKETING_ONCE_RAN) conclude(once, TICKETING_ONCE_LEAD_LOST, reason);
+    ticketing_lock *round = once->held[ROUND_LEAD];
+    release_name(once);
+    if (once->succeeded) {
+        mark_round(round, once->round.mark_lease);
+    } else if (round) {
+        stop_keeping_round(round);
+        ticketing_free(round);
     }
-    if (once->marks_round)
-        mark_round(once->held[ROUND_LEAD], once->round.mark_lease);
-    else
-        ticketing_release(once->held[ROUND_LEAD]);
     leave_for_good(once->client, enter(once->client));
 }
 
@@ -156,14 +183,15 @@ static void run_job(struct once *once, int (*job)(const ticketing_run *, void *)
     pthread_setcancelstate(once->cancel_state, &ignored);
     once->result.job_status = job(&run, argument);
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &ignored);
-    pthread_cleanup_pop(0);
 
-    if (once->result.job_status != 0) {
-        conclude(once, TICKETING_ONCE_JOB_FAILED, "the job ran, and failed");
-    } else {
+    once->succeeded = once->result.job_status == 0;
+    if (once->succeeded)
         conclude(once, TICKETING_ONCE_RAN, "the job ran");
-        once->marks_round = true;
-    }
+    else
+        conclude(once, TICKETING_ONCE_JOB_FAILED, "the job ran, and failed");
+    release_name(once);
+    if (!once->succeeded && !once->options.release_on_failure) pause_after_failure(once);
+    pthread_cleanup_pop(0);
 }
 
 ticketing_once_result ticketing_once(ticketing *client, const char *name, const ticketing_once_options *options,
@@ -183,7 +211,7 @@ ticketing_once_result ticketing_once(ticketing *client, const char *name, const 
     once.name = name;
     once.options = *options;
     once.began = read_clock();
-    once.patience = (options->window != 0 ? options->window : (double)DEFAULT_WINDOW) / 4;
+    once.window = options->window != 0 ? options->window : (double)DEFAULT_WINDOW;
 
     once.cancel_state = enter(client);
     client->references++; /* Another thread may close the client between two attempts. */

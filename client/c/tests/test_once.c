@@ -24,8 +24,10 @@ static void a_failed_job(void) {
     ticketing_once_result result = ticketing_once(locks, key, &options, count_run, &status);
     CHECK(result.outcome == TICKETING_ONCE_JOB_FAILED && result.job_status == 7);
     options.release_on_failure = 0;
+    double began = read_clock();
     CHECK(ticketing_once(rival, key, &options, count_run, &status).outcome == TICKETING_ONCE_JOB_FAILED);
-    CHECK(run_on(locks) == TICKETING_ONCE_SKIPPED && runs == 2);
+    CHECK(read_clock() - began > 4);
+    CHECK(run_on(locks) == TICKETING_ONCE_RAN && runs == 3);
 }
 
 static int close_client(const ticketing_run *run, void *client) {
@@ -64,6 +66,7 @@ static void a_close_in_the_job_keeps_the_window_and_warns(void) {
     int warnings = 0;
     ticketing *client = ticketing_open_with(&(ticketing_options){.log = count_missing_mark, .log_argument = &warnings});
     options.no_overlap = 1;
+    options.release_on_failure = 1;
     options.window = 200;
     ticketing_once(client, key, &options, close_client, client);
     double left = round_left(key);
@@ -108,25 +111,84 @@ static int hang(const ticketing_run *run, void *started) {
     return 0;
 }
 
-static void *run_hanging_job(void *started) {
-    ticketing_once(locks, key, &options, hang, started);
+static int fail(const ticketing_run *run, void *started) {
+    (void)run;
+    note(started);
+    return 1;
+}
+
+static int end_thread(const ticketing_run *run, void *started) {
+    (void)run;
+    note(started);
+    pthread_exit(NULL);
+}
+
+static int (*job_of_thread)(const ticketing_run *, void *);
+static ticketing *client_of_thread;
+
+static void *run_in_thread(void *started) {
+    ticketing_once(client_of_thread, key, &options, job_of_thread, started);
     return NULL;
 }
 
-static void cancel_a_job(void) {
-    int started = 0;
+/* Returns when the job has begun. The pause after a failure would last for 25 s. */
+static pthread_t start_job(ticketing *client, int (*job)(const ticketing_run *, void *)) {
+    static int started;
+    options.no_overlap = 1;
+    options.window = 250;
+    client_of_thread = client;
+    job_of_thread = job;
     pthread_t thread;
-    pthread_create(&thread, NULL, run_hanging_job, &started);
+    pthread_create(&thread, NULL, run_in_thread, &started);
     await_note(&started);
-    pthread_cancel(thread);
-    pthread_join(thread, NULL);
+    return thread;
 }
 
-static void a_cancelled_job_counts_as_failed(void) {
-    options.no_overlap = options.release_on_failure = 1;
-    cancel_a_job();
-    options.release_on_failure = 0;
-    cancel_a_job(); /* This job starts only if the round was given back. */
+/* Expects that the call ends well before a pause would, and that a retry runs the job. */
+static void expect_release_at_once(pthread_t thread, const void *expected) {
+    double began = read_clock();
+    void *result;
+    pthread_join(thread, &result);
+    CHECK(result == expected && read_clock() - began < 15);
+    CHECK(run_on(rival) == TICKETING_ONCE_RAN);
+}
+
+static void a_cancelled_job_releases_its_round_at_once(void) {
+    pthread_t thread = start_job(locks, hang);
+    pthread_cancel(thread);
+    expect_release_at_once(thread, PTHREAD_CANCELED);
+}
+
+static void a_job_that_ends_its_thread_releases_its_round_at_once(void) {
+    expect_release_at_once(start_job(locks, end_thread), NULL);
+}
+
+static void a_cancellation_ends_the_pause(void) {
+    pthread_t thread = start_job(locks, fail);
+    expect_free(key); /* The name is released before the pause. */
+    CHECK(round_left(key) > 0);
+    pthread_cancel(thread);
+    expect_release_at_once(thread, PTHREAD_CANCELED);
+}
+
+static void a_close_ends_the_pause_and_releases_the_round(void) {
+    if (in_memory()) return;
+    ticketing *client = open_client();
+    pthread_t thread = start_job(client, fail);
+    expect_free(key);
+    CHECK(round_left(key) > 0);
+    ticketing_close(client);
+    expect_release_at_once(thread, NULL);
+}
+
+static int cancel_and_succeed(const ticketing_run *run, void *started) {
+    (void)run;
+    note(started);
+    return pthread_cancel(pthread_self());
+}
+
+static void a_job_that_succeeds_despite_a_cancellation_is_done(void) {
+    pthread_join(start_job(locks, cancel_and_succeed), NULL);
     CHECK(round_left(key) > MAX_LEASE);
 }
 
@@ -164,7 +226,11 @@ int main(void) {
         TEST(a_lost_lead_is_reported),
         TEST(a_close_in_the_job_keeps_the_window_and_warns),
         TEST(a_job_does_not_start_after_the_lead_of_its_round),
-        TEST(a_cancelled_job_counts_as_failed),
+        TEST(a_cancelled_job_releases_its_round_at_once),
+        TEST(a_job_that_ends_its_thread_releases_its_round_at_once),
+        TEST(a_cancellation_ends_the_pause),
+        TEST(a_close_ends_the_pause_and_releases_the_round),
+        TEST(a_job_that_succeeds_despite_a_cancellation_is_done),
         TEST(a_mark_leaves_nothing_in_the_client),
         TEST(errors_are_no_skips),
     };

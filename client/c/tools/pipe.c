@@ -28,7 +28,7 @@ struct request {
     const ticketing_run *run;
     double began;
     pthread_cond_t changed;
-    bool is_granted, fails;
+    bool is_granted, fails, is_interrupted, exits;
     atomic_bool is_over; /* It is to be released, or its job is to return. */
     struct request *next;
 };
@@ -139,7 +139,27 @@ static int work(const ticketing_run *run, void *argument) {
     if (run->lead) ticketing_add_on_end(run->lead, tell_end, request);
     while (!request->is_over) pthread_cond_wait(&request->changed, &mutex);
     pthread_mutex_unlock(&mutex);
+    if (request->exits) exit(0);
+    if (request->is_interrupted) pthread_cancel(pthread_self());
+    pthread_testcancel();
     return request->fails;
+}
+
+static void forget(struct request *request) {
+    pthread_mutex_lock(&mutex);
+    struct request **link = &requests;
+    while (*link != request) link = &(*link)->next;
+    *link = request->next;
+    pthread_mutex_unlock(&mutex);
+    pthread_cond_destroy(&request->changed);
+    free(request->words[0]);
+    free(request);
+}
+
+static void tell_cancellation(void *argument) {
+    struct request *request = argument;
+    printf("%s cancelled\n", request->words[1]);
+    forget(request);
 }
 
 static void once(struct request *request) {
@@ -167,19 +187,14 @@ static void *serve(void *argument) {
     if (request->lock) {
         hold(request);
     } else if (is(request->words[0], "once")) {
+        pthread_cleanup_push(tell_cancellation, request);
         once(request);
+        pthread_cleanup_pop(0);
     } else {
         ticketing_close(request->client);
         printf("%s closed\n", request->words[1]);
     }
-    pthread_mutex_lock(&mutex);
-    struct request **link = &requests;
-    while (*link != request) link = &(*link)->next;
-    *link = request->next;
-    pthread_mutex_unlock(&mutex);
-    pthread_cond_destroy(&request->changed);
-    free(request->words[0]);
-    free(request);
+    forget(request);
     return NULL;
 }
 
@@ -241,8 +256,11 @@ static void perform_on_request(const char *verb, const char *id) {
         printf("%s time %.3f\n", id, request->run ? ticketing_run_left(request->run) : ticketing_left(request->lock));
     } else if (is(verb, "leave")) {
         say_outcome(id, ticketing_leave_to_lease(request->lock), request->lock);
-    } else if (is(verb, "release") || is(verb, "finish") || is(verb, "fail")) {
+    } else if (is(verb, "release") || is(verb, "finish") || is(verb, "fail") || is(verb, "interrupt") ||
+               is(verb, "exit")) {
         request->fails = is(verb, "fail");
+        request->is_interrupted = is(verb, "interrupt");
+        request->exits = is(verb, "exit");
         request->is_over = true;
         pthread_cond_signal(&request->changed);
     } else {

@@ -155,7 +155,7 @@ static void release_native_at_exit(ticketing *client, bool only_over_tls) {
     drop_waits(client, now);
     for (ticketing_lock *lock = next_lock(client, NULL); lock; lock = next_lock(client, lock)) {
         refuse_lock(lock, TICKETING_BUSY, exit_reason);
-        if (!lock->state || lock->releasing || lock->left_to_lease || lock->keeps_round) continue;
+        if (!lock->state || lock->releasing || lock->left_to_lease || lock->exit_keeps_round) continue;
         lock->releases_at_close = true;
         hold_release_at_close(lock->state, now);
     }
