@@ -178,6 +178,7 @@ impl Claim {
             Event::Unmarked(reason) => {
                 state.outcome = Some(Outcome::NotHeld);
                 state.why_unmarked = Some(reason);
+                wakeup = state.take_watchers();
             }
         }
         Wakeup { thread: state.parked.take(), waker: state.waker.take(), is_unwanted: state.is_unwanted, ..wakeup }

@@ -7,11 +7,14 @@ use crate::clock::{self, millis, Millis};
 use crate::native::Closing;
 use crate::round::{OnceOptions, Round};
 use crate::terms::{Terms, MIN_LEAD_LEASE};
-use crate::waiting::{block_on, sleep, spawn};
+use crate::waiting::{block_on, catch_panic, sleep, spawn};
 use crate::{Ended, Error, Lock, Locks, FOREVER};
 use std::fmt;
-use std::future::Future;
+use std::future::{poll_fn, Future};
+use std::panic::resume_unwind;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, SystemTime};
 
 const DEFAULT_WINDOW: Duration = Duration::from_secs(50);
@@ -19,6 +22,9 @@ const LEAD_LEASE: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
 const NOT_MARKED: &str = "the round was not marked as done, so a late call may run the job again";
+const NO_HOLDER_SHOWN: &str =
+    "the key is still taken, probably by an earlier call on this machine that has crashed or \
+    exited: try again when its lease has ended";
 
 /// What [`Locks::once`] tells its job.
 #[derive(Clone)]
@@ -67,9 +73,14 @@ impl fmt::Debug for Run {
 impl Locks {
     /// Runs `job` unless another instance has run it in this round. Returns whether the job ran here.
     ///
-    /// Call it from the timer of every instance. `name` has 1 to 107 bytes. When the job has ended, the call marks the
-    /// round as done on the servers, so later calls skip it even after this program has exited. If that fails within
-    /// 5 s, the log gets a warning.
+    /// Call it from the timer of every instance. `name` has 1 to 107 bytes. Only a job that returns `Ok` is done. The
+    /// call then marks the round on the servers, so later calls skip it even after this program has exited. If that
+    /// fails within 5 s, the log gets a warning.
+    ///
+    /// After an error or a panic, the call releases the round, so the next call runs the job again. It first pauses
+    /// until a tenth of the window (5 s by default) has passed since the call, or half the round, so that the instances
+    /// that are on time skip a job that fails at once. If the process exits or dies in the job, the round is free
+    /// within the window. docs/guides/jobs.md says when a run is missed or repeated.
     ///
     /// ```
     /// use std::time::Duration;
@@ -88,6 +99,11 @@ impl Locks {
     ///
     /// The job's own error is returned unchanged. [`Error::Busy`] and [`Error::Unknown`] mean that the job did not run
     /// here, and perhaps on no instance. [`Error::NotHeld`] means that it ran, but lost the lead that prevents overlap.
+    /// That is a failure too.
+    ///
+    /// # Panics
+    ///
+    /// A panic of the job goes on when the round has been released.
     pub fn once<E: From<Error>>(
         &self,
         name: &str,
@@ -99,10 +115,9 @@ impl Locks {
 
     /// Does what [`Locks::once`] does, for async code.
     ///
-    /// If the future is dropped before the job has started, the round is given back. A drop during the job counts as a
-    /// crash, as a panic does: the round is not marked as done, and is free again within the window. It also ends the
-    /// protection of [`OnceOptions::no_overlap`] even if a thread that the job has spawned still works. For blocking
-    /// work, call [`Locks::once`] inside `spawn_blocking` instead.
+    /// The pause does not block the thread. If the future is dropped before the job has succeeded, or during the pause,
+    /// the round is released at once. That also ends the protection of [`OnceOptions::no_overlap`], even if a thread
+    /// that the job has spawned still works. For blocking work, call [`Locks::once`] inside `spawn_blocking` instead.
     pub async fn once_async<E: From<Error>, Job: Future<Output = Result<(), E>>>(
         &self,
         name: &str,
@@ -115,11 +130,11 @@ impl Locks {
             locks: self.clone(),
             name: name.into(),
             mark_lease: round.mark_lease,
-            round_lead: None,
             name_lead: None,
-            keeps_round: false,
+            round_lead: None,
+            has_succeeded: false,
         };
-        let mut call = OnceCall { options, round, window, held, is_in_job: false };
+        let mut call = OnceCall { options, round, window, began: clock::now(), held };
         let run = match call.take_round().await {
             Ok(Some(run)) => run,
             not_run => {
@@ -128,19 +143,19 @@ impl Locks {
             }
         };
 
-        call.held.keeps_round = !options.release_on_failure;
-        call.is_in_job = true;
-        let result = job(run).await;
-        call.is_in_job = false;
-        if let Err(failure) = result {
-            call.held.finish().await;
-            return Err(failure);
+        let result = catch_panic(async { job(run).await }).await;
+        call.held.has_succeeded = matches!(result, Ok(Ok(())));
+        call.held.release_name().await;
+        if !call.held.has_succeeded && !options.release_on_failure {
+            call.pause().await;
         }
-        call.held.keeps_round = true;
-        if call.held.finish().await {
-            return Err(Error::NotHeld.into());
+        call.held.finish().await;
+        match result {
+            Err(panic) => resume_unwind(panic),
+            Ok(Err(failure)) => Err(failure),
+            Ok(Ok(())) if call.held.has_succeeded => Ok(true),
+            Ok(Ok(())) => Err(Error::NotHeld.into()),
         }
-        Ok(true)
     }
 }
 
@@ -149,9 +164,8 @@ struct OnceCall {
     round: Round,
     /// The default becomes shorter if the cluster grants no lease that long.
     window: Duration,
+    began: Millis,
     held: Held,
-    /// The job has begun, and has not returned.
-    is_in_job: bool,
 }
 
 /// The leads that a call has taken, and what it needs to end them. This outlives a call that is dropped.
@@ -159,10 +173,11 @@ struct Held {
     locks: Locks,
     name: String,
     mark_lease: Duration,
-    round_lead: Option<Lock>,
+    /// This field is dropped before the next, so a drop releases the leads in the same order as `finish`.
     name_lead: Option<Lock>,
-    /// The round is to be marked as done, and not given back.
-    keeps_round: bool,
+    round_lead: Option<Lock>,
+    /// The job has returned `Ok`, and no loss of the lead of its name is known.
+    has_succeeded: bool,
 }
 
 impl OnceCall {
@@ -173,7 +188,6 @@ impl OnceCall {
         if self.options.no_overlap {
             let terms = Terms { is_default_lease: true, ..Terms::lead(&name, Duration::ZERO, LEAD_LEASE) };
             let Some(lead) = self.retry(terms).await? else {
-                self.held.keeps_round = true; // An earlier run still leads, so all instances are to skip this round.
                 self.held.locks.warn(format!("the job {name} was skipped, because an earlier run has not finished"));
                 return Ok(None);
             };
@@ -190,7 +204,6 @@ impl OnceCall {
 
     /// Leads the round key. Returns the fencing token, or None if another client holds the key.
     async fn lead_round(&mut self) -> Result<Option<u64>, Error> {
-        let began = clock::now();
         let is_default_lease = self.options.window.is_none();
         let terms = Terms::lead(&self.round.key, Duration::ZERO, self.window.max(MIN_LEAD_LEASE));
         let terms = Terms { is_default_lease, is_for_round: true, ..terms };
@@ -199,7 +212,7 @@ impl OnceCall {
             self.window = lead.left();
         }
         let token = self.held.round_lead.insert(lead).token();
-        if clock::now() - began > self.patience() {
+        if clock::now() - self.began > self.patience() {
             // The window of another instance may have ended unnoticed in the meantime.
             return Err(self.busy("the round was not granted within a quarter of the window"));
         }
@@ -216,7 +229,7 @@ impl OnceCall {
             let reason = match self.held.locks.ask(terms.clone(), Caller::Awaits).await {
                 Ok(lock) => return Ok(Some(lock)),
                 Err(Error::Timeout(left)) if !left.is_zero() && lost_answer.is_none() => return Ok(None),
-                Err(Error::Timeout(_)) => "its key is held, but perhaps not by another instance".into(),
+                Err(Error::Timeout(_)) => NO_HOLDER_SHOWN.into(),
                 Err(error @ Error::Unknown(_)) => lost_answer.insert(error).to_string(),
                 Err(error @ Error::Busy(_)) if !error.is_misconfigured() => error.to_string(),
                 Err(error) => return Err(error),
@@ -226,6 +239,21 @@ impl OnceCall {
                 return Err(lost_answer.unwrap_or_else(|| self.busy(&reason)));
             }
         }
+    }
+
+    /// Holds the round a little longer, so that the instances that are on time skip a job that fails at once.
+    async fn pause(&self) {
+        let Some(lead) = &self.held.round_lead else { return };
+        let ends_at = self.began + millis((self.window / 10).min(self.options.round / 2));
+        let mut timer = pin!(sleep(clock::duration(ends_at - clock::now())));
+        let mut lost = pin!(lead.ended());
+        poll_fn(|context| {
+            if lost.as_mut().poll(context).is_ready() {
+                return Poll::Ready(());
+            }
+            timer.as_mut().poll(context).map(drop) // If no thread can be started, there is no pause.
+        })
+        .await;
     }
 
     /// Returns how long one step keeps asking.
@@ -240,15 +268,14 @@ impl OnceCall {
 }
 
 impl Drop for OnceCall {
-    /// After a panic or a cancellation, this has a thread finish the call, so that the task is not blocked.
+    /// If the call is dropped after a success, this has a thread make the mark, so that the task is not blocked.
+    /// Otherwise the leads are dropped here. That sends their releases before the request of any retry.
     fn drop(&mut self) {
-        let Some(round_lead) = self.held.round_lead.take() else { return };
-        if self.held.keeps_round {
-            let _ = round_lead.leave_to_lease(); // The round must stay taken even if no thread can be started.
-            if self.is_in_job {
-                return; // That counts as a crash, so a later call may finish the job.
-            }
+        if !self.held.has_succeeded {
+            return;
         }
+        let Some(round_lead) = self.held.round_lead.take() else { return };
+        let _ = round_lead.leave_to_lease(); // The round must stay taken even if no thread can be started.
         let mut held = Held {
             locks: self.held.locks.clone(),
             name: self.held.name.clone(),
@@ -266,26 +293,29 @@ impl Drop for OnceCall {
 }
 
 impl Held {
-    /// Marks the round or gives it back. Returns whether the lead of the name had been lost. If the future is dropped,
-    /// another call goes on from the same point.
+    /// Releases the lead of the name, if the call has it. Its loss turns a success into a failure.
+    async fn release_name(&mut self) {
+        if let Some(lead) = &self.name_lead
+            && lead.release_in_place().await == Err(Error::NotHeld)
+        {
+            self.has_succeeded = false;
+        }
+        self.name_lead = None;
+    }
+
+    /// Marks the round or gives it back. If the future is dropped, another call goes on from the same point.
     ///
     /// The name is released first. Otherwise the next instance could take the round, find the name still held, and
     /// skip the run. What cannot be released ends with its lease.
-    async fn finish(&mut self) -> bool {
-        let mut was_lost = false;
-        if let Some(lead) = &self.name_lead {
-            was_lost = lead.release_in_place().await == Err(Error::NotHeld);
-        }
-        self.name_lead = None;
-
-        let Some(lead) = &self.round_lead else { return was_lost };
-        if !self.keeps_round {
+    async fn finish(&mut self) {
+        self.release_name().await;
+        let Some(lead) = &self.round_lead else { return };
+        if !self.has_succeeded {
             let _ = lead.release_in_place().await;
         } else if let Err(reason) = lead.mark(self.mark_lease).await {
             self.locks.warn(format!("{}: {NOT_MARKED}: {reason}", self.name));
         }
         self.round_lead = None;
-        was_lost
     }
 }
 

@@ -14,7 +14,7 @@ const START_OF_YEAR_10000: Duration = Duration::from_secs(253_402_300_800);
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub struct OnceOptions {
-    round: Duration,
+    pub(crate) round: Duration,
     scheduled: Option<SystemTime>,
     pub(crate) window: Option<Duration>,
     pub(crate) no_overlap: bool,
@@ -25,22 +25,26 @@ impl OnceOptions {
     /// Calls in one `round` are the same run: whole seconds, from 1 s to 366 days. Rounds count from the start of
     /// 1970 in UTC, so a round of 15 minutes is a quarter of an hour on the clock. A round that is done stays so for
     /// its length plus 5 minutes, but for at most 24 days.
+    ///
+    /// Use the shortest time between two runs, but at most 15 minutes, and give the [`scheduled`](Self::scheduled) time
+    /// if it is known.
     pub fn new(round: Duration) -> OnceOptions {
         OnceOptions { round, scheduled: None, window: None, no_overlap: false, release_on_failure: false }
     }
 
-    /// Sets how long the round stays taken if this program dies in the job: 1 s to 250 s. The default is 50 s, cut to
-    /// the longest lease of the cluster.
+    /// Sets how long the round stays taken if this program exits or dies in the job: 1 s to 250 s. The default is 50 s,
+    /// cut to the longest lease of the cluster. After a failure, the call pauses until a tenth of it has passed.
     pub fn window(self, window: Duration) -> OnceOptions {
         OnceOptions { window: Some(window), ..self }
     }
 
-    /// With `true`, all instances skip a round while the job of an earlier round still runs.
+    /// With `true`, the call skips the job while the job of an earlier round still runs.
     pub fn no_overlap(self, no_overlap: bool) -> OnceOptions {
         OnceOptions { no_overlap, ..self }
     }
 
-    /// With `true`, the round is given back if the job fails, panics or is dropped, so that a later call can run it.
+    /// With `true`, a job that fails or panics releases its round at once, without the pause. Use it under a
+    /// supervisor, in a polling loop, and in unit tests. [`std::process::exit`] still leaves the round to the window.
     pub fn release_on_failure(self, release_on_failure: bool) -> OnceOptions {
         OnceOptions { release_on_failure, ..self }
     }

@@ -280,6 +280,17 @@ fn exit_after_a_dropped_job() {
             assert!(run(locks.once_async(name, options.no_overlap(true), hang), 2 * SECOND).is_none());
             process::exit(0);
         });
+        acquire(&locks, &format!("{name}@1970-01-01T00:00:00Z")).unwrap().release().unwrap();
+    });
+}
+
+/// Other threads may still work on the job, so not even release on failure frees its round.
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn exit_in_a_job() {
+    in_own_process(|locks, name| {
+        let options = OnceOptions::new(60 * SECOND).scheduled(UNIX_EPOCH).release_on_failure(true);
+        forked(|| panic!("the call has returned {:?}", locks.once::<Error>(name, options, |_| process::exit(0))));
         let refusal = locks.acquire(&format!("{name}@1970-01-01T00:00:00Z"), SECOND, LEASE);
         assert!(matches!(refusal, Err(Error::Timeout(left)) if left < 51 * SECOND), "{refusal:?}");
     });

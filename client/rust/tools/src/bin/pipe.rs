@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::future::{poll_fn, Future};
 use std::io::{stdin, stdout, BufRead, Write};
+use std::panic::{catch_unwind, resume_unwind, AssertUnwindSafe};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::mpsc::{channel, Sender};
@@ -33,7 +34,7 @@ enum Input {
 struct State {
     lock: Option<Lock>,
     run: Option<Run>,
-    /// The verb that ends the lock or the job: release, finish or fail.
+    /// The verb that ends the lock or the job: release, finish, fail, panic or exit.
     verdict: Option<String>,
 }
 
@@ -62,6 +63,9 @@ impl From<Error> for Failure {
         })
     }
 }
+
+/// The payload of a job that is told to panic.
+struct Bug;
 
 struct Notifier(Sender<Input>, String);
 
@@ -124,10 +128,16 @@ impl Driver {
                 say!("{id} cancelled");
             }
             ("cancel", ..) => {}
+            ("interrupt", _, Some(_)) => {
+                self.tasks.remove(id);
+                say!("{id} cancelled");
+            }
             ("time", Some(lock), _) => say!("{id} time {}", show(lock.left())),
             ("time", _, Some(run)) => say!("{id} time {}", show(run.left())),
             ("leave", Some(lock), _) => lock.leave_to_lease().map(|()| say!("{id} left"))?,
-            ("release", Some(_), _) | ("finish" | "fail", _, Some(_)) => state.verdict = Some(verb.into()),
+            ("release", Some(_), _) | ("finish" | "fail" | "panic" | "exit", _, Some(_)) => {
+                state.verdict = Some(verb.into());
+            }
             ("release" | "leave" | "time", ..) => say!("{id} not-held"),
             _ => say!("{id} invalid unknown verb"),
         }
@@ -147,10 +157,15 @@ impl Driver {
     fn poll(&mut self, id: &str) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         let waker = Waker::from(Arc::new(Notifier(self.inputs.clone(), id.into())));
-        if let Poll::Ready(result) = task.future.as_mut().poll(&mut Context::from_waker(&waker)) {
-            self.tasks.remove(id);
-            say!("{id} {}", result.map_or_else(|failure| failure.0, String::from));
-        }
+        let poll = || task.future.as_mut().poll(&mut Context::from_waker(&waker));
+        let result = match catch_unwind(AssertUnwindSafe(poll)) {
+            Ok(Poll::Pending) => return,
+            Ok(Poll::Ready(result)) => result,
+            Err(panic) if panic.is::<Bug>() => Ok("failed"),
+            Err(panic) => resume_unwind(panic),
+        };
+        self.tasks.remove(id);
+        say!("{id} {}", result.map_or_else(|failure| failure.0, String::from));
     }
 
     fn look_at_leads(&mut self) {
@@ -192,6 +207,8 @@ async fn once(
         state.borrow_mut().run = Some(run);
         match await_verdict(&id, ended, &state, |_| ()).await.as_str() {
             "fail" => Err(Failure("failed".into())),
+            "panic" => resume_unwind(Box::new(Bug)), // Unlike `panic!`, this prints nothing.
+            "exit" => std::process::exit(0),
             _ => Ok(()),
         }
     };
