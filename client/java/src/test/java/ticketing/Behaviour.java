@@ -235,7 +235,7 @@ abstract class Behaviour {
                     + "the client was closed");
             assertEquals(1, log.records.stream().filter(record -> record.getMessage().contains(key)).count());
         }
-        assertFalse(other.once(key, options, run -> {}));
+        assertThrows(LockException.Timeout.class, this::assertRoundIsFree);
     }
 
     @Test
