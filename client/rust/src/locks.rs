@@ -84,6 +84,10 @@ impl Locks {
         self.client.warn(message);
     }
 
+    pub(crate) fn is_releasing(&self, key: &str) -> bool {
+        self.client.own().backend().is_some_and(|backend| backend.is_releasing(key))
+    }
+
     pub(crate) fn ask(&self, terms: Terms, caller: Caller) -> Request {
         Request::start(self.client.own().clone(), terms, caller)
     }

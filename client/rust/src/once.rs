@@ -226,8 +226,11 @@ impl OnceCall {
         // After a lost answer, the holder may be an earlier attempt of this call. A skip could mean that no job runs.
         let mut lost_answer = None;
         loop {
+            // A dropped call cannot wait for its releases, and a cluster shows the key as held until they are done.
+            let is_releasing = self.held.locks.is_releasing(&terms.key);
             let reason = match self.held.locks.ask(terms.clone(), Caller::Awaits).await {
                 Ok(lock) => return Ok(Some(lock)),
+                Err(Error::Timeout(_)) if is_releasing => "this client is still releasing the key".into(),
                 Err(Error::Timeout(left)) if !left.is_zero() && lost_answer.is_none() => return Ok(None),
                 Err(Error::Timeout(_)) => NO_HOLDER_SHOWN.into(),
                 Err(error @ Error::Unknown(_)) => lost_answer.insert(error).to_string(),
@@ -269,7 +272,7 @@ impl OnceCall {
 
 impl Drop for OnceCall {
     /// If the call is dropped after a success, this has a thread make the mark, so that the task is not blocked.
-    /// Otherwise the leads are dropped here. That sends their releases before the request of any retry.
+    /// Otherwise the leads are dropped here, so their releases have begun before any retry.
     fn drop(&mut self) {
         if !self.held.has_succeeded {
             return;

@@ -29,6 +29,10 @@ rust() {
   have cargo cc || return 0
   local rust_options
   rust_cargo test --quiet --lib --tests -- --include-ignored --test-threads 4
+  if have python3; then # Only on a cluster can a retry be refused while the release before it is under way.
+    local runner="['python3', '$PWD/c/tests/cluster.py', '$scratch/rust-cluster']"
+    rust_cargo test --quiet --test server --config "target.'cfg(unix)'.runner = $runner" -- --ignored a_retry_at_once
+  fi
   rust_libraries
   rustdoc --test rust/README.md "${rust_options[@]}" | grep 'ok\. [1-9]'
   example "$rust_target/debug/examples/stock"
