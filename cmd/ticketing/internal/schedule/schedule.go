@@ -35,8 +35,8 @@ func Round(text string, now time.Time, limit time.Duration) (start time.Time, le
 type schedule struct {
 	minutes, hours, days, months, weekdays uint64 // Each has one bit for each value.
 
-	// eitherDay says that a match of the day or of the weekday is enough. Schedulers differ on a field such as */2. This
-	// reading has the most due times, and one too many skips no run.
+	// eitherDay says that a match of the day or of the weekday is enough. Schedulers differ on a field such as */2.
+	// This reading has the most due times, and one too many skips no run.
 	eitherDay bool
 	// isFixed says that neither the minutes nor the hours begin with a star. Such a time is due once in a night in
 	// which the clocks go back, and is due at the change if they skip it.

@@ -120,7 +120,7 @@ func followRounds(t *testing.T, random *rand.Rand, text string, from time.Time, 
 }
 
 func FuzzParse(f *testing.F) {
-	for _, text := range []string{"0 3 * * *", "@daily", "*/5 1-5,7 ? jan-mar sun", "5/10 0 31 12 7", "0-59/255 * * * *"} {
+	for _, text := range []string{"0 3 * * *", "@daily", "*/5 1-5,7 ? jan-mar sun", "5/255 0 31 12 7"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -129,7 +129,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		allowed := [][2]uint64{
-			{s.minutes, 1<<60 - 1}, {s.hours, 1<<24 - 1}, {s.days, 1<<32 - 2}, {s.months, 1<<13 - 2}, {s.weekdays, 1<<8 - 1},
+			{s.minutes, 1<<60 - 1}, {s.hours, 1<<24 - 1}, {s.days, 1<<32 - 2},
+			{s.months, 1<<13 - 2}, {s.weekdays, 1<<8 - 1},
 		}
 		for i, field := range allowed {
 			if field[0] == 0 || field[0]&^field[1] != 0 {
