@@ -70,3 +70,16 @@ func TestAnUnrecoveredPanicIsAFailure(t *testing.T) {
 		t.Errorf("the next run gets %v", err)
 	}
 }
+
+// gocron unlocks without a call of the monitor if BeforeJobRunsSkipIfBeforeFuncErrors has skipped the job.
+func TestAJobThatNeverBeganIsNotDone(t *testing.T) {
+	t.Parallel()
+	byName := map[string]client.OnceOptions{"job": {Round: longRound, Window: 20 * time.Second}}
+	locker := newLocker(t, servertest.Start(t).Broker(), byName)
+	locker.RecordJobTimingWithStatus(time.Time{}, time.Time{}, uuid.Nil, "earlier", nil, gocron.Success, nil)
+	for range 2 {
+		if err := lockAndUnlock(t, locker, "job"); err == nil || errors.Is(err, gocronlock.ErrSkipped) {
+			t.Errorf("got %v, want a failure", err)
+		}
+	}
+}

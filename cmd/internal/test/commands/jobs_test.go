@@ -33,7 +33,7 @@ func listedJobs(t *testing.T, o rig.Outcome) string {
 func TestJobsTellsWhatRan(t *testing.T) {
 	t.Parallel()
 	s := startTestServer(t)
-	s.Run("jobs").Said(t, "no jobs", exitOK, "no such job is known here", "`once`", "may be missing")
+	s.Run("jobs").Said(t, "no jobs", exitOK, "LAST RUN", "may be missing")
 
 	s.ClientEnv = append(s.ClientEnv, "TICKETING_NAME=db1")
 	s.Run(onceArgs("backup", "--", "true")...).Expect(t, exitOK)
@@ -52,7 +52,9 @@ $`)
 			t.Errorf("--prefix %q lists %q", prefix, got)
 		}
 	}
-	s.Run("jobs", "--prefix", "port").Said(t, "a wrong prefix", exitOK, "no such job is known here")
+	if got := s.Run("jobs", "--prefix", "port").Expect(t, exitOK).Stdout; strings.Count(got, "\n") != 1 {
+		t.Errorf("a wrong prefix lists %s", got)
+	}
 }
 
 func TestATeamListsItsOwnJobs(t *testing.T) {

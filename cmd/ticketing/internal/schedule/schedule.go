@@ -61,7 +61,8 @@ func parse(text string) (*schedule, error) {
 	s.hours, errs[1] = parseField("hour", f[1], 0, 23, "")
 	s.days, errs[2] = parseField("day", f[2], 1, 31, "")
 	s.months, errs[3] = parseField("month", f[3], 1, 12, "jan feb mar apr may jun jul aug sep oct nov dec")
-	s.weekdays, errs[4] = parseField("weekday", f[4], 0, 7, "sun mon tue wed thu fri sat")
+	weekdays := strings.ReplaceAll(f[4], "-sun", "-7") // cronie allows sat-sun.
+	s.weekdays, errs[4] = parseField("weekday", weekdays, 0, 7, "sun mon tue wed thu fri sat")
 	s.weekdays |= s.weekdays >> 7 // Sunday is both 0 and 7.
 	return s, cmp.Or(errs[:]...)
 }
