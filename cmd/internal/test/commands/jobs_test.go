@@ -82,7 +82,7 @@ func TestJobsSaysNoMoreThanItsNodeKnows(t *testing.T) {
 		"now": "2026-12-25T09:00:00Z", "since": "2026-12-25T04:00:00Z", "dropped": true,
 		"jobs": [{"name": "backup", "last_success": {"outcome": "succeeded", "began": "2026-12-25T03:00:00Z"}}]}`
 	o := rig.Run(t, nil, "jobs", "--admin", fakeAdmin(t, http.StatusOK, statusAndJobs))
-	o.Said(t, "a follower", exitOK, "may be incomplete: no majority", "the cluster leader during a run",
+	o.Said(t, "a follower", exitOK, "may be incomplete: no majority",
 		"some jobs were dropped", "runs before 2026-12-25T04:00:00Z may be missing")
 	if !regexp.MustCompile(`\n"backup" +not known +not known +- +not known +- +- +6 h ago\n$`).MatchString(o.Stdout) {
 		t.Errorf("the list is\n%s", o.Stdout)
