@@ -73,7 +73,7 @@ func TestALostJobIsNoShutdown(t *testing.T) {
 		r.grant(r.lead("n"), 2)
 		r.heldFor(r.extension("n"), 0)
 		r.released(r.release("n", 2))
-		r.grant(r.extension(scriptedRound), 1)
+		r.released(r.release(scriptedRound, 1))
 		if err := call.fails(ErrLeadLost, ErrNotHeld).err; errors.Is(err, context.Canceled) {
 			w.Errorf("a worker would take %v for its shutdown", err)
 		}
