@@ -36,6 +36,7 @@ static void free_client(ticketing *client) {
         for (size_t i = 0; i < WAKE_CHANNELS; i++) pthread_cond_destroy(&client->channels[i]);
         pthread_cond_destroy(&client->changed);
         pthread_mutex_destroy(&client->mutex);
+        forget_unsettled_rounds(client, TICKETING_FOREVER);
     }
     for (char **entry = client->overrides; *entry; entry++) free(*entry);
     free(client);

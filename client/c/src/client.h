@@ -29,6 +29,13 @@ struct callback {
     struct callback *next;
 };
 
+/* A round in which a call of ticketing_once may have left a grant behind. */
+struct unsettled_round {
+    char key[MAX_KEY_BYTES + 1];
+    double end; /* when the lease of that grant has ended */
+    struct unsettled_round *next;
+};
+
 struct ticketing_lock {
     /* These do not change after the request. */
     ticketing *client;
@@ -98,6 +105,8 @@ struct ticketing {
     uint64_t last_id;
     ticketing_lock *locks[LOCK_BUCKETS]; /* all that are not freed yet, by ID */
     bool has_garbage;                    /* A detached lock has ended. */
+
+    struct unsettled_round *unsettled_rounds; /* A forked process must not read it, because it may be half changed. */
 
     /* A thread that waits for a lock sleeps on the channel that the lock's ID selects. The channels belong to the
      * client, so that they can be signalled after the mutex is unlocked, when the lock may be freed already. */
@@ -217,6 +226,11 @@ INTERNAL void stop_keeping_round(ticketing_lock *);
 
 /* Turns the lead of a round into a mark, or logs why that has failed. It frees the lead without a release. */
 INTERNAL void mark_round(ticketing_lock *, double lease);
+
+/* once.c */
+
+/* Frees the unsettled rounds that have ended by that time. */
+INTERNAL void forget_unsettled_rounds(ticketing *, double time);
 
 /* The transports. Each sets `transport` and `state`, or notes the problem. */
 

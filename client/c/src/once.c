@@ -18,6 +18,8 @@ struct once {
     double window;               /* The default is cut to the longest lease of the cluster. */
     ticketing_lock *held[STEPS]; /* the grant of each step */
     bool in_doubt;               /* An answer of this step was lost, so the holder may be an earlier attempt. */
+    bool skips_only_mark;        /* An earlier call of this client may still hold the round or the name. */
+    bool may_leave_grant;        /* An attempt or a release has had no answer. */
     bool succeeded;              /* The job has returned 0, and has not lost the lead of its name. */
     int cancel_state;            /* of the caller; only the job and the pause after its failure can be cancelled */
     ticketing_once_result result;
@@ -28,6 +30,40 @@ static int64_t wall_millis(void) {
     struct timespec time;
     clock_gettime(CLOCK_REALTIME, &time);
     return (int64_t)time.tv_sec * 1000 + time.tv_nsec / 1000000;
+}
+
+INTERNAL void forget_unsettled_rounds(ticketing *client, double time) {
+    struct unsettled_round **link = &client->unsettled_rounds;
+    while (*link) {
+        struct unsettled_round *round = *link;
+        if (round->end > time) {
+            link = &round->next;
+        } else {
+            *link = round->next;
+            free(round);
+        }
+    }
+}
+
+/* Reports whether an earlier call may have left a grant behind in this round. The mutex is held. */
+static bool is_unsettled(const struct once *once) {
+    if (is_inherited(once->client)) return false;
+    forget_unsettled_rounds(once->client, read_clock());
+    for (const struct unsettled_round *round = once->client->unsettled_rounds; round; round = round->next) {
+        if (strcmp(round->key, once->round.key) == 0) return true;
+    }
+    return false;
+}
+
+/* Keeps a retry from skipping for a grant that this call may leave behind. The mutex is held. */
+static void leave_unsettled(const struct once *once) {
+    if (is_inherited(once->client)) return;
+    struct unsettled_round *round = (struct unsettled_round *)malloc(sizeof *round);
+    if (!round) return;
+    memcpy(round->key, once->round.key, sizeof round->key);
+    round->end = read_clock() + max_of(once->window, ONCE_LEAD_LEASE);
+    round->next = once->client->unsettled_rounds;
+    once->client->unsettled_rounds = round;
 }
 
 /* Returns for how long one step keeps asking. */
@@ -71,7 +107,8 @@ static bool judge_refusal(struct once *once, enum step step, ticketing_lock *loc
     if (ticketing_misconfigured(lock)) return conclude(once, TICKETING_ONCE_MISCONFIGURED, reason);
 
     if (outcome == TICKETING_TIMEOUT) {
-        bool shows_holder = ticketing_holder_left(lock) > 0;
+        double ignored_up_to = once->skips_only_mark ? MAX_LEASE : 0; /* Only a mark lasts longer. */
+        bool shows_holder = ticketing_holder_left(lock) > ignored_up_to;
         if (shows_holder && !once->in_doubt)
             return conclude(once, TICKETING_ONCE_SKIPPED,
                             step == NAME_LEAD ? "an earlier run has not finished" : "another instance has this round");
@@ -102,6 +139,7 @@ static bool take_step(struct once *once, enum step step) {
         sleep_millis(ONCE_PAUSE_MILLIS);
         if (read_clock() > give_up_at) break;
     }
+    once->may_leave_grant = once->in_doubt;
     return false;
 }
 
@@ -139,7 +177,9 @@ static void release_name(struct once *once) {
     char reason[MESSAGE_BYTES];
     snprintf(reason, sizeof reason, "the job ran, but its lead was lost before it returned%s%s",
              was_stopped ? ": " : "", was_stopped ? ticketing_reason(lead) : "");
-    bool lost = ticketing_release(lead) == TICKETING_NOT_HELD || was_stopped;
+    ticketing_outcome outcome = ticketing_release(lead);
+    if (outcome == TICKETING_UNCONFIRMED) once->may_leave_grant = true;
+    bool lost = outcome == TICKETING_NOT_HELD || was_stopped;
     if (lost && once->succeeded) {
         once->succeeded = false;
         conclude(once, TICKETING_ONCE_LEAD_LOST, reason);
@@ -169,9 +209,11 @@ static void finish_once(void *argument) {
         mark_round(round, once->round.mark_lease);
     } else if (round) {
         stop_keeping_round(round);
-        ticketing_free(round);
+        if (ticketing_free(round) == TICKETING_UNCONFIRMED) once->may_leave_grant = true;
     }
-    leave_for_good(once->client, enter(once->client));
+    int cancel_state = enter(once->client);
+    if (once->may_leave_grant && !once->succeeded) leave_unsettled(once);
+    leave_for_good(once->client, cancel_state);
 }
 
 static void run_job(struct once *once, int (*job)(const ticketing_run *, void *), void *argument) {
@@ -215,6 +257,7 @@ ticketing_once_result ticketing_once(ticketing *client, const char *name, const 
 
     once.cancel_state = enter(client);
     client->references++; /* Another thread may close the client between two attempts. */
+    once.skips_only_mark = is_unsettled(&once);
     leave(client, PTHREAD_CANCEL_DISABLE);
     if (take_round(&once)) run_job(&once, job, argument);
     finish_once(&once);

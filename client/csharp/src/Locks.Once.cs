@@ -7,6 +7,8 @@ namespace Ticketing;
 // Scheduled jobs. They are built from leads.
 public sealed partial class Locks
 {
+    private readonly UnsettledRounds unsettledRounds = new();
+
     /// <inheritdoc/>
     public async Task<bool> OnceAsync(string name, OnceOptions options, Func<OnceRun, CancellationToken, Task> job,
         CancellationToken cancellation = default)
@@ -45,6 +47,9 @@ public sealed partial class Locks
         private readonly double began = Clock.Now();
         private TimeSpan window = options.Window ?? DefaultWindow;
         private Lock? roundLead;
+        private Lock? nameLead;
+        private bool skipsOnlyMark; // An earlier call of this client may still hold the round or the name.
+        private bool mayLeaveGrant; // An attempt or a release has had no answer.
         private bool hasStarted;
         private bool hasSucceeded; // The job has returned, and the lead of its name, if any, has lasted until then.
 
@@ -53,6 +58,7 @@ public sealed partial class Locks
 
         public async Task<bool> TakeStepsAsync()
         {
+            skipsOnlyMark = locks.unsettledRounds.Contains(round.Key);
             var held = await LeadRoundAsync().ConfigureAwait(false);
             if (held is null) return false;
 
@@ -78,16 +84,31 @@ public sealed partial class Locks
         /// <summary>Marks the round as done, or gives it back. If that fails, the lead ends with its lease.</summary>
         public async Task EndRoundAsync()
         {
-            if (roundLead is null) return;
-            if (!hasSucceeded)
+            if (roundLead is null || !hasSucceeded)
             {
-                await roundLead.ReleaseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await ReleaseQuietlyAsync(nameLead).ConfigureAwait(false); // It is released, so this reads the answer.
+                await ReleaseQuietlyAsync(roundLead).ConfigureAwait(false);
+                if (mayLeaveGrant) locks.unsettledRounds.Add(round.Key, window > LeadLease ? window : LeadLease);
                 return;
             }
             var reason = await roundLead.MarkAsync(round.MarkLease).ConfigureAwait(false);
             if (reason is null) return;
             const string NotMarked = "the round was not marked as done, so a late call may run the job again";
             Warn($"{Messages.Escape(name)}: {NotMarked}: {reason}");
+        }
+
+        /// <summary>A failure of this release must not replace the result of the call.</summary>
+        private async Task ReleaseQuietlyAsync(Lock? lead)
+        {
+            if (lead is null) return;
+            try
+            {
+                await lead.ReleaseAsync().ConfigureAwait(false);
+            }
+            catch (Exception error)
+            {
+                mayLeaveGrant |= error is not LockException { Outcome: Outcome.NotHeld };
+            }
         }
 
         private static bool IsTemporary(LockException error) =>
@@ -112,7 +133,7 @@ public sealed partial class Locks
         private async Task RunAloneAsync(Lock held)
         {
             var terms = Terms.OfLead(name, wait: TimeSpan.Zero, LeadLease) with { IsDefaultLease = true };
-            var nameLead = await RetryAsync(terms).ConfigureAwait(false);
+            nameLead = await RetryAsync(terms).ConfigureAwait(false);
             if (nameLead is null)
             {
                 Warn($"the job {Messages.Escape(name)} was skipped, because an earlier run has not finished");
@@ -147,15 +168,25 @@ public sealed partial class Locks
             LockException? lostAnswer = null; // After a lost answer, the holder may be an attempt of this call.
             while (true)
             {
+                cancellation.ThrowIfCancellationRequested(); // Nothing is sent, so this leaves no grant behind.
                 try
                 {
-                    return await locks.TakeAsync(terms, cancellation, mayHaveExpired: true).ConfigureAwait(false);
+                    var lead = await locks.TakeAsync(terms, cancellation, mayHaveExpired: true).ConfigureAwait(false);
+                    mayLeaveGrant = false; // No earlier attempt holds a key that was granted again.
+                    return lead;
+                }
+                catch (Exception error) when (error is OperationCanceledException or ThreadInterruptedException)
+                {
+                    mayLeaveGrant = true;
+                    throw;
                 }
                 catch (LockException error) when (IsTemporary(error))
                 {
-                    var showsHolder = error.Outcome == Outcome.Timeout && error.Left > TimeSpan.Zero;
+                    var ignoredUpTo = skipsOnlyMark ? Limits.LongestLease : TimeSpan.Zero; // Only a mark lasts longer.
+                    var showsHolder = error.Outcome == Outcome.Timeout && error.Left > ignoredUpTo;
                     if (showsHolder && lostAnswer is null) return null;
                     if (error.Outcome == Outcome.Unknown) lostAnswer = error;
+                    mayLeaveGrant = lostAnswer is not null;
                     await Task.Delay(RetryPause, cancellation).ConfigureAwait(false);
                     if (Clock.Now() < giveUpAt) continue;
                     if (lostAnswer is not null) throw NotRun(Outcome.Unknown, lostAnswer.Message, lostAnswer);

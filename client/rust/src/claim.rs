@@ -261,12 +261,6 @@ impl Claim {
         !self.is_inherited() && locked(&self.state).is_left
     }
 
-    /// Returns whether the caller has given the claim up, and has not left it to its lease.
-    pub fn is_given_back(&self) -> bool {
-        let state = locked(&self.state);
-        state.is_unwanted && !state.is_left
-    }
-
     pub fn set_left(&self) {
         locked(&self.state).is_left = true;
     }

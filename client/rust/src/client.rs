@@ -5,12 +5,14 @@ use crate::error::misconfigured;
 use crate::log::{warn_and_wait, Log};
 use crate::native::Native;
 use crate::settings::Settings;
+use crate::unsettled::UnsettledRounds;
 use crate::waiting::locked;
 use crate::{forks, Error};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, Mutex, OnceLock};
 
 pub struct Client {
+    pub unsettled_rounds: UnsettledRounds,
     settings: Settings,
     backend: OnceLock<Arc<dyn Backend>>,
     /// Is held while the backend is being opened.
@@ -43,6 +45,7 @@ impl Client {
     fn opened_by(settings: Settings, open: fn(&Settings) -> Result<Arc<dyn Backend>, Error>) -> Client {
         let generation = forks::generation();
         Client {
+            unsettled_rounds: UnsettledRounds::default(),
             settings,
             backend: OnceLock::new(),
             opening: Mutex::new(()),
@@ -89,6 +92,7 @@ impl Drop for Client {
         if self.generation != forks::generation() {
             // Its files were closed at the fork, its threads are gone, and its mutexes may be locked for ever.
             std::mem::forget(self.backend.take());
+            std::mem::forget(std::mem::take(&mut self.unsettled_rounds));
         }
     }
 }

@@ -45,6 +45,7 @@ mod round;
 mod settings;
 mod terms;
 mod text;
+mod unsettled;
 #[cfg(test)]
 mod vectors;
 mod waiting;

@@ -4,6 +4,7 @@ use crate::backend::Caller;
 use crate::client::Client;
 use crate::settings::Settings;
 use crate::terms::Terms;
+use crate::unsettled::UnsettledRounds;
 use crate::{Builder, Error, Lock, Request};
 use std::fmt;
 use std::sync::Arc;
@@ -84,8 +85,8 @@ impl Locks {
         self.client.warn(message);
     }
 
-    pub(crate) fn is_releasing(&self, key: &str) -> bool {
-        self.client.own().backend().is_some_and(|backend| backend.is_releasing(key))
+    pub(crate) fn unsettled_rounds(&self) -> &UnsettledRounds {
+        &self.client.own().unsettled_rounds
     }
 
     pub(crate) fn ask(&self, terms: Terms, caller: Caller) -> Request {

@@ -6,7 +6,7 @@ use crate::claim::Claim;
 use crate::clock::{self, millis, Millis};
 use crate::native::Closing;
 use crate::round::{OnceOptions, Round};
-use crate::terms::{Terms, MIN_LEAD_LEASE};
+use crate::terms::{Terms, MAX_LEASE, MIN_LEAD_LEASE};
 use crate::waiting::{block_on, catch_panic, sleep, spawn};
 use crate::{Ended, Error, Lock, Locks, FOREVER};
 use std::fmt;
@@ -129,12 +129,16 @@ impl Locks {
         let held = Held {
             locks: self.clone(),
             name: name.into(),
+            round_key: round.key.clone(),
+            longest_lease: window.max(LEAD_LEASE),
             mark_lease: round.mark_lease,
             name_lead: None,
             round_lead: None,
             has_succeeded: false,
+            may_leave_grant: false,
         };
-        let mut call = OnceCall { options, round, window, began: clock::now(), held };
+        let skips_only_mark = self.unsettled_rounds().contains(&round.key);
+        let mut call = OnceCall { options, round, window, began: clock::now(), skips_only_mark, held };
         let run = match call.take_round().await {
             Ok(Some(run)) => run,
             not_run => {
@@ -165,6 +169,8 @@ struct OnceCall {
     /// The default becomes shorter if the cluster grants no lease that long.
     window: Duration,
     began: Millis,
+    /// An earlier call of this client may still hold the round or the name.
+    skips_only_mark: bool,
     held: Held,
 }
 
@@ -172,12 +178,17 @@ struct OnceCall {
 struct Held {
     locks: Locks,
     name: String,
+    round_key: String,
+    /// Neither lead has a longer lease.
+    longest_lease: Duration,
     mark_lease: Duration,
     /// This field is dropped before the next, so a drop releases the leads in the same order as `finish`.
     name_lead: Option<Lock>,
     round_lead: Option<Lock>,
     /// The job has returned `Ok`, and no loss of the lead of its name is known.
     has_succeeded: bool,
+    /// An attempt or a release has had no answer.
+    may_leave_grant: bool,
 }
 
 impl OnceCall {
@@ -221,17 +232,19 @@ impl OnceCall {
 
     /// Repeats the attempt of one step until it is granted, or the patience is over. Returns None if a refusal proves
     /// that another client holds the key.
-    async fn retry(&self, terms: Terms) -> Result<Option<Lock>, Error> {
+    async fn retry(&mut self, terms: Terms) -> Result<Option<Lock>, Error> {
         let give_up_at = clock::now() + self.patience();
         // After a lost answer, the holder may be an earlier attempt of this call. A skip could mean that no job runs.
         let mut lost_answer = None;
+        let ignored_up_to = if self.skips_only_mark { MAX_LEASE } else { Duration::ZERO }; // Only a mark lasts longer.
         loop {
-            // A dropped call cannot wait for its releases, and a cluster shows the key as held until they are done.
-            let is_releasing = self.held.locks.is_releasing(&terms.key);
-            let reason = match self.held.locks.ask(terms.clone(), Caller::Awaits).await {
+            self.held.may_leave_grant = true; // The call may be dropped before the answer.
+            let answer = self.held.locks.ask(terms.clone(), Caller::Awaits).await;
+            let is_in_doubt = lost_answer.is_some() || matches!(answer, Err(Error::Unknown(_)));
+            self.held.may_leave_grant = is_in_doubt && answer.is_err();
+            let reason = match answer {
                 Ok(lock) => return Ok(Some(lock)),
-                Err(Error::Timeout(_)) if is_releasing => "this client is still releasing the key".into(),
-                Err(Error::Timeout(left)) if !left.is_zero() && lost_answer.is_none() => return Ok(None),
+                Err(Error::Timeout(left)) if left > ignored_up_to && !is_in_doubt => return Ok(None),
                 Err(Error::Timeout(_)) => NO_HOLDER_SHOWN.into(),
                 Err(error @ Error::Unknown(_)) => lost_answer.insert(error).to_string(),
                 Err(error @ Error::Busy(_)) if !error.is_misconfigured() => error.to_string(),
@@ -282,6 +295,7 @@ impl Drop for OnceCall {
         let mut held = Held {
             locks: self.held.locks.clone(),
             name: self.held.name.clone(),
+            round_key: self.held.round_key.clone(),
             round_lead: Some(round_lead),
             name_lead: self.held.name_lead.take(),
             ..self.held
@@ -298,10 +312,11 @@ impl Drop for OnceCall {
 impl Held {
     /// Releases the lead of the name, if the call has it. Its loss turns a success into a failure.
     async fn release_name(&mut self) {
-        if let Some(lead) = &self.name_lead
-            && lead.release_in_place().await == Err(Error::NotHeld)
-        {
-            self.has_succeeded = false;
+        let Some(lead) = &self.name_lead else { return };
+        match lead.release_in_place().await {
+            Ok(()) => {}
+            Err(Error::NotHeld) => self.has_succeeded = false,
+            Err(_) => self.may_leave_grant = true,
         }
         self.name_lead = None;
     }
@@ -314,11 +329,20 @@ impl Held {
         self.release_name().await;
         let Some(lead) = &self.round_lead else { return };
         if !self.has_succeeded {
-            let _ = lead.release_in_place().await;
+            self.may_leave_grant |= lead.release_in_place().await == Err(Error::Unconfirmed);
         } else if let Err(reason) = lead.mark(self.mark_lease).await {
             self.locks.warn(format!("{}: {NOT_MARKED}: {reason}", self.name));
         }
         self.round_lead = None;
+    }
+}
+
+impl Drop for Held {
+    /// Keeps a retry from skipping for a grant of this call. A drop cannot wait for the release of its leads.
+    fn drop(&mut self) {
+        if !self.has_succeeded && (self.may_leave_grant || self.round_lead.is_some()) {
+            self.locks.unsettled_rounds().add(&self.round_key, self.longest_lease);
+        }
     }
 }
 

@@ -26,12 +26,14 @@ final class Once {
     private final long began = Clock.now();
     private final Instant start;
     private final String key;
+    private final boolean skipsOnlyMark; // An earlier call of this client may still hold the round or the name.
 
     private Duration window;
     // Each is null until its step has got it.
     private Locks.Lock roundLead;
     private Locks.Lock nameLead;
     private Ending ending = Ending.NOT_BEGUN;
+    private boolean mayLeaveGrant; // An attempt or a release has had no answer.
 
     Once(Locks locks, String name, OnceOptions options) {
         Terms.checkKey(Objects.requireNonNull(name, "name"), "the name of a job", MAX_NAME_BYTES);
@@ -40,6 +42,7 @@ final class Once {
         this.options = Objects.requireNonNull(options, "options");
         start = options.roundStart(Instant.now());
         key = key(name, start);
+        skipsOnlyMark = locks.unsettledRounds.contains(key);
         window = Objects.requireNonNullElse(options.window, DEFAULT_WINDOW);
     }
 
@@ -62,6 +65,10 @@ final class Once {
             return true;
         } finally {
             finish();
+            if (mayLeaveGrant && ending != Ending.SUCCEEDED) {
+                Duration nameLease = Locks.DEFAULT_LEAD_LEASE;
+                locks.unsettledRounds.add(key, window.compareTo(nameLease) > 0 ? window : nameLease);
+            }
         }
     }
 
@@ -164,9 +171,10 @@ final class Once {
         LockException last = null; // It is null if the last refusal was a timeout.
         do {
             try {
-                return locks.take(terms);
+                return attempt(terms);
             } catch (LockException.Timeout e) {
-                if (unknown == null && !e.left().isZero()) {
+                Duration ignoredUpTo = skipsOnlyMark ? Terms.MAX_LEASE : Duration.ZERO; // Only a mark lasts longer.
+                if (unknown == null && e.left().compareTo(ignoredUpTo) > 0) {
                     return null;
                 }
                 last = null;
@@ -186,19 +194,35 @@ final class Once {
         throw new LockException.Busy(describeFailure(reason)).causedBy(last);
     }
 
+    private Locks.Lock attempt(Terms terms) throws InterruptedException {
+        if (Thread.interrupted()) { // Nothing is sent, so this interrupt leaves no grant behind.
+            throw new InterruptedException();
+        }
+        try {
+            Locks.Lock lead = locks.take(terms);
+            mayLeaveGrant = false; // No earlier attempt holds a key that was granted again.
+            return lead;
+        } catch (InterruptedException | LockException.Unknown e) {
+            mayLeaveGrant = true;
+            throw e;
+        }
+    }
+
     private String describeFailure(String reason) {
         return name + ": the job was not run here, and perhaps on no instance, after asking for "
                 + (Clock.now() - began) / Clock.MILLISECOND + " ms: " + reason;
     }
 
     /** A failure of this release must not replace the result of the call. The lease ends what is not released. */
-    private static void releaseQuietly(Locks.Lock lock) {
+    private void releaseQuietly(Locks.Lock lock) {
         try {
             if (lock != null) {
                 lock.release();
             }
-        } catch (LockException.NotHeld | LockException.Unconfirmed e) {
-            // It has ended already, or will end with its lease.
+        } catch (LockException.NotHeld e) {
+            // It has ended already.
+        } catch (LockException.Unconfirmed e) {
+            mayLeaveGrant = true;
         }
     }
 }
