@@ -3,7 +3,7 @@
 'use strict'
 
 const clock = require('./clock.cjs')
-const { Busy, Misconfigured, Timeout, Unknown, messageOf } = require('./errors.cjs')
+const { Busy, Misconfigured, Timeout, Unconfirmed, Unknown, messageOf } = require('./errors.cjs')
 const { Lock, checkResult } = require('./lock.cjs')
 const { MIN_LEAD_LEASE_SECONDS, makeRequest } = require('./request.cjs')
 const { Round } = require('./round.cjs')
@@ -17,9 +17,13 @@ const timers = require('./timers.cjs')
  * @property {(request: Request, signal: AbortSignal | undefined) => Promise<Lock>} take
  * @property {() => void} throwIfClosed
  * @property {(message: string) => void} warn
+ * @property {import('./unsettled-rounds.cjs').UnsettledRounds} unsettledRounds
  */
 
 const DEFAULT_WINDOW_SECONDS = 50
+const NAME_LEASE_SECONDS = 30
+/** Only a mark has a longer lease. */
+const MAX_LEASE_SECONDS = 250
 const RETRY_PAUSE_MS = 25
 
 const STILL_TAKEN = 'the key is still taken, probably by an earlier call on this machine that has crashed or exited: ' +
@@ -54,6 +58,10 @@ class OnceCall {
   #window
   /** @type {Lock | undefined} The lead of the round's key, once it is granted. */
   #roundLead
+  /** @type {Lock | undefined} The lead of the name, once it is granted. */
+  #nameLead
+  /** An earlier call of this client may still hold the round or the name, so only a mark counts as a holder. */
+  #needsMark
   #hasStarted = false
   /** The job has returned, and the lead of its name, if it has one, has lasted until then. */
   #hasSucceeded = false
@@ -73,6 +81,7 @@ class OnceCall {
     this.#job = job
     this.#client = client
     this.#window = options.window ?? DEFAULT_WINDOW_SECONDS
+    this.#needsMark = client.unsettledRounds.includes(this.#round.key)
   }
 
   /** How long one step keeps asking. */
@@ -92,7 +101,23 @@ class OnceCall {
     if (!this.#roundLead) return
     if (this.#hasSucceeded) return this.#markRound(this.#roundLead)
     if (this.#hasStarted && !this.#options.releaseOnFailure) await this.#pauseAfterFailure(this.#roundLead)
-    await this.#roundLead.release().catch(ignore)
+    if (this.#nameLead) await this.#release(this.#nameLead) // If its release has ended, this only reads the outcome.
+    await this.#release(this.#roundLead)
+  }
+
+  /** @param {Lock} lead */
+  async #release(lead) {
+    try {
+      await lead.release()
+    } catch (error) {
+      if (error instanceof Unconfirmed) this.#leaveUnsettled()
+    }
+  }
+
+  /** Records that this call may hold a key after its end, so that a retry does not skip for that holder. */
+  #leaveUnsettled() {
+    const longestLease = Math.max(this.#options.window ?? DEFAULT_WINDOW_SECONDS, NAME_LEASE_SECONDS)
+    this.#client.unsettledRounds.add(this.#round.key, longestLease)
   }
 
   /** @param {Lock} roundLead */
@@ -137,6 +162,7 @@ class OnceCall {
    */
   async #runAlone(roundLead) {
     const lead = await this.#retry(makeRequest(this.#name, { wait: 0 }, true))
+    this.#nameLead = lead
     if (lead) await Lock.run(lead, () => this.#runJob(roundLead, lead))
     else this.#client.warn(`the job ${this.#name} was skipped, because an earlier run has not finished`)
   }
@@ -170,13 +196,16 @@ class OnceCall {
      * @type {Unknown | undefined}
      */
     let lostAnswer
+    const holderMinimum = this.#needsMark ? MAX_LEASE_SECONDS : 0
     for (;;) {
+      this.#options.signal?.throwIfAborted()
       try {
         return await this.#client.take(request, this.#options.signal)
       } catch (error) {
+        if (this.#options.signal?.aborted || error instanceof Unknown) this.#leaveUnsettled()
         this.#options.signal?.throwIfAborted()
         if (!isTemporary(error)) throw error
-        if (!lostAnswer && error instanceof Timeout && error.left > 0) return undefined
+        if (!lostAnswer && error instanceof Timeout && error.left > holderMinimum) return undefined
         if (error instanceof Unknown) lostAnswer = error
         await pause(RETRY_PAUSE_MS, [])
         if (clock.now() >= giveUpAt) throw this.#errorOfStep(lostAnswer ?? error)

@@ -73,6 +73,17 @@ module OnceSteps
     assert_operator left_of_round, :<, 251
   end
 
+  def test_retry_after_a_caught_exit_is_not_skipped
+    assert_raises(SystemExit) { locks.once(key, **ROUND) { exit } }
+    assert_raises(Ticketing::Busy) { locks.once(key, window: 2, **ROUND) { flunk } }
+  end
+
+  def test_signal_during_the_release_of_the_name_does_not_undo_the_success
+    cancel = TracePoint.new(:call) { |point| raise Interrupt if point.method_id == :end_block }
+    assert_raises(Interrupt) { cancel.enable { locks.once(key, no_overlap: true, **ROUND) { nil } } }
+    assert_operator left_of_round, :>, 250
+  end
+
   def test_exception_after_the_job_leaves_the_mark_to_be_asked_for
     cancel = TracePoint.new(:call) { |point| raise Interrupt if point.method_id == :mark_round }
     assert_raises(Interrupt) { cancel.enable { locks.once(key, **ROUND) { nil } } }

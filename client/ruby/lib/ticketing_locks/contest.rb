@@ -6,8 +6,10 @@ module Ticketing
   class Contest
     PAUSE = 0.025 # seconds between two attempts
 
-    # +consequence+ says what it means to the program if the contest has no result.
-    def initialize(patience:, consequence:)
+    # +consequence+ says what it means to the program if the contest has no result. With +needs_mark+, only the
+    # mark of a round counts as a holder.
+    def initialize(patience:, consequence:, needs_mark:)
+      @needs_mark = needs_mark
       @give_up_at = Ticketing.now + patience
       @consequence = consequence
       @unknown = nil # After a lost answer, the holder may be an earlier attempt of this contest.
@@ -31,7 +33,7 @@ module Ticketing
     private
 
     def proves_holder?(refusal)
-      refusal.is_a?(Timeout) && !@unknown && refusal.left.positive?
+      refusal.is_a?(Timeout) && !@unknown && refusal.left > (@needs_mark ? Limits::MAX_LEASE : 0)
     end
 
     def give_up(refusal)

@@ -25,6 +25,7 @@ module Ticketing
       @settings = Settings.combine(@settings, keywords.compact)
       @log = Log.new(logger)
       @monitor = TrapSafeMonitor.new
+      @unsettled_rounds = UnsettledRounds.new(@monitor)
     end
 
     # Waits for the lock, at most +wait+ seconds (0 to 3600), and holds +key+ for at most +lease+ seconds (1 to 250).
@@ -82,7 +83,7 @@ module Ticketing
       window = seconds_of(:window, window) unless window.nil?
       schedule = Schedule.new(text_of(name), round: seconds_of(:round, round), window: window, scheduled: scheduled)
       options = { no_overlap: no_overlap, release_on_failure: release_on_failure }
-      call = Once.new(schedule, @log, **options) do |kind, request, leads|
+      call = Once.new(schedule, @log, @unsettled_rounds, **options) do |kind, request, leads|
         leads << kind.new(self, request, @monitor)
         hold(leads.last)
       end

@@ -4,6 +4,7 @@ require_relative "schedule"
 require_relative "contest"
 require_relative "round_lead"
 require_relative "thrown_timeouts"
+require_relative "unsettled_rounds"
 
 module Ticketing
   # What Locks#once tells its job.
@@ -43,18 +44,21 @@ module Ticketing
 
     # The block takes a class of Lead, a Request and a list. It appends the lead to the list before it asks for it, so
     # that no exception can come between the grant and the duty to release it. It returns the lead when it is granted.
-    def initialize(schedule, log, no_overlap:, release_on_failure:, &take)
+    def initialize(schedule, log, unsettled_rounds, no_overlap:, release_on_failure:, &take)
       @schedule = schedule
       @log = log
+      @unsettled_rounds = unsettled_rounds
       @no_overlap = no_overlap
       @release_on_failure = release_on_failure
       @take = take
       @began = Ticketing.now
       @start = schedule.round_start(wall_millis)
       @key = schedule.round_key(@start)
+      @needs_mark = unsettled_rounds.include?(@key) # An earlier call may still hold the round or the name.
       @window = schedule.window || DEFAULT_WINDOW
       @consequence = "the job #{Ticketing.escape(schedule.name)} was not run here, and perhaps on no instance"
       @attempts = [] # of all steps, in their order
+      @settled = [] # the attempts that were refused, or whose release was answered
       @returned = false # The job has reached its end, or +next+.
       # What becomes of the lead of the round: :mark, :release, :pause and then release, or :leave it to its lease.
       @ending = :release
@@ -69,6 +73,7 @@ module Ticketing
         unwanted.each(&:abandon)
         @round_lead.mark(@schedule.mark_seconds) if @ending == :mark
         @round_lead.leave_to_lease if @ending == :leave
+        record_if_unsettled
       end
     end
 
@@ -111,7 +116,18 @@ module Ticketing
     end
 
     def contest(kind, request)
-      Contest.new(patience: patience, consequence: @consequence).enter { @take.call(kind, request, @attempts) }
+      Contest.new(patience: patience, consequence: @consequence, needs_mark: @needs_mark).enter do
+        @take.call(kind, request, @attempts)
+      rescue Timeout, Busy, Invalid
+        @settled << @attempts.last
+        raise
+      end
+    end
+
+    def record_if_unsettled
+      return if @ending == :mark || (@attempts - @settled).empty?
+
+      @unsettled_rounds.add(@key, [@schedule.window || DEFAULT_WINDOW, LEAD_LEASE].max)
     end
 
     def warn_of_overlap
@@ -135,7 +151,8 @@ module Ticketing
         end
       end
     rescue Exception => e # rubocop:disable Lint/RescueException -- it is raised again
-      @ending = ending_after(e)
+      # An interrupt that meets the release of the name does not undo the work of a job that has returned.
+      @ending = ending_after(e) if @ending != :mark || e.is_a?(NotHeld)
       raise
     end
 
@@ -143,6 +160,7 @@ module Ticketing
     # and +throw+, which an ensure clause cannot tell apart.
     def finish_job(succeeded)
       if succeeded && (@returned || !cut_off?)
+        @ending = :mark if !@name_lead || @name_lead.left.positive?
         @name_lead&.end_block(true)
         @ending = :mark
       elsif Work.killed? && !Thread.main.alive? && !@release_on_failure # The exit of the program kills its threads.
@@ -189,10 +207,14 @@ module Ticketing
       (@attempts - kept).reverse
     end
 
+    # A failed release never replaces the result of the call.
     def give_back(lead)
-      lead&.release
-    rescue Error
-      nil # A failed release never replaces the result of the call.
+      return unless lead
+
+      lead.release
+      @settled << lead
+    rescue Error => e
+      @settled << lead unless e.is_a?(Unconfirmed)
     end
 
     # Keeps the round until the instances that are on time have asked, so that they skip a job that fails at once.
