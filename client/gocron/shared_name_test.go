@@ -31,8 +31,9 @@ func TestJobsThatShareANameAreLoggedOnce(t *testing.T) {
 	lines := make(logLines, 64)
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(lines)
-	locker := &countingLocker{Locker: newLocker(t, servertest.Start(t).Broker(), nil)}
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
+	monitor := newLocker(t, servertest.Start(t).Broker(), nil)
+	locker := &countingLocker{Locker: monitor}
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithMonitorStatus(monitor))
 	if err != nil {
 		t.Fatal(err)
 	}
