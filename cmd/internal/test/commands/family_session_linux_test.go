@@ -4,6 +4,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"ticketing.internal/cmd/internal/test/rig"
 )
 
 // backendAndDaemon starts a child in a session of its own, as PostgreSQL does, and a daemon whose parent has ended.
@@ -21,6 +23,31 @@ func TestAChildWithItsOwnSessionEndsWithTheLease(t *testing.T) {
 	}
 	if said := j.read("stderr"); !strings.Contains(said, "`setsid --fork`") {
 		t.Errorf("stderr has %q", said)
+	}
+}
+
+func TestNoSessionBeginsWhileTheFamilyIsSearched(t *testing.T) {
+	t.Parallel()
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	j = j.startInTime("exec $T lock --lease",
+		`while :; do setsid sh -c 'echo $$ >>tasks.pid; exec sleep 200' & sleep 0.005; done`, "tasks")
+	j.expectExit(exitLeaseOver)
+	for pid := range strings.FieldsSeq(j.read("tasks.pid")) {
+		if !gone(int(atoi(t, pid))) {
+			t.Errorf("task %s works on after the lease", pid)
+		}
+	}
+}
+
+// The keeper of the inner ticketing adopts the daemon, and is itself a member of the outer family.
+func TestTheDaemonOfANestedTicketingOutlastsTheLease(t *testing.T) {
+	t.Parallel()
+	j := newScriptedJob(t, startTestServer(t), "dash", false)
+	inner := "TICKETING_TOKEN='" + rig.ClientSecret + "' $T lock --lease 250s inner-$$ -- sh -s"
+	j = j.startInTime("exec $T lock --lease", inner+" <<'END'\n"+backendAndDaemon+"\nEND", "backend")
+	j.expectExit(exitLeaseOver)
+	if backend, daemon := gone(j.pidOf("backend")), gone(j.pidOf("daemon")); !backend || daemon {
+		t.Errorf("the backend has ended: %v, and the daemon: %v", backend, daemon)
 	}
 }
 
