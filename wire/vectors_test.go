@@ -53,7 +53,7 @@ type requestVector struct {
 func (v *requestVector) op() Op {
 	return map[string]Op{
 		"acquire": OpAcquire, "release": OpRelease, "ping": OpPing, "nodes": OpNodes, "keepalive": OpKeepAlive,
-		"lead": OpLead, "extend": OpExtend,
+		"lead": OpLead, "extend": OpExtend, "who": OpWho,
 	}[v.Op]
 }
 
@@ -76,6 +76,8 @@ type v1Vectors struct {
 	NodesReplies  []replyVector   `json:"nodes_replies"`
 	LeadRequests  []requestVector `json:"lead_requests"`
 	LeadReplies   []replyVector   `json:"lead_replies"`
+	WhoRequests   []requestVector `json:"who_requests"`
+	WhoReplies    []replyVector   `json:"who_replies"`
 
 	Malformed []struct {
 		Name string  `json:"name"`
@@ -98,12 +100,12 @@ func readV1(tb testing.TB) *v1Vectors {
 	var v v1Vectors
 	readVectors(tb, "testdata/client-v1-frames.json", &v)
 	if len(v.Requests) == 0 || len(v.Replies) == 0 || len(v.Malformed) == 0 || len(v.Rejected) == 0 ||
-		len(v.RequestStreams) == 0 || len(v.ReplyStreams) == 0 ||
+		len(v.RequestStreams) == 0 || len(v.ReplyStreams) == 0 || len(v.WhoRequests) == 0 || len(v.WhoReplies) == 0 ||
 		len(v.NodesRequests) == 0 || len(v.NodesReplies) == 0 || len(v.LeadRequests) == 0 || len(v.LeadReplies) == 0 {
 		tb.Fatal("a list of the vectors is empty")
 	}
-	v.Requests = slices.Concat(v.Requests, v.NodesRequests, v.LeadRequests)
-	v.Replies = slices.Concat(v.Replies, v.NodesReplies, v.LeadReplies)
+	v.Requests = slices.Concat(v.Requests, v.NodesRequests, v.LeadRequests, v.WhoRequests)
+	v.Replies = slices.Concat(v.Replies, v.NodesReplies, v.LeadReplies, v.WhoReplies)
 	return &v
 }
 

@@ -70,6 +70,10 @@ def nodes(owner: int) -> bytes:
     return struct.pack(">BBHIQQ", 0x4C, 0, 0, 0, owner, 0)
 
 
+def who(key: bytes, owner: int) -> bytes:
+    return struct.pack(">BBHIQQ", 0x57, len(key), 0, 0, owner, 0) + key
+
+
 def reply(op: str, code: int = 0, ms: int = 0, owner: int = 0, token: int = 0, text: bytes = b"") -> bytes:
     return struct.pack(">cBHIQQ", op.encode(), len(text), code, ms, owner, token) + text
 
@@ -109,7 +113,7 @@ def rep(name: str, op: str, code: int = 0, ms: int = 0, owner: int = 0, token: i
         "ms": ms,
         "owner": str(owner),
         "token": str(token),
-        "text": text.decode("ascii"),
+        "text": text.decode(),
         "hex": reply(op, code, ms, owner, token, text).hex(),
     }
     if op == "B":
@@ -148,6 +152,24 @@ def nodes_frames() -> Vector:
             rep("node-ipv4", "L", code=1, token=5, text=b"10.0.0.1:5225"),
             rep("node-ipv6", "L", code=2, owner=7, token=0x0102030405060708, text=b"[2001:db8::2]:5225"),
             rep("node-longest", "L", code=5, owner=U64, token=U64, text=b"h" * 249 + b":65535"),
+        ],
+    }
+
+
+def who_frames() -> Vector:
+    """Returns the frames of W and H. They have lists of their own, because a client need not know them."""
+    requests = [("who", b"scheduler", 7), ("who-everything-max", KEYS[2][1], U64)]
+    return {
+        "who_requests": [
+            {"name": name, "op": "who", **keyfields(key), "owner": str(owner), "hex": who(key, owner).hex()}
+            for name, key, owner in requests
+        ],
+        "who_replies": [
+            rep("holder-free", "H", owner=7),
+            rep("holder-without-a-name", "H", code=1, owner=7),
+            rep("holder-address", "H", code=1, owner=0x0102030405060708, text=b"10.0.0.7:8080"),
+            rep("holder-longest-name", "H", code=1, owner=U64, text="é".encode() * 32),
+            rep("pong-feature-who", "P", owner=U64, token=16),
         ],
     }
 
@@ -296,6 +318,10 @@ def v1_frames() -> Vector:
     for off in (2, 3):
         bad(f"lead-reserved-byte-{off}", patch(lead(b"k", 5000, 30000, 7), off, 1))
         bad(f"extend-reserved-byte-{off}", patch(extend(b"k", 30000, 8, 7), off, 1))
+    for length in (0, 129):
+        bad(f"who-key-length-{length}", who(b"k" * length, 7))
+    for off in (*range(2, 8), *range(16, 24)):
+        bad(f"who-reserved-byte-{off}", patch(who(b"k", 7), off, 1))
     bad("nodes-key-length-1", patch(nodes(7), 1, 1) + b"k")
     for off in (*range(2, 8), *range(16, 24)):
         bad(f"nodes-reserved-byte-{off}", patch(nodes(7), off, 1))
@@ -329,6 +355,8 @@ def v1_frames() -> Vector:
     over("extend-owner-0", extend(b"k", 30000, 0, 7), INVALID_OWNER, 0)
     over("lead-key-space", lead(b"a b", 5000, 30000, 7), INVALID_KEY, 7)
     over("extend-key-space", extend(b"a b", 30000, 8, 7), INVALID_KEY, 8)
+    over("who-owner-0", who(b"k", 0), INVALID_OWNER, 0)
+    over("who-key-space", who(b"a b", 7), INVALID_KEY, 7)
     bad_keys = [
         ("space", b"a b"),
         ("only-space", b" "),
@@ -394,6 +422,7 @@ def v1_frames() -> Vector:
         "replies": replies,
         **nodes_frames(),
         **lead_frames(),
+        **who_frames(),
         "malformed": malformed,
         "rejected": rejected,
         "request_streams": streams,

@@ -91,6 +91,13 @@ func (t *tenure) tick(now time.Duration) action {
 	return actionExtend
 }
 
+// hurry makes the next extension due, unless one is under way.
+func (t *tenure) hurry() {
+	if t.extendAt != clock.Never {
+		t.extendAt = 0
+	}
+}
+
 // extended takes the deadline of a granted extension, and reports whether it counts. A late one revives nothing.
 func (t *tenure) extended(now, heldUntil time.Duration) bool {
 	t.checkDeadline(now)

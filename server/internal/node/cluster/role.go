@@ -136,6 +136,9 @@ const (
 	outageStep    = int64(time.Second)            // the same where there has been none for longer
 )
 
+// IsRecovering implements engine.Authority.
+func (m *Node) IsRecovering(now int64) bool { return now < m.replica.pauseEnd }
+
 // RefusedFor implements engine.Authority.
 func (m *Node) RefusedFor(now int64, code wire.Busy) int64 {
 	switch {

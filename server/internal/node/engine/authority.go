@@ -26,6 +26,8 @@ type Authority interface {
 	Deadline() int64
 	// Unready says why acquires are refused at now (mono ns).
 	Unready(now int64) NotReady
+	// IsRecovering reports whether leases from before a restart or a refounding may still run at now (mono ns).
+	IsRecovering(now int64) bool
 	// RefusedFor returns for how long after now acquires will be refused with B code, as far as it knows, in ns. code is no_leader or
 	// recovering.
 	RefusedFor(now int64, code wire.Busy) int64

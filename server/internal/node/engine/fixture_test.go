@@ -267,6 +267,7 @@ func (h *host) Decide(lock.Time)                                           {}
 func (h *host) MayLeave(int64, int64) bool                                 { return !h.withholds }
 func (h *host) Deadline() int64                                            { return Never }
 func (h *host) Unready(int64) NotReady                                     { return h.why }
+func (h *host) IsRecovering(int64) bool                                    { return h.why.Code == nodestatus.NotReadyRecovering }
 func (h *host) RefusedFor(int64, wire.Busy) int64                          { return int64(1500 * time.Microsecond) }
 func (h *host) MayStop(lock.Time, bool, bool) bool                         { return true }
 func (h *host) Describe(*nodestatus.Status)                                {}
