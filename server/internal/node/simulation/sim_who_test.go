@@ -115,6 +115,7 @@ func TestScheduleAnExtensionNamesTheLeaderAfterAFailover(t *testing.T) {
 		holder := s.client(s.leading())
 		r = s.who(holder)
 		s.check(r.Code == 1 && len(r.Text) == 0, "before the extension, the answer is %+v", r)
+		lead.on = holder.conn
 		holder.conn.send(holder.extend(nil, lead, 60_000))
 		s.answer(holder.conn.asks[0])
 		r = s.who(holder)
