@@ -38,7 +38,7 @@ typedef enum {
     TICKETING_INVALID,     /* the key, the wait or the lease is not allowed */
     TICKETING_CANCELLED,   /* ticketing_cancel was called in time */
     TICKETING_RELEASED,    /* the lock was held until its release */
-    TICKETING_NOT_HELD,    /* the lease ended before the release: somebody else may have been at work too */
+    TICKETING_NOT_HELD,    /* the lease ended, or the lock was released by force: somebody else may have worked too */
     TICKETING_UNCONFIRMED  /* no server has confirmed the release: the lock ends with its lease at the latest */
 } ticketing_outcome;
 

@@ -149,10 +149,11 @@ class Lock {
     // has answered. A second call has no effect.
     void release() {
         if (!lock_) return;
-        std::string why; // It may name a refused secret, and the release frees it.
-        if (ticketing_left(lock_.get()) == 0) why = std::string(": ") + ticketing_reason(lock_.get());
+        std::string why = "the lease ended, or the lock was released before, perhaps by force";
+        if (ticketing_left(lock_.get()) == 0) // The reason may name a refused secret, and the release frees it.
+            why = std::string("the lock ended before its release: ") + ticketing_reason(lock_.get());
         ticketing_outcome outcome = ticketing_release(lock_.release());
-        if (outcome == TICKETING_NOT_HELD) throw Error(outcome, "the lock ended before its release" + why);
+        if (outcome == TICKETING_NOT_HELD) throw Error(outcome, why);
         if (outcome != TICKETING_RELEASED)
             throw Error(outcome, "the release is not confirmed; the lease ends the lock");
     }

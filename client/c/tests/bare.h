@@ -13,7 +13,7 @@ struct told {
     int outcome; /* -1 before the first */
     uint64_t token;
     double deadline;
-    char reason[MESSAGE_BYTES]; /* of a refusal */
+    char reason[MESSAGE_BYTES]; /* of a refusal or an end */
 };
 
 /* It cancels out the clock, so the owners are 1, 2, 3 and so on, apart from the numbers that go into pauses. */
@@ -44,9 +44,9 @@ static inline void tell_refusal(void *context, const struct result *result) {
 
 static inline void tell_outcome(void *context, ticketing_outcome outcome, const char *reason) {
     struct told *told = context;
-    (void)reason;
     CHECK(told->outcome == TICKETING_GRANTED);
     told->outcome = (int)outcome;
+    snprintf(told->reason, sizeof told->reason, "%s", reason ? reason : "");
 }
 
 static inline void start_broker(const char *addresses) {

@@ -263,6 +263,16 @@ static void an_unanswered_extension_is_repeated_and_never_taken_back(void) {
     finish(&told);
 }
 
+static void a_release_that_finds_no_lead_names_a_release_by_force(void) {
+    struct told told;
+    struct connection *connection = start_leading(&told);
+    hold_release(told.hold, now);
+    step();
+    answer(connection, OP_NOT_HELD, 0, 0, owner_of_next(connection, 'R'), 7);
+    CHECK(told.outcome == TICKETING_NOT_HELD && strstr(told.reason, "by force"));
+    finish(&told);
+}
+
 static void keep_line(void *lines, bool is_warning, const char *line) {
     CHECK(!is_warning);
     append_part(lines, MESSAGE_BYTES, "\n", line);
@@ -409,6 +419,7 @@ int main(void) {
     RUN_AND_COUNT(passed, a_wait_that_ends_between_two_requests_is_a_timeout());
     RUN_AND_COUNT(passed, an_extension_passes_a_full_connection_and_the_waiters_for_its_key());
     RUN_AND_COUNT(passed, an_unanswered_extension_is_repeated_and_never_taken_back());
+    RUN_AND_COUNT(passed, a_release_that_finds_no_lead_names_a_release_by_force());
     RUN_AND_COUNT(passed, an_unanswered_mark_is_given_up_after_5_s_without_a_release());
     RUN_AND_COUNT(passed, a_search_for_the_leader_logs_only_its_first_connection());
     RUN_AND_COUNT(passed, a_single_server_must_be_the_only_address());

@@ -12,7 +12,9 @@ public enum Outcome
     Unknown,
     /// <summary>The key, the wait or the lease is not allowed.</summary>
     Invalid,
-    /// <summary>The lease ended before the release. Somebody else may have been at work at the same time.</summary>
+    /// <summary>
+    /// The lease ended, or the lock was released by force. Somebody else may have been at work at the same time.
+    /// </summary>
     NotHeld,
     /// <summary>No server has confirmed the release. The lock ends with its lease at the latest.</summary>
     Unconfirmed,

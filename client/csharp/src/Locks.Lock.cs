@@ -219,7 +219,10 @@ public sealed partial class Locks
         /// <summary>Says why the lock has ended. Only for a lock that has.</summary>
         internal LockException NotHeld(Exception? cause)
         {
-            var why = reason ?? "the lease ended before the release";
+            var usualReason = lost || late
+                ? "the lease ended before the release"
+                : "the lease ended, or the lock was released before, perhaps by force";
+            var why = reason ?? usualReason;
             return new LockException(Outcome.NotHeld, Messages.Escape(Key) + ": " + why, cause: cause);
         }
 

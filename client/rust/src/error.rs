@@ -15,7 +15,7 @@ pub enum Error {
     Unknown(Duration),
     /// The key, the wait or the lease is not allowed. The text says which.
     Invalid(String),
-    /// The lease ended before the release. Somebody else may have been at work at the same time.
+    /// The lease ended, or the lock was released by force. Somebody else may have been at work at the same time.
     NotHeld,
     /// No server has confirmed the release. The lock ends with its lease at the latest.
     Unconfirmed,
@@ -62,7 +62,7 @@ impl fmt::Display for Error {
             Error::Unknown(left) => {
                 write!(f, "perhaps granted, and the answer was lost or came too late; ask again after {left:?}")
             }
-            Error::NotHeld => write!(f, "the lease ended before the release"),
+            Error::NotHeld => write!(f, "the lease ended, or the lock was released before, perhaps by force"),
             Error::Unconfirmed => write!(f, "the release is not confirmed; the lease ends the lock"),
         }
     }

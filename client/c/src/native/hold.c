@@ -70,7 +70,8 @@ static void take_acquire(struct listener *listener, const struct acquire *acquir
 static void finish_release(struct hold *hold, ticketing_outcome outcome) {
     hold->release = NULL;
     hold->phase = DONE;
-    hold->holder->ended(hold->context, outcome, NULL);
+    const char *reason = "the lease ended, or the lock was released before, perhaps by force";
+    hold->holder->ended(hold->context, outcome, outcome == TICKETING_NOT_HELD ? reason : NULL);
 }
 
 static void take_release(struct listener *listener, const struct release *release) {
