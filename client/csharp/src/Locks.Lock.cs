@@ -100,14 +100,14 @@ public sealed partial class Locks
         /// for 5 s.</exception>
         public async Task ReleaseAsync()
         {
-            GiveBack();
+            RunUninterrupted(GiveBack);
             Check(await released.Task.ConfigureAwait(false));
         }
 
         /// <summary>Gives the lock back, as <see cref="ReleaseAsync"/> does.</summary>
         public void Release()
         {
-            GiveBack();
+            RunUninterrupted(GiveBack);
             Check(released.Task.GetAwaiter().GetResult());
         }
 
@@ -115,13 +115,10 @@ public sealed partial class Locks
         /// Gives the lock back, and does not wait for the answer. It does not tell whether the lease had ended:
         /// <see cref="Release"/> and <see cref="RunAsync{T}"/> do.
         /// </summary>
-        public void Dispose()
+        public void Dispose() => RunUninterrupted(() =>
         {
-            lock (mutex)
-            {
-                if (!isLeft) GiveBack();
-            }
-        }
+            if (!isLeft) GiveBack();
+        });
 
         /// <summary>
         /// Gives the lock back, and waits for the answer. Like <see cref="Dispose"/>, it never throws, because that
@@ -177,24 +174,52 @@ public sealed partial class Locks
         /// <summary>Turns the lead of a round into a mark. Returns why that has failed, or null.</summary>
         internal async Task<string?> MarkAsync(TimeSpan lease)
         {
-            lock (mutex) ((IRoundClaim)Claim).Mark(lease);
+            RunUninterrupted(() => ((IRoundClaim)Claim).Mark(lease));
             var ending = await released.Task.ConfigureAwait(false);
             return ending == Ending.Marked ? null : reason ?? "its lease had ended";
         }
 
+        /// <summary>Withdraws the request, or gives back its grant, because the call that waited has failed.</summary>
+        internal void Abandon() => RunUninterrupted(() =>
+        {
+            if (Acquired.TrySetCanceled()) Withdraw();
+            else if (granted) GiveBack();
+        });
+
+        /// <summary>
+        /// Takes the mutex for a step that ends the lock. Thread.Interrupt can end the wait for a mutex, and the lead
+        /// would then be extended for ever. So the interrupt is put off until after the step.
+        /// </summary>
+        private void RunUninterrupted(Action step)
+        {
+            try
+            {
+                lock (mutex) step();
+            }
+            catch (ThreadInterruptedException)
+            {
+                RunUninterrupted(step);
+                Thread.CurrentThread.Interrupt();
+            }
+        }
+
+        private void Withdraw()
+        {
+            unwanted = true;
+            owner = null;
+            Claim.Cancel();
+        }
+
         private void GiveBack()
         {
-            lock (mutex)
-            {
-                if (unwanted) return;
-                var held = StillHeld();
-                unwanted = true;
-                if (!held) late = UntilEnd <= TimeSpan.Zero;
-                else if (detached) OnEnded(Ending.Unconfirmed);
-                else Claim.Release();
-                if (!held && Terms.Leads && !isLeft) Claim.Release(); // The work of a lost lead has now stopped.
-                else if (late) Claim.ReleaseLate();
-            }
+            if (unwanted) return;
+            var held = StillHeld();
+            unwanted = true;
+            if (!held) late = UntilEnd <= TimeSpan.Zero;
+            else if (detached) OnEnded(Ending.Unconfirmed);
+            else Claim.Release();
+            if (!held && Terms.Leads && !isLeft) Claim.Release(); // The work of a lost lead has now stopped.
+            else if (late) Claim.ReleaseLate();
         }
 
         private void Check(Ending ending)
@@ -244,10 +269,7 @@ public sealed partial class Locks
             {
                 lock (mutex)
                 {
-                    if (!Acquired.TrySetCanceled(cancellation)) return;
-                    unwanted = true;
-                    owner = null;
-                    Claim.Cancel();
+                    if (Acquired.TrySetCanceled(cancellation)) Withdraw();
                 }
             });
         }

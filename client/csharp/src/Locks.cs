@@ -157,20 +157,32 @@ public sealed partial class Locks : ILocks, IDisposable, IAsyncDisposable
     private Lock Take(Terms terms, CancellationToken cancellation)
     {
         var asked = Ask(terms, cancellation);
-        using (asked.AbandonOn(cancellation))
+        try
         {
+            using var registration = asked.AbandonOn(cancellation);
             // It needs no other thread of the pool: all may wait here.
             return asked.Acquired.Task.GetAwaiter().GetResult().OrThrowIfExpired();
+        }
+        catch (ThreadInterruptedException)
+        {
+            asked.Abandon();
+            throw;
         }
     }
 
     private async Task<Lock> TakeAsync(Terms terms, CancellationToken cancellation, bool mayHaveExpired = false)
     {
         var asked = Ask(terms, cancellation);
-        using (asked.AbandonOn(cancellation))
+        try
         {
+            using var registration = asked.AbandonOn(cancellation);
             var granted = await asked.Acquired.Task.ConfigureAwait(false);
             return mayHaveExpired ? granted : granted.OrThrowIfExpired();
+        }
+        catch (ThreadInterruptedException)
+        {
+            asked.Abandon();
+            throw;
         }
     }
 

@@ -1,3 +1,5 @@
+using System.Reflection;
+
 namespace Ticketing.Tests;
 
 /// <summary>The interfaces, RunAsync, tasks and disposal, against a server and against the stand-in.</summary>
@@ -58,6 +60,42 @@ static class LockTests
             locks.RunAsync(rig.Key, Wait, Seconds(3), (_, stop) => Task.Delay(Wait, stop)));
         if (rig.IsInMemory) return;
         Eventually(() => rig.Log.Contains($"Warning {rig.Key}: the lease ended before the release"));
+    }
+
+    public static async Task AnInterruptedWaitLeavesNoLeadBehind(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        var holder = await locks.AcquireAsync(rig.Key, Wait, Lease);
+        var waiter = new Thread(() => Throws<ThreadInterruptedException>(() => locks.Lead(rig.Key, Forever, Lease)));
+        waiter.Start();
+        Eventually(() => waiter.ThreadState == ThreadState.WaitSleepJoin);
+        waiter.Interrupt();
+        waiter.Join();
+        await holder.ReleaseAsync();
+        rig.IsReleased(rig.Key);
+    }
+
+    /// <summary>A pending interrupt strikes when the thread has to wait for the client's mutex.</summary>
+    public static void AnInterruptDoesNotPreventARelease(Rig rig)
+    {
+        var locks = rig.NewLocks();
+        var lead = locks.Lead(rig.Key, Wait, Lease);
+        var worker = new Thread(() =>
+        {
+            Thread.CurrentThread.Interrupt();
+            Throws<ThreadInterruptedException>(() =>
+            {
+                lead.Dispose();
+                Thread.Sleep(Wait);
+            });
+        });
+        lock (typeof(Locks).GetField("mutex", BindingFlags.NonPublic | BindingFlags.Instance).GetValue(locks))
+        {
+            worker.Start();
+            worker.Join(Seconds(0.5));
+        }
+        worker.Join();
+        rig.IsReleased(rig.Key);
     }
 
     public static async Task ALeadIsReleasedAtItsLimit(Rig rig)
