@@ -5,7 +5,7 @@ use crate::terms::Terms;
 use crate::waiting::locked;
 use crate::{forks, Error};
 use std::mem::take;
-use std::panic::catch_unwind;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
@@ -94,10 +94,13 @@ impl Wakeup {
         self.thread.iter().for_each(Thread::unpark);
         self.waker.into_iter().for_each(wake);
         self.watchers.into_iter().for_each(|(_, waker)| wake(waker));
-        if !self.is_unwanted {
-            self.callbacks.into_iter().for_each(call_back);
-        }
+        self.callbacks.into_iter().for_each(if self.is_unwanted { discard } else { call_back });
     }
+}
+
+/// What a callback has captured may panic when it is dropped. That must not prevent the release that follows.
+fn discard(callback: Callback) {
+    let _ = catch_unwind(AssertUnwindSafe(|| drop(callback)));
 }
 
 /// A waker may panic, as when its executor has stopped. That must not end the thread that serves all other claims.

@@ -41,6 +41,24 @@ fn a_request_that_is_awaited_after_its_lease_gives_no_lock() {
     });
 }
 
+#[test]
+#[ignore = "needs a server: client/test rust runs it"]
+fn a_callback_that_panics_when_it_is_dropped_does_not_prevent_the_release() {
+    struct PanicsAtDrop;
+    impl Drop for PanicsAtDrop {
+        fn drop(&mut self) {
+            panic!("as a runtime of Tokio does in a task");
+        }
+    }
+    everywhere(|locks, key| {
+        let lead = locks.lead(key, WAIT, LEASE).unwrap();
+        let captured = PanicsAtDrop;
+        lead.on_end(move || drop(captured));
+        let _ = std::panic::catch_unwind(|| drop(lead));
+        locks.acquire(key, WAIT, LEASE).unwrap().release().unwrap();
+    });
+}
+
 /// The number of callers changes all the time, so the client goes back and forth between its ways to read.
 #[test]
 #[ignore = "needs a server: client/test rust runs it"]
