@@ -36,6 +36,7 @@
 //	go_valkey.go   go-redis and rueidis, in each of their settings; redlock.go adds Redlock
 //	go_rows.go     what is measured of those
 //	lead.go        a lead beside etcd's mutex, and beside a lock in each language
+//	holder.go      the question who leads, beside etcd's election
 //	delay.go       an acquire and a hand-off when relay.go gives each link a round trip of 2 ms
 //	libraries.go   our clients, beside those for Redis or beside those of another version
 //	quiet.go       servers with few requests, or none

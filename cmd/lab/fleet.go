@@ -111,8 +111,8 @@ func (l *lab) startFleet(tree string, clients, leadPercent int) *fleet {
 	return f
 }
 
-// worstFailover returns the worst figures of six failovers. In three of them, all clients ask for a lock as soon as the
-// cluster leader is dead. In the others they stay idle, which is the more likely case to cause further elections.
+// worstFailover returns the worst figures of six failovers. In three of them, all clients ask for a lock at the moment
+// of the kill. In the others they stay idle, which is the more likely case to cause further elections.
 // The killed node starts again at once, as under a supervisor, unless it stays down while clients wait.
 func (f *fleet) worstFailover(staysDown bool) figures {
 	c, worst := f.cluster, figures{}
@@ -121,16 +121,20 @@ func (f *fleet) worstFailover(staysDown bool) figures {
 		killed := c.leader
 		cpuBefore := c.cpuMicrosByPid()
 		begin := time.Now()
+		must(syscall.Kill(c.pids[killed], syscall.SIGKILL))
+		if asking {
+			f.put("lock") // A process with thousands of connections can take most of a second to end.
+		}
 		c.kill(killed)
 		if !staysDown {
 			must(c.launchMember(killed))
 		}
 		if asking {
-			measured := f.serveAll(begin)
+			measured := f.collect().servedAfter(begin)
 			cpuAfter := c.cpuMicrosByPid()
 			must(c.await(c.findLeader))
 			leader := c.pids[c.leader]
-			measured["leader_cpu_us"] = (cpuAfter[leader] - cpuBefore[leader]) / float64(f.clients)
+			measured["leader_cpu_s"] = (cpuAfter[leader] - cpuBefore[leader]) / 1e6
 			worst.widen(measured)
 		}
 		if staysDown {
@@ -139,7 +143,8 @@ func (f *fleet) worstFailover(staysDown bool) figures {
 		worst["elections"] = max(worst["elections"], f.electionsSince(term, 2*time.Second))
 	}
 	for range times(3) { // The control has no failover.
-		worst.widen(figures{"control_s": f.serveAll(time.Now())["all_s"]})
+		begin := time.Now()
+		worst.widen(figures{"control_s": f.ask("lock").servedAfter(begin)["all_s"]})
 	}
 	worst["failed_releases"] = float64(f.ask("").FailedReleases)
 	return worst
@@ -155,10 +160,10 @@ func (f figures) widen(measured figures) {
 	}
 }
 
-// serveAll lets every client take and release a lock, and returns how long after begin they got their locks.
-func (f *fleet) serveAll(begin time.Time) figures {
+// servedAfter returns how long after begin the clients got their locks.
+func (r fleetReport) servedAfter(begin time.Time) figures {
 	var seconds []float64
-	for _, served := range f.ask("lock").Served {
+	for _, served := range r.Served {
 		seconds = append(seconds, served.Sub(begin).Seconds())
 	}
 	apart := slices.Max(seconds[:min(clientsApart, len(seconds))])
@@ -203,11 +208,19 @@ func (f *fleet) settle() uint64 {
 }
 
 // ask puts a question to all processes at once, and adds up their answers.
-func (f *fleet) ask(question string) (sum fleetReport) {
+func (f *fleet) ask(question string) fleetReport {
+	f.put(question)
+	return f.collect()
+}
+
+func (f *fleet) put(question string) {
 	for _, p := range f.processes {
 		_, err := fmt.Fprintln(p.questions, question)
 		must(err)
 	}
+}
+
+func (f *fleet) collect() (sum fleetReport) {
 	for _, p := range f.processes {
 		var r fleetReport
 		line, err := p.answers.ReadBytes('\n')

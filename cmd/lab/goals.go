@@ -116,6 +116,8 @@ func goals() []bound {
 		{"lead working", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1},
 		{"lead free-delayed", "ticketing_per_s/etcd_per_s", atLeast, 1.1},
 		{"lead working-delayed", "ticketing_handed_per_s/etcd_handed_per_s", atLeast, 1.4},
+		{"holder callers 1", "ticketing/etcd", atLeast, 2},
+		{"holder callers 64", "ticketing/etcd", atLeast, 2},
 		{"quiet paced 40", "ticketing_wakeups", atMost, 12},
 		{"quiet paced 40", "ticketing_cpu_us/valkey_cpu_us", atMost, 1.5},
 		{"quiet idle", "ticketing-3_wakeups", atMost, 500},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,6 +99,9 @@ func TestThePagesAreThoseOfTheRawData(t *testing.T) {
 		if readFile(root+"/"+name) != files[name] {
 			t.Errorf("%s differs: edit the templates in cmd/lab, and run make compare ONLY=none", name)
 		}
+		if strings.Contains(files[name], mixedMachines) {
+			t.Errorf("%s has a table from several machines: measure the parts that it names on one", name)
+		}
 	}
 }
 
@@ -162,6 +166,36 @@ func TestThePagesKeepEarlierFiguresAndExplainGaps(t *testing.T) {
 		for _, want := range wants {
 			if !strings.Contains(readFile(root+"/"+file), want) {
 				t.Errorf("%s does not say %q", file, want)
+			}
+		}
+	}
+}
+
+func TestEachTableNamesTheMachineOfItsOwnFigures(t *testing.T) {
+	all, err := readResults(rig.Root(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	sections := func(all results) []string {
+		files, err := all.render()
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages := files["docs/reference/benchmarks.md"] + "\n## " + files["docs/reference/comparison.md"]
+		return strings.Split(regexp.MustCompile(`(?m)^Versions: .*`).ReplaceAllString(pages, ""), "\n## ")
+	}
+	for name, r := range all {
+		r.Machine = "the machine of " + name + "!"
+		all[name] = r
+	}
+	for name, r := range all {
+		emptied := maps.Clone(all)
+		emptied[name] = result{Machine: r.Machine, Scale: r.Scale}
+		without := sections(emptied)
+		for i, section := range sections(all) {
+			if shows, names := section != without[i], strings.Contains(section, r.Machine); shows != names {
+				title, _, _ := strings.Cut(section, "\n")
+				t.Errorf("%q shows figures of %s: %v, and names their machine: %v", title, name, shows, names)
 			}
 		}
 	}

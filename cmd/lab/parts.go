@@ -27,7 +27,7 @@ type system struct {
 var (
 	oneServer  = system{"ticketing", "Ticketing", 1, startTicketing, nil, dialTicketing}
 	threeNodes = system{"ticketing-3", "Ticketing, 3 nodes", 3, startTicketing, ticketingLeads, dialTicketing}
-	control    = system{"ticketing-control", "Ticketing again, as a control", 1, startTicketing, nil, dialTicketing}
+	control    = system{"ticketing-control", "Ticketing, control", 1, startTicketing, nil, dialTicketing}
 	oneEtcd    = system{"etcd", "etcd", 1, startEtcd, nil, dialEtcd}
 	oneValkey  = system{"valkey", "Valkey", 1, startValkey, nil, dialValkey}
 	threeEtcd  = system{"etcd-3", "etcd, 3 nodes", 3, startEtcd, etcdLeads, dialEtcd}
@@ -80,6 +80,7 @@ func parts() []part {
 		{"profile", "profile", "", []string{"profile"}, 1, (*lab).playProfile, long},
 		{"compare", "go", "ticketing valkey", goScenarios(), 9, (*lab).playGo, long},
 		{"compare", "lead", "ticketing etcd", []string{"lead", delayedLead}, fewestSets + 1, (*lab).playLead, usual},
+		{"compare", "holder", "ticketing etcd", []string{"holder"}, 9, (*lab).playHolder, usual},
 		{"compare", "leadcost", "ticketing", leadCostScenarios(), 3, (*lab).playLeadCost, long},
 		{"compare", "quiet", "ticketing valkey etcd", []string{"quiet"}, fewestSets + 1, (*lab).playQuiet, usual},
 		{"compare", "delay", "ticketing valkey etcd", []string{"delay"}, fewestSets + 1, (*lab).playDelay, usual},

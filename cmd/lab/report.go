@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -37,7 +38,10 @@ func (all results) parse(files map[string]string) *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"table":         all.table,
 		"figures":       all.figures,
+		"bestToWorst":   all.bestToWorst,
 		"measured":      all.measured,
+		"machine":       all.machine,
+		"systemParts":   systemParts,
 		"goroutines":    func() []int { return goroutines },
 		"libraries":     func() []library { return libraries },
 		"serverSystems": serverSystems,
@@ -72,6 +76,11 @@ func (all results) figures(address, list string) string {
 		columns = append(columns, all.column(address, figure))
 	}
 	return strings.Join(columns, " | ")
+}
+
+// bestToWorst returns the range of a figure that figures.widen has kept.
+func (all results) bestToWorst(address, figure string) string {
+	return strings.Join(slices.Compact([]string{all.column(address, "best_"+figure), all.column(address, figure)}), "–")
 }
 
 func (all results) column(address, figure string) string {
@@ -137,20 +146,58 @@ func (all results) table(nodes int, columns ...string) string {
 	return text
 }
 
-// measured lists the machines and the versions with which a command's parts were measured, and what has failed. It
-// leaves out the dates and the commits, which are in the raw data.
+// systemParts lists the parts that a table with this number of nodes shows.
+func systemParts(nodes int) string {
+	var names []string
+	for _, s := range systems {
+		if s.nodes >= nodes {
+			names = append(names, s.name)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+// mixedMachines marks a table whose parts must be measured again, on one machine.
+const mixedMachines = "MIXED"
+
+// machine names the machine on which the parts of a table were measured. The list has spaces between their names.
+func (all results) machine(list string) string {
+	shorten := strings.NewReplacer("(R)", "", "(TM)", "", " Processor", "", " CPU", "", " @", "", " amd64", "")
+	partsOn := map[string][]string{}
+	for name := range strings.FieldsSeq(list) {
+		r, found := all[name]
+		if !found {
+			continue
+		}
+		machine := shorten.Replace(r.Machine)
+		if r.Scale != 1 {
+			machine += fmt.Sprint(", with SCALE=", r.Scale)
+		}
+		partsOn[machine] = append(partsOn[machine], name)
+	}
+	machines := slices.Sorted(maps.Keys(partsOn))
+	switch len(machines) {
+	case 0:
+		return "none yet"
+	case 1:
+		return machines[0]
+	}
+	text := mixedMachines
+	for _, machine := range machines {
+		text += fmt.Sprintf("; %s (ONLY=%s)", machine, strings.Join(partsOn[machine], ","))
+	}
+	return text
+}
+
+// measured lists the versions with which a command's parts were measured, and what has failed. It leaves out the dates
+// and the commits, which are in the raw data.
 func (all results) measured(command string) string {
-	var machines, versions, failures []string
+	var versions, failures []string
 	for _, p := range parts() {
 		r, found := all[p.name]
 		if !found || p.command != command {
 			continue
 		}
-		machine := r.Machine
-		if r.Scale != 1 {
-			machine += fmt.Sprint(", with SCALE=", r.Scale)
-		}
-		machines = append(machines, machine)
 		for version := range strings.SplitSeq(r.Version, ", ") {
 			if !strings.HasSuffix(version, ".dirty") { // Such a build stays visible, so that nobody publishes it.
 				version, _, _ = strings.Cut(version, "+")
@@ -163,12 +210,8 @@ func (all results) measured(command string) string {
 			}
 		}
 	}
-	slices.Sort(machines)
 	slices.Sort(versions)
-	lines := []string{
-		"- Machine: " + strings.Join(slices.Compact(machines), "; ") + ".",
-		"- Versions: " + strings.Join(slices.Compact(versions), ", ") + ".",
-	}
+	lines := []string{"Versions: " + strings.Join(slices.Compact(versions), ", ") + "."}
 	return strings.Join(append(lines, failures...), "\n")
 }
 
