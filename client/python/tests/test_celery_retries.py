@@ -362,6 +362,13 @@ class OnceTest(CeleryCase):
         results = [self.deliver(task, delivery_info={"redelivered": True})[0] for _ in range(2)]
         self.assertEqual(results, [True, False])  # Only a mark proves that the job is done.
 
+    def test_message_that_sqs_delivers_again_is_not_skipped(self) -> None:
+        task = self.task(self.locks.once(self.key, round=YEAR)(lambda task: None), acks_late=True)
+        self.hold_round()
+        for count, result in ("1", False), ("2", "FAILURE"):
+            info = {"sqs_message": {"Attributes": {"ApproximateReceiveCount": count}}}
+            self.assertEqual(self.deliver(task, properties={"delivery_info": info})[0], result)
+
     def test_retry_of_a_killed_workers_message_is_not_skipped(self):
         def work(task):
             return self.locks.once(self.key, self.runs.append, round=YEAR)
