@@ -69,7 +69,7 @@ public abstract sealed class LockException extends RuntimeException {
         }
     }
 
-    /** The lease ended before the release. Somebody else may have been at work at the same time. */
+    /** The lease ended, or the lock was released by force. Somebody else may have been at work at the same time. */
     public static final class NotHeld extends LockException {
         NotHeld(String key, String reason) {
             super(key + ": " + reason, Duration.ZERO);
@@ -79,7 +79,11 @@ public abstract sealed class LockException extends RuntimeException {
     /** No server has confirmed the release. The lock ends with its lease at the latest. */
     public static final class Unconfirmed extends LockException {
         Unconfirmed(String key) {
-            super(key + ": the release is not confirmed; the lease ends the lock", Duration.ZERO);
+            this(key, "the release is not confirmed; the lease ends the lock");
+        }
+
+        Unconfirmed(String key, String reason) {
+            super(key + ": " + reason, Duration.ZERO);
         }
     }
 }

@@ -3,7 +3,7 @@ package ticketing;
 import java.time.Duration;
 import java.util.Objects;
 
-/** Turns the lead of a round into a mark. It takes the place of that {@link Lead} in the core, and never releases. */
+/** Turns a lead into a mark. It takes the place of that {@link Lead} in the core, and never releases. */
 final class Mark extends Hold implements Extensions.Listener {
     private static final Duration MAX_LEASE = Duration.ofDays(24);
     /** A mark is longer than its round by this much, which covers clocks that differ. */
@@ -24,6 +24,11 @@ final class Mark extends Hold implements Extensions.Listener {
     static Duration leaseFor(Duration round) {
         Duration lease = round.plus(AFTER_ROUND);
         return lease.compareTo(MAX_LEASE) < 0 ? lease : MAX_LEASE;
+    }
+
+    /** Reports whether the servers take a lease of that length for a mark. They count whole milliseconds. */
+    static boolean isAllowed(Duration lease) {
+        return lease.compareTo(Terms.MAX_LEASE.plusMillis(1)) >= 0 && lease.compareTo(MAX_LEASE) <= 0;
     }
 
     @Override

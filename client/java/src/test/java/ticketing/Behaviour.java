@@ -64,6 +64,31 @@ abstract class Behaviour {
     }
 
     @Test
+    void aMarkOutlastsItsClient() throws Exception {
+        var lead = locks.lead(key, WAIT);
+        for (Duration time : List.of(Duration.ofSeconds(250).plusNanos(1), Duration.ofDays(25), Locks.FOREVER)) {
+            assertThrows(LockException.Invalid.class, () -> lead.markAsync(time));
+        }
+        lead.markAsync(Duration.ofHours(1)).get();
+        lead.close();
+        locks.close();
+        assertEquals(59, assertThrows(LockException.Timeout.class, () -> other.lead(key, Duration.ofMillis(50)))
+                .left().toMinutes());
+    }
+
+    @Test
+    void onlyALeadThatIsHeldBecomesAMark() throws Exception {
+        Duration hour = Duration.ofHours(1);
+        try (var lock = locks.acquire(key, WAIT)) {
+            assertThrows(LockException.Invalid.class, () -> lock.markAsync(hour));
+        }
+        var lead = locks.lead(key, WAIT);
+        var release = lead.releaseAsync();
+        assertInstanceOf(LockException.NotHeld.class, failureOf(lead.markAsync(hour)));
+        release.get();
+    }
+
+    @Test
     void aReleaseMayBeRepeatedAndIsNoLoss() throws Exception {
         var lock = locks.acquire(key, WAIT, LEASE);
         assertEquals(key, lock.key());

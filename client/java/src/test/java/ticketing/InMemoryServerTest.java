@@ -31,6 +31,14 @@ class InMemoryServerTest extends Behaviour {
     }
 
     @Test
+    void aLockThatIsGoneBeforeItsDeadlineMayHaveBeenReleasedByForce() throws Exception {
+        var lock = locks.acquire(key, WAIT, LEASE);
+        server.endLease(key);
+        String message = assertThrows(LockException.NotHeld.class, lock::release).getMessage();
+        assertTrue(message.endsWith("perhaps by force"), message);
+    }
+
+    @Test
     void theErrorOfTheWorkGoesBeforeThatOfTheRelease() {
         var error = assertThrows(IllegalStateException.class, () -> {
             try (var lock = locks.acquire(key, WAIT, LEASE)) {

@@ -228,7 +228,7 @@ class LeadTest extends ScriptedCore {
     }
 
     @ParameterizedTest
-    @CsvSource({"T, 0, 0, forced release", "A, 0, 8, forced release", "E, 4, 0, invalid_lease"})
+    @CsvSource({"T, 0, 0, released by force", "A, 0, 8, released by force", "E, 4, 0, invalid_lease"})
     void aRefusedExtensionEndsTheLeadWhichIsReleasedAfterItsWork(char op, int code, long token, String reason) {
         Claim lead = leadAndExtend();
         reply(a, op, code, 2, token, 0);
