@@ -15,7 +15,9 @@ import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
@@ -48,6 +50,18 @@ class ShedLockProviderTest {
 
     private void assertHeld(String name) {
         assertThrows(LockException.Timeout.class, () -> other.lead(name, ZERO));
+    }
+
+    /** Checks the rest of the present lease or mark, allowing for the time that the test has taken. */
+    private void assertHeldFor(String name, Duration time) {
+        Duration left = assertThrows(LockException.Timeout.class, () -> other.lead(name, ZERO)).left();
+        assertTrue(left.compareTo(time) <= 0 && left.compareTo(time.minusSeconds(20)) > 0, left::toString);
+    }
+
+    private static ThreadPoolExecutor timerOf(TicketingLockProvider owner) throws ReflectiveOperationException {
+        var field = TicketingLockProvider.class.getDeclaredField("timer");
+        field.setAccessible(true);
+        return (ThreadPoolExecutor) field.get(owner);
     }
 
     private static Throwable assertReportsAMissedRun(LockProvider failing, Duration atLeast) {
@@ -192,12 +206,66 @@ class ShedLockProviderTest {
     }
 
     @Test
-    void aShutdownLeavesALongLockAtLeastForToItsLease() {
-        provider.lock(task("t", ofDays(1), ofDays(1))).orElseThrow().unlock();
+    void aShutdownLeavesAFewMinutesOfLockAtLeastForToTheLease() {
+        provider.lock(task("t", ofDays(1), ofSeconds(250))).orElseThrow().unlock();
         provider.close();
         locks.close();
-        assertHeld("t");
+        assertHeldFor("t", ofSeconds(30));
         assertThrows(IllegalStateException.class, () -> provider.lock(task("t", ofDays(1), ZERO)));
+    }
+
+    @Test
+    void aLongRestOfLockAtLeastForBecomesAMarkWhenTheTaskEnds() {
+        var lock = provider.lock(task("t", ofDays(1), ofSeconds(300))).orElseThrow();
+        assertHeldFor("t", ofSeconds(30));
+        lock.unlock();
+        locks.close();
+        assertHeldFor("t", ofSeconds(300));
+    }
+
+    @Test
+    void aTaskThatThrowsKeepsItsLockAtLeastFor() {
+        Runnable fails = () -> {
+            throw new ArithmeticException();
+        };
+        var executor = new DefaultLockingTaskExecutor(provider);
+        assertThrows(ArithmeticException.class, () -> executor.executeWithLock(fails, task("t", ofDays(1), ofDays(1))));
+        assertHeldFor("t", ofDays(1));
+    }
+
+    @Test
+    void aRestAboveTheLongestMarkStaysALeadUntilTheShutdown() {
+        provider.lock(task("t", ofDays(30), ofDays(30))).orElseThrow().unlock();
+        assertHeldFor("t", ofSeconds(30));
+        provider.close();
+        locks.close();
+        assertHeldFor("t", ofDays(24));
+    }
+
+    @Test
+    void aLockThatWasTakenAwayGetsNoMark() {
+        var lock = provider.lock(task("t", ofDays(1), ofDays(1))).orElseThrow();
+        server.endLead("t");
+        lock.unlock();
+        assertFalse(server.isHeld("t"));
+    }
+
+    @Test
+    void aLockWhoseTimerCannotStartIsGivenBack() throws Exception {
+        timerOf(provider).shutdown();
+        assertThrows(RejectedExecutionException.class, () -> provider.lock(task("t", ofDays(1), ZERO)));
+        other.lead("t", ofSeconds(5));
+    }
+
+    @Test
+    void theTimerNeedsNoNewThreadWhenATaskIsDue() throws Exception {
+        var timer = timerOf(provider);
+        timer.setThreadFactory(task -> {
+            throw new OutOfMemoryError("unable to create native thread");
+        });
+        assertFalse(timer.allowsCoreThreadTimeOut());
+        provider.lock(task("t", ofDays(1), ofMillis(100))).orElseThrow().unlock();
+        other.lead("t", ofSeconds(5));
     }
 
     @Test
@@ -220,7 +288,7 @@ class ShedLockProviderTest {
         locks.close();
         finishes.unlock();
         other.lead("hangs", ofSeconds(20));
-        assertHeld("finishes");
+        assertHeldFor("finishes", ofDays(1));
     }
 
     @Test

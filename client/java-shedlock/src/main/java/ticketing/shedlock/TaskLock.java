@@ -20,27 +20,36 @@ import ticketing.Locks;
  * <p>A timer releases it after lockAtMostFor, or after lockAtLeastFor if the task has finished by then. The limit of a
  * lead cannot do that job, because ShedLock can extend a lock. Both times run on the steady clock, so the wall
  * clocks of the instances play no part.
+ *
+ * <p>If much of lockAtLeastFor remains when the task ends, the lead becomes a mark, which outlasts this process.
  */
 final class TaskLock {
+    private static final Duration MIN_MARK = Duration.ofMillis(250_001);
+    private static final Duration MAX_MARK = Duration.ofDays(24);
+    /** Twice the longest lease that a task's lead has. */
+    private static final Duration WAIT_AFTER_FAILED_MARK = Duration.ofSeconds(60);
+
     private final String name;
-    private final Locks.Lock lead;
+    private final Locks locks;
     private final ScheduledExecutorService timer;
     /** Completed when the task has no more use for the client. The client may be closed by that. */
     private final CompletableFuture<Void> taskOver;
     private final Consumer<TaskLock> onEnd;
-    /** Completes when the release has ended, or the lead is left to its lease. It never fails. */
+    /** Completes when the release or the mark has ended, or the lead is left to its lease. It never fails. */
     private final CompletableFuture<Void> released = new CompletableFuture<>();
 
     // The monitor of this object guards these, and is never held while waiting for a server.
+    private Locks.Lock lead;
     private Handle current;
     private ScheduledFuture<?> releaseTimer;
     private boolean releaseBegun;
     /** The provider is closed, so the process may end before a timer can release the lead. */
     private boolean closed;
 
-    TaskLock(String name, Locks.Lock lead, ScheduledExecutorService timer, CompletableFuture<Void> taskOver,
-            Consumer<TaskLock> onEnd) {
+    TaskLock(String name, Locks locks, Locks.Lock lead, ScheduledExecutorService timer,
+            CompletableFuture<Void> taskOver, Consumer<TaskLock> onEnd) {
         this.name = name;
+        this.locks = locks;
         this.lead = lead;
         this.timer = timer;
         this.taskOver = taskOver;
@@ -60,6 +69,30 @@ final class TaskLock {
         boolean finished = current != null && current.unlocked;
         boolean due = finished && releaseTimer.getDelay(TimeUnit.NANOSECONDS) <= time.toNanos();
         return releaseBegun || due && !lead.left().isZero() ? Optional.of(released) : Optional.empty();
+    }
+
+    /**
+     * Turns the lead into a mark if its task has finished, and enough of lockAtLeastFor remains. A rest that is longer
+     * than any mark stays a lead until the provider closes, because the lead can last for all of it.
+     *
+     * @return what completes when the mark is made or has failed, or nothing if the lead goes on
+     */
+    synchronized Optional<CompletableFuture<Void>> maybeMark(boolean closing) {
+        if (current == null || !current.unlocked) {
+            return Optional.empty();
+        }
+        Duration rest = current.restOf(current.atLeastFor);
+        boolean tooLong = rest.compareTo(MAX_MARK) > 0;
+        if (!current.holdsFor(rest) || rest.compareTo(MIN_MARK) < 0 || tooLong && !closing) {
+            return Optional.empty();
+        }
+        CompletableFuture<Void> mark = lead.markAsync(tooLong ? MAX_MARK : rest);
+        releaseBegun = true;
+        releaseTimer.cancel(false);
+        return Optional.of(mark.thenRun(this::finish).exceptionally(error -> {
+            handleFailedMark(error.getCause(), closing);
+            return null;
+        }));
     }
 
     /** Leaves the lead to its lease if the task has finished. A task that still runs keeps its lead. */
@@ -92,12 +125,46 @@ final class TaskLock {
     }
 
     private synchronized void releaseAfter(Duration delay) {
-        if (releaseTimer != null) {
-            releaseTimer.cancel(false);
-        }
+        ScheduledFuture<?> earlier = releaseTimer;
         Handle handle = current;
         long nanos = TimeUnit.NANOSECONDS.convert(delay); // Unlike Duration.toNanos, this cannot overflow.
         releaseTimer = timer.schedule(() -> expire(handle), nanos, TimeUnit.NANOSECONDS);
+        if (earlier != null) { // This comes last, because the thread of a closed provider ends when it has no timer.
+            earlier.cancel(false);
+        }
+    }
+
+    /**
+     * After a failed mark, the old lead is left to its lease. So this instance waits for the key, and leads again for
+     * the rest of the time. If only the answer was lost, the mark stands, and the wait ends without a grant.
+     */
+    private void handleFailedMark(Throwable failure, boolean closing) {
+        try {
+            if (closing || failure instanceof LockException.NotHeld) {
+                finish();
+            } else {
+                locks.leadAsync(lead.key(), WAIT_AFTER_FAILED_MARK).whenComplete((next, error) -> leadAgain(next));
+            }
+        } finally {
+            warn("lockAtLeastFor was not stored, so the task may run again early, as after a restart: "
+                    + failure.getMessage());
+        }
+    }
+
+    /** {@code next} is null if the lead was not granted. */
+    private void leadAgain(Locks.Lock next) {
+        if (next == null) {
+            finish();
+            return;
+        }
+        synchronized (this) {
+            lead = next;
+            releaseBegun = false;
+            if (!closed) {
+                releaseAfter(current.restOf(current.atLeastFor));
+            }
+        }
+        leaveToLeaseIf(handle -> closed);
     }
 
     private void expire(Handle handle) {
@@ -161,6 +228,7 @@ final class TaskLock {
         @Override
         protected void doUnlock() {
             boolean holdsOn;
+            Optional<CompletableFuture<Void>> mark;
             synchronized (TaskLock.this) {
                 unlocked = true;
                 Duration rest = restOf(atLeastFor);
@@ -168,8 +236,11 @@ final class TaskLock {
                 if (holdsOn) {
                     releaseAfter(rest);
                 }
+                mark = maybeMark(closed);
             }
-            if (holdsOn) {
+            if (mark.isPresent()) {
+                mark.get().exceptionally(error -> null).join(); // A log handler that throws does not fail the task.
+            } else if (holdsOn) {
                 leaveToLeaseIf(handle -> closed);
             } else {
                 release().join();
