@@ -17,7 +17,8 @@ import (
 
 // This example forwards HTTP requests to the instance that leads. Each instance's client name (TICKETING_NAME) must be
 // the host:port at which the others reach it. They talk plain HTTP, and trust whoever may take the lead, so keep them
-// on a private network.
+// on a private network. A dead leader's address still gets requests for a while, so give it to no other program that
+// could accept them. Another router refuses them if its lead has another name.
 //
 // After 503 or no answer, a write may have committed, so only the caller may repeat it. net/http itself repeats only
 // requests without a body, and only if they are reads or have an Idempotency-Key, which your handler must then honor.
@@ -71,6 +72,11 @@ func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = r.WithContext(ctx)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 
+	forwardedFor := r.Header.Get(forwardedHeader)
+	if forwardedFor != "" && forwardedFor != rt.name { // Our address has belonged to the leader of another service.
+		http.Error(w, "no instance leads: try again", http.StatusServiceUnavailable)
+		return
+	}
 	// Never decide by the holder's name. After a crash and a restart, that name is ours, although we do not lead.
 	if term := rt.term.Load(); term != nil && term.lead.Context().Err() == nil {
 		stop := context.AfterFunc(term.lead.Context(), func() { time.AfterFunc(500*time.Millisecond, cancel) })
@@ -79,7 +85,7 @@ func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// Never forward a request twice, or that restarted instance would forward to itself without end.
-	if r.Header.Get(forwardedHeader) == "" {
+	if forwardedFor == "" {
 		if address := rt.findLeader(ctx); address != nil {
 			rt.forward(w, r, *address)
 			return
@@ -104,7 +110,7 @@ func (rt *router) forward(w http.ResponseWriter, r *http.Request, address string
 		ErrorHandler: notConfirmed,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", address
-			p.Out.Header.Set(forwardedHeader, "yes")
+			p.Out.Header.Set(forwardedHeader, rt.name)
 			// ReverseProxy has removed these headers of your load balancer.
 			for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
 				p.Out.Header[name] = p.In.Header[name]

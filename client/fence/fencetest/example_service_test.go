@@ -67,7 +67,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := net.SplitHostPort(config.Name); err != nil {
+	if host, _, _ := net.SplitHostPort(config.Name); host == "" || net.ParseIP(host).IsUnspecified() {
 		return errors.New("set TICKETING_NAME to the host:port at which the other instances reach this one")
 	}
 	broker, err := client.New(config)

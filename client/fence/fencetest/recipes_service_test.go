@@ -315,6 +315,16 @@ func TestRouter(t *testing.T) {
 		expect(t, post(t.Context(), standby, "/", body+"x"), "400")
 	})
 
+	t.Run("the leader of another service refuses the request", func(t *testing.T) {
+		broker := servertest.Start(t).Broker()
+		lead, err := broker.TakeLead(t.Context(), "staging/orders", patience, time.Minute)
+		recipetest.ExpectError(t, err, nil)
+		stranger := newRouter(broker, "staging/orders")
+		stranger.term.Store(&term{lead: lead, handler: http.NotFoundHandler()})
+		standby, _ := startStandby(t, stranger.ServeHTTP)
+		expect(t, post(t.Context(), standby, "/", "x"), "503")
+	})
+
 	t.Run("connections are used again", func(t *testing.T) {
 		var together sync.WaitGroup
 		standby, connections := startStandby(t, func(http.ResponseWriter, *http.Request) {
