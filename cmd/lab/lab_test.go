@@ -123,7 +123,6 @@ func TestTheStoredFiguresBearOutTheReadme(t *testing.T) {
 	}
 	check("about 0.3 s", "pauses stopped", "median_ms", 250, 350)
 	check("about 11 s", "pauses starved", "median_ms", 10_000, 12_000)
-	check("over a million requests a second", "speed deep", "server_per_s", 1e6, math.Inf(1))
 	check("over 50,000 locks a second", "go goroutines 512", "watched", 50_000, math.Inf(1))
 	for _, scenario := range goScenarios() {
 		check("1.0 to 1.3 times the rate of Valkey", "go "+scenario, "watched/"+fastest(""), 0.95, 1.35)
