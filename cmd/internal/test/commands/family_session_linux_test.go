@@ -28,14 +28,20 @@ func TestAChildWithItsOwnSessionEndsWithTheLease(t *testing.T) {
 
 func TestNoSessionBeginsWhileTheFamilyIsSearched(t *testing.T) {
 	t.Parallel()
-	j := newScriptedJob(t, startTestServer(t), "dash", false)
-	j = j.startInTime("exec $T lock --lease",
-		`while :; do setsid sh -c 'echo $$ >>tasks.pid; exec sleep 200' & sleep 0.005; done`, "tasks")
-	j.expectExit(exitLeaseOver)
-	for pid := range strings.FieldsSeq(j.read("tasks.pid")) {
-		if !gone(int(atoi(t, pid))) {
-			t.Errorf("task %s works on after the lease", pid)
-		}
+	const script = `for i in 1 2 3 4; do
+while :; do setsid sh -c 'echo $$ >>tasks.pid; exec sleep 200' & sleep 0.02; done &
+done; wait`
+	for range 3 { // One job can miss the race.
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			j := newScriptedJob(t, startTestServer(t), "dash", false).startInTime("exec $T lock --lease", script, "tasks")
+			j.expectExit(exitLeaseOver)
+			for pid := range strings.FieldsSeq(j.read("tasks.pid")) {
+				if !gone(int(atoi(t, pid))) {
+					t.Errorf("task %s works on after the lease", pid)
+				}
+			}
+		})
 	}
 }
 
