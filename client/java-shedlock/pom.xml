@@ -16,7 +16,7 @@
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <shedlock.version>7.13.0</shedlock.version>
+    <shedlock.version>7.12.0</shedlock.version>
     <spring-boot.version>4.2.1</spring-boot.version>
     <hibernate.version>7.4.18.Final</hibernate.version>
   </properties>

@@ -254,6 +254,9 @@ func TestService(t *testing.T) {
 	})
 }
 
+// TestService runs main in a program of its own, which the linter cannot see.
+var _ = main
+
 // startStandby starts an instance that forwards to leader, and counts the connections between the two.
 func startStandby(t *testing.T, leader http.HandlerFunc) (standby *httptest.Server, connections *atomic.Int64) {
 	connections = new(atomic.Int64)

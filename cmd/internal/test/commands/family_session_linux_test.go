@@ -34,7 +34,8 @@ done; wait`
 	for range 3 { // One job can miss the race.
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			j := newScriptedJob(t, startTestServer(t), "dash", false).startInTime("exec $T lock --lease", script, "tasks")
+			j := newScriptedJob(t, startTestServer(t), "dash", false)
+			j = j.startInTime("exec $T lock --lease", script, "tasks")
 			j.expectExit(exitLeaseOver)
 			for pid := range strings.FieldsSeq(j.read("tasks.pid")) {
 				if !gone(int(atoi(t, pid))) {
