@@ -166,8 +166,20 @@ func FuzzDecodeReport(f *testing.F) {
 	}
 	f.Add(whole)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if r, err := DecodeReport(data); err == nil && !bytes.Equal(r.Encode(), data) {
-			t.Errorf("%x is encoded again as %x", data, r.Encode())
+		r, err := DecodeReport(data)
+		if err != nil {
+			return
+		}
+		// Bit 0 of the standing's flags is always sent, and never read. Another of these flags shows their place.
+		again, want := r.Encode(), bytes.Clone(data)
+		r.Standing.Spent = !r.Standing.Spent
+		for i, b := range r.Encode() {
+			if b != again[i] {
+				want[i] |= 1
+			}
+		}
+		if !bytes.Equal(again, want) {
+			t.Errorf("%x is encoded again as %x", data, again)
 		}
 	})
 }
