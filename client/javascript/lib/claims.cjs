@@ -52,4 +52,4 @@ class Claims {
   }
 }
 
-module.exports = { Claims }
+exports.Claims = Claims

@@ -172,4 +172,4 @@ class Connection {
   }
 }
 
-module.exports = { Connection }
+exports.Connection = Connection

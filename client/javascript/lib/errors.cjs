@@ -82,6 +82,14 @@ function messageOf(error) {
   return /** @type {Error} */ (error).message
 }
 
-module.exports = {
-  LockError, Timeout, Busy, Misconfigured, Unknown, Invalid, NotHeld, Unconfirmed, timedOut, answerLost, messageOf
-}
+exports.LockError = LockError
+exports.Timeout = Timeout
+exports.Busy = Busy
+exports.Misconfigured = Misconfigured
+exports.Unknown = Unknown
+exports.Invalid = Invalid
+exports.NotHeld = NotHeld
+exports.Unconfirmed = Unconfirmed
+exports.timedOut = timedOut
+exports.answerLost = answerLost
+exports.messageOf = messageOf

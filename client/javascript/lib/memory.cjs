@@ -118,4 +118,4 @@ class Memory {
   }
 }
 
-module.exports = { Memory }
+exports.Memory = Memory

@@ -88,4 +88,4 @@ function checkType(option, value, type) {
   throw new TypeError(`the option ${option} is a ${type}, not of type ${typeof value}`)
 }
 
-module.exports = { Round }
+exports.Round = Round

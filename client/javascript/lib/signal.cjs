@@ -85,4 +85,4 @@ class LeaseSignal {
   }
 }
 
-module.exports = { LeaseSignal }
+exports.LeaseSignal = LeaseSignal

@@ -29,4 +29,4 @@ class UnsettledRounds {
   }
 }
 
-module.exports = { UnsettledRounds }
+exports.UnsettledRounds = UnsettledRounds

@@ -328,4 +328,4 @@ function secondsUntil(end, now) {
   return Math.max(0, Math.ceil(end - now)) / 1000
 }
 
-module.exports = { Acquires }
+exports.Acquires = Acquires

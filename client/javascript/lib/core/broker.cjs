@@ -227,4 +227,4 @@ class Broker {
   }
 }
 
-module.exports = { Broker }
+exports.Broker = Broker

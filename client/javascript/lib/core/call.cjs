@@ -188,4 +188,6 @@ class Attempt {
   }
 }
 
-module.exports = { MIN_PAUSE_MS, Attempt, Call }
+exports.MIN_PAUSE_MS = MIN_PAUSE_MS
+exports.Attempt = Attempt
+exports.Call = Call

@@ -122,4 +122,7 @@ class Handshake {
   }
 }
 
-module.exports = { AuthError, SecretRefused, SingleAmongOthers, Handshake }
+exports.AuthError = AuthError
+exports.SecretRefused = SecretRefused
+exports.SingleAmongOthers = SingleAmongOthers
+exports.Handshake = Handshake

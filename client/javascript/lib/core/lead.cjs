@@ -259,4 +259,4 @@ function takenAway() {
   return new Error('the server no longer had its key, as after a forced release')
 }
 
-module.exports = { Lead }
+exports.Lead = Lead

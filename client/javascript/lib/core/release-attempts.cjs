@@ -64,4 +64,4 @@ class ReleaseAttempts {
   }
 }
 
-module.exports = { ReleaseAttempts }
+exports.ReleaseAttempts = ReleaseAttempts

@@ -270,4 +270,5 @@ class Releases {
   }
 }
 
-module.exports = { Release, Releases }
+exports.Release = Release
+exports.Releases = Releases

@@ -69,4 +69,4 @@ class Session {
   }
 }
 
-module.exports = { Session }
+exports.Session = Session

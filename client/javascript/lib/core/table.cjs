@@ -58,4 +58,4 @@ class OwnerTable {
   }
 }
 
-module.exports = { OwnerTable }
+exports.OwnerTable = OwnerTable

@@ -231,7 +231,13 @@ function isWellFormed(op, textBytes, code) {
   return op === Op.ERROR || op === Op.NODE
 }
 
-module.exports = {
-  MAX_WAIT_MS, MAX_LEASE_MS, MAX_LEAD_AGE_MS, WITHDRAWAL_TOKEN, RECALL_TOKEN, FEATURES_OWNER, NO_OWNER,
-  Op, Encoder, Reply
-}
+exports.MAX_WAIT_MS = MAX_WAIT_MS
+exports.MAX_LEASE_MS = MAX_LEASE_MS
+exports.MAX_LEAD_AGE_MS = MAX_LEAD_AGE_MS
+exports.WITHDRAWAL_TOKEN = WITHDRAWAL_TOKEN
+exports.RECALL_TOKEN = RECALL_TOKEN
+exports.FEATURES_OWNER = FEATURES_OWNER
+exports.NO_OWNER = NO_OWNER
+exports.Op = Op
+exports.Encoder = Encoder
+exports.Reply = Reply

@@ -31,7 +31,7 @@ function readChain(file) {
 /**
  * Returns the first key in a file, which must belong to the certificate.
  * @param {string} file
- * @param {X509Certificate} certificate
+ * @param {import('node:crypto').X509Certificate} certificate
  */
 function readKey(file, certificate) {
   const block = readBlocks(file).find(text => /^-----BEGIN [A-Z ]*PRIVATE KEY-----\n/.test(text))
