@@ -108,6 +108,9 @@ func (w *world) part(in func(i int) bool, span int64) {
 // has asked for its last yes to stop is as good as gone, for that yes may be on its way.
 func (w *world) spares(h *simHost) bool {
 	r := h.running.rules
+	if r.initial == nil { // The process looks for a cluster, so it has no vote to lose.
+		return true
+	}
 	latest := r.configAt(uint64(len(r.committed)))
 	configs := []raft.Configuration{latest.config}
 	for _, other := range w.hosts {
